@@ -79,7 +79,8 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 const giveUp = 5 * time.Second
 
 func (c BuildConfig) args(dir string) []string {
-	args := []string{"build", "-o", dir + string(filepath.Separator)}
+	// Without debug information, linking is faster.
+	args := []string{"build", "-ldflags=-w", "-o", dir + string(filepath.Separator)}
 	if len(c.Tags) > 0 {
 		args = append(args, "-tags="+strings.Join(c.Tags, ","))
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sync/errgroup"
 
@@ -43,13 +44,8 @@ const (
 var addressPattern = regexp.MustCompile(`[^\s<>()\[\]",;:=@\\]+@[^\s<>()\[\]",;:@\\]+`)
 
 // query reads one result set from one of the run's databases.
-func query[T any](ctx context.Context, url, what, sql string, scan pgx.RowToFunc[T], args ...any) ([]T, error) {
-	conn, err := pgx.Connect(ctx, url)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
-	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // only read
-	rows, err := conn.Query(ctx, sql, args...)
+func query[T any](ctx context.Context, db *pgxpool.Pool, what, sql string, scan pgx.RowToFunc[T], args ...any) ([]T, error) {
+	rows, err := db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
@@ -479,6 +475,9 @@ func (p *Pipeline) removeOwn(ctx context.Context) error {
 }
 
 func (p *Pipeline) dropDatabases(ctx context.Context) error {
+	for _, db := range p.dbs {
+		db.Close()
+	}
 	if len(p.dbs) == 0 {
 		return nil
 	}

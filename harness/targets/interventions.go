@@ -66,12 +66,7 @@ func (p *Pipeline) ExpireNow(ctx context.Context, keys []string) (int, error) {
 }
 
 func (p *Pipeline) exec(ctx context.Context, service, sql string, args ...any) (int, error) {
-	conn, err := pgx.Connect(ctx, p.dbs[service])
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // the statement was answered
-	tag, err := conn.Exec(ctx, sql, args...)
+	tag, err := p.dbs[service].Exec(ctx, sql, args...)
 	return int(tag.RowsAffected()), err
 }
 

@@ -3,7 +3,6 @@ package targets
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -28,11 +27,9 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 		return nil, errors.New("monolith: needs a Stack with Postgres, a Name, an SMTPAddr and a LogDir")
 	}
 	p, err := start(ctx, cfg, true, func(p *Pipeline) error {
-		name := p.database(monolithDB)
-		if err := cfg.Stack.Postgres().CreateDatabase(ctx, name); err != nil {
-			return fmt.Errorf("monolith: database %s: %w", name, err)
+		if err := p.createDatabase(ctx, monolithDB); err != nil {
+			return err
 		}
-		p.dbs = map[string]string{monolithDB: cfg.Stack.Postgres().URL(name)}
 		var addresses []func() string
 		for i := range cfg.NotifydCount {
 			if err := p.add("monolithd", i+1, p.cfg.Binaries.Monolithd, nil, p.monolithdEnv()); err != nil {
@@ -51,7 +48,7 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 
 func (p *Pipeline) monolithdEnv() map[string]string {
 	env := map[string]string{
-		"MONOLITHD_DATABASE_URL": p.serviceURL(p.dbs[monolithDB]),
+		"MONOLITHD_DATABASE_URL": p.serviceURL(p.databaseURL(monolithDB)),
 		"MONOLITHD_SMTP_ADDR":    p.cfg.SMTPAddr,
 		"MONOLITHD_HTTP_ADDR":    "127.0.0.1:0",
 	}
@@ -77,7 +74,7 @@ func (m *Monolith) Unready() map[string]string { return m.p.Unready() }
 
 // Databases is one.
 func (m *Monolith) Databases() []Database {
-	return []Database{{Name: monolithDB, URL: m.p.dbs[monolithDB], Tables: []string{"public.orders", "public.notifications", "public.alerts"}}}
+	return []Database{{Name: monolithDB, URL: m.p.databaseURL(monolithDB), Tables: []string{"public.orders", "public.notifications", "public.alerts"}}}
 }
 
 // Key is the dedupe key of an order's email.

@@ -17,6 +17,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/guardian"
@@ -113,8 +116,8 @@ type Pipeline struct {
 	cfg      PipelineConfig
 	topic    string
 	vhost    string
-	dbs      map[string]string // service → URL
-	programs []*program        // bookingd first
+	dbs      map[string]*pgxpool.Pool // by service
+	programs []*program               // bookingd first
 	bookings *client
 	counters *counters
 	// readiness is nil unless it is watched.
@@ -211,7 +214,7 @@ func start(ctx context.Context, cfg PipelineConfig, monolith bool, prepare func(
 		return nil, fmt.Errorf("logs of the system: %w", err)
 	}
 	p := &Pipeline{
-		cfg: cfg, counters: newCounters(), seen: map[string]bool{},
+		cfg: cfg, counters: newCounters(), seen: map[string]bool{}, dbs: map[string]*pgxpool.Pool{},
 		crash: map[string]*CrashPoints{}, stopScraping: func() {},
 	}
 	defer func() {
@@ -258,14 +261,10 @@ func (c *PipelineConfig) findBinaries(ctx context.Context, monolith bool) error 
 
 // makeOwn makes what the run has for itself on the shared infrastructure.
 func (p *Pipeline) makeOwn(ctx context.Context) error {
-	pg := p.cfg.Stack.Postgres()
-	p.dbs = map[string]string{}
 	for _, service := range []string{bookingDB, notifyDB} {
-		name := p.database(service)
-		if err := pg.CreateDatabase(ctx, name); err != nil {
-			return fmt.Errorf("pipeline: database %s: %w", name, err)
+		if err := p.createDatabase(ctx, service); err != nil {
+			return err
 		}
-		p.dbs[service] = pg.URL(name)
 	}
 	if err := p.cfg.Stack.RabbitMQ().CreateVhost(ctx, p.vhost); err != nil {
 		return fmt.Errorf("pipeline: virtual host %s: %w", p.vhost, err)
@@ -280,6 +279,32 @@ func (p *Pipeline) makeOwn(ctx context.Context) error {
 }
 
 func (p *Pipeline) database(service string) string { return service + "_" + p.cfg.Name }
+
+func (p *Pipeline) databaseURL(service string) string {
+	return p.cfg.Stack.Postgres().URL(p.database(service))
+}
+
+// createDatabase also opens the harness's own connections to it. They are kept, because a run
+// that waits for its emails makes up to 20 queries a second.
+func (p *Pipeline) createDatabase(ctx context.Context, service string) error {
+	cfg, err := pgxpool.ParseConfig(p.databaseURL(service))
+	if err != nil {
+		return err
+	}
+	if err := p.cfg.Stack.Postgres().CreateDatabase(ctx, p.database(service)); err != nil {
+		return err
+	}
+	cfg.MaxConns = 4
+	// A fault may have killed Postgres since the last query.
+	cfg.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return true }
+	// A prepared statement would keep the plan that it got while the table was empty.
+	cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	db, err := pgxpool.NewWithConfig(ctx, cfg)
+	if err == nil {
+		p.dbs[service] = db
+	}
+	return err
+}
 
 func (p *Pipeline) makePrograms() error {
 	var errs []error
@@ -372,7 +397,7 @@ func environ(env map[string]string) []string {
 
 func (p *Pipeline) bookingdEnv() map[string]string {
 	env := map[string]string{
-		"BOOKINGD_DATABASE_URL":  p.serviceURL(p.dbs[bookingDB]),
+		"BOOKINGD_DATABASE_URL":  p.serviceURL(p.databaseURL(bookingDB)),
 		"BOOKINGD_KAFKA_BROKERS": each(p.cfg.Stack.Kafka().Brokers(), p.cfg.AddrOf),
 		"BOOKINGD_KAFKA_TOPIC":   p.topic,
 		"BOOKINGD_HTTP_ADDR":     "127.0.0.1:0",
@@ -387,7 +412,7 @@ func (p *Pipeline) bookingdEnv() map[string]string {
 func (p *Pipeline) notifydEnv() map[string]string {
 	c := p.cfg
 	env := map[string]string{
-		"NOTIFYD_DATABASE_URL":  p.serviceURL(p.dbs[notifyDB]),
+		"NOTIFYD_DATABASE_URL":  p.serviceURL(p.databaseURL(notifyDB)),
 		"NOTIFYD_AMQP_URLS":     each(c.Stack.RabbitMQ().URLs(p.vhost), p.serviceURL),
 		"NOTIFYD_KAFKA_BROKERS": each(c.Stack.Kafka().Brokers(), c.AddrOf),
 		"NOTIFYD_KAFKA_TOPIC":   p.topic,
@@ -543,8 +568,8 @@ func (*Pipeline) Key(booking string, generation int) string {
 // Databases are those of bookingd and notifyd.
 func (p *Pipeline) Databases() []Database {
 	return []Database{
-		{Name: bookingDB, URL: p.dbs[bookingDB], Tables: []string{"public.bookings", "public.outbox"}},
-		{Name: notifyDB, URL: p.dbs[notifyDB], Tables: []string{"public.notifications", "public.alerts", "public.stopped_campaigns"}},
+		{Name: bookingDB, URL: p.databaseURL(bookingDB), Tables: []string{"public.bookings", "public.outbox"}},
+		{Name: notifyDB, URL: p.databaseURL(notifyDB), Tables: []string{"public.notifications", "public.alerts", "public.stopped_campaigns"}},
 	}
 }
 
