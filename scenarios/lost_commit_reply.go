@@ -28,7 +28,7 @@ func lostCommitReply() Scenario {
 		var all []faults.Outage
 		for _, a := range lostAnswers() {
 			a.order.Every = 3 // of statements in a crowd
-			all = append(all, faults.AnswerLost(a.name, a.server, env.Proxies.to(a.server), a.order))
+			all = append(all, faults.AnswerLost(a.name, a.server, env.Proxies.to(a.server), a.order, time.Minute))
 		}
 		for _, server := range []string{"Kafka", "RabbitMQ"} {
 			all = append(all, faults.ConnectionsReset(server, env.Proxies.to(server), 2, time.Second))

@@ -41,7 +41,7 @@ func lostOrderReply() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		lost := func(where string, spec proxy.Order) faults.Outage {
 			spec.Every = 3
-			return faults.AnswerLost("answer-lost-"+where, "Postgres", env.Proxies.Postgres, spec)
+			return faults.AnswerLost("answer-lost-"+where, "Postgres", env.Proxies.Postgres, spec, time.Minute)
 		}
 		return env.inTurn(
 			lost("order", proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),

@@ -16,8 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/fakes/script"
-	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
@@ -26,9 +24,11 @@ import (
 // Schedule is everything that a run does. It is complete before the run starts, so it can be
 // saved and repeated.
 type Schedule struct {
-	Seed      uint64      `json:"seed"`               // of what the faults draw themselves
-	Monolith  bool        `json:"monolith,omitempty"` // runs on monolithd
-	Variant   string      `json:"variant"`            // policy: at-least-once
+	Seed      uint64      `json:"seed"`                 // of what the faults draw themselves
+	Monolith  bool        `json:"monolith,omitempty"`   // runs on monolithd
+	Variant   string      `json:"variant"`              // policy: at-least-once
+	OneSender bool        `json:"one_sender,omitempty"` // one mail service instead of two
+	NoSweeper bool        `json:"no_sweeper,omitempty"` // the sweeper hides lost messages
 	Customers []Booking   `json:"customers"`
 	Marketing int         `json:"marketing,omitempty"` // emails of a campaign, submitted at the start
 	Faults    []Scheduled `json:"faults"`
@@ -60,7 +60,7 @@ func (f Scheduled) String() string {
 	return text
 }
 
-// whenBound is how long a fault waits for an email to enter a state.
+// whenBound is how long a fault waits for an email to enter a state, for a session or for an answer.
 const whenBound = 8 * time.Second
 
 // States of an email at which a fault can begin: as an event, which monolithd has none of, and as a
@@ -199,7 +199,13 @@ func (s Schedule) check() error {
 	if s.Monolith && s.Marketing > 0 {
 		return errors.New("schedule: monolithd takes no marketing")
 	}
+	if s.Monolith && s.HTTP() {
+		return errors.New("schedule: monolithd sends by SMTP only")
+	}
 	for _, f := range s.Faults {
+		if !s.Allows(f.Name) {
+			return fmt.Errorf("schedule: the mail server of variant %s does not have the fault %s", s.Variant, f.Name)
+		}
 		if !slices.Contains(ScheduledFaults(s.Monolith), f.Name) {
 			return fmt.Errorf("schedule: no fault is called %q; there are %s", f.Name, strings.Join(ScheduledFaults(s.Monolith), ", "))
 		}
@@ -210,9 +216,25 @@ func (s Schedule) check() error {
 	return nil
 }
 
+// HTTP reports that the emails go to a mail API, and not to an SMTP server.
+func (s Schedule) HTTP() bool { return strings.HasSuffix(s.Variant, "-http") }
+
+// Allows reports whether the fault works with the schedule's kind of mail server.
+func (s Schedule) Allows(fault string) bool {
+	if s.HTTP() {
+		return !FaultNeeds(fault, NeedsSMTP)
+	}
+	return !FaultNeeds(fault, NeedsHTTP)
+}
+
+// Exclusive reports that a fault stops a server: see [Scenario.Exclusive].
+func (s Schedule) Exclusive() bool {
+	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, NeedsServers) })
+}
+
 func scheduledVariants() map[string]Variant {
 	all := map[string]Variant{}
-	for _, v := range []Variant{atLeastOnce(), atMostOnce(), idempotent()} {
+	for _, v := range []Variant{atLeastOnce(), atMostOnce(), idempotent(), idempotentHTTP()} {
 		all[v.Name()] = v
 	}
 	return all
@@ -229,7 +251,13 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	system := fast()
 	system.Proxies, system.MailServices = true, 2
 	system.LettersEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
-	system.Monolith = s.Monolith
+	system.Monolith, system.Env = s.Monolith, map[string]string{}
+	if s.OneSender {
+		system.MailServices = 1
+	}
+	if s.NoSweeper {
+		system.Env = withoutSweeper()
+	}
 	scenario := Scenario{
 		Name: name, Title: s.String(), Seed: s.Seed, Variants: []Variant{scheduledVariants()[s.Variant]},
 		Minimums: evidence.Minimums{Confirmed: 1, Faults: len(s.Faults)},
@@ -239,13 +267,17 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		Adjust:      func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.Customers },
 		Quiesce:     90 * time.Second,
 		Expect:      40 * time.Second,
+		Exclusive:   s.Exclusive(),
 	}
 	if s.Marketing > 0 {
 		scenario.FaultNames = []string{faultFlood}
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
 		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured", "stop-is-honoured")
 		system.SweepGrace = time.Minute
-		system.Env = map[string]string{"NOTIFYD_MARKETING_RATE": "200"}
+		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
+	}
+	if slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == faults.ThrottleName }) {
+		scenario.Checks = append(scenario.Checks, "throttle-is-honoured")
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
@@ -277,7 +309,7 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		one[p.Name()] = new(sync.Mutex)
 	}
 	for i, f := range s.Faults {
-		o := scheduledFaults()[f.Name](env, f, fmt.Sprintf("%s-%d", f.Name, i+1))
+		o := scheduledFaults[f.Name].outage(injection{env, fmt.Sprintf("%s-%d", f.Name, i+1), f.Lasts.D(), f.Share})
 		o.Title = f.Name
 		if lock, inject := one[o.Target], o.Inject; lock != nil {
 			o.Inject = func(ctx context.Context) (faults.Witness, error) {
@@ -286,8 +318,15 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 				return inject(ctx)
 			}
 		}
+		prepare := o.Prepare
 		o.Prepare = func(ctx context.Context) error {
-			if !pause(ctx, f.After.D()) {
+			due := time.Now().Add(f.After.D())
+			if prepare != nil {
+				if err := prepare(ctx); err != nil {
+					return err
+				}
+			}
+			if !pause(ctx, time.Until(due)) {
 				return ctx.Err()
 			}
 			if f.When == "" {
@@ -296,66 +335,6 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 			return env.States.await(ctx, f.When)
 		}
 		all = append(all, faults.Sequence(evidence.Now, nil, o)...)
-	}
-	return all
-}
-
-// ScheduledFaults returns the names of the faults that a [Schedule] can have. Monolithd has neither
-// a booking service nor brokers, and statements of its own.
-func ScheduledFaults(monolith bool) []string {
-	all := slices.Sorted(maps.Keys(scheduledFaults()))
-	if monolith {
-		all = slices.DeleteFunc(all, func(name string) bool {
-			return name == "booking-service-killed" || strings.HasPrefix(name, "rabbitmq-") || strings.HasPrefix(name, "kafka-") || strings.HasPrefix(name, "answer-lost-")
-		})
-	}
-	return all
-}
-
-func scheduledFaults() map[string]func(env *Env, f Scheduled, id string) faults.Outage {
-	type make = func(*Env, Scheduled, string) faults.Outage
-	rule := func(action script.Action, match script.Match) make {
-		return func(env *Env, f Scheduled, id string) faults.Outage {
-			if f.Share > 0 {
-				match.Probability = &f.Share
-			}
-			return (&faults.MailRules{Title: f.Name, Server: env.Mail, Rules: []script.Rule{{ID: id, Match: match, Action: action}}}).During(f.Lasts.D())
-		}
-	}
-	all := map[string]make{
-		"mail-service-killed": func(env *Env, _ Scheduled, _ string) faults.Outage { return faults.Killed(env.Sender()) },
-		"booking-service-killed": func(env *Env, _ Scheduled, _ string) faults.Outage {
-			return faults.Killed(env.Process("bookingd-1"))
-		},
-		"mail-service-paused": func(env *Env, f Scheduled, _ string) faults.Outage {
-			return faults.Paused(env.Sender(), f.Lasts.D())
-		},
-		"mail-service-stopped": func(env *Env, f Scheduled, _ string) faults.Outage {
-			return faults.Ended(f.Name, env.stoppable(env.Sender().Name()))
-		},
-		"mail-server-down": func(env *Env, f Scheduled, _ string) faults.Outage {
-			return faults.MailServerDown(env.Mail, f.Lasts.D())
-		},
-		"reply-lost":        rule(script.Action{Kind: script.Drop, Stage: smtp.StageStored}, script.Match{}),
-		"reply-late":        rule(script.Action{Kind: script.Delay, Stage: smtp.StageDot, For: Duration(1500 * time.Millisecond)}, script.Match{}),
-		"rejected-for-now":  rule(script.Action{Kind: script.Reply, Stage: smtp.StageDot, Code: 451}, script.Match{}),
-		"rejected-for-good": rule(script.Action{Kind: script.Reply, Stage: smtp.StageRcpt, Code: 550}, script.Match{}),
-		"stalls-at-rcpt":    rule(script.Action{Kind: script.Hang, Stage: smtp.StageRcpt}, script.Match{}),
-		"closes-before-dot": rule(script.Action{Kind: script.Drop, Stage: smtp.StageBody}, script.Match{}),
-		"postgres-stalled": func(env *Env, f Scheduled, _ string) faults.Outage {
-			return faults.DatabaseStalled(env.Proxies.Postgres, f.Lasts.D())
-		},
-	}
-	for _, server := range []string{"Postgres", "RabbitMQ", "Kafka"} {
-		all[strings.ToLower(server)+"-connections-cut"] = func(env *Env, _ Scheduled, _ string) faults.Outage {
-			return faults.ConnectionsReset(server, env.Proxies.to(server), 2, time.Second)
-		}
-	}
-	for _, a := range lostAnswers() {
-		a.order.Count = 1
-		all[a.name] = func(env *Env, _ Scheduled, _ string) faults.Outage {
-			return faults.AnswerLost(a.name, a.server, env.Proxies.to(a.server), a.order)
-		}
 	}
 	return all
 }

@@ -42,7 +42,6 @@ const (
 	gateGreen       = "criterion green"
 	survived        = "SURVIVED"
 	notPlanted      = "not planted"
-	notSearched     = "not searched"
 )
 
 // evaluateMutant compares a run with what its defect must do to it.
@@ -119,16 +118,12 @@ func (x mutantReport) verdict() verify.Verdict {
 
 func (x mutantReport) conclusion() string {
 	var seconds []float64 // of each that was caught
-	of := 0
 	for _, k := range x {
-		if k.result != notSearched {
-			of++
-		}
 		if k.verdict == verify.Pass {
 			seconds = append(seconds, k.seconds)
 		}
 	}
-	text := fmt.Sprintf("%d of %d defects were caught", len(seconds), of)
+	text := fmt.Sprintf("%d of %d defects were caught", len(seconds), len(x))
 	if len(seconds) > 0 {
 		slices.Sort(seconds)
 		text += fmt.Sprintf(", the median after %.0f s", seconds[len(seconds)/2])

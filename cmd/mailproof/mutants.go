@@ -32,6 +32,7 @@ type mutantsFlags struct {
 	seed        uint64
 	out         string
 	search      time.Duration // instead of the defect's scenario; 0: no
+	shrink      time.Duration
 }
 
 func mutantsCommand(binary string) *cobra.Command {
@@ -70,6 +71,7 @@ overlay. Run it from the root of the repository.`,
 	flags.BoolVar(&f.resume, "resume", false, "skip the defects that an interrupted run with the same --seed has finished")
 	seedFlag(cmd, &f.seed, "seed of every run (default: a new one)")
 	flags.DurationVar(&f.search, "search", 0, "search so long for each defect, in place of its scenario; any check may find it")
+	flags.DurationVar(&f.shrink, "shrink", 0, "with --search: make the schedule that finds a defect smaller for so long")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "mutants"), "folder of the runs")
 	return cmd
 }
@@ -146,9 +148,7 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		switch {
 		case err != nil:
 			return err
-		case f.search > 0 && s.Variants[0].HTTP:
-			p.results[i] = &mutantResult{mutant: m, result: notSearched, verdict: verify.SkippedRun, err: errors.New("schedules use no mail API over HTTP")}
-		case s.Exclusive:
+		case s.Exclusive && f.search == 0:
 			exclusive = append(exclusive, i)
 		default:
 			others = append(others, i)
@@ -314,7 +314,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 		return reports.Summary{}, err
 	}
 	if p.flags.search > 0 {
-		return p.searchFor(ctx, infra, dir, scenario.System.Monolith)
+		return p.searchFor(ctx, infra, dir, scenario.System.Monolith, out)
 	}
 	runner := scenarios.Runner{
 		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true,
@@ -332,7 +332,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 }
 
 // searchFor searches until a schedule fails or the time is over. The summary holds that schedule's run.
-func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir string, monolith bool) (reports.Summary, error) {
+func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir string, monolith bool, out io.Writer) (reports.Summary, error) {
 	s := search.New(on)
 	s.Monolith = monolith
 	s.Dir, s.Seed, s.SideBySide, s.Coverage, s.CoverageFile = dir, p.flags.seed, schedulesAtOnce, search.Coverage{}, filepath.Join(dir, "coverage.json")
@@ -346,6 +346,13 @@ func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir stri
 	}
 	if err != nil || ctx.Err() != nil {
 		return sum, err
+	}
+	if found != nil && p.flags.shrink > 0 {
+		story, err := shrink(ctx, s, found, p.flags.shrink, func(text string) { p.say("%s\n", text) })
+		if err != nil {
+			return sum, err
+		}
+		fmt.Fprint(out, story)
 	}
 	return sum, save(dir, sum)
 }

@@ -110,18 +110,16 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	var story string
 	if found != nil {
 		show.line("%s fails: %s", found.Check(), found.Schedule)
-		var errs [3]error
-		_, errs[0] = found.Save(filepath.Join(dir, "found")) // what follows takes minutes, and may be cut short
-		found, errs[1] = s.Shrink(ctx, found, f.shrink, func(text string) { show.line("%s", text) })
-		story, errs[2] = found.Save(filepath.Join(dir, "found"))
-		err = errors.Join(append(errs[:], err)...)
+		var shrinking error
+		story, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
+		err = errors.Join(err, shrinking)
 	}
 	show.end()
 	fmt.Fprintf(out, "\n%s\n", coverage.Table(monolith))
 	fmt.Fprintf(out, "%d schedules with %d emails and %d faults; in %d a fault met no email, %d could not be decided for another reason\n",
 		last.Schedules, last.Emails, last.Faults, last.Idle, last.Undecided)
 	if found != nil {
-		fmt.Fprintf(out, "%s\nrun it again: %s search --schedule %s\n", visible.Text(story), binary, filepath.Join(dir, "found", search.FileName))
+		fmt.Fprintf(out, "%srun it again: %s search --schedule %s\n", story, binary, filepath.Join(dir, "found", search.FileName))
 	}
 	switch {
 	case err != nil || ctx.Err() != nil:
@@ -133,4 +131,13 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	fmt.Fprintln(out, "PASS")
 	return nil
+}
+
+// shrink makes the schedule smaller, saves it in the folder "found", and returns its story for a terminal.
+func shrink(ctx context.Context, s *search.Search, found *search.Found, limit time.Duration, tell func(string)) (string, error) {
+	dir := filepath.Join(s.Dir, "found")
+	_, first := found.Save(dir) // what follows takes minutes, and may be interrupted
+	found, shrinking := s.Shrink(ctx, found, limit, tell)
+	story, last := found.Save(dir)
+	return visible.Text(story), errors.Join(first, shrinking, last)
 }

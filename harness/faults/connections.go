@@ -11,20 +11,18 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-// lossBound bounds the wait for the statements whose answers shall be lost.
-const lossBound = time.Minute
-
-// AnswerLost loses answers of server to work that it has done.
-func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order) Outage {
+// AnswerLost loses answers of server to work that it has done. If too few answers come within wait,
+// the fault has no witness.
+func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait time.Duration) Outage {
 	return Outage{
 		Title: title, Target: "answers of " + server,
 		Inject: func(ctx context.Context) (Witness, error) {
-			ctx, cancel := context.WithTimeout(ctx, lossBound)
+			ctx, cancel := context.WithTimeout(ctx, wait)
 			defer cancel()
 			loss := p.LoseAnswers(order)
 			defer p.Cancel(loss)
 			if err := loss.Await(ctx); err != nil {
-				return Witness{}, err
+				return Witness{}, unlessTimeout(err)
 			}
 			n, tags := loss.Lost()
 			return Witness{

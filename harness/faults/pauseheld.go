@@ -101,7 +101,7 @@ func (p *PauseWhileHeld) run(ctx context.Context) error {
 // pauseOnce makes one wakening. It returns false when the sender had given its
 // session up before the process was stopped: then nothing was tested.
 func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
-	hold, err := p.holdOne(ctx)
+	hold, err := holdSession(ctx, p.server, p.victim.Name(), smtp.StageData, holdWait)
 	if err != nil {
 		return false, err
 	}
@@ -148,31 +148,6 @@ func (p *PauseWhileHeld) standStill(ctx context.Context, hold script.Hold, finis
 		return w, false, ctx.Err()
 	}
 	return wakening{pid: pid, key: copied.Key, asleep: time.Since(began)}, true, nil
-}
-
-// holdOne waits until the server withholds the 354 from a session of the
-// victim, and of nobody else.
-func (p *PauseWhileHeld) holdOne(ctx context.Context) (script.Hold, error) {
-	rule, err := p.server.AddRule(script.Rule{
-		Match:  script.Match{Client: p.victim.Name() + ".*"},
-		Action: script.Action{Kind: script.HoldUntilReleased, Stage: smtp.StageData, For: script.Duration(holdBound)},
-		Count:  1,
-	})
-	if err != nil {
-		return script.Hold{}, fmt.Errorf("holding a session of %s: %w", p.victim.Name(), err)
-	}
-	defer p.server.RemoveRule(rule)
-	bounded, cancel := context.WithTimeout(ctx, holdWait)
-	defer cancel()
-	hold, err := p.server.AwaitHold(bounded, func(h script.Hold) bool { return h.Rule == rule })
-	if err != nil {
-		return script.Hold{}, fmt.Errorf("no session of %s reached stage data within %s: %w", p.victim.Name(), holdWait, err)
-	}
-	if !p.ours(hold.Client) {
-		p.server.Release(hold.ID)
-		return script.Hold{}, fmt.Errorf("held a session of %q, not of %s", hold.Client, p.victim.Name())
-	}
-	return hold, nil
 }
 
 func (p *PauseWhileHeld) ours(client string) bool {

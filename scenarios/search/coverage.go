@@ -35,7 +35,7 @@ func (c Coverage) add(h *evidence.History) {
 			at    int64
 		}
 		began := f.Start
-		if strings.HasPrefix(f.Name, "answer-lost-") {
+		if losesAnswer(f.Name) {
 			began = f.End // from Start on it waits for the answer
 		}
 		rows := map[string]entered{}
@@ -58,6 +58,8 @@ func (c Coverage) add(h *evidence.History) {
 	}
 }
 
+func losesAnswer(fault string) bool { return strings.HasPrefix(fault, "answer-lost-") }
+
 func (c Coverage) visit(fault, state string) {
 	if !meets(fault, state) {
 		return
@@ -71,12 +73,13 @@ func (c Coverage) visit(fault, state string) {
 // field is a fault that begins while an email is in a state.
 type field struct{ fault, state string }
 
-// byMailServer are the faults that strike emails when they are sent.
-var byMailServer = []string{"mail-server-down", "reply-lost", "reply-late", "rejected-for-now", "rejected-for-good", "stalls-at-rcpt", "closes-before-dot"}
-
 // meets reports whether a fault can do anything to an email in a state: some are never sent again.
+// Only an SMTP server rejects emails here, which is the way to FAILED.
 func meets(fault, state string) bool {
-	return !slices.Contains(byMailServer, fault) || !slices.Contains([]string{"SENT", "CANCELLED", "UNKNOWN", "DEAD"}, state)
+	if state == "FAILED" && scenarios.FaultNeeds(fault, scenarios.NeedsHTTP) {
+		return false
+	}
+	return !scenarios.FaultNeeds(fault, scenarios.NeedsAttempt) || !slices.Contains([]string{"SENT", "CANCELLED", "UNKNOWN", "DEAD"}, state)
 }
 
 func fields(monolith bool) (all []field) {
@@ -90,9 +93,22 @@ func fields(monolith bool) (all []field) {
 	return all
 }
 
-// wanted returns all fields, those that were visited seldom many times.
-func (c Coverage) wanted(monolith bool) (all []field) {
-	for _, f := range fields(monolith) {
+// wanted returns the fields to draw from: those of faults that were never injected, else the empty
+// ones, else all, and those that were visited seldom many times.
+func (c Coverage) wanted(fields []field) (all []field) {
+	for _, visited := range []func(field) bool{
+		// Faults that stop a server come late, because their schedules take the whole machine.
+		func(f field) bool {
+			return len(c[f.fault]) > 0 || scenarios.FaultNeeds(f.fault, scenarios.NeedsServers)
+		},
+		func(f field) bool { return len(c[f.fault]) > 0 },
+		func(f field) bool { return c[f.fault][f.state] > 0 },
+	} {
+		if left := slices.DeleteFunc(slices.Clone(fields), visited); len(left) > 0 {
+			return left
+		}
+	}
+	for _, f := range fields {
 		all = append(all, slices.Repeat([]field{f}, 1+8/(1+c[f.fault][f.state]))...)
 	}
 	return all

@@ -7,6 +7,8 @@ package search
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
 	"pgregory.net/rapid"
@@ -39,11 +41,11 @@ type Plan struct {
 
 // Next draws a schedule: first one without faults. Then two of three have one fault, at a moment that
 // nobody has visited, as long as there are any. All others have up to three faults, and often marketing.
-// Without flood, 500 marketing emails take the place of a full flood.
-func (p *Plan) Next(flood bool) scenarios.Schedule {
+// One in ten of these has a full flood.
+func (p *Plan) Next() scenarios.Schedule {
 	var met []field
 	s := rapid.Custom(func(t *rapid.T) (s scenarios.Schedule) {
-		s, met = p.draw(t, flood)
+		s, met = p.draw(t)
 		return s
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
 	s.Seed = p.Seed
@@ -55,35 +57,37 @@ func (p *Plan) Next(flood bool) scenarios.Schedule {
 }
 
 // draw also returns the fields that the schedule is to visit.
-func (p *Plan) draw(t *rapid.T, flood bool) (s scenarios.Schedule, met []field) {
-	// rapid prefers small numbers and what stands first. Times and fields are to be even.
+func (p *Plan) draw(t *rapid.T) (s scenarios.Schedule, met []field) {
+	// rapid prefers small numbers and what stands first. Times, fields and floods are to be even.
 	r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
-	s = scenarios.Schedule{Monolith: p.Monolith, Variant: rapid.SampledFrom([]string{"at-least-once", "at-least-once", "at-most-once", "idempotent"}).Draw(t, "variant")}
-	fields, faults := p.Planned.empty(p.Monolith), 1
+	s = scenarios.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
+	variants := []string{"at-least-once", "at-most-once", "idempotent"}
+	if !p.Monolith {
+		variants, s.NoSweeper = append(variants, "idempotent-http"), rapid.Bool().Draw(t, "no sweeper")
+	}
+	faults := 1
 	switch {
 	case p.drawn == 0:
 		faults = 0
-	case p.drawn%3 == 0 || len(fields) == 0:
-		fields, faults = p.Planned.wanted(p.Monolith), rapid.SampledFrom([]int{1, 1, 1, 2, 2, 3}).Draw(t, "faults")
+	case p.drawn%3 == 2 || len(p.Planned.empty(p.Monolith)) == 0:
+		faults = rapid.SampledFrom([]int{3, 2, 3, 2, 1}).Draw(t, "faults")
 		if !p.Monolith {
-			s.Marketing = rapid.SampledFrom([]int{0, 0, 0, 0, 0, 0, 500, 500, 500, fullFlood}).Draw(t, "marketing")
+			s.Marketing = []int{0, 0, 0, 0, 0, 0, 500, 500, 500, fullFlood}[r.IntN(10)]
 		}
 	}
 	rate, within := float64(perSecond), faultsWithin
-	switch {
-	case s.Marketing == fullFlood && flood:
+	if s.Marketing == fullFlood {
 		rate, within = customers/floodLasts.Seconds(), floodLasts
-	case s.Marketing == fullFlood:
-		s.Marketing = 500
 	}
+	possible := fields(p.Monolith)
 	for range faults {
-		f := fields[r.IntN(len(fields))]
-		met = append(met, f)
+		wanted := p.Planned.wanted(possible)
+		f := wanted[r.IntN(len(wanted))]
+		met, variants = append(met, f), f.variants(variants)
 		s.Faults = append(s.Faults, drawFaults(r, f, within)...)
-		if f.state == "UNKNOWN" {
-			s.Variant = "at-most-once"
-		}
+		possible = slices.DeleteFunc(possible, func(next field) bool { return next.fault == f.fault || len(next.variants(variants)) == 0 })
 	}
+	s.Variant = rapid.SampledFrom(variants).Draw(t, "variant")
 	var err error
 	if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
 		t.Fatal(err)
@@ -91,8 +95,16 @@ func (p *Plan) draw(t *rapid.T, flood bool) (s scenarios.Schedule, met []field) 
 	return s, met
 }
 
+// variants returns those of all in which the field can be visited.
+func (f field) variants(all []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(variant string) bool {
+		s := scenarios.Schedule{Variant: variant}
+		return !s.Allows(f.fault) || !s.Allows(leads[f.state]) || f.state == "UNKNOWN" && variant != "at-most-once"
+	})
+}
+
 // leads names the fault that brings emails into a state, or keeps them there for a while.
-var leads = map[string]string{"SENDING": "reply-late", "FAILED": "rejected-for-now", "UNKNOWN": "reply-lost", "DEAD": "rejected-for-good"}
+var leads = map[string]string{"SENDING": "reply-late", "FAILED": "rejected-451", "UNKNOWN": "reply-lost", "DEAD": "rejected-550"}
 
 // drawFaults returns the fault of a field, and before it the one that brings emails into the state.
 func drawFaults(r *rand.Rand, f field, within time.Duration) (all []scenarios.Scheduled) {
@@ -100,10 +112,13 @@ func drawFaults(r *rand.Rand, f field, within time.Duration) (all []scenarios.Sc
 		return scenarios.Duration((from + time.Duration(r.Float64()*float64(to-from))).Round(time.Millisecond))
 	}
 	drawn := scenarios.Scheduled{Name: f.fault, When: f.state, After: between(500*time.Millisecond, within), Lasts: between(500*time.Millisecond, 5*time.Second)}
-	if f.fault == "mail-service-paused" {
+	if strings.Contains(f.fault, "paused") {
 		drawn.Lasts = between(500*time.Millisecond, 14*time.Second) // often past the lease
 	}
-	if r.IntN(2) == 0 {
+	if !scenarios.FaultNeeds(f.fault, scenarios.NeedsDuration) {
+		drawn.Lasts = 0
+	}
+	if r.IntN(2) == 0 && scenarios.FaultNeeds(f.fault, scenarios.NeedsShare) {
 		drawn.Share = 0.3
 	}
 	if lead := leads[f.state]; lead != "" {

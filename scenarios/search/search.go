@@ -89,8 +89,8 @@ func New(on scenarios.Launcher) *Search {
 // errFound ends a search.
 var errFound = errors.New("a schedule fails")
 
-// Run runs schedules until one fails or the time is over, and returns the one that failed. Full floods
-// take a quarter of the time.
+// Run runs schedules until one fails or the time is over, and returns the one that failed. It leaves out
+// a full flood that would not end in time.
 func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) {
 	if err := writeJSON(filepath.Join(s.Dir, "coverage-before.json"), s.Coverage); err != nil {
 		return nil, err
@@ -99,10 +99,10 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	running, ctx := errgroup.WithContext(ctx)
 	running.SetLimit(max(s.SideBySide, 1))
 	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, Planned: s.Coverage.clone()}
-	for n, floods := 1, time.Duration(0); time.Now().Before(end) && ctx.Err() == nil; n++ {
-		schedule := plan.Next(floods < length/4 && time.Until(end) > floodTakes)
-		if schedule.Marketing == fullFlood {
-			floods += floodTakes
+	for n := 1; time.Now().Before(end) && ctx.Err() == nil; n++ {
+		schedule := plan.Next()
+		if schedule.Marketing == fullFlood && time.Until(end) < floodTakes {
+			continue
 		}
 		running.Go(func() error {
 			dir := filepath.Join(s.Dir, fmt.Sprintf("%04d", n))
@@ -120,12 +120,15 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	return s.found, err
 }
 
+// alone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
+// not beside other schedules too.
+func alone(s scenarios.Schedule) bool { return s.Marketing == fullFlood || s.Exclusive() }
+
 // one runs one schedule unless end has passed, and notes what came of it. If that could not be decided,
-// it must run again: without an end it runs alone, and what is undecided then is a failure. One with a
-// full flood always runs alone: tickets are on time beside a flood, but not beside other schedules too.
+// it must run again: without an end it runs alone, and what is undecided then is a failure.
 func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, end time.Time) (decided bool, err error) {
 	again := end.IsZero()
-	if again || schedule.Marketing == fullFlood {
+	if again || alone(schedule) {
 		s.machine.Lock()
 		defer s.machine.Unlock()
 	} else {
@@ -263,7 +266,11 @@ func (f *Found) Save(dir string) (string, error) {
 	}
 	first := f.Result.Findings[0]
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s fails in %d of %d runs, %s\n", f.Check(), f.Failed, f.Runs, f.Schedule.Variant)
+	fmt.Fprintf(&b, "customers: %d, faults: %d; %s fails in %d of %d runs\n  policy %s\n",
+		len(f.Schedule.Customers), len(f.Schedule.Faults), f.Check(), f.Failed, f.Runs, f.Schedule.Variant)
+	if f.Schedule.NoSweeper {
+		b.WriteString("  the sweeper is off\n")
+	}
 	for _, fault := range f.Schedule.Faults {
 		fmt.Fprintf(&b, "  %s\n", fault)
 	}

@@ -21,7 +21,7 @@ func TestSameSeedAndCoverageGiveTheSameSchedules(t *testing.T) {
 	draw := func(seed uint64) (all []string) {
 		plan := Plan{Seed: seed, Planned: Coverage{"reply-lost": {"SENDING": 5}}}
 		for range 30 {
-			s := plan.Next(true)
+			s := plan.Next()
 			_, err := s.Scenario("schedule")
 			require.NoError(t, err)
 			body, err := json.Marshal(s)
@@ -49,9 +49,9 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: full()}
 	delete(plan.Planned["mail-service-killed"], "FAILED")
-	require.Empty(t, plan.Next(true).Faults, "a search begins without faults")
-	s := plan.Next(true)
-	require.Equal(t, []string{"rejected-for-now", "mail-service-killed"}, []string{s.Faults[0].Name, s.Faults[1].Name})
+	require.Empty(t, plan.Next().Faults, "a search begins without faults")
+	s := plan.Next()
+	require.Equal(t, []string{"rejected-451", "mail-service-killed"}, []string{s.Faults[0].Name, s.Faults[1].Name})
 	require.Zero(t, s.Marketing)
 }
 
@@ -60,7 +60,7 @@ func TestDrawnTimesAreSpread(t *testing.T) {
 	plan := Plan{Planned: full()}
 	var early, faults, pastLease, pauses, floods int
 	for range 1000 {
-		s := plan.Next(true)
+		s := plan.Next()
 		last := s.Customers[len(s.Customers)-1].At.D()
 		if s.Marketing == fullFlood {
 			floods++
@@ -84,22 +84,43 @@ func TestDrawnTimesAreSpread(t *testing.T) {
 	}
 	require.InDelta(t, 0.45, float64(early)/float64(faults), 0.05)
 	require.InDelta(t, 0.37, float64(pastLease)/float64(pauses), 0.15)
-	require.Positive(t, floods)
+	require.InDelta(t, 100, floods, 30)
 }
 
-func TestWithoutTimeForAFloodTheScheduleStaysTheSame(t *testing.T) {
+func TestEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 	t.Parallel()
-	with, without := Plan{Planned: full()}, Plan{Planned: full()}
-	for range 100 {
-		a, b := with.Next(true), without.Next(false)
-		if a.Marketing == fullFlood {
-			require.Equal(t, 500, b.Marketing)
-			require.Equal(t, a.Customers[9].ID, b.Customers[9].ID)
-			require.Equal(t, a.Faults[0].Name, b.Faults[0].Name)
-			continue
+	for _, monolith := range []bool{false, true} {
+		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(scenarios.ScheduledFaults(monolith))
+		for n := range len(fields(monolith)) {
+			_, err := plan.Next().Scenario("schedule")
+			require.NoError(t, err)
+			if n == faults {
+				require.Len(t, plan.Planned, faults)
+			}
 		}
-		require.Equal(t, a, b)
+		require.Empty(t, plan.Planned.empty(monolith))
 	}
+}
+
+// The email is lost only if the fault meets it, which a smaller schedule must not leave to chance.
+func TestShrinkingAimsTheFaultAtOneCustomer(t *testing.T) {
+	t.Parallel()
+	lost := found(verify.Fail, "nothing-lost")
+	lost.Findings[0].Key = "ticket:b2"
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+		if len(s.Faults) == 1 && s.Faults[0].Share == 0 && s.Faults[0].When == "" && s.Faults[0].After < s.Customers[0].At {
+			return lost, nil
+		}
+		return reports.Scenario{Verdict: verify.Pass}, nil
+	}}
+	const second = scenarios.Duration(time.Second)
+	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: scenarios.Schedule{
+		Customers: []scenarios.Booking{{ID: "b1", At: 4 * second}, {ID: "b2", At: 5 * second}},
+		Faults:    []scenarios.Scheduled{{Name: "reply-lost", After: 3 * second, When: "SENDING", Share: 0.3}},
+	}}, time.Minute, func(string) {})
+	require.NoError(t, err)
+	require.Equal(t, []scenarios.Booking{{ID: "b2", At: soonest}}, last.Schedule.Customers)
+	require.Equal(t, repeats, last.Failed)
 }
 
 func TestCoverageOfARun(t *testing.T) {

@@ -61,7 +61,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, tell
 
 // atOnce is how many runs of a schedule are made at a time.
 func (s *Search) atOnce(schedule scenarios.Schedule) int {
-	if schedule.Marketing == fullFlood {
+	if alone(schedule) {
 		return 1
 	}
 	return max(s.SideBySide, 1)
@@ -127,6 +127,9 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 		}
 	}
 	if named := namedCustomers(f); len(named) > 0 {
+		if len(s.Customers) > 1 || named[0].At > soonest {
+			all = append(all, aimedAt(named[0], s))
+		}
 		customers(named[:1])
 		customers(named)
 	}
@@ -151,6 +154,24 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 		})
 	}
 	return all
+}
+
+// soonest is when a customer comes after faults that begin at once.
+const soonest = scenarios.Duration(200 * time.Millisecond)
+
+// aimedAt returns the schedule with one customer, and without chance: each fault begins at once and
+// affects every email, and the process that it affects is the only one that sends.
+func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
+	b.At = soonest
+	s.Customers, s.Faults, s.OneSender = []scenarios.Booking{b}, slices.Clone(s.Faults), true
+	for i := range s.Faults {
+		f := &s.Faults[i]
+		f.After, f.Share = 0, 0
+		if scenarios.FaultNeeds(f.Name, scenarios.NeedsAttempt) || losesAnswer(f.Name) {
+			f.When = "" // it waits for the email by itself
+		}
+	}
+	return s
 }
 
 // namedCustomers are those whose emails the check has named.
