@@ -370,7 +370,7 @@ const (
 )
 
 // notTaken counts a message that was refused or not confirmed in time. The state that a
-// channel of the broker keeps about a quorum queue can be broken for good:
+// channel of the broker keeps about a quorum queue can be broken permanently:
 //   - It asks the queue once, at the first publish, of the leader that it knows, whether it
 //     takes messages. When that one has just died the channel refuses every later message.
 //   - Before RabbitMQ 4.1.5 a message can be lost between two nodes. The queue waits for it

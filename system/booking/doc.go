@@ -27,6 +27,5 @@
 // A recipient must not be empty, and is not checked further: the mail service finds
 // out whether an address is valid (AC5).
 //
-// Package booking imports contract and outbox, and must never import anything
-// that sends email.
+// Package booking must never import anything that sends email.
 package booking

@@ -13,12 +13,12 @@ import (
 // AskAgain lets an UNKNOWN email be sent once more under the same key: a receiver
 // that had it answers with the id of the first copy, one that had not takes it
 // now, and either way there is one. It is an attempt like each other, with a claim, so
-// that a cancel which comes meanwhile is honoured.
+// that a cancellation which comes meanwhile is honoured.
 //
 // lifetime is how long the receiver remembers a key, counted from the first
 // claim, less the time that an attempt may take (OB-09). It is refused, with Applied
 // false, for a key that is older, for a type without policy idempotent, for an email
-// that a cancel was asked for, that expired or whose campaign was stopped, and
+// that a cancellation was asked for, that expired or whose campaign was stopped, and
 // for another token than the row has.
 func (s *Store) AskAgain(ctx context.Context, id uuid.UUID, token int64, lifetime time.Duration) (Outcome, error) {
 	out, found, err := s.transition(ctx, sqlAskAgain, id, token, s.cfg.typesWith(Idempotent), lifetime)

@@ -21,7 +21,7 @@ type CancelRequest struct {
 	Recipient  string
 }
 
-// Cancelling is what a cancel found.
+// Cancelling is what a cancellation found.
 type Cancelling struct {
 	Row       Row
 	Tombstone bool // there was no row: one was left behind for a late confirmation
@@ -33,7 +33,7 @@ type Cancelling struct {
 // Cancel stops every email of the booking up to the request's generation. The
 // answer about the named key is in Row: CANCELLED, or SENT (too late), or
 // SENDING and UNKNOWN with CancelAsked, whose answer comes when the attempt's
-// outcome is recorded. A cancel that is older than the key's generation changes nothing.
+// outcome is recorded. A cancellation that is older than the key's generation changes nothing.
 // It may be repeated: Changed is then false and the row the same (C-09).
 func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error) {
 	if err := c.validate(); err != nil {

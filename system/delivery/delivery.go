@@ -139,7 +139,7 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("max attempts %d is below 1", c.MaxAttempts))
 	}
 	if len(c.RetryDelays) == 0 {
-		errs = append(errs, errors.New("no retry delay is given: a failed try would be repeated at once"))
+		errs = append(errs, errors.New("no retry delay is given: a failed attempt would be repeated at once"))
 	}
 	for i, d := range c.RetryDelays {
 		if d <= 0 {
@@ -409,7 +409,7 @@ func (s *Store) StampPublished(ctx context.Context, ids []uuid.UUID) error {
 		return nil
 	}
 	if _, err := s.db.Exec(ctx, sqlStampPublished, ids); err != nil {
-		return fmt.Errorf("stamp %d rows as published: %w", len(ids), err)
+		return fmt.Errorf("mark %d rows as published: %w", len(ids), err)
 	}
 	return nil
 }
@@ -459,7 +459,7 @@ type Refusal struct {
 
 // Transient records that the email was definitely not taken and may be later:
 // FAILED with its next_attempt_at, or the end when the attempts are used up or
-// a cancel was requested.
+// a cancellation was requested.
 func (s *Store) Transient(ctx context.Context, id uuid.UUID, token int64, r Refusal) (Outcome, error) {
 	var after *time.Duration
 	if r.RetryAfter > 0 {

@@ -72,26 +72,25 @@
 // # What it guarantees
 //
 // For a row whose workers check their lease before the final dot: at most one
-// copy under at-most-once; at most one for each key that the receiver deduplicates; at
+// copy under at-most-once; at most one for each key that the mail server deduplicates; at
 // most one more than there are unresolved attempts under at-least-once. No attempt starts
-// while an earlier one is on record as accepted. No attempt starts after a cancel
+// while an earlier one is on record as accepted. No attempt starts after a cancellation
 // is on record. SENT means a copy exists; DEAD, CANCELLED and EXPIRED mean that
 // none does and none will. No state is left without a way on, once someone
 // looks (a wake-up message, the sweeper, the reconciler).
 //
 // These are checked, for every policy, over all states that two workers, the
-// receiver, the sweeper and the reconciler can reach in any order
+// mail server, the sweeper and the reconciler can reach in any order
 // (search_test.go); each guard is shown to be needed by taking it away there
 // (two stand behind another guard, and are taken away together with it); and
 // the statements are compared with that model on a real Postgres
-// (differential_test.go). Where the table meets the clock of a lease, a takeover
-// after a restart or failover of the database and the sweeper's grace, store_test.go and
-// failover_test.go look.
+// (differential_test.go). store_test.go and failover_test.go test what depends on time:
+// leases, a takeover after a restart or failover of the database, and the sweeper's grace.
 //
 // A store may write each end of a booking's email as an event into an outbox
 // table, in the transition's own statement (events.go).
 //
-// Only the database's clock is used. Package delivery imports system/contract and
-// system/migrate and nothing else of this module; it knows neither brokers nor
+// Only the database's clock is used. Package delivery imports system/contract,
+// system/migrate, system/retry and nothing else of this module; it knows neither brokers nor
 // senders.
 package delivery

@@ -102,7 +102,7 @@ func (e *SendAgainRefused) Error() string {
 }
 
 var (
-	// sqlSendAgainLock orders a second sending against a cancel, which locks the
+	// sqlSendAgainLock orders a second sending against a cancellation, which locks the
 	// same row first: either the cancel is seen here, or it sees the new row.
 	sqlSendAgainLock = `-- send_again_lock
 SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`

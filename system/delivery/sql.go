@@ -393,7 +393,7 @@ FROM over WHERE n.id = over.id
 RETURNING ` + columns
 
 // sqlCancel: one statement for every state of the named key (C-07); an absent
-// one leaves a tombstone without an event id. A cancel that is older than the
+// one leaves a tombstone without an event id. A cancellation that is older than the
 // key's generation changes nothing.
 const sqlCancel = `-- cancel
 INSERT INTO notifications AS n
@@ -502,7 +502,7 @@ UPDATE notifications n SET
 WHERE n.id = $1 AND n.status = 'UNKNOWN'
 RETURNING ` + columns + `, ` + waitColumn
 
-// sqlProvenAbsent: UNKNOWN → CANCELLED if a cancel was requested, else PENDING
+// sqlProvenAbsent: UNKNOWN → CANCELLED if a cancellation was requested, else PENDING
 // with at least one more try. Only for the attempts that the proof covers: the
 // row may have been tried again, and be UNKNOWN again, since it was made.
 const sqlProvenAbsent = `-- proven_absent
@@ -534,7 +534,7 @@ WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2
 RETURNING ` + columns + `, ` + waitColumn
 
 // sqlOverdue counts a recovery of rows whose wake-up message is lost. The grace ($2)
-// doubles with each rescue, at most 1024-fold. The first message of a row with a
+// doubles with each recovery, at most 1024-fold. The first message of a row with a
 // send_after is published by way of scheduled.
 const sqlOverdue = `-- overdue
 WITH late AS (

@@ -61,7 +61,7 @@ func (s *Store) CountDue(ctx context.Context, t contract.MailType) (int64, error
 func (s *Store) Unstamped(ctx context.Context, olderThan time.Duration, limit int) ([]Row, error) {
 	rows, err := s.rows(ctx, sqlUnstamped, olderThan, limit)
 	if err != nil {
-		return nil, fmt.Errorf("unstamped dead rows: %w", err)
+		return nil, fmt.Errorf("list dead rows without a confirmed dead letter: %w", err)
 	}
 	return rows, nil
 }
@@ -79,7 +79,7 @@ func (s *Store) StampDLQ(ctx context.Context, rows []Row) error {
 		ids[i], versions[i] = r.ID, r.Version
 	}
 	if _, err := s.db.Exec(ctx, sqlStampDLQ, ids, versions); err != nil {
-		return fmt.Errorf("stamp %d dead rows: %w", len(rows), err)
+		return fmt.Errorf("mark the dead letters of %d rows as published: %w", len(rows), err)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (s *Store) DeleteAtRest(ctx context.Context, keep time.Duration, limit int)
 		return 0, fmt.Errorf("delete finished rows for %s: %w", keep, err)
 	}
 	if _, err := s.db.Exec(ctx, sqlDeleteCancels, keep, limit); err != nil {
-		return 0, fmt.Errorf("delete cancels older than %s: %w", keep, err)
+		return 0, fmt.Errorf("delete cancellations older than %s: %w", keep, err)
 	}
 	return tag.RowsAffected(), nil
 }

@@ -39,7 +39,7 @@ type EmailSender interface {
 	// of the request. If beforeCommit returns an error, or the deadline is over,
 	// Send closes the connection without them and returns a [TransientError].
 	Send(ctx context.Context, m Message, beforeCommit func() error) (providerID string, err error)
-	// Close ends idle connections and rejects further emails. Attempts under way
+	// Close ends idle connections and rejects further emails. Attempts in progress
 	// are finished.
 	Close() error
 }
@@ -129,7 +129,7 @@ func take[T any](ctx context.Context, free <-chan T) (place T, err error) {
 	return place, notTried(fmt.Errorf("no free connection: %w", ctx.Err()))
 }
 
-// stillTime looks at the clock itself: in a process that was stopped and woke up,
+// stillTime looks at the clock itself: in a process that was paused and resumed,
 // the timer of ctx may not have fired yet.
 func stillTime(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {

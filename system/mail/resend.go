@@ -82,7 +82,7 @@ func (c ResendConfig) validate() error {
 type ResendSender struct {
 	cfg       ResendConfig
 	url       string
-	agents    chan string // those of no request under way
+	agents    chan string // those of no request in progress
 	transport *http.Transport
 	closed    atomic.Bool
 }

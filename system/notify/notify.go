@@ -309,21 +309,21 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	if err != nil {
 		return nil, err
 	}
-	bulk, err := poolOf(ctx, cfg, " marketing", cfg.MarketingPool)
+	marketing, err := poolOf(ctx, cfg, " marketing", cfg.MarketingPool)
 	if err != nil {
 		pool.Close()
 		return nil, err
 	}
 	s := &service{
 		cfg: cfg, log: log, metrics: metrics.New(), pool: pool, store: delivery.New(pool, cfg.Delivery()),
-		marketingPool: bulk, marketingStore: delivery.New(bulk, cfg.Delivery()),
+		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()),
 	}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks([]string{contract.TicketConfirmation.Lane(), contract.Marketing.Lane()}, webhook.Results(), webhook.Events())
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
-	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", bulk.Stat))
+	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
 	s.publisher = amqp.NewPublisher(s.amqp("publisher"))
 	s.marketingPublisher = amqp.NewPublisher(s.amqp("marketing publisher"))
 	s.messages = wakeup.Publisher{Broker: s.publisher, Backoff: retry.Default(), Log: log, Count: s.metrics}
@@ -438,7 +438,7 @@ type laneSpec struct {
 	limit                         worker.Limiter // nil: none
 }
 
-// workers are the emails at work side by side.
+// workers are the emails sent in parallel.
 func (l laneSpec) workers() int { return l.consumers * l.parallel }
 
 // slowSends returns the places for slow attempts, at most limit: those that fill the

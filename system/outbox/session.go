@@ -267,7 +267,7 @@ func (s *session) unalerted(ctx context.Context) ([]Dead, error) {
 }
 
 func (s *session) alerted(ctx context.Context, d Dead) error {
-	return s.exec(ctx, "stamp the alert of "+d.EventID.String(), alertedSQL, d.ID)
+	return s.exec(ctx, "record the alert of "+d.EventID.String(), alertedSQL, d.ID)
 }
 
 // purge deletes one batch of published rows past their retention and reports how

@@ -113,7 +113,7 @@ func handler(server *httpserver.Server, s *booking.Service, reg *prometheus.Regi
 	booking.NewAPI(s, reg, log).Register(bookings)
 	mux := http.NewServeMux()
 	mux.Handle("/", server.Private(bookings))
-	// A database that is away must not hide what else there is to scrape.
+	// A database that is unavailable must not hide what else there is to scrape.
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { state(w, nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { state(w, ready(r.Context())) })

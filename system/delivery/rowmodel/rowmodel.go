@@ -347,7 +347,7 @@ func (m Model) CancelRow(r Row) (Row, bool) {
 	return r, true
 }
 
-// CancelOld: a cancel whose generation is below the key's.
+// CancelOld: a cancellation whose generation is below the key's.
 func (m Model) CancelOld(r Row) (Row, bool) {
 	if r.Status == Absent || m.on(CancelGeneration) {
 		return r, false

@@ -249,7 +249,7 @@ func (s Suite) stopped(t *testing.T) {
 	require.Zero(t, p.Copies("stopped"))
 }
 
-// A process that was stopped and woke up: the caller agrees, but the limit of
+// A process that was paused and resumed: the caller agrees, but the limit of
 // the send has passed meanwhile.
 func (s Suite) tooLate(t *testing.T) {
 	t.Parallel()

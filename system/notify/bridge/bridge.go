@@ -15,7 +15,7 @@
 //     (A2-12, TRAP-2-5, TRAP-2-6).
 //   - While a cancellation is parked, the emails of its booking wait ([Holds]).
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
-//     row and an alert instead of an email (A2-13, CASE-3). Cancels are never
+//     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
 //
 // It must not import package mail: only workers send.
@@ -409,7 +409,7 @@ const stampTries = 3
 func (b *Bridge) stamp(ctx context.Context, ids []uuid.UUID) error {
 	failures := 0
 	giveUp := func(error) bool { failures++; return failures == stampTries }
-	err := b.cfg.Retry.Do(ctx, "stamp rows", giveUp, func(ctx context.Context) error { return b.cfg.Store.StampPublished(ctx, ids) })
+	err := b.cfg.Retry.Do(ctx, "mark rows as published", giveUp, func(ctx context.Context) error { return b.cfg.Store.StampPublished(ctx, ids) })
 	if err != nil && ctx.Err() == nil {
 		b.cfg.Log.Warn("rows not marked as published, continuing", "rows", len(ids), "error", err)
 		return nil

@@ -96,8 +96,8 @@ type Config struct {
 	Log      *slog.Logger
 	// IsDataError names database errors that no repetition repairs. nil: none.
 	IsDataError func(error) bool
-	// Step bounds one step of one batch (insert, publish, stamp): a caller
-	// learns of a database or broker that is away for longer than that.
+	// Step bounds one step of one batch (insert, publish, mark): a caller
+	// learns of a database or broker that is unavailable for longer than that.
 	Step time.Duration
 	// Batch is the emails of one insert at most, default 100. Window is the batches in
 	// progress at once, default 2. A ticket waits behind them in the database and in the
@@ -299,7 +299,7 @@ func (in *intake) refuseStopped(ctx context.Context) error {
 	return err
 }
 
-// accept carries one batch: insert → publish → stamp.
+// accept carries one batch: insert → publish → mark as published.
 func (in *intake) accept(ctx context.Context, batch []Line) error {
 	if ctx.Err() != nil {
 		return ctx.Err() // another batch failed
@@ -319,7 +319,7 @@ func (in *intake) accept(ctx context.Context, batch []Line) error {
 		return err
 	}
 	failpoint.At(fpAfterPublish)
-	err = in.service.step(ctx, "stamp rows", func(ctx context.Context) error { return in.service.cfg.Store.StampPublished(ctx, ids) })
+	err = in.service.step(ctx, "mark rows as published", func(ctx context.Context) error { return in.service.cfg.Store.StampPublished(ctx, ids) })
 	if err != nil {
 		return err
 	}

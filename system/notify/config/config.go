@@ -1,8 +1,8 @@
-// Package config is everything that notifyd can be told, from the environment
+// Package config reads the configuration of notifyd from the environment
 // alone (M6-08, M6-14): each variable with its default and meaning in one
 // struct, from which [Load] reads it and [Describe] prints it.
 //
-// It guarantees that a wrong environment is told at once and whole: [Load]
+// It guarantees that all mistakes are reported together: [Load]
 // names every variable that is missing or wrong in one error, and refuses
 // combinations that would break a promise of the system (a lease that a send
 // outlives, a staleness bound beyond the retention of dedupe rows).
@@ -38,7 +38,7 @@ type Config struct {
 	// MarketingPool bounds what a campaign can take of the database at once.
 	MarketingPool int32 `env:"MARKETING_POOL" envDefault:"6" doc:"database connections of the marketing lane and of the intake of campaigns; they are its own, and it has no others"`
 	// StatementTimeout bounds every statement, on both sides of the wire.
-	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that answers later counts as away"`
+	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that answers later counts as unavailable"`
 
 	AMQPURLs       []string      `env:"AMQP_URLS,required,notEmpty" secret:"url" doc:"RabbitMQ nodes, separated by commas"`
 	ConfirmTimeout time.Duration `env:"CONFIRM_TIMEOUT" envDefault:"30s" doc:"wait for one publisher confirm; well above its p99 (TRAP-2-10)"`
@@ -66,10 +66,10 @@ type Config struct {
 	SMTPTLS      string `env:"SMTP_TLS" envDefault:"off" doc:"off; starttls, which refuses a server that does not offer it; or implicit, for port 465"`
 	MailFrom     string `env:"MAIL_FROM" envDefault:"tickets@example.test" doc:"sender address; its domain is the one of the Message-IDs"`
 
-	UnsubscribeURL string `env:"UNSUBSCRIBE_URL" doc:"where the receiver of a marketing mail unsubscribes, https (RFC 8058); ?key=<dedupe key> is added; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
+	UnsubscribeURL string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key> is added; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
 
-	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed try; each is a delay tier of its own (M6-04)"`
-	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"tries before a mail is DEAD; 0 means one more than there are delays"`
+	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue (M6-04)"`
+	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel (M6-03)"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
@@ -78,15 +78,15 @@ type Config struct {
 	// What a crash leaves in doubt, and the connections that the mail server must
 	// bear, are consumers × this.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
-	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket, M6-17), so that tickets find a machine that is not full; 0 means no limit"`
+	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket, M6-17), so that capacity is left for tickets; 0 means no limit"`
 	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once (OB-07); empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`
-	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"the same for marketing; an advertisement nobody misses must not come twice"`
+	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"the same for marketing; a missing advertisement is better than a duplicate"`
 
-	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one try up to the final dot, connection included (OB-02)"`
+	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included (OB-02)"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
-	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"tries of each lane that may wait for a slow mail server while their workers handle other emails, where half are taken, a quarter at most for one domain; each has an SMTP connection of its own"`
+	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; once half are in use, one domain gets a quarter at most; each has an SMTP connection of its own"`
 	Lease        time.Duration `env:"LEASE" envDefault:"45s" doc:"how long a claim holds a row"`
-	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and settling"`
+	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and recording the outcome"`
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
 
 	Sweeper         string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
@@ -100,12 +100,12 @@ type Config struct {
 	MailEventsTopic string `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"Kafka topic for the status of each booking's email; off: no events are published"`
 
 	Reconciler         string        `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
-	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" doc:"time between two rounds, and before the first try under the same key of a mail that is UNKNOWN"`
+	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" doc:"time between two rounds, and before the first new attempt of an UNKNOWN email under the same key"`
 	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: there is none, and no absence is ever proven"`
 	ServerSession      time.Duration `env:"SERVER_SESSION" envDefault:"10m" doc:"the mail server's own limit of a session: how long a session that its client left may still bring a copy"`
 	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
 
-	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for a mail leaves an EXPIRED row and an alert (A2-13); cancels are never stale"`
+	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert (A2-13); cancellations are never stale"`
 	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept; above the retention of the topic"`
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`

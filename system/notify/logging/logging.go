@@ -3,8 +3,8 @@
 //
 // It guarantees that whatever a caller logs, also the text of a server's reply
 // that quotes an address, comes out masked (M6-18, TRAP-M6-12). The values of
-// [Whole] are exempt: ids that look like addresses and are needed to follow a
-// mail from hop to hop (OB-13).
+// [Whole] are exempt: ids that look like addresses and are needed to follow an
+// email from hop to hop (OB-13).
 //
 // It must not import any other package of the system.
 package logging

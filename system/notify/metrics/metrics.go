@@ -63,8 +63,8 @@ func New() *Set {
 	s := &Set{Registry: prometheus.NewRegistry()}
 	s.deliveries = s.counter("deliveries_total", "messages handed to a worker", "lane", "redelivered")
 	s.claims = s.counter("claims_total", "claims by answer: won, settled, later", "lane", "answer")
-	s.sends = s.counter("sends_total", "tries by outcome", "lane", "outcome")
-	s.retries = s.counter("retry_publishes_total", "confirmed publishes to a delay tier", "tier")
+	s.sends = s.counter("sends_total", "attempts by outcome", "lane", "outcome")
+	s.retries = s.counter("retry_publishes_total", "confirmed publishes to a retry queue", "tier")
 	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue", "lane", "cause")
 	s.revived = s.counter("dead_letters_revived_total", "dead letters whose email was alive and was published again, by why they were there", "lane", "cause")
 	s.acks = s.counter("acks_total", "acks by whether the session of the delivery was still there", "lane", "result")
@@ -74,7 +74,7 @@ func New() *Set {
 	s.rescues = s.counter("sweeper_rescues_total", "emails recovered by the sweeper, by cause; without an outage there should be none", "cause")
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
 	s.webhooks = s.counter("webhooks_total", "requests of the mail provider by result: found, known, bounced, not-yet, ignored, refused, failed, conflict", "result")
-	s.reports = s.counter("provider_reports_total", "emails that the provider took and then told more of, each once by event: bounced, complained, failed, suppressed", "lane", "event")
+	s.reports = s.counter("provider_reports_total", "later reports of the provider about accepted emails, each once by event: bounced, complained, failed, suppressed", "lane", "event")
 	s.reconciled = s.counter("reconciled_total", "looks at an UNKNOWN email by result: found, absent, asked, open, moved-on, failed", "result")
 	s.waits = s.counter("dependency_waits_total", "failed calls to a dependency that are repeated", "duty")
 	s.panics = s.counter("panics_total", "panics that ended one message, request or round, by task", "task")
@@ -90,14 +90,14 @@ func New() *Set {
 		Namespace: "notifyd", Name: "mail_seconds", Help: "from the row of an email to SENT",
 		Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400},
 	}, []string{"lane"})
-	s.throttles = s.counter("throttles_total", "tries that the server put off without a refusal (429): they cost no attempt", "lane")
+	s.throttles = s.counter("throttles_total", "replies that asked the client to wait (429); they cost the email no attempt", "lane")
 	s.held = s.counter("rate_limit_wait_seconds_total", "time that workers waited for the lane's own token bucket", "lane")
 	s.amqp = s.counter("amqp_state_changes_total", "changes of a link's state: waiting, connected, lost, blocked, unblocked; connected beyond the first is a reconnect", "link", "state")
 	s.failures = s.counter("sample_failures_total", "samples that could not be taken; their gauges are absent meanwhile", "source")
 	s.postponed = s.counter("postponed_total", "claims that were given back because the mail server was slow for the recipient's domain", "lane")
 	s.lanePaused = s.gauge("lane_paused", "1 while the mail server rejects the sender or is unavailable", "lane")
 	s.slow = s.gauge("slow_sends", "attempts in progress that take long, so that their workers handle other emails", "lane")
-	s.inFlight = s.gauge("sends_in_flight", "tries that are being made", "lane")
+	s.inFlight = s.gauge("sends_in_flight", "attempts in progress", "lane")
 	s.connected = s.gauge("amqp_connected", "1 while a link has a session and is not blocked", "link")
 	s.limits = s.gauge("limit_seconds", "configured limits: lease, send_deadline", "limit")
 	s.sampled = map[string]*prometheus.GaugeVec{}

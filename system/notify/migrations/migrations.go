@@ -1,5 +1,5 @@
 // Package migrations holds the tables that belong to notifyd alone: what people
-// did about dead emails, and what the mail provider told of emails that it took.
+// did about dead emails, and what the mail provider reported about accepted emails.
 // Notifications and alerts are package delivery's.
 package migrations
 

@@ -3,21 +3,21 @@
 //
 //	email.sent, delivered, delivery_delayed,    the provider has a copy: UNKNOWN becomes SENT
 //	opened, clicked
-//	email.bounced, failed, suppressed           the same, EmailBounced is told, and the
+//	email.bounced, failed, suppressed           the same, EmailBounced is published, and the
 //	                                            reason is kept in table provider_reports
 //	email.complained                            the same without EmailBounced: it arrived
 //	any other event                             nothing
 //
 // What it guarantees:
 //
-//   - Nobody but the provider is heard: each request carries a signature over
+//   - Only the provider is accepted: each request carries a signature over
 //     its id, its time and its body (Svix; https://docs.svix.com/receiving/verifying-payloads/how-manual),
 //     and one that is older or newer than five minutes is refused.
 //   - A request is answered with 2xx only when what it says is durable. The
 //     provider repeats every other one; that is also how an event is put off
 //     that comes before the outcome of the attempt is known.
 //   - Duplicates and any order are harmless: SENT is final, and a bounce is one
-//     event and one report however often it is told.
+//     event and one report however often it arrives.
 //   - Absence is never concluded: an event that did not come proves nothing.
 //
 // It must not send emails, and must not import a mail client.
@@ -70,7 +70,7 @@ type Result string
 const (
 	Found   Result = "found"    // an email that was UNKNOWN is SENT
 	Known   Result = "known"    // it was SENT already
-	Bounced Result = "bounced"  // it came back: EmailBounced is told, if it was a booking's
+	Bounced Result = "bounced"  // it came back: EmailBounced is published, if it was a booking's
 	NotYet  Result = "not-yet"  // its attempt has not ended: the provider shall repeat it
 	Ignored Result = "ignored"  // no email of ours, or an event that says nothing
 	Refused Result = "refused"  // not signed by the provider, or too old
@@ -270,7 +270,7 @@ func (h *Handler) hear(ctx context.Context, w http.ResponseWriter, e event) {
 	case res == NotYet:
 		h.done(w, res, http.StatusServiceUnavailable, "webhook comes before the attempt has ended", at...)
 	default:
-		h.done(w, res, http.StatusOK, "webhook heard", at...)
+		h.done(w, res, http.StatusOK, "webhook accepted", at...)
 	}
 }
 

@@ -78,7 +78,7 @@ func (w *Worker) try(ctx context.Context, d *amqp.Delivery, row delivery.Row, he
 }
 
 // report tells the circuit breaker what the attempt says about the mail server. An
-// email that is rejected while the lane is stopped waits as long as the lane, and pays nothing.
+// email that is rejected while the lane is stopped waits as long as the lane, and loses no attempt.
 func (w *Worker) report(permit *permit, res *result) {
 	stopped := permit.report(res.server)
 	switch {
@@ -204,7 +204,7 @@ func (w *Worker) rendered(ctx context.Context, row delivery.Row) ([]byte, error)
 		return nil, fmt.Errorf("%w: %w", errTemplate, err)
 	}
 	var stored []byte
-	err = w.cfg.Retry.Do(ctx, "store rendered mail", notHeld, func(ctx context.Context) error {
+	err = w.cfg.Retry.Do(ctx, "store rendered email", notHeld, func(ctx context.Context) error {
 		var err error
 		stored, err = w.cfg.Store.StoreRendered(ctx, row.ID, row.Token, fresh)
 		return err

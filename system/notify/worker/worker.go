@@ -9,7 +9,7 @@
 //     successor message is confirmed. Order: record the outcome → publish → ack (AC3,
 //     TRAP-M6-9). A crash between two of them brings the delivery back, and the
 //     row says what is left to do.
-//   - Only the row decides. The message says which row to read.
+//   - The row is the source of truth. The message only says which row to read.
 //   - Every attempt sends the bytes that were stored at the first claim (OB-03).
 //   - The final dot is not sent once the lease is over, checked by the monotonic
 //     clock right before it (a process that was stopped and continued sent in
@@ -373,7 +373,7 @@ func (w *Worker) orphan(ctx context.Context, d *amqp.Delivery, id uuid.UUID) err
 	return w.deadLetter(ctx, d, alerts.MessageUndecodable, "notification/"+id.String(), "no row of this id")
 }
 
-// putAside makes a dead letter of a message that failed for its own sake. While its email
+// putAside makes a dead letter of a message that failed while others succeed. While its email
 // is still to be sent, [dlq.Syncer] replaces the dead letter by a new wake-up message.
 func (w *Worker) putAside(ctx context.Context, d *amqp.Delivery, cause error) error {
 	if _, ok := errors.AsType[*retry.Panic](cause); ok {
