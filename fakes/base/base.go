@@ -31,7 +31,7 @@ func New(e *script.Engine, h *script.Holds, l *ledger.Ledger, g *socket.Listener
 func (f *Fake) Addr() string { return f.listener.Addr().String() }
 
 // AddRule adds a rule behind the ones that are there and returns its id. It
-// strikes from the next event on, in tries that run too.
+// applies from the next event on, in attempts that run too.
 func (f *Fake) AddRule(r script.Rule) (string, error) { return f.engine.Add(r) }
 
 // RemoveRule takes a rule out; false when there is none of that id. Tries that

@@ -2,7 +2,7 @@
 // application: it compares a list of keys (or recipients), each of which should
 // have arrived once, with the ledger of a fake mail server.
 //
-// It imports nothing of this module but fakes/ledger.
+// It imports nothing of this module but fakes/ledger and fakes/visible.
 package compare
 
 import (
@@ -273,7 +273,7 @@ func (p *printer) mails(kind string, mails []Mail) {
 	for _, m := range mails {
 		p.f("%s  %s  copies %d, told %s\n    %s\n", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Told, ", "), "nothing"), m.Why)
 		for _, a := range m.Attempts {
-			p.f("    try %d by %s to %s: %s, %s%s\n", a.ID, cmp.Or(a.Client, "?"), cmp.Or(a.Recipient, "?"),
+			p.f("    attempt %d by %s to %s: %s, %s%s\n", a.ID, cmp.Or(a.Client, "?"), cmp.Or(a.Recipient, "?"),
 				keptOr(a), toldWhole(a), fault(a))
 		}
 	}

@@ -61,7 +61,7 @@ func TestEachKindOfEnd(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, r.Write(&out))
 	require.Contains(t, out.String(), "9 expected by key: 3 once, 3 lost, 3 duplicated (1 avoidable), 1 unexpected")
-	require.Contains(t, out.String(), `try 5 by w to duplicated@x: stored, told "250 ok"`)
+	require.Contains(t, out.String(), `attempt 5 by w to duplicated@x: stored, told "250 ok"`)
 	require.Contains(t, out.String(), "[stored:drop]")
 }
 
@@ -75,7 +75,7 @@ func TestASenderThatWasGoneReadNothing(t *testing.T) {
 	require.Equal(t, "sent again after the sender of a stored email was gone before its answer (avoidable, if nobody killed it)", r.Duplicated[0].Why)
 	var out strings.Builder
 	require.NoError(t, r.Write(&out))
-	require.Contains(t, out.String(), `try 1 by w to k@x: stored, gone when "250 ok" was written [stored:hold]`)
+	require.Contains(t, out.String(), `attempt 1 by w to k@x: stored, gone when "250 ok" was written [stored:hold]`)
 }
 
 func TestByRecipient(t *testing.T) {

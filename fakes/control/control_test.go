@@ -150,7 +150,7 @@ func TestRulesOverHTTP(t *testing.T) {
 		{`{"match":{"nth":"3-1"},"action":{"kind":"drop","stage":"a"}}`, "range", 400},
 		{`{"action":{"kind":"drop","stage":"z"}}`, "action.stage", 422},
 		{`{"action":{"kind":"dorp","stage":"a"}}`, "action.kind", 422},
-		{`{"action":{"kind":"hold","stage":"a"}}`, "cannot strike", 422},
+		{`{"action":{"kind":"hold","stage":"a"}}`, "is not possible", 422},
 		{`{"match":{"key":"k"},"action":{"kind":"drop","stage":"a"}}`, "headers were read", 422},
 		{`{"match":{"key":"["},"action":{"kind":"drop","stage":"b"}}`, "pattern", 422},
 		{`{"match":{"probability":2},"action":{"kind":"drop","stage":"b"}}`, "probability", 422},

@@ -46,7 +46,7 @@ func (b Builder) Limit(n int) Builder { b.r.Action.Limit = n; return b }
 // First matches the first n tries of each subject.
 func (b Builder) First(n int) Builder { b.r.Match.Nth = First(n); return b }
 
-// Times lets the rule strike n times in all, then heal.
+// Times lets the rule apply n times in all.
 func (b Builder) Times(n int) Builder { b.r.Count = n; return b }
 
 // Chance matches with a probability, drawn from the seed.

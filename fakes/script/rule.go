@@ -1,4 +1,4 @@
-// Package script decides, from rules and one seed, which fault strikes which
+// Package script decides, from rules and one seed, which fault affects which
 // event of a fake server. It knows no protocol: a server tells it at which
 // stage an event stands and what is known of the email, and carries out the
 // actions that come back.
@@ -7,7 +7,7 @@
 //
 //   - A draw depends only on the seed, the rule's id, the stage, the subject
 //     (the key where it is known, else the recipient, else the connection) and
-//     how often that subject was tried. Goroutine scheduling has no say, so the
+//     how often that subject was tried. Goroutine scheduling has no effect, so the
 //     same seed, rules and input give the same decisions.
 //
 // It imports nothing of this module.
@@ -85,12 +85,12 @@ type Rule struct {
 	ID     string `json:"id,omitempty"`
 	Match  Match  `json:"match"`
 	Action Action `json:"action"`
-	// Count is how often the rule strikes before it heals by itself; 0 means
+	// Count is how often the rule applies before it ends by itself; 0 means
 	// for ever.
 	Count int `json:"count,omitempty"`
 }
 
-// Match says which events a rule strikes. Every field that is set must fit;
+// Match says which events a rule affects. Every field that is set must fit;
 // an empty Match fits everything. Patterns are shell globs (path.Match),
 // compared without regard to case.
 type Match struct {
@@ -120,7 +120,7 @@ type Match struct {
 	Before Duration `json:"before,omitzero"`
 }
 
-// Action is what a rule does to what it strikes.
+// Action is what a rule does to what it affects.
 type Action struct {
 	Kind  Kind  `json:"kind"`
 	Stage Stage `json:"stage"`
@@ -301,7 +301,7 @@ func (v Vocabulary) Validate(r Rule) error {
 		return fmt.Errorf("action.kind %q is not known", a.Kind)
 	}
 	if !slices.Contains(stages, a.Stage) {
-		return fmt.Errorf("action.kind %q cannot strike at stage %q, only at %s", a.Kind, a.Stage, join(stages))
+		return fmt.Errorf("action.kind %q is not possible at stage %q, only at %s", a.Kind, a.Stage, join(stages))
 	}
 	if !slices.Contains(v.KeyKnownAt, a.Stage) && (r.Match.Key != "" || r.Match.MessageID != "" || len(r.Match.Header) > 0) {
 		return fmt.Errorf("match by key, message_id or header needs a stage at which the headers were read: %s, not %q", join(v.KeyKnownAt), a.Stage)

@@ -7,7 +7,7 @@ import (
 	"mailproof/fakes/script"
 )
 
-// The stages of a session, in order. A rule strikes when the stage begins:
+// The stages of a session, in order. A rule applies when the stage begins:
 // at StageMail the MAIL command was read and not yet answered, at StageDot the
 // final dot was read and nothing is stored yet, at StageStored the copy is kept
 // and not yet answered, at StageReplied the final answer was written.

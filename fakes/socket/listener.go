@@ -1,6 +1,6 @@
 // Package socket holds what every fake server needs of the operating system: a
 // listening socket that can be shut and opened again, the knowledge whether the
-// far end of a connection is gone, and a clock that nothing bends.
+// far end of a connection is gone, and a monotonic clock.
 //
 // It imports nothing of this module.
 package socket
