@@ -319,7 +319,7 @@ type Final struct {
 	Reported map[string]string `json:"reported,omitempty"`
 	// Logs are what stands in the logs of the system's processes up to here.
 	Logs []Log `json:"logs,omitempty"`
-	// Counters of the system under test: sweeper rescues by cause, deliveries,
+	// Counters of the system under test: sweeper recoveries by cause, deliveries,
 	// redeliveries …
 	Counters map[string]float64 `json:"counters,omitempty"`
 	// Counted is how many records the collectors themselves say that they took,

@@ -1,7 +1,8 @@
 // Package faults injects failures into Postgres, RabbitMQ, Kafka, the mail server
 // and the processes of the tested system, and removes them again. A fault is a
 // value with five methods; a new one is one file, one line in this comment, and
-// one line in the scenario that uses it.
+// an entry in Faults and FaultNames of the scenario that uses it. "make search" draws
+// only the faults of scheduledFaults in scenarios/schedule.go.
 //
 //	lose-250             lose250.go    the mail server stores the email, its 250 (an API's 200) is dropped, reset, never sent, or becomes a 502
 //	kill-while-held      killheld.go   SIGKILL of a process while the mail server holds its session at a chosen stage
@@ -15,7 +16,7 @@
 //	(named by MailRules) mailrules.go  the mail server rejects, stalls or disconnects some emails, each kind in its own way
 //	provider-throttles   mailrules.go  more than so many requests within a window are answered 429 with Retry-After
 //	mail-server-down     mailserver.go the mail server refuses connections
-//	(named by outage)    sequence.go   outages of servers and processes, one after the other (nodes.go, connections.go, clock.go, stopped.go)
+//	(named by outage)    sequence.go   outages of servers and processes, one after the other (nodes.go, connections.go, clock.go, process.go, stopped.go)
 //
 // Every fault has a witness: evidence, from outside the tested system, that it took
 // effect. A run that relied on a fault without one is invalid, not green.

@@ -26,7 +26,7 @@ const (
 )
 
 // ServerKilled is a server that gets SIGKILL, stays away for down, and is
-// started again on its data. refused shows from a client's side that it is away.
+// started again on its data. refused shows from a client's side that it is unavailable.
 func ServerKilled(title string, n infra.Node, down time.Duration, refused func(ctx context.Context) error) Outage {
 	return Outage{
 		Title: title, Target: n.Name(), Cleanup: n.Restart,
@@ -46,7 +46,7 @@ func ServerKilled(title string, n infra.Node, down time.Duration, refused func(c
 				return Witness{}, err
 			}
 			return Witness{
-				Text:  fmt.Sprintf("process %d got SIGKILL; a client was told %q; process %d serves since", pid, short(gone), n.PID()),
+				Text:  fmt.Sprintf("process %d got SIGKILL; a client received %q; process %d serves since", pid, short(gone), n.PID()),
 				Count: 1,
 			}, nil
 		},
@@ -187,7 +187,7 @@ func leaderLost(c Cluster, title, what string, meanwhile func(context.Context) e
 				return Witness{}, err
 			}
 			return Witness{
-				Text:  fmt.Sprintf("%s led %s and %s (process %d); a client of it was told %q; ", leader.Name(), c.Queue, what, pid, short(gone)),
+				Text:  fmt.Sprintf("%s led %s and %s (process %d); a client of it received %q; ", leader.Name(), c.Queue, what, pid, short(gone)),
 				Count: 1,
 			}, nil
 		},
@@ -264,7 +264,7 @@ func MajorityKilled(c Cluster, meanwhile func(ctx context.Context) error) Outage
 				return Witness{}, err
 			}
 			return Witness{
-				Text: fmt.Sprintf("%s and %s got SIGKILL; a client of %s, which was left alone, was told %q; all three serve since",
+				Text: fmt.Sprintf("%s and %s got SIGKILL; a client of %s, which was left alone, received %q; all three serve since",
 					dead[0].Name(), dead[1].Name(), last.Name(), short(aside)),
 				Count: len(dead),
 			}, nil

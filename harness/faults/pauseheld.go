@@ -19,7 +19,7 @@ const (
 	// the one that is stopped: its lease, and some wake-up messages that the broker gave
 	// to the stopped process.
 	takenWait = time.Minute
-	// endWait bounds the wait until a woken process has ended its session.
+	// endWait bounds the wait until a resumed process has ended its session.
 	endWait = 30 * time.Second
 	// finWait is how long the end of a connection over loopback may take to be
 	// seen.
@@ -48,7 +48,7 @@ type Pausable interface {
 // PauseWhileHeld stops a process with SIGSTOP while the mail server withholds
 // from one of its sessions the 354 that lets it send the email. The 354 is then
 // let go into the socket of the stopped process, another process takes the email
-// over and delivers it, and the first is woken: with nothing between it and the
+// over and delivers it, and the first is resumed: with nothing between it and the
 // final dot but its own look at the clock. No moment is left to chance.
 //
 // A client must say its process's name in EHLO, followed by a dot and the
@@ -61,7 +61,7 @@ type PauseWhileHeld struct {
 	gap    func() time.Duration
 }
 
-// wakening is one worker that was woken after its email had been delivered by
+// wakening is one worker that was resumed after its email had been delivered by
 // another.
 type wakening struct {
 	pid    int
@@ -115,7 +115,7 @@ func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
 	}
 	end, err := awaitRow(ctx, finished, endWait, func(a ledger.Attempt) bool { return a.ID == hold.Attempt })
 	if err != nil {
-		return false, fmt.Errorf("the session in which %s was woken has not ended: %w", p.victim.Name(), err)
+		return false, fmt.Errorf("the session in which %s was resumed has not ended: %w", p.victim.Name(), err)
 	}
 	w.dotted = end.DotAt > 0
 	p.add(w)
@@ -231,7 +231,7 @@ func (p *PauseWhileHeld) Witness(context.Context) (Witness, error) {
 		}
 	}
 	return Witness{
-		Text: fmt.Sprintf("%d times a worker of %s (process ids %v) was woken with the 354 before it, after up to %.1f s, when another process had delivered its email; %d of them sent it all the same",
+		Text: fmt.Sprintf("%d times a worker of %s (process ids %v) was resumed with the 354 still unread, after up to %.1f s, when another process had delivered its email; %d of them sent it all the same",
 			len(seen), p.target, slices.Sorted(maps.Keys(pids)), longest.Seconds(), dotted),
 		Count: len(seen), Keys: sortedKeys(keys),
 	}, nil

@@ -42,7 +42,7 @@ type CampaignRequest struct {
 func (p *Pipeline) CampaignWhy(ctx context.Context, c CampaignRequest) (CampaignResult, evidence.OpOutcome, error) {
 	addr := p.mailService(c.Process)
 	if addr == "" {
-		return CampaignResult{}, evidence.OpFail, errors.New("no mail process listens")
+		return CampaignResult{}, evidence.OpFail, errors.New("no process of the mail service listens")
 	}
 	body, writer := io.Pipe()
 	written := make(chan struct{})
@@ -136,7 +136,7 @@ func (p *Pipeline) StopCampaign(ctx context.Context, id string) evidence.OpOutco
 func (p *Pipeline) CampaignTotal(ctx context.Context, id string) (int, error) {
 	addr := p.mailService("")
 	if addr == "" {
-		return 0, errors.New("no mail process listens")
+		return 0, errors.New("no process of the mail service listens")
 	}
 	var c struct{ Total int }
 	err := CallJSON(ctx, streaming(), http.MethodGet, "http://"+addr+"/campaigns/"+url.PathEscape(id), nil, nil, &c)

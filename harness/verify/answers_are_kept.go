@@ -6,7 +6,7 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// answersAreKept leaves out bookings whose last change is unknown: a cancel
+// answersAreKept leaves out bookings whose last change is unknown: a cancellation
 // was on its way together with another operation, or one of them had no answer.
 var answersAreKept = rule{
 	name:      "answers-are-kept",

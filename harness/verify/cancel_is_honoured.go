@@ -12,7 +12,7 @@ const cancelBound = 20 * time.Second
 
 var cancelIsHonoured = rule{
 	name:      "cancel-is-honoured",
-	statement: "Once a cancel is committed in the mail service, no further try begins; an email whose cancel stands before its confirmation on the topic is never tried; what an acknowledged cancel found unsent ends CANCELLED, or stays UNKNOWN and remembers it. Unless a fault delays the cancel, no try begins more than 20 s after it was acknowledged; beside n other variants of the run, n+1 times as long.",
+	statement: "No attempt begins after the mail service has committed a cancellation. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged; beside n other variants of the run, n+1 times as long.",
 	needs:     needsWAL,
 	rare:      true, // whether anybody cancelled is the schedule's to say
 	check: func(e *Evidence, r *report) {

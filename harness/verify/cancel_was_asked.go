@@ -9,7 +9,7 @@ import (
 
 var cancelWasAsked = rule{
 	name:      "cancel-was-asked",
-	statement: "A row is marked as cancelling, or becomes CANCELLED, only after somebody has called a cancel of this email, of its booking or of its campaign.",
+	statement: "A row is marked as cancelling, or becomes CANCELLED, only after somebody has requested the cancellation of this email, of its booking or of its campaign.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		cancels := map[string][]*evidence.Op{} // by booking
@@ -37,8 +37,8 @@ var cancelWasAsked = rule{
 	},
 }
 
-// cancelAskedAt is the earliest time at which a cancel can have concerned the
-// email, math.MaxInt64 if none can. A cancel that was answered before the email
+// cancelAskedAt is the earliest time at which a cancellation can have concerned the
+// email, math.MaxInt64 if none can. A cancellation that was answered before the email
 // was asked for was about an older one of the same booking.
 func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int64 {
 	asked := m.firstCancel()

@@ -30,7 +30,7 @@ type Outcome struct {
 func Checkers() []Checker {
 	return []Checker{
 		wellFormedHistory, assurance,
-		nothingLost, enoughDelivered, atMostOne, noNeedlessSend, noPhantom,
+		nothingLost, enoughDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,

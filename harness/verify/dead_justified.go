@@ -12,7 +12,7 @@ var deadJustified = rule{
 	rare:      true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			// A cancel leaves the letter of an email that had died where it is.
+			// A cancellation leaves the dead letter of an email that had died where it is.
 			buried := m.State() == dead || m.State() == cancelled && m.deaths() > 0
 			if m.Letters > 0 && !buried && !e.waiting(m) {
 				r.breach(m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.Letters, m.State())

@@ -14,7 +14,7 @@ const dotTolerance = time.Second
 
 // It evaluates what duplicates-explained must excuse: under policy at-least-once a copy of a worker
 // that was stopped past its lease counts as justified, whether or not it looked
-// at its clock when it woke.
+// at its clock when it was resumed.
 //
 // What it does not see: a worker that lost its lease before it began the attempt.
 // The newest claim is then another's, and the dot is held to that one's lease;
@@ -23,7 +23,7 @@ const dotTolerance = time.Second
 // two (microseconds) is found here, and is no fault of the system.
 var dotWithinLease = rule{
 	name:      "dot-within-lease",
-	statement: "No worker sends the final dot before its claim is committed or after its row was settled, nor after its lease is over: the email may be another's, or nobody's any more.",
+	statement: "No worker sends the final dot before its claim is committed or after its row was settled, nor after its lease is over, because another worker may own the email by then.",
 	needs:     needsWAL,
 	rare:      true, // no attempt reaches the dot while a server rejects every recipient
 	check: func(e *Evidence, r *report) {
@@ -54,7 +54,7 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 	r.looked(1)
 	claim := m.claimOf(a)
 	if claim == nil {
-		r.breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancel or a second worker would not have seen it", a.ID, a.Client)
+		r.breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancellation or a second worker would not have seen it", a.ID, a.Client)
 		return
 	}
 	until, err := e.leaseEnd(claim)

@@ -2,9 +2,9 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var atMostOne = rule{
+var duplicatesExplained = rule{
 	name:      "duplicates-explained",
-	statement: "No customer gets an email twice. Only plain SMTP under policy at-least-once may leave an extra copy, and each needs an earlier attempt whose outcome could not be known or written down.",
+	statement: "No customer gets an email twice. Only plain SMTP under policy at-least-once may leave a duplicate, and each needs an earlier attempt whose outcome could not be known or recorded.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			copies := m.Copies()
@@ -42,7 +42,7 @@ func (e *Evidence) overtaken(m *Mail, a *evidence.Attempt) string {
 		return name + " was killed before the server read its dot"
 	}
 	if name, s := e.stopped(m, a); name != "" && s.to <= a.DotAt+sameInstant {
-		return name + " was stopped past its lease and woke"
+		return name + " was paused past its lease and resumed"
 	}
 	return ""
 }

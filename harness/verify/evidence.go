@@ -33,7 +33,7 @@ type Evidence struct {
 	replyDeadline time.Duration     // 0: part of sendDeadline
 	staleAfter    time.Duration     // 0: not known
 	recordTime    int64             // see timeToRecord
-	lastRest      int64             // when the last email came to rest
+	lastRest      int64             // when the last email finished
 }
 
 // Mail is what is known of one dedupe key.
@@ -286,7 +286,7 @@ func (m *Mail) State() string {
 	return m.Rows[0].State
 }
 
-// asks says whether an operation asks for an email; a cancel does not.
+// asks says whether an operation asks for an email; a cancellation does not.
 func asks(o *evidence.Op) bool {
 	return o.Name != "cancel" && o.Name != "replay" && o.Name != "stop" && o.Name != "ask" && o.Name != refusal
 }
@@ -313,7 +313,7 @@ func (m *Mail) Asked() evidence.OpOutcome {
 // Confirmed reports an acknowledged request for this email.
 func (m *Mail) Confirmed() bool { return m.Asked() == evidence.OpOK }
 
-// MayBeCancelled reports a cancel that happened or may have, of the email or of
+// MayBeCancelled reports a cancellation that happened or may have, of the email or of
 // its whole campaign.
 func (m *Mail) MayBeCancelled() bool {
 	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
@@ -451,7 +451,7 @@ func (e *Evidence) hasWAL() bool {
 	return slices.ContainsFunc(e.Changes, func(c evidence.Change) bool { return c.Table == e.Columns.Mails.Table })
 }
 
-// waiting reports that the email had not come to rest when the run ended;
+// waiting reports that the email had not finished when the run ended;
 // checker quiesced evaluates that.
 func (e *Evidence) waiting(m *Mail) bool {
 	if e.Final != nil && e.Final.Pending[m.Key] != "" {

@@ -4,12 +4,12 @@ import "time"
 
 var expiryIsHonoured = rule{
 	name:      "expiry-is-honoured",
-	statement: "An email whose time is over (expires_at) is claimed by nobody any more: what is stale is not sent (OB-11, CASE-2).",
+	statement: "No worker claims an email after its expires_at, so an expired email is not sent (OB-11, CASE-2).",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		column := e.Columns.Mails.ExpiresAt
 		if column == "" {
-			r.skip("the system's rows say nothing of when an email is not worth sending any more")
+			r.skip("the system's rows do not say when an email expires")
 			return
 		}
 		e.mails(func(m *Mail) {

@@ -595,7 +595,7 @@ func goldens() []golden {
 			m.delivered()
 			m.w.mail("b2").confirmed()
 		})},
-		{invariant: "quiesced", name: "backlog is drained", mode: hold, verdict: verify.Undecided, text: "while others come to rest", build: one(func(m *mail) {
+		{invariant: "quiesced", name: "backlog is drained", mode: hold, verdict: verify.Undecided, text: "while others finish", build: one(func(m *mail) {
 			m.confirmed()
 			m.w.pass(time.Minute)
 			m.w.mail("b2").delivered()

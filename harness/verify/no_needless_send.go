@@ -11,7 +11,7 @@ import (
 // mail ten times.
 var noNeedlessSend = rule{
 	name:      "no-needless-send",
-	statement: "An email is handed over again only when the outcome of every earlier attempt was a refusal, or could not be known or written down; copies that the receiver dropped count too.",
+	statement: "An email is handed over again only when the outcome of every earlier attempt was a refusal, or could not be known or recorded. Duplicates that the mail server dropped count too.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			var dots []*evidence.Attempt

@@ -2,7 +2,7 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var noPhantom = rule{
+var noUnrequestedEmail = rule{
 	name:      "no-unrequested-email",
 	statement: "Every copy belongs to an email that was asked for; what definitely failed sends nothing.",
 	check: func(e *Evidence, r *report) {

@@ -98,7 +98,7 @@ func (e *Evidence) cancelledUnasked(m *Mail) bool {
 
 // refusedFrom is the least size in bytes of an event that the broker refuses for
 // its own sake: message.max.bytes of Kafka, 1 MiB and 12 as it comes, less what a
-// record costs beside its value. A broker that is away refuses nothing; a relay
+// record costs beside its value. A broker that is unavailable refuses nothing; a relay
 // that gives events up for that has lost them, whatever it tells.
 const refusedFrom = 1000 << 10
 

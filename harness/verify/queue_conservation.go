@@ -8,7 +8,7 @@ import (
 
 var queueConservation = rule{
 	name:      "queue-conservation",
-	statement: "At rest every queue is empty but the dead-letter queue, which holds the dead emails.",
+	statement: "When the system is idle, every queue is empty but the dead-letter queue, which holds the dead emails.",
 	needs:     needsQueues,
 	check: func(e *Evidence, r *report) {
 		for i := range e.Final.Queues {
@@ -26,7 +26,7 @@ func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
 		return
 	}
 	if len(e.Final.Pending) > 0 {
-		return // quiesced evaluates a run that did not come to rest
+		return // quiesced evaluates a run that did not become idle
 	}
 	// messages alone shows what at-least-once dead-lettering holds back: it is
 	// neither ready nor unacked.

@@ -29,7 +29,7 @@ func checkQuiesced(e *Evidence, r *report) {
 	})
 }
 
-// unrest says what became of an email that had not come to rest at the bound.
+// unrest says what became of an email that had not finished at the bound.
 type unrest struct {
 	stalled bool // nothing moves it any more
 	why     string
@@ -51,7 +51,7 @@ func (e *Evidence) unrest(m *Mail) unrest {
 	case last >= quiet:
 		return unrest{false, "still moving at the bound: " + why}
 	case e.drainedSince(quiet):
-		return unrest{false, "still waiting at the bound while others come to rest: " + why}
+		return unrest{false, "still waiting at the time limit while others finish: " + why}
 	default:
 		return unrest{true, fmt.Sprintf("stalled for %d ms at the bound: %s", (bound-last)/1e6, why)}
 	}
@@ -83,11 +83,11 @@ func (e *Evidence) lastSign(m *Mail) int64 {
 	return last
 }
 
-// drainedSince reports that some email came to rest after since: a backlog is
+// drainedSince reports that some email finished after since: a backlog is
 // being worked off.
 func (e *Evidence) drainedSince(since int64) bool { return e.lastRest >= since }
 
-// latestRest is when the last email came to rest. An email that loops for ever
+// latestRest is when the last email finished. An email that loops for ever
 // does not count.
 func (e *Evidence) latestRest() int64 {
 	var latest int64

@@ -18,7 +18,7 @@ var reportedStatusIsTrue = rule{
 	statement: "What the booking service says of an email is true: sent, or too late to cancel, if the customer has it; cancelled or failed if it will not come; pending while its outcome is unknown (C-12).",
 	check: func(e *Evidence, r *report) {
 		if e.Final.Reported == nil {
-			r.skip("what customers are told was not recorded")
+			r.skip("the reported status was not recorded")
 			return
 		}
 		e.mails(func(m *Mail) {

@@ -57,7 +57,7 @@ func checkClaim(e *Evidence, m *Mail, mv *Move, r *report) {
 
 // checkOneTransaction finds a claim that was settled in its own transaction: what
 // was sent in between was sent under a claim that nobody else could see, with the
-// row locked against a cancel (TRAP-1-4).
+// row locked against a cancellation (TRAP-1-4).
 func checkOneTransaction(m *Mail, i int, r *report) {
 	if i == 0 || m.Moves[i].From != stSending {
 		return

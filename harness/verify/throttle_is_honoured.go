@@ -9,7 +9,7 @@ import (
 
 var throttleIsHonoured = rule{
 	name: "throttle-is-honoured",
-	statement: "A receiver that asks to come again later (Retry-After) is heeded: its email is not tried before that, nor put off for much longer. " +
+	statement: "If the mail server asks to wait (Retry-After), the email's next attempt begins neither earlier nor much later. " +
 		"After HTTP 429 the whole client waits and begins no other email; and the attempt costs the email none of its attempts (OB-10).",
 	needs: needsWAL,
 	check: func(e *Evidence, r *report) {

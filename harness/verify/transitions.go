@@ -35,7 +35,7 @@ var legalTransitions = rule{
 
 var terminalIsFinal = rule{
 	name:      "terminal-is-final",
-	statement: "SENT, CANCELLED and EXPIRED are never left; DEAD only by a replay, which must not undo a cancel, or by a cancel; no unfinished row is deleted.",
+	statement: "SENT, CANCELLED and EXPIRED are never left; DEAD only by a replay, which must not undo a cancellation, or by a cancellation; no unfinished row is deleted.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
@@ -65,7 +65,7 @@ func checkFinal(e *Evidence, m *Mail, mv *Move, r *report) {
 		if mv.To == stPending && isTrue(mv.Before[e.Columns.Mails.CancelAsked]) {
 			r.breach(m.Key, "a replay of an email whose cancel was asked for (commit %d)", mv.Order)
 		} else if mv.To != stPending && mv.To != stCancelled {
-			r.breach(m.Key, "DEAD → %s, only a replay or a cancel leaves DEAD (commit %d)", mv.To, mv.Order)
+			r.breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", mv.To, mv.Order)
 		}
 	}
 }

@@ -343,7 +343,7 @@ func (e *Evidence) struckBeforeSettled(m *Mail, a *evidence.Attempt, until int64
 }
 
 // recordedBy is when the outcome of an attempt must have been recorded: no process writes
-// while it is paused or the database is away.
+// while it is paused or the database is unavailable.
 func (e *Evidence) recordedBy(a *evidence.Attempt) int64 {
 	by := a.To + e.recordTime
 	for before := int64(0); before != by; {

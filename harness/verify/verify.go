@@ -1,6 +1,10 @@
 // Package verify evaluates a history. Each invariant is a named checker with
 // golden good and bad histories; nothing here asks the running system.
 //
+// [Checkers] lists the checks. To add one, copy a file such as one_row_per_key.go, and
+// add the check to [Checkers]. Add a history that fails it to golden_test.go. A run
+// uses the check if its scenario names it: see everyEmail in scenarios/scenario.go.
+//
 // Package verify knows only package evidence.
 package verify
 
@@ -11,7 +15,7 @@ type Verdict string
 const (
 	Pass         Verdict = "pass"
 	SkippedRun   Verdict = "skipped"       // with a reason
-	Invalid      Verdict = "invalid"       // no traffic, no witness, a floor missed
+	Invalid      Verdict = "invalid"       // no traffic, no witness, a minimum missed
 	Undecided    Verdict = "undecided"     // still moving at the bound
 	HarnessError Verdict = "harness-error" // the harness itself failed
 	Fail         Verdict = "fail"

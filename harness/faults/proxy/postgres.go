@@ -38,7 +38,7 @@ type postgresSession struct {
 
 	mu      sync.Mutex
 	waiting []*execution // in the order in which answers will come
-	failed  bool         // the series under way had an error
+	failed  bool         // the series in progress had an error
 }
 
 // execution is a piece of work that the client has asked for.
@@ -230,7 +230,7 @@ func tagOf(body []byte) string {
 	return string(m.CommandTag)
 }
 
-// holding reports whether the series under way has an answer to lose.
+// holding reports whether the series in progress has an answer to lose.
 func (s *postgresSession) holding() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -222,10 +222,10 @@ type Loss struct {
 	seen  int // executions that matched
 	lost  int
 	tags  map[string]int // what the server had answered
-	armed int            // executions under way whose answer shall be lost
+	armed int            // executions in progress whose answer shall be lost
 }
 
-// LoseAnswers gives an order; several may stand side by side.
+// LoseAnswers gives an order; several may be active at once.
 func (p *Proxy) LoseAnswers(o Order) *Loss {
 	o.Count, o.Every = max(1, o.Count), max(1, o.Every)
 	l := &Loss{order: o, done: make(chan struct{}), tags: map[string]int{}}
@@ -235,7 +235,7 @@ func (p *Proxy) LoseAnswers(o Order) *Loss {
 	return l
 }
 
-// Cancel ends an order; answers under way still get lost.
+// Cancel ends an order; answers in progress still get lost.
 func (p *Proxy) Cancel(l *Loss) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
