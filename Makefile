@@ -20,7 +20,7 @@ CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEE
 .PHONY: help deps build test lint fmt chaos chaos-all gate bench mutants crash-table fuzz search engines plans clients sdks clean
 
 help: ## show this text
-	@echo "mailproof: proves from evidence that no mail is lost and none is delivered twice"
+	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
 	@echo
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@echo
@@ -85,7 +85,7 @@ bench: build ## measure the system beside its baselines; writes docs/benchmarks/
 	@$(BIN)/mailproof setup
 	@$(BIN)/mailproof bench $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-crash-table: build ## kill and stop the system at every boundary; writes docs/crash-table.md
+crash-table: build ## kill and pause a process at each crash point; writes docs/crash-table.md
 	@$(BIN)/mailproof setup
 	@$(BIN)/mailproof crash-table --write docs/crash-table.md $(if $(SEED),--seed $(SEED)) $(ARGS)
 

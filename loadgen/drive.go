@@ -14,11 +14,11 @@ import (
 const DefaultInFlight = 512
 
 // Driver makes arrivals at their intended times. Several schedules may be driven
-// side by side or one after the other; the tally is of them all.
+// in parallel or one after the other; the tally is of them all.
 type Driver struct {
 	// Clock gives monotonic nanoseconds, the time base of intended times.
 	Clock func() int64
-	// InFlight bounds the operations at work side by side; 0 means
+	// InFlight bounds the operations in progress at once; 0 means
 	// [DefaultInFlight]. An arrival that finds them all busy is not made: to wait
 	// for a free one would hide the very stall that the latency should show.
 	InFlight int

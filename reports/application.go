@@ -62,7 +62,7 @@ func (a Application) Headline() string {
 	case verify.SkippedRun:
 		return "Nothing failed, but some faults could not be injected."
 	}
-	return "Not every fault could be judged."
+	return "Not every fault could be evaluated."
 }
 
 // WorstFirst lists the faults that did not pass before the others.

@@ -71,7 +71,7 @@ func headline(s Summary) string {
 	case verify.Invalid:
 		return "This run proves nothing: it had too little traffic, or a fault without a witness."
 	case verify.Undecided:
-		return "The system had not come to rest when the time was up: neither kept nor broken."
+		return "The system was still busy at the time limit, so the run neither passed nor failed."
 	case verify.HarnessError:
 		return "The harness itself failed; what it says about the system is not to be trusted."
 	default:

@@ -30,7 +30,7 @@ func cancelRaces() Scenario {
 		Expect:     60 * time.Second,
 		Adjust: func(p *Plan, r *rand.Rand) {
 			for i := range p.DuringFaults {
-				if kind := i % 5; kind < 2 { // slow to be accepted, slow to be rejected for now
+				if kind := i % 5; kind < 2 { // slow to be accepted, slow to be rejected temporarily
 					p.DuringFaults[i].Recipient = fmt.Sprintf("%s%04d@customers.test", []string{"slow", "refused"}[kind], i+1)
 				}
 				if i%5 != 4 { // the others only book

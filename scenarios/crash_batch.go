@@ -131,7 +131,7 @@ func (p *batch) keys() []string {
 	return keys
 }
 
-// each does it for all customers side by side.
+// each does it for all customers in parallel.
 func (p *batch) each(ctx context.Context, do func(context.Context, Booking) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, b := range p.customers {

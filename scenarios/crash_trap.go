@@ -57,7 +57,7 @@ func (s *crashCase) armBuild(victim targets.Process, passage int) (trap, error) 
 				return "", err
 			}
 			if hit.Point != s.point.Name || hit.Action != action {
-				return "", fmt.Errorf("armed for %s at %s, and heard of %s", action, s.point.Name, hit)
+				return "", fmt.Errorf("armed for %s at %s, but the process reported %s", action, s.point.Name, hit)
 			}
 			return hit.String(), nil
 		},

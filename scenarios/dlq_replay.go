@@ -32,7 +32,7 @@ func dlqReplay() Scenario {
 		Expect:     70 * time.Second,
 	}
 	s.System.MaxAttempts, s.System.RetryDelays = 2, []time.Duration{time.Second}
-	// A letter that a worker wrote while its email was being replayed, or that
+	// A dead letter that a worker wrote while its email was being replayed, or that
 	// one replay held while the next one looked, is cleared by the service.
 	s.System.LettersEvery = time.Second
 	s.Faults = func(env *Env) []faults.Fault { return []faults.Fault{newReplays(env)} }

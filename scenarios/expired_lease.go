@@ -39,10 +39,10 @@ func expiredLease() Scenario {
 	// The stopped process keeps its message: only the sweeper hands its emails to
 	// the other one. Half of its wake-up messages go to the stopped process too (whose
 	// consumers have room until the broker misses their heartbeats, after 10 s), so
-	// it rings soon and often. Each rescue here is explained by a stop.
+	// it runs early and often. Each recovery here is explained by a stop.
 	s.System.SweepEvery, s.System.SweepGrace = 250*time.Millisecond, 200*time.Millisecond
 	s.Faults = func(env *Env) []faults.Fault {
-		// Asleep for so long past the lease that a late dot cannot be taken for one
+		// Paused for so long past the lease that a late dot cannot be taken for one
 		// that was slow on a busy machine.
 		asleep := s.System.Lease + 2*time.Second
 		return []faults.Fault{faults.NewPauseWhileHeld(env.Mail, env.Sender(), resumes, asleep,

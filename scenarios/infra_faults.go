@@ -186,12 +186,12 @@ func measureRecovery(c *checking) {
 		}
 		if strings.Contains(counter, "rescue") && n > 0 {
 			rescued += n
-			c.measure("rescued: "+counter, n, "", "")
+			c.measure("recovered: "+counter, n, "", "")
 		}
 	}
 	c.measure("events in the topic more than once", float64(topicRepeats(c.History)), "", "published again since an answer did not come")
 	c.measure("redeliveries", again, "", "marked as such by the broker")
-	c.measure("rescued by the sweeper", rescued, "", "")
+	c.measure("recovered by the sweeper", rescued, "", "")
 }
 
 // topicRepeats counts the records of the topic that repeat an event.

@@ -68,7 +68,7 @@ type InfraLauncher struct {
 	overlay  string
 	binDir   string // of binaries built for this run; "" when they lay beside the program
 	env      map[string]string
-	opened   *atomic.Int64 // variants so far, for their names; they may be opened side by side
+	opened   *atomic.Int64 // variants so far, for their names; they may be opened in parallel
 	watched  *atomic.Int32 // variants that run now
 	borrowed bool          // the servers belong to another launcher
 }

@@ -93,7 +93,7 @@ func marketingFlood() Scenario {
 	return s
 }
 
-// flooding is the campaign, as a fault: it strikes the tickets. It is over some time after the
+// flooding is the campaign, as a fault: it affects the tickets. It is over some time after the
 // hand-over.
 type flooding struct {
 	*marketing

@@ -144,10 +144,10 @@ func (h *hooking) Witness(ctx context.Context) (faults.Witness, error) {
 		return faults.Witness{}, fmt.Errorf("of the UNKNOWN emails %v were settled by a webhook, %v by the list: each must happen", told, listed)
 	}
 	if lost == 0 || heard == 0 || refused == 0 {
-		return faults.Witness{}, fmt.Errorf("of the webhooks %d were lost, %d heard, %d refused as forged: each must happen", lost, heard, refused)
+		return faults.Witness{}, fmt.Errorf("of the webhooks %d were lost, %d accepted, %d refused as forged: each must happen", lost, heard, refused)
 	}
 	return faults.Witness{
-		Text: fmt.Sprintf("%d webhooks were lost, %d heard, %d refused as forged; UNKNOWN emails settled by a webhook %v, by the list %v; %d emails came back",
+		Text: fmt.Sprintf("%d webhooks were lost, %d accepted, %d refused as forged; UNKNOWN emails settled by a webhook %v, by the list %v; %d emails came back",
 			lost, heard, refused, told, listed, len(h.back)),
 		Count: lost, Keys: keys,
 	}, nil

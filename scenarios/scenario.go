@@ -34,7 +34,7 @@ import (
 
 // Scenario is one way to break the system, under one or more policies.
 type Scenario struct {
-	Name  string // "lost-reply", the id in the requirements
+	Name  string // as on the command line: "lost-reply"
 	Title string // one line for people
 	// Seed draws the workload and the faults; 0: the runner's seed does.
 	Seed uint64
@@ -68,7 +68,7 @@ type Scenario struct {
 	FaultTimeout time.Duration
 	// OnDemand leaves the scenario out of a run that names none.
 	OnDemand bool
-	// Quiesce bounds the wait for the system to come to rest; 0 means 60 s.
+	// Quiesce bounds the wait for the system to become idle; 0 means 60 s.
 	Quiesce time.Duration
 	// Expect is how long a variant takes on two cores, for the time left.
 	Expect time.Duration
@@ -129,7 +129,7 @@ type System struct {
 	// SweepGrace is how long a row must have been due before its wake-up message
 	// counts as lost.
 	SweepGrace time.Duration
-	// ReconcileEvery is how often emails that are UNKNOWN are looked up in the email
+	// ReconcileEvery is how often emails that are UNKNOWN are looked up in the mail
 	// server's log; 0 gives the system no log.
 	ReconcileEvery time.Duration
 	// MailServices is the number of processes that send, BookingServices of

@@ -21,7 +21,7 @@ jobs:
     name: lint and tests
     runs-on: ubuntu-24.04
     timeout-minutes: 40
-    # The set-up of the real parts knows Debian 12.
+    # The set-up of the infrastructure supports Debian 12.
     container:
       image: debian:12.11
       options: --shm-size=1g

@@ -34,7 +34,7 @@ type sandbox struct {
 // The short sandboxDelays let a person see an email die within seconds.
 var sandboxDelays = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
-// Check refuses a configuration that would fail only when the parts have started.
+// Check refuses a configuration that would fail only when the infrastructure has started.
 func (c sandbox) check() error {
 	switch c.Policy {
 	case "at-least-once", "at-most-once", "idempotent":

@@ -35,8 +35,8 @@ func doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
 		Short: "List what a run needs, what is there and what is missing",
-		Long: `Lists the parts that a run uses. It changes nothing. The exit code is 3 when a
-part is missing.`,
+		Long: `Lists the programs that a run uses. It changes nothing. The exit code is 3 when a
+program is missing.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return doctor(cmd.Context(), cmd.OutOrStdout(), os.Args[0])

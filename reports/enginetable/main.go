@@ -34,7 +34,7 @@ var columns = []struct {
 	{"the mail server fails", []string{"reply-lost", "replies-lost", "rejected-once", "disconnected", "slow-reply", "refused"}},
 	{"the worker is killed", []string{"killed-after-storing", "killed-before-storing", "killed-child", "killed-at-random"}},
 	{"and never comes back", []string{"worker-lost"}},
-	{"it stands still for 15 s", []string{"paused"}},
+	{"it is paused for 15 s", []string{"paused"}},
 	{"SIGTERM, as in a deployment", []string{"stopped"}},
 }
 

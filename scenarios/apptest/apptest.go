@@ -2,7 +2,7 @@
 // while it sends: which emails are lost, and which arrive twice without need.
 //
 // It runs the application twice without a fault, to learn which emails it sends, and then once
-// with each fault, always on a fresh system. It judges by the mail server's ledger alone.
+// with each fault, always on a fresh system. It evaluates only the mail server's ledger.
 //
 // Guarantees:
 //
@@ -66,7 +66,7 @@ type tester struct {
 // ErrNotTestable is returned if the runs without a fault do not show what to expect.
 var ErrNotTestable = errors.New("the application cannot be tested yet")
 
-// Run runs the whole test. After an error, the result holds the faults that were judged.
+// Run runs the whole test. After an error, the result holds the faults that were evaluated.
 func Run(ctx context.Context, c Config) (result reports.Application, err error) {
 	began := time.Now()
 	defer func() { result.Seconds = time.Since(began).Seconds() }()
@@ -293,7 +293,7 @@ func (t *tester) run(ctx context.Context, f *Fault) (r *run, err error) {
 	return r, nil
 }
 
-// trial is a run that is under way.
+// trial is a run that is in progress.
 type trial struct {
 	*application.System
 	tester *tester

@@ -26,7 +26,7 @@ const (
 	// terminated is how long the reply takes after the SIGTERM that comes while it is awaited.
 	terminated = 500 * time.Millisecond
 	holding    = "hold"
-	someOf     = 10 // from so many emails on, a fault strikes a third of them instead of all
+	someOf     = 10 // from so many emails on, a fault affects a third of them instead of all
 	kills      = 3
 )
 
@@ -117,7 +117,7 @@ func Faults() []Fault {
 			lost:      "Nobody took over the email of the lost worker. Job queues need a time limit for each job (visibility timeout, lease) after which another worker gets it.",
 			avoidable: "Both workers sent the same email. A worker must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED.",
 		}, {
-			Name: "paused", Text: fmt.Sprintf("the process that sends stands still for %s, as on an overloaded machine", pause),
+			Name: "paused", Text: fmt.Sprintf("the process that sends is paused for %s, as on an overloaded machine", pause),
 			smtp: stored, resend: resendStored, act: whileHeld(standStill), lost: keepAndRetry,
 			avoidable: "The reply was there when the process continued, but it sent the email again. Read the reply before you look at the time limit.",
 		}, {

@@ -17,7 +17,7 @@ import (
 // the duplicate that follows is unavoidable.
 const noting = time.Second
 
-// try runs the application with a fault, and judges what its customers received.
+// try runs the application with a fault, and evaluates what its customers received.
 func (t *tester) try(ctx context.Context, f Fault) (reports.ApplicationFault, error) {
 	r, err := t.run(ctx, &f)
 	if err != nil {
