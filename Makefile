@@ -15,6 +15,9 @@ PKGS  ?= ./...
 # Packages that start brokers share the machine's cores: two at a time.
 TESTFLAGS ?= -p 2 -timeout 20m
 
+# Servers in containers need no packages on this machine. Some tests always need them.
+SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
+
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 .PHONY: help deps build test lint fmt chaos chaos-all gate bench mutants crash-table fuzz search engines plans clients sdks clean
@@ -35,12 +38,13 @@ build: ## build the binaries into bin/
 	$(GO) build -o $(BIN)/ ./cmd/... ./system/cmd/...
 
 # What only prints asks for nothing to be installed.
-chaos: build ## run the most important failure scenarios, at most 8 minutes; the report is runs/latest/index.html
-	@$(if $(filter --list --help -h,$(ARGS)),true,$(BIN)/mailproof setup)
+chaos: build ## run the most important failure scenarios, then search for two minutes; the report is runs/latest/index.html
+	@$(if $(filter --list --help -h,$(ARGS)),true,$(SETUP))
 	@$(BIN)/mailproof chaos $(CHAOS_ARGS)
+	@$(if $(SCENARIO)$(ARGS),true,$(BIN)/mailproof search --for 2m $(if $(SEED),--seed $(SEED)))
 
 chaos-all: build ## run every failure scenario; an interrupted run can be resumed
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof chaos --all $(CHAOS_ARGS)
 
 test: build ## run unit and integration tests on real servers
@@ -49,15 +53,15 @@ test: build ## run unit and integration tests on real servers
 	$(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof gate $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 search: build ## look for failures that no scenario describes (FOR=10m, SEED=n)
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof search $(if $(FOR),--for $(FOR)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 fuzz: build ## make random input from all sides beside ordinary customers (FOR=1h, SEED=n)
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof fuzz $(if $(FOR),--for $(FOR)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 lint: ## gofumpt, go vet, staticcheck, and what the repository must not hold
@@ -67,7 +71,7 @@ fmt: ## format the code
 	$(GO) tool gofumpt -l -w $$(git ls-files '*.go')
 
 mutants: build ## plant each known defect and see the scenario that must catch it turn red
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof mutants $(ARGS)
 
 engines: build ## test the examples on popular job queues; rewrites the table in docs/engines.md
@@ -86,7 +90,7 @@ bench: build ## measure the system beside its baselines; writes docs/benchmarks/
 	@$(BIN)/mailproof bench $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 crash-table: build ## kill and pause a process at each crash point; writes docs/crash-table.md
-	@$(BIN)/mailproof setup
+	@$(SETUP)
 	@$(BIN)/mailproof crash-table --write docs/crash-table.md $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 clients: ## show what real mail clients report after each SMTP fault; writes docs/fakes-smtp-clients.md

@@ -4,7 +4,7 @@ name: mailproof
 x-rabbitmq: &rabbitmq
   image: ${MAILPROOF_RABBITMQ_IMAGE:-rabbitmq:4.0}
   user: rabbitmq
-  command: rabbitmq-server
+  restart: unless-stopped
   environment:
     RABBITMQ_DEFAULT_USER: mailproof
     RABBITMQ_DEFAULT_PASS: &password ${PASSWORD:?}
@@ -19,7 +19,6 @@ x-rabbitmq: &rabbitmq
 
 x-service: &service
   build: .
-  image: mailproof
   restart: unless-stopped
   stop_grace_period: 1m # notifyd needs up to 35 s to finish its emails, bookingd 20 s
   healthcheck:
@@ -29,6 +28,7 @@ x-service: &service
 services:
   postgres:
     image: ${MAILPROOF_POSTGRES_IMAGE:-postgres:17}
+    restart: unless-stopped
     environment:
       POSTGRES_PASSWORD: *password
     configs: [{source: databases, target: /docker-entrypoint-initdb.d/databases.sql}]
@@ -52,6 +52,7 @@ services:
 
   kafka:
     image: &kafka ${MAILPROOF_KAFKA_IMAGE:-apache/kafka:4.1.0}
+    restart: unless-stopped
     environment:
       KAFKA_NODE_ID: 1
       KAFKA_PROCESS_ROLES: broker,controller
@@ -65,9 +66,13 @@ services:
       KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
       KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
     volumes: ["kafka:/var/lib/kafka/data"]
+    healthcheck:
+      <<: *often
+      test: [CMD, bash, -c, ": </dev/tcp/127.0.0.1/9092"]
   topics: # creates the topics, then ends
     image: *kafka
-    depends_on: [kafka]
+    depends_on:
+      kafka: {condition: service_healthy}
     restart: on-failure
     command:
       - sh
@@ -79,9 +84,12 @@ services:
 
   mail: # the fake mail server; replace it by NOTIFYD_SMTP_ADDR below
     build: .
-    image: mailproof
+    restart: unless-stopped
     command: mailproof fake smtp --smtp :1025 --http :8025
     ports: ["127.0.0.1:8025:8025"]
+    healthcheck:
+      <<: *often
+      test: wget -qO /dev/null http://127.0.0.1:8025/status
 
   bookingd:
     <<: *service

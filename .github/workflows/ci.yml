@@ -24,7 +24,8 @@ jobs:
     # The set-up of the infrastructure supports Debian 12.
     container:
       image: debian:12.11
-      options: --shm-size=1g
+      # The tests of "mailproof test" create network and mount namespaces.
+      options: --shm-size=1g --privileged
     defaults:
       run:
         shell: bash
