@@ -30,40 +30,38 @@ func New(e *script.Engine, h *script.Holds, l *ledger.Ledger, g *socket.Listener
 // Addr is the host and port that clients connect to.
 func (f *Fake) Addr() string { return f.listener.Addr().String() }
 
-// AddRule adds a rule behind the ones that are there and returns its id. It
-// applies from the next event on, in attempts that run too.
+// AddRule appends a rule and returns its id. It applies from the next event on, also to attempts in progress.
 func (f *Fake) AddRule(r script.Rule) (string, error) { return f.engine.Add(r) }
 
-// RemoveRule takes a rule out; false when there is none of that id. Tries that
-// it holds stay held.
+// RemoveRule removes a rule, and returns false for an unknown id. Attempts that it paused stay paused.
 func (f *Fake) RemoveRule(id string) bool { return f.engine.Remove(id) }
 
-// ClearRules takes all rules out. Held tries stay held.
+// ClearRules removes all rules. Paused attempts stay paused.
 func (f *Fake) ClearRules() { f.engine.Clear() }
 
 // Rules lists the rules and how often each injected.
 func (f *Fake) Rules() []script.State { return f.engine.Rules() }
 
-// Advance moves the clock of whatever takes time: the rules' time windows, and
-// what the server itself measures by it. The ledger's times do not move.
+// Advance moves the clock of the rules' time windows and of the server's own timers. The ledger's
+// times do not move.
 func (f *Fake) Advance(d time.Duration) { f.engine.Advance(d) }
 
 // Holds lists the attempts that wait, oldest first.
 func (f *Fake) Holds() []script.Hold { return f.holds.List() }
 
-// AwaitHold returns the oldest held try that filter accepts (nil accepts all)
+// AwaitHold returns the oldest paused attempt that filter accepts (nil accepts all)
 // as soon as there is one, or ctx's error.
 func (f *Fake) AwaitHold(ctx context.Context, filter func(script.Hold) bool) (script.Hold, error) {
 	return f.holds.Await(ctx, filter)
 }
 
-// Release lets one held try go on; false when none of that id waits.
+// Release resumes one paused attempt, and returns false for an unknown id.
 func (f *Fake) Release(id int64) bool { return f.holds.Release(id) }
 
-// ReleaseAll lets all held tries go on and returns how many that were.
+// ReleaseAll resumes all paused attempts and returns their number.
 func (f *Fake) ReleaseAll() int { return f.holds.ReleaseAll() }
 
-// Ledger returns all rows in the order in which their tries began. Those that
+// Ledger returns all rows in the order in which their attempts began. Those that
 // still run have Seq 0.
 func (f *Fake) Ledger() []ledger.Attempt { return f.ledger.Snapshot() }
 
@@ -78,7 +76,7 @@ func (f *Fake) Subscribe(ctx context.Context) <-chan ledger.Attempt { return f.l
 // Verdict says what became of one key (see [ledger.Attempt.Identity]).
 func (f *Fake) Verdict(key string) ledger.Verdict { return f.ledger.Verdict(key) }
 
-// Verdicts says it of all keys whose emails were read whole at least once.
+// Verdicts returns the verdicts of all keys whose emails were read whole at least once.
 func (f *Fake) Verdicts() []ledger.Verdict { return f.ledger.Verdicts() }
 
 // Totals counts over the whole life of the server.
@@ -95,7 +93,7 @@ func (f *Fake) Refuse() error { return f.listener.Shut() }
 // Listen opens the listening socket again, on the same port.
 func (f *Fake) Listen() error { return f.listener.Reopen() }
 
-// TB is the part of *testing.T that a fake needs which starts for one test.
+// TB is the part of *testing.T that [ForTest] needs.
 type TB interface {
 	Helper()
 	Cleanup(func())
@@ -103,8 +101,7 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// ForTest closes a server that was just started when the test ends, or fails
-// the test with what its start failed with.
+// ForTest fails the test if err is not nil. Otherwise it closes s when the test ends.
 func ForTest[S interface{ Close() error }](t TB, s S, err error) S {
 	t.Helper()
 	if err != nil {

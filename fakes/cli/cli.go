@@ -20,8 +20,7 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-// Verdict is an error that carries an exit code; what there was to say has
-// been printed.
+// Verdict is an error with an exit code. Its details are printed already.
 type Verdict struct {
 	Code int
 	Text string
@@ -36,7 +35,7 @@ func (v Verdict) ExitCode() int { return v.Code }
 func Commands() []*cobra.Command {
 	fake := &cobra.Command{
 		Use: "fake", Short: "Servers that misbehave on purpose",
-		// With neither, a name that does not exist prints the help and succeeds.
+		// Without Args and RunE, an unknown subcommand would print the help and succeed.
 		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	fake.AddCommand(smtpCommand(), resendCommand())

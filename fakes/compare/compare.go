@@ -21,7 +21,6 @@ import (
 // By is what the expected lines name.
 type By string
 
-// The names of an email.
 const (
 	Key       By = "key"
 	Recipient By = "recipient"
@@ -31,15 +30,15 @@ const (
 type Mail struct {
 	Name   string
 	Copies int
-	// Told is what the sender read, in order: "250", "451", "nothing".
-	Told []string
-	// Breach: the server broke its word by script; the sender is not to blame.
+	// Replies is what the sender read, in order: "250", "451", "nothing".
+	Replies []string
+	// Breach: a rule made the server break the protocol, so the sender is not at fault.
 	Breach bool
 	// Why in a sentence.
 	Why string
 	// Avoidable: the sender could know that the email had arrived, and sent it again.
 	Avoidable bool
-	// Attempts are the attempts, oldest first.
+	// Attempts, oldest first.
 	Attempts []ledger.Attempt
 }
 
@@ -61,7 +60,7 @@ type Report struct {
 var ErrNothing = errors.New("nothing to compare")
 
 // ReadKeys reads one key a line; empty lines and lines that begin with # are
-// left out. A key that stands twice is an error: it should arrive once.
+// left out. A key that is listed twice is an error: it should arrive once.
 func ReadKeys(r io.Reader) ([]string, error) {
 	var keys []string
 	seen := map[string]int{}
@@ -100,8 +99,8 @@ func Ledger(expected []string, rows []ledger.Attempt) (Report, error) {
 		wanted[name] = true
 		r.place(fold(name, mails[name]))
 	}
-	for name, tries := range mails {
-		m := fold(name, tries)
+	for name, attempts := range mails {
+		m := fold(name, attempts)
 		if !wanted[name] && m.Copies > 0 {
 			m.Why = "arrived and was not expected"
 			r.Unexpected = append(r.Unexpected, m)
@@ -124,8 +123,7 @@ func detect(expected []string, rows []ledger.Attempt) By {
 	return Recipient
 }
 
-// name is what the row's email is called; "" when the attempt ended before its
-// mail could be named.
+// name is what the row's email is called; "" when the attempt ended before its email could be named.
 func name(a ledger.Attempt, by By) string {
 	if by == Recipient {
 		return a.Recipient
@@ -143,36 +141,35 @@ func group(rows []ledger.Attempt, by By) map[string][]ledger.Attempt {
 			mails[n] = append(mails[n], a)
 		}
 	}
-	for _, tries := range mails {
-		sort.SliceStable(tries, func(i, j int) bool { return tries[i].ID < tries[j].ID })
+	for _, attempts := range mails {
+		sort.SliceStable(attempts, func(i, j int) bool { return attempts[i].ID < attempts[j].ID })
 	}
 	return mails
 }
 
-func fold(name string, tries []ledger.Attempt) Mail {
-	m := Mail{Name: name, Attempts: tries}
+func fold(name string, attempts []ledger.Attempt) Mail {
+	m := Mail{Name: name, Attempts: attempts}
 	perRecipient := map[string]int{}
-	for _, a := range tries {
+	for _, a := range attempts {
 		if a.Stored {
 			perRecipient[a.Recipient]++
 			m.Copies = max(m.Copies, perRecipient[a.Recipient])
 		}
 		m.Breach = m.Breach || a.Breach
-		m.Told = append(m.Told, told(a))
+		m.Replies = append(m.Replies, shortReply(a))
 	}
 	return m
 }
 
-// heard reports whether the sender can have read the answer. The kernel takes an
-// answer also for a connection whose far end was seen closed: that of a sender
-// which was killed while the server held its session.
-func heard(a ledger.Attempt) bool { return a.ReplyWritten && !a.PeerGone }
+// replyReceived reports whether the sender can have read the reply. A successful write is not
+// enough: the kernel also accepts it after the sender was killed.
+func replyReceived(a ledger.Attempt) bool { return a.ReplyWritten && !a.PeerGone }
 
-func told(a ledger.Attempt) string {
+func shortReply(a ledger.Attempt) string {
 	switch {
 	case a.Open():
 		return "nothing yet"
-	case !heard(a):
+	case !replyReceived(a):
 		return "nothing"
 	case a.Code > 0:
 		return fmt.Sprint(a.Code)
@@ -186,7 +183,7 @@ func (r *Report) place(m Mail) {
 		r.Once++
 		return
 	case m.Copies > 1:
-		if m.Why, m.Avoidable = whyDoubled(m); m.Avoidable {
+		if m.Why, m.Avoidable = whyDuplicated(m); m.Avoidable {
 			r.Avoidable++
 		}
 		r.Duplicated = append(r.Duplicated, m)
@@ -203,7 +200,7 @@ func whyLost(m Mail) string {
 	case m.Breach:
 		return "the server answered 250 and discarded it, by script"
 	}
-	switch last := m.Told[len(m.Told)-1]; {
+	switch last := m.Replies[len(m.Replies)-1]; {
 	case last == "nothing yet":
 		return "an attempt still runs: release what is held, and wait until the sender has finished"
 	case last == "nothing":
@@ -215,7 +212,7 @@ func whyLost(m Mail) string {
 	}
 }
 
-func whyDoubled(m Mail) (why string, avoidable bool) {
+func whyDuplicated(m Mail) (why string, avoidable bool) {
 	stored := 0
 	for i, a := range m.Attempts {
 		if !a.Stored {
@@ -224,8 +221,8 @@ func whyDoubled(m Mail) (why string, avoidable bool) {
 		if stored++; stored < m.Copies {
 			switch {
 			case a.Breach:
-				return "sent again after " + m.Told[i] + ", which the server said although it had stored it, by script", false
-			case heard(a) && a.Code < 300:
+				return "sent again after " + m.Replies[i] + ", which the server said although it had stored it, by script", false
+			case replyReceived(a) && a.Code < 300:
 				return "sent again after a 250", true
 			case a.ReplyWritten && a.PeerGone:
 				return "sent again after the sender of a stored email was gone before its answer (avoidable, if nobody killed it)", false
@@ -271,10 +268,10 @@ func (p *printer) f(format string, args ...any) {
 
 func (p *printer) mails(kind string, mails []Mail) {
 	for _, m := range mails {
-		p.f("%s  %s  copies %d, told %s\n    %s\n", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Told, ", "), "nothing"), m.Why)
+		p.f("%s  %s  copies %d, replies: %s\n    %s\n", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Replies, ", "), "nothing"), m.Why)
 		for _, a := range m.Attempts {
 			p.f("    attempt %d by %s to %s: %s, %s%s\n", a.ID, cmp.Or(a.Client, "?"), cmp.Or(a.Recipient, "?"),
-				keptOr(a), toldWhole(a), fault(a))
+				keptOr(a), fullReply(a), fault(a))
 		}
 	}
 }
@@ -289,14 +286,14 @@ func keptOr(a ledger.Attempt) string {
 	return "not stored (reached " + a.Stage + ")"
 }
 
-func toldWhole(a ledger.Attempt) string {
+func fullReply(a ledger.Attempt) string {
 	switch {
-	case heard(a):
-		return "told \"" + a.Reply + "\""
+	case replyReceived(a):
+		return "reply \"" + a.Reply + "\""
 	case a.ReplyWritten:
 		return "gone when \"" + a.Reply + "\" was written"
 	}
-	return "told nothing"
+	return "no reply"
 }
 
 func fault(a ledger.Attempt) string {

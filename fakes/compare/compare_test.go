@@ -61,7 +61,7 @@ func TestEachKindOfEnd(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, r.Write(&out))
 	require.Contains(t, out.String(), "9 expected by key: 3 once, 3 lost, 3 duplicated (1 avoidable), 1 unexpected")
-	require.Contains(t, out.String(), `attempt 5 by w to duplicated@x: stored, told "250 ok"`)
+	require.Contains(t, out.String(), `attempt 5 by w to duplicated@x: stored, reply "250 ok"`)
 	require.Contains(t, out.String(), "[stored:drop]")
 }
 
@@ -71,7 +71,7 @@ func TestASenderThatWasGoneReadNothing(t *testing.T) {
 	gone := func(a *ledger.Attempt) { accepted(a); a.PeerGone, a.Fault = true, "stored:hold" }
 	r, err := Ledger([]string{"k"}, []ledger.Attempt{row(1, "k", gone), row(2, "k", accepted)})
 	require.NoError(t, err)
-	require.Equal(t, []string{"nothing", "250"}, r.Duplicated[0].Told)
+	require.Equal(t, []string{"nothing", "250"}, r.Duplicated[0].Replies)
 	require.Equal(t, "sent again after the sender of a stored email was gone before its answer (avoidable, if nobody killed it)", r.Duplicated[0].Why)
 	var out strings.Builder
 	require.NoError(t, r.Write(&out))
@@ -83,7 +83,7 @@ func TestByRecipient(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Recipient, r.By)
 	require.Equal(t, 1, r.Once)
-	require.Equal(t, []string{"nothing", "250"}, r.Duplicated[0].Told)
+	require.Equal(t, []string{"nothing", "250"}, r.Duplicated[0].Replies)
 }
 
 func TestAPassIsSaidSo(t *testing.T) {

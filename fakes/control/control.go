@@ -60,7 +60,6 @@ type Preset struct {
 	Rule script.Rule `json:"rule"`
 }
 
-// maxBody bounds a request's body.
 const maxBody = 1 << 20
 
 type handler struct {
@@ -133,7 +132,6 @@ func guard(next http.Handler) http.Handler {
 	})
 }
 
-// page serves the embedded files.
 func (h *handler) page() http.Handler {
 	sub, err := fs.Sub(web, "web")
 	if err != nil {
@@ -153,7 +151,7 @@ func write(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
-	_ = enc.Encode(v) // the client left: nobody to tell
+	_ = enc.Encode(v) // fails only if the client has disconnected
 }
 
 // lines begins an answer of JSON lines.
@@ -342,10 +340,9 @@ func (h *handler) quiet(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// log is the delivery log as a customer would read it. The header Log-Reach says
-// for how many seconds back it is complete: what is older may be missing. With
-// running=true the attempts that still run come first; one that ends meanwhile is
-// shown twice, never not at all.
+// log is the delivery log as a customer would read it. The header Log-Reach says for how many
+// seconds back it is complete: what is older may be missing. With running=true the attempts that
+// still run come first; one that ends meanwhile may be shown twice, but is never missing.
 func (h *handler) log(w http.ResponseWriter, r *http.Request) {
 	win, err := h.window(r, 0)
 	if err != nil {

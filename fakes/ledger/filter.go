@@ -56,7 +56,6 @@ func ParseFilter(q url.Values, also ...string) (Filter, error) {
 	return f, nil
 }
 
-// Match reports whether the row is selected.
 func (f Filter) Match(a Attempt) bool {
 	switch {
 	case f.Key != "" && f.Key != a.Key,
@@ -95,33 +94,33 @@ type LogLine struct {
 // Log turns a row into its line.
 func (a Attempt) Log() LogLine {
 	l := LogLine{At: a.To, Session: a.Session, Client: a.Client, Key: a.Key, MessageID: a.MessageID, Recipient: a.Recipient}
-	told := "the session ended without an answer"
+	reply := "the session ended without an answer"
 	if a.ReplyWritten {
-		told = "answered " + a.Reply
+		reply = "answered " + a.Reply
 	}
 	switch {
 	case a.Open():
 		l.Event, l.Detail = "running", "at stage "+a.Stage
 	case a.Stored:
-		l.Event, l.Detail = "stored", told
+		l.Event, l.Detail = "stored", reply
 	case a.Deduplicated:
-		l.Event, l.Detail = "duplicate", "known already, no second copy; "+told
+		l.Event, l.Detail = "duplicate", "known already, no second copy; "+reply
 	case a.ReplyWritten && a.Transport == "resend" && a.Code >= 400:
-		l.Event, l.Detail = httpRefusal(a.Code), told+"; nothing stored"
+		l.Event, l.Detail = httpRefusal(a.Code), reply+"; nothing stored"
 	case a.ReplyWritten && a.Code/100 == 4:
-		l.Event, l.Detail = "deferred", told+"; nothing stored"
+		l.Event, l.Detail = "deferred", reply+"; nothing stored"
 	case a.ReplyWritten && a.Code/100 == 5:
-		l.Event, l.Detail = "rejected", told+"; nothing stored"
+		l.Event, l.Detail = "rejected", reply+"; nothing stored"
 	case a.ReplyWritten:
-		l.Event, l.Detail = "discarded", told+"; nothing stored"
+		l.Event, l.Detail = "discarded", reply+"; nothing stored"
 	default:
 		l.Event, l.Detail = "closed", "closed at stage "+a.Stage+", nothing stored"
 	}
 	return l
 }
 
-// httpRefusal says whether an HTTP status asks to come again: 409 (another
-// request runs), 429 and what is the server's own trouble do.
+// httpRefusal classifies an HTTP status: 409 (another request runs), 429 and 5xx are temporary, all
+// others permanent.
 func httpRefusal(code int) string {
 	if code == 409 || code == 429 || code >= 500 {
 		return "deferred"

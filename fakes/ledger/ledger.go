@@ -46,7 +46,7 @@ type Attempt struct {
 	Recipient string `json:"recipient"` // "" when the attempt ended before one was named
 	From      int64  `json:"from"`      // monotonic ns: the attempt began
 	To        int64  `json:"to"`        // monotonic ns: it ended; 0 while it runs
-	// Stage is the last stage reached: email, rcpt, data, body, dot, stored,
+	// Stage is the last stage reached: mail, rcpt, data, body, dot, stored,
 	// replied.
 	Stage string `json:"stage"`
 	// DotAt is when the final dot (the whole request body) had been read; 0 if
@@ -63,7 +63,7 @@ type Attempt struct {
 	// its number.
 	Reply string `json:"reply,omitempty"`
 	Code  int    `json:"code,omitempty"`
-	// RetryAfter is how long the answer asked the client to stay away (HTTP
+	// RetryAfter is how long the answer asked the client to wait (HTTP
 	// Retry-After), in nanoseconds; 0 where it named nothing.
 	RetryAfter int64 `json:"retry_after,omitempty"`
 	// ReplyWritten: the kernel took the whole final answer. That is all a server
@@ -100,7 +100,6 @@ func Clip(s string) string {
 	return s[:maxValue-20] + "…" + hex.EncodeToString(sum[:8])
 }
 
-// Open reports whether the attempt still runs.
 func (a Attempt) Open() bool { return a.Seq == 0 }
 
 // Ledger is safe for concurrent use.
@@ -129,7 +128,7 @@ type Totals struct {
 	Rows         int64 `json:"rows"` // finished
 	Open         int64 `json:"open"`
 	Stored       int64 `json:"stored"`
-	Duplicated   int64 `json:"duplicated"` // duplicates
+	Duplicated   int64 `json:"duplicated"`
 	Deduplicated int64 `json:"deduplicated"`
 	Accepted     int64 `json:"accepted"` // final answers 2yz written whole
 	Refused      int64 `json:"refused"`  // 4yz, 5yz
@@ -139,7 +138,6 @@ type Totals struct {
 	Sessions     int64 `json:"sessions"`
 }
 
-// New returns an empty ledger.
 func New() *Ledger {
 	l := &Ledger{changed: make(chan struct{}), Max: 1_000_000}
 	l.clear()
@@ -180,10 +178,9 @@ func (l *Ledger) Begin(a Attempt) *Row {
 	return r
 }
 
-// ID is the row's number.
 func (r *Row) ID() int64 { return r.a.ID } // never written after Begin
 
-// Get returns the row as it stands.
+// Get returns a copy of the row.
 func (r *Row) Get() Attempt {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
@@ -222,7 +219,7 @@ func (r *Row) Store(dedup string, now int64) (stored, duplicate bool) {
 		l.deduped[h] = true
 	}
 	r.a.Stored, r.a.StoredAt, r.a.Copy = true, now, 1
-	if r.a.Key != "" || r.a.Subject != "" || r.a.MessageID != "" { // else an email is like no other
+	if r.a.Key != "" || r.a.Subject != "" || r.a.MessageID != "" { // without any of them, a duplicate cannot be recognised
 		h := handover{r.a.Identity(), r.a.Recipient}
 		l.copies[h]++
 		r.a.Copy = l.copies[h]
@@ -300,7 +297,6 @@ func (t *Totals) count(a Attempt) {
 	}
 }
 
-// Totals returns the counts so far.
 func (l *Ledger) Totals() Totals {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,6 +1,6 @@
 package ledger
 
-// Session is one connection, over: also one that ended before any email.
+// Session is a closed connection, with or without emails.
 type Session struct {
 	ID     int64  `json:"id"`
 	Client string `json:"client"`
@@ -21,8 +21,7 @@ type Session struct {
 // MaxFaults bounds the faults that a session lists: a connection may live for days.
 const MaxFaults = 100
 
-// sessionsKept bounds the sessions in memory; they are no evidence about a
-// email.
+// sessionsKept bounds the sessions in memory; they are no evidence about an email.
 const sessionsKept = 4096
 
 type sessions struct {

@@ -21,7 +21,6 @@ type Verdict struct {
 	Verdict string `json:"verdict"`
 }
 
-// verdictOf sums up the rows of one key.
 func verdictOf(key string, rows []Attempt) Verdict {
 	v := Verdict{Key: key, Recipients: map[string]int{}}
 	for _, a := range rows {

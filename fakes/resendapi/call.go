@@ -66,7 +66,7 @@ func (c *call) at(stage Stage) outcome {
 	if c.s.engine.Quiet() {
 		return outcome{}
 	}
-	return c.strike(stage, c.s.engine.Decide(c.event(stage)))
+	return c.inject(stage, c.s.engine.Decide(c.event(stage)))
 }
 
 func (c *call) event(stage Stage) script.Event {
@@ -98,9 +98,9 @@ func (c *call) header(name string) []string {
 	return out
 }
 
-func (c *call) strike(stage Stage, strikes []script.Strike) outcome {
+func (c *call) inject(stage Stage, faults []script.Fault) outcome {
 	var out outcome
-	for _, st := range strikes {
+	for _, st := range faults {
 		c.note(st)
 		a := st.Action
 		switch a.Kind {
@@ -169,8 +169,8 @@ func (c *call) reply(a Action, out *outcome) {
 	out.answer = &x
 }
 
-// note writes a strike into the rows of the request, or into its connection.
-func (c *call) note(st script.Strike) {
+// note writes a fault into the rows of the request, or into its connection.
+func (c *call) note(st script.Fault) {
 	if len(c.rows) == 0 {
 		c.conn.note(st)
 		return
@@ -191,7 +191,7 @@ func (c *call) update(f func(*Attempt)) {
 
 // hold waits for release. It reports whether the client is gone and the email
 // is to be discarded.
-func (c *call) hold(stage Stage, st script.Strike) (discard bool) {
+func (c *call) hold(stage Stage, st script.Fault) (discard bool) {
 	h := Hold{
 		Rule: st.Rule, Stage: stage, Session: c.conn.id, Client: c.client, Peer: c.conn.RemoteAddr().String(),
 		Key: c.named, Since: socket.Monotonic(),
@@ -256,8 +256,8 @@ func (c *call) hang(bound time.Duration) {
 	c.kill(false)
 }
 
-// kill ends the request by closing its connection. The rows end first: who
-// sees the connection closed finds them ended.
+// kill closes the request's connection. It finishes the rows first, so a client that sees the close
+// finds them finished.
 func (c *call) kill(reset bool) {
 	c.over = true
 	c.free()
@@ -313,8 +313,8 @@ func (c *call) answer(x answer) {
 		}
 	}
 	written := c.write(x) && !torn
-	// That a whole reply was announced before, so that a client that reads it
-	// finds it in the ledger, is taken back if it failed.
+	// ReplyWritten was set before the write, so that a client that reads the reply finds it in the
+	// ledger. Correct it if the write failed.
 	c.update(func(a *Attempt) {
 		a.ReplyWritten = written
 		if written {
@@ -450,8 +450,8 @@ func (c *call) raw(x answer) []byte {
 	return b.Bytes()
 }
 
-// errStruck ends a body in which a rule closed the connection.
-var errStruck = errors.New("closed inside the body")
+// errClosedByFault ends a body in which a rule closed the connection.
+var errClosedByFault = errors.New("closed inside the body")
 
 // readBody reads the whole body within its bounds; the rules of stage body
 // apply inside it.
@@ -460,26 +460,26 @@ func (c *call) readBody() ([]byte, error) {
 		return nil, &http.MaxBytesError{Limit: maxBody}
 	}
 	in := http.MaxBytesReader(c.w, c.r.Body, maxBody)
-	begin, err := c.strikeBody(in)
+	begin, err := c.injectInBody(in)
 	if err != nil {
 		return nil, err
 	}
 	return io.ReadAll(io.MultiReader(bytes.NewReader(begin), in))
 }
 
-// strikeBody reads as much of the body as its rules ask for, and applies them.
-func (c *call) strikeBody(in io.Reader) ([]byte, error) {
+// injectInBody reads as much of the body as its rules ask for, and applies them.
+func (c *call) injectInBody(in io.Reader) ([]byte, error) {
 	if c.s.engine.Quiet() {
 		return nil, nil
 	}
-	strikes := c.s.engine.Decide(c.event(StageBody))
+	faults := c.s.engine.Decide(c.event(StageBody))
 	var after int64
-	for _, st := range strikes {
+	for _, st := range faults {
 		after = max(after, st.Action.Bytes)
 	}
 	begin, err := io.ReadAll(io.LimitReader(in, after))
-	if err == nil && c.strike(StageBody, strikes).gone {
-		err = errStruck
+	if err == nil && c.inject(StageBody, faults).gone {
+		err = errClosedByFault
 	}
 	return begin, err
 }

@@ -21,7 +21,7 @@ type conn struct {
 	client   string
 	last     string // the last request: "POST /emails"
 	requests int
-	strikes  []script.Strike // outside of any email
+	faults   []script.Fault // outside of any email
 	closed   bool
 }
 
@@ -34,11 +34,11 @@ func (c *conn) request(client, line string) int {
 	return c.requests
 }
 
-func (c *conn) note(s script.Strike) {
+func (c *conn) note(s script.Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.strikes) < ledger.MaxFaults {
-		c.strikes = append(c.strikes, s)
+	if len(c.faults) < ledger.MaxFaults {
+		c.faults = append(c.faults, s)
 	}
 }
 
@@ -48,12 +48,12 @@ func (c *conn) Close() error {
 	was := c.closed
 	c.closed = true
 	s := ledger.Session{ID: c.id, Client: c.client, From: c.from, Last: c.last, Mails: c.requests}
-	for _, st := range c.strikes {
+	for _, st := range c.faults {
 		s.Fault, s.Rules = joined(s.Fault, st.Action.Name()), append(s.Rules, st.Rule)
 	}
 	c.mu.Unlock()
 	if !was {
-		// First the record, then the socket: who sees it closed finds it.
+		// Record the session first, so a client that sees the close finds it in the ledger.
 		c.srv.leave(c)
 		s.To = socket.Monotonic()
 		c.srv.ledger.AddSession(s)
@@ -76,7 +76,7 @@ func joined(list, more string) string {
 	return list + "," + more
 }
 
-// acceptor is the listener that net/http sees: rules of stage connect strike
+// acceptor is the listener that net/http sees: rules of stage connect apply
 // before it.
 type acceptor struct {
 	*socket.Listener

@@ -90,12 +90,12 @@ type message struct {
 	from    string
 
 	asked     bool // the rules have been asked for this attempt
-	strikes   []Action
+	faults    []Action
 	fault     string
 	overtaken bool // waits until another one is delivered
 }
 
-// of reports whether the message is void or moved when the email's time changes.
+// of reports whether cancelling or rescheduling the email affects the message.
 func (m *message) of(email string) bool { return m.email == email && m.event != "email.scheduled" }
 
 // deliveryQueue delivers the messages of one webhook by their time, one after
@@ -212,7 +212,7 @@ func (q *deliveryQueue) deliver(m *message) {
 	m.attempt++
 	times := 1
 	shift, forge := time.Duration(0), false
-	for _, a := range m.strikes {
+	for _, a := range m.faults {
 		switch a.Kind {
 		case script.Duplicate:
 			times = 2
@@ -222,7 +222,7 @@ func (q *deliveryQueue) deliver(m *message) {
 			shift = a.For.Or(10 * time.Minute)
 		}
 	}
-	m.strikes, m.overtaken = nil, false
+	m.faults, m.overtaken = nil, false
 	for range times {
 		q.post(url, m, shift, forge)
 	}
@@ -247,8 +247,8 @@ func (q *deliveryQueue) ask(m *message) bool {
 		return true
 	}
 	subject := "webhook:" + m.id
-	strikes := s.engine.Decide(script.Event{
-		Stage: StageWebhook, Sender: m.from, Recipients: m.to, Key: m.key, Subject: subject, Nth: s.engine.Try(subject),
+	faults := s.engine.Decide(script.Event{
+		Stage: StageWebhook, Sender: m.from, Recipients: m.to, Key: m.key, Subject: subject, Nth: s.engine.CountAttempt(subject),
 		Header: func(name string) []string {
 			if strings.EqualFold(name, ":type") {
 				return []string{m.event}
@@ -257,7 +257,7 @@ func (q *deliveryQueue) ask(m *message) bool {
 		},
 	})
 	now := s.engine.Now()
-	for _, st := range strikes {
+	for _, st := range faults {
 		a := st.Action
 		m.fault = joined(m.fault, a.Name())
 		switch a.Kind {
@@ -271,7 +271,7 @@ func (q *deliveryQueue) ask(m *message) bool {
 			m.due, m.asked, m.overtaken = now+a.For.Or(30*time.Second), true, true
 			q.reordered = true
 		default:
-			m.strikes = append(m.strikes, a)
+			m.faults = append(m.faults, a)
 		}
 	}
 	if m.asked {
@@ -343,7 +343,6 @@ func sign(secret, id, at string, body []byte) string {
 // errRemote keeps webhooks on this machine.
 var errRemote = errors.New("not sent: the address is not a loopback one, and Options.RemoteWebhooks is off")
 
-// newClient returns the client that sends webhooks.
 func newClient(remote bool) *http.Client {
 	dialer := &net.Dialer{}
 	if !remote {

@@ -15,7 +15,6 @@ import (
 	"mailproof/fakes/socket"
 )
 
-// route finds what a request asks for.
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	c := &call{s: s, w: w, r: r, conn: socket.HTTPConn(r.Context()).(*conn), client: ledger.Clip(r.Header.Get("User-Agent")), key: ledger.Clip(r.Header.Get("Idempotency-Key"))}
 	c.number = c.conn.request(c.client, r.Method+" "+r.URL.Path)
@@ -80,7 +79,6 @@ func (c *call) find(path string) (any, *APIError) {
 	return nil, must(404, "not_found")
 }
 
-// read decodes the request's body.
 func (c *call) read(v any) *APIError {
 	err := json.NewDecoder(c.r.Body).Decode(v)
 	var tooLarge *http.MaxBytesError
@@ -117,8 +115,8 @@ type Email struct {
 	Tags []tag   `json:"tags,omitempty"`
 }
 
-// stamp is a time as the API writes it.
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000000-07") }
+// formatTime writes a time as the API does.
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000000-07") }
 
 // describe reads an email back.
 func (s *Server) describe(e email) (Email, *APIError) {
@@ -128,12 +126,12 @@ func (s *Server) describe(e email) (Email, *APIError) {
 	}
 	x := Email{Object: "email", HTML: orNull(m.HTML), Text: orNull(m.Text), Tags: m.Tags, listed: listed{
 		ID: e.id, MessageID: messageID(e.id), To: m.To, From: m.From,
-		CreatedAt: stamp(s.started.Add(e.at)), Subject: m.Subject,
+		CreatedAt: formatTime(s.started.Add(e.at)), Subject: m.Subject,
 		Bcc: append(addresses{}, m.Bcc...), Cc: append(addresses{}, m.Cc...), ReplyTo: append(addresses{}, m.ReplyTo...),
 		LastEvent: e.lastEvent(s.engine.Now()),
 	}}
 	if e.due != e.at {
-		x.ScheduledAt = orNull(stamp(s.started.Add(e.due)))
+		x.ScheduledAt = orNull(formatTime(s.started.Add(e.due)))
 	}
 	return x, nil
 }
@@ -191,7 +189,6 @@ func (e email) lastEvent(now time.Duration) string {
 	return last
 }
 
-// email finds an email by its id.
 func (c *call) email(id string) (email, *APIError) {
 	if e, ok := c.s.emails.get(id); ok {
 		return e, nil
@@ -199,7 +196,7 @@ func (c *call) email(id string) (email, *APIError) {
 	return email{}, unknown("Email", id)
 }
 
-// unknown is the error for an id that leads nowhere.
+// unknown returns the error for an id that does not exist.
 func unknown(what, id string) *APIError {
 	if uuid.Validate(id) != nil {
 		return must(422, "invalid_parameter").saying("The `id` must be a valid UUID.")

@@ -26,7 +26,7 @@ func (e *APIError) body() []byte {
 	}{e.Status, e.Message, e.Name})
 }
 
-// saying is the error with a message of its own.
+// saying returns a copy of the error with another message.
 func (e *APIError) saying(format string, args ...any) *APIError {
 	return &APIError{e.Status, e.Name, fmt.Sprintf(format, args...)}
 }
@@ -72,7 +72,7 @@ func Errors() []APIError {
 		{429, "monthly_quota_exceeded", "You have exceeded your monthly email sending quota."},
 		{500, "application_error", "An unexpected error occurred."},
 		{503, "service_unavailable", "API is temporarily unavailable"},
-		// No longer on the page, still decoded by the SDKs.
+		// These are no longer documented, but the SDKs still decode them.
 		{403, "invalid_api_key", "API key is invalid."},
 		{422, "invalid_from_address", "Invalid `from` field."},
 		{422, "invalid_access", "Access must be \"full_access\" | \"sending_access\"."},

@@ -329,8 +329,7 @@ func domain(a string) string {
 	return strings.ToLower(a[strings.LastIndexByte(a, '@')+1:])
 }
 
-// valid accepts what has the form of an address; whether it exists nobody
-// knows.
+// valid checks only the form of an address.
 func valid(a string) bool {
 	if i := strings.LastIndexByte(a, '<'); i >= 0 && !strings.HasSuffix(a, ">") {
 		return false

@@ -57,7 +57,7 @@ func (c *call) begin() {
 	c.named = c.key
 	if c.key != "" {
 		c.subject = "key:" + c.key
-		c.nth = c.s.engine.Try(c.subject)
+		c.nth = c.s.engine.CountAttempt(c.subject)
 	}
 	peer, _, _ := net.SplitHostPort(c.conn.RemoteAddr().String())
 	c.rows = append(c.rows, c.s.ledger.Begin(Attempt{
@@ -79,7 +79,7 @@ func (c *call) rowKey(n int) string {
 func (c *call) unread(err error) {
 	var tooLarge *http.MaxBytesError
 	switch {
-	case errors.Is(err, errStruck):
+	case errors.Is(err, errClosedByFault):
 	case errors.As(err, &tooLarge):
 		c.w.Header().Set("Connection", "close")
 		c.answer(refusal(errTooLarge))
@@ -89,8 +89,7 @@ func (c *call) unread(err error) {
 	}
 }
 
-// received names the rows: the whole request is there. It returns what is wrong
-// with the request's form.
+// received fills in the rows after the whole request was read. It returns an error for a malformed request.
 func (c *call) received(body []byte) (problem *APIError) {
 	now := socket.Monotonic()
 	first := c.rows[0]
@@ -127,7 +126,7 @@ func (c *call) received(body []byte) (problem *APIError) {
 	}
 	if c.subject == "" && len(c.recipients) > 0 { // without a key, attempts are counted by recipients
 		c.subject = ledger.Clip(strings.Join(c.recipients, ",") + ": " + c.mails[0].Subject)
-		c.nth = c.s.engine.Try("to:" + c.subject)
+		c.nth = c.s.engine.CountAttempt("to:" + c.subject)
 	}
 	return problem
 }
@@ -151,8 +150,7 @@ func (c *call) mailKey(n int, m *mail) string {
 	return ""
 }
 
-// checkKey says whether the key has a legal length. An empty header is one
-// without a character.
+// checkKey checks the length of the idempotency key. An empty header is invalid.
 func (c *call) checkKey() *APIError {
 	values, sent := c.r.Header["Idempotency-Key"]
 	if !sent || (len(values) > 0 && len(values[0]) >= 1 && len([]rune(values[0])) <= maxKey) {
@@ -206,7 +204,7 @@ func (c *call) claim(payload [sha256.Size]byte) bool {
 		c.again(old.reply)
 	case claimed:
 		c.inFlight = c.scope()
-		c.breach = c.breach || old.expired // it would be known, had no rule made the server forget it
+		c.breach = c.breach || old.expired // a rule expired the key early
 	}
 	return got == claimed
 }
@@ -339,8 +337,8 @@ func (c *call) outcome(m *mail) deliveryOutcome {
 	if !c.s.engine.Quiet() {
 		ev := c.event(StageLifecycle)
 		ev.Recipients, ev.Sender = to, bare(m.From)
-		if strikes := c.s.engine.Decide(ev); len(strikes) > 0 {
-			st := strikes[len(strikes)-1]
+		if faults := c.s.engine.Decide(ev); len(faults) > 0 {
+			st := faults[len(faults)-1]
 			c.note(st)
 			return deliveryOutcome{st.Action.Kind, st.Action.For.Or(o.after), st.Action.Error}
 		}
@@ -354,7 +352,7 @@ func (c *call) outcome(m *mail) deliveryOutcome {
 	return o
 }
 
-// admit checks who asks.
+// admit checks the User-Agent and the API key.
 func (c *call) admit() *APIError {
 	switch {
 	case c.client == "": // refused by the service in front of the API

@@ -42,7 +42,7 @@ import (
 	"mailproof/fakes/socket"
 )
 
-// The words of rules and ledger, under this package's name.
+// Aliases, so that a test needs only this package.
 type (
 	Rule    = script.Rule
 	Builder = script.Builder
@@ -96,7 +96,6 @@ type Options struct {
 	BodyTimeout time.Duration
 }
 
-// Bounds that nobody needs to change.
 const (
 	maxBody      = 64 << 20         // of a request that sends; 413 above it
 	maxOther     = 1 << 20          // of any other request
@@ -112,11 +111,9 @@ func (o *Options) defaults() {
 	}
 }
 
-// Server is a running server.
 type Server struct {
 	// URL of the API, without a slash at its end.
 	URL string
-	// What every fake has: rules, holds, ledger, verdicts.
 	*base.Fake
 
 	opt      Options

@@ -11,8 +11,8 @@ import (
 )
 
 // The stages of a request that sends, in order, and of what follows. A rule
-// strikes when the stage begins: at StageRequest the whole request was read and
-// nothing was looked at, at StageReserved it was found good and holds its
+// applies when the stage begins: at StageRequest the whole request was read and
+// not validated, at StageReserved it is valid and holds its
 // idempotency key, at StageStored the email is kept and not yet answered, at
 // StageReplied the answer was written.
 const (
@@ -45,9 +45,9 @@ const (
 	// ExpireKey forgets the request's idempotency key at this point.
 	ExpireKey script.Kind = "alter-expire-key"
 
-	// What becomes of an email: at StageLifecycle, For after it was sent.
+	// The delivery outcomes, at StageLifecycle. Each happens Action.For after the email was sent.
 	Deliver  script.Kind = "deliver"
-	Bounce   script.Kind = "bounce"   // Error: Permanent, Transient …; Text: the message
+	Bounce   script.Kind = "bounce"   // Action.Error is its type: Permanent, Transient …
 	Complain script.Kind = "complain" // delivered, then complained
 	Suppress script.Kind = "suppress"
 	Fail     script.Kind = "fail"

@@ -21,7 +21,6 @@ var eventTypes = []string{
 	"suppression.added", "suppression.removed",
 }
 
-// hooks are the webhooks of a server.
 type hooks struct {
 	s      *Server
 	client *http.Client
@@ -51,7 +50,6 @@ func (h *webhook) wants(event string) bool {
 
 func newHooks(s *Server) *hooks { return &hooks{s: s, client: newClient(s.opt.RemoteWebhooks)} }
 
-// webhooksMax bounds the webhooks of a server.
 const webhooksMax = 100
 
 type webhookBody struct {
@@ -134,7 +132,7 @@ type shown struct {
 }
 
 func (h *webhook) show() shown {
-	return shown{ID: h.id, CreatedAt: stamp(h.created), Status: h.status, Endpoint: h.endpoint, Events: h.events}
+	return shown{ID: h.id, CreatedAt: formatTime(h.created), Status: h.status, Endpoint: h.endpoint, Events: h.events}
 }
 
 func (c *call) listWebhooks(string) (any, *APIError) {

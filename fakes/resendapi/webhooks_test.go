@@ -244,7 +244,7 @@ func TestWebhookFaults(t *testing.T) {
 		require.Equal(t, "email.delivered", e.next(t).typ)
 		require.Equal(t, "webhook:drop", c.srv.Deliveries()[0].Fault)
 		c.srv.Advance(48 * time.Hour)
-		require.Empty(t, e.got, "lost for good")
+		require.Empty(t, e.got, "lost permanently")
 	})
 	t.Run("bad signature", func(t *testing.T) {
 		_, e, secret := send(t, On(StageWebhook, BadSignature).Times(1))

@@ -43,7 +43,7 @@ func (b Builder) Header(name, pattern string) Builder {
 
 func (b Builder) Limit(n int) Builder { b.r.Action.Limit = n; return b }
 
-// First matches the first n tries of each subject.
+// First matches the first n attempts of each subject.
 func (b Builder) First(n int) Builder { b.r.Match.Nth = First(n); return b }
 
 // Times lets the rule apply n times in all.

@@ -32,8 +32,8 @@ type Event struct {
 	Nth     int
 }
 
-// Strike is a rule that fits an event.
-type Strike struct {
+// Fault is the action of a rule that matches an event.
+type Fault struct {
 	Rule   string
 	Action Action
 }
@@ -47,7 +47,7 @@ type Engine struct {
 	OnAdvance func()
 
 	offset atomic.Int64 // how far the clock was moved, ns
-	active atomic.Int64 // number of rules, so that none costs nothing
+	active atomic.Int64 // number of rules; without any, Decide takes no lock
 
 	mu       sync.Mutex
 	rules    []*entry
@@ -138,7 +138,6 @@ func (e *Engine) Remove(id string) bool {
 	return len(e.rules) < before
 }
 
-// Clear takes all rules out.
 func (e *Engine) Clear() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -146,8 +145,7 @@ func (e *Engine) Clear() {
 	e.active.Store(0)
 }
 
-// Forget drops what was counted: tries, rates. Ids start anew once
-// there are no rules.
+// Forget resets the counts of attempts, faults and rates. Rule ids restart if there are no rules.
 func (e *Engine) Forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -163,8 +161,8 @@ func (e *Engine) Forget() {
 // State is a rule and how often it injected.
 type State struct {
 	Rule
-	Injected int  `json:"injected"`
-	Healed   bool `json:"healed"`
+	Injected  int  `json:"injected"`
+	Exhausted bool `json:"healed"`
 }
 
 // Rules lists the rules in their order.
@@ -173,7 +171,7 @@ func (e *Engine) Rules() []State {
 	defer e.mu.Unlock()
 	out := make([]State, 0, len(e.rules))
 	for _, r := range e.rules {
-		out = append(out, State{Rule: r.Rule, Injected: r.injected, Healed: r.healed()})
+		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted()})
 	}
 	return out
 }
@@ -182,35 +180,35 @@ func (e *Engine) Rules() []State {
 // each event for nothing.
 func (e *Engine) Quiet() bool { return e.active.Load() == 0 }
 
-// Try counts one more attempt of a subject and returns how many there were. The
+// CountAttempt counts one more attempt of a subject and returns how many there were. The
 // count starts with the server, whatever the rules.
-func (e *Engine) Try(subject string) int {
+func (e *Engine) CountAttempt(subject string) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.attempts[subject]++
 	return e.attempts[subject]
 }
 
-// Decide returns the strikes on an event, in the order of the rules: those
+// Decide returns the faults for an event, in the order of the rules: those
 // that let it go on (hold, delay, changes of the answer) up to and including
 // the first that ends it.
-func (e *Engine) Decide(ev Event) []Strike {
+func (e *Engine) Decide(ev Event) []Fault {
 	if e.Quiet() {
 		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var out []Strike
+	var out []Fault
 	now := e.Now()
 	for _, r := range e.rules {
-		if r.Action.Stage != ev.Stage || r.healed() || !r.Match.fits(ev, now) || !e.draw(r, ev, now) {
+		if r.Action.Stage != ev.Stage || r.exhausted() || !r.Match.fits(ev, now) || !e.draw(r, ev, now) {
 			continue
 		}
 		r.injected++
 		if r.Action.Kind == Accept {
 			return out
 		}
-		out = append(out, Strike{Rule: r.ID, Action: r.Action})
+		out = append(out, Fault{Rule: r.ID, Action: r.Action})
 		if r.Action.Kind.Ends() {
 			return out
 		}
@@ -243,7 +241,7 @@ func (r *entry) exceeds(now time.Duration) bool {
 	return false
 }
 
-func (r *entry) healed() bool { return r.Count > 0 && r.injected >= r.Count }
+func (r *entry) exhausted() bool { return r.Count > 0 && r.injected >= r.Count }
 
 // Ends reports whether nothing regular follows the action at its stage.
 func (k Kind) Ends() bool {
@@ -254,7 +252,7 @@ func (k Kind) Ends() bool {
 	return !strings.HasPrefix(string(k), "alter-")
 }
 
-// Draw is the number in [0,1) that a rule draws for a subject's n-th try.
+// Draw is the number in [0,1) that a rule draws for a subject's n-th attempt.
 func Draw(seed uint64, rule string, stage Stage, subject string, nth int) float64 {
 	h := sha256.New()
 	var b [16]byte

@@ -42,7 +42,6 @@ type held struct {
 	free chan struct{}
 }
 
-// NewHolds returns an empty set.
 func NewHolds() *Holds {
 	return &Holds{waiting: map[int64]*held{}, changed: make(chan struct{})}
 }
@@ -157,7 +156,7 @@ func (s *Holds) Release(id int64) bool {
 	return ok
 }
 
-// ReleaseAll lets all go on and returns how many that were.
+// ReleaseAll releases all holds and returns their number.
 func (s *Holds) ReleaseAll() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

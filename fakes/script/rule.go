@@ -1,7 +1,6 @@
-// Package script decides, from rules and one seed, which fault affects which
-// event of a fake server. It knows no protocol: a server tells it at which
-// stage an event stands and what is known of the email, and carries out the
-// actions that come back.
+// Package script decides, from rules and one seed, which fault affects which event of a fake
+// server. It knows no protocol: a server passes the stage of an event and what is known of the
+// email, and carries out the actions that come back.
 //
 // Guarantees:
 //
@@ -50,7 +49,7 @@ const (
 	HoldUntilReleased Kind = "hold"
 	// Delay waits For, then goes on.
 	Delay Kind = "delay"
-	// Swallow keeps the answer to itself and the connection open.
+	// Swallow sends no reply and keeps the connection open.
 	Swallow Kind = "swallow"
 	// Drip sends the answer byte by byte, For apart.
 	Drip Kind = "drip"
@@ -102,9 +101,9 @@ type Match struct {
 	Key       string            `json:"key,omitempty"`
 	MessageID string            `json:"message_id,omitempty"`
 	Header    map[string]string `json:"header,omitempty"`
-	// Nth fits the n-th try of the subject, from 1: the email's key from the
-	// stage on at which it is known, its recipient before. A connection's own
-	// stages know no attempts (always 1): there Connection counts.
+	// Nth matches the n-th attempt of the subject, from 1. The subject is the email's key once it
+	// is known, and its recipient before that. At the stages of a connection it is always 1: use
+	// Connection there.
 	Nth Range `json:"nth,omitzero"`
 	// Connection fits the n-th connection of the server, from 1.
 	Connection Range `json:"connection,omitzero"`
@@ -137,7 +136,7 @@ type Action struct {
 	// Retry-After.
 	For Duration `json:"for,omitzero"`
 	// Bytes is how much of the body is read before a fault at stage body
-	// strikes; of a Cut, how much of the answer is sent (0: half of it).
+	// is injected; of a Cut, how much of the answer is sent (0: half of it).
 	Bytes int64 `json:"bytes,omitempty"`
 	// Limit of a Rate: events per For.
 	Limit int `json:"limit,omitempty"`
@@ -174,7 +173,6 @@ func From(n int) Range { return Range{n, 0} }
 // IsZero reports whether r fits everything.
 func (r Range) IsZero() bool { return r == Range{} }
 
-// Contains reports whether n lies in r.
 func (r Range) Contains(n int) bool {
 	return n >= r.From && (r.To == 0 || n <= r.To)
 }
@@ -239,10 +237,8 @@ func (r *Range) UnmarshalJSON(b []byte) error {
 // Duration is a time.Duration that JSON writes as "1.5s".
 type Duration time.Duration
 
-// IsZero reports whether d is 0.
 func (d Duration) IsZero() bool { return d == 0 }
 
-// D is d as a time.Duration.
 func (d Duration) D() time.Duration { return time.Duration(d) }
 
 // Or is d, or def when d is 0.
@@ -277,14 +273,14 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 type Vocabulary struct {
 	// Stages in the order of a session.
 	Stages []Stage
-	// Actions lists the stages at which each action may strike.
+	// Actions lists the stages at which each action is allowed.
 	Actions map[Kind][]Stage
 	// KeyKnownAt lists the stages at which key, Message-ID and headers are
 	// known.
 	KeyKnownAt []Stage
 	// Known lists, by the name of a match's field ("recipient", "client" …), the
 	// stages at which it is known, where that is not everywhere: a rule that
-	// could never strike is refused.
+	// could never apply is refused.
 	Known map[string][]Stage
 	// Check refuses what only the server knows to be wrong (a reply code), or is nil.
 	Check func(Action) error

@@ -37,8 +37,8 @@ func rule(stage Stage, kind Kind) Rule {
 	return Rule{Action: Action{Stage: stage, Kind: kind, Code: 451}}
 }
 
-func try(e *Engine, stage Stage, key string) []Strike {
-	return e.Decide(Event{Stage: stage, Subject: key, Key: key, Recipients: []string{"a@x"}, Nth: e.Try(key)})
+func try(e *Engine, stage Stage, key string) []Fault {
+	return e.Decide(Event{Stage: stage, Subject: key, Key: key, Recipients: []string{"a@x"}, Nth: e.CountAttempt(key)})
 }
 
 func TestDrawsDoNotDependOnOrder(t *testing.T) {
@@ -92,14 +92,14 @@ func TestOrderOfRules(t *testing.T) {
 
 func (r Rule) with(f func(*Rule)) Rule { f(&r); return r }
 
-func TestCountThenHeal(t *testing.T) {
+func TestRuleEndsAfterItsCount(t *testing.T) {
 	e := engine(t, 1, rule("dot", Drop).with(func(r *Rule) { r.Count = 2 }))
 	for i, want := range []int{1, 1, 0, 0} {
 		require.Len(t, try(e, "dot", fmt.Sprint(i)), want)
 	}
-	require.True(t, e.Rules()[0].Healed)
+	require.True(t, e.Rules()[0].Exhausted)
 	e.Forget()
-	require.Len(t, try(e, "dot", "again"), 1, "a reset lets it strike again")
+	require.Len(t, try(e, "dot", "again"), 1, "a reset lets it apply again")
 }
 
 func TestWindowsFollowTheMovableClock(t *testing.T) {

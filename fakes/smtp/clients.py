@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Shows what real mail clients report after each fault: `make clients` writes docs/fakes-smtp-clients.md.
 
-For each fault and client, one email goes to the fake SMTP server, and the fault strikes once. The cell is what the client
-told its caller. It is bold if the ledger says otherwise.
+For each fault and client, one email goes to the fake SMTP server, and the fault is injected once. The cell is what the client
+reported to its caller. It is bold if the ledger says otherwise.
 
 Needs Go, Node with npm and, for Postfix, root. On Debian: apt-get install nodejs npm postfix (its service may stay off:
 Postfix runs here from a configuration of its own and listens on no port).

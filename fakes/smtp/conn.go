@@ -57,9 +57,9 @@ type conn struct {
 	read    int64 // bytes of the running body
 	began   time.Time
 
-	bodyStrikes []script.Strike // of stage body, not yet due
-	bodyAt      int64           // due once so many bytes were read
-	lastChunk   bool
+	bodyFaults []script.Fault // of stage body, not yet due
+	bodyAt     int64          // due once so many bytes were read
+	lastChunk  bool
 
 	verb      string // the command that is being answered; "" is the greeting
 	greeted   bool
@@ -81,13 +81,12 @@ type conn struct {
 
 	mu      sync.Mutex
 	session *session
-	pending []*rowEnd       // rows that the next answer ends
-	strikes []script.Strike // at stages that belong to no email
-	dead    bool            // the socket is closed
+	pending []*rowEnd      // rows that the next answer ends
+	faults  []script.Fault // at stages that belong to no email
+	dead    bool           // the socket is closed
 	since   int64
 }
 
-// readers are the read buffers of connections.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 4096) }}
 
 func newConn(s *Server, nc *socket.Conn) *conn {
@@ -170,7 +169,7 @@ func (c *conn) readLine() ([]byte, error) {
 			return nil, err
 		}
 	}
-	c.patience()
+	c.extendDeadline()
 	for {
 		part, err := c.br.ReadSlice('\n')
 		if err == nil && long == nil {
@@ -233,14 +232,14 @@ func (c *conn) countError() error {
 	return net.ErrClosed
 }
 
-// patience sets the deadline for the next bytes.
-func (c *conn) patience() {
+// extendDeadline sets the deadline for the next bytes.
+func (c *conn) extendDeadline() {
 	now := time.Now()
 	c.tcp.Waiting(now)
 	c.readBy(now.Add(c.srv.opt.IdleTimeout))
 }
 
-// readBy sets the read deadline, unless the one that stands is as good: moving
+// readBy sets the read deadline, unless the present one is close enough: moving
 // it costs more than reading a command. It may then come early by a sixteenth
 // of the idle timeout.
 func (c *conn) readBy(t time.Time) {
@@ -257,7 +256,7 @@ func (c *conn) readData(p []byte) (int, error) {
 	}
 	n, end := c.eod.scan(b)
 	if end {
-		if err := c.strikeBody(true); err != nil {
+		if err := c.injectInBody(true); err != nil {
 			return 0, err
 		}
 		c.mode = modeCommand
@@ -265,8 +264,8 @@ func (c *conn) readData(p []byte) (int, error) {
 	return c.take(p, b[:n]), nil
 }
 
-// dataBody reads the body of a DATA command past go-smtp, which would look at
-// each byte twice. What is left for go-smtp is an empty body's end.
+// dataBody reads the body of a DATA command without go-smtp, which would scan each byte a second
+// time. go-smtp sees an empty body.
 type dataBody struct {
 	c    *conn
 	left int64 // of Options.MaxMessageBytes
@@ -281,7 +280,7 @@ func (d *dataBody) Read(p []byte) (int, error) {
 		}
 		out, in, end := c.eod.unstuff(p, b)
 		if end {
-			if err := c.strikeBody(true); err != nil {
+			if err := c.injectInBody(true); err != nil {
 				return 0, err
 			}
 			c.mode, c.lineBuf = modeCommand, endOfData
@@ -293,7 +292,7 @@ func (d *dataBody) Read(p []byte) (int, error) {
 		case d.left < 0 && end:
 			return 0, gosmtp.ErrDataTooLarge
 		case d.left < 0:
-			continue // the rest is read, and kept by nobody
+			continue // discard the rest
 		case end:
 			return out, io.EOF
 		case out > 0:
@@ -317,7 +316,7 @@ func (c *conn) readChunk(p []byte) (int, error) {
 		return 0, err
 	}
 	if c.chunk -= int64(len(b)); c.chunk == 0 {
-		if err := c.strikeBody(c.lastChunk); err != nil {
+		if err := c.injectInBody(c.lastChunk); err != nil {
 			return 0, err
 		}
 		c.mode = modeCommand
@@ -336,7 +335,7 @@ func (c *conn) take(p, b []byte) int {
 var errEndless = errors.New("body exceeds every bound")
 
 // peekBody returns at most limit buffered bytes of a body, at least one. The
-// rules of stage body strike here.
+// rules of stage body apply here.
 func (c *conn) peekBody(limit int) ([]byte, error) {
 	if c.read > 2*c.srv.opt.MaxMessageBytes+1<<20 {
 		c.farewell(reply{552, "5.3.4", "Message exceeds every bound, closing"})
@@ -348,10 +347,10 @@ func (c *conn) peekBody(limit int) ([]byte, error) {
 	if c.read == 0 {
 		c.beginBody()
 	}
-	if err := c.strikeBody(false); err != nil {
+	if err := c.injectInBody(false); err != nil {
 		return nil, err
 	}
-	if c.bodyStrikes != nil {
+	if c.bodyFaults != nil {
 		limit = int(min(int64(limit), c.bodyAt-c.read))
 	}
 	return c.br.Peek(min(limit, c.br.Buffered()))
@@ -388,11 +387,11 @@ func (c *conn) awaitBody() error {
 	return err
 }
 
-// beginBody asks the rules of the body, once for each email; they strike when
+// beginBody asks the rules of the body, once for each email; they apply when
 // their number of bytes has been read.
 func (c *conn) beginBody() {
 	tx := c.tx()
-	c.bodyStrikes, c.bodyAt = nil, 0
+	c.bodyFaults, c.bodyAt = nil, 0
 	if tx == nil {
 		return
 	}
@@ -400,21 +399,20 @@ func (c *conn) beginBody() {
 	if c.srv.engine.Quiet() {
 		return
 	}
-	c.bodyStrikes = c.srv.engine.Decide(c.txEvent(tx, StageBody))
-	for _, st := range c.bodyStrikes {
+	c.bodyFaults = c.srv.engine.Decide(c.txEvent(tx, StageBody))
+	for _, st := range c.bodyFaults {
 		c.bodyAt = max(c.bodyAt, st.Action.Bytes)
 	}
 }
 
-// strikeBody lets the rules of the body strike once enough of it was read, or
-// all of it.
-func (c *conn) strikeBody(end bool) error {
-	if c.bodyStrikes == nil || (c.read < c.bodyAt && !end) {
+// injectInBody injects the faults of stage body once enough of the body was read, or all of it.
+func (c *conn) injectInBody(end bool) error {
+	if c.bodyFaults == nil || (c.read < c.bodyAt && !end) {
 		return nil
 	}
-	strikes := c.bodyStrikes
-	c.bodyStrikes = nil
-	if tx := c.tx(); tx != nil && c.strikeAll(c.txEvent(tx, StageBody), strikes).gone {
+	faults := c.bodyFaults
+	c.bodyFaults = nil
+	if tx := c.tx(); tx != nil && c.injectAll(c.txEvent(tx, StageBody), faults).gone {
 		return net.ErrClosed
 	}
 	return nil
@@ -464,7 +462,7 @@ func split(line []byte) (verb string, arg []byte) {
 	return strings.ToUpper(string(v[:min(len(v), 16)])), a
 }
 
-// verbs that are looked at here, so that none needs a copy.
+// verbs are the known commands; split returns them without an allocation.
 var verbs = []string{"MAIL", "RCPT", "DATA", "QUIT", "RSET", "EHLO", "HELO", "BDAT", "NOOP", "VRFY", "AUTH", "STARTTLS"}
 
 // ask asks the rules about a command that belongs to no recipient.
@@ -530,7 +528,7 @@ func (c *conn) bdat(arg string) (bool, error) {
 			if err := c.flush(); err != nil {
 				return false, err
 			}
-			c.patience()
+			c.extendDeadline()
 			if _, err := io.CopyN(io.Discard, c.br, int64(n)); err != nil {
 				return false, err
 			}
@@ -569,7 +567,7 @@ func (c *conn) startTLS() error {
 	// What was sent in clear behind STARTTLS must not count as said in TLS
 	// (CVE-2011-0411): it is dropped.
 	secure := tls.Server(c.tcp, c.srv.opt.TLS)
-	c.patience()
+	c.extendDeadline()
 	if err := secure.Handshake(); err != nil {
 		c.kill(false)
 		return fmt.Errorf("TLS handshake: %w", err)
@@ -623,10 +621,9 @@ type outcome struct {
 
 // at asks the rules and does what can be done at once. What changes the answer
 // is kept for it.
-func (c *conn) at(ev script.Event) outcome { return c.strikeAll(ev, c.srv.engine.Decide(ev)) }
+func (c *conn) at(ev script.Event) outcome { return c.injectAll(ev, c.srv.engine.Decide(ev)) }
 
-// atTx is at for a stage of an email; it describes the event only if something
-// could strike it.
+// atTx is at for a stage of an email. It builds the event only if there are rules.
 func (c *conn) atTx(t *tx, stage Stage) outcome {
 	if c.srv.engine.Quiet() {
 		return outcome{}
@@ -634,13 +631,13 @@ func (c *conn) atTx(t *tx, stage Stage) outcome {
 	return c.at(c.txEvent(t, stage))
 }
 
-func (c *conn) strikeAll(ev script.Event, strikes []script.Strike) outcome {
+func (c *conn) injectAll(ev script.Event, faults []script.Fault) outcome {
 	var out outcome
-	if len(strikes) > 0 && c.flush() != nil {
+	if len(faults) > 0 && c.flush() != nil {
 		c.kill(false)
 		return outcome{gone: true}
 	}
-	for _, s := range strikes {
+	for _, s := range faults {
 		c.note(ev, s)
 		a := s.Action
 		switch a.Kind {
@@ -671,15 +668,15 @@ func (c *conn) strikeAll(ev script.Event, strikes []script.Strike) outcome {
 	return out
 }
 
-// note writes a strike into the rows it concerns: the email's, or only the one
+// note writes a fault into the rows it concerns: the email's, or only the one
 // recipient's; before there is an email, into the session.
-func (c *conn) note(ev script.Event, s script.Strike) {
+func (c *conn) note(ev script.Event, s script.Fault) {
 	tx := c.tx()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if tx == nil || ev.Stage == StageQuit || ev.Stage == StageRset {
-		if len(c.strikes) < ledger.MaxFaults {
-			c.strikes = append(c.strikes, s)
+		if len(c.faults) < ledger.MaxFaults {
+			c.faults = append(c.faults, s)
 		}
 		return
 	}
@@ -687,7 +684,7 @@ func (c *conn) note(ev script.Event, s script.Strike) {
 }
 
 // hold waits for release and reports whether the session goes on.
-func (c *conn) hold(ev script.Event, s script.Strike) bool {
+func (c *conn) hold(ev script.Event, s script.Fault) bool {
 	h := script.Hold{
 		Rule: s.Rule, Stage: ev.Stage, Session: c.id, Client: c.client, Peer: c.tcp.RemoteAddr().String(),
 		Key: ev.Key, MessageID: ev.MessageID, Since: socket.Monotonic(),
@@ -744,7 +741,7 @@ func (c *conn) kill(reset bool) {
 	}
 	c.dead = true
 	c.mu.Unlock()
-	// The rows end first: who sees the connection closed finds them ended.
+	// Finish the rows first, so a client that sees the close finds them finished.
 	c.endSession(socket.PeerGone(c.tcp))
 	if reset {
 		_ = c.tcp.SetLinger(0)
@@ -777,7 +774,7 @@ func (c *conn) record() ledger.Session {
 		ID: c.id, Client: c.client, From: c.since, To: socket.Monotonic(),
 		Last: c.verb, Mails: c.mails, TLS: c.secured, PeerClosed: c.peerClosed,
 	}
-	for _, st := range c.strikes {
+	for _, st := range c.faults {
 		s.Fault = strings.TrimPrefix(s.Fault+","+st.Action.Name(), ",")
 		s.Rules = append(s.Rules, st.Rule)
 	}

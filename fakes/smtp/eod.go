@@ -5,7 +5,7 @@ import "bytes"
 // eodScanner finds the end of an email's data, <CRLF>.<CRLF>, in a stream. It
 // must agree byte for byte with the reader of go-smtp that gets the same bytes:
 // if the two disagreed, a command would be taken for data or data for a command
-// (SMTP smuggling). A fuzz test holds them together.
+// (SMTP smuggling). A fuzz test compares them.
 type eodScanner struct{ state eodState }
 
 type eodState uint8

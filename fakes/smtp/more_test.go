@@ -522,7 +522,7 @@ func TestWrongOptionsAreNamed(t *testing.T) {
 	}
 }
 
-func TestRulesThatCouldNeverStrikeAreRefused(t *testing.T) {
+func TestRulesThatCouldNeverApplyAreRefused(t *testing.T) {
 	srv := start(t, smtp.Options{})
 	for _, b := range []smtp.Builder{
 		smtp.On(smtp.StageConnect, smtp.Drop).To("bob@*"),

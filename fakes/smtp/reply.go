@@ -205,7 +205,7 @@ func (c *conn) takePending() []*rowEnd {
 }
 
 // replied asks the rules of the stage after the final answer, then ends the
-// rows, then lets the rules strike: a row is ended before a hold that follows.
+// rows, then injects the faults: a row is ended before a hold that follows.
 func (c *conn) replied(ends []*rowEnd, written bool) {
 	now := socket.Monotonic()
 	tx := ends[0].tx
@@ -216,14 +216,14 @@ func (c *conn) replied(ends []*rowEnd, written bool) {
 		return
 	}
 	ev := c.txEvent(tx, StageReplied)
-	strikes := c.srv.engine.Decide(ev)
-	for _, s := range strikes {
+	faults := c.srv.engine.Decide(ev)
+	for _, s := range faults {
 		tx.note(ev, s)
 	}
 	for _, e := range ends {
 		e.after(now, written)
 	}
-	c.strikeAll(ev, strikes)
+	c.injectAll(ev, faults)
 }
 
 func firstLine(whole []byte) string {

@@ -1,6 +1,6 @@
 // Package smtp is an SMTP server that misbehaves on purpose: it stores an email
 // and loses the 250, refuses what it kept, keeps what it refused, hangs, drips,
-// cuts, and waits at any point of a session until it is told to go on. Its
+// cuts, and waits at any point of a session until it is released. Its
 // ledger says what really happened, which no client can know.
 //
 //	srv, err := smtp.Start(smtp.Options{Seed: 1, Rules: []smtp.Rule{
@@ -49,7 +49,7 @@ import (
 	"mailproof/fakes/socket"
 )
 
-// The words of rules and ledger, under this package's name.
+// Aliases, so that a test needs only this package.
 type (
 	Rule    = script.Rule
 	Match   = script.Match
@@ -153,9 +153,7 @@ func (o *Options) defaults() error {
 	return fmt.Errorf("mode %q is not one of %s, %s, %s", o.Mode, Plain, DedupByKey, DedupByMessageID)
 }
 
-// Server is a running server.
 type Server struct {
-	// What every fake has: rules, holds, ledger, verdicts.
 	*base.Fake
 
 	opt      Options
@@ -278,7 +276,7 @@ func (s *Server) enter(c *conn) bool {
 	return true
 }
 
-// leave reports whether the connection was still entered.
+// leave removes the connection and reports whether it was still registered.
 func (s *Server) leave(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,7 @@ type tx struct {
 	rows    []*row   // accepted ones; rows[0] may still be without a recipient
 	nRcpt   int      // RCPT commands so far
 	nth     int
-	subject string // what tries are counted by
+	subject string // what attempts are counted by
 
 	dotAt     int64
 	head      []byte // the kept beginning of the email
@@ -88,8 +88,8 @@ func broken(a Attempt) bool {
 	return (a.Code < 300) != kept
 }
 
-// after ends the row. That a whole answer was announced in before, so that a
-// client that reads it finds it in the ledger, is taken back if it failed.
+// after finishes the row. ReplyWritten was set before the write, so that a client that reads the
+// reply finds it in the ledger; after corrects it if the write failed.
 func (e *rowEnd) after(now int64, written bool) {
 	e.row.Finish(now, func(a *Attempt) {
 		a.ReplyWritten = written
@@ -140,8 +140,8 @@ func (t *tx) finish(now int64, f func(*Attempt)) {
 	}
 }
 
-// note writes a strike into the rows that it concerns.
-func (t *tx) note(ev script.Event, st script.Strike) {
+// note writes a fault into the rows that it concerns.
+func (t *tx) note(ev script.Event, st script.Fault) {
 	for _, r := range t.list() {
 		if ev.Stage == StageRcpt && r.recipient != ev.Recipients[0] {
 			continue
@@ -266,7 +266,7 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	}
 	t.nRcpt++
 	r := t.newRow(to)
-	nth := c.srv.engine.Try("rcpt:" + to)
+	nth := c.srv.engine.CountAttempt("rcpt:" + to)
 	if t.nth == 0 {
 		t.subject, t.nth = to, nth
 	}
@@ -289,7 +289,7 @@ func (s *session) Data(r io.Reader) error {
 	if t == nil {
 		return &gosmtp.SMTPError{Code: 503, EnhancedCode: gosmtp.EnhancedCode{5, 5, 1}, Message: "MAIL first"}
 	}
-	if _, chunked := r.(*io.PipeReader); !chunked { // BDAT runs beside the connection
+	if _, chunked := r.(*io.PipeReader); !chunked { // BDAT runs in another goroutine
 		r = &dataBody{s.c, s.c.srv.opt.MaxMessageBytes}
 	}
 	hash, size, err := s.body(t, r)
@@ -311,7 +311,7 @@ var errGone = &gosmtp.SMTPError{Code: 421, EnhancedCode: gosmtp.EnhancedCode{4, 
 // settle runs the stages after the dot: before the store, after it.
 func (s *session) settle(t *tx) error {
 	c := s.c
-	t.subject, t.nth = t.identity(), c.srv.engine.Try("mail:"+t.identity())
+	t.subject, t.nth = t.identity(), c.srv.engine.CountAttempt("mail:"+t.identity())
 	out := c.atTx(t, StageDot)
 	if out.gone {
 		return errGone
@@ -429,7 +429,6 @@ func (s *session) Reset() {
 // Logout does nothing: the connection ends the rows itself.
 func (s *session) Logout() error { return nil }
 
-// AuthMechanisms offered.
 func (s *session) AuthMechanisms() []string { return []string{sasl.Plain, sasl.Login} }
 
 // Auth checks against Options.Users.
@@ -471,7 +470,7 @@ func (l *loginServer) Next(response []byte) ([]byte, bool, error) {
 	return nil, true, l.check(*l.user, string(response))
 }
 
-// identity is what tries of an email are counted by. A sender may make a new Message-ID for each.
+// identity is what attempts of an email are counted by. A sender may make a new Message-ID for each.
 func (t *tx) identity() string {
 	if t.key != "" {
 		return t.key

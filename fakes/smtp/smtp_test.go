@@ -99,7 +99,7 @@ func code(err error) int {
 	return 0
 }
 
-func TestAPlainMailIsStoredAndToldSo(t *testing.T) {
+func TestAPlainEmailIsStoredAndAccepted(t *testing.T) {
 	srv := start(t, smtp.Options{})
 	stage, err := send(t, srv.Addr(), "k1")
 	require.NoError(t, err)
@@ -182,7 +182,7 @@ func TestFaults(t *testing.T) {
 			srv := start(t, smtp.Options{Rules: []smtp.Rule{tc.rule.ID("x").Rule()}})
 			stage, err := send(t, srv.Addr(), "k1")
 			if tc.name == "connect reset" && stage == "dial" {
-				stage = "hello" // the reset may already strike connect(2)
+				stage = "hello" // the reset may already hit connect(2)
 			}
 			require.Equal(t, tc.stage, stage, "%v", err)
 			require.Equal(t, tc.code, code(err), "%v", err)
@@ -204,7 +204,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestOnlyTheKeyAndTryThatARuleNames(t *testing.T) {
+func TestOnlyTheKeyAndAttemptThatARuleNames(t *testing.T) {
 	srv := start(t, smtp.Options{Rules: []smtp.Rule{smtp.On(smtp.StageStored, smtp.Drop).Key("k1").First(2).Rule()}})
 	for i, want := range []string{"dot", "dot", "quit"} {
 		stage, _ := send(t, srv.Addr(), "k1")

@@ -73,7 +73,6 @@ var vocabulary = script.Vocabulary{
 	Check: checkAction,
 }
 
-// except is every stage but one.
 func except(one script.Stage) []script.Stage {
 	return slices.DeleteFunc(slices.Clone(everywhere), func(s script.Stage) bool { return s == one })
 }
@@ -99,9 +98,8 @@ func checkCode(a script.Action) error {
 	if a.Code < 200 || a.Code > 599 {
 		return fmt.Errorf("action.code %d is no SMTP reply code", a.Code)
 	}
-	// A positive answer that the session's state does not share would leave
-	// client and server in different places until the end. After the dot it is the
-	// lie "250 and discard", which is a fault worth having.
+	// Before the dot, a scripted positive reply would leave client and server in different states.
+	// After the dot it is the useful fault "250 and discard".
 	if a.Code < 400 && a.Stage != StageDot && a.Stage != StageStored {
 		return fmt.Errorf("action.code %d: a positive answer can only be scripted at stage dot or stored", a.Code)
 	}

@@ -21,7 +21,7 @@ func PeerGone(c net.Conn) bool {
 }
 
 // WatchPeer returns true as soon as the far end is known to be closed, false
-// when ctx ends or data stands in front. Nobody may read from c meanwhile.
+// when ctx ends or unread data hides the close. Nobody may read from c meanwhile.
 func WatchPeer(ctx context.Context, c net.Conn) bool {
 	raw := rawConn(c)
 	if raw == nil {

@@ -1,6 +1,6 @@
 'use strict';
 // The page keeps the newest rows in memory and builds everything with
-// textContent: nothing of a mail is ever parsed as HTML outside the sandboxed
+// textContent: nothing of an email is ever parsed as HTML outside the sandboxed
 // frame.
 const KEEP = 2000, SHOW = 200;
 const $ = id => document.getElementById(id);
@@ -95,7 +95,7 @@ async function drawRules() {
     const a = r.action;
     return el('div', { className: 'item' },
       el('div', {}, el('span', { className: 'mono', textContent: `${a.stage}: ${a.kind}${a.code ? ' ' + a.code : ''}${a.error ? ' ' + a.error : ''}${a.for ? ' ' + a.for : ''}` }),
-        el('small', { textContent: `${m}${r.count ? (r.count === 1 ? ', once' : `, ${r.count} times`) : ''} · injected ${r.injected}${r.healed ? ', healed' : ''}` })),
+        el('small', { textContent: `${m}${r.count ? (r.count === 1 ? ', once' : `, ${r.count} times`) : ''} · injected ${r.injected}${r.healed ? ', used up' : ''}` })),
       el('button', { textContent: 'Remove', title: r.id, on: () => api('rules/' + encodeURIComponent(r.id), { method: 'DELETE' }).then(drawRules).catch(say) }));
   }) : [el('p', { className: 'none', textContent: 'None: the server behaves.' })]));
 }
@@ -108,10 +108,10 @@ async function pick(r) {
   d.hidden = false;
   const id = identity(r);
   const parts = [el('div', { className: 'item' }, el('h2', { textContent: id || 'row ' + r.id }), el('button', { textContent: 'Close', on: () => { d.hidden = true; state.picked = null; draw(); } }))];
-  const story = [...state.rows].reverse().filter(x => id && identity(x) === id);
-  parts.push(el('ol', { className: 'story' }, ...(story.length ? story : [r]).map(x => el('li', { className: x.copy > 1 ? 'bad' : x.stored ? 'ok' : '' },
-    el('div', { textContent: `${when(x.from)} ${x.client || ''} → ${x.recipient || '?'}` }), marks(x), el('small', { textContent: x.reply_written ? 'told: ' + x.reply : `reached ${x.stage}, told nothing` })))));
-  const stored = r.stored ? r : story.find(x => x.stored);
+  const timeline = [...state.rows].reverse().filter(x => id && identity(x) === id);
+  parts.push(el('ol', { className: 'timeline' }, ...(timeline.length ? timeline : [r]).map(x => el('li', { className: x.copy > 1 ? 'bad' : x.stored ? 'ok' : '' },
+    el('div', { textContent: `${when(x.from)} ${x.client || ''} → ${x.recipient || '?'}` }), marks(x), el('small', { textContent: x.reply_written ? 'reply: ' + x.reply : `reached ${x.stage}, no reply` })))));
+  const stored = r.stored ? r : timeline.find(x => x.stored);
   if (stored) {
     try {
       const m = await api('mails/' + stored.id);
