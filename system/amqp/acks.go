@@ -7,34 +7,30 @@ import (
 	"time"
 )
 
-// acks collects the acks of one channel, so that the queue hears of many messages
-// at once: an ack of its own is an entry of its own in the queue's Raft log,
-// written and flushed on a majority of the nodes.
+// acks collects the acks of one channel and writes them together, because each single ack is an
+// entry in the queue's Raft log, flushed on a majority of the nodes.
 //
-// Nothing is acked that no handler has acked: "multiple" is used only up to the
-// last tag before the first one that is still in work, and what was settled
-// behind that one is acked tag by tag. A tag is never acked twice, since the
-// broker closes a channel for it.
+// It acks only what a handler has acked: "multiple" reaches up to the first delivery that is still
+// in progress, and later tags are acked one by one. No tag is acked twice, because the broker would
+// close the channel.
 //
-// An ack that is collected and not yet written is lost with the session, like
-// one that was written and not yet read: the message comes again and its handler
-// finds it settled.
+// Acks that are not written yet are lost with the session. Their messages are delivered again, and
+// the handler finds them settled.
 type acks struct {
 	write  func(tag uint64, multiple bool) error
-	most   int           // collected at most
-	within time.Duration // after the first of them
+	most   int           // maximum number of collected acks
+	within time.Duration // maximum delay of an ack
 
-	mu      sync.Mutex
-	floor   uint64 // all tags up to it are acked
-	settled map[uint64]bool
-	alone   map[uint64]bool // acked by itself, above the floor
-	timer   *time.Timer     // runs while something is collected
-	err     error           // of a write; the channel is of no use any more
+	mu        sync.Mutex
+	ackedUpTo uint64 // all tags up to it are acked
+	settled   map[uint64]bool
+	alone     map[uint64]bool // acked one by one, above ackedUpTo
+	timer     *time.Timer     // runs while something is collected
+	err       error           // the first write error; the channel is unusable after it
 }
 
-// newAcks makes the acks of a channel. No more are held back than
-// half of what the prefetch leaves beside the deliveries in work: the other half
-// is there to work on meanwhile.
+// newAcks delays at most half of Prefetch minus Parallel acks, so that the handlers have the other
+// half to work on.
 func newAcks(cfg ConsumerConfig, write func(tag uint64, multiple bool) error) *acks {
 	most := 1
 	if cfg.AckWithin > 0 {
@@ -43,7 +39,7 @@ func newAcks(cfg ConsumerConfig, write func(tag uint64, multiple bool) error) *a
 	return &acks{write: write, most: most, within: cfg.AckWithin, settled: map[uint64]bool{}, alone: map[uint64]bool{}}
 }
 
-// add acks a delivery, now or within the time.
+// add acks a delivery, at the latest after a.within.
 func (a *acks) add(tag uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -60,7 +56,6 @@ func (a *acks) add(tag uint64) error {
 	return nil
 }
 
-// flush writes what is collected.
 func (a *acks) flush() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -75,14 +70,14 @@ func (a *acks) flushLocked() error {
 	if a.err != nil {
 		return a.err
 	}
-	last, n := uint64(0), 0 // the last tag of those that "multiple" reaches
-	for a.settled[a.floor+1] || a.alone[a.floor+1] {
-		a.floor++
-		if a.settled[a.floor] {
-			last, n = a.floor, n+1
+	last, n := uint64(0), 0 // the last tag that "multiple" covers
+	for a.settled[a.ackedUpTo+1] || a.alone[a.ackedUpTo+1] {
+		a.ackedUpTo++
+		if a.settled[a.ackedUpTo] {
+			last, n = a.ackedUpTo, n+1
 		}
-		delete(a.settled, a.floor)
-		delete(a.alone, a.floor)
+		delete(a.settled, a.ackedUpTo)
+		delete(a.alone, a.ackedUpTo)
 	}
 	if n > 0 {
 		a.note(a.write(last, n > 1))

@@ -28,7 +28,6 @@ import (
 	"time"
 )
 
-// Errors of a publish.
 var (
 	// ErrUnconfirmed: no confirm came (connection lost, timeout). The message
 	// may or may not be in a queue.
@@ -45,7 +44,6 @@ var (
 	ErrStaleSession = errors.New("the session of this delivery has ended")
 )
 
-// Defaults of [Config].
 const (
 	DefaultHeartbeat      = 5 * time.Second
 	DefaultConfirmTimeout = 30 * time.Second
@@ -57,8 +55,8 @@ type Config struct {
 	URLs []string
 	// Name is shown by the broker's tools: process and duty.
 	Name string
-	// Heartbeat, default 5 s, rounded to whole seconds by the protocol: a link
-	// that is silently dead is given up after three of them.
+	// Heartbeat, default 5 s, rounded to whole seconds by the protocol: a silent connection is
+	// closed after three heartbeats.
 	Heartbeat time.Duration
 	// ConfirmTimeout bounds the wait for one confirm, default 30 s (TRAP-2-10:
 	// it must lie well above the p99 of confirm latency; a frozen queue leader
@@ -68,13 +66,12 @@ type Config struct {
 	// error closes the session, and it is tried again after a pause. It also runs when a
 	// queue or binding turns out to be missing, at most once per second.
 	Setup func(ctx context.Context, ch Declarer) error
-	// OnConflict is told of each queue and exchange that exists with other arguments
+	// OnConflict is called for each queue and exchange that exists with other arguments
 	// than Setup declares. It is used as it is. May be nil.
 	OnConflict func(ctx context.Context, err error)
 	Log        *slog.Logger
-	// OnState is told of each change: connected, lost (with the cause),
-	// blocked, unblocked, waiting. Calls come one at a time and hold the session
-	// up: it must return soon, and not publish. May be nil.
+	// OnState is called for each change of [State]. Calls come one at a time and block the session,
+	// so it must return soon and must not publish. May be nil.
 	OnState func(State, error)
 }
 
@@ -91,7 +88,6 @@ func (c Config) withDefaults() Config {
 // State of a session, for readiness and metrics.
 type State string
 
-// The states.
 const (
 	StateWaiting   State = "waiting" // no broker can be reached
 	StateConnected State = "connected"
@@ -109,8 +105,7 @@ type states struct {
 	text string
 }
 
-// set reports st unless nothing changed: a broker that stays away with the same
-// error is one change, not one per attempt.
+// set reports st if the state or its cause changed, so an outage is logged once and not for each reconnect.
 func (s *states) set(st State, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

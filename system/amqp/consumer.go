@@ -13,7 +13,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// Defaults of [ConsumerConfig].
 const (
 	DefaultUnackedGrace = 30 * time.Second
 	// stopGrace is how long handlers get to return after their context was
@@ -21,7 +20,6 @@ const (
 	stopGrace = 5 * time.Second
 )
 
-// Delivery is one message handed to a handler.
 type Delivery struct {
 	Body        []byte
 	Headers     map[string]any
@@ -68,21 +66,18 @@ func (d *Delivery) Ack() error {
 	return a.err
 }
 
-// LeavePlace lets the consumer hand out its next delivery although this handler goes
-// on: for a handler that waits long for somebody else. The delivery still counts in the
-// prefetch window, and the end of the consumer still waits for the handler.
+// LeavePlace lets the consumer start its next handler while this one waits for a slow server. The
+// delivery still counts in the prefetch window, and [Consumer.Run] still waits for the handler.
 func (d *Delivery) LeavePlace() {
 	if d.leave != nil {
 		d.leave()
 	}
 }
 
-// Handler processes one delivery. It must call Ack once the message is settled,
-// before it returns. While it runs, its place in the prefetch window is taken.
-// It is never asked to decide about a requeue: a delivery that was not acked
-// comes again when its session ends, and [ConsumerConfig.UnackedGrace] sees to
-// that. The session may end while a handler runs; its ctx goes on, since an email
-// half sent does not get better by stopping.
+// Handler processes one delivery. It must call Ack before it returns, once the message is settled.
+// It cannot requeue: a delivery without an ack is delivered again after
+// [ConsumerConfig.UnackedGrace]. The end of the session does not cancel ctx, so that an email in
+// progress is finished.
 type Handler func(ctx context.Context, d *Delivery)
 
 // ConsumerConfig of one queue.
@@ -90,23 +85,20 @@ type ConsumerConfig struct {
 	Config
 	Queue string
 	// Consumers is the number of channels, each with a consumer of its own;
-	// Prefetch is per consumer: the messages it holds, in work or waiting.
+	// Prefetch is per consumer: the messages it holds, in progress or waiting.
 	Consumers int
 	Prefetch  int
-	// Parallel is how many deliveries of one consumer are in work at a time,
-	// default 1: with 8 consumers and prefetch 10, 8 emails are on their way and
-	// up to 72 wait next to them (M6-03). It holds over reconnects: a handler
-	// that still works for a lost session keeps its place.
+	// Parallel is the number of handlers of one consumer, default 1. With 8 consumers and prefetch
+	// 10, 8 emails are in progress and up to 72 wait (M6-03). A handler of a lost session still
+	// counts.
 	Parallel int
-	// AckWithin is how long acks may be collected before they are written, at
-	// most until half of the places that the prefetch leaves beside the handlers
-	// are taken by them. Default 0: each is written at once. What it costs: as
-	// many settled messages more can come again after a crash.
+	// AckWithin is how long acks may be collected before they are written. At most half of Prefetch
+	// minus Parallel are collected, and their messages are delivered again after a crash. Default
+	// 0: each ack is written at once.
 	AckWithin time.Duration
-	// UnackedGrace, default 30 s: a delivery whose handler returned without Ack
-	// is given back by opening its consumer's channel anew after this time, so
-	// that no message stays unacked for ever (M6-18, TRAP-M6-11). So is the channel of
-	// a consumer without deliveries and running handlers for ten times as long.
+	// UnackedGrace, default 30 s: if a handler returns without Ack, its channel is reopened after
+	// this time, so the broker delivers the message again (M6-18, TRAP-M6-11). A channel without
+	// deliveries and running handlers is reopened after ten times as long.
 	UnackedGrace time.Duration
 	Handle       Handler
 }
@@ -132,7 +124,7 @@ func (c ConsumerConfig) validate() error {
 // Consumer consumes one queue over one connection that it keeps.
 //
 // A channel that the broker closes, or a consumer that it cancels, is opened
-// anew on the same connection and leaves the other consumers at work. A queue that
+// again on the same connection, while the other consumers continue. A queue that
 // somebody deleted is declared again.
 type Consumer struct {
 	cfg    ConsumerConfig
@@ -221,7 +213,7 @@ func (c *Consumer) runSession(ctx context.Context, d *dialer, channels []*channe
 	if cause == nil {
 		return conn
 	}
-	_ = conn.Close() // it is lost
+	_ = conn.Close() // the connection is lost already
 	return nil
 }
 
@@ -238,7 +230,6 @@ func (c *Consumer) open(ctx context.Context, d *dialer) (*Connection, error) {
 	return conn, nil
 }
 
-// drain waits for the handlers.
 func (c *Consumer) drain(limit time.Duration, cancelWork context.CancelFunc) error {
 	returned := make(chan struct{})
 	go func() {
@@ -380,9 +371,8 @@ func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
 	return s, err
 }
 
-// pump hands deliveries to handlers until s or sess ends. It takes a
-// place first and a delivery then: what has no place waits in the prefetch
-// buffer and can be given back.
+// pump passes deliveries to handlers until s or sess ends. It takes a delivery only when a handler
+// can start, so the others stay in the prefetch buffer and can be requeued.
 func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 	var grace <-chan time.Time
 	deliveries, held := s.deliveries, false
@@ -423,7 +413,7 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 		case <-grace:
 			return errUnacked
 		case <-quiet:
-			if s.working.Load() == 0 { // they can hold the whole prefetch while a mail server is slow
+			if s.working.Load() == 0 { // running handlers can hold the whole prefetch while a mail server is slow
 				return errQuiet
 			}
 		}
@@ -465,9 +455,8 @@ func (s *channelSession) ack(tag uint64) error {
 	return s.acks.add(tag)
 }
 
-// stop takes no more deliveries and gives back those that no handler has seen.
-// They are requeued here and now, not because of an error: with the channel
-// open they would wait until the last handler is done.
+// stop cancels the consumer and requeues the deliveries that no handler has seen. Otherwise they
+// would wait until the last handler returns.
 func (s *channelSession) stop(conn *Connection) {
 	_ = conn.Within(context.Background(), closeTimeout, func(context.Context) error {
 		if err := s.ch.Cancel(s.tag, false); err != nil {

@@ -264,7 +264,7 @@ func TestDrainEndsWithACancelledContext(t *testing.T) {
 	require.Len(t, b.leftover(q), 1, "not acked, so it comes again")
 }
 
-func TestDrainTellsOfHandlersThatDoNotReturn(t *testing.T) {
+func TestDrainReportsHandlersThatDoNotReturn(t *testing.T) {
 	t.Parallel()
 	b := connect(t)
 	q := b.queue(nil)
@@ -390,7 +390,7 @@ func TestDialTriesEachNode(t *testing.T) {
 	require.Less(t, time.Since(began), handshakeTimeout)
 }
 
-func TestStatesTellOnlyChanges(t *testing.T) {
+func TestStatesReportOnlyChanges(t *testing.T) {
 	t.Parallel()
 	l := newStateLog()
 	cfg := Config{OnState: l.on}.withDefaults()

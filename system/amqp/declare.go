@@ -19,8 +19,8 @@ type Declarer interface {
 
 var _ Declarer = (*amqp091.Channel)(nil)
 
-// redeclareEvery is the least time between two declarations over one connection: a
-// message that no queue is meant for must not make a loop.
+// redeclareEvery is the minimum time between two declarations over one connection, so that an
+// unroutable message causes no busy loop.
 const redeclareEvery = time.Second
 
 // setup runs Setup on the sessions of one publisher or consumer: when they begin, and
@@ -39,7 +39,7 @@ func (s *setup) run(ctx context.Context, conn *Connection) error {
 	return s.runLocked(ctx, conn)
 }
 
-// again is run, unless another caller did it within [redeclareEvery].
+// again calls Setup, unless another caller did so within [redeclareEvery].
 func (s *setup) again(ctx context.Context, conn *Connection, missing error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

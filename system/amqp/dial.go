@@ -20,7 +20,7 @@ const (
 	setupTimeout     = 30 * time.Second // channel, confirm or qos, and Setup: declaring a quorum queue takes an election
 	closeTimeout     = 2 * time.Second  // an orderly close; then the socket is closed
 	// writeTimeout ends a write into a socket that nobody reads: amqp091-go's
-	// writes know no context, and heartbeats from the broker keep such a
+	// writes take no context, and heartbeats from the broker keep such a
 	// connection alive.
 	writeTimeout = 30 * time.Second
 
@@ -30,7 +30,6 @@ const (
 	healthyAfter = 5 * time.Second
 )
 
-// reconnect is the pause between sessions.
 var reconnect = retry.Backoff{First: 100 * time.Millisecond, Max: 3 * time.Second}
 
 // repeat runs one session after the other until ctx ends.
@@ -72,7 +71,7 @@ func (c *Connection) Close() error {
 	return err
 }
 
-// socket is a net.Conn whose writes end.
+// socket is a net.Conn with a write timeout.
 type socket struct{ net.Conn }
 
 func (s socket) Write(b []byte) (int, error) {
@@ -134,7 +133,7 @@ func (d *dialer) dialOne(ctx context.Context, u string) (*Connection, error) {
 				return nil, err
 			}
 			c.sock = sock
-			stop = context.AfterFunc(ctx, func() { _ = sock.Close() }) // the handshake knows no context
+			stop = context.AfterFunc(ctx, func() { _ = sock.Close() }) // the handshake takes no context
 			// Cleared by amqp091-go once the connection is open.
 			return socket{sock}, sock.SetDeadline(time.Now().Add(handshakeTimeout))
 		},

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// window bounds the messages of one session whose fate is open. A message
+	// window limits the unconfirmed messages of one session. A message
 	// leaves the window only after the returns that came before its confirm
 	// have been read, and the buffer for returns is as large as the window: it
 	// is never full. (amqp091-go drops a return that finds the buffer full for
@@ -27,14 +27,12 @@ type Message struct {
 	Body       []byte // JSON
 }
 
-// Publisher publishes with confirms over one connection that it keeps.
+// Publisher publishes with confirms over one connection, and reconnects.
 //
-// Confirm timeout: it ends the wait of its caller and nothing else. The session
-// lives on, since the confirm of a queue that has lost its majority says nothing
-// about the other queues, and a new session would turn every other open publish
-// into an unknown one. The session is closed and made anew only when a destination has
-// confirmed nothing for some minutes, or when half of the session's window is taken by
-// publishes that nobody waits for any more.
+// A confirm timeout ends only the caller's wait. The session continues, because a queue without a
+// majority does not affect other queues, and a new session would make the outcome of every
+// unconfirmed publish unknown. The session is replaced only when a destination has confirmed
+// nothing for some minutes, or when abandoned publishes fill half of its window.
 type Publisher struct {
 	cfg    Config
 	states *states

@@ -332,7 +332,7 @@ func TestConcurrentPublishersKeepTheirOrder(t *testing.T) {
 	wg.Wait()
 }
 
-func TestSetupErrorIsToldAndTriedAgain(t *testing.T) {
+func TestSetupErrorIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	b := connect(t)
 	q := b.queue(nil)

@@ -22,11 +22,11 @@ type pubSession struct {
 	chClosed chan *amqp091.Error
 	blocked  chan amqp091.Blocking
 
-	writer chan struct{} // one token while somebody writes: a lock that a context can leave
+	writer chan struct{} // a write lock; the wait for it can be cancelled
 	seq    uint64        // of the last message; guarded by writer
 	slots  chan struct{} // one token per message in the window
 
-	failed  chan error    // somebody asks for the end of the session
+	failed  chan error    // a request to end the session
 	missing chan error    // a message was returned: no queue is bound for it
 	dead    chan struct{} // closed at its end
 	cause   error         // set before dead is closed
@@ -34,12 +34,12 @@ type pubSession struct {
 	mu        sync.Mutex
 	open      chan struct{} // closed while the broker takes messages
 	returns   chan amqp091.Return
-	returned  map[string]string    // correlation id → the broker's words
+	returned  map[string]string    // correlation id → the broker's reason
 	failing   map[string]time.Time // destination → since when it has taken no message
 	abandoned []inflight           // in the window, but nobody waits for them any more
 }
 
-// inflight is a message that was written and whose fate is open.
+// inflight is a message that is written and not confirmed yet.
 type inflight struct {
 	i       int    // index in the caller's slice
 	id      string // correlation id, unique in the session
@@ -65,7 +65,6 @@ func newPubSession(conn *Connection, timeout time.Duration) *pubSession {
 	return s
 }
 
-// prepare makes the channel ready: returns, confirms.
 func (s *pubSession) prepare() error {
 	ch, err := s.conn.Channel()
 	if err != nil {
@@ -170,7 +169,7 @@ func (s *pubSession) publish(ctx context.Context, msgs []Message, errs []error) 
 		if slots == 0 && settled == len(open) {
 			break // ctx or the session has ended
 		}
-		if slots == 0 { // the window is full, in part with our own
+		if slots == 0 { // the window is full: wait for one of this call's messages
 			errs[open[settled].i] = s.settle(ctx, open[settled], timer)
 			settled++
 			continue
@@ -186,8 +185,8 @@ func (s *pubSession) publish(ctx context.Context, msgs []Message, errs []error) 
 	return next
 }
 
-// reserve takes up to n places of the window. It waits for the first one only
-// if block is set: the caller has no place of its own that it could free.
+// reserve takes up to n slots of the window. It waits for the first one only if block is set, which
+// means that the caller has no slot that it could free.
 func (s *pubSession) reserve(ctx context.Context, n int, block bool) int {
 	s.reap()
 	got := 0
@@ -217,7 +216,7 @@ func (s *pubSession) release(n int) {
 	}
 }
 
-// write publishes msgs[from:to], for which places are reserved. It returns the
+// write publishes msgs[from:to], for which slots are reserved. It returns the
 // index of the first message that was not written, and whether to go on.
 func (s *pubSession) write(ctx context.Context, msgs []Message, from, to int, errs []error, open *[]inflight) (int, bool) {
 	if !s.lock(ctx) {
@@ -312,17 +311,17 @@ func ownHeaders(in map[string]any) amqp091.Table {
 	return out
 }
 
-// settle waits for the fate of one written message and frees its place.
+// settle waits for the confirm of one written message and frees its slot.
 func (s *pubSession) settle(ctx context.Context, f inflight, timer *time.Timer) error {
 	select {
 	case <-f.confirm.Done():
-		return s.fate(f)
+		return s.confirmResult(f)
 	default:
 	}
 	timer.Reset(time.Until(f.until))
 	select {
 	case <-f.confirm.Done():
-		return s.fate(f)
+		return s.confirmResult(f)
 	case <-ctx.Done():
 		s.abandon(f)
 		return fmt.Errorf("%w: %w", ErrUnconfirmed, ctx.Err())
@@ -333,10 +332,10 @@ func (s *pubSession) settle(ctx context.Context, f inflight, timer *time.Timer) 
 	}
 }
 
-// fate reads a resolved confirm. amqp091-go resolves the open confirms of a
+// confirmResult reads a resolved confirm. amqp091-go resolves the open confirms of a
 // closed channel like a nack; it marks the channel as closed first, so a nack
 // on an open channel is the broker's own.
-func (s *pubSession) fate(f inflight) error {
+func (s *pubSession) confirmResult(f inflight) error {
 	words, returned := s.takeReturn(f.id)
 	s.release(1)
 	switch {
@@ -361,7 +360,7 @@ func (s *pubSession) fate(f inflight) error {
 
 const (
 	// refusals is for how long a destination may refuse every message before the
-	// session is made anew.
+	// session is replaced.
 	refusals = time.Second
 	// silences is the same for confirms that do not come, in confirm timeouts. A queue
 	// without a majority confirms nothing on the next session either, so this is also the
@@ -371,8 +370,8 @@ const (
 
 // notTaken counts a message that was refused or not confirmed in time. The state that a
 // channel of the broker keeps about a quorum queue can be broken permanently:
-//   - It asks the queue once, at the first publish, of the leader that it knows, whether it
-//     takes messages. When that one has just died the channel refuses every later message.
+//   - At the first publish it asks the queue's leader whether it accepts messages. If that
+//     leader has just died, the channel refuses every later message.
 //   - Before RabbitMQ 4.1.5 a message can be lost between two nodes. The queue waits for it
 //     and confirms no later one (rabbitmq-server 14589).
 //
@@ -434,7 +433,7 @@ func (s *pubSession) abandon(f inflight) {
 	}
 }
 
-// reap frees the places of abandoned messages that have been confirmed late.
+// reap frees the slots of abandoned messages that have been confirmed late.
 func (s *pubSession) reap() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,6 @@ import (
 	"mailproof/system/contract"
 )
 
-// Defaults of [Topology].
 const (
 	DefaultDeliveryLimit  = 200
 	DefaultRetryMaxLength = 1_000_000
@@ -35,28 +34,27 @@ const withoutLimit = 2_000_000_000
 //
 //	notify.retry.<lane>.<delay> ─#─▶ q.notify.retry… ──TTL──▶ notify.x
 //
-// A main queue's dead letters go to the DLQ and never to a retry queue: the
-// broker drops a message that would go round in a circle without a reject.
-// Delay never comes from a requeue (M6-15): a worker publishes the message to a
-// tier's exchange, its queue holds it for the TTL, and it returns to notify.x
-// under the routing key that it had all along. Hence one topic exchange per
-// tier, bound with "#": through the default exchange its key would be the name
-// of the retry queue, notify.x would have no route for it, and at-least-once
-// dead-lettering would never release it, nor all that is behind it.
+// A main queue's dead letters go to the DLQ and never to a retry queue: the broker drops a message
+// that would go round in a circle without a reject. Delay never comes from a requeue (M6-15): a
+// worker publishes the message to the exchange of a retry queue, the queue holds it for the TTL,
+// and it returns to notify.x under the routing key that it had all along. Hence one topic exchange
+// per retry queue, bound with "#": through the default exchange its key would be the name of the retry
+// queue, notify.x would have no route for it, and at-least-once dead-lettering would never release
+// it, nor all that is behind it.
 //
 // Dead-lettering is at-least-once. A message on that way is in "messages", but
 // neither ready nor unacked.
 type Topology struct {
-	// TicketDelays and MarketingDelays are the tiers of each lane, in whole
-	// milliseconds; naming one twice is harmless. Each lane has queues of its own, since messages leave a
-	// queue in order and a ticket would wait behind 50,000 of the other kind.
+	// TicketDelays and MarketingDelays are the delays of each lane's retry queues, in whole
+	// milliseconds. Duplicates are harmless. Each lane has its own retry queues, because messages
+	// leave a queue in order and a ticket would wait behind 50,000 marketing emails.
 	TicketDelays    []time.Duration
 	MarketingDelays []time.Duration
-	// DeliveryLimit of the main queues, default 200: a net against a message
-	// that kills its worker, far above what a few crashes with a full prefetch
-	// window cost (20 was passed by messages that no worker had ever seen).
+	// DeliveryLimit of the main queues, default 200, stops a message that crashes its worker. It is
+	// high because a crash counts for every prefetched message: messages that no worker had seen
+	// exceeded a limit of 20.
 	DeliveryLimit int
-	// RetryMaxLength bounds each tier, default 1,000,000: beyond it a publish
+	// RetryMaxLength limits each retry queue, default 1,000,000: beyond it a publish
 	// is refused, since at-least-once dead-lettering forbids to drop the head.
 	RetryMaxLength int
 }

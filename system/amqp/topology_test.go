@@ -94,13 +94,13 @@ func TestExpiredMessageReturnsToItsLane(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	inTiers := func(want int) func() bool {
+	inRetryQueues := func(want int) func() bool {
 		return func() bool {
 			all := queues(t, vh)
 			return all[contract.RetryQueue(lanes[0], delay)].Messages == want && all[contract.RetryQueue(lanes[1], delay)].Messages == want
 		}
 	}
-	eventually(t, "the tool counts them", inTiers(n))
+	eventually(t, "the tool counts them", inRetryQueues(n))
 	for _, mt := range lanes {
 		eventually(t, "all are back", func() bool { return b.ready(mt.Queue()) == n })
 		require.GreaterOrEqual(t, time.Since(began), delay)
@@ -110,13 +110,13 @@ func TestExpiredMessageReturnsToItsLane(t *testing.T) {
 			require.EqualValues(t, 1, d.Headers[contract.HeaderAttempt])
 		}
 	}
-	eventually(t, "nothing is stuck in the tiers", inTiers(0))
+	eventually(t, "nothing is stuck in the retry queues", inRetryQueues(0))
 	require.Zero(t, b.ready(contract.QueueDLQ))
 }
 
 // A worker publishes what it got again. The broker's notes on the dead letter
 // must not make it see a circle.
-func TestMessageGoesThroughItsTierManyTimes(t *testing.T) {
+func TestMessageGoesThroughItsRetryQueueManyTimes(t *testing.T) {
 	t.Parallel()
 	const delay = 50 * time.Millisecond
 	b, _, p := declared(t, Topology{TicketDelays: []time.Duration{delay}})
@@ -178,7 +178,7 @@ func TestListingTheDLQDoesNotEmptyIt(t *testing.T) {
 	eventually(t, "back again", func() bool { return b.ready(contract.QueueDLQ) == 1 })
 }
 
-func TestFullTierRefuses(t *testing.T) {
+func TestFullRetryQueueRefuses(t *testing.T) {
 	t.Parallel()
 	const delay = time.Minute
 	_, _, p := declared(t, Topology{TicketDelays: []time.Duration{delay}, RetryMaxLength: 1})

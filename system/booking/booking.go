@@ -12,10 +12,8 @@ import (
 	"mailproof/system/contract"
 )
 
-// Status of a booking.
 type Status string
 
-// The states of a booking.
 const (
 	New       Status = "NEW"
 	Confirmed Status = "CONFIRMED"
@@ -38,7 +36,7 @@ type Booking struct {
 	UpdatedAt  time.Time `json:"updated_at"`
 }
 
-// Request is what a client says to create a booking.
+// Request is a client's request to create a booking.
 type Request struct {
 	// ID makes the request repeatable; without it the server makes one, and a
 	// repeat makes a second booking.
@@ -145,7 +143,6 @@ func (b Booking) same(r Request) bool {
 // Op is a transition that a client asks for.
 type Op string
 
-// The transitions.
 const (
 	Confirm Op = "confirm"
 	Cancel  Op = "cancel"
@@ -159,9 +156,8 @@ type step struct {
 	event      contract.EventType
 }
 
-// decide is the whole state machine. seen is the generation that the client
-// knows, 0 if it did not say. A nil step without an error means that what was
-// asked for is so already.
+// decide is the state machine of a booking. seen is the generation that the client has seen, or 0.
+// A nil step without an error means that the booking is in the requested state already.
 func decide(b Booking, op Op, seen int) (*step, error) {
 	if seen > b.Generation {
 		return nil, conflict(b, "the booking is at generation %d, not yet at %d", b.Generation, seen)
@@ -172,7 +168,7 @@ func decide(b Booking, op Op, seen int) (*step, error) {
 		return decideConfirm(b, late)
 	case Cancel:
 		if late || b.Status == Cancelled {
-			return nil, nil // a generation ends by being cancelled only
+			return nil, nil // every earlier generation is cancelled
 		}
 		return &step{Cancelled, b.Generation, contract.BookingCancelled}, nil
 	case Reopen:
@@ -197,7 +193,7 @@ func decideConfirm(b Booking, late bool) (*step, error) {
 func decideReopen(b Booking, seen int, late bool) (*step, error) {
 	switch {
 	case late:
-		return nil, nil // it was reopened from there
+		return nil, nil // that generation was reopened already
 	case b.Status == Cancelled:
 		return &step{Confirmed, b.Generation + 1, contract.BookingReopened}, nil
 	case seen == 0 && b.Status == Confirmed && b.Generation > 1:

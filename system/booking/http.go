@@ -54,7 +54,6 @@ func (a *API) Register(mux *http.ServeMux) {
 	}
 }
 
-// reply is what a handler answers with.
 type reply struct {
 	status int
 	body   any
@@ -139,7 +138,6 @@ func (a *API) transition(op Op) func(*http.Request) (reply, error) {
 	}
 }
 
-// errTooLarge and malformed bodies are the client's.
 var errTooLarge = fmt.Errorf("the body exceeds %d bytes", httpserver.MaxBody)
 
 // decode reads exactly one JSON value. Unknown fields are ignored: clients may
@@ -167,7 +165,7 @@ func (a *API) failure(r *http.Request, op string, err error) (reply, string) {
 	message := err.Error()
 	if status >= http.StatusInternalServerError {
 		a.log.ErrorContext(r.Context(), "request failed", "op", op, "booking", r.PathValue("id"), "code", code, "error", err)
-		message = publicMessage(code) // what the database says is not the client's business
+		message = publicMessage(code) // database errors are not shown to clients
 	}
 	var c *ConflictError
 	if errors.As(err, &c) && c.Booking.ID != "" {

@@ -17,7 +17,6 @@ import (
 // it is known whether the cancellation came in time (C-12, TRAP-C2-6).
 type MailStatus string
 
-// The states of a booking's email.
 const (
 	MailPending   MailStatus = "pending" // nothing was reported yet
 	MailSent      MailStatus = "sent"
@@ -59,7 +58,7 @@ const (
 	// EmailCancelled is the last event of a row. With a lower version than one before it, it is
 	// of a new row: the first was deleted after NOTIFYD_RETENTION. If that email was sent, the
 	// cancellation came too late.
-	hearSQL = `
+	saveMailSQL = `
 INSERT INTO booking_mails AS m (dedupe_key, booking_id, generation, event_type, version, occurred_at)
 VALUES ($1, $2, $3, $4, $5, $6)
 ON CONFLICT (dedupe_key) DO UPDATE SET
@@ -75,14 +74,14 @@ WHERE EXCLUDED.event_type = 'EmailCancelled' AND m.event_type IN ('EmailSent', '
 	mailSQL = `SELECT event_type, occurred_at FROM booking_mails WHERE dedupe_key = $1`
 )
 
-// Emails keeps what the mail service reports.
+// Mails stores the reported status of each email.
 type Mails struct{ Pool *pgxpool.Pool }
 
-// Hear stores all events, or none of them. It may be repeated.
-func (m Mails) Hear(ctx context.Context, events []contract.MailEvent) error {
+// Save stores all events, or none of them. It may be repeated.
+func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	var batch pgx.Batch
 	for _, e := range events {
-		batch.Queue(hearSQL, e.DedupeKey, e.BookingID, e.Generation, string(e.EventType), e.Version, e.OccurredAt)
+		batch.Queue(saveMailSQL, e.DedupeKey, e.BookingID, e.Generation, string(e.EventType), e.Version, e.OccurredAt)
 	}
 	// One implicit transaction: pgx sends a batch as one.
 	if err := m.Pool.SendBatch(ctx, &batch).Close(); err != nil {

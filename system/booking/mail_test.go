@@ -45,7 +45,7 @@ func TestTheNewestMailEventCounts(t *testing.T) {
 		}
 		order := append(rapid.Permutation(told).Draw(t, "order"), rapid.SliceOfN(rapid.SampledFrom(told), 0, 3).Draw(t, "repeated")...)
 		for _, e := range order {
-			if err := mails.Hear(context.Background(), []contract.MailEvent{e}); err != nil {
+			if err := mails.Save(context.Background(), []contract.MailEvent{e}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -75,7 +75,7 @@ func TestCancellationAfterTheRetention(t *testing.T) {
 		}
 		told := []contract.MailEvent{mailEvent(id, 3, c.told), mailEvent(id, 1, contract.EmailCancelled)}
 		for _, e := range append(told, told...) { // Kafka may deliver both again
-			require.NoError(t, Mails{Pool: f.pool}.Hear(t.Context(), []contract.MailEvent{e}))
+			require.NoError(t, Mails{Pool: f.pool}.Save(t.Context(), []contract.MailEvent{e}))
 		}
 		mail, err := f.service.Mail(t.Context(), Booking{ID: id, Generation: 1, Status: Cancelled})
 		require.NoError(t, err)
@@ -90,7 +90,7 @@ func TestCancellationAfterTheRetention(t *testing.T) {
 	require.NoError(t, err)
 	second := mailEvent("sent", 3, contract.EmailSent)
 	second.DedupeKey, second.Generation = contract.TicketKey("sent", b.Generation), b.Generation
-	require.NoError(t, Mails{Pool: f.pool}.Hear(t.Context(), []contract.MailEvent{second, mailEvent("sent", 1, contract.EmailCancelled)}))
+	require.NoError(t, Mails{Pool: f.pool}.Save(t.Context(), []contract.MailEvent{second, mailEvent("sent", 1, contract.EmailCancelled)}))
 	mail, err := f.service.Mail(t.Context(), b)
 	require.NoError(t, err)
 	require.Equal(t, MailSent, mail.Status)
@@ -98,7 +98,7 @@ func TestCancellationAfterTheRetention(t *testing.T) {
 
 // TRAP-C2-6: what is not known is not told, and a reopened booking's email is
 // another one.
-func TestGetTellsTheMailOnlyWhenItIsKnown(t *testing.T) {
+func TestGetReportsTheEmailOnlyWhenItIsKnown(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	a := newAPI(t, f.service)
@@ -121,14 +121,14 @@ func TestGetTellsTheMailOnlyWhenItIsKnown(t *testing.T) {
 	require.Equal(t, "pending", mail())
 	a.post(t, "/bookings/b1/cancel", "")
 	require.Equal(t, "pending", mail(), "cancelled is the booking; of the email nobody knows")
-	require.NoError(t, Mails{Pool: f.pool}.Hear(t.Context(), []contract.MailEvent{mailEvent("b1", 2, contract.EmailCancelled)}))
+	require.NoError(t, Mails{Pool: f.pool}.Save(t.Context(), []contract.MailEvent{mailEvent("b1", 2, contract.EmailCancelled)}))
 	require.Equal(t, "cancelled", mail())
 	a.post(t, "/bookings/b1/reopen", "")
 	require.Equal(t, "pending", mail())
 }
 
 // An event that nobody can read or store does not hold the partition up.
-func TestMailEventsAreHeard(t *testing.T) {
+func TestMailEventsAreConsumed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "mail.events"))

@@ -22,12 +22,11 @@ import (
 
 // Crash points between read, written and committed offsets.
 const (
-	fpHeard     = "mailevents.after-poll"
-	fpNoted     = "mailevents.after-write"
+	fpPolled    = "mailevents.after-poll"
+	fpWritten   = "mailevents.after-write"
 	fpCommitted = "mailevents.after-commit"
 )
 
-// MailEventsConfig of a [MailEvents].
 type MailEventsConfig struct {
 	Brokers []string
 	// KafkaOpts of the clients: TLS and login.
@@ -45,36 +44,36 @@ type MailEventsConfig struct {
 	SessionTimeout time.Duration
 }
 
-// MailEvents listens to the mail service. Offsets are committed after what they
-// cover is in the table: a crash reads again, which changes nothing. An event
-// that cannot be read, or that fails while others succeed, is parked with an alert in the
-// log: the email it is about stays as it was last known, and the partition goes on (A2-12).
+// MailEvents consumes the events of the mail service. It commits offsets after the events are
+// stored; events that are read again after a crash change nothing. An event that is malformed, or
+// that fails while others succeed, is parked with an alert in the log. Its email keeps its reported
+// status, and the partition continues (A2-12).
 type MailEvents struct {
 	cfg      MailEventsConfig
 	consumer *kafka.Consumer
-	heard    *prometheus.CounterVec
+	consumed *prometheus.CounterVec
 	lag      *prometheus.GaugeVec
 }
 
-// NewMailEvents makes a listener and registers its metric.
+// NewMailEvents returns a consumer and registers its metrics.
 func NewMailEvents(cfg MailEventsConfig, reg prometheus.Registerer) *MailEvents {
-	m := &MailEvents{cfg: cfg, heard: prometheus.NewCounterVec(prometheus.CounterOpts{
+	m := &MailEvents{cfg: cfg, consumed: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "booking_mail_events_total", Help: "Mail events by result: noted, parked.",
 	}, []string{"result"})}
 	m.lag = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "booking_mail_events_lag", Help: "Mail events that this group has not committed; absent while Kafka does not tell.",
+		Name: "booking_mail_events_lag", Help: "Mail events that this group has not committed; absent while Kafka is unavailable.",
 	}, []string{"partition"})
 	m.consumer = kafka.NewConsumer(kafka.Config{
 		Brokers: cfg.Brokers, KafkaOpts: cfg.KafkaOpts, Topic: cfg.Topic, Group: cfg.Group, Member: "bookingd-" + cfg.Instance,
 		SessionTimeout: cfg.SessionTimeout, Committed: func() { failpoint.At(fpCommitted) },
-		Handler: kafka.Handler{Handle: m.hear, Works: m.works, Park: m.park},
+		Handler: kafka.Handler{Handle: m.handleRecords, Works: m.works, Park: m.park},
 		Retry:   retry.Retrier{Backoff: retry.Default(), Log: cfg.Log}, Log: cfg.Log,
 	})
-	reg.MustRegister(m.heard, m.lag, observe.Busy("booking_mail_events_batch_seconds", m.consumer.Busy))
+	reg.MustRegister(m.consumed, m.lag, observe.Busy("booking_mail_events_batch_seconds", m.consumer.Busy))
 	return m
 }
 
-// WatchLag shows how far the group is behind, until ctx ends.
+// WatchLag updates the lag metric until ctx ends.
 func (m *MailEvents) WatchLag(ctx context.Context) {
 	lag := observe.Lag{
 		Brokers: m.cfg.Brokers, KafkaOpts: m.cfg.KafkaOpts, Group: m.cfg.Group, Topic: m.cfg.Topic, ClientID: "bookingd-" + m.cfg.Instance + "-lag",
@@ -103,38 +102,36 @@ func (m *MailEvents) askLag(ctx context.Context, lag *observe.Lag) {
 	}
 }
 
-// lagEvery is how often the lag is asked for.
 const lagEvery = 5 * time.Second
 
-// Run listens until ctx ends. A topic that does not exist yet is waited for.
+// Run consumes until ctx ends. It waits for a topic that does not exist yet.
 func (m *MailEvents) Run(ctx context.Context) error { return m.consumer.Run(ctx) }
 
-// hear stores the events of records.
-func (m *MailEvents) hear(ctx context.Context, records []*kgo.Record) error {
+func (m *MailEvents) handleRecords(ctx context.Context, records []*kgo.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
 	defer cancel()
-	failpoint.At(fpHeard)
+	failpoint.At(fpPolled)
 	events, err := m.decode(ctx, records)
 	if err != nil {
 		return err
 	}
 	if len(events) > 0 {
-		if err := m.cfg.Mails.Hear(ctx, events); err != nil {
+		if err := m.cfg.Mails.Save(ctx, events); err != nil {
 			return err
 		}
-		m.heard.WithLabelValues("noted").Add(float64(len(events)))
+		m.consumed.WithLabelValues("noted").Add(float64(len(events)))
 		m.note(ctx, events)
 	}
-	failpoint.At(fpNoted)
+	failpoint.At(fpWritten)
 	return nil
 }
 
-// works stores an event about no email, and undoes it.
+// works tests the database: it stores a dummy event and rolls back.
 func (m *MailEvents) works(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
 	defer cancel()
 	return parked.Works(ctx, m.cfg.Mails.Pool, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, hearSQL, "works:"+uuid.NewString(), "", 1, string(contract.EmailSent), 1, time.Now())
+		_, err := tx.Exec(ctx, saveMailSQL, "works:"+uuid.NewString(), "", 1, string(contract.EmailSent), 1, time.Now())
 		return err
 	})
 }
@@ -144,7 +141,7 @@ func (m *MailEvents) park(ctx context.Context, r *kgo.Record, reason string) err
 	if err := parked.Park(ctx, m.cfg.Mails.Pool, parked.Of(r, reason)); err != nil {
 		return err
 	}
-	m.heard.WithLabelValues("parked").Inc()
+	m.consumed.WithLabelValues("parked").Inc()
 	m.cfg.Log.ErrorContext(ctx, "mail event parked, list it with bookingd parked list", "alert", "parked_mail_event",
 		"topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "error", reason)
 	return nil
@@ -160,12 +157,12 @@ func (m Mails) ParkedOperator() parked.Operator {
 			if err != nil {
 				return err
 			}
-			return m.Hear(ctx, []contract.MailEvent{e})
+			return m.Save(ctx, []contract.MailEvent{e})
 		},
 	}
 }
 
-// note logs what was heard (OB-13).
+// note logs the stored events (OB-13).
 func (m *MailEvents) note(ctx context.Context, events []contract.MailEvent) {
 	for _, e := range events {
 		m.cfg.Log.InfoContext(ctx, "mail event", "dedupe_key", e.DedupeKey, "event_id", e.EventID, "event_type", string(e.EventType),

@@ -30,12 +30,10 @@ type Service struct {
 	cfg  ServiceConfig
 }
 
-// ServiceConfig of a [Service].
 type ServiceConfig struct {
-	// Topic of the events.
 	Topic string
-	// Timeout of one operation. It does not end with the client's connection:
-	// a client that hangs up must not make a commit ambiguous. Default 10 s.
+	// Timeout of one operation. It does not end with the client's connection: a client that hangs
+	// up must not leave the outcome of a commit unknown. Default 10 s.
 	Timeout time.Duration
 	// OnEvent is called after each commit that wrote an event; it must not
 	// block. bookingd sets it to [outbox.Notifier.Notify].
@@ -44,7 +42,6 @@ type ServiceConfig struct {
 	Log *slog.Logger
 }
 
-// NewService makes a service.
 func NewService(pool *pgxpool.Pool, cfg ServiceConfig) *Service {
 	if cfg.Topic == "" {
 		cfg.Topic = contract.TopicBookingEvents
@@ -111,7 +108,7 @@ func (s *Service) Create(ctx context.Context, r Request) (b Booking, created boo
 	}
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
-	conn, err := s.pool.Acquire(ctx) // an error here is no lost reply
+	conn, err := s.pool.Acquire(ctx) // after an error here, nothing was sent to Postgres
 	if err != nil {
 		return Booking{}, false, fmt.Errorf("create %s: %w", r.ID, err)
 	}

@@ -11,7 +11,6 @@ import (
 	"strings"
 )
 
-// TemplateOffer is the template of a marketing email.
 const TemplateOffer = "offer"
 
 // CampaignMail is the payload of a marketing email's row: what is rendered, and
@@ -62,8 +61,7 @@ func DecodeCampaignMail(payload []byte) (CampaignMail, error) {
 	return m, nil
 }
 
-// campaignID leaves out the colon, which ends the id in a key, and all that
-// could not stand in an email's header.
+// campaignID excludes the colon, which ends the id in a key, and characters that an email header cannot contain.
 var campaignID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 // CheckCampaignID refuses an id that cannot be part of a dedupe key.
@@ -77,7 +75,7 @@ func CheckCampaignID(id string) error {
 // CampaignKey is the dedupe key of one recipient's email in a campaign:
 // "campaign:<id>:<first 32 hex digits of the SHA-256 of the recipient>", with
 // the recipient normalised by [NormaliseRecipient]. The same person listed twice
-// gets one email, and the key, which stands in logs and headers, shows no
+// gets one email, and the key, which appears in logs and headers, shows no
 // address. (A hash of an address can be guessed by whoever knows the address: it
 // is a pseudonym, not a secret.)
 func CampaignKey(id, recipient string) string {
@@ -85,12 +83,10 @@ func CampaignKey(id, recipient string) string {
 	return "campaign:" + id + ":" + hex.EncodeToString(sum[:16])
 }
 
-// NormaliseRecipient makes two spellings of an address one: white space around
-// it is cut off and all letters are made lower case. RFC 5321 2.4 allows a server
-// to tell "Bob" from "bob", and hardly one does: a double advertisement is the
-// likelier mistake. Dots and "+tags" are kept, since what they mean is the
-// server's own matter, and domains are not mapped to their ASCII form. It serves
-// the key alone; the email goes to the address as it was given.
+// NormaliseRecipient trims white space and converts the address to lower case. RFC 5321 2.4 lets a
+// server distinguish "Bob" from "bob", but few do, so a duplicate is the greater risk. Dots and
+// "+tags" are kept because their meaning depends on the server, and domains are not mapped to
+// ASCII. Only the key uses the result: the email goes to the address as it was given.
 func NormaliseRecipient(recipient string) string {
 	return strings.ToLower(strings.TrimSpace(recipient))
 }

@@ -1,6 +1,6 @@
-// Package contract holds what the services of the notification system say to
-// each other: topics, exchanges, queues, headers, and the JSON of events and
-// messages. It holds no behaviour beyond building names and checking bodies.
+// Package contract defines the interfaces between the services of the notification system: topics,
+// exchanges, queues, headers, and the JSON of events and messages. It holds no behaviour beyond
+// building names and checking bodies.
 //
 // The contract only grows: a field is added, never renamed or removed, and a
 // reader ignores fields it does not know (requirement A2-09). An event whose
@@ -32,7 +32,6 @@ const (
 // EventVersion is the newest event version this code understands.
 const EventVersion = 1
 
-// EventType says what happened to a booking.
 type EventType string
 
 // The events of booking.events.
@@ -74,8 +73,7 @@ var ErrUndecodable = errors.New("undecodable event")
 // wake-up message can be six times as large as the event, and RabbitMQ accepts 16 MB.
 const maxEvent = 1 << 20
 
-// DecodeEvent reads and checks one record's value. Every error is
-// [ErrUndecodable]: the bytes will not get better.
+// DecodeEvent reads and checks one record's value. Every error is [ErrUndecodable].
 func DecodeEvent(body []byte) (Event, error) {
 	if len(body) > maxEvent {
 		return Event{}, fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrUndecodable, len(body), maxEvent)
@@ -114,7 +112,7 @@ func (e Event) Validate() error {
 }
 
 // maxID is the longest id or key, in bytes: Resend accepts no longer key (OB-04), and ids
-// are indexed and stand in headers.
+// are indexed and appear in headers.
 const maxID = 256
 
 // checkIDs names the first value that cannot identify an email in every database, message
@@ -223,7 +221,6 @@ func TicketKey(bookingID string, generation int) string {
 // MailType is the kind of email; it decides lane, policy and queue (M6-06).
 type MailType string
 
-// The email types.
 const (
 	TicketConfirmation MailType = "TICKET_CONFIRMATION"
 	Marketing          MailType = "MARKETING"
@@ -233,13 +230,11 @@ const (
 // unsupported.
 type Channel string
 
-// The channels.
 const (
 	Email Channel = "EMAIL"
 	SMS   Channel = "SMS"
 )
 
-// TemplateTicketConfirmed is the template of a ticket email.
 const TemplateTicketConfirmed = "ticket-confirmed"
 
 // Message is the body of a wake-up message in RabbitMQ (M6-07). A worker reads only
@@ -281,7 +276,7 @@ const (
 )
 
 // Headers of an email. The values stay the same over every attempt (OB-03,
-// OB-05): a receiver that knows one of them can drop the second copy.
+// OB-05): a mail server that knows one of them can drop the duplicate.
 const (
 	MailHeaderDedupeKey            = "X-Dedupe-Key"
 	MailHeaderResendIdempotencyKey = "Resend-Idempotency-Key"
@@ -324,9 +319,8 @@ func (t MailType) Queue() string {
 	return QueueTicket
 }
 
-// RetryQueue is the delay queue of one tier. A ticket's tier is
-// "q.notify.retry.10s"; marketing has tiers of its own, since a queue's
-// messages leave in order and a ticket would wait behind 50,000 of them.
+// RetryQueue returns the name of a retry queue, such as "q.notify.retry.10s". Marketing has its
+// own, because messages leave a queue in order and a ticket would wait behind 50,000 of them.
 func RetryQueue(t MailType, delay time.Duration) string {
 	if t == Marketing {
 		return "q.notify.retry.marketing." + DelayName(delay)
@@ -334,7 +328,7 @@ func RetryQueue(t MailType, delay time.Duration) string {
 	return "q.notify.retry." + DelayName(delay)
 }
 
-// RetryExchange is the topic exchange in front of one tier, bound with "#".
+// RetryExchange is the topic exchange in front of one retry queue, bound with "#".
 func RetryExchange(t MailType, delay time.Duration) string {
 	return "notify.retry." + t.Lane() + "." + DelayName(delay)
 }

@@ -143,13 +143,13 @@ func (b *batcher[Q, A]) take(mine *request[Q, A]) []*request[Q, A] {
 }
 
 func (b *batcher[Q, A]) call(ctx context.Context, batch []*request[Q, A]) {
-	questions := make([]Q, len(batch))
+	requests := make([]Q, len(batch))
 	for i, r := range batch {
-		questions[i] = r.q
+		requests[i] = r.q
 	}
 	var answers []*A
 	err := retry.Safely(func() (err error) {
-		answers, err = b.several(ctx, questions)
+		answers, err = b.several(ctx, requests)
 		return err
 	})
 	panicked := errors.Is(err, retry.ErrOwnFault)

@@ -52,8 +52,7 @@ const (
 	minBatch    = 8
 )
 
-// NewBatchingStore returns a store for so many workers, whose common statements take at
-// most timeout each.
+// NewBatchingStore returns a store for the given number of workers. timeout limits each batched statement.
 func NewBatchingStore(s *Store, timeout time.Duration, workers int) *BatchingStore {
 	least := 1
 	if workers >= manyWorkers {
@@ -83,17 +82,14 @@ func NewBatchingStore(s *Store, timeout time.Duration, workers int) *BatchingSto
 	}
 }
 
-// Claim is [Store.Claim].
 func (g *BatchingStore) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
 	return g.claims.ask(ctx, claiming{id: id, claimID: claimID})
 }
 
-// StoreRendered is [Store.StoreRendered].
 func (g *BatchingStore) StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error) {
 	return g.stores.ask(ctx, storing{id: id, token: token, mail: mail})
 }
 
-// Accepted is [Store.Accepted].
 func (g *BatchingStore) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (Outcome, error) {
 	return g.accepts.ask(ctx, accepting{id: id, token: token, providerID: providerID})
 }

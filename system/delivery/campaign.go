@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// StopCampaign sets the flag that each claim of the campaign's emails reads
-// (C-14). Emails already claimed go out. It may be repeated, and there is no way
-// back: what was claimed since is CANCELLED.
+// StopCampaign sets the flag that each claim of the campaign's emails reads (C-14). Emails that are
+// claimed already are sent, and later claims make their emails CANCELLED. It may be repeated, and
+// cannot be undone.
 func (s *Store) StopCampaign(ctx context.Context, campaignID string) error {
 	if _, err := s.db.Exec(ctx, sqlStopCampaign, campaignID); err != nil {
 		return fmt.Errorf("stop campaign %q: %w", campaignID, err)

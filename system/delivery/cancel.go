@@ -26,7 +26,7 @@ type Cancelling struct {
 	Row       Row
 	Tombstone bool // there was no row: one was left behind for a late confirmation
 	Changed   bool
-	// Others are the booking's other emails that this cancel changed (C-04).
+	// Others are the booking's other emails that this cancellation changed (C-04).
 	Others []Row
 }
 
@@ -39,8 +39,8 @@ func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error)
 	if err := c.validate(); err != nil {
 		return Cancelling{}, fmt.Errorf("cancel: %w", err)
 	}
-	// Noted before the emails are looked at: an email that was sent already keeps
-	// its row as it is, and must not be sent again for a cancelled booking.
+	// Record the booking first. The row of a sent email does not change, so only this record stops
+	// a send-again for the cancelled booking.
 	if _, err := s.db.Exec(ctx, sqlNoteCancel, c.BookingID, c.Generation); err != nil {
 		return Cancelling{}, fmt.Errorf("cancel %s: note booking %s: %w", c.DedupeKey, c.BookingID, err)
 	}
@@ -48,8 +48,7 @@ func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error)
 	if err != nil {
 		return Cancelling{}, fmt.Errorf("cancel %s: %w", c.DedupeKey, err)
 	}
-	// A crash here leaves the others: the event is delivered again and the
-	// first half changes nothing then.
+	// After a crash here the event is delivered again, and cancels the other emails then.
 	out.Others, err = s.rows(ctx, sqlCancelBooking, c.BookingID, c.Generation, c.DedupeKey)
 	if err != nil {
 		return Cancelling{}, fmt.Errorf("cancel %s: other emails of booking %s: %w", c.DedupeKey, c.BookingID, err)
@@ -58,7 +57,7 @@ func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error)
 		return out, nil
 	}
 	if _, err := s.db.Exec(ctx, s.tooLate, c.BookingID, c.Generation); err != nil {
-		return Cancelling{}, fmt.Errorf("cancel %s: tell that it came too late: %w", c.DedupeKey, err)
+		return Cancelling{}, fmt.Errorf("cancel %s: write the events of finished emails: %w", c.DedupeKey, err)
 	}
 	return out, nil
 }

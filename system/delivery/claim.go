@@ -14,7 +14,6 @@ import (
 	"mailproof/system/contract"
 )
 
-// Claim is the result of a claim.
 type Claim struct {
 	// Row is set when the claim was won: the caller holds the row until
 	// LeaseLeft has passed since the call was made.
@@ -30,8 +29,7 @@ type Claim struct {
 	Attempts int
 }
 
-// claimRounds bounds how often a claim looks again when the row changed
-// between the refusal and the look.
+// claimRounds limits how often a claim is repeated when the row changed between the refusal and claim_look.
 const claimRounds = 5
 
 // minWait keeps a refused claim from returning a wait of zero, which means that no
@@ -154,8 +152,7 @@ func (s *Store) Extend(ctx context.Context, id uuid.UUID, token int64) (left tim
 	return s.cfg.Lease, nil
 }
 
-// lookAtClaim answers for a refused claim. done is false when the row can be
-// asked again at once.
+// lookAtClaim finds out why a claim was refused. done is false if the claim can be repeated at once.
 func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer Claim, done bool, err error) {
 	res, err := s.db.Query(ctx, sqlClaimLook, id, s.cfg.Lease, s.resendable, claimID)
 	if err != nil {

@@ -24,11 +24,11 @@ type Counts struct {
 	// OldestUnknown is for how long the longest UNKNOWN one has been so.
 	OldestUnknown time.Duration
 	Dead          int64
-	// Unstamped DEAD rows have no confirmed dead letter and alert yet.
-	Unstamped int64
+	// DeadUnpublished are DEAD rows without a confirmed dead letter and alert.
+	DeadUnpublished int64
 }
 
-// sqlCounts reads only partial indexes, so it costs as much as there are unsettled rows.
+// sqlCounts reads only partial indexes, so it costs as much as there are unfinished rows.
 const sqlCounts = `-- counts
 SELECT
   (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + `),
@@ -42,7 +42,7 @@ SELECT
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.type = $1),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.type = $1)`
 
-// Count counts the rows of a type that are not idle.
+// Count counts the rows of a type that are not finished.
 func (s *Store) Count(ctx context.Context, t contract.MailType) (Counts, error) {
 	res, err := s.db.Query(ctx, sqlCounts, string(t))
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"mailproof/system/contract"
 )
 
-// Status is the state of a row.
 type Status string
 
 // The states. PENDING and FAILED are the waiting states: FAILED is a row
@@ -48,11 +47,11 @@ func (s Status) Waiting() bool { return s == Pending || s == Failed }
 // Policy says what happens to an email whose outcome is not known.
 type Policy string
 
-// The policies for an ambiguous outcome.
+// The policies for an unknown outcome.
 const (
-	Idempotent  Policy = "idempotent"    // the receiver deduplicates: send again under the same key
-	AtLeastOnce Policy = "at-least-once" // plain SMTP: a rare duplicate before a loss
-	AtMostOnce  Policy = "at-most-once"  // must not double: UNKNOWN until it is reconciled
+	Idempotent  Policy = "idempotent"    // the mail server deduplicates: send again under the same key
+	AtLeastOnce Policy = "at-least-once" // plain SMTP: a rare duplicate is better than a loss
+	AtMostOnce  Policy = "at-most-once"  // no duplicate: UNKNOWN until it is reconciled
 )
 
 // Row is one notification.
@@ -85,7 +84,7 @@ type Row struct {
 	Rendered       []byte // the email's bytes, stored at the first claim, never changed; read by Claim, Get and ByKey only
 	ProviderMsgID  *string
 	LastError      *string
-	Rescues        int // recoveries by the sweeper since the last claim
+	Recoveries     int // by the sweeper since the last claim, column rescues
 	CreatedAt      time.Time
 	ChangedAt      time.Time // of the last transition
 	SentAt         *time.Time
@@ -107,7 +106,7 @@ func (r *Row) dest() []any {
 		&r.Status, &r.Generation, &r.Attempts, &r.AttemptLimit, &r.Token, &r.Unresolved,
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
-		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Rescues, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
+		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Recoveries, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
 	}
 }
 
@@ -116,7 +115,7 @@ type Config struct {
 	// Lease is how long a claim holds a row. It must exceed the sender's
 	// deadline plus a margin; the service checks that at start.
 	Lease time.Duration
-	// RetryDelays is the wait after the first, second, … failed try. The last
+	// ReattemptDelays is the wait after the first, second, … failed try. The last
 	// one repeats.
 	RetryDelays []time.Duration
 	// MaxAttempts is the attempt limit of a new row.
@@ -214,7 +213,6 @@ func (s *Store) statement(sql string) string {
 	return sql
 }
 
-// ErrNoRow is returned for an id that has no row.
 var ErrNoRow = errors.New("no such notification")
 
 // ErrNotHeld is returned to a caller that needs to hold the row and does not.
@@ -253,7 +251,7 @@ type Inserted struct {
 	Status    Status
 	Published bool // a message was confirmed by the broker before
 	Scheduled bool // it has a send_after: [Store.Scheduled] returns it when it is due
-	// Clash is set when the event id stands on a row with another dedupe key:
+	// Clash is set when the event id belongs to a row with another dedupe key:
 	// one event asked for two emails, and this one has no row. The caller parks
 	// the event.
 	Clash bool
@@ -307,7 +305,7 @@ func (s *Store) Insert(ctx context.Context, rows []NewRow) ([]Inserted, error) {
 	return out, s.lookAtInserted(ctx, rows, others, out)
 }
 
-// lookAtInserted fills in, after the insert, what stood in its way.
+// lookAtInserted fills in the existing rows that the insert conflicted with.
 func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int, out []Inserted) error {
 	keys := make([]string, len(others))
 	events := make([]string, len(others))
@@ -332,7 +330,7 @@ func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int,
 			r, ok = byEvent[rows[i].EventID]
 		}
 		if !ok {
-			// The row that stood in the way was removed in between.
+			// The conflicting row was deleted meanwhile.
 			return fmt.Errorf("insert %s: neither new nor found, try again", rows[i].DedupeKey)
 		}
 		out[i] = Inserted{ID: r.ID, Status: r.Status, Published: r.PublishedAt != nil, Scheduled: r.SendAfter != nil, Clash: clash}
@@ -402,13 +400,13 @@ func nilIfEmpty(s string) *string {
 	return &s
 }
 
-// StampPublished records that the broker confirmed a message for each row. It
+// MarkPublished records that the broker confirmed a message for each row. It
 // may be repeated.
-func (s *Store) StampPublished(ctx context.Context, ids []uuid.UUID) error {
+func (s *Store) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if _, err := s.db.Exec(ctx, sqlStampPublished, ids); err != nil {
+	if _, err := s.db.Exec(ctx, sqlMarkPublished, ids); err != nil {
 		return fmt.Errorf("mark %d rows as published: %w", len(ids), err)
 	}
 	return nil
@@ -426,7 +424,7 @@ type Outcome struct {
 	Wait    time.Duration // until the next attempt, when Row.Status is FAILED
 }
 
-// Accepted records a 250. It is right for a token that moved on too: a row
+// Accepted records a 250. It also accepts an outdated token: a row
 // that waits or is UNKNOWN becomes SENT, and one that another worker holds is
 // flagged (Outcome.Flagged). A settled row is left alone.
 func (s *Store) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (Outcome, error) {
@@ -452,8 +450,7 @@ type Refusal struct {
 	Err string
 	// RetryAfter overrides the configured delay when the server named one.
 	RetryAfter time.Duration
-	// Free is set for a throttle (429) or a refusal of the whole lane: the attempt
-	// costs no attempt.
+	// Free is set for a throttle (429) or a failure of the whole lane: the attempt does not count towards the limit.
 	Free bool
 }
 
@@ -559,11 +556,11 @@ func (s *Store) Replay(ctx context.Context, id uuid.UUID, extra int) (Outcome, e
 	return s.orRefused(ctx, "replay", id, out, found, err)
 }
 
-// ForgetMail removes the stored bytes of an email that was just replayed, so that
-// its next attempt renders it anew: for emails whose very bytes were refused. It must
-// run in the transaction of the replay ([Store.On]). A dead email has no attempt whose
-// outcome is open, so nobody has a copy of the old bytes; of any other email
-// nothing is removed. Message-ID and key stay: they derive from the key.
+// ForgetMail deletes the stored bytes of an email that was just replayed, so that its next attempt
+// renders it again. Use it if the mail server rejected the content. It must run in the transaction
+// of the replay ([Store.On]). A dead email has no unresolved attempt, so nobody has a copy of the
+// old bytes; other emails keep theirs. The Message-ID stays the same, because it derives from the
+// key.
 func (s *Store) ForgetMail(ctx context.Context, id uuid.UUID) error {
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return fmt.Errorf("forget the email of %s: not in a transaction", id)
@@ -580,9 +577,9 @@ func (s *Store) Found(ctx context.Context, id uuid.UUID, providerID string) (Out
 	return s.orRefused(ctx, "found", id, out, found, err)
 }
 
-// Bounced tells that an email that was SENT came back. The row keeps its state: the
-// mail went out, and is not sent again. It does nothing for a row in any other
-// state, or one without a booking, or told before.
+// Bounced writes the event EmailBounced for a SENT email. The row keeps its state, and the email is
+// not sent again. It does nothing for a row in another state or without a booking, or if the event
+// exists already.
 func (s *Store) Bounced(ctx context.Context, key string) error {
 	if s.bounced == "" {
 		return nil
@@ -612,13 +609,11 @@ func (s *Store) GiveUp(ctx context.Context, id uuid.UUID, reason string) (Outcom
 	return s.orRefused(ctx, "give up", id, out, found, err)
 }
 
-// Get reads one row.
 func (s *Store) Get(ctx context.Context, id uuid.UUID) (Row, error) {
 	r, err := s.one(ctx, sqlGet, id)
 	return r, wrapID("get", id, err)
 }
 
-// ByKey reads the row of a dedupe key.
 func (s *Store) ByKey(ctx context.Context, key string) (Row, error) {
 	r, err := s.one(ctx, sqlGetByKey, key)
 	if err != nil {

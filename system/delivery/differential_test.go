@@ -88,7 +88,7 @@ func compare(t *testing.T, pool *pgxpool.Pool, s *Store, m rowmodel.Model, e dif
 			continue
 		}
 		if e.name == "stamp_dlq" {
-			require.Equal(t, was.Version, row.Version, "a stamp is no transition")
+			require.Equal(t, was.Version, row.Version, "marking is no transition")
 		} else {
 			require.Greater(t, row.Version, was.Version, "%s under %s on %+v: version", e.name, m.Policy, state)
 		}
@@ -147,7 +147,7 @@ func diffStates() []rowmodel.Row {
 									Status: status, Attempts: attempts, Limit: diffLimit, Token: diffToken,
 									Unresolved: unsettled, Cancel: cancel, Late: late,
 									Due: clock && status.Waiting(), Over: clock && status == rowmodel.Sending,
-									Stamped: clock && status == rowmodel.Dead, Old: old,
+									DLQPublished: clock && status == rowmodel.Dead, Old: old,
 								}, clock)
 							}
 						}
@@ -166,7 +166,7 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	if r.Status == rowmodel.Sending && r.Unresolved == 0 {
 		return out
 	}
-	if clock && !r.Due && !r.Over && !r.Stamped {
+	if clock && !r.Due && !r.Over && !r.DLQPublished {
 		return out
 	}
 	out = append(out, r)
@@ -197,7 +197,7 @@ func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row
 			rowmodel.Names[r.Status], diffGeneration, r.Attempts, r.Limit, r.Token, r.Unresolved, r.Cancel,
 			r.Late, when(r.Late, "late"),
 			at(r.Status == rowmodel.Sending, r.Over, past, future), at(r.Status.Waiting(), r.Due, past, future),
-			when(r.Old, past), when(r.Stamped, past), when(r.Status == rowmodel.Sent, past), when(r.Later, future),
+			when(r.Old, past), when(r.DLQPublished, past), when(r.Status == rowmodel.Sent, past), when(r.Later, future),
 			past, now, diffVersion, past,
 		}
 	}
@@ -258,7 +258,7 @@ func abstract(r Row, was rowmodel.Row) rowmodel.Row {
 	passed := func(at *time.Time) bool { return at != nil && !at.After(r.ChangedAt) }
 	out := rowmodel.Row{
 		Attempts: uint8(r.Attempts), Limit: uint8(r.AttemptLimit), Token: uint8(r.Token), Unresolved: uint8(r.Unresolved),
-		Cancel: r.CancelAsked, Late: r.LateAccepted, Stamped: r.DLQPublishedAt != nil, Old: passed(r.ExpiresAt),
+		Cancel: r.CancelAsked, Late: r.LateAccepted, DLQPublished: r.DLQPublishedAt != nil, Old: passed(r.ExpiresAt),
 		Over: passed(r.LockedUntil), SMS: was.SMS, Stopped: was.Stopped,
 		Later: r.SendAfter != nil && !passed(r.SendAfter),
 	}
@@ -310,13 +310,13 @@ func diffEvents() []diffEvent {
 			return applied(s.Found(ctx, r.ID, "found"))
 		}, model: rowmodel.Model.Found},
 		{name: "stamp_dlq", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			err := s.StampDLQ(ctx, []Row{r})
+			err := s.MarkDLQPublished(ctx, []Row{r})
 			return r.Status == Dead && r.DLQPublishedAt == nil, err
-		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.StampDLQ(r, r.Deaths) }},
+		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.MarkDLQPublished(r, r.Deaths) }},
 		{name: "stamp_dlq of an earlier death", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
 			r.Version -= 2
-			return false, s.StampDLQ(ctx, []Row{r})
-		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.StampDLQ(r, r.Deaths+1) }},
+			return false, s.MarkDLQPublished(ctx, []Row{r})
+		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.MarkDLQPublished(r, r.Deaths+1) }},
 		{name: "claim and what it brings to an end", run: claimCall, model: claimModel},
 	}
 	events = append(events, batchEvents()...)

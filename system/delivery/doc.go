@@ -20,7 +20,7 @@
 //	transient        SENDING, own token                                   unsettled -1; sent again: FAILED; else *end*
 //	permanent        SENDING, own token                                   unsettled -1; *end*
 //	ambiguous        SENDING, own token                                   at-most-once, used up or cancel requested: UNKNOWN; else FAILED
-//	*end*            unsettled > 0 / = 0, cancel requested / = 0          UNKNOWN / CANCELLED / DEAD, dead letter not stamped
+//	*end*            unsettled > 0 / = 0, cancel requested / = 0          UNKNOWN / CANCELLED / DEAD, dead letter not published
 //	lease_over       SENDING, lease over, not (resendable and sendable)   UNKNOWN (SENT if flagged)
 //	cancel           absent                                               CANCELLED tombstone without event id
 //	                 W with unsettled 0, DEAD                             CANCELLED
@@ -37,7 +37,7 @@
 //	ask_again        UNKNOWN, own token, idempotent, key alive, sendable      PENDING; limit ≥ attempts + 1; unsettled kept
 //	send_again       SENT, EXPIRED or UNKNOWN, booking not cancelled      (its row stays) a PENDING row under "<key>:resend:<n>"
 //	hold, release    the emails of a booking whose cancellation is parked  unchanged; send_after (package bridge)
-//	stamp_dlq        DEAD, the version whose letter was confirmed         stamped
+//	stamp_dlq        DEAD, the version of the confirmed dead letter       marked as published
 //
 // claim, store_mail, accepted, and cancel_campaign and expire of a waiting row, also
 // exist as "…_group": the same guards and assignments for several rows, each with its
@@ -63,26 +63,24 @@
 //	takeover    lease over, resendable, not postponed
 //	own token   the row's token is the one that the claim gave
 //
-// unsettled counts the attempts whose outcome is not durably known. A claim
-// adds one; a definite refusal by the token's holder takes it back; an
-// ambiguous reply, a crash and a takeover leave it. It is what keeps DEAD,
-// CANCELLED and EXPIRED true: none of them is reached while an attempt may
-// still have delivered.
+// unsettled counts the attempts whose outcome is not durably known. A claim adds one; a definite
+// refusal by the token's holder takes it back; a lost reply, a crash and a takeover leave it. It is
+// what keeps DEAD, CANCELLED and EXPIRED true: none of them is reached while an attempt may still
+// have delivered.
 //
 // # What it guarantees
 //
-// For a row whose workers check their lease before the final dot: at most one
-// copy under at-most-once; at most one for each key that the mail server deduplicates; at
-// most one more than there are unresolved attempts under at-least-once. No attempt starts
-// while an earlier one is on record as accepted. No attempt starts after a cancellation
-// is on record. SENT means a copy exists; DEAD, CANCELLED and EXPIRED mean that
-// none does and none will. No state is left without a way on, once someone
-// looks (a wake-up message, the sweeper, the reconciler).
+// For a row whose workers check their lease before the final dot: at most one copy under
+// at-most-once; at most one for each key that the mail server deduplicates; at most one more than
+// there are unresolved attempts under at-least-once. No attempt starts while an earlier one is on
+// record as accepted. No attempt starts after a cancellation is on record. SENT means a copy
+// exists; DEAD, CANCELLED and EXPIRED mean that none does and none will. No row gets stuck: a
+// wake-up message, the sweeper or the reconciler can move each unfinished one.
 //
 // These are checked, for every policy, over all states that two workers, the
 // mail server, the sweeper and the reconciler can reach in any order
 // (search_test.go); each guard is shown to be needed by taking it away there
-// (two stand behind another guard, and are taken away together with it); and
+// (two are covered by another guard, and are taken away together with it); and
 // the statements are compared with that model on a real Postgres
 // (differential_test.go). store_test.go and failover_test.go test what depends on time:
 // leases, a takeover after a restart or failover of the database, and the sweeper's grace.

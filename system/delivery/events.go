@@ -12,22 +12,21 @@ import (
 // neither, and since the row is locked meanwhile, the events of a key have ids
 // in the order of its versions. Whoever runs the relay publishes them (A2-14).
 //
-//	SENT                          EmailSent, or EmailCancelTooLate when a cancel had been asked for
+//	SENT                          EmailSent, or EmailCancelTooLate if a cancellation was requested
 //	CANCELLED                     EmailCancelled, tombstones included
 //	DEAD, EXPIRED                 EmailFailed
-//	SENT, and a cancel comes      EmailCancelTooLate, of the same version
-//	EXPIRED, and a cancel comes   EmailCancelled, of the same version
-//	SENT, and it came back        EmailBounced, of the same version
+//	SENT, then cancelled          EmailCancelTooLate, of the same version
+//	EXPIRED, then cancelled       EmailCancelled, of the same version
+//	SENT, then bounced            EmailBounced, of the same version
 //
-// UNKNOWN says nothing: there is nothing to say yet. Emails without a booking
+// UNKNOWN has no event, because its outcome is not known yet. Emails without a booking
 // have nobody who waits for their events.
 
-// mailEventID is made from the row, so that the same transition told twice (a
-// cancel that is delivered again) is one event. It has the shape of a UUIDv7 of
-// the row's time, for the index's sake.
+// mailEventID derives from the row, so a cancellation that is delivered twice causes one event. It
+// is a UUIDv7 with the row's time, so that new ids share index pages.
 const mailEventID = `encode(overlay(uuid_send(m.id) PLACING substring(decode(md5(m.version || ' ' || m.told), 'hex') FROM 1 FOR 7) FROM 10), 'hex')::uuid`
 
-// writeEvents, with the source of rows m and the topic.
+// writeEvents is a format: its arguments are the query for the rows and the topic.
 const writeEvents = `INSERT INTO outbox (event_id, topic, key, event_type, payload)
 SELECT ` + mailEventID + `, '%[2]s', m.booking_id, m.told, jsonb_build_object(
   'event_id', ` + mailEventID + `, 'event_type', m.told, 'schema', 1, 'version', m.version, 'occurred_at', m.changed_at,
@@ -45,7 +44,7 @@ const movedAtAnEnd = `SELECT n.*, CASE n.status
 const endedBeforeCancel = `SELECT n.*, CASE n.status WHEN 'SENT' THEN 'EmailCancelTooLate' ELSE 'EmailCancelled' END AS told
   FROM notifications n WHERE n.booking_id = $1 AND n.generation <= $2 AND n.status IN ('SENT', 'EXPIRED') AND n.booking_id <> ''`
 
-// transitions that can end an email's life.
+// transitions returns the statements that can bring an email to a final state.
 func transitions() []string {
 	return []string{
 		sqlAccepted, sqlAcceptedLate, sqlTransient, sqlPermanent, sqlAmbiguous, sqlLeaseOver, sqlLeaseOverBatch,
@@ -56,16 +55,16 @@ func transitions() []string {
 
 // statementsWithEvent maps each statement to the one that also writes the event.
 func statementsWithEvent(topic string) map[string]string {
-	told := map[string]string{}
+	extended := map[string]string{}
 	if topic == "" {
-		return told
+		return extended
 	}
 	for _, sql := range transitions() {
-		told[sql] = withEvent(sql, topic, "*")
+		extended[sql] = withEvent(sql, topic, "*")
 	}
-	// An insert gives back the ids alone.
-	told[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), topic, "id")
-	return told
+	// An insert returns only the ids.
+	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), topic, "id")
+	return extended
 }
 
 // withEvent keeps the statement's name on its first line.
@@ -75,9 +74,9 @@ func withEvent(sql, topic, answer string) string {
 		"\n)\nSELECT " + answer + " FROM moved"
 }
 
-// cancelTooLate tells of emails that were SENT or EXPIRED before their cancel came. Both are
-// final, so this may stand in a statement of its own: a crash before it brings
-// the cancel back, and a repetition makes no second event (C-09).
+// cancelTooLate writes the events for emails that were SENT or EXPIRED before their cancellation.
+// Both states are final, so a separate statement is safe: after a crash the cancellation is
+// delivered again, and a repetition writes no second event (C-09).
 func cancelTooLate(topic string) string {
 	if topic == "" {
 		return ""
@@ -88,8 +87,7 @@ func cancelTooLate(topic string) string {
 const bouncedAfterSent = `SELECT n.*, 'EmailBounced' AS told
   FROM notifications n WHERE n.dedupe_key = $1 AND n.status = 'SENT' AND n.booking_id <> ''`
 
-// bounced tells of an email that came back after it was SENT, as cancelTooLate
-// does: a provider that says it twice makes one event.
+// bounced writes the event for an email that bounced after it was SENT. A repetition writes no second event.
 func bounced(topic string) string {
 	if topic == "" {
 		return ""
@@ -97,7 +95,7 @@ func bounced(topic string) string {
 	return "-- bounced\n" + fmt.Sprintf(writeEvents, bouncedAfterSent, topic)
 }
 
-// topicPattern is what Kafka takes; it also keeps the topic fit for a literal.
+// topicPattern is what Kafka accepts. It also makes the topic safe in an SQL literal.
 var topicPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 
 // ValidateEvents checks the topic of the mail events alone.

@@ -20,7 +20,7 @@ func withOutbox(t testing.TB, pool *pgxpool.Pool) {
 	require.NoError(t, outbox.Migrate(t.Context(), pool.Config().ConnString()))
 }
 
-func tellingBench(t *testing.T, p Policy) bench {
+func eventsBench(t *testing.T, p Policy) bench {
 	t.Helper()
 	b := newBench(t, p)
 	withOutbox(t, b.pool)
@@ -61,7 +61,7 @@ func (b bench) told() []contract.MailEventType {
 	return kinds
 }
 
-func TestEachEndOfAMailIsTold(t *testing.T) {
+func TestEachFinalStateWritesAnEvent(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		do   func(b bench, id uuid.UUID)
@@ -111,7 +111,7 @@ func TestEachEndOfAMailIsTold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := tellingBench(t, AtLeastOnce)
+			b := eventsBench(t, AtLeastOnce)
 			c.do(b, b.ticket("1"))
 			require.Equal(t, c.want, b.told())
 			last := int64(0)
@@ -123,9 +123,9 @@ func TestEachEndOfAMailIsTold(t *testing.T) {
 	}
 }
 
-func TestTombstoneAndStaleEventAreTold(t *testing.T) {
+func TestTombstoneAndStaleEventWriteEvents(t *testing.T) {
 	t.Parallel()
-	b := tellingBench(t, AtLeastOnce)
+	b := eventsBench(t, AtLeastOnce)
 	require.True(t, b.cancel("1", 1).Tombstone)
 	stale := ticket("2")
 	stale.Stale = true
@@ -137,7 +137,7 @@ func TestTombstoneAndStaleEventAreTold(t *testing.T) {
 // to nobody.
 func TestNoEventWithoutItsTransition(t *testing.T) {
 	t.Parallel()
-	b := tellingBench(t, AtLeastOnce)
+	b := eventsBench(t, AtLeastOnce)
 	id := b.ticket("1")
 	token := b.claim(id).Token
 	tx := b.begin()
@@ -148,9 +148,9 @@ func TestNoEventWithoutItsTransition(t *testing.T) {
 }
 
 // An email without a booking has nobody who waits for its events.
-func TestCampaignMailsTellNobody(t *testing.T) {
+func TestCampaignEmailsWriteNoEvents(t *testing.T) {
 	t.Parallel()
-	b := tellingBench(t, AtLeastOnce)
+	b := eventsBench(t, AtLeastOnce)
 	row := ticket("1")
 	row.BookingID, row.Type = "", contract.Marketing
 	id := b.insert(row)[0].ID
@@ -272,14 +272,14 @@ func TestCancelsAreForgottenWithTheirTombstones(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	b.cancel("1", 1)
-	must(b.DeleteAtRest(t.Context(), time.Hour, 10))(t)
+	must(b.DeleteFinished(t.Context(), time.Hour, 10))(t)
 	count := func() (n int) {
 		require.NoError(t, b.pool.QueryRow(t.Context(), `SELECT count(*) FROM cancelled_bookings`).Scan(&n))
 		return n
 	}
 	require.Equal(t, 1, count())
 	b.exec(`UPDATE cancelled_bookings SET cancelled_at = now() - interval '2 hours'`)
-	must(b.DeleteAtRest(t.Context(), time.Hour, 10))(t)
+	must(b.DeleteFinished(t.Context(), time.Hour, 10))(t)
 	require.Zero(t, count())
 }
 
@@ -295,9 +295,9 @@ func TestMailEventsAreChecked(t *testing.T) {
 	}
 }
 
-func TestABounceIsToldOnce(t *testing.T) {
+func TestABounceWritesOneEvent(t *testing.T) {
 	t.Parallel()
-	b := tellingBench(t, AtLeastOnce)
+	b := eventsBench(t, AtLeastOnce)
 	id := b.ticket("b1")
 	require.NoError(t, b.Bounced(t.Context(), "ticket:b1"))
 	require.Empty(t, b.told(), "it was not sent")

@@ -266,7 +266,7 @@ func TestLabE1E2E3(t *testing.T) {
 	require.Equal(t, Inserted{ID: e1.ID, Status: Pending}, e2)
 	require.True(t, e2.NeedsMessage(), "nothing was published yet")
 
-	require.NoError(t, b.StampPublished(t.Context(), []uuid.UUID{e1.ID}))
+	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{e1.ID}))
 	again := ticket("42")
 	again.EventID = "another event"
 	e3 := b.insert(again)[0]
@@ -293,7 +293,7 @@ func TestInsertOfABatchAnswersInOrder(t *testing.T) {
 
 // One event that asks for two mails: the second has no row, and that must not
 // look like a duplicate.
-func TestInsertTellsAnEventThatAsksForTwoMails(t *testing.T) {
+func TestInsertReportsAnEventThatAsksForTwoEmails(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")

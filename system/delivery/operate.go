@@ -18,8 +18,8 @@ type DeadFilter struct {
 	DedupeKey string
 	// OlderThan: dead for at least so long, by the database's clock.
 	OlderThan time.Duration
-	// Until: died at this moment at the latest. A replay gives the moment at
-	// which it began, and so never meets an email that died by it.
+	// Until selects rows that were DEAD at this time. A replay sets its start time, so it never
+	// replays an email twice.
 	Until time.Time
 }
 
@@ -38,7 +38,7 @@ LIMIT $3`
 const sqlListByID = `-- list_by_id
 SELECT ` + columns + ` FROM notifications n WHERE n.id = ANY($1::uuid[])`
 
-// sqlForgetMail: only of an email of which there is no copy and no open try.
+// sqlForgetMail applies only to an email without a copy and without an unresolved attempt.
 const sqlForgetMail = `-- forget_mail
 DELETE FROM notification_mails m USING notifications n
 WHERE m.notification_id = $1 AND n.id = $1 AND n.status = 'PENDING' AND n.unsettled = 0`
@@ -85,11 +85,9 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 // maxResends is how often an email can be sent again.
 const maxResends = `50`
 
-// resendKeys are all keys that repetitions of a row's email can have. They are
-// named one by one so that each is a look into the unique index: "begins with"
-// has no index under a language's collation, and read the whole table. The
-// highest one counts, not how many there are, since retention takes the oldest
-// away first.
+// resendKeys returns all keys that a send-again of a row's email can have. They are listed one by
+// one to use the unique index: under a language's collation, a prefix search read the whole table.
+// The next key follows the highest one, because retention deletes the oldest first.
 func resendKeys(row string) string {
 	return `ARRAY(SELECT ` + row + `.dedupe_key || ':resend:' || k FROM generate_series(1, ` + maxResends + `) AS k)`
 }
@@ -102,8 +100,8 @@ func (e *SendAgainRefused) Error() string {
 }
 
 var (
-	// sqlSendAgainLock orders a second sending against a cancellation, which locks the
-	// same row first: either the cancel is seen here, or it sees the new row.
+	// sqlSendAgainLock orders a send-again and a cancellation, which locks the same row first.
+	// Either the send-again sees the cancellation, or the cancellation sees the new row.
 	sqlSendAgainLock = `-- send_again_lock
 SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 
@@ -136,13 +134,12 @@ RETURNING ` + columns
 
 // SendAgain makes a second email of the same intent, for a person who asked for
 // it: a row of its own under the key "<key>:resend:<n>", so that no attempt of
-// the first can be taken for it. It is refused ([SendAgainRefused]) for a
+// the first can be mistaken for it. It is refused ([SendAgainRefused]) for a
 // cancelled booking, for a DEAD email (that one is replayed), and while the email
-// or an earlier repetition of it is on its way.
+// or an earlier repetition of it is in progress.
 //
-// It must run in a transaction ([Store.On]): the lock on the first email's row
-// has to be held until the new row is committed. A later cancel of the booking
-// takes the new email with it.
+// It must run in a transaction ([Store.On]): the lock on the first email's row has to be held until
+// the new row is committed. A later cancellation of the booking also cancels the new email.
 func (s *Store) SendAgain(ctx context.Context, key string) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("send %s again: %w", key, err) }
 	if _, ok := s.db.(pgx.Tx); !ok {

@@ -65,7 +65,7 @@ func scansAfterGrowth(t *testing.T, steady bool) (scans int64) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 		s := New(session, testConfig(AtMostOnce)).On(tx)
-		require.NoError(t, s.StampPublished(t.Context(), ids))
+		require.NoError(t, s.MarkPublished(t.Context(), ids))
 		asked := make([]claiming, len(ids))
 		for i, id := range ids {
 			asked[i] = claiming{id: id, claimID: uuid.New()}

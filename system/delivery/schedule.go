@@ -10,7 +10,7 @@ import (
 
 // An email with a send_after has no message until it is due: nobody publishes one, and a
 // worker acks one that it receives earlier. From then on [Store.Scheduled] returns the
-// row until a message for it was published ([Store.StampPublished]).
+// row until a message for it was published ([Store.MarkPublished]).
 
 // publishWithin is how long Scheduled leaves a row to the caller that got it. If that one
 // dies before it has published, the next call returns the row again.

@@ -66,7 +66,7 @@ type world struct {
 	faulty     uint8 // attempts that a fault left unresolved: killed, paused past the lease, reply lost
 
 	proof    uint8 // token+1 that a proof of absence in hand covers
-	letter   uint8 // death whose letter the sweeper has published and not stamped
+	letter   uint8 // death whose letter the sweeper has published and not marked
 	lettered uint8 // newest death that has a letter
 
 	told      bool // the store was told of a 250
@@ -216,8 +216,8 @@ func (s *search) broken(w world) string {
 		return "cancel not answered: DEAD with a cancel request"
 	case r.Cancel && !w.cancelled:
 		return "lost: an old cancel hit a newer generation"
-	case r.Status == rowmodel.Dead && r.Stamped && w.lettered != r.Deaths:
-		return "invisible: DEAD, stamped, without a dead letter of its own"
+	case r.Status == rowmodel.Dead && r.DLQPublished && w.lettered != r.Deaths:
+		return "invisible: DEAD, marked, without a dead letter of its own"
 	case r.Status == rowmodel.Unknown && w.told:
 		return "untrue: UNKNOWN though a 250 was reported"
 	case r.Status == rowmodel.Unknown && s.Resendable() && !s.mayGiveUp(w):
@@ -236,7 +236,7 @@ func (s *search) mayGiveUp(w world) bool {
 // movesOn: someone who looks at the row after all its clocks ran out can do
 // something about it.
 func (s *search) movesOn(r rowmodel.Row) bool {
-	if r.Status == rowmodel.Absent || r.Status.AtRest() || r.Status == rowmodel.Unknown {
+	if r.Status == rowmodel.Absent || r.Status.Finished() || r.Status == rowmodel.Unknown {
 		return true // UNKNOWN is listed, and ends by found or proven_absent
 	}
 	r.Due, r.Over, r.Later = r.Status.Waiting(), r.Status == rowmodel.Sending, false
@@ -392,7 +392,7 @@ func listens(w world, serial uint8) bool {
 
 func (s *search) sweeperSteps(w world, out []step) []step {
 	out = s.fromOutside(out, w, "lease_over", s.LeaseOver)
-	if w.row.Status == rowmodel.Dead && !w.row.Stamped && w.letter == 0 {
+	if w.row.Status == rowmodel.Dead && !w.row.DLQPublished && w.letter == 0 {
 		c := w
 		c.letter, c.lettered = w.row.Deaths, w.row.Deaths
 		out = append(out, step{name: "dead letter and alert confirmed", to: c})
@@ -400,7 +400,7 @@ func (s *search) sweeperSteps(w world, out []step) []step {
 	if w.letter != 0 {
 		c := w
 		c.letter = 0
-		c.row, _ = s.StampDLQ(w.row, w.letter)
+		c.row, _ = s.MarkDLQPublished(w.row, w.letter)
 		out = append(out, step{name: "stamp_dlq", to: c})
 		c.row = w.row
 		out = append(out, step{name: "sweeper crashes before stamp_dlq", to: c})
@@ -458,7 +458,7 @@ func (s *search) workerSteps(w world, i int, out []step) []step {
 	switch k.state {
 	case claimed:
 		out = append(out, with(w, i, has4xx, "worker: refused before the dot, may pass"))
-		out = append(out, with(w, i, has5xx, "worker: refused before the dot, for good"))
+		out = append(out, with(w, i, has5xx, "worker: refused before the dot, permanently"))
 		if s.mayDot(w, k) {
 			st := with(w, i, dotted, "worker: dot")
 			st.to.processing |= bit(k.serial)
@@ -712,7 +712,7 @@ func removals() []removal {
 		one(rowmodel.AmbiguousUnresolved, AtLeastOnce, "untrue: CANCELLED"),
 		one(rowmodel.EndUnresolved, AtLeastOnce, "untrue: DEAD"),
 		one(rowmodel.EndCancel, AtMostOnce, "cancel not answered"),
-		one(rowmodel.EndUnstamped, AtMostOnce, "invisible"),
+		one(rowmodel.EndUnpublished, AtMostOnce, "invisible"),
 
 		one(rowmodel.LeaseOverPast, AtMostOnce, "given up"),
 		one(rowmodel.LeaseOverNobody, AtLeastOnce, "given up"),
@@ -739,7 +739,7 @@ func removals() []removal {
 		one(rowmodel.AskCancel, Idempotent, "stuck: PENDING"),
 		one(rowmodel.AskLimit, Idempotent, "stuck: PENDING"),
 		one(rowmodel.AskUnresolved, Idempotent, "untrue"),
-		one(rowmodel.StampVersion, AtMostOnce, "invisible"),
+		one(rowmodel.MarkDLQVersion, AtMostOnce, "invisible"),
 
 		{[]rowmodel.Guard{gSenderCheck}, AtMostOnce, flags{noCheck: true}, "untrue"},
 		{[]rowmodel.Guard{gReconciler}, AtMostOnce, flags{noProof: true}, "untrue"},

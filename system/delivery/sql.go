@@ -35,11 +35,11 @@ const (
 
 	stopped = `EXISTS (SELECT FROM stopped_campaigns c WHERE c.campaign_id = n.campaign_id)`
 
-	// own, with the id of the asker's claim as $4.
+	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
-	// sendable is what a first claim and a takeover both ask. late_accepted:
-	// a row that knows of a 250 needs no further try.
+	// sendable is required for a first claim and for a takeover. A row with late_accepted has a 250
+	// and needs no further attempt.
 	sendable = `n.attempts < n.attempt_limit
   AND NOT n.cancel_requested
   AND NOT n.late_accepted
@@ -54,7 +54,7 @@ const (
 	leaseOver = `(n.status = 'SENDING' AND n.locked_until < ` + clock + `
   AND accepts_writes_since() + $2::interval < ` + clock + `)`
 
-	// takeover of the row of another claim, beside sendable.
+	// takeover is required, in addition to sendable, to claim the row of another worker.
 	takeover = leaseOver + ` AND ` + resendable + ` AND NOT ` + postponed
 
 	// resendable, with the types whose policy is idempotent or at-least-once as $3.
@@ -117,8 +117,8 @@ const (
 	waitColumn = `coalesce(greatest(n.next_attempt_at, n.send_after) - ` + clock + `, interval '0')`
 )
 
-// sqlInsert: absent → PENDING (EXPIRED for an event that came too late).
-// Ordered by key, so that two batches cannot wait for each other crosswise.
+// sqlInsert: absent → PENDING (EXPIRED for an event that came too late). Ordered by key, so that
+// two batches cannot deadlock.
 const sqlInsert = `-- insert
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload,
@@ -133,14 +133,14 @@ ORDER BY u.dedupe_key
 ON CONFLICT DO NOTHING
 RETURNING n.id`
 
-// sqlInsertLook finds what stood in the way of an insert: the key (another
+// sqlInsertLook finds what an insert conflicted with: the key (another
 // event for the same intent) or the event id (the same event again).
 const sqlInsertLook = `-- insert_look
 SELECT ` + columns + `
 FROM notifications n
 WHERE n.dedupe_key = ANY($1::text[]) OR n.event_id = ANY($2::text[])`
 
-const sqlStampPublished = `-- stamp_published
+const sqlMarkPublished = `-- stamp_published
 UPDATE notifications n SET published_at = ` + clock + `
 WHERE n.id = ANY($1::uuid[]) AND ` + unannounced
 
@@ -198,9 +198,9 @@ const picked = `WITH due AS (
 const sqlClaimed = `-- claimed
 SELECT n.id, n.token FROM notifications n WHERE n.status = 'SENDING' AND n.claim_id = $1`
 
-// sqlClaimGroup is claim for several rows that workers ask for in the same
-// moment (see [BatchingStore]). A row that another transaction holds is left out: a
-// statement that never waits can wait for nobody crosswise.
+// sqlClaimGroup is claim for several rows that workers ask for in the same moment (see
+// [BatchingStore]). A row that another transaction holds is left out: a statement that never waits
+// cannot deadlock.
 const sqlClaimGroup = `-- claim_group
 WITH asked AS (
   SELECT n.id, u.claim_id FROM unnest($1::uuid[], $4::uuid[]) AS u(id, claim_id)
@@ -214,9 +214,9 @@ UPDATE notifications n SET claim_id = asked.claim_id, ` + setClaimed + `
 FROM asked WHERE n.id = asked.id
 RETURNING ` + columns + `, ` + mailColumn
 
-// sqlClaimLook says why a claim was refused, so that the answer is the right
-// one and a row that nobody may claim does not wait for ever. 'own': the asker
-// won this row before, and did not hear of it.
+// sqlClaimLook says why a claim was refused, so that the answer is the right one and a row that
+// nobody may claim does not wait for ever. 'own': the caller won this row before, and the reply was
+// lost.
 const sqlClaimLook = `-- claim_look
 SELECT ` + columns + `, ` + mailColumn + `,
   CASE
@@ -245,9 +245,8 @@ WHERE n.id = $1 AND n.status = 'SENDING' AND n.token = $2
 ON CONFLICT (notification_id) DO NOTHING
 RETURNING m.mail`
 
-// sqlStoreMailGroup is store_mail for several rows, each with its own token.
-// Ordered, so that two holders of the same rows cannot wait for each other
-// crosswise.
+// sqlStoreMailGroup is store_mail for several rows, each with its own token. Ordered, so that two
+// holders of the same rows cannot deadlock.
 const sqlStoreMailGroup = `-- store_mail_group
 INSERT INTO notification_mails AS m (notification_id, mail)
 SELECT n.id, u.mail
@@ -297,9 +296,8 @@ UPDATE notifications n SET
 FROM held WHERE n.id = held.id
 RETURNING ` + columns + `, ` + waitColumn
 
-// sqlAcceptedLate: the token moved on. W, UNKNOWN → SENT; SENDING by another →
-// flag. One statement for both, since the row may pass from one to the other
-// between two.
+// sqlAcceptedLate: outdated token. W, UNKNOWN → SENT; SENDING by another → flag. It is one
+// statement, because the state could change between two.
 const sqlAcceptedLate = `-- accepted_late
 UPDATE notifications n SET
   status = CASE WHEN n.status = 'SENDING' THEN n.status ELSE 'SENT' END,
@@ -314,8 +312,8 @@ WHERE n.id = $1
     OR (n.status = 'SENDING' AND n.token > $2 AND NOT n.late_accepted))
 RETURNING ` + columns + `, ` + waitColumn
 
-// triesAgain: a throttle or a refusal of the lane ($3) costs no attempt.
-const triesAgain = `(NOT n.cancel_requested AND ($3 OR n.attempts < n.attempt_limit))`
+// mayRetry: a throttle or a refusal of the lane ($3) costs no attempt.
+const mayRetry = `(NOT n.cancel_requested AND ($3 OR n.attempts < n.attempt_limit))`
 
 // sqlTransient: SENDING, own token → FAILED, or *end*.
 const sqlTransient = `-- transient
@@ -324,11 +322,11 @@ UPDATE notifications n SET
   attempts = n.attempts - CASE WHEN $3 THEN 1 ELSE 0 END,
   status = CASE
     WHEN n.late_accepted THEN 'SENT'
-    WHEN ` + triesAgain + ` THEN 'FAILED'
+    WHEN ` + mayRetry + ` THEN 'FAILED'
     WHEN n.unsettled > 1 THEN 'UNKNOWN'
     WHEN n.cancel_requested THEN 'CANCELLED'
     ELSE 'DEAD' END,
-  next_attempt_at = CASE WHEN NOT n.late_accepted AND ` + triesAgain + ` THEN ` + clock + ` + coalesce($4::interval,
+  next_attempt_at = CASE WHEN NOT n.late_accepted AND ` + mayRetry + ` THEN ` + clock + ` + coalesce($4::interval,
     ($5::interval[])[least(greatest(n.attempts - CASE WHEN $3 THEN 1 ELSE 0 END, 1), cardinality($5::interval[]))]) END,
   ` + flaggedSent + `,
   locked_until = NULL,
@@ -355,17 +353,17 @@ UPDATE notifications n SET
 WHERE n.id = $1 AND n.status = 'SENDING' AND n.token = $2
 RETURNING ` + columns + `, ` + waitColumn
 
-// staysOpen: at-most-once, used up or cancel requested; $3 as in resendable.
-const staysOpen = `(NOT ` + resendable + ` OR n.attempts >= n.attempt_limit OR n.cancel_requested)`
+// becomesUnknown: at-most-once, used up or cancel requested; $3 as in resendable.
+const becomesUnknown = `(NOT ` + resendable + ` OR n.attempts >= n.attempt_limit OR n.cancel_requested)`
 
 // sqlAmbiguous: SENDING, own token → FAILED or UNKNOWN. unsettled stays.
 const sqlAmbiguous = `-- ambiguous
 UPDATE notifications n SET
   status = CASE
     WHEN n.late_accepted THEN 'SENT'
-    WHEN ` + staysOpen + ` THEN 'UNKNOWN'
+    WHEN ` + becomesUnknown + ` THEN 'UNKNOWN'
     ELSE 'FAILED' END,
-  next_attempt_at = CASE WHEN NOT n.late_accepted AND NOT ` + staysOpen + ` THEN ` + clock + ` +
+  next_attempt_at = CASE WHEN NOT n.late_accepted AND NOT ` + becomesUnknown + ` THEN ` + clock + ` +
     ($4::interval[])[least(greatest(n.attempts, 1), cardinality($4::interval[]))] END,
   ` + flaggedSent + `,
   locked_until = NULL,
@@ -503,7 +501,7 @@ WHERE n.id = $1 AND n.status = 'UNKNOWN'
 RETURNING ` + columns + `, ` + waitColumn
 
 // sqlProvenAbsent: UNKNOWN → CANCELLED if a cancellation was requested, else PENDING
-// with at least one more try. Only for the attempts that the proof covers: the
+// with at least one more attempt. Only for the attempts that the proof covers: the
 // row may have been tried again, and be UNKNOWN again, since it was made.
 const sqlProvenAbsent = `-- proven_absent
 UPDATE notifications n SET
@@ -515,8 +513,8 @@ UPDATE notifications n SET
 WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2
 RETURNING ` + columns + `, ` + waitColumn
 
-// sqlAskAgain: UNKNOWN under a key that the receiver still remembers ($4 after
-// the first claim) → PENDING with at least one more try. unsettled stays: nothing
+// sqlAskAgain: UNKNOWN under a key that the mail server still remembers ($4 after
+// the first claim) → PENDING with at least one more attempt. unsettled stays: nothing
 // is proven, the next attempt asks under the same key. The guards are a claim's.
 const sqlAskAgain = `-- ask_again
 UPDATE notifications n SET
@@ -566,16 +564,14 @@ const sqlCountDue = `-- count_due
 SELECT count(*) FROM notifications n
 WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock
 
-const sqlUnstamped = `-- unstamped
+const sqlDeadUnpublished = `-- unstamped
 SELECT ` + columns + ` FROM notifications n
 WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.changed_at <= ` + clock + ` - $1::interval
 ORDER BY n.changed_at
 LIMIT $2`
 
-// sqlStampDLQ stamps only the death whose letter was confirmed: a row that was
-// replayed and died again meanwhile has a newer version and needs a letter of
-// its own.
-const sqlStampDLQ = `-- stamp_dlq
+// sqlMarkDLQPublished marks only the version whose dead letter was confirmed.
+const sqlMarkDLQPublished = `-- stamp_dlq
 UPDATE notifications n SET dlq_published_at = ` + clock + `
 FROM unnest($1::uuid[], $2::bigint[]) AS u(id, version)
 WHERE n.id = u.id AND n.version = u.version AND n.status = 'DEAD' AND n.dlq_published_at IS NULL`
@@ -586,10 +582,10 @@ WHERE n.status = 'UNKNOWN' AND (n.changed_at, n.id) > ($1, $2)
 ORDER BY n.changed_at, n.id
 LIMIT $3`
 
-// sqlDeleteAtRest removes rows that need nobody any more. DEAD and UNKNOWN
+// sqlDeleteFinished deletes old rows in a final state. DEAD and UNKNOWN
 // rows stay: they wait for a person. ARRAY, because the planner takes an unknown
 // LIMIT for a large share of the table and would join by reading all of it.
-const sqlDeleteAtRest = `-- delete_at_rest
+const sqlDeleteFinished = `-- delete_at_rest
 WITH old AS (
   SELECT n.id FROM notifications n
   WHERE n.status IN ('SENT', 'CANCELLED', 'EXPIRED') AND n.changed_at < ` + clock + ` - $1::interval

@@ -83,7 +83,7 @@ func TestUnknownIDs(t *testing.T) {
 }
 
 // AC4: exactly N tries at the configured delays, then DEAD, once.
-func TestTriesFollowTheDelays(t *testing.T) {
+func TestAttemptsFollowTheDelays(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	cfg := testConfig(AtLeastOnce)
@@ -341,7 +341,7 @@ func TestLabDelay(t *testing.T) {
 	require.Empty(t, scheduled(), "another process publishes the message")
 	b.exec(`UPDATE notifications SET rescued_at = now() - interval '1 hour'`)
 	require.Equal(t, []uuid.UUID{id}, scheduled(), "that process died before it had published")
-	require.NoError(t, b.StampPublished(t.Context(), []uuid.UUID{id}))
+	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{id}))
 	b.exec(`UPDATE notifications SET rescued_at = now() - interval '1 hour'`)
 	require.Empty(t, scheduled())
 	require.Equal(t, []uuid.UUID{id}, ids(must(b.OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t)), "from now on its message can be lost")
@@ -356,7 +356,7 @@ func TestPostponedEmailsWait(t *testing.T) {
 	waits, sends, other := b.ticket("42"), b.insert(NewRow{
 		DedupeKey: "reminder:42", BookingID: "42", EventID: "reminder", Type: contract.TicketConfirmation, Channel: contract.Email, Generation: 1,
 	})[0].ID, b.ticket("43")
-	require.NoError(t, b.StampPublished(t.Context(), []uuid.UUID{waits, sends, other}))
+	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{waits, sends, other}))
 	b.claim(sends)
 	b.exec(`UPDATE notifications SET send_after = now() + $1::interval WHERE booking_id = '42'`, years)
 	b.leaseRunsOut(sends)
@@ -408,7 +408,7 @@ func TestForgetMail(t *testing.T) {
 }
 
 // A letter that was confirmed for one death is not taken for the next one's.
-func TestEachDeathNeedsItsOwnLetter(t *testing.T) {
+func TestEachDeathNeedsItsOwnDeadLetter(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")
@@ -416,18 +416,18 @@ func TestEachDeathNeedsItsOwnLetter(t *testing.T) {
 		must(b.Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(t)
 	}
 	die()
-	first := must(b.Unstamped(t.Context(), 0, 10))(t)
+	first := must(b.DeadUnpublished(t.Context(), 0, 10))(t)
 	require.Len(t, first, 1)
-	require.Empty(t, must(b.Unstamped(t.Context(), time.Hour, 10))(t), "the worker gets its time first")
+	require.Empty(t, must(b.DeadUnpublished(t.Context(), time.Hour, 10))(t), "the worker gets its time first")
 
 	must(b.Replay(t.Context(), id, 1))(t)
 	die()
-	require.NoError(t, b.StampDLQ(t.Context(), first))
-	second := must(b.Unstamped(t.Context(), 0, 10))(t)
-	require.Len(t, second, 1, "the second death is not stamped by the first one's letter")
+	require.NoError(t, b.MarkDLQPublished(t.Context(), first))
+	second := must(b.DeadUnpublished(t.Context(), 0, 10))(t)
+	require.Len(t, second, 1, "the second death is not marked by the first one's letter")
 
-	require.NoError(t, b.StampDLQ(t.Context(), second))
-	require.Empty(t, must(b.Unstamped(t.Context(), 0, 10))(t))
+	require.NoError(t, b.MarkDLQPublished(t.Context(), second))
+	require.Empty(t, must(b.DeadUnpublished(t.Context(), 0, 10))(t))
 	require.Equal(t, []uuid.UUID{id}, ids(must(b.DeadWhere(t.Context(), DeadFilter{}, After{}, 10))(t)))
 }
 
@@ -468,10 +468,10 @@ func TestOverdueGraceGrowsPerRow(t *testing.T) {
 		require.Empty(t, overdue())
 		sinceRescue(wait + time.Second)
 		require.Equal(t, []uuid.UUID{id}, overdue())
-		require.Equal(t, rescues+2, b.get(id).Rescues)
+		require.Equal(t, rescues+2, b.get(id).Recoveries)
 	}
 	require.Equal(t, version, b.get(id).Version, "a rescue is no transition")
-	require.Zero(t, b.claim(id).Rescues)
+	require.Zero(t, b.claim(id).Recoveries)
 
 	b.exec(`UPDATE notifications SET locked_until = now() - interval '61 seconds'`)
 	require.Equal(t, []uuid.UUID{id}, overdue(), "a lease that a worker may take over")
@@ -496,9 +496,9 @@ func TestRetentionKeepsWhatSomebodyWaitsFor(t *testing.T) {
 	recent := b.cancel("recent", 1).Row.ID
 
 	week := 7 * 24 * time.Hour
-	require.Equal(t, int64(3), must(b.DeleteAtRest(t.Context(), week, 3))(t), "in batches")
-	require.Equal(t, int64(1), must(b.DeleteAtRest(t.Context(), week, 3))(t))
-	require.Zero(t, must(b.DeleteAtRest(t.Context(), week, 3))(t))
+	require.Equal(t, int64(3), must(b.DeleteFinished(t.Context(), week, 3))(t), "in batches")
+	require.Equal(t, int64(1), must(b.DeleteFinished(t.Context(), week, 3))(t))
+	require.Zero(t, must(b.DeleteFinished(t.Context(), week, 3))(t))
 	for _, id := range []uuid.UUID{dead, pending, recent} {
 		b.get(id)
 	}
@@ -583,7 +583,7 @@ func TestCount(t *testing.T) {
 	require.InDelta(t, time.Minute, c.OldestDue, float64(time.Minute))
 	require.GreaterOrEqual(t, c.OldestDue, time.Minute)
 	c.OldestUnknown, c.OldestDue = 0, 0
-	require.Equal(t, Counts{Waiting: 2, Due: 1, Sending: 2, LeasesExpired: 1, Unknown: 1, Dead: 1, Unstamped: 1}, c)
+	require.Equal(t, Counts{Waiting: 2, Due: 1, Sending: 2, LeasesExpired: 1, Unknown: 1, Dead: 1, DeadUnpublished: 1}, c)
 	others, err := b.Count(t.Context(), contract.Marketing)
 	require.NoError(t, err)
 	require.Equal(t, Counts{}, others)

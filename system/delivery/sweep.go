@@ -25,7 +25,7 @@ func (s *Store) LeaseOver(ctx context.Context, limit int) ([]Row, error) {
 // been due for longer than grace (doubling with each recovery of the row): their
 // wake-up message is lost. Each returned row counts as recovered and is not returned
 // again before its new grace, so a sweeper that dies before it has published delays the
-// recovery and doubles no message.
+// recovery and duplicates no message.
 func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.Duration, limit int) ([]Row, error) {
 	if limit <= 0 {
 		return nil, nil
@@ -57,20 +57,19 @@ func (s *Store) CountDue(ctx context.Context, t contract.MailType) (int64, error
 	return n, nil
 }
 
-// Unstamped lists DEAD rows whose dead letter and alert are not confirmed.
-func (s *Store) Unstamped(ctx context.Context, olderThan time.Duration, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlUnstamped, olderThan, limit)
+// DeadUnpublished lists DEAD rows whose dead letter and alert are not confirmed.
+func (s *Store) DeadUnpublished(ctx context.Context, olderThan time.Duration, limit int) ([]Row, error) {
+	rows, err := s.rows(ctx, sqlDeadUnpublished, olderThan, limit)
 	if err != nil {
 		return nil, fmt.Errorf("list dead rows without a confirmed dead letter: %w", err)
 	}
 	return rows, nil
 }
 
-// StampDLQ records that the dead letter and the alert of each row, as it was
-// read, are confirmed. It takes rows and not ids, because it stamps only the
-// version that was read: a row that was replayed and died again meanwhile is
-// left unstamped and needs a dead letter of its own.
-func (s *Store) StampDLQ(ctx context.Context, rows []Row) error {
+// MarkDLQPublished records that the dead letter and the alert of each row are confirmed. It marks
+// only the version that was read: a row that was replayed and became DEAD again needs a new dead
+// letter.
+func (s *Store) MarkDLQPublished(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -78,7 +77,7 @@ func (s *Store) StampDLQ(ctx context.Context, rows []Row) error {
 	for i, r := range rows {
 		ids[i], versions[i] = r.ID, r.Version
 	}
-	if _, err := s.db.Exec(ctx, sqlStampDLQ, ids, versions); err != nil {
+	if _, err := s.db.Exec(ctx, sqlMarkDLQPublished, ids, versions); err != nil {
 		return fmt.Errorf("mark the dead letters of %d rows as published: %w", len(rows), err)
 	}
 	return nil
@@ -110,11 +109,11 @@ func (s *Store) UnknownRows(ctx context.Context, after After, limit int) ([]Row,
 	return rows, nil
 }
 
-// DeleteAtRest removes up to limit SENT, CANCELLED and EXPIRED rows whose last
+// DeleteFinished removes up to limit SENT, CANCELLED and EXPIRED rows whose last
 // transition is older than keep, and says how many. keep must exceed the
 // broker's retention: a key that is gone can be sent again (A2-13, C-11).
-func (s *Store) DeleteAtRest(ctx context.Context, keep time.Duration, limit int) (int64, error) {
-	tag, err := s.db.Exec(ctx, sqlDeleteAtRest, keep, limit)
+func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+	tag, err := s.db.Exec(ctx, sqlDeleteFinished, keep, limit)
 	if err != nil {
 		return 0, fmt.Errorf("delete finished rows for %s: %w", keep, err)
 	}

@@ -27,9 +27,9 @@ WHERE kind = ANY($1::text[]) AND dedupe_key = $2
 ORDER BY created_at, id
 LIMIT 100`
 
-// sqlToldOf finds a row's mail events by their ids, which are made from the row:
+// sqlMailEventsOf finds a row's mail events by their ids, which are made from the row:
 // table outbox has no other index that leads to them.
-const sqlToldOf = `-- told_of
+const sqlMailEventsOf = `-- told_of
 SELECT o.event_id::text, o.event_type, o.created_at, o.published_at, o.dead_at
 FROM outbox o WHERE o.event_id = ANY(ARRAY(
   SELECT ` + mailEventID + `
@@ -46,24 +46,24 @@ func (s *Store) ByBooking(ctx context.Context, booking string, limit int) ([]Row
 	return rows, nil
 }
 
-// BookingCancel is the newest cancel of a booking that was heard of.
+// BookingCancel is the latest cancellation of a booking that the mail service received.
 type BookingCancel struct {
 	Generation  int       `json:"generation"`
-	CancelledAt time.Time `json:"cancelled_at"` // when it was heard here, by the database's clock
+	CancelledAt time.Time `json:"cancelled_at"` // when it was received, by the database's clock
 }
 
-// CancelOf returns the booking's cancel, nil when none was heard of.
+// CancelOf returns the booking's cancellation, or nil if none was received.
 func (s *Store) CancelOf(ctx context.Context, booking string) (*BookingCancel, error) {
 	res, err := s.db.Query(ctx, sqlCancelOf, booking)
 	if err != nil {
-		return nil, fmt.Errorf("cancel of booking %s: %w", booking, err)
+		return nil, fmt.Errorf("cancellation of booking %s: %w", booking, err)
 	}
 	c, err := pgx.CollectExactlyOneRow(res, pgx.RowToStructByPos[BookingCancel])
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("cancel of booking %s: %w", booking, err)
+		return nil, fmt.Errorf("cancellation of booking %s: %w", booking, err)
 	}
 	return &c, nil
 }
@@ -82,8 +82,8 @@ func (s *Store) AlertsOf(ctx context.Context, kinds []string, key string) ([]Rai
 	return timelineOf[RaisedAlert](ctx, s, "alerts of "+key, sqlAlertsOf, kinds, key)
 }
 
-// ToldEvent is a mail event in table outbox.
-type ToldEvent struct {
+// OutboxEvent is a mail event in table outbox.
+type OutboxEvent struct {
 	EventID     string     `json:"event_id"`
 	Type        string     `json:"event_type"`
 	CreatedAt   time.Time  `json:"created_at"`
@@ -91,13 +91,13 @@ type ToldEvent struct {
 	DeadAt      *time.Time `json:"dead_at,omitempty"`
 }
 
-// ToldOf lists the mail events of a row that the outbox still has. The store
+// MailEventsOf lists the mail events of a row that the outbox still has. The store
 // must be one that writes them: else there may be no such table.
-func (s *Store) ToldOf(ctx context.Context, r Row) ([]ToldEvent, error) {
+func (s *Store) MailEventsOf(ctx context.Context, r Row) ([]OutboxEvent, error) {
 	if s.cfg.Events == "" {
 		return nil, nil
 	}
-	return timelineOf[ToldEvent](ctx, s, "mail events of "+r.DedupeKey, sqlToldOf, r.ID)
+	return timelineOf[OutboxEvent](ctx, s, "mail events of "+r.DedupeKey, sqlMailEventsOf, r.ID)
 }
 
 func timelineOf[T any](ctx context.Context, s *Store, what, sql string, args ...any) ([]T, error) {

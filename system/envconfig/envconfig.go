@@ -8,9 +8,8 @@
 //	zero        "allowed" for a number or duration that may be zero
 //	secret      "url" masks passwords and queries of URLs, "all" the whole value
 //
-// It guarantees that each error names a variable, never a field, and that no
-// error of its own quotes a secret. Beyond [AboveZero], what values are allowed is
-// the service's to say.
+// It guarantees that each error names a variable, never a field, and that no error of its own
+// quotes a secret. Beyond [AboveZero], the service validates the values.
 package envconfig
 
 import (
@@ -122,7 +121,6 @@ func fields(t reflect.Type) []reflect.StructField {
 	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous })
 }
 
-// variable is the environment variable of a field.
 func variable[T any](prefix, field string) string {
 	f, ok := reflect.TypeFor[T]().FieldByName(field)
 	if !ok {

@@ -1,11 +1,8 @@
-// Package explaintest looks at how Postgres really runs the system's statements:
-// which nodes the plan has, how many rows it examined and how many pages it
-// touched. It is for tests only and knows no statement.
+// Package explaintest runs EXPLAIN ANALYZE on SQL statements, for tests. It records the plan's
+// nodes, the rows examined and the pages touched.
 //
-// It guarantees that a statement is looked at under both plans that a prepared
-// statement may get, the one for the values at hand and the generic one, and
-// that looking changes nothing: each look is undone. It must not import any
-// other package of the system.
+// It explains each statement under both plans of a prepared statement, custom and generic, and
+// rolls back afterwards. It must not import any other package of the system.
 package explaintest
 
 import (
@@ -25,7 +22,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// The environment of a run.
 const (
 	rowsEnv = "PLANS_ROWS"
 	outEnv  = "PLANS_OUT"
@@ -46,7 +42,7 @@ func Rows(tb testing.TB, def int) int {
 	return n
 }
 
-// Look is what was seen of one statement under one plan.
+// Look is the result of EXPLAIN for one statement under one plan.
 type Look struct {
 	Store     string   `json:"store"`
 	Statement string   `json:"statement"`
@@ -64,9 +60,8 @@ type Look struct {
 	Millis float64 `json:"millis"`
 }
 
-// Explainer is what a store runs its statements on: each is looked at, then run
-// on the transaction. Of several calls of a statement the look that examined
-// most rows is kept.
+// Explainer explains each statement of a store, then runs it in the transaction. Of several calls
+// of a statement it keeps the one that examined most rows.
 type Explainer struct {
 	tb     testing.TB
 	tx     pgx.Tx
@@ -78,7 +73,7 @@ type Explainer struct {
 }
 
 // New makes an explainer for the statements of a store. The tables must have
-// been filled and analysed; rows says how far.
+// been filled and analysed; rows is their size.
 func New(tb testing.TB, tx pgx.Tx, store string, rows int) *Explainer {
 	tb.Helper()
 	e := &Explainer{tb: tb, tx: tx, store: store, rows: rows, small: map[string]bool{}, looks: map[string]Look{}}
@@ -100,24 +95,24 @@ func New(tb testing.TB, tx pgx.Tx, store string, rows int) *Explainer {
 // apart.
 func (e *Explainer) Suffix(s string) { e.suffix = s }
 
-// Query looks, then queries.
+// Query explains the statement, then runs it.
 func (e *Explainer) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
 	e.Explain(nameOf(sql), sql, args...)
 	return e.tx.Query(ctx, sql, args...)
 }
 
-// Exec looks, then executes.
+// Exec explains the statement, then runs it.
 func (e *Explainer) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
 	e.Explain(nameOf(sql), sql, args...)
 	return e.tx.Exec(ctx, sql, args...)
 }
 
-// nameOf a statement stands in its first line.
+// nameOf returns the name in a statement's first line.
 func nameOf(sql string) string {
 	return strings.TrimPrefix(strings.SplitN(sql, "\n", 2)[0], "-- ")
 }
 
-// Explain looks at a statement under both plans and undoes what it did.
+// Explain explains a statement under both plans and rolls it back.
 func (e *Explainer) Explain(name, sql string, args ...any) {
 	e.tb.Helper()
 	ctx := e.tb.Context()
@@ -226,7 +221,6 @@ func literal(a any) any {
 	return fmt.Sprint(a)
 }
 
-// node of a plan, as EXPLAIN prints it.
 type node struct {
 	Type     string  `json:"Node Type"`
 	Relation string  `json:"Relation Name"`
@@ -288,7 +282,7 @@ func (e *Explainer) Check(bound func(statement string) int64) {
 	}
 }
 
-// Statements lists what was looked at.
+// Statements lists the explained statements.
 func (e *Explainer) Statements() map[string]bool {
 	names := map[string]bool{}
 	for _, l := range e.looks {

@@ -17,58 +17,56 @@ import (
 // EnvVar is the variable that arms points.
 const EnvVar = "FAILPOINTS"
 
-// hitsSuffix names the pipe beside an orders file into which each action is
-// told before it is taken.
+// hitsSuffix names the pipe, next to the file of armed points, that receives a line before each action.
 const hitsSuffix = ".hits"
 
 type action struct {
 	verb  string
 	pause time.Duration
-	at    int // the passage that acts, from 1
+	at    int // the hit that triggers the action, from 1
 }
 
-// table is read from the environment once. It is global since a point must cost
-// its caller nothing but a name, and it exists in tagged builds only.
+// table is read from the environment once. It is global so that callers of At pass only a name, and
+// it exists in tagged builds only.
 var table = sync.OnceValues(func() (map[string]action, error) { return parse(os.Getenv(EnvVar)) })
 
-// passages are counted from the moment that a point was armed: new orders begin
-// a new count.
-var passages = struct {
+// hitCounts start at zero whenever the list of armed points changes.
+var hitCounts = struct {
 	sync.Mutex
-	orders string
-	n      map[string]int
+	spec string
+	n    map[string]int
 }{n: map[string]int{}}
 
 // At marks a crash point and does what it was armed with.
 func At(name string) {
-	orders, hits := os.Getenv(EnvVar), ""
+	spec, hits := os.Getenv(EnvVar), ""
 	armed, err := table()
-	if path, ok := strings.CutPrefix(orders, "@"); ok {
-		orders, hits = read(path), path+hitsSuffix
-		armed, err = parse(orders)
+	if path, ok := strings.CutPrefix(spec, "@"); ok {
+		spec, hits = read(path), path+hitsSuffix
+		armed, err = parse(spec)
 	}
 	if err != nil {
-		return // Check has told of the environment; a file is somebody's to write well
+		return // Check reports an invalid environment; an invalid file arms nothing
 	}
-	n := count(orders, name)
+	n := count(spec, name)
 	if a, ok := armed[name]; ok && n == a.at {
 		a.do(name, hits)
 	}
 }
 
-// count is which passage of the point under these orders this is, from 1. It is
-// asked at every passage, so that orders that come again after others count anew.
-func count(orders, name string) int {
-	passages.Lock()
-	defer passages.Unlock()
-	if orders != passages.orders {
-		passages.orders, passages.n = orders, map[string]int{}
+// count returns the number of this hit, from 1. At calls it for unarmed points too, so that it
+// notices every change of the list.
+func count(spec, name string) int {
+	hitCounts.Lock()
+	defer hitCounts.Unlock()
+	if spec != hitCounts.spec {
+		hitCounts.spec, hitCounts.n = spec, map[string]int{}
 	}
-	passages.n[name]++
-	return passages.n[name]
+	hitCounts.n[name]++
+	return hitCounts.n[name]
 }
 
-// read is what the file orders now; one that is not there orders nothing.
+// read returns the list of armed points, which is empty if the file is missing.
 func read(path string) string {
 	body, err := os.ReadFile(path)
 	if err != nil {
@@ -86,18 +84,17 @@ func Check() error {
 	return err
 }
 
-// tell writes the witness that the point was reached: a line on stderr and,
-// where somebody arms by file, into the pipe. It is written before the action,
-// after which nothing of this process can be relied upon.
-func (a action) tell(name, hits string) {
-	fmt.Fprintf(os.Stderr, "failpoint %s: %s at passage %d\n", name, a.verb, a.at)
+// report writes the witness that the point was reached: a line on stderr and, if points are armed
+// by a file, into the pipe. It runs before the action, which may kill the process.
+func (a action) report(name, hits string) {
+	fmt.Fprintf(os.Stderr, "failpoint %s: %s at hit %d\n", name, a.verb, a.at)
 	if hits == "" {
 		return
 	}
 	// Without a reader the open fails at once, and the harness sees no hit.
 	pipe, err := os.OpenFile(hits, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "failpoint %s: nobody hears of it: %v\n", name, err)
+		fmt.Fprintf(os.Stderr, "failpoint %s: hit not reported to the harness: %v\n", name, err)
 		return
 	}
 	defer pipe.Close()
@@ -105,7 +102,7 @@ func (a action) tell(name, hits string) {
 }
 
 func (a action) do(name, hits string) {
-	a.tell(name, hits)
+	a.report(name, hits)
 	switch a.verb {
 	case "kill":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
@@ -149,7 +146,7 @@ func parseAction(what string) (action, error) {
 	if counted {
 		n, err := strconv.Atoi(count)
 		if err != nil || n < 1 {
-			return a, fmt.Errorf("passage %q is not a number from 1 on", count)
+			return a, fmt.Errorf("hit %q is not a number from 1 on", count)
 		}
 		a.at = n
 	}

@@ -27,10 +27,10 @@ func TestParseNamesTheMistake(t *testing.T) {
 	for in, want := range map[string]string{
 		"worker.after-claim":    "is not name=action",
 		"p=explode":             `action "explode" is not kill, stop or sleep`,
-		"p=kill@0":              `passage "0"`,
+		"p=kill@0":              `hit "0"`,
 		"p=sleep:soon":          "sleep: time: invalid duration",
 		"p=kill:hard":           "kill takes no argument",
-		"good=kill;bad=kill@x ": `bad: passage "x"`,
+		"good=kill;bad=kill@x ": `bad: hit "x"`,
 	} {
 		_, err := parse(in)
 		require.ErrorContains(t, err, want, in)

@@ -11,14 +11,14 @@
 //	FAILPOINTS="worker.after-claim=kill@3;bridge.after-insert=sleep:2s"
 //
 // kill ends the process with SIGKILL, stop halts it with SIGSTOP until somebody
-// continues it, sleep:<duration> waits. "@n" acts at the n-th passage only; the
+// continues it, sleep:<duration> waits. "@n" acts at the n-th hit only; the
 // default is the first.
 //
-// "@path" instead of a list reads the list from that file at each passage, so
-// that a running process can be armed and disarmed; passages are counted anew
-// when the file says something new. Before it acts, a point writes the line
+// "@path" instead of a list reads the list from that file at each hit, so that a running process
+// can be armed and disarmed; the count restarts when the file changes. Before it acts, a point
+// writes the line
 //
-//	<name> <action> <passage> <process id>
+//	<name> <action> <hit> <process id>
 //
 // into the named pipe path.hits: the witness that it was reached.
 //

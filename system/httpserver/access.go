@@ -55,8 +55,7 @@ func Loopback(host string) bool {
 
 var token = regexp.MustCompile(`^[!-~]{16,}$`)
 
-// CheckToken returns an error for a token that can be guessed or not be sent. It
-// accepts none at all.
+// CheckToken returns an error for a token that can be guessed or not be sent. It accepts an empty token.
 func CheckToken(s string) error {
 	if s != "" && !token.MatchString(s) {
 		return errors.New("must have at least 16 characters, without spaces and line breaks: openssl rand -hex 32 makes one")

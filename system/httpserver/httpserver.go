@@ -57,7 +57,6 @@ func connections() int {
 	return most
 }
 
-// Config of a server.
 type Config struct {
 	Addr string
 	// Token that a caller of a private route must send. If it is empty, only
@@ -70,12 +69,11 @@ type Config struct {
 	AtOnce int
 	// Refuse answers a request that no handler gets.
 	Refuse func(w http.ResponseWriter, status int, reason string)
-	// OnPanic is told of a panic in a handler. Default: a line in the log.
+	// OnPanic is called for a panic in a handler. Default: a line in the log.
 	OnPanic func(ctx context.Context, task string, err error)
 	Log     *slog.Logger
 }
 
-// Server is one listener and its limits.
 type Server struct {
 	cfg      Config
 	listener *listener
@@ -104,7 +102,6 @@ func Listen(ctx context.Context, cfg Config) (*Server, error) {
 	}, nil
 }
 
-// Addr is the bound address.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
 // Run serves until ctx ends, and then for at most drain, until the requests in

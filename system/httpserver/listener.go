@@ -7,18 +7,15 @@ import (
 	"time"
 )
 
-// listener limits the connections.
 type listener struct {
 	*net.TCPListener
 	most int
 
 	mu sync.Mutex
-	// open says since when the server waits for a client; the zero time: it does not,
-	// because it processes a request.
+	// open holds since when the server has waited for each client, or the zero time while it processes a request.
 	open map[*conn]time.Time
 }
 
-// conn is a connection that belongs to a listener.
 type conn struct {
 	*net.TCPConn
 	l *listener
@@ -74,8 +71,8 @@ func (c *conn) mark(since time.Time) time.Time {
 func (c *conn) waits() { c.mark(time.Now()) }
 func (c *conn) works() { c.mark(time.Time{}) }
 
-// complete says that the request has arrived. If its time limit stayed, it would end
-// a handler that takes longer.
+// complete removes the read deadline after the request has arrived, because it would end a handler
+// that takes longer.
 func (c *conn) complete() { _ = c.SetReadDeadline(time.Time{}) } // fails only on a closed connection
 
 // Write waits for the client to read.

@@ -9,7 +9,7 @@ import (
 
 const panicAnswer = "the request failed inside the service; it may have had an effect\n"
 
-// recovered answers 500 where next panics, and tells OnPanic. net/http alone would close
+// recovered answers 500 where next panics, and calls OnPanic. net/http alone would close
 // the connection without an answer, and count nothing.
 func (s *Server) recovered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -34,7 +34,7 @@ type Handler struct {
 
 // proofs is how often in a row a record must fail while the dependencies work, until it is
 // parked: about a second with [retry.Default], because the next events wait meanwhile. One
-// proof is not enough: an outage can end between the failure and the question.
+// proof is not enough: an outage can end between the failure and the call of Works.
 const proofs = 6
 
 // worksWithin is how soon Works must return after a record timed out: a slow database may be

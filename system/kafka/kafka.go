@@ -31,7 +31,7 @@ const (
 	leaveLimit = 5 * time.Second
 	// commitLimit limits one commit. The next one makes up for one that fails.
 	commitLimit = 5 * time.Second
-	// pingLimit limits one question at the start.
+	// pingLimit limits one ping at the start.
 	pingLimit = 5 * time.Second
 	// batch is how many records are handled together at most.
 	batch = 500
@@ -43,16 +43,15 @@ const (
 	stuckAfter = 30 * time.Second
 )
 
-// Config of a [Consumer].
 type Config struct {
 	Brokers []string
 	// KafkaOpts of the client: TLS and login.
 	KafkaOpts []kgo.Opt
 	Topic     string
 	Group     string
-	// Member is the name of this static member. A process that was killed and comes
-	// back under it takes its partitions at once. As a new member it would wait in
-	// the join until its dead self's session is over, and a stop would wait with it.
+	// Member is the name of this static member. A process that was killed and comes back under it
+	// takes its partitions at once. As a new member it would wait in the join until the session of
+	// the killed process is over, and a stop would wait with it.
 	Member string
 	// SessionTimeout: a process that is silent for longer loses its partitions.
 	// Default 45 s, Kafka's own.
@@ -134,10 +133,9 @@ func (c *Consumer) Run(ctx context.Context) error {
 		// After a leader change the new one is looked for at this pace; the
 		// default of 5 s would be the outage.
 		kgo.MetadataMinAge(250 * time.Millisecond),
-		// One fetch at a time is asked of a broker. The first one after a restart
-		// can go out before the offsets of all partitions are known, and while it
-		// waits for data the others are not read: with the default of 5 s that
-		// was seen between a restart and its first event.
+		// The client sends one fetch at a time to a broker. After a restart, the first fetch can
+		// miss partitions whose offsets are not known yet, and they are not read while it waits.
+		// With the default, the first event after a restart was 5 s late.
 		kgo.FetchMaxWait(500 * time.Millisecond),
 		kgo.MaxDecompressBatchBytes(maxBatchBytes),
 		// A group without a commit starts with the oldest event, because the handlers

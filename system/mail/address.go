@@ -10,7 +10,7 @@ import (
 // ErrAddress marks an address that no email can be sent to (AC5).
 var ErrAddress = errors.New("malformed email address")
 
-// ParseAddress checks a bare address ("bob@example.org"), as it stands in an
+// ParseAddress checks a bare address ("bob@example.org"), as it appears in an
 // event or an envelope, and returns it unchanged. It accepts what RFC 5321
 // 4.1.2 allows as a mailbox, but no quoted local part (nobody has one, and each
 // hop reads them in its own way) and nothing that could end a line or the angle

@@ -35,7 +35,7 @@ func unsubscribeURL(raw, domain string) (*url.URL, error) {
 	return u, nil
 }
 
-// unsubscribe is the address that ends the subscription of one email's receiver:
+// unsubscribe is the address that ends the subscription of one email's recipient:
 // its key says which campaign and, as a hash, who (RFC 8058 3.1). The subscription
 // service handles it.
 func (r *Renderer) unsubscribe(key string) string {
@@ -46,9 +46,8 @@ func (r *Renderer) unsubscribe(key string) string {
 	return u.String()
 }
 
-// listHeaders let the receiver of a marketing email unsubscribe with one click
-// (RFC 2369 3.2, RFC 8058 3.1), as large receivers ask of bulk senders. A ticket
-// has none.
+// listHeaders let the recipient of a marketing email unsubscribe with one click (RFC 2369 3.2, RFC
+// 8058 3.1), as large mail providers require of bulk senders. A ticket has none.
 func (r *Renderer) listHeaders(in Rendering) [][2]string {
 	if !isCampaign(in.Template) {
 		return nil

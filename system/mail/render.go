@@ -39,7 +39,7 @@ const (
 // RendererConfig names the sender.
 type RendererConfig struct {
 	From string // address, in the header and in the envelope; its domain is that of the Message-IDs
-	// UnsubscribeURL is where the receiver of a marketing email ends the
+	// UnsubscribeURL is where the recipient of a marketing email ends the
 	// subscription, https; default /unsubscribe at the domain of From.
 	UnsubscribeURL string
 }
@@ -103,7 +103,6 @@ func (r *Renderer) load() error {
 	return nil
 }
 
-// Rendering is the input for one email.
 type Rendering struct {
 	Template  string // contract.TemplateTicketConfirmed, or one of [CampaignTemplates]
 	DedupeKey string
@@ -227,13 +226,13 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	return body, nil
 }
 
-// tokenHeaders hold one word each, which receivers compare as it stands.
+// tokenHeaders hold one word each, which mail servers compare literally.
 var tokenHeaders = []string{string(gomail.HeaderMessageID), contract.MailHeaderDedupeKey, contract.MailHeaderResendIdempotencyKey}
 
 // unfoldTokens puts the value of each token header on the line of its name.
 // go-mail keeps lines within 76 characters and so folds before a word that is
 // too long for the rest of its line, even if it is the first: the line of the
-// name is then empty. RFC 5322 allows that, and a receiver that joins the lines
+// name is then empty. RFC 5322 allows that, and a mail server that joins the lines
 // with a blank reads another key. A line may have 998 characters (2.1.1); a key
 // has no more than [maxKey] and a domain 254.
 func unfoldTokens(mail []byte) []byte {
@@ -256,7 +255,7 @@ func checkKey(key string) error {
 		return errors.New("dedupe key: only printable ASCII without spaces may stand in a header")
 	}
 	if plain, err := new(mime.WordDecoder).DecodeHeader(key); err != nil || plain != key {
-		return errors.New("dedupe key: a receiver would decode it (RFC 2047) and know the email by another")
+		return errors.New("dedupe key: a mail server would decode it (RFC 2047) and read another key")
 	}
 	return nil
 }
@@ -290,8 +289,8 @@ func oneLine(s string) string { return line(s, maxField) }
 // line is oneLine with a limit of its own.
 func line(s string, most int) string {
 	s = strings.Map(func(r rune) rune {
-		// Cf and the separators hold what turns text around or ends a line in
-		// some reader. The joiners belong to the spelling of names and to emoji.
+		// Category Cf and the separators can reverse text or end a line in some mail clients. The
+		// joiners are needed for names and emoji.
 		if r == '\u200c' || r == '\u200d' {
 			return r
 		}

@@ -158,7 +158,7 @@ func TestRenderWithoutOptionalFields(t *testing.T) {
 }
 
 // AC5: what no retry can repair is permanent.
-func TestRenderRefusesForGood(t *testing.T) {
+func TestRenderErrorsArePermanent(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*mail.Rendering){
 		"address":          func(in *mail.Rendering) { in.To = "not-an-address" },

@@ -15,7 +15,6 @@ import (
 	"mailproof/system/notify/logging"
 )
 
-// failure describes an error of an SMTP session.
 func failure(ctx context.Context, stage Stage, err error) Failure {
 	f := Failure{Stage: stage, Err: err}
 	if reply, ok := errors.AsType[*smtp.SMTPError](err); ok {
@@ -38,7 +37,7 @@ func refusal(f Failure) error {
 	case f.Code == 0 && early && rejectedByPolicy(f.Err):
 		return &SenderRejectedError{f}
 	case f.Code/100 != 5: // also no reply, and a 2yz or 3yz that does not fit
-		// The server has heard of no recipient yet, so it is not the fault of the email.
+		// No recipient was sent yet, so the email is not the cause.
 		f.Unavailable = early || f.Stage == StageMail // 452 there: its disk is full
 		f.Free = f.Unavailable
 		return &TransientError{f}
@@ -63,8 +62,8 @@ func aboutSender(code int) bool {
 	}
 }
 
-// rejectedByPolicy tells a certificate that does not hold, a TLS alert or a
-// missing extension from a connection that broke.
+// rejectedByPolicy reports whether err is an invalid certificate, a TLS alert or a missing
+// extension, and not a broken connection.
 func rejectedByPolicy(err error) bool {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true
@@ -80,7 +79,7 @@ func isTimeout(err error) bool {
 
 const maxLogText = 300 // characters
 
-// logText makes a server's words fit for logs and the database.
+// logText masks and shortens a server's reply for logs and the database.
 func logText(s string) string { return line(logging.Mask(s), maxLogText) }
 
 var enhancedCode = regexp.MustCompile(`(?m)^2\.\d{1,3}\.\d{1,3}(\s+|$)`)

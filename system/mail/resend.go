@@ -28,19 +28,18 @@ type ResendConfig struct {
 	// allowed to a loopback address, since the key would travel in the clear.
 	URL    string
 	APIKey string
-	// UserAgents name process and worker, one for each request that may be under
-	// way at a time. Resend rejects a request without one.
+	// UserAgents name process and worker, one for each request that may be in progress at a time.
+	// Resend rejects a request without one.
 	UserAgents []string
 	// SendTimeout, default 30 s, limits one Send (OB-02).
 	SendTimeout time.Duration
 }
 
-// headerText is what may stand in a header of the request.
+// headerText reports whether s is a valid value of a request header.
 func headerText(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-// parseResendURL checks the address of the API.
 func parseResendURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
 	switch {
@@ -82,7 +81,7 @@ func (c ResendConfig) validate() error {
 type ResendSender struct {
 	cfg       ResendConfig
 	url       string
-	agents    chan string // those of no request in progress
+	agents    chan string // the user agents that are not in use
 	transport *http.Transport
 	closed    atomic.Bool
 }
@@ -147,7 +146,6 @@ func checkRequest(m Message) error {
 	return nil
 }
 
-// post makes one request.
 func (s *ResendSender) post(ctx context.Context, agent string, m Message, beforeCommit func() error) (string, error) {
 	stage := StageConnect
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { stage = StageBody }})
@@ -202,7 +200,7 @@ type requestBody struct {
 
 	mu      sync.Mutex // the transport may still read when RoundTrip has returned
 	rest    []byte
-	refused error // why the rest stays here
+	refused error // why the rest is not sent
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {

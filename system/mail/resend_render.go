@@ -11,8 +11,8 @@ import (
 	"mailproof/system/contract"
 )
 
-// ResendTagKey is the tag under which an email's key stands at Resend. Webhooks and
-// the email itself give it back.
+// ResendTagKey names the tag that carries an email's dedupe key at Resend. Webhooks and GET
+// /emails/{id} return it.
 const ResendTagKey = "dedupe"
 
 // maxTaggedKey is how long a key may be to fit a tag of 256 characters.
@@ -28,7 +28,7 @@ func ResendTag(dedupeKey string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(dedupeKey))
 }
 
-// ResendTagged is the key of a tag; false for one that is none of ours.
+// ResendTagged returns the dedupe key in a tag, or false if [ResendTag] did not encode one there.
 func ResendTagged(tag string) (dedupeKey string, ok bool) {
 	b, err := base64.RawURLEncoding.DecodeString(tag)
 	key := string(b)
@@ -42,7 +42,7 @@ type resendTag struct {
 
 // RenderResend makes the same email for the Resend API: Message.Bytes is the JSON
 // body of the request, stored and sent byte for byte. The key is not among the
-// email's headers as Idempotency-Key: there nobody looks for it (OB-05).
+// email's headers as Idempotency-Key: Resend does not read it there (OB-05).
 // X-Dedupe-Key is for logs and people.
 func (r *Renderer) RenderResend(in Rendering) (Message, error) { return r.render(in, r.composeResend) }
 

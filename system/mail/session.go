@@ -31,8 +31,8 @@ type session struct {
 	dead   bool // it broke before DATA was accepted, and not by a timeout
 }
 
-// open ends where MAIL may follow. Whatever the server rejects until then, it
-// rejects the client and not an email.
+// open runs the session up to where MAIL may follow. A rejection until then is about the client,
+// not about an email.
 func (c *session) open(ctx context.Context) error {
 	over := c.sock
 	if c.cfg.TLS {
@@ -248,15 +248,14 @@ func (c *session) dot(ctx context.Context, data *smtp.DataCommand) (string, erro
 // their replies must not count for the next email.
 func (c *session) refuse(f Failure) error {
 	c.reset = true
-	// No refusal at all; the server closes (RFC 5321 3.8); it sees the session at another point.
+	// The reply is no rejection, the server is closing (421, RFC 5321 3.8), or it is in another state (503).
 	if f.Code < 400 || f.Code == 421 || f.Code == 503 {
 		c.broken = true
 	}
 	return refusal(f)
 }
 
-// closeHard makes the system discard what the server has not received yet: a dot
-// among it must not arrive later.
+// closeHard discards the bytes that the server has not received yet, so that a final dot cannot arrive later.
 func (c *session) closeHard() {
 	if tcp, ok := c.sock.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)

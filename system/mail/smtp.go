@@ -111,7 +111,7 @@ type SMTPSender struct {
 	closed atomic.Bool
 
 	mu sync.Mutex
-	// unused is a stack: few emails keep few connections, which do not expire.
+	// unused is a stack, so that low traffic reuses the same few connections before they expire.
 	unused []*slot
 }
 
@@ -197,7 +197,7 @@ func (s *SMTPSender) sendOver(ctx, toDot context.Context, place *slot, c *sessio
 	place.idle.Store(c)
 	c.expiry.Reset(s.cfg.IdleLimit)
 	if s.closed.Load() {
-		_ = s.Close() // it did not see this session
+		_ = s.Close() // an earlier Close missed this session
 	}
 	return id, err
 }
@@ -245,7 +245,7 @@ func checkMessage(m Message) error {
 		return &PermanentError{Failure{Stage: StageRcpt, Err: fmt.Errorf("recipient: %w", err)}}
 	}
 	err := checkLines(m.Bytes)
-	if err == nil && m.Bytes[0] == '{' { // no email begins so, and each request of an HTTP API does
+	if err == nil && m.Bytes[0] == '{' { // only a JSON request begins with {
 		err = errors.New("the stored email is a request of an HTTP API: it was rendered for another transport")
 	}
 	if err != nil {
@@ -254,8 +254,8 @@ func checkMessage(m Message) error {
 	return nil
 }
 
-// checkLines rejects a CR or LF that stands alone. Servers disagree about what
-// they end, so such a body can smuggle a second email (RFC 5321 2.3.8).
+// checkLines rejects a bare CR or LF. Servers disagree about whether it ends a line, so such a body
+// can smuggle a second email (RFC 5321 2.3.8).
 func checkLines(b []byte) error {
 	if len(b) == 0 {
 		return errors.New("the email is empty")
@@ -264,7 +264,7 @@ func checkLines(b []byte) error {
 	if bytes.Count(b, []byte{'\n'}) == pairs && bytes.Count(b, []byte{'\r'}) == pairs && bytes.IndexByte(b, 0) < 0 {
 		return nil
 	}
-	for i, c := range b { // say where
+	for i, c := range b { // find the position for the error
 		switch {
 		case c == '\n' && (i == 0 || b[i-1] != '\r'):
 			return fmt.Errorf("bare LF at byte %d", i)

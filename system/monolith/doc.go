@@ -13,8 +13,8 @@
 //   - The row of the email is the source of truth. A wake-up only makes a worker look at
 //     once: if it is lost, a worker looks within [Config.Poll] (A1-02).
 //   - Nothing is sent, and no other server is called, inside a transaction (A1-08).
-//   - A worker sends the email only if the order still stands, whoever cancelled or
-//     deleted it (C-03, C-05).
+//   - A worker sends the email only if nobody has cancelled or
+//     deleted the order (C-03, C-05).
 //   - The answer to a cancellation is true: "cancelled" means that no email was sent and
 //     none will be, "too-late" that the customer has it (C-02).
 //

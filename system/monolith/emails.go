@@ -122,7 +122,7 @@ func (s *Service) claimBatch(ctx context.Context, limit int) (won []delivery.Cla
 		return nil, err
 	}
 	for found := -1; len(won) == 0 && found < len(s.rejecting); {
-		found = len(s.rejecting) // behind rows that reject there may be others
+		found = len(s.rejecting) // more rows may be due behind those that reject the claim
 		if won, err = s.claimEach(ctx, limit); err != nil {
 			return nil, err
 		}
@@ -179,7 +179,7 @@ func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim,
 	return nil, s.alerts.Raise(ctx, alerts.Alert{Kind: alerts.MessageFailed, Subject: "notification/" + id.String(), Detail: cause.Error()})
 }
 
-// commitClaims claims emails that are due, and keeps those whose order still stands (A1-05, C-03). It
+// commitClaims claims emails that are due, and keeps those whose order is still PLACED (A1-05, C-03). It
 // commits before anything is sent. If the reply to the commit was lost, the next call gives the
 // emails back first.
 func (s *Service) commitClaims(ctx context.Context, claim func(*delivery.Store) ([]delivery.Claim, error)) (won []delivery.Claim, err error) {

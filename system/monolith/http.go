@@ -72,14 +72,14 @@ func (s *Service) answer(w http.ResponseWriter, body any, err error) {
 		httpserver.JSON(w, http.StatusOK, body)
 		return
 	}
-	told := errUnavailable
-	if !errors.As(err, &told) && delivery.IsDataError(err) {
-		told = invalid("Postgres cannot store this text")
+	public := errUnavailable
+	if !errors.As(err, &public) && delivery.IsDataError(err) {
+		public = invalid("Postgres cannot store this text")
 	}
-	if told.Status >= http.StatusInternalServerError {
-		s.log.Error("request failed", "code", told.Code, "error", err)
+	if public.Status >= http.StatusInternalServerError {
+		s.log.Error("request failed", "code", public.Code, "error", err)
 	}
-	refuse(w, told)
+	refuse(w, public)
 }
 
 func refuse(w http.ResponseWriter, e *Error) {

@@ -58,7 +58,6 @@ WHERE o.id = $1`
 // idPattern has no colon, so that the keys of two orders differ.
 var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
-// key is the dedupe key of the order's confirmation.
 func key(id string) string { return contract.TicketKey(id, 1) }
 
 // Place stores an order and its email, both or neither. It may be repeated, because the client
@@ -102,7 +101,7 @@ func (s *Service) place(ctx context.Context, tx pgx.Tx, id string, details contr
 		DedupeKey: key(id), BookingID: id, EventID: "order:" + id, Generation: 1,
 		Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: details.Recipient, Payload: payload,
 	}})
-	if err == nil && !rows[0].New { // it is of an order that was deleted, and this one would get none
+	if err == nil && !rows[0].New { // the row belongs to a deleted order with this id, so this order would get no email
 		err = ErrConflict
 	}
 	if err == nil && s.broker == nil && s.idle.Load() > 0 { // busy workers look anyway

@@ -100,14 +100,14 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	messages := wakeup.Publisher{Broker: noMessages{}, Log: log, Count: s.metrics}
 	dead := dlq.Publisher{Store: s.emails, Messages: messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.worker = worker.New(worker.Config{
-		Type: contract.TicketConfirmation, Tiers: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.MailFrom,
+		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.MailFrom,
 		Store: s.emails, Works: s.works, Sender: sender, Render: worker.Renderer(renderer.Render), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
 		KeyLifetime: map[delivery.Policy]time.Duration{delivery.Idempotent: 23 * time.Hour}[cfg.Policy], // less than at providers (OB-09)
 	})
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
-		Grace: cfg.Lease, Batch: 500, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, RingTimeout: cfg.StatementTimeout,
+		Grace: cfg.Lease, Batch: 500, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, PublishTimeout: cfg.StatementTimeout,
 	})
 	if len(cfg.AMQPURLs) > 0 {
 		s.broker = newBroker(cfg, s.wake, log)

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -95,7 +94,7 @@ func waitForDatabase(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) e
 	return r.Do(ctx, "connect to Postgres", nil, pool.Ping)
 }
 
-// errNoSchema is waited out: somebody may be migrating right now.
+// errNoSchema is retried, because a migration may be running.
 var errNoSchema = errors.New("the tables are not there, run: notifyd migrate")
 
 func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) error {
@@ -137,7 +136,6 @@ type service struct {
 	marketingPublisher *amqp.Publisher
 	bridgeConsumer     *kafka.Consumer
 	lanes              []*lane
-	started            atomic.Bool
 }
 
 // lane is the workers of one email type.
@@ -267,7 +265,6 @@ func (s *service) announce(ctx context.Context) {
 			return
 		}
 	}
-	s.started.Store(true)
 	s.log.Info("ready", "sweeper", s.cfg.Sweeper)
 }
 
@@ -335,7 +332,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	s.sampler = newSampler(s)
 	s.bridgeConsumer = s.newBridge()
-	if cfg.TellsMailEvents() {
+	if cfg.PublishesMailEvents() {
 		if s.relay, err = s.newRelay(); err != nil {
 			s.close()
 			return nil, err
@@ -349,7 +346,6 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	return s, nil
 }
 
-// close ends the database connections.
 func (s *service) close() {
 	s.pool.Close()
 	s.marketingPool.Close()
@@ -407,7 +403,7 @@ func (s *service) addLanes() error {
 	if s.cfg.MarketingConsumers == 0 {
 		return nil
 	}
-	// All that is the lane's own, see docs/adr/0007-separate-lanes.md.
+	// The lane has its own connections, see docs/adr/0007-separate-lanes.md.
 	marketing := laneSpec{
 		mailType: contract.Marketing, consumers: s.cfg.MarketingConsumers, prefetch: s.cfg.MarketingPrefetch,
 		parallel: s.cfg.MarketingParallel, ackWithin: marketingAckWithin, messages: s.marketingMessages, dead: s.dead, alerts: s.marketingAlerts,
@@ -425,7 +421,6 @@ func (s *service) addLanes() error {
 // dozen of them at a few hundred emails per second. Tickets are acked one at a time.
 const marketingAckWithin = 50 * time.Millisecond
 
-// laneSpec is what the lanes differ in.
 type laneSpec struct {
 	mailType                      contract.MailType
 	consumers, prefetch, parallel int
@@ -438,7 +433,6 @@ type laneSpec struct {
 	limit                         worker.Limiter // nil: none
 }
 
-// workers are the emails sent in parallel.
 func (l laneSpec) workers() int { return l.consumers * l.parallel }
 
 // slowSends returns the places for slow attempts, at most limit: those that fill the
@@ -460,16 +454,16 @@ func (s *service) addLane(l laneSpec) error {
 		return fmt.Errorf("lane %s: %w", t.Lane(), err)
 	}
 	w := worker.New(worker.Config{
-		Type: t, Tiers: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.MailFrom,
+		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.MailFrom,
 		Store: l.store, Works: l.works, Sender: sender, Render: render, Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Retry: s.retry, Limit: l.limit, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: retry.Backoff{First: time.Second, Max: time.Minute},
 	})
-	tiers := make([]string, len(s.cfg.RetryDelays))
+	retryQueues := make([]string, len(s.cfg.RetryDelays))
 	for i, d := range s.cfg.RetryDelays {
-		tiers[i] = contract.RetryQueue(t, d)
+		retryQueues[i] = contract.RetryQueue(t, d)
 	}
-	s.metrics.Start(t.Lane(), tiers)
+	s.metrics.Start(t.Lane(), retryQueues)
 	s.lanes = append(s.lanes, &lane{mailType: t, sender: sender, worker: w, consumer: amqp.NewConsumer(amqp.ConsumerConfig{
 		Config: s.amqp("lane " + t.Lane()), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
 		AckWithin: l.ackWithin, Handle: w.Handle,
@@ -486,19 +480,19 @@ type sweeperStore struct {
 
 // Expire ends rows and raises their alerts, both or neither.
 func (n sweeperStore) Expire(ctx context.Context, limit int) (rows []delivery.Row, err error) {
-	var tell func()
+	var announceAlerts func()
 	err = pgx.BeginFunc(ctx, n.pool, func(tx pgx.Tx) error {
 		inside := n.Store.On(tx)
 		if rows, err = inside.Expire(ctx, limit); err != nil {
 			return err
 		}
-		tell, err = n.alerts.RaiseIn(ctx, inside, sweeper.AlertsOf(rows)...)
+		announceAlerts, err = n.alerts.RaiseIn(ctx, inside, sweeper.AlertsOf(rows)...)
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
 	}
-	tell()
+	announceAlerts()
 	return rows, nil
 }
 
@@ -509,10 +503,10 @@ func (s *service) sweeper() *sweeper.Sweeper {
 	}
 	return sweeper.New(sweeper.Config{
 		Store: sweeperStore{Store: s.store, pool: s.pool, alerts: s.alerts}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
-		Interval: s.cfg.SweeperInterval, Grace: s.cfg.SweeperGrace, Batch: s.cfg.SweeperBatch, Rate: s.cfg.SweeperRate,
+		Grace: s.cfg.SweeperGrace, Batch: s.cfg.SweeperBatch, Rate: s.cfg.SweeperRate,
 		Retention: s.cfg.Retention, Lanes: lanes, Timeout: s.cfg.StatementTimeout,
-		// Twice the confirm: a publish that is repeated once still counts.
-		RingTimeout: 2 * s.cfg.ConfirmTimeout,
+		// Two confirm timeouts leave time to repeat a publish once.
+		PublishTimeout: 2 * s.cfg.ConfirmTimeout,
 	})
 }
 
@@ -556,11 +550,11 @@ func (s *service) operator() dlq.Operator {
 	return dlq.Operator{Syncer: s.syncer(), Store: s.store, DB: s.pool, Attempts: s.cfg.MaxAttempts}
 }
 
-// campaigns takes emails in whether or not this process has marketing workers.
+// campaigns accepts emails whether or not this process has marketing workers.
 func (s *service) campaigns() *campaign.Service {
 	return campaign.New(campaign.Config{
 		Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
-		// A publish that is repeated once still counts.
+		// Two confirm timeouts leave time to repeat a publish once.
 		Step: 2 * s.cfg.ConfirmTimeout,
 	})
 }
@@ -587,7 +581,6 @@ func Campaigns(ctx context.Context, cfg config.Config, log *slog.Logger, do func
 	})
 }
 
-// withService builds the service for a command.
 func withService(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, *service) error) error {
 	s, err := build(ctx, cfg, log)
 	if err != nil {

@@ -24,16 +24,16 @@ const (
 	sampleLimit = 5 * time.Second // of one source
 )
 
-// sampler shows what only the database and the brokers know. A source that does
-// not answer takes its gauges away and does not hold up the others.
+// sampler exports gauges from the database and the brokers. If a source does not answer, its gauges
+// are removed and the others are still sampled.
 type sampler struct {
 	metrics *metrics.Set
 	store   *delivery.Store
 	pool    *pgxpool.Pool
-	depth   *sweeper.BrokerDepth // of its own: its questions wait for each other
+	depth   *sweeper.BrokerDepth // not shared with the sweeper, because its calls block each other
 	lag     observe.Lag
 	types   []contract.MailType
-	// panicked is told of a panic.
+	// panicked is called after a panic.
 	panicked func(ctx context.Context, task string, err error)
 }
 
@@ -54,7 +54,6 @@ func (s *sampler) close() {
 	s.lag.Close()
 }
 
-// run samples until ctx ends.
 func (s *sampler) run(ctx context.Context) {
 	for {
 		s.round(ctx)
@@ -66,7 +65,7 @@ func (s *sampler) run(ctx context.Context) {
 
 func (s *sampler) round(ctx context.Context) {
 	s.sample(ctx, "database", s.rows, metrics.MailsWaiting, metrics.MailsDue, metrics.OldestDue, metrics.MailsSending, metrics.LeasesExpired,
-		metrics.MailsUnknown, metrics.OldestUnknown, metrics.MailsDead, metrics.DeadUnstamped, metrics.ParkedEvents)
+		metrics.MailsUnknown, metrics.OldestUnknown, metrics.MailsDead, metrics.DeadUnpublished, metrics.ParkedEvents)
 	s.sample(ctx, "rabbitmq", s.queues, metrics.QueueMessages, metrics.QueueConsumers)
 	s.sample(ctx, "kafka", s.events, metrics.KafkaLag)
 }
@@ -94,7 +93,7 @@ func (s *sampler) rows(ctx context.Context) error {
 			metrics.MailsWaiting: float64(c.Waiting), metrics.MailsDue: float64(c.Due), metrics.OldestDue: c.OldestDue.Seconds(),
 			metrics.MailsSending: float64(c.Sending), metrics.LeasesExpired: float64(c.LeasesExpired),
 			metrics.MailsUnknown: float64(c.Unknown), metrics.OldestUnknown: c.OldestUnknown.Seconds(),
-			metrics.MailsDead: float64(c.Dead), metrics.DeadUnstamped: float64(c.Unstamped),
+			metrics.MailsDead: float64(c.Dead), metrics.DeadUnpublished: float64(c.DeadUnpublished),
 		} {
 			s.metrics.Sample(gauge, v, t.Lane())
 		}

@@ -17,7 +17,7 @@ import (
 	"mailproof/system/notify/webhook"
 )
 
-// keyLifetime bounds repetitions where the receiver deduplicates. Resend does so under
+// keyLifetime bounds repetitions where the mail server deduplicates. Resend does so under
 // every policy.
 func (s *service) keyLifetime(t contract.MailType) time.Duration {
 	if s.cfg.Transport != "resend" && !s.cfg.Delivery().Idempotent(t) {

@@ -141,7 +141,6 @@ func Partitions(ctx context.Context, admin *kadm.Client, group, topic string) ([
 	return out, nil
 }
 
-// Close ends the connection.
 func (l *Lag) Close() {
 	if l.client != nil {
 		l.client.Close()

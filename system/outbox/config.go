@@ -31,10 +31,10 @@ type Config struct {
 	// Default 1 s.
 	StandbyInterval time.Duration
 	// SessionTimeout is the silence after which the server ends the session
-	// and frees the lock: a stopped relay stands in the way for this long.
+	// and frees the lock: a paused relay blocks the others for this long.
 	// Default 10 s, at least twice PingInterval.
 	SessionTimeout time.Duration
-	// PingInterval is how often the session speaks while it waits. Default 2 s.
+	// PingInterval is how often a waiting relay pings Postgres. Default 2 s.
 	PingInterval time.Duration
 	// QueryTimeout bounds each statement; after it the session counts as lost.
 	// Default 5 s.
@@ -47,7 +47,7 @@ type Config struct {
 	// polls. Default 500 ms.
 	PollInterval time.Duration
 	// DeliveryTimeout is after how long an unacknowledged record is given up
-	// and tried anew. It must exceed ProduceTimeout by far: given up too early,
+	// and produced again. It must exceed ProduceTimeout by far: given up too early,
 	// a slow broker is made slower by republished events (TRAP-2-10).
 	// Default 30 s.
 	DeliveryTimeout time.Duration
@@ -66,7 +66,7 @@ type Config struct {
 	// broker's retention.
 	Retention time.Duration
 
-	// OnDead is told of each dead event, at least once; an error repeats the
+	// OnDead is called for each dead event, at least once; an error repeats the
 	// call later. Default: an error line in the log.
 	OnDead func(ctx context.Context, d Dead) error
 	// Log, default slog.Default().

@@ -25,9 +25,9 @@
 // The relay holds a session-level advisory lock on a direct connection of its
 // own, and reads each batch through that very session: without the lock there is
 // no batch. The server ends a session that is silent for [Config].SessionTimeout
-// and so a relay that is stopped (SIGSTOP, a frozen machine) or cut off loses the
-// lock and another takes over. The one that wakes up finds its session gone
-// before its next batch. What it had in flight when it was stopped may still
+// and so a relay that is paused (SIGSTOP, a frozen machine) or cut off loses the
+// lock and another takes over. The resumed relay finds its session gone
+// before its next batch. What it had in flight when it was paused may still
 // reach the broker late, as a duplicate.
 //
 // # Crash points

@@ -10,7 +10,7 @@ import (
 // producerOpts are those of the producer of one term of leadership. It is
 // idempotent with acks=all. A record in flight may be given up after DeliveryTimeout: the
 // row stays unpublished and is produced again, so the broker may keep two
-// copies with the same event_id, which consumers absorb anyway. In exchange a
+// copies with the same event_id, which consumers deduplicate. In exchange a
 // broker that never answers becomes visible in the row instead of a relay that
 // hangs.
 func producerOpts(cfg *Config) []kgo.Opt {
@@ -48,9 +48,9 @@ func (r row) record() *kgo.Record {
 	}
 }
 
-// keptByClient reports whether the client returns the error for ever. It asks Kafka for a
-// producer id until it gets one, or an answer that does not invite another try. After
-// somebody has granted the missing right, only a new client asks again.
+// keptByClient reports whether the client returns the error for ever. It asks Kafka for a producer
+// id until it gets one, or a non-retriable error. After somebody has granted the missing right,
+// only a new client asks again.
 func keptByClient(err error) bool {
 	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.UnknownServerError)
 }

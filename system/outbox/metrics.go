@@ -57,7 +57,6 @@ type collector struct {
 	unpublished, oldest, dead, leading, records, lost *prometheus.Desc
 }
 
-// scrapeTimeout bounds the query of one scrape.
 const scrapeTimeout = 2 * time.Second
 
 // NewCollector exports the backlog of the database behind q and, when relay is

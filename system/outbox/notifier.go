@@ -31,7 +31,6 @@ type Notifier struct {
 	wanted chan struct{}
 }
 
-// notifyTimeout limits one NOTIFY.
 const notifyTimeout = 2 * time.Second
 
 // NewNotifier makes a notifier that sends at most one notification per every.

@@ -63,10 +63,9 @@ func entries(ctx context.Context, db *pgxpool.Pool, what, sql string, args ...an
 // ErrNotDead is returned for an event that is not there or not dead.
 var ErrNotDead = errors.New("no dead event of this id")
 
-// Revive lets the relay try a dead event again, with as many refusals allowed as
-// at first. Its event_id stays, so a copy that did reach the topic is absorbed by
-// whoever reads it. Events of its key that came later may have been published
-// before it.
+// Revive lets the relay try a dead event again, with as many refusals allowed as at first. Its
+// event_id stays, so a copy that did reach the topic is deduplicated by the consumer. Events of its
+// key that came later may have been published before it.
 func Revive(ctx context.Context, db *pgxpool.Pool, event uuid.UUID) error {
 	tag, err := db.Exec(ctx, reviveSQL, event)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"mailproof/system/retry"
 )
 
-// Crash points between two steps: read → produced → acknowledged → marked, and
-// the end of an event that the broker refuses: dead → alert → stamp.
+// Crash points between two steps: read → produced → acknowledged → marked, and the end of an event
+// that the broker refuses: dead → alert → marked as alerted.
 const (
 	fpBeforeProduce = "outbox.before-produce"
 	fpAfterProduce  = "outbox.after-produce"
@@ -33,8 +33,8 @@ const (
 	// markEvery is how often acknowledged events are marked while the rest of the
 	// batch is waited for.
 	markEvery = 250 * time.Millisecond
-	// patience is how long the next batch waits for a record that gets no answer.
-	patience = time.Second
+	// lateAfter is how long the next batch waits for a record that gets no answer.
+	lateAfter = time.Second
 	// maintenanceEvery is how often dead events without an alert and rows past
 	// their retention are looked for.
 	maintenanceEvery = 30 * time.Second
@@ -190,13 +190,13 @@ func (l *leader) step(ctx context.Context) error {
 	}
 	rows = l.limit(rows)
 	if l.s.silent() > l.cfg.SessionTimeout/2 {
-		return nil // stopped since the batch was read: read it again, if the lock is still ours
+		return nil // the process was paused since it read the batch: read it again, which also checks the lock
 	}
 	return l.publish(ctx, rows)
 }
 
-// limit returns the rows that are produced together. A row that was
-// refused before goes alone, so that nothing suffers with it.
+// limit returns the rows that are produced together. A row that was rejected before is produced
+// alone, so that it cannot fail others.
 func (l *leader) limit(rows []row) []row {
 	if l.unbatched > 0 || rows[0].rejections > 0 {
 		l.unbatched = max(l.unbatched-1, 0)
@@ -231,7 +231,7 @@ func (l *leader) publish(ctx context.Context, rows []row) error {
 func (l *leader) settleLate(ctx context.Context) error {
 	late := l.late
 	l.late = nil
-	var failed *batch // of an outage, one is noted and waited for
+	var failed *batch // during an outage, handling one failed batch is enough
 	for _, b := range late {
 		for len(b.acks) > 0 {
 			l.note(ctx, b, <-b.acks)
@@ -325,8 +325,8 @@ func (l *leader) produce(rows []row) *batch {
 		if failed.Load() {
 			break
 		}
-		// The records' context does not end with the relay's: a record given up
-		// in flight is a duplicate for nothing.
+		// The records' context does not end with the relay's: a record that is given up in flight
+		// causes an avoidable duplicate.
 		l.client.Produce(ctx, rows[i].record(), func(_ *kgo.Record, err error) {
 			if err != nil {
 				failed.Store(true)
@@ -358,7 +358,7 @@ func (l *leader) awaitAcks(ctx context.Context, b *batch) error {
 				return err
 			}
 			// With more records in its buffer, the producer could block.
-			if ctx.Err() == nil && time.Since(b.begun) > patience && l.client.BufferedProduceRecords() <= maxBatch {
+			if ctx.Err() == nil && time.Since(b.begun) > lateAfter && l.client.BufferedProduceRecords() <= maxBatch {
 				return nil
 			}
 		case <-stop:
@@ -373,7 +373,7 @@ func (l *leader) awaitAcks(ctx context.Context, b *batch) error {
 	return l.markAcked(ctx, b)
 }
 
-// logPublished names what a payload says of its email, where it says it (OB-13).
+// logPublished logs an event, with the ids of its email if the payload has them (OB-13).
 func (l *leader) logPublished(ctx context.Context, r row) {
 	if !l.cfg.Log.Enabled(ctx, slog.LevelInfo) {
 		return
@@ -443,8 +443,7 @@ func (l *leader) handleFailure(ctx context.Context, b *batch) error {
 	log := l.cfg.Log.With("event_id", r.eventID, "key", r.key, "attempts", r.attempts+1, "error", cause)
 	switch {
 	case ownFault(cause) && b.sent > 1:
-		// The broker refuses whole batches; whose fault it was shows when each
-		// goes alone.
+		// Kafka rejected the batch without naming the record, so publish these rows one at a time.
 		log.WarnContext(ctx, "batch rejected by Kafka, publishing its events one at a time", "batch", b.sent)
 		l.unbatched = b.sent
 		return nil
@@ -472,9 +471,8 @@ func (l *leader) handleFailure(ctx context.Context, b *batch) error {
 	return l.alertDead(ctx)
 }
 
-// awaitBroker waits one backoff unit, and on until the broker answers, at most
-// limit: the backoff is for the broker's sake, and a broker that is back must
-// not be waited for.
+// awaitBroker waits one backoff unit, then until the broker answers a ping, at most for limit. It
+// ends the backoff early, because the backoff only protects a failing broker.
 func (l *leader) awaitBroker(ctx context.Context, limit time.Duration) error {
 	end := time.Now().Add(limit)
 	if err := l.s.pause(ctx, min(l.cfg.BackoffUnit, limit)); err != nil {

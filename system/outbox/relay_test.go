@@ -372,7 +372,7 @@ func TestOwnFaultEndsDeadAndAlerted(t *testing.T) {
 
 	_, _ = start(t, cfg) // whoever leads next repeats the alert
 	require.Equal(t, big, (<-alerts).EventID)
-	e.eventually(t, big, "the alert is stamped", func(s state) bool { return s.Alerted })
+	e.eventually(t, big, "the alert is marked", func(s state) bool { return s.Alerted })
 }
 
 // An event that fails while others succeed, for whatever cause, delays only the events of
@@ -688,7 +688,7 @@ WHERE application_name = 'outbox-relay r' AND datname = current_database()`)
 	e.eventually(t, id, "published in a new session", published)
 }
 
-func TestDatabaseAwayIsLoggedSeldom(t *testing.T) {
+func TestUnavailableDatabaseIsLoggedSeldom(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	cfg := Config{
@@ -712,9 +712,9 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	cfg.PollInterval, cfg.SessionTimeout = 30*time.Second, time.Minute
 	r, _ := start(t, cfg)
 	require.Eventually(t, r.Leading, 20*time.Second, 5*time.Millisecond)
-	first := e.write(t, event(topic, "a", "0")) // seen by the first scan, or by the ring
-	rung := &countingExecer{Execer: e.db(t)}
-	notifier := NewNotifier(rung, 20*time.Millisecond, slog.New(slog.DiscardHandler))
+	first := e.write(t, event(topic, "a", "0")) // seen by the first scan, or after the notification
+	notifyCalls := &countingExecer{Execer: e.db(t)}
+	notifier := NewNotifier(notifyCalls, 20*time.Millisecond, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); notifier.Run(ctx) }()
@@ -732,7 +732,7 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	require.Less(t, took, cfg.PollInterval)
 	cancel()
 	<-done
-	require.LessOrEqual(t, rung.n.Load(), int64(took/(20*time.Millisecond))+2)
+	require.LessOrEqual(t, notifyCalls.n.Load(), int64(took/(20*time.Millisecond))+2)
 }
 
 // While Kafka is away, notifications come that nobody waits for.
@@ -837,7 +837,7 @@ func TestOrderPerKeyUnderFaults(t *testing.T) {
 		b, err := ReadBacklog(t.Context(), db)
 		return err == nil && b == Backlog{}
 	}, 60*time.Second, 20*time.Millisecond)
-	require.Positive(t, cut.Load(), "no fault struck")
+	require.Positive(t, cut.Load(), "no fault was injected")
 
 	seen := map[string]int{} // key → highest number so far
 	for _, rec := range e.consume(t, topic, e.stored(t, topic)) {

@@ -102,10 +102,9 @@ LIMIT 100`
 
 	alertedSQL = `UPDATE outbox SET alerted_at = clock_timestamp() WHERE id = $1`
 
-	// Looks at the oldest rows only, by primary key, so that it costs the same
-	// whatever the table's size. Dead rows stay and must not stand in the way of
-	// those behind them: a thousand of them would end all purging. ARRAY, because
-	// the planner would join by reading the whole table.
+	// Looks at the oldest rows only, by primary key, so that it costs the same whatever the table's
+	// size. Dead rows stay and must not block those behind them: a thousand of them would end all
+	// purging. ARRAY, because the planner would join by reading the whole table.
 	purgeSQL = `
 DELETE FROM outbox
 WHERE id = ANY(ARRAY(SELECT id FROM outbox WHERE dead_at IS NULL ORDER BY id LIMIT ` + purgeLimit + `))
@@ -115,8 +114,8 @@ WHERE id = ANY(ARRAY(SELECT id FROM outbox WHERE dead_at IS NULL ORDER BY id LIM
 	purgeBatch = 1000 // the same, to compare with
 )
 
-// openSession connects. The server ends the session when it hears nothing for
-// SessionTimeout; that is what frees the lock of a stopped process.
+// openSession connects. The server ends the session when it receives nothing for
+// SessionTimeout; that is what frees the lock of a paused process.
 func openSession(ctx context.Context, cfg *Config) (*session, error) {
 	cc, err := pgx.ParseConfig(cfg.DatabaseURL)
 	if err != nil {
@@ -126,7 +125,7 @@ func openSession(ctx context.Context, cfg *Config) (*session, error) {
 	cc.RuntimeParams["application_name"] = "outbox-relay " + cfg.Instance
 	cc.RuntimeParams["idle_session_timeout"] = millis(cfg.SessionTimeout)
 	cc.RuntimeParams["statement_timeout"] = millis(cfg.QueryTimeout)
-	// A cut link is noticed by the server too, when it has something to say.
+	// With this, the server also notices a broken connection when it writes.
 	cc.RuntimeParams["tcp_user_timeout"] = millis(cfg.SessionTimeout)
 	pgsession.PreferIndexes(cc.RuntimeParams)
 	pgsession.AvoidReadOnly(&cc.Config)
@@ -153,8 +152,8 @@ func openSession(ctx context.Context, cfg *Config) (*session, error) {
 var errPooled = errors.New("relay session: the connection goes through a pooler, which would separate the session " +
 	"from its advisory lock: set a direct database URL")
 
-// checkDirect compares the backend that the connection was promised with the
-// one that answers: a pooler makes up the first.
+// checkDirect compares the process id of the handshake with that of the backend that answers. They
+// differ behind a pooler.
 func (s *session) checkDirect(ctx context.Context) error {
 	var pid uint32
 	if err := s.conn.QueryRow(ctx, `SELECT pg_backend_pid()`).Scan(&pid); err != nil {
@@ -186,8 +185,8 @@ func (s *session) exec(ctx context.Context, what, sql string, args ...any) error
 	})
 }
 
-// tryLock reports whether the session holds the lock now. It must not be called
-// again once it has said yes: the lock counts.
+// tryLock reports whether the session holds the lock now. Do not call it again after true, because
+// advisory locks stack.
 func (s *session) tryLock(ctx context.Context) (bool, error) {
 	var ok bool
 	err := s.do(ctx, "lock", func(ctx context.Context) error {
@@ -239,8 +238,7 @@ func (s *session) failed(ctx context.Context, rows []row, cause error, wait retr
 		ids(rows), cause.Error(), wait.First.Microseconds(), wait.Max.Microseconds())
 }
 
-// rejected notes that the broker refused this very record and reports whether
-// that was once too often.
+// rejected records that the broker rejected this record, and reports whether the event is dead now.
 func (s *session) rejected(ctx context.Context, r row, cause error) (dead bool, err error) {
 	err = s.do(ctx, "note a rejection of "+r.eventID.String(), func(ctx context.Context) error {
 		wait := s.cfg.backoff().Step(r.attempts + 1)
@@ -286,8 +284,7 @@ func (s *session) ping(ctx context.Context) error {
 	return s.do(ctx, "ping", s.conn.Ping)
 }
 
-// silent is how long the server has not been heard of. It counts the time that
-// the process was stopped.
+// silent returns the time since the server last answered, including time in which the process was paused.
 func (s *session) silent() time.Duration { return time.Since(s.spoke) }
 
 // await waits for a notification since the last look for unpublished events, at most for d.

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Event is something that happened, to be told to other services.
+// Event is an event to publish.
 type Event struct {
 	Topic string
 	// Key decides the partition. Whoever writes several events of one key holds

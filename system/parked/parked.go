@@ -59,7 +59,7 @@ func (e Event) Record() *kgo.Record {
 	return &kgo.Record{Topic: e.Topic, Partition: e.Partition, Offset: e.Offset, Key: e.Key, Value: e.Body}
 }
 
-// Digest tells one body from another; 128 bits of it are plenty.
+// Digest identifies a body by 128 bits of its SHA-256.
 func Digest(body []byte) string {
 	sum := sha256.Sum256(body)
 	return hex.EncodeToString(sum[:16])
@@ -97,13 +97,13 @@ func Park(ctx context.Context, db *pgxpool.Pool, events ...Event) error {
 
 // Works returns nil if the database carries out try and can commit. Nothing of try remains. A
 // rollback would not do: it succeeds while each commit waits for a slow disk or a standby.
-func Works(ctx context.Context, db *pgxpool.Pool, try func(pgx.Tx) error) error {
+func Works(ctx context.Context, db *pgxpool.Pool, probe func(pgx.Tx) error) error {
 	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
 		undone, err := tx.Begin(ctx) // a savepoint
 		if err != nil {
 			return err
 		}
-		if err := try(undone); err != nil {
+		if err := probe(undone); err != nil {
 			return err
 		}
 		return undone.Rollback(ctx)

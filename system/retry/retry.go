@@ -64,10 +64,10 @@ type Retrier struct {
 var ErrOwnFault = errors.New("fails for this record only")
 
 const (
-	// patience is how many failures in a row count as an outage: 5 s with [Default].
-	patience = 8
+	// outageFailures is how many failures in a row count as an outage: 5 s with [Default].
+	outageFailures = 8
 	// proofs is how often after that the dependency must work between two failures. Once
-	// is not enough: an outage can end between the call and the question.
+	// is not enough: an outage can end between the call and the call of Works.
 	proofs = 3
 )
 
@@ -86,7 +86,7 @@ func (r Retrier) Do(ctx context.Context, duty string, giveUp func(error) bool, f
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if r.Works != nil && n > patience {
+		if r.Works != nil && n > outageFailures {
 			proven++
 			if r.once(ctx, r.Works) != nil {
 				proven = 0

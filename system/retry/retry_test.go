@@ -44,10 +44,10 @@ func TestDoStopsWithItsContext(t *testing.T) {
 
 func TestDoReturnsWhatCannotBeRepaired(t *testing.T) {
 	t.Parallel()
-	hopeless := errors.New("no such row")
-	err := retrier(counter{}).Do(t.Context(), "database", func(err error) bool { return errors.Is(err, hopeless) },
-		func(context.Context) error { return hopeless })
-	require.ErrorIs(t, err, hopeless)
+	permanent := errors.New("no such row")
+	err := retrier(counter{}).Do(t.Context(), "database", func(err error) bool { return errors.Is(err, permanent) },
+		func(context.Context) error { return permanent })
+	require.ErrorIs(t, err, permanent)
 }
 
 func TestDoReturnsAnErrorThatBelongsToOneCall(t *testing.T) {
@@ -58,7 +58,7 @@ func TestDoReturnsAnErrorThatBelongsToOneCall(t *testing.T) {
 	err := r.Do(t.Context(), "claim", nil, func(context.Context) error { failures++; return corrupt })
 	require.ErrorIs(t, err, ErrOwnFault)
 	require.ErrorIs(t, err, corrupt)
-	require.Equal(t, patience+proofs, failures)
+	require.Equal(t, outageFailures+proofs, failures)
 }
 
 // While the dependency is away nothing belongs to a call, also if it answers now and then.

@@ -86,7 +86,7 @@ func (r *record) row() delivery.Row {
 		Attempts: int(r.Attempts), AttemptLimit: int(r.Limit), Token: int64(r.Token), Unresolved: int(r.Unresolved),
 		CancelAsked: r.Cancel, LateAccepted: r.Late, Rendered: r.rendered, ChangedAt: r.changed, Version: r.version,
 	}
-	if r.Stamped {
+	if r.DLQPublished {
 		out.DLQPublishedAt = &r.changed
 	}
 	return out
@@ -135,7 +135,7 @@ func (s store) Cancel(ctx context.Context, c delivery.CancelRequest) (out delive
 	return out, err
 }
 
-func (s store) StampPublished(ctx context.Context, ids []uuid.UUID) error {
+func (s store) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
 	return s.step(ctx, "stamp published", func() {
 		for _, id := range ids {
 			s.w.rows[id].published = true
@@ -269,11 +269,11 @@ func (s store) Get(ctx context.Context, id uuid.UUID) (row delivery.Row, err err
 	return row, err
 }
 
-func (s store) StampDLQ(ctx context.Context, rows []delivery.Row) error {
+func (s store) MarkDLQPublished(ctx context.Context, rows []delivery.Row) error {
 	return s.step(ctx, "stamp letter", func() {
 		for _, row := range rows {
 			if r := s.w.rows[row.ID]; r.version == row.Version {
-				r.Row, _ = s.w.model.StampDLQ(r.Row, r.Deaths)
+				r.Row, _ = s.w.model.MarkDLQPublished(r.Row, r.Deaths)
 			}
 		}
 	})
@@ -324,9 +324,9 @@ func (s store) OverdueIn(ctx context.Context, _ contract.MailType, grace time.Du
 	})
 }
 
-func (s store) Unstamped(ctx context.Context, old time.Duration, _ int) ([]delivery.Row, error) {
+func (s store) DeadUnpublished(ctx context.Context, old time.Duration, _ int) ([]delivery.Row, error) {
 	return s.pick(ctx, "unstamped", func(r *record) bool {
-		return r.Status == rowmodel.Dead && !r.Stamped && time.Since(r.changed) >= old
+		return r.Status == rowmodel.Dead && !r.DLQPublished && time.Since(r.changed) >= old
 	})
 }
 
@@ -342,7 +342,7 @@ func (store) Now(context.Context) (time.Time, error) { return time.Now(), nil }
 
 func (store) Expire(context.Context, int) ([]delivery.Row, error) { return nil, nil }
 
-func (store) DeleteAtRest(context.Context, time.Duration, int) (int64, error) { return 0, nil }
+func (store) DeleteFinished(context.Context, time.Duration, int) (int64, error) { return 0, nil }
 
 // judge compares the end of a run with what the customers wanted, and with what the mail
 // server has.
@@ -398,7 +398,7 @@ func (r *record) judge(raised map[string]bool) string {
 			return "untrue: the customer cancelled"
 		case !r.rejected && len(r.attempts) <= len(delays):
 			return "lost: given up without a reason"
-		case !r.Stamped || !raised[string(alerts.MailDead)+" "+r.key]:
+		case !r.DLQPublished || !raised[string(alerts.MailDead)+" "+r.key]:
 			return "lost: no operator knows"
 		}
 	case rowmodel.Unknown:

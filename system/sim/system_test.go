@@ -72,7 +72,7 @@ func (w *world) newProcess(n int) *process {
 		}
 		s := sweeper.New(sweeper.Config{
 			Store: store{p}, Messages: messages, Dead: dead, Alerts: p, Depth: p, Metrics: count, Log: quiet,
-			Grace: 5 * time.Minute, Batch: 100, Rate: 100, Retention: 1e6 * time.Hour, Timeout: statementTimeout, RingTimeout: time.Minute, Lanes: lanes,
+			Grace: 5 * time.Minute, Batch: 100, Rate: 100, Retention: 1e6 * time.Hour, Timeout: statementTimeout, PublishTimeout: time.Minute, Lanes: lanes,
 		})
 		letters := dlq.Syncer{Queue: p, Rows: store{p}, Discards: p, Messages: messages, Count: count, Log: quiet, Timeout: statementTimeout}
 		p.run = func(ctx context.Context) {
@@ -81,7 +81,7 @@ func (w *world) newProcess(n int) *process {
 		}
 	default:
 		wk := worker.New(worker.Config{
-			Type: contract.TicketConfirmation, Tiers: delays, SlowSends: 2, From: "shop@example.test",
+			Type: contract.TicketConfirmation, RetryDelays: delays, SlowSends: 2, From: "shop@example.test",
 			Store: store{p}, Sender: p, Render: func(r delivery.Row) ([]byte, error) { return []byte(r.DedupeKey), nil },
 			Messages: messages, Dead: dead, Alerts: p, Retry: again, Metrics: count, Log: quiet, Pause: retry.Backoff{First: time.Second, Max: time.Second},
 		})
@@ -285,8 +285,8 @@ func (*process) Discarded(context.Context, []delivery.Row) (map[uuid.UUID]bool, 
 	return nil, nil
 }
 
-// CountLetters implements [dlq.Discards].
-func (p *process) CountLetters(context.Context) (dead int, err error) {
+// CountDeadLetters implements [dlq.Discards].
+func (p *process) CountDeadLetters(context.Context) (dead int, err error) {
 	for _, r := range p.w.rows {
 		if r.row().Status == delivery.Dead {
 			dead++

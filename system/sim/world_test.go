@@ -175,7 +175,7 @@ type slotKey struct{}
 
 func slotOf(ctx context.Context) int { return ctx.Value(slotKey{}).(int) }
 
-var errAway = errors.New("unavailable")
+var errUnavailable = errors.New("unavailable")
 
 // step waits until the schedule lets the step happen.
 func (p *process) step(ctx context.Context, name string, effect func()) error {
@@ -195,14 +195,14 @@ func (p *process) step(ctx context.Context, name string, effect func()) error {
 	case k := <-o.goOn:
 		switch k {
 		case refused, sessionCut:
-			return errAway
+			return errUnavailable
 		case rejected, notAllowed:
 			return errors.New(string(k))
 		case panics:
 			panic("planned panic")
 		case replyLost:
 			effect()
-			return errAway
+			return errUnavailable
 		case loses:
 			return nil
 		}

@@ -1,5 +1,5 @@
 -- +goose Up
--- What the mail service told of each mail: the newest event of each key.
+-- What the mail service reported about each email: the newest event of each key.
 CREATE TABLE booking_mails (
     dedupe_key  text        PRIMARY KEY,
     booking_id  text        NOT NULL,

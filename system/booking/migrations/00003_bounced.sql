@@ -1,5 +1,5 @@
 -- +goose Up
--- The mail service may hear from its provider that a mail came back.
+-- The mail service may learn from its provider that an email came back.
 ALTER TABLE booking_mails DROP CONSTRAINT booking_mails_event_type_check;
 ALTER TABLE booking_mails ADD CONSTRAINT booking_mails_event_type_check
     CHECK (event_type IN ('EmailSent', 'EmailFailed', 'EmailCancelled', 'EmailCancelTooLate', 'EmailBounced'));

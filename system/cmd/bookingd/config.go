@@ -15,7 +15,6 @@ import (
 	"mailproof/system/kafka"
 )
 
-// prefix starts the name of each variable.
 const prefix = "BOOKINGD_"
 
 // config of one bookingd process, from the environment alone. Durations are

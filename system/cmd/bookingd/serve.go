@@ -22,10 +22,9 @@ import (
 )
 
 const (
-	// readinessCheck is how often the start asks whether it is ready, and
-	// readinessSay how often it says why not.
+	// At the start, readiness is checked every readinessCheck, and a failure is logged every readinessLog.
 	readinessCheck = 100 * time.Millisecond
-	readinessSay   = 5 * time.Second
+	readinessLog   = 5 * time.Second
 )
 
 // serve runs the service until ctx ends, then drains: first requests, then the
@@ -57,7 +56,7 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 	}
 	log.Info("listening", "addr", server.Addr())
 
-	// The background outlives ctx by the drain of the requests.
+	// Background tasks continue after ctx ends, until the requests are drained.
 	background, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopBackground()
 	g, ctx := errgroup.WithContext(ctx)
@@ -78,7 +77,7 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 		g.Go(func() error { return mails.Run(ctx) })
 		g.Go(func() error { mails.WatchLag(ctx); return nil })
 	}
-	g.Go(func() error { sayReady(ctx, ready, log); return nil })
+	g.Go(func() error { logReady(ctx, ready, log); return nil })
 	err = g.Wait()
 	log.Info("stopped")
 	return err
@@ -147,8 +146,8 @@ func readiness(pool *pgxpool.Pool) func(context.Context) error {
 	}
 }
 
-// sayReady logs once that the service is ready, and meanwhile why it is not.
-func sayReady(ctx context.Context, ready func(context.Context) error, log *slog.Logger) {
+// logReady logs once that the service is ready, and meanwhile why it is not.
+func logReady(ctx context.Context, ready func(context.Context) error, log *slog.Logger) {
 	tick := time.NewTicker(readinessCheck)
 	defer tick.Stop()
 	var said time.Time
@@ -158,7 +157,7 @@ func sayReady(ctx context.Context, ready func(context.Context) error, log *slog.
 			log.Info("ready")
 			return
 		}
-		if time.Since(said) > readinessSay {
+		if time.Since(said) > readinessLog {
 			log.Warn("not ready", "error", err)
 			said = time.Now()
 		}

@@ -47,7 +47,7 @@ func (p *place) campaign(verb, id string) campaign.State {
 	return s
 }
 
-func (p *place) awaitAtRest(id string, states ...string) campaign.State {
+func (p *place) awaitIdle(id string, states ...string) campaign.State {
 	p.t.Helper()
 	var last map[string]int64
 	p.eventually("campaign "+id+" is idle", func() (bool, string) {
@@ -85,7 +85,7 @@ func TestCampaignIsFinishedByTheSweeper(t *testing.T) {
 	require.ErrorContains(t, cmd.Run(), "killed")
 	require.Equal(t, mails, p.count(`SELECT count(*) FROM notifications WHERE published_at IS NULL`))
 	p.start(map[string]string{"NOTIFYD_SWEEPER": "on", "NOTIFYD_SWEEPER_INTERVAL": "200ms", "NOTIFYD_SWEEPER_GRACE": "500ms"})
-	p.awaitAtRest("spring", "sent")
+	p.awaitIdle("spring", "sent")
 	p.requireOneEach("spring", mails)
 }
 
@@ -97,7 +97,7 @@ func TestCampaignExpires(t *testing.T) {
 	const mails = 300 // fifteen seconds of work
 	expires := time.Now().Add(4 * time.Second)
 	p.send("spring", offers(0, mails), "--expires-at", expires.Format(time.RFC3339Nano))
-	s := p.awaitAtRest("spring", "sent", "expired")
+	s := p.awaitIdle("spring", "sent", "expired")
 	require.EqualValues(t, mails, s.Total)
 	require.GreaterOrEqual(t, s.Counts["expired"], int64(1))
 	require.Zero(t, p.count(`SELECT count(*) FROM notifications WHERE first_claimed_at > expires_at`))
@@ -123,7 +123,7 @@ func TestScheduledCampaignCostsOneMessagePerEmail(t *testing.T) {
 	const mails = 600 // more than one round publishes
 	after := time.Now().Add(8 * time.Second)
 	p.send("spring", offers(0, mails), "--send-after", after.Format(time.RFC3339Nano))
-	p.awaitAtRest("spring", "sent")
+	p.awaitIdle("spring", "sent")
 	require.Zero(t, p.count(`SELECT count(*) FROM notifications WHERE first_claimed_at < send_after`))
 	p.awaitEmpty(0)
 	_, metrics := n.get("/metrics")

@@ -61,7 +61,7 @@ func TestDeadMailsAreReplayed(t *testing.T) {
 
 	// One after the other: given up, replayed alone, killed at each step.
 	p.dlq(&report, "dlq", "discard", "--key", key(0), "--actor", "test", "--why", "the address does not exist")
-	require.Equal(t, 1, report.Letters.Removed)
+	require.Equal(t, 1, report.DeadLetters.Removed)
 	for i, point := range []string{"replay.after-move", "replay.after-publish", "replay.after-letters"} {
 		cmd := p.command("failpoint", map[string]string{"FAILPOINTS": point + "=kill"}, "dlq", "replay", "--key", key(i+1), "--actor", "test")
 		require.ErrorContains(t, cmd.Run(), "killed", point)
@@ -75,7 +75,7 @@ func TestDeadMailsAreReplayed(t *testing.T) {
 	p.dlq(&report, "dlq", "replay", "--all", "--rate", "50", "--actor", "test", "--why", "the server is healed")
 	require.Equal(t, mails-5, report.Replayed)
 	require.Equal(t, 1, report.Skipped, "a discarded email is left alone")
-	require.Equal(t, mails-4, report.Letters.Removed, "the dead letter of the email that was sent goes too")
+	require.Equal(t, mails-4, report.DeadLetters.Removed, "the dead letter of the email that was sent goes too")
 	for i := 5; i < mails; i++ {
 		require.Equal(t, 2, p.awaitState(key(i), "SENT").Attempts)
 	}
@@ -102,7 +102,7 @@ func TestDeadMailsAreReplayed(t *testing.T) {
 		return n == 1, fmt.Sprint(n)
 	})
 	p.sendAgain(n, key(6), http.StatusConflict)
-	p.requireTold(map[string]string{
+	p.requireReported(map[string]string{
 		key(5): "EmailSent", key(5) + ":resend:1": "EmailSent", key(6): "EmailCancelTooLate", key(0): "EmailFailed",
 	})
 }
@@ -117,9 +117,9 @@ func (p *place) sendAgain(n *process, key string, want int) {
 	require.Equal(p.t, want, resp.StatusCode)
 }
 
-// requireTold waits until mail.events has told of each key, and looks at the
+// requireReported waits until mail.events has told of each key, and looks at the
 // last that it told.
-func (p *place) requireTold(want map[string]string) {
+func (p *place) requireReported(want map[string]string) {
 	p.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(servers.Stack(p.t).Kafka().Brokers()...), kgo.ConsumeTopics(p.topic+".mail"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -146,7 +146,7 @@ func (p *place) requireTold(want map[string]string) {
 
 // RabbitMQ gives a message up at its delivery limit, while its email is still to be
 // sent. The email gets a new wake-up message, and is counted.
-func TestDeliveryLimitLetterOfALiveMail(t *testing.T) {
+func TestDeliveryLimitDeadLetterOfAWaitingEmail(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})
 	p.env["NOTIFYD_DELIVERY_LIMIT"] = "1"

@@ -329,10 +329,10 @@ func (p *place) confirmed(booking string) contract.Event {
 
 // state is the row of a key as the database has it.
 type state struct {
-	Status   string
-	Attempts int
-	Stamped  bool
-	Error    string
+	Status       string
+	Attempts     int
+	DLQPublished bool
+	Error        string
 }
 
 func (p *place) awaitState(key, status string) state {
@@ -340,7 +340,7 @@ func (p *place) awaitState(key, status string) state {
 	var s state
 	p.eventually(fmt.Sprintf("%s is %s", key, status), func() (bool, string) {
 		err := p.pool.QueryRow(p.t.Context(), `SELECT status, attempts, dlq_published_at IS NOT NULL, coalesce(last_error, '')
-			FROM notifications WHERE dedupe_key = $1`, key).Scan(&s.Status, &s.Attempts, &s.Stamped, &s.Error)
+			FROM notifications WHERE dedupe_key = $1`, key).Scan(&s.Status, &s.Attempts, &s.DLQPublished, &s.Error)
 		if err != nil {
 			return false, err.Error()
 		}

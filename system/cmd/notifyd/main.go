@@ -111,7 +111,6 @@ func command(out io.Writer) *cobra.Command {
 // print the help for a misspelt subcommand and succeed.
 func helpOnly(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
-// withConfig reads the environment and runs f with it.
 func withConfig(out io.Writer, f func(config.Config, *slog.Logger) error) error {
 	if err := failpoint.Check(); err != nil {
 		return err

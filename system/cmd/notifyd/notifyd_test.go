@@ -112,7 +112,7 @@ func TestTransientFailureEndsInTheDLQ(t *testing.T) {
 		gap := time.Duration(tries[i+1].From - tries[i].To)
 		require.GreaterOrEqual(t, gap, delay, "try %d came before its time", i+2)
 	}
-	require.True(t, p.awaitState("ticket:b1", "DEAD").Stamped)
+	require.True(t, p.awaitState("ticket:b1", "DEAD").DLQPublished)
 	require.Equal(t, 1, p.count("SELECT count(*) FROM alerts WHERE kind = 'mail-dead' AND dedupe_key = 'ticket:b1'"))
 	_, list := n.get("/admin/dlq")
 	var dead []map[string]any
@@ -124,7 +124,7 @@ func TestTransientFailureEndsInTheDLQ(t *testing.T) {
 
 // Postgres and RabbitMQ are killed under load, one after the other: nothing is
 // lost, nothing is sent without need, readiness says so meanwhile.
-func TestDependenciesGoAway(t *testing.T) {
+func TestDependenciesBecomeUnavailable(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	n := p.start(nil)
 	stack := servers.Stack(t)

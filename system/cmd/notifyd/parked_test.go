@@ -138,6 +138,6 @@ func TestEmailsWaitForAParkedCancellation(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, p.parked("replay", id("b1")), "1 of 1 events replayed")
 	p.awaitState("ticket:b1", "CANCELLED")
-	p.requireTold(map[string]string{"ticket:b1": "EmailCancelled"})
+	p.requireReported(map[string]string{"ticket:b1": "EmailCancelled"})
 	require.Len(t, p.mail.LedgerSince(0), 2)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A command that dies after it has made the second email's row and before its
-// wake-up message leaves a waiting row: the sweeper rings (OB-12). Each is sent once.
+// wake-up message leaves a waiting row: the sweeper recovers it (OB-12). Each is sent once.
 func TestSendAgainKilledAtEachStep(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})

@@ -49,7 +49,7 @@ func TestReturnedMailsAreSeen(t *testing.T) {
 			strings.Contains(metrics, `notifyd_provider_reports_total{event="bounced",lane="ticket"} 1`), metrics
 	})
 
-	state := p.awaitAtRest("spring", "sent")
+	state := p.awaitIdle("spring", "sent")
 	require.Equal(t, map[string]int64{"sent": 3}, state.Counts)
 	require.Equal(t, map[string]int64{"failed": 1, "suppressed": 1}, state.Reports)
 

@@ -1,4 +1,4 @@
--- The row of one mail, and what belongs to it. The state machine is drawn in
+-- The row of one email, and what belongs to it. The state machine is drawn in
 -- the package comment of system/delivery; the columns are explained there too.
 
 -- +goose Up
@@ -7,7 +7,7 @@ CREATE TABLE notifications (
     dedupe_key       text        NOT NULL CHECK (dedupe_key <> ''),
     booking_id       text        NOT NULL,
     campaign_id      text,
-    event_id         text        CHECK (event_id <> ''),  -- NULL on tombstones: a cancel's event makes no mail
+    event_id         text        CHECK (event_id <> ''),  -- NULL on tombstones: a cancellation's event makes no email
     type             text        NOT NULL CHECK (type IN ('TICKET_CONFIRMATION', 'MARKETING')),
     channel          text        NOT NULL CHECK (channel IN ('EMAIL', 'SMS')),
     recipient        text        NOT NULL,
@@ -80,7 +80,7 @@ CREATE INDEX notifications_at_rest ON notifications (changed_at)
 CREATE INDEX notifications_booking ON notifications (booking_id, generation)
     WHERE booking_id <> '';
 
--- The bytes of a mail, written once. They have a table of their own because
+-- The bytes of an email, written once. They have a table of their own because
 -- REPLICA IDENTITY FULL would write them to the WAL with each transition.
 CREATE TABLE notification_mails (
     notification_id uuid        PRIMARY KEY,
@@ -89,14 +89,14 @@ CREATE TABLE notification_mails (
 );
 
 -- Campaigns that were stopped. The flag is read at each claim, so that one row
--- stops a hundred thousand mails.
+-- stops a hundred thousand emails.
 CREATE TABLE stopped_campaigns (
     campaign_id text        PRIMARY KEY CHECK (campaign_id <> ''),
     stopped_at  timestamptz NOT NULL DEFAULT statement_timestamp()
 );
 
 -- What a person must look at. The incident makes a repeated alert harmless and
--- a second death of the same mail a second alert.
+-- a second death of the same email a second alert.
 CREATE TABLE alerts (
     id         bigint      GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     kind       text        NOT NULL CHECK (kind <> ''),

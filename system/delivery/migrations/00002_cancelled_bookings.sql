@@ -1,5 +1,5 @@
--- Which bookings were cancelled, and up to which generation. A mail that was
--- SENT before its cancel came is left as it is, so its row cannot answer
+-- Which bookings were cancelled, and up to which generation. An email that was
+-- SENT before its cancellation came is left as it is, so its row cannot answer
 -- whether it may be sent again.
 
 -- +goose Up

@@ -1,4 +1,4 @@
--- The mails of a campaign are counted by state, index only.
+-- The emails of a campaign are counted by state, index only.
 
 -- +goose Up
 CREATE INDEX notifications_campaign ON notifications (campaign_id, status)

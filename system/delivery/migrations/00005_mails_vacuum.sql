@@ -1,4 +1,4 @@
--- Bytes of mails come and go as rows do: vacuum by a fixed number of dead rows,
+-- Bytes of emails come and go as rows do: vacuum by a fixed number of dead rows,
 -- as table notifications has it. By the default a fifth of the table could be
 -- dead before anybody looks, and with the bytes that is the larger table.
 

@@ -1,4 +1,4 @@
--- Which claim a row was last won by. A worker that did not hear the answer to its
+-- Which claim a row was last won by. A worker that lost the reply to its
 -- claim asks again with the same id, and so finds out that the row is its own.
 
 -- +goose Up

@@ -10,24 +10,23 @@ package rowmodel
 
 // Row is what the statements see of a row.
 type Row struct {
-	Status     Status
-	Attempts   uint8
-	Limit      uint8
-	Token      uint8
-	Unresolved uint8
-	Deaths     uint8 // stands for version: rises when the row becomes DEAD
-	Cancel     bool  // cancel_requested
-	Late       bool  // late_accepted
-	Due        bool  // W: next_attempt_at has passed
-	Later      bool  // send_after is ahead
-	Over       bool  // SENDING: the lease is over
-	Old        bool  // past expires_at
-	Stamped    bool  // dlq_published_at is set
-	SMS        bool  // a channel without a sender
-	Stopped    bool  // its campaign was stopped
+	Status       Status
+	Attempts     uint8
+	Limit        uint8
+	Token        uint8
+	Unresolved   uint8
+	Deaths       uint8 // stands for version: rises when the row becomes DEAD
+	Cancel       bool  // cancel_requested
+	Late         bool  // late_accepted
+	Due          bool  // W: next_attempt_at has passed
+	Later        bool  // send_after is ahead
+	Over         bool  // SENDING: the lease is over
+	Old          bool  // past expires_at
+	DLQPublished bool  // dlq_published_at is set
+	SMS          bool  // a channel without a sender
+	Stopped      bool  // its campaign was stopped
 }
 
-// Status is the state of a row.
 type Status uint8
 
 const (
@@ -51,8 +50,8 @@ var Names = map[Status]string{
 // Waiting reports whether a row in this state waits for a worker.
 func (s Status) Waiting() bool { return s == Pending || s == Failed }
 
-// AtRest reports whether the email needs no one any more.
-func (s Status) AtRest() bool {
+// Finished reports whether the email needs neither a worker nor the reconciler.
+func (s Status) Finished() bool {
 	return s == Sent || s == Dead || s == Cancelled || s == Expired
 }
 
@@ -66,7 +65,7 @@ type Model struct {
 	Off      map[Guard]bool
 }
 
-// on is asked at every step of a search, mostly with nothing off: no look into a map then.
+// on avoids the map lookup when no guard is off, because a search calls it at every step.
 func (m Model) on(g Guard) bool { return m.Off == nil || !m.Off[g] }
 
 func (m Model) Resendable() bool { return m.Policy != "at-most-once" }
@@ -106,7 +105,7 @@ const (
 	AmbiguousUnresolved Guard = "ambiguous: unsettled stays"
 	EndUnresolved       Guard = "*end*: unsettled > 0"
 	EndCancel           Guard = "*end*: cancel requested"
-	EndUnstamped        Guard = "*end*: dead letter not stamped"
+	EndUnpublished      Guard = "*end*: dead letter not published"
 	LeaseOverPast       Guard = "lease_over: lease over"
 	LeaseOverNobody     Guard = "lease_over: not (resendable and sendable)"
 	LeaseOverCancel     Guard = "lease_over: cancel requested makes it unclaimable"
@@ -132,7 +131,7 @@ const (
 	AskCancel           Guard = "ask_again: no cancel request"
 	AskLimit            Guard = "ask_again: limit ≥ attempts + 1"
 	AskUnresolved       Guard = "ask_again: unsettled kept"
-	StampVersion        Guard = "stamp_dlq: version"
+	MarkDLQVersion      Guard = "stamp_dlq: version"
 )
 
 // Insert: absent → PENDING.
@@ -154,7 +153,7 @@ func (m Model) sendable(r Row) bool {
 
 // Claim: W, due, sendable; or SENDING, takeover, sendable.
 func (m Model) Claim(r Row) (Row, bool) {
-	first := r.Status.Waiting() && (r.Due || !m.on(ClaimDue)) || r.Status.AtRest() && !m.on(ClaimWaiting)
+	first := r.Status.Waiting() && (r.Due || !m.on(ClaimDue)) || r.Status.Finished() && !m.on(ClaimWaiting)
 	takeover := r.Status == Sending && (r.Over || !m.on(ClaimLeaseOver)) && (m.Resendable() || !m.on(ClaimResendable))
 	if !m.sendable(r) || !first && !takeover || r.Later && m.on(ClaimLater) {
 		return r, false
@@ -241,8 +240,8 @@ func (m Model) Transient(r Row, token uint8, free bool) (Row, bool) {
 	if free {
 		r.Attempts--
 	}
-	if m.on(EndUnstamped) {
-		r.Stamped = false
+	if m.on(EndUnpublished) {
+		r.DLQPublished = false
 	}
 	switch {
 	case r.Late && m.on(TransientFlag):
@@ -264,8 +263,8 @@ func (m Model) Permanent(r Row, token uint8) (Row, bool) {
 	if r.Unresolved > 0 {
 		r.Unresolved--
 	}
-	if m.on(EndUnstamped) {
-		r.Stamped = false
+	if m.on(EndUnpublished) {
+		r.DLQPublished = false
 	}
 	if r.Late && m.on(PermanentFlag) {
 		r.Status = Sent
@@ -380,13 +379,13 @@ func (m Model) GiveUp(r Row) (Row, bool) {
 	if !r.Status.Waiting() {
 		return r, false
 	}
-	r.Due, r.Stamped = false, false
+	r.Due, r.DLQPublished = false, false
 	return m.end(r), true
 }
 
 // Replay: DEAD, no cancel request → PENDING.
 func (m Model) Replay(r Row, extra uint8) (Row, bool) {
-	dead := r.Status == Dead || r.Status.AtRest() && !m.on(ReplayDead)
+	dead := r.Status == Dead || r.Status.Finished() && !m.on(ReplayDead)
 	if !dead || r.Cancel && m.on(ReplayCancel) {
 		return r, false
 	}
@@ -427,8 +426,8 @@ func (m Model) ProvenAbsent(r Row, token uint8) (Row, bool) {
 	return r, true
 }
 
-// AskAgain: UNKNOWN, idempotent, no cancel request → PENDING. The age of the key is
-// no fact of the model; store_test.go looks at it.
+// AskAgain: UNKNOWN, idempotent, no cancel request → PENDING. The age of the key is not part of the
+// model; store_test.go tests it.
 func (m Model) AskAgain(r Row, token uint8) (Row, bool) {
 	if r.Status != Unknown && m.on(AskUnknown) || r.Status == Absent || r.Token != token {
 		return r, false
@@ -446,11 +445,11 @@ func (m Model) AskAgain(r Row, token uint8) (Row, bool) {
 	return r, true
 }
 
-// StampDLQ: the death whose letter was confirmed.
-func (m Model) StampDLQ(r Row, death uint8) (Row, bool) {
-	if r.Status != Dead || r.Stamped || r.Deaths != death && m.on(StampVersion) {
+// MarkDLQPublished: DEAD, the version of the confirmed dead letter.
+func (m Model) MarkDLQPublished(r Row, death uint8) (Row, bool) {
+	if r.Status != Dead || r.DLQPublished || r.Deaths != death && m.on(MarkDLQVersion) {
 		return r, false
 	}
-	r.Stamped = true
+	r.DLQPublished = true
 	return r, true
 }

@@ -87,7 +87,7 @@ func read(file string) ([]explaintest.Look, error) {
 	}
 }
 
-// table of one store. Two plans that look the same are one line.
+// table writes the plans of one store. Two equal plans share a line.
 func table(w io.Writer, store string, looks []explaintest.Look) error {
 	var of []explaintest.Look
 	for _, l := range looks {

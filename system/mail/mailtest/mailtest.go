@@ -68,14 +68,13 @@ type Suite struct {
 	Longer func(m mail.Message, tail string) mail.Message
 }
 
-// limit of a Send where the server hangs; slack is what a loaded machine may add.
+// limit is the time limit of a Send to a server that hangs. slack is what a loaded machine may add.
 const (
 	limit = 2 * time.Second
 	slack = 5 * time.Second
 	calm  = 30 * time.Second // where nothing is expected to take long
 )
 
-// Run runs the suite.
 func Run(t *testing.T, s Suite) {
 	if s.Mail == nil {
 		s.Mail = Mail
@@ -95,7 +94,7 @@ func Run(t *testing.T, s Suite) {
 	t.Run("a cancelled context", s.cancelled)
 	t.Run("the bytes arrive unchanged", s.bytes)
 	t.Run("kept connections that died", s.keptDead)
-	t.Run("side by side", s.sideBySide)
+	t.Run("in parallel", s.inParallel)
 	t.Run("closed", s.closed)
 	t.Run("malformed address", s.malformed)
 }
@@ -187,7 +186,7 @@ func isAmbiguous(t *testing.T, err error) {
 	require.True(t, ok, "%T %v", err, err)
 }
 
-// OB-01, and the policy for it needs to be told.
+// The sender must report an unknown outcome, so that the policy can apply (OB-01).
 func (s Suite) lostAnswers(t *testing.T) {
 	t.Parallel()
 	for _, b := range []Behaviour{StoreThenDrop, StoreThenReset, StoreThenHang, StoreThenNoise, StoreThenHalf} {
@@ -256,7 +255,7 @@ func (s Suite) tooLate(t *testing.T) {
 	p, sender := s.start(t, limit)
 	p.Behave(t, Accept)
 	_, err := sender.Send(t.Context(), s.Mail("woken"), func() error {
-		time.Sleep(limit + 50*time.Millisecond) // stands for the stop
+		time.Sleep(limit + 50*time.Millisecond) // simulates the pause
 		return nil
 	})
 	isTransient(t, err)
@@ -321,7 +320,7 @@ func (s Suite) keptDead(t *testing.T) {
 	require.Equal(t, 1, p.Copies("second"))
 }
 
-func (s Suite) sideBySide(t *testing.T) {
+func (s Suite) inParallel(t *testing.T) {
 	t.Parallel()
 	p, sender := s.start(t, calm)
 	p.Behave(t, Accept)

@@ -28,7 +28,6 @@ type Check struct {
 	Ask  func(ctx context.Context) error
 }
 
-// Config of the server.
 type Config struct {
 	HTTP      httpserver.Config // its Refuse is set here
 	Registry  *prometheus.Registry
@@ -40,7 +39,6 @@ type Config struct {
 	CheckTimeout time.Duration
 }
 
-// Server is the HTTP side.
 type Server struct {
 	cfg  Config
 	http *httpserver.Server

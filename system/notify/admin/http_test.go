@@ -111,7 +111,7 @@ func TestReadinessNamesWhatIsMissing(t *testing.T) {
 	require.Equal(t, http.StatusOK, status, "a restart would not bring the broker back")
 }
 
-func TestPanicInAHandlerIsAnsweredAndTold(t *testing.T) {
+func TestPanicInAHandlerIsAnsweredAndReported(t *testing.T) {
 	var told string
 	get := serve(t, Config{
 		Checks: []Check{{Name: "database", Ask: func(context.Context) error { panic("no pool") }}},

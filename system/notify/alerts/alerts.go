@@ -1,4 +1,4 @@
-// Package alerts tells people: a row in the table alerts, a line on level ERROR
+// Package alerts notifies operators: a row in the table alerts, a line on level ERROR
 // in the log, and a webhook when there is one (M6-04).
 //
 // An alert is identified by kind, subject and occurrence. It guarantees that
@@ -26,26 +26,23 @@ import (
 	"mailproof/system/terminal"
 )
 
-// Kind of an alert.
 type Kind string
 
-// The kinds.
 const (
 	MailDead           Kind = "mail-dead"           // attempts used up or a permanent refusal
-	MailUnknown        Kind = "mail-unknown"        // sent or not: only the server knows
-	MailExpired        Kind = "mail-expired"        // too late to be worth sending
-	EventParked        Kind = "event-parked"        // an event nobody here can read
-	MessageUndecodable Kind = "message-undecodable" // a message nobody here can read
+	MailUnknown        Kind = "mail-unknown"        // the outcome is unknown
+	MailExpired        Kind = "mail-expired"        // not sent before its expiry
+	EventParked        Kind = "event-parked"        // an event is malformed, or fails while others succeed
+	MessageUndecodable Kind = "message-undecodable" // a message is malformed, or has no row
 	MessageFailed      Kind = "message-failed"      // a message whose handling panics or always fails
 	TaskPanicked       Kind = "task-panicked"       // a panic in a request or a background task
 	QueueConflict      Kind = "queue-conflict"      // a queue exists with other arguments
 	EventDead          Kind = "event-dead"          // a mail event that Kafka refuses
-	SenderRejected     Kind = "sender-rejected"     // the mail server refuses us
+	SenderRejected     Kind = "sender-rejected"     // the mail server rejects the sender
 	// MailServerUnavailable: the mail server accepts no email, or cannot be reached.
 	MailServerUnavailable Kind = "mail-server-unavailable"
 )
 
-// Kinds lists them.
 func Kinds() []string {
 	var out []string
 	for _, k := range []Kind{MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead, SenderRejected, MailServerUnavailable} {
@@ -69,8 +66,7 @@ type Alert struct {
 	Kind Kind
 	// Subject is a dedupe key, "topic/partition/offset", or a lane.
 	Subject string
-	// Occurrence tells one incident of a subject from the next; for an email the
-	// version of its row.
+	// Occurrence distinguishes the incidents of a subject. For an email it is the version of its row.
 	Occurrence string
 	EventID    string
 	Attempts   int
@@ -91,7 +87,6 @@ type Table interface {
 	RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error)
 }
 
-// Counter counts alerts.
 type Counter interface{ Alert(kind string) }
 
 // Raiser raises alerts.
@@ -143,16 +138,15 @@ func (r *Raiser) RaiseNew(ctx context.Context, alerts ...Alert) (int, error) {
 		}
 		if isNew {
 			fresh++
-			r.tell(a)
+			r.announce(a)
 		}
 	}
 	return fresh, nil
 }
 
-// RaiseIn records alerts in a table inside a transaction of the caller's. tell,
-// called after the commit, tells of those that are new. A crash between the two
-// leaves them in the table only.
-func (r *Raiser) RaiseIn(ctx context.Context, table Table, alerts ...Alert) (tell func(), err error) {
+// RaiseIn records alerts inside the caller's transaction. Call announce after the commit: it logs
+// and posts the new ones. After a crash between the two they are in the table only.
+func (r *Raiser) RaiseIn(ctx context.Context, table Table, alerts ...Alert) (announce func(), err error) {
 	var fresh []Alert
 	for _, a := range inOrder(alerts) {
 		a = a.storable()
@@ -166,13 +160,12 @@ func (r *Raiser) RaiseIn(ctx context.Context, table Table, alerts ...Alert) (tel
 	}
 	return func() {
 		for _, a := range fresh {
-			r.tell(a)
+			r.announce(a)
 		}
 	}, nil
 }
 
-// inOrder sorts alerts and leaves repetitions out: transactions that raise the
-// same ones must not wait for each other crosswise.
+// inOrder sorts alerts and removes duplicates, so that transactions that raise the same ones cannot deadlock.
 func inOrder(alerts []Alert) []Alert {
 	byRow := func(a, b Alert) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Occurrence, b.Occurrence))
@@ -181,7 +174,7 @@ func inOrder(alerts []Alert) []Alert {
 	return slices.CompactFunc(sorted, func(a, b Alert) bool { return byRow(a, b) == 0 })
 }
 
-func (r *Raiser) tell(a Alert) {
+func (r *Raiser) announce(a Alert) {
 	r.count.Alert(string(a.Kind))
 	r.log.Error("alert", "kind", string(a.Kind), a.Kind.subject(), a.Subject, logging.EventID, a.EventID,
 		logging.Attempts, a.Attempts, "detail", a.Detail)

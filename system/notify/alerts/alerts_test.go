@@ -65,7 +65,7 @@ func TestAlertIsStorableWhateverItIsAbout(t *testing.T) {
 	}
 }
 
-func TestTheSameAlertIsToldOnce(t *testing.T) {
+func TestTheSameAlertIsAnnouncedOnce(t *testing.T) {
 	var log bytes.Buffer
 	tab, c := &table{rows: map[string]string{}}, counts{}
 	r := New(tab, logging.New(&log, slog.LevelInfo), c, "")
@@ -83,7 +83,7 @@ func TestTheSameAlertIsToldOnce(t *testing.T) {
 	require.NotContains(t, tab.rows["mail-dead ticket:b1 version 7"], "\x00", "a text column takes no NUL")
 }
 
-func TestAnAlertThatIsNotInTheTableIsNotTold(t *testing.T) {
+func TestAnAlertThatIsNotInTheTableIsNotAnnounced(t *testing.T) {
 	c := counts{}
 	r := New(&table{rows: map[string]string{}, fails: 1}, slog.New(slog.DiscardHandler), c, "")
 	require.Error(t, r.Raise(t.Context(), dead))
@@ -101,12 +101,12 @@ func TestAlertsOfATransactionAreRaisedInOrderAndOnce(t *testing.T) {
 	for _, subject := range []string{"campaign:b", "campaign:a", "campaign:b"} {
 		given = append(given, Alert{Kind: MailExpired, Subject: subject, Occurrence: "expired"})
 	}
-	tell, err := r.RaiseIn(t.Context(), tab, given...)
+	announce, err := r.RaiseIn(t.Context(), tab, given...)
 	require.NoError(t, err)
 	require.Equal(t, []string{"campaign:a", "campaign:b"}, tab.asked)
 	require.Equal(t, "campaign:b", given[0].Subject, "the caller's list is left as it is")
 	require.Empty(t, c, "nothing is told before the commit")
-	tell()
+	announce()
 	require.Equal(t, counts{"mail-expired": 2}, c)
 }
 

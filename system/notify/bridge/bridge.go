@@ -55,7 +55,7 @@ const (
 	fpAfterInsert  = "bridge.after-insert"
 	fpAfterCancel  = "bridge.after-cancel"
 	fpAfterPublish = "bridge.after-publish"
-	fpAfterStamp   = "bridge.after-stamp"
+	fpAfterMark    = "bridge.after-stamp"
 	fpAfterCommit  = "bridge.after-commit"
 )
 
@@ -65,7 +65,7 @@ type Store interface {
 	Now(ctx context.Context) (time.Time, error)
 	Insert(ctx context.Context, rows []delivery.NewRow) ([]delivery.Inserted, error)
 	Cancel(ctx context.Context, c delivery.CancelRequest) (delivery.Cancelling, error)
-	StampPublished(ctx context.Context, ids []uuid.UUID) error
+	MarkPublished(ctx context.Context, ids []uuid.UUID) error
 }
 
 // Parker stores events that are put aside. Parking the same one again changes nothing.
@@ -76,12 +76,10 @@ type Parker interface {
 	Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error)
 }
 
-// Alerts raises alerts.
 type Alerts interface {
 	Raise(ctx context.Context, a ...alerts.Alert) error
 }
 
-// Config of the bridge.
 type Config struct {
 	Store    Store
 	Parker   Parker
@@ -106,7 +104,6 @@ type Bridge struct {
 	mu       sync.Mutex
 }
 
-// New makes a bridge.
 func New(cfg Config) *Bridge {
 	return &Bridge{cfg: cfg, messages: map[uuid.UUID]amqp.Message{}}
 }
@@ -239,7 +236,7 @@ func (b *Bridge) park(ctx context.Context, events ...parked.Event) error {
 	return nil
 }
 
-// hold takes the wake-up messages of emails back that must wait.
+// hold makes the emails of parked cancellations wait, and drops their wake-up messages.
 func (b *Bridge) hold(ctx context.Context, bookings []string) error {
 	if len(bookings) == 0 {
 		return nil
@@ -253,7 +250,7 @@ func (b *Bridge) hold(ctx context.Context, bookings []string) error {
 	})
 }
 
-// limited makes one database call.
+// limited makes one database call with a time limit.
 func (b *Bridge) limited(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timeout)
 	defer cancel()
@@ -393,23 +390,23 @@ func (b *Bridge) Finish(ctx context.Context) error {
 		return err
 	}
 	failpoint.At(fpAfterPublish)
-	if err := b.stamp(ctx, ids); err != nil {
+	if err := b.markPublished(ctx, ids); err != nil {
 		return err
 	}
-	failpoint.At(fpAfterStamp)
+	failpoint.At(fpAfterMark)
 	b.cfg.Metrics.Bridge("published", len(ids))
 	clear(b.messages)
 	return nil
 }
 
-// stampTries is how often the bridge tries to mark rows as published. A row without the mark
+// markAttempts is how often the bridge tries to mark rows as published. A row without the mark
 // only gets one more wake-up message if its event is read again.
-const stampTries = 3
+const markAttempts = 3
 
-func (b *Bridge) stamp(ctx context.Context, ids []uuid.UUID) error {
+func (b *Bridge) markPublished(ctx context.Context, ids []uuid.UUID) error {
 	failures := 0
-	giveUp := func(error) bool { failures++; return failures == stampTries }
-	err := b.cfg.Retry.Do(ctx, "mark rows as published", giveUp, func(ctx context.Context) error { return b.cfg.Store.StampPublished(ctx, ids) })
+	giveUp := func(error) bool { failures++; return failures == markAttempts }
+	err := b.cfg.Retry.Do(ctx, "mark rows as published", giveUp, func(ctx context.Context) error { return b.cfg.Store.MarkPublished(ctx, ids) })
 	if err != nil && ctx.Err() == nil {
 		b.cfg.Log.Warn("rows not marked as published, continuing", "rows", len(ids), "error", err)
 		return nil

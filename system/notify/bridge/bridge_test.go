@@ -127,8 +127,8 @@ func (w *world) Cancel(_ context.Context, c delivery.CancelRequest) (delivery.Ca
 	return delivery.Cancelling{Row: *have}, nil
 }
 
-func (w *world) StampPublished(_ context.Context, ids []uuid.UUID) error {
-	if err := w.step("stamp"); err != nil {
+func (w *world) MarkPublished(_ context.Context, ids []uuid.UUID) error {
+	if err := w.step("mark"); err != nil {
 		return err
 	}
 	for _, r := range w.rows {
@@ -257,7 +257,7 @@ func TestOneBatch(t *testing.T) {
 	}
 	require.NoError(t, w.process(t, records))
 	slices.Sort(w.steps[4:7]) // these run at the same time
-	require.Equal(t, []string{"park", "alert", "insert", "alert", "cancel ticket:b2", "cancel ticket:b3", "cancel ticket:b5", "publish", "stamp"}, w.steps)
+	require.Equal(t, []string{"park", "alert", "insert", "alert", "cancel ticket:b2", "cancel ticket:b3", "cancel ticket:b5", "publish", "mark"}, w.steps)
 	require.Equal(t, map[string]int{"ticket:b1": 1, "ticket:b2:v2": 1}, w.published)
 	states := map[string]delivery.Status{}
 	for key, r := range w.rows {
@@ -291,7 +291,7 @@ func TestCancellationsDoNotHoldUpTickets(t *testing.T) {
 }
 
 // AC1: five copies of an event, and the same intent under another event id.
-func TestDuplicatesRingOnce(t *testing.T) {
+func TestDuplicatesPublishOneWakeUp(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
 	var records []*kgo.Record
@@ -300,7 +300,7 @@ func TestDuplicatesRingOnce(t *testing.T) {
 	}
 	records = append(records, event(t, 9, contract.BookingConfirmed, "b1"))
 	require.NoError(t, w.process(t, records))
-	require.NoError(t, w.process(t, records), "the same records once more, after a stamp")
+	require.NoError(t, w.process(t, records), "the same records once more, after a mark")
 	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
 	require.Len(t, w.rows, 1)
 }
@@ -333,7 +333,7 @@ func TestDataTheDatabaseRefusesIsParkedAlone(t *testing.T) {
 func TestRowThatCannotBeMarkedStopsNobody(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
-	w.broken = []string{"stamp"}
+	w.broken = []string{"mark"}
 	require.NoError(t, w.process(t, []*kgo.Record{event(t, 1, contract.BookingConfirmed, "b1")}))
 	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
 }
@@ -371,10 +371,10 @@ func TestEventTooLargeForRabbitMQIsParked(t *testing.T) {
 	require.Contains(t, w.parked[0].Reason, "the limit is 1048576")
 }
 
-func TestNothingIsSkippedWhileADependencyIsAway(t *testing.T) {
+func TestNothingIsSkippedWhileADependencyIsUnavailable(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
-	w.failing = map[string]int{"insert": 3, "publish": 4, "stamp": 2, "park": 2, "alert": 2, "cancel ticket:b2": 2}
+	w.failing = map[string]int{"insert": 3, "publish": 4, "mark": 2, "park": 2, "alert": 2, "cancel ticket:b2": 2}
 	require.NoError(t, w.process(t, []*kgo.Record{
 		event(t, 1, contract.BookingConfirmed, "b1"),
 		{Topic: "booking.events", Offset: 2, Value: []byte("{")},
@@ -410,8 +410,8 @@ func TestDyingAtAnyStepLosesNothing(t *testing.T) {
 			require.Len(t, w.rows, 3)
 			require.NotNil(t, w.rows["ticket:b1"].PublishedAt)
 			most := 1
-			if step == "stamp" {
-				most = 2 // confirmed, not stamped: a second wake-up message, which the row absorbs
+			if step == "mark" {
+				most = 2 // confirmed, not marked: a second wake-up message, which the row absorbs
 			}
 			require.Equal(t, most, w.published["ticket:b1"])
 		})

@@ -24,8 +24,8 @@ import (
 // if the attempt fails.
 type Holds struct{ Pool *pgxpool.Pool }
 
-// heldUntil is the send_after of an email that waits for a decision. It is no infinity,
-// because a duration must be able to hold the wait.
+// heldUntil is the send_after of an email that waits for a decision. It is finite, because the wait
+// must fit into a time.Duration.
 var heldUntil = time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const (
@@ -146,7 +146,7 @@ func cancelled(r *kgo.Record) (booking string, generation int) {
 // row still finds room where that of an event does not.
 var largePayload = []byte(`{"name":"` + strings.Repeat("x", 1500) + `"}`)
 
-// Works does what the bridge does, for an email that nobody asked for, and undoes it.
+// Works tests the database: it runs the bridge's statements for a dummy email and rolls back.
 func Works(ctx context.Context, pool *pgxpool.Pool, store *delivery.Store) error {
 	return parked.Works(ctx, pool, func(tx pgx.Tx) error {
 		id := "works:" + uuid.NewString()

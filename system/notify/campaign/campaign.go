@@ -50,7 +50,7 @@ const (
 	fpAfterRead    = "campaign.after-read"
 	fpAfterInsert  = "campaign.after-insert"
 	fpAfterPublish = "campaign.after-publish"
-	fpAfterStamp   = "campaign.after-stamp"
+	fpAfterMark    = "campaign.after-stamp"
 )
 
 var (
@@ -73,7 +73,7 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e
 // Store is what campaigns need of the row store.
 type Store interface {
 	Insert(ctx context.Context, rows []delivery.NewRow) ([]delivery.Inserted, error)
-	StampPublished(ctx context.Context, ids []uuid.UUID) error
+	MarkPublished(ctx context.Context, ids []uuid.UUID) error
 	CampaignStopped(ctx context.Context, id string) (*time.Time, error)
 	StopCampaign(ctx context.Context, id string) error
 	Campaign(ctx context.Context, id string) (delivery.CampaignState, error)
@@ -86,7 +86,6 @@ type Reports interface {
 	OfCampaign(ctx context.Context, id string) (map[string]int64, error)
 }
 
-// Config of the service.
 type Config struct {
 	Store    Store
 	Reports  Reports
@@ -105,10 +104,9 @@ type Config struct {
 	Batch, Window int
 }
 
-// Service takes campaigns in, shows and stops them.
+// Service accepts, shows and stops campaigns.
 type Service struct{ cfg Config }
 
-// New makes the service.
 func New(cfg Config) *Service {
 	if cfg.Batch == 0 {
 		cfg.Batch = 100
@@ -319,11 +317,11 @@ func (in *intake) accept(ctx context.Context, batch []Line) error {
 		return err
 	}
 	failpoint.At(fpAfterPublish)
-	err = in.service.step(ctx, "mark rows as published", func(ctx context.Context) error { return in.service.cfg.Store.StampPublished(ctx, ids) })
+	err = in.service.step(ctx, "mark rows as published", func(ctx context.Context) error { return in.service.cfg.Store.MarkPublished(ctx, ids) })
 	if err != nil {
 		return err
 	}
-	failpoint.At(fpAfterStamp)
+	failpoint.At(fpAfterMark)
 	return nil
 }
 
@@ -372,7 +370,7 @@ func (in *intake) row(l Line) (delivery.NewRow, error) {
 	}
 	key := contract.CampaignKey(in.request.ID, l.To)
 	return delivery.NewRow{
-		// No event asks for it: its key is what makes a second one the same.
+		// There is no event, so the key is also the event id.
 		DedupeKey: key, EventID: key, CampaignID: in.request.ID,
 		Type: contract.Marketing, Channel: contract.Email, Recipient: l.To, Payload: payload, Generation: 1,
 		SendAfter: in.request.SendAfter, ExpiresAt: in.request.ExpiresAt,

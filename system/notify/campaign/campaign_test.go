@@ -36,7 +36,7 @@ var (
 type world struct {
 	mu      sync.Mutex
 	rows    map[string]*delivery.Row // by dedupe key
-	rung    map[string][]string      // exchanges of the messages, by dedupe key
+	wakeUps map[string][]string      // exchanges of the messages, by dedupe key
 	stopped map[string]bool
 	steps   []string
 	away    map[string]int
@@ -45,7 +45,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	return &world{rows: map[string]*delivery.Row{}, rung: map[string][]string{}, stopped: map[string]bool{}, away: map[string]int{}, hooks: map[string]func(){}}
+	return &world{rows: map[string]*delivery.Row{}, wakeUps: map[string][]string{}, stopped: map[string]bool{}, away: map[string]int{}, hooks: map[string]func(){}}
 }
 
 // step counts one step of a process; a dead process makes none.
@@ -113,10 +113,10 @@ func (w *world) Insert(_ context.Context, rows []delivery.NewRow) ([]delivery.In
 	return out, nil
 }
 
-func (w *world) StampPublished(_ context.Context, ids []uuid.UUID) error {
+func (w *world) MarkPublished(_ context.Context, ids []uuid.UUID) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.step("stamp"); err != nil {
+	if err := w.step("mark"); err != nil {
 		return err
 	}
 	for _, r := range w.rows {
@@ -144,7 +144,7 @@ func (w *world) Publish(_ context.Context, msgs []amqp.Message) []error {
 		if err != nil {
 			panic(err)
 		}
-		w.rung[msg.DedupeKey] = append(w.rung[msg.DedupeKey], m.Exchange)
+		w.wakeUps[msg.DedupeKey] = append(w.wakeUps[msg.DedupeKey], m.Exchange)
 	}
 	return errs
 }
@@ -194,23 +194,23 @@ func TestSend(t *testing.T) {
 	require.Equal(t, row.DedupeKey, *row.EventID)
 	require.Equal(t, contract.Marketing, row.Type)
 	require.JSONEq(t, `{"template":"offer","data":{"headline":"Half price","text":"Tonight."}}`, string(row.Payload))
-	require.Equal(t, []string{contract.Exchange}, w.rung[row.DedupeKey])
+	require.Equal(t, []string{contract.Exchange}, w.wakeUps[row.DedupeKey])
 	require.NotNil(t, row.PublishedAt)
 
 	// Again, with one more: nothing is published twice.
 	r, err = w.service().Send(t.Context(), request(line("e@x"), line("A@X "), "", line("f@x"), line("F@x")))
 	require.NoError(t, err)
 	require.Equal(t, Receipt{Campaign: "spring", Read: 4, New: 1, Known: 3}, r)
-	for key, rung := range w.rung {
-		require.Len(t, rung, 1, key)
+	for key, wakeUps := range w.wakeUps {
+		require.Len(t, wakeUps, 1, key)
 	}
 	require.NotContains(t, w.log.String(), "@", "a recipient is in the log")
 }
 
-func TestDependenciesAway(t *testing.T) {
+func TestDependenciesUnavailable(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
-	w.away = map[string]int{"look": 1, "insert": 2, "publish": 2, "stamp": 1}
+	w.away = map[string]int{"look": 1, "insert": 2, "publish": 2, "mark": 1}
 	r, err := w.service().Send(t.Context(), five())
 	require.NoError(t, err)
 	require.Equal(t, 5, r.New)
@@ -218,7 +218,7 @@ func TestDependenciesAway(t *testing.T) {
 
 // Away for longer than a step may take: the caller learns of it, and what was
 // done is counted.
-func TestDependencyAwayForLong(t *testing.T) {
+func TestDependencyUnavailableForLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -236,8 +236,8 @@ func TestDependencyAwayForLong(t *testing.T) {
 		r, err = w.service(slow).Send(t.Context(), five())
 		require.NoError(t, err)
 		require.Equal(t, Receipt{Campaign: "spring", Read: 5, New: 3, Known: 2}, r)
-		for key, rung := range w.rung {
-			require.Len(t, rung, 1, key)
+		for key, wakeUps := range w.wakeUps {
+			require.Len(t, wakeUps, 1, key)
 		}
 	})
 }
@@ -304,7 +304,7 @@ func TestCallerGone(t *testing.T) {
 	w.hooks["publish"] = cancel
 	_, err := w.service().Send(ctx, request(line("a@x"), line("b@x")))
 	require.NoError(t, err)
-	require.Equal(t, []string{"look", "look", "insert", "publish", "stamp"}, w.steps)
+	require.Equal(t, []string{"look", "look", "insert", "publish", "mark"}, w.steps)
 }
 
 func TestStoppedUnderWay(t *testing.T) {
@@ -354,7 +354,7 @@ func TestSendAfter(t *testing.T) {
 	require.Equal(t, 1, r.New)
 	row := w.rows[contract.CampaignKey("spring", "a@x")]
 	require.Equal(t, []time.Time{at, end}, []time.Time{*row.SendAfter, *row.ExpiresAt})
-	require.Empty(t, w.rung)
+	require.Empty(t, w.wakeUps)
 }
 
 // endless gives lines for as long as somebody reads.

@@ -41,8 +41,8 @@ func newLines(r io.Reader, most int) *lines {
 	return &lines{scan: s, most: most}
 }
 
-// batch returns the next lines, and beside them the reason why there are no more
-// after them: io.EOF, a [LineError], or [ErrBody].
+// batch returns the next lines. With the last ones it also returns why they end: io.EOF, a
+// [LineError] or [ErrBody].
 func (l *lines) batch() ([]Line, error) {
 	var out []Line
 	size := 0
@@ -57,7 +57,7 @@ func (l *lines) batch() ([]Line, error) {
 		}
 		one, err := parse(raw)
 		if err != nil {
-			if l.scan.Err() != nil { // the line is half of one
+			if l.scan.Err() != nil { // a read error cut the line off
 				return out, l.end()
 			}
 			return out, &LineError{Line: l.number, Reason: err.Error()}

@@ -74,8 +74,8 @@ func (m *mortal) Insert(ctx context.Context, rows []delivery.NewRow) ([]delivery
 	return through(m, func() ([]delivery.Inserted, error) { return m.world.Insert(ctx, rows) })
 }
 
-func (m *mortal) StampPublished(ctx context.Context, ids []uuid.UUID) error {
-	_, err := through(m, func() (struct{}, error) { return struct{}{}, m.world.StampPublished(ctx, ids) })
+func (m *mortal) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
+	_, err := through(m, func() (struct{}, error) { return struct{}{}, m.world.MarkPublished(ctx, ids) })
 	return err
 }
 
@@ -206,7 +206,7 @@ func judgeAnswer(t *rapid.T, w *world, c call, a answer, stopped bool) {
 			row := w.rows[keyOf(who)]
 			require.NotNil(t, row, "%s was acknowledged, and has no row", who)
 			require.NotNil(t, row.PublishedAt, who)
-			require.NotEmpty(t, w.rung[row.DedupeKey], "%s was acknowledged without a message", who)
+			require.NotEmpty(t, w.wakeUps[row.DedupeKey], "%s was acknowledged without a message", who)
 		}
 	case errors.Is(a.err, ErrStopped):
 		require.True(t, w.stopped["spring"], "nobody had stopped it")
@@ -221,7 +221,7 @@ func judgeRows(t *rapid.T, w *world, asked map[string]bool) {
 		require.Equal(t, key, contract.CampaignKey("spring", row.Recipient))
 		require.Equal(t, row.Recipient, strings.TrimSpace(row.Recipient))
 		if row.PublishedAt != nil {
-			require.NotEmpty(t, w.rung[key], "marked as published without a message")
+			require.NotEmpty(t, w.wakeUps[key], "marked as published without a message")
 		}
 	}
 }
@@ -243,7 +243,7 @@ func mend(t *rapid.T, w *world) {
 	require.Len(t, w.rows, len(lines))
 	for key, row := range w.rows {
 		require.NotNil(t, row.PublishedAt, key)
-		require.NotEmpty(t, w.rung[key], key)
+		require.NotEmpty(t, w.wakeUps[key], key)
 	}
 	seen := map[uuid.UUID]bool{}
 	for key, row := range w.rows {

@@ -15,8 +15,7 @@ type State struct {
 	Total     int64      `json:"total"`
 	// Counts by status in lower case; a status without emails is left out.
 	Counts map[string]int64 `json:"counts"`
-	// Reports are SENT emails of which the provider told more: bounced, complained,
-	// failed, suppressed.
+	// Reports counts the provider's reports about SENT emails: bounced, complained, failed, suppressed.
 	Reports       map[string]int64 `json:"provider_reports,omitempty"`
 	FirstAccepted *time.Time       `json:"first_accepted,omitempty"`
 	LastAccepted  *time.Time       `json:"last_accepted,omitempty"`

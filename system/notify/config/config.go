@@ -57,7 +57,7 @@ type Config struct {
 	ResendAPIKey        string `env:"RESEND_API_KEY" secret:"all" doc:"key of the API, must be set when the transport is resend"`
 	ResendList          string `env:"RESEND_LIST" envDefault:"on" doc:"with transport resend: on looks UNKNOWN emails up in the provider's list of emails; the key must be one that may read; off for one that may send only"`
 	ResendWebhookSecret string `env:"RESEND_WEBHOOK_SECRET" secret:"all" doc:"signing key whsec_… of the webhook that Resend sends to /webhooks/resend at WEBHOOK_ADDR; empty: webhooks are not accepted"`
-	// KeyLifetime and a lease end before the receiver forgets the key (OB-09).
+	// KeyLifetime and a lease end before the mail server forgets the key (OB-09).
 	KeyLifetime time.Duration `env:"KEY_LIFETIME" envDefault:"23h" doc:"with policy idempotent, and always over Resend: an email whose outcome is unknown is not sent again later than this after its first claim; the mail server must remember keys for longer than this plus a lease (Resend: 24h)"`
 
 	SMTPAddr     string `env:"SMTP_ADDR" doc:"host:port of the mail server; must be set when the transport is smtp"`
@@ -75,8 +75,7 @@ type Config struct {
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"deliveries ahead per marketing consumer"`
-	// What a crash leaves in doubt, and the connections that the mail server must
-	// bear, are consumers × this.
+	// Consumers × MarketingParallel is the number of SMTP connections, and of unknown outcomes after a crash.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
 	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket, M6-17), so that capacity is left for tickets; 0 means no limit"`
 	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once (OB-07); empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`
@@ -116,7 +115,7 @@ type Config struct {
 }
 
 // Load reads the environment. The error names every variable that is missing,
-// wrong, or at odds with another.
+// wrong, or in conflict with another.
 func Load() (Config, error) { return load(nil) }
 
 func load(vars map[string]string) (Config, error) {
@@ -153,7 +152,6 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// problems checks values and their relations.
 func (c Config) problems() []error {
 	out := envconfig.AboveZero(Prefix, c)
 	bad := func(name, format string, args ...any) {
@@ -239,9 +237,9 @@ func (c Config) checkAddresses(bad report) {
 	}
 }
 
-// ackWithin is how long a delivery may wait for its token: five minutes less than
-// RabbitMQ's consumer_timeout as it comes (rabbitmq.com/docs/consumers), after
-// which it closes the channel and gives every delivery of it out again.
+// ackWithin is how long a delivery may stay unacked: five minutes less than RabbitMQ's default
+// consumer_timeout (rabbitmq.com/docs/consumers). After that, RabbitMQ closes the channel and
+// delivers all its messages again.
 const ackWithin = 25 * time.Minute
 
 func (c Config) checkLanes(bad report) {
@@ -335,8 +333,8 @@ func (c Config) Delivery() delivery.Config {
 	}
 }
 
-// TellsMailEvents reports whether mail events are written and published.
-func (c Config) TellsMailEvents() bool { return c.mailEvents() != "" }
+// PublishesMailEvents reports whether mail events are written and published.
+func (c Config) PublishesMailEvents() bool { return c.mailEvents() != "" }
 
 func (c Config) mailEvents() string {
 	if c.MailEventsTopic == "off" {

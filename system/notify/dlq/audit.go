@@ -42,7 +42,7 @@ SELECT a.notification_id FROM dlq_audit a
 JOIN unnest($1::uuid[], $2::bigint[]) AS r (id, version) ON a.notification_id = r.id AND a.row_version = r.version
 WHERE a.action = 'discard'`
 
-	countLettersSQL = `
+	countDeadLettersSQL = `
 SELECT count(*) FROM notifications n
 WHERE n.status = 'DEAD' AND n.dlq_published_at IS NOT NULL AND NOT EXISTS (
   SELECT FROM dlq_audit a WHERE a.action = 'discard' AND a.notification_id = n.id AND a.row_version = n.version)`
@@ -79,9 +79,9 @@ func (a Audit) Discarded(ctx context.Context, rows []delivery.Row) (map[uuid.UUI
 	return out, nil
 }
 
-// CountLetters returns how many dead letters the queue should hold.
-func (a Audit) CountLetters(ctx context.Context) (int, error) {
-	rows, err := a.DB.Query(ctx, countLettersSQL)
+// CountDeadLetters returns how many dead letters the queue should hold.
+func (a Audit) CountDeadLetters(ctx context.Context) (int, error) {
+	rows, err := a.DB.Query(ctx, countDeadLettersSQL)
 	if err != nil {
 		return 0, fmt.Errorf("count dead emails: %w", err)
 	}

@@ -148,7 +148,7 @@ func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 	}
 	failpoint.At(fpDiscarded)
 	var syncErr error
-	report.Letters, syncErr = o.Sync(ctx, nil)
+	report.DeadLetters, syncErr = o.Sync(ctx, nil)
 	return report, errors.Join(err, syncErr)
 }
 
@@ -222,9 +222,9 @@ func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 	err = o.Messages.Publish(ctx, wakeup.Message(row))
 	if err == nil {
 		failpoint.At(fpAgainPublished)
-		err = o.Store.StampPublished(ctx, []uuid.UUID{row.ID})
+		err = o.Store.MarkPublished(ctx, []uuid.UUID{row.ID})
 	}
-	if err != nil { // it is no error of the request: whoever repeats that sends a third email
+	if err != nil { // do not fail the request, because a repetition would send a third email
 		o.Log.Warn("second email not marked as published, the sweeper will recover it", logging.DedupeKey, row.DedupeKey, "error", err)
 	}
 	mail := View(row)

@@ -24,20 +24,18 @@ import (
 const (
 	fpAfterPublish = "dlq.after-publish"
 	fpAfterAlert   = "dlq.after-alert"
-	fpAfterStamp   = "dlq.after-stamp"
+	fpAfterMark    = "dlq.after-stamp"
 )
 
-// Stamper marks the dead letters of rows as published.
-type Stamper interface {
-	StampDLQ(ctx context.Context, rows []delivery.Row) error
+// Marker marks the dead letters of rows as published.
+type Marker interface {
+	MarkDLQPublished(ctx context.Context, rows []delivery.Row) error
 }
 
-// Alerts raises alerts.
 type Alerts interface {
 	Raise(ctx context.Context, a ...alerts.Alert) error
 }
 
-// Counter counts dead letters.
 type Counter interface{ DeadLetter(lane, cause string) }
 
 // Publisher publishes dead letters. The order is: dead letter confirmed → alert
@@ -45,7 +43,7 @@ type Counter interface{ DeadLetter(lane, cause string) }
 // that finds the unmarked row repeats all three. So a DEAD row always has at least
 // one dead letter and exactly one alert per incident (M6-04).
 type Publisher struct {
-	Store    Stamper
+	Store    Marker
 	Messages wakeup.Publisher
 	Alerts   Alerts
 	Retry    retry.Retrier
@@ -58,12 +56,12 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	letters := make([]amqp.Message, len(rows))
+	deadLetters := make([]amqp.Message, len(rows))
 	raised := make([]alerts.Alert, len(rows))
 	for i, r := range rows {
-		letters[i], raised[i] = wakeup.DeadLetter(r, Reason(r)), Alert(alerts.MailDead, r)
+		deadLetters[i], raised[i] = wakeup.DeadLetter(r, Reason(r)), Alert(alerts.MailDead, r)
 	}
-	if err := p.Messages.Publish(ctx, letters...); err != nil {
+	if err := p.Messages.Publish(ctx, deadLetters...); err != nil {
 		return err
 	}
 	for _, r := range rows {
@@ -75,11 +73,11 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 		return err
 	}
 	failpoint.At(fpAfterAlert)
-	err = p.Retry.Do(ctx, "mark dead letters as published", nil, func(ctx context.Context) error { return p.Store.StampDLQ(ctx, rows) })
+	err = p.Retry.Do(ctx, "mark dead letters as published", nil, func(ctx context.Context) error { return p.Store.MarkDLQPublished(ctx, rows) })
 	if err != nil {
 		return err
 	}
-	failpoint.At(fpAfterStamp)
+	failpoint.At(fpAfterMark)
 	return nil
 }
 

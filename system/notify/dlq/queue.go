@@ -21,8 +21,7 @@ type BrokerQueue struct {
 const (
 	// answerLimit limits the wait for one batch.
 	answerLimit = 10 * time.Second
-	// browseBatch dead letters are handed over together: one question to the
-	// database for all of them.
+	// browseBatch is the number of dead letters that share one database query.
 	browseBatch = 100
 )
 
@@ -36,42 +35,41 @@ func (q BrokerQueue) Count(ctx context.Context) (count int, err error) {
 func (q BrokerQueue) Browse(ctx context.Context, do func([]DeadLetter) error) error {
 	return q.open(ctx, func(s session, left int) error {
 		for left > 0 {
-			letters, err := s.get(ctx, min(left, browseBatch))
-			if err != nil || len(letters) == 0 { // none: another process holds the rest
+			deadLetters, err := s.get(ctx, min(left, browseBatch))
+			if err != nil || len(deadLetters) == 0 { // none: another process holds the rest
 				return err
 			}
-			if err := do(letters); err != nil {
+			if err := do(deadLetters); err != nil {
 				return err
 			}
-			left -= len(letters)
+			left -= len(deadLetters)
 		}
 		return nil
 	})
 }
 
-// session is a connection with one channel.
 type session struct {
 	conn *amqp.Connection
 	ch   *amqp091.Channel
 }
 
 // open calls do with a new session and the number of dead letters.
-func (q BrokerQueue) open(ctx context.Context, do func(s session, letters int) error) error {
+func (q BrokerQueue) open(ctx context.Context, do func(s session, deadLetters int) error) error {
 	conn, err := amqp.Dial(ctx, q.URLs, q.Name)
 	if err != nil {
 		return fmt.Errorf("connect to RabbitMQ: %w", err)
 	}
-	s, letters := session{conn: conn}, 0
+	s, deadLetters := session{conn: conn}, 0
 	err = conn.Within(ctx, answerLimit, func(context.Context) error {
 		if s.ch, err = conn.Channel(); err != nil {
 			return err
 		}
 		declared, err := s.ch.QueueDeclarePassive(contract.QueueDLQ, true, false, false, false, nil)
-		letters = declared.Messages
+		deadLetters = declared.Messages
 		return err
 	})
 	if err == nil {
-		err = do(s, letters)
+		err = do(s, deadLetters)
 	}
 	if closeErr := conn.Close(); err == nil {
 		err = closeErr
@@ -82,18 +80,18 @@ func (q BrokerQueue) open(ctx context.Context, do func(s session, letters int) e
 	return nil
 }
 
-func (s session) get(ctx context.Context, most int) (letters []DeadLetter, err error) {
+func (s session) get(ctx context.Context, most int) (deadLetters []DeadLetter, err error) {
 	err = s.conn.Within(ctx, answerLimit, func(context.Context) error {
-		for len(letters) < most {
+		for len(deadLetters) < most {
 			d, ok, err := s.ch.Get(contract.QueueDLQ, false)
 			if err != nil || !ok {
 				return err
 			}
-			letters = append(letters, DeadLetter{Body: d.Body, Cause: cause(d.Headers), Remove: func() error { return d.Ack(false) }})
+			deadLetters = append(deadLetters, DeadLetter{Body: d.Body, Cause: cause(d.Headers), Remove: func() error { return d.Ack(false) }})
 		}
 		return nil
 	})
-	return letters, err
+	return deadLetters, err
 }
 
 // cause returns the reason in the first entry of x-death, which is the newest one.

@@ -38,8 +38,8 @@ type replay struct {
 // does the rest. So a replay may be repeated. An email that was sent meanwhile is not
 // DEAD, and is not sent again (AC7).
 //
-// It includes the emails that were dead when it began, so it does not meet one
-// that dies again twice. The report is nil if nothing was done.
+// It includes the emails that were dead when it began, so it replays none twice. The report is nil
+// if nothing was done.
 func (o Operator) Replay(ctx context.Context, r Request) (*Report, error) {
 	if r.Attempts == 0 {
 		r.Attempts = o.Attempts
@@ -62,7 +62,7 @@ func (o Operator) Replay(ctx context.Context, r Request) (*Report, error) {
 	// Also if no email was replayed: of two replays at once, each may have held the
 	// dead letters of emails that the other one replayed.
 	var syncErr error
-	p.report.Letters, syncErr = o.Sync(ctx, p.published)
+	p.report.DeadLetters, syncErr = o.Sync(ctx, p.published)
 	failpoint.At(fpReplaySynced)
 	return p.report, errors.Join(err, syncErr)
 }

@@ -25,7 +25,7 @@ type Request struct {
 	OlderThan string `json:"older_than"` // dead for at least this long: 90s, 10m, 24h
 	Key       string `json:"key"`        // the dedupe key
 	Booking   string `json:"booking"`
-	// All must be set by a change that none of them limits.
+	// All is required for a replay or discard without a filter.
 	All bool `json:"all"`
 	// Limit of a list; 0 means 100.
 	Limit int `json:"-"`
@@ -98,14 +98,14 @@ func (r Request) validateAudit() error {
 
 // Report counts what a replay or a discard did with the selected emails.
 type Report struct {
-	Matched   int      `json:"matched"`             // DEAD and selected
-	Replayed  int      `json:"replayed,omitempty"`  // got more attempts, and a confirmed wake-up message
-	Discarded int      `json:"discarded,omitempty"` // given up
-	Refused   int      `json:"refused"`             // not DEAD any more, or the booking was cancelled
-	Skipped   int      `json:"skipped"`             // discarded earlier
-	Letters   Tally    `json:"dead_letters"`
-	DryRun    bool     `json:"dry_run"`
-	Keys      []string `json:"keys,omitempty"` // the first 20
+	Matched     int      `json:"matched"`             // DEAD and selected
+	Replayed    int      `json:"replayed,omitempty"`  // got more attempts, and a confirmed wake-up message
+	Discarded   int      `json:"discarded,omitempty"` // given up
+	Refused     int      `json:"refused"`             // not DEAD any more, or the booking was cancelled
+	Skipped     int      `json:"skipped"`             // discarded earlier
+	DeadLetters Tally    `json:"dead_letters"`
+	DryRun      bool     `json:"dry_run"`
+	Keys        []string `json:"keys,omitempty"` // the first 20
 }
 
 const maxKeys = 20

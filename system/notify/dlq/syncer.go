@@ -18,8 +18,8 @@ import (
 
 // Crash points: wake-up message confirmed → dead letter removed.
 const (
-	fpLetterPublished = "letters.after-publish"
-	fpLetterRemoved   = "letters.after-remove"
+	fpSyncPublished = "letters.after-publish"
+	fpSyncRemoved   = "letters.after-remove"
 )
 
 // DeadLetter is one message of the dead-letter queue. It names a row.
@@ -41,7 +41,6 @@ type Queue interface {
 	Browse(ctx context.Context, do func([]DeadLetter) error) error
 }
 
-// Rows reads rows.
 type Rows interface {
 	ByIDs(ctx context.Context, ids []uuid.UUID) ([]delivery.Row, error)
 }
@@ -49,11 +48,11 @@ type Rows interface {
 // Discards reads what operators discarded.
 type Discards interface {
 	Discarded(ctx context.Context, rows []delivery.Row) (map[uuid.UUID]bool, error)
-	CountLetters(ctx context.Context) (int, error)
+	CountDeadLetters(ctx context.Context) (int, error)
 }
 
-// LetterCounter counts dead letters whose email is still to be sent, by cause.
-type LetterCounter interface{ LetterRevived(lane, cause string) }
+// RevivalCounter counts dead letters whose email is still to be sent, by cause.
+type RevivalCounter interface{ DeadLetterRevived(lane, cause string) }
 
 // Tally counts what a sync did with the dead letters.
 type Tally struct {
@@ -79,27 +78,27 @@ type Syncer struct {
 	Rows     Rows
 	Discards Discards
 	Messages wakeup.Publisher
-	Count    LetterCounter
+	Count    RevivalCounter
 	Log      *slog.Logger
-	Timeout  time.Duration // of the questions to the database about one batch
+	Timeout  time.Duration // of the database queries for one batch
 }
 
 // Round syncs the queue if it has too many dead letters. It takes and returns the
 // number of those without a row.
 func (s Syncer) Round(ctx context.Context, unreadable int) (int, error) {
-	// The queue first: an email that dies between the two questions must not look
-	// like a dead letter too many.
-	letters, err := s.Queue.Count(ctx)
+	// Count the queue first, so that an email that becomes DEAD between the two counts does not
+	// look like an extra dead letter.
+	deadLetters, err := s.Queue.Count(ctx)
 	if err != nil {
 		return unreadable, err
 	}
 	bounded, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	expected, err := s.Discards.CountLetters(bounded)
+	expected, err := s.Discards.CountDeadLetters(bounded)
 	if err != nil {
 		return unreadable, err
 	}
-	if extra := max(letters-expected, 0); extra <= unreadable {
+	if extra := max(deadLetters-expected, 0); extra <= unreadable {
 		return extra, nil
 	}
 	tally, err := s.Sync(ctx, nil)
@@ -111,12 +110,12 @@ func (s Syncer) Round(ctx context.Context, unreadable int) (int, error) {
 func (s Syncer) Sync(ctx context.Context, published map[uuid.UUID]bool) (Tally, error) {
 	var tally Tally
 	kept := map[uuid.UUID]bool{}
-	err := s.Queue.Browse(ctx, func(letters []DeadLetter) error {
-		rows, discarded, err := s.read(ctx, letters)
+	err := s.Queue.Browse(ctx, func(deadLetters []DeadLetter) error {
+		rows, discarded, err := s.read(ctx, deadLetters)
 		if err != nil {
 			return err
 		}
-		for _, l := range letters {
+		for _, l := range deadLetters {
 			row, found := rows[rowID(l.Body)]
 			switch {
 			case !found:
@@ -137,7 +136,7 @@ func (s Syncer) Sync(ctx context.Context, published map[uuid.UUID]bool) (Tally, 
 			if err := l.Remove(); err != nil {
 				return fmt.Errorf("remove the dead letter of %s: %w", row.DedupeKey, err)
 			}
-			failpoint.At(fpLetterRemoved)
+			failpoint.At(fpSyncRemoved)
 		}
 		return nil
 	})
@@ -145,11 +144,11 @@ func (s Syncer) Sync(ctx context.Context, published map[uuid.UUID]bool) (Tally, 
 }
 
 // read returns the rows that the dead letters name, and which of them were discarded.
-func (s Syncer) read(ctx context.Context, letters []DeadLetter) (rows map[uuid.UUID]delivery.Row, discarded map[uuid.UUID]bool, err error) {
+func (s Syncer) read(ctx context.Context, deadLetters []DeadLetter) (rows map[uuid.UUID]delivery.Row, discarded map[uuid.UUID]bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	ids := make([]uuid.UUID, len(letters))
-	for i, l := range letters {
+	ids := make([]uuid.UUID, len(deadLetters))
+	for i, l := range deadLetters {
 		ids[i] = rowID(l.Body)
 	}
 	found, err := s.Rows.ByIDs(ctx, ids)
@@ -181,9 +180,9 @@ func (s Syncer) wakeUp(ctx context.Context, l DeadLetter, row delivery.Row) erro
 	if err := s.Messages.Publish(ctx, wakeup.Message(row)); err != nil {
 		return err
 	}
-	failpoint.At(fpLetterPublished)
+	failpoint.At(fpSyncPublished)
 	cause := cmp.Or(l.Cause, "replayed")
-	s.Count.LetterRevived(row.Type.Lane(), cause)
+	s.Count.DeadLetterRevived(row.Type.Lane(), cause)
 	s.Log.Warn("email with a dead letter is still to be sent, wake-up message published", logging.DedupeKey, row.DedupeKey,
 		logging.EventID, row.EventIDText(), logging.Attempts, row.Attempts, "cause", cause, "state", string(row.Status))
 	return nil

@@ -23,25 +23,25 @@ import (
 
 // world is a queue and a table in memory.
 type world struct {
-	letters    []DeadLetter // in the queue
-	rows       map[uuid.UUID]delivery.Row
-	discarded  map[uuid.UUID]int64 // row versions
-	removed    []int               // indexes of letters
-	published  []uuid.UUID
-	revived    map[string]int
-	failing    bool // RabbitMQ accepts no message
-	browsed    int
-	unfinished bool // a browse did not end
+	deadLetters []DeadLetter // in the queue
+	rows        map[uuid.UUID]delivery.Row
+	discarded   map[uuid.UUID]int64 // row versions
+	removed     []int               // indexes of letters
+	published   []uuid.UUID
+	revived     map[string]int
+	failing     bool // RabbitMQ accepts no message
+	browsed     int
+	unfinished  bool // a browse did not end
 }
 
-func (w *world) Count(context.Context) (int, error) { return len(w.letters) - len(w.removed), nil }
+func (w *world) Count(context.Context) (int, error) { return len(w.deadLetters) - len(w.removed), nil }
 
 func (w *world) Browse(_ context.Context, do func([]DeadLetter) error) error {
 	w.browsed++
 	w.unfinished = true
 	defer func() { w.unfinished = false }()
 	var all []DeadLetter
-	for i, l := range w.letters {
+	for i, l := range w.deadLetters {
 		if slices.Contains(w.removed, i) {
 			continue
 		}
@@ -79,7 +79,7 @@ func (w *world) Discarded(_ context.Context, rows []delivery.Row) (map[uuid.UUID
 	return out, nil
 }
 
-func (w *world) CountLetters(context.Context) (int, error) {
+func (w *world) CountDeadLetters(context.Context) (int, error) {
 	n := 0
 	for _, r := range w.rows {
 		if r.Status == delivery.Dead && !w.isDiscarded(r) {
@@ -101,8 +101,8 @@ func (w *world) Publish(_ context.Context, msgs []amqp.Message) []error {
 	return out
 }
 
-func (w *world) LetterRevived(_, cause string) { w.revived[cause]++ }
-func (w *world) Wait(string)                   {}
+func (w *world) DeadLetterRevived(_, cause string) { w.revived[cause]++ }
+func (w *world) Wait(string)                       {}
 
 func newWorld() *world {
 	return &world{rows: map[uuid.UUID]delivery.Row{}, discarded: map[uuid.UUID]int64{}, revived: map[string]int{}}
@@ -117,7 +117,7 @@ func (w *world) syncer() Syncer {
 	}
 }
 
-func (w *world) letter(status delivery.Status, cause string) uuid.UUID {
+func (w *world) deadLetter(status delivery.Status, cause string) uuid.UUID {
 	id := uuid.New()
 	w.rows[id] = delivery.Row{ID: id, Status: status, Version: 3, Type: contract.TicketConfirmation, DedupeKey: id.String()}
 	w.again(id, cause)
@@ -126,23 +126,23 @@ func (w *world) letter(status delivery.Status, cause string) uuid.UUID {
 
 func (w *world) again(id uuid.UUID, cause string) {
 	body, _ := json.Marshal(contract.Message{NotificationID: id.String()})
-	w.letters = append(w.letters, DeadLetter{Body: body, Cause: cause})
+	w.deadLetters = append(w.deadLetters, DeadLetter{Body: body, Cause: cause})
 }
 
 func TestADeadLetterStaysWhileItsRowIsDead(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
-	dead := w.letter(delivery.Dead, "")
-	w.letter(delivery.Sent, "")
-	w.letter(delivery.Cancelled, "delivery_limit")
-	live := w.letter(delivery.Failed, "delivery_limit")
-	replayed := w.letter(delivery.Pending, "")
+	dead := w.deadLetter(delivery.Dead, "")
+	w.deadLetter(delivery.Sent, "")
+	w.deadLetter(delivery.Cancelled, "delivery_limit")
+	live := w.deadLetter(delivery.Failed, "delivery_limit")
+	replayed := w.deadLetter(delivery.Pending, "")
 	w.again(dead, "") // a second dead letter of the same row
 	w.again(uuid.New(), "")
-	w.letters = append(w.letters, DeadLetter{Body: []byte("not a message")})
-	w.discarded[w.letter(delivery.Dead, "")] = 3
-	w.discarded[w.letter(delivery.Dead, "")] = 1 // it died again since
-	justPublished := w.letter(delivery.Pending, "")
+	w.deadLetters = append(w.deadLetters, DeadLetter{Body: []byte("not a message")})
+	w.discarded[w.deadLetter(delivery.Dead, "")] = 3
+	w.discarded[w.deadLetter(delivery.Dead, "")] = 1 // it died again since
+	justPublished := w.deadLetter(delivery.Pending, "")
 
 	tally, err := w.syncer().Sync(t.Context(), map[uuid.UUID]bool{justPublished: true})
 	require.NoError(t, err)
@@ -155,7 +155,7 @@ func TestADeadLetterStaysWhileItsRowIsDead(t *testing.T) {
 func TestNoDeadLetterIsRemovedBeforeItsWakeUpMessageIsConfirmed(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
-	w.letter(delivery.Pending, "")
+	w.deadLetter(delivery.Pending, "")
 	w.failing = true
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -181,14 +181,14 @@ func TestTheQueueIsReadOnlyWhenItHasTooManyDeadLetters(t *testing.T) {
 		}
 		require.Equal(t, browsed, w.browsed)
 	}
-	w.letter(delivery.Dead, "")
+	w.deadLetter(delivery.Dead, "")
 	look(false)
-	w.letter(delivery.Dead, "")
+	w.deadLetter(delivery.Dead, "")
 	look(false)
 	w.again(uuid.New(), "")
 	look(true)
 	look(false)
-	w.letter(delivery.Sent, "")
+	w.deadLetter(delivery.Sent, "")
 	look(true)
 	look(false)
 	require.Len(t, w.removed, 1)
@@ -211,13 +211,13 @@ func TestSyncOfAnyQueue(t *testing.T) {
 				w.again(rapid.SampledFrom(ids).Draw(t, "row"), "")
 				continue
 			}
-			ids = append(ids, w.letter(rapid.SampledFrom(states).Draw(t, "state"), ""))
+			ids = append(ids, w.deadLetter(rapid.SampledFrom(states).Draw(t, "state"), ""))
 		}
 		if _, err := w.syncer().Sync(context.Background(), nil); err != nil {
 			t.Fatal(err)
 		}
 		left := map[uuid.UUID]int{}
-		for i, l := range w.letters {
+		for i, l := range w.deadLetters {
 			if !slices.Contains(w.removed, i) {
 				left[rowID(l.Body)]++
 			}

@@ -1,6 +1,6 @@
 // Package metrics holds the counters that notifyd shows at /metrics.
 //
-// It guarantees that each name and label stands in one place. It must not
+// It guarantees that each name and label is defined in one place. It must not
 // import any other package of the system.
 package metrics
 
@@ -27,7 +27,7 @@ type Set struct {
 	lanePaused  *prometheus.GaugeVec
 	bridge      *prometheus.CounterVec
 	campaigns   *prometheus.CounterVec
-	rescues     *prometheus.CounterVec
+	recoveries  *prometheus.CounterVec
 	alerts      *prometheus.CounterVec
 	waits       *prometheus.CounterVec
 	panics      *prometheus.CounterVec
@@ -48,10 +48,9 @@ type Set struct {
 	sampled     map[string]*prometheus.GaugeVec
 }
 
-// tail are the buckets of what the lease is derived from, in seconds: fine
-// where a send's deadline and a lease lie, and beyond both, since measured times
-// exceed configured ones (OB-02). The p99.9 read from them is off by the width
-// of one bucket at most.
+// tail holds the buckets, in seconds, of the times that the lease is derived from. They are dense
+// around the send deadline and the lease, and go beyond both because measured times exceed
+// configured ones (OB-02). Their p99.9 is wrong by at most one bucket.
 var tail = []float64{
 	.005, .01, .025, .05, .1, .25, .5, 1, 1.5, 2, 2.5, 3, 4, 5, 6, 7.5, 10, 12.5, 15, 17.5, 20, 22.5, 25, 27.5,
 	30, 32.5, 35, 37.5, 40, 42.5, 45, 50, 60, 90, 120,
@@ -71,7 +70,7 @@ func New() *Set {
 	s.stops = s.counter("refused_settles_total", "outcomes that came too late, because another worker had taken the row", "lane")
 	s.bridge = s.counter("bridge_events_total", "events read from Kafka by what became of them", "result")
 	s.campaigns = s.counter("campaign_mails_total", "emails that campaigns asked for: new, known", "result")
-	s.rescues = s.counter("sweeper_rescues_total", "emails recovered by the sweeper, by cause; without an outage there should be none", "cause")
+	s.recoveries = s.counter("sweeper_rescues_total", "emails recovered by the sweeper, by cause; without an outage there should be none", "cause")
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
 	s.webhooks = s.counter("webhooks_total", "requests of the mail provider by result: found, known, bounced, not-yet, ignored, refused, failed, conflict", "result")
 	s.reports = s.counter("provider_reports_total", "later reports of the provider about accepted emails, each once by event: bounced, complained, failed, suppressed", "lane", "event")
@@ -105,7 +104,7 @@ func New() *Set {
 		MailsWaiting: "rows PENDING or FAILED", MailsDue: "waiting rows that are due now",
 		OldestDue: "since when the longest waiting due row is due", MailsSending: "rows SENDING",
 		LeasesExpired: "rows SENDING past their lease", MailsUnknown: "rows UNKNOWN", OldestUnknown: "age of the oldest UNKNOWN row",
-		MailsDead: "rows DEAD, discarded ones included", DeadUnstamped: "DEAD rows without a confirmed dead letter and alert",
+		MailsDead: "rows DEAD, discarded ones included", DeadUnpublished: "DEAD rows without a confirmed dead letter and alert",
 	} {
 		s.sampled[name] = s.gauge(name, help, "lane")
 	}
@@ -124,10 +123,10 @@ func (s *Set) counter(name, help string, labels ...string) *prometheus.CounterVe
 	return c
 }
 
-// Start shows a lane's counters at zero, before anything happened: the first
-// event of a counter that was not there is no increase to Prometheus.
-func (s *Set) Start(lane string, tiers []string) {
-	for _, t := range tiers {
+// Start exports a lane's counters at zero, because Prometheus sees no increase in the first sample
+// of a new counter.
+func (s *Set) Start(lane string, retryQueues []string) {
+	for _, t := range retryQueues {
 		s.retries.WithLabelValues(t)
 	}
 	for _, redelivered := range []string{"false", "true"} {
@@ -158,7 +157,7 @@ func (s *Set) Start(lane string, tiers []string) {
 	s.lanePaused.WithLabelValues(lane)
 }
 
-// StartWebhooks shows at zero what the provider's webhooks count.
+// StartWebhooks exports the webhook counters at zero.
 func (s *Set) StartWebhooks(lanes, results, events []string) {
 	for _, r := range results {
 		s.webhooks.WithLabelValues(r)
@@ -174,7 +173,7 @@ func (s *Set) StartWebhooks(lanes, results, events []string) {
 // the parts use; one that is missing here appears with its first event.
 func (s *Set) StartCounters(causes, kinds []string) {
 	for _, c := range causes {
-		s.rescues.WithLabelValues(c)
+		s.recoveries.WithLabelValues(c)
 	}
 	for _, k := range kinds {
 		s.alerts.WithLabelValues(k)
@@ -193,19 +192,19 @@ func (s *Set) StartCounters(causes, kinds []string) {
 
 // The gauges that are sampled. Those of emails have the label lane.
 const (
-	MailsWaiting   = "mails_waiting"
-	MailsDue       = "mails_due"
-	OldestDue      = "oldest_due_seconds"
-	MailsSending   = "mails_sending"
-	LeasesExpired  = "leases_expired"
-	MailsUnknown   = "mails_unknown"
-	OldestUnknown  = "oldest_unknown_seconds"
-	MailsDead      = "mails_dead"
-	DeadUnstamped  = "dead_unstamped"
-	ParkedEvents   = "parked_events"
-	QueueMessages  = "queue_messages"
-	QueueConsumers = "queue_consumers"
-	KafkaLag       = "kafka_lag_events"
+	MailsWaiting    = "mails_waiting"
+	MailsDue        = "mails_due"
+	OldestDue       = "oldest_due_seconds"
+	MailsSending    = "mails_sending"
+	LeasesExpired   = "leases_expired"
+	MailsUnknown    = "mails_unknown"
+	OldestUnknown   = "oldest_unknown_seconds"
+	MailsDead       = "mails_dead"
+	DeadUnpublished = "dead_unstamped"
+	ParkedEvents    = "parked_events"
+	QueueMessages   = "queue_messages"
+	QueueConsumers  = "queue_consumers"
+	KafkaLag        = "kafka_lag_events"
 )
 
 func (s *Set) gauge(name, help string, labels ...string) *prometheus.GaugeVec {
@@ -219,8 +218,7 @@ func (s *Set) Sample(name string, v float64, labels ...string) {
 	s.sampled[name].WithLabelValues(labels...).Set(v)
 }
 
-// SampleFailed counts a sample that could not be taken and takes its gauges
-// away: what is not known must not be shown as it once was.
+// SampleFailed counts a failed sample and removes its gauges, so that no outdated value is shown.
 func (s *Set) SampleFailed(source string, gauges ...string) {
 	s.failures.WithLabelValues(source).Inc()
 	for _, g := range gauges {
@@ -246,7 +244,7 @@ func (s *Set) Sent(lane string, seconds float64) {
 	s.mailSeconds.WithLabelValues(lane).Observe(seconds)
 }
 
-// Throttled counts an attempt that the server put off.
+// Throttled counts a reply that asked the client to wait.
 func (s *Set) Throttled(lane string) { s.throttles.WithLabelValues(lane).Inc() }
 
 func (s *Set) Postponed(lane string) { s.postponed.WithLabelValues(lane).Inc() }
@@ -285,15 +283,15 @@ func (s *Set) Send(lane, outcome string, seconds float64) {
 	s.sendSeconds.WithLabelValues(lane).Observe(seconds)
 }
 
-func (s *Set) RetryPublish(tier string) { s.retries.WithLabelValues(tier).Inc() }
+func (s *Set) RetryPublish(retryQueue string) { s.retries.WithLabelValues(retryQueue).Inc() }
 
 func (s *Set) DeadLetter(lane, cause string) { s.deadLetters.WithLabelValues(lane, cause).Inc() }
 
 // Panic counts a panic that ended one message, request or round of a task.
 func (s *Set) Panic(task string) { s.panics.WithLabelValues(task).Inc() }
 
-// LetterRevived counts a dead letter whose email was alive.
-func (s *Set) LetterRevived(lane, cause string) { s.revived.WithLabelValues(lane, cause).Inc() }
+// DeadLetterRevived counts a dead letter whose email is still to be sent.
+func (s *Set) DeadLetterRevived(lane, cause string) { s.revived.WithLabelValues(lane, cause).Inc() }
 
 // Ack counts an ack; stale means that the session had ended.
 func (s *Set) Ack(lane string, stale bool) {
@@ -327,9 +325,9 @@ func (s *Set) Campaign(result string, n int) {
 	}
 }
 
-func (s *Set) Rescue(cause string, n int) {
+func (s *Set) Recovered(cause string, n int) {
 	if n > 0 {
-		s.rescues.WithLabelValues(cause).Add(float64(n))
+		s.recoveries.WithLabelValues(cause).Add(float64(n))
 	}
 }
 
@@ -339,8 +337,7 @@ func (s *Set) Reconciled(result string) { s.reconciled.WithLabelValues(result).I
 
 func (s *Set) Webhook(result string) { s.webhooks.WithLabelValues(result).Inc() }
 
-// ProviderReport counts an email that came back, or that its recipient complained
-// of.
+// ProviderReport counts a bounce or a complaint.
 func (s *Set) ProviderReport(lane, event string) { s.reports.WithLabelValues(lane, event).Inc() }
 
 func (s *Set) Wait(duty string) { s.waits.WithLabelValues(duty).Inc() }

@@ -1,6 +1,6 @@
 -- +goose Up
--- What people did about dead mails, and why. A discard counts for the version
--- of the row that it names: a mail that dies again is a new case.
+-- What people did about dead emails, and why. A discard counts for the version
+-- of the row that it names: an email that dies again is a new case.
 CREATE TABLE dlq_audit (
     id              bigint      GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     action          text        NOT NULL CHECK (action IN ('replay', 'discard', 'send-again')),

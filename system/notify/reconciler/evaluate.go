@@ -22,15 +22,15 @@ type Page struct {
 	// session may be missing. Zero: the log does not say, and so proves no
 	// absence by silence.
 	Reach time.Duration
-	// OnePerTry: an attempt leaves at most one line with its key, as with SMTP, where
+	// OnePerAttempt: an attempt leaves at most one line with its key, as with SMTP, where
 	// a server reads the key within the email. An HTTP server reads it in the head
 	// and may log a request that came in half, too.
-	OnePerTry bool
+	OnePerAttempt bool
 }
 
 // Line is one session of one key.
 type Line struct {
-	ID         string // tells it from every other line
+	ID         string // unique in the log
 	Key        string
 	Event      Event
 	ProviderID string // of the copy
@@ -85,13 +85,13 @@ func evaluate(row delivery.Row, p Page, now time.Time, b Bounds) verdict {
 		}
 	}
 	// Every claim raises the token and makes one attempt at most.
-	if p.OnePerTry && row.Token > 0 && int64(len(ended)) >= row.Token {
+	if p.OnePerAttempt && row.Token > 0 && int64(len(ended)) >= row.Token {
 		return verdict{result: Absent, why: fmt.Sprintf("each of %d attempts ended without a copy", row.Token)}
 	}
 	return silence(row, p, now, b)
 }
 
-// silence is proof only where a copy could not have been missed.
+// silence proves absence only if the log cannot have missed a copy.
 func silence(row delivery.Row, p Page, now time.Time, b Bounds) verdict {
 	switch {
 	case p.Reach <= 0:

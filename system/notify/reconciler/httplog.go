@@ -26,24 +26,24 @@ import (
 //	200, one JSON object per line: {"event":"stored","key":…,"session":…,"at":…,"message_id":…}
 //	Log-Reach: for how many seconds back the log is complete
 //
-// The events are those of [Event]. Both fakes answer so at /log of their control
-// API. A line {"error":…}, another status, a broken or an over-long answer and an
-// answer whose end cannot be told from a lost connection are errors.
+// The events are those of [Event]. Both fakes answer so at /log of their control API. A line
+// {"error":…}, another status, a broken or an over-long answer and an answer whose end cannot be
+// distinguished from a lost connection are errors.
 type HTTPLog struct {
-	url       url.URL
-	onePerTry bool
-	client    *http.Client
+	url           url.URL
+	onePerAttempt bool
+	client        *http.Client
 }
 
 var _ Log = (*HTTPLog)(nil)
 
-// NewHTTPLog makes a reader of the log at addr. onePerTry as in [Page].
-func NewHTTPLog(addr string, onePerTry bool) (*HTTPLog, error) {
+// NewHTTPLog makes a reader of the log at addr. onePerAttempt as in [Page].
+func NewHTTPLog(addr string, onePerAttempt bool) (*HTTPLog, error) {
 	u, err := url.Parse(addr)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, errors.New("the delivery log must be http://… or https://…")
 	}
-	return &HTTPLog{url: *u, onePerTry: onePerTry, client: logClient(10 * time.Millisecond)}, nil
+	return &HTTPLog{url: *u, onePerAttempt: onePerAttempt, client: logClient(10 * time.Millisecond)}, nil
 }
 
 // logClient makes one request per interval at most. It follows no redirect: what another
@@ -102,7 +102,7 @@ func (l *HTTPLog) Lookup(ctx context.Context, row delivery.Row) (Page, error) {
 	case len(body) > maxPage:
 		return Page{}, fmt.Errorf("more than %d bytes about one key", maxPage)
 	}
-	p := Page{OnePerTry: l.onePerTry}
+	p := Page{OnePerAttempt: l.onePerAttempt}
 	if p.Lines, err = parseLines(body); err != nil {
 		return Page{}, err
 	}

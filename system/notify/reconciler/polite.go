@@ -14,8 +14,7 @@ import (
 // shared with the emails that are being sent.
 var ErrAskedToWait = errors.New("the provider asked to wait (429 or 503), its log is not read until then")
 
-// politeTransport keeps a distance between two requests, and makes none while the
-// provider has asked to wait.
+// politeTransport limits the rate of requests, and makes none while the provider has asked to wait.
 type politeTransport struct {
 	*http.Transport
 	limit *rate.Limiter

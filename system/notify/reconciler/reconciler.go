@@ -57,14 +57,14 @@ type Result string
 // The results, labels of the metric.
 const (
 	Found   Result = "found"    // SENT
-	Absent  Result = "absent"   // let go again, or CANCELLED
-	Asked   Result = "asked"    // let through for an attempt under the same key
+	Absent  Result = "absent"   // PENDING again, or CANCELLED
+	Asked   Result = "asked"    // gets another attempt under the same key
 	Open    Result = "open"     // nothing is proven
 	Moved   Result = "moved-on" // somebody else moved the row meanwhile
 	Failing Result = "failed"   // the log could not be read
 )
 
-// Crash points: asked the log → moved the row → rang for it.
+// Crash points: log read → row changed → wake-up message published.
 const (
 	fpAfterLookup  = "reconciler.after-lookup"
 	fpAfterMove    = "reconciler.after-move"
@@ -99,9 +99,9 @@ type Config struct {
 	Provider Log
 	Bounds   Bounds
 
-	// Idempotent says which types (nil: none) are asked for by an attempt, while the key is
-	// younger than KeyLifetime. A row waits Grace for its first such try, and twice as
-	// long for each further attempt it has had.
+	// Idempotent reports the types (nil: none) that get another attempt while their key is younger
+	// than KeyLifetime. A row waits Grace before it, and twice as long for each further attempt
+	// that it has had.
 	Idempotent  func(contract.MailType) bool
 	KeyLifetime time.Duration
 	Grace       time.Duration
@@ -115,15 +115,14 @@ type Config struct {
 type Bounds struct {
 	// Lease of a claim: no worker sends its dot later.
 	Lease time.Duration
-	// Session is the server's own limit of a session: what its client has left
-	// is over by then.
+	// Session is the mail server's session timeout: it ends an abandoned session after this time.
 	Session time.Duration
 	// Processing is how long the server may take from the end of a session to
 	// the line in its log.
 	Processing time.Duration
 }
 
-// after is when a copy of a row that became UNKNOWN at t must stand in the log.
+// after is when a copy of a row that became UNKNOWN at t must appear in the log.
 // The last claim was before t, so its lease ended before t + Lease.
 func (b Bounds) after(t time.Time) time.Time { return t.Add(b.Lease + b.Session + b.Processing) }
 
@@ -180,7 +179,7 @@ func (r *Reconciler) each(ctx context.Context, tally Tally, choose func(delivery
 			res, err := r.One(ctx, row)
 			tally[res]++
 			if err != nil {
-				failed = err // the latest says as much as all of them
+				failed = err // the last error is enough
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -218,8 +217,7 @@ func (r *Reconciler) One(ctx context.Context, row delivery.Row) (Result, error) 
 	return res, nil
 }
 
-// lookupLimit bounds the questions to the log about one email: a list of many pages is
-// read slowly.
+// lookupLimit limits the log requests for one email: a list of many pages is read slowly.
 const lookupLimit = 2 * time.Minute
 
 func (r *Reconciler) one(ctx context.Context, row delivery.Row) (Result, string, error) {
@@ -249,7 +247,7 @@ func (r *Reconciler) one(ctx context.Context, row delivery.Row) (Result, string,
 	if err == nil && !out.Applied && out.Row.Status == delivery.Unknown && out.Row.Token == row.Token {
 		return v.result, "it may not be asked for under its key: " + v.why, failed
 	}
-	return r.moved(ctx, out, Asked, "the receiver deduplicates, so one more attempt under the same key: "+v.why, err)
+	return r.moved(ctx, out, Asked, "the mail server deduplicates, so one more attempt under the same key: "+v.why, err)
 }
 
 // askLog returns what the delivery log proves. With an error, the result is Failing.
@@ -267,8 +265,8 @@ func (r *Reconciler) askLog(ctx context.Context, row delivery.Row, now time.Time
 	return evaluate(row, page, now, r.cfg.Bounds), nil
 }
 
-// mayAsk spares the database and the people an attempt that the statement refuses,
-// and a receiver in trouble an attempt per round.
+// mayAsk skips rows that ask_again would refuse, and backs off, so that a failing mail server does
+// not get an attempt in every round.
 func (r *Reconciler) mayAsk(row delivery.Row, now time.Time) bool {
 	if !r.cfg.Idempotent(row.Type) || row.CancelAsked {
 		return false

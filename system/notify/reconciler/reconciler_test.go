@@ -49,7 +49,7 @@ func line(e Event, id string) Line {
 func TestWhatALogProves(t *testing.T) {
 	t.Parallel()
 	late := noon.Add(bounds.Lease + bounds.Session + bounds.Processing + time.Second)
-	whole := func(lines ...Line) Page { return Page{Lines: lines, Reach: time.Hour, OnePerTry: true} }
+	whole := func(lines ...Line) Page { return Page{Lines: lines, Reach: time.Hour, OnePerAttempt: true} }
 	other := Line{ID: "1", Key: "ticket:12", Event: Stored}
 	for name, c := range map[string]struct {
 		tries int64
@@ -100,7 +100,7 @@ func TestNoLieAboutCompletenessDoubles(t *testing.T) {
 		asked := noon.Add(seconds("asked", 0, 1000))
 		claim, last := noon, noon
 		var page Page
-		page.OnePerTry = rapid.Bool().Draw(t, "one per attempt")
+		page.OnePerAttempt = rapid.Bool().Draw(t, "one per attempt")
 		copied := false
 		reach := seconds("reach", 0, 2000)
 		for i := range tries {
@@ -112,7 +112,7 @@ func TestNoLieAboutCompletenessDoubles(t *testing.T) {
 			logged := end.Add(seconds("logged", 0, int(b.Processing/time.Second)))
 			what := rapid.SampledFrom([]Event{"", Stored, Closed, Deferred, Rejected}).Draw(t, "outcome")
 			copied = copied || what == Stored
-			if what == "" || !page.OnePerTry && what != Stored && rapid.Bool().Draw(t, "not logged") {
+			if what == "" || !page.OnePerAttempt && what != Stored && rapid.Bool().Draw(t, "not logged") {
 				continue
 			}
 			l := line(what, fmt.Sprint(i))
@@ -126,7 +126,7 @@ func TestNoLieAboutCompletenessDoubles(t *testing.T) {
 			for range rapid.IntRange(1, 2).Draw(t, "times") {
 				page.Lines = append(page.Lines, l)
 			}
-			if !page.OnePerTry && rapid.Bool().Draw(t, "half a request before") {
+			if !page.OnePerAttempt && rapid.Bool().Draw(t, "half a request before") {
 				page.Lines = append(page.Lines, line(Closed, l.ID+"a"))
 			}
 		}
@@ -151,22 +151,22 @@ func TestNoLieAboutCompletenessDoubles(t *testing.T) {
 
 // rows is a store of one row, and a log of one page.
 type rows struct {
-	row   delivery.Row
-	now   time.Time
-	page  Page
-	err   error
-	calls []string
-	moved bool // somebody else was faster
-	rung  int
-	count Tally
+	row     delivery.Row
+	now     time.Time
+	page    Page
+	err     error
+	calls   []string
+	moved   bool // somebody else was faster
+	wakeUps int
+	count   Tally
 }
 
 func (r *rows) Now(context.Context) (time.Time, error)             { return r.now, nil }
 func (r *rows) Lookup(context.Context, delivery.Row) (Page, error) { return r.page, r.err }
 func (r *rows) Reconciled(res string)                              { r.count[Result(res)]++ }
 func (r *rows) Publish(_ context.Context, msgs ...amqp.Message) error {
-	r.rung += len(msgs)
-	return errors.New("RabbitMQ is away: the sweeper rings")
+	r.wakeUps += len(msgs)
+	return errors.New("RabbitMQ is away: the sweeper recovers it")
 }
 
 func (r *rows) UnknownRows(_ context.Context, after delivery.After, _ int) ([]delivery.Row, error) {
@@ -207,19 +207,19 @@ func (r *rows) reconciler() *Reconciler {
 func TestRoundActsOnWhatIsProven(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		page  Page
-		err   error
-		moved bool
-		calls []string
-		want  Result
-		rung  int
+		page    Page
+		err     error
+		moved   bool
+		calls   []string
+		want    Result
+		wakeUps int
 	}{
 		"found":          {page: Page{Lines: []Line{line(Stored, "1")}}, calls: []string{"found p-1"}, want: Found},
-		"absent":         {page: Page{Lines: []Line{line(Closed, "1"), line(Closed, "2")}, OnePerTry: true}, calls: []string{"absent 2"}, want: Absent, rung: 1},
+		"absent":         {page: Page{Lines: []Line{line(Closed, "1"), line(Closed, "2")}, OnePerAttempt: true}, calls: []string{"absent 2"}, want: Absent, wakeUps: 1},
 		"open":           {want: Open},
 		"moved on":       {page: Page{Lines: []Line{line(Stored, "1")}}, moved: true, calls: []string{"found p-1"}, want: Moved},
 		"log is away":    {err: errors.New("refused"), want: Failing},
-		"half an answer": {page: Page{Lines: []Line{line(Closed, "1"), line(Closed, "2")}, OnePerTry: true}, err: errors.New("unexpected EOF"), want: Failing},
+		"half an answer": {page: Page{Lines: []Line{line(Closed, "1"), line(Closed, "2")}, OnePerAttempt: true}, err: errors.New("unexpected EOF"), want: Failing},
 	} {
 		r := &rows{row: unknown(2), now: noon, page: c.page, err: c.err, moved: c.moved}
 		tally, err := r.reconciler().Round(t.Context(), nil)
@@ -227,13 +227,13 @@ func TestRoundActsOnWhatIsProven(t *testing.T) {
 		require.Equal(t, Tally{c.want: 1}, tally, name)
 		require.Equal(t, tally, r.count, name)
 		require.Equal(t, c.calls, r.calls, name)
-		require.Equal(t, c.rung, r.rung, name)
+		require.Equal(t, c.wakeUps, r.wakeUps, name)
 	}
 }
 
 // A receiver that deduplicates is asked by an attempt, later and later, and never for
 // an email whose cancel was asked for.
-func TestIdempotentIsAskedByATry(t *testing.T) {
+func TestIdempotentGetsAnotherAttempt(t *testing.T) {
 	t.Parallel()
 	ask := func(now time.Time, change func(*delivery.Row)) Result {
 		r := &rows{row: unknown(3), now: now}

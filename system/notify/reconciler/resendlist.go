@@ -17,7 +17,7 @@ import (
 
 // ResendList looks an email up in the list of emails that Resend keeps: GET /emails
 // gives the newest first, in pages and without tags; each that went to the row's
-// recipient is then read whole, for its tag is the row's key.
+// recipient is then fetched, because its tag is the row's key.
 //
 // The list proves a copy by showing it. It proves absence only when it was read
 // back past the first claim, by Skew for clocks that differ: the answer is then
@@ -60,7 +60,7 @@ func NewResendList(cfg ResendListConfig) *ResendList {
 // Close ends kept connections.
 func (l *ResendList) Close() { l.client.CloseIdleConnections() }
 
-// everReaches stands for a list that was read over the whole time in question.
+// everReaches is the Reach of a list that was read back past the first claim.
 const everReaches = 100 * 365 * 24 * time.Hour
 
 // endReaches is how far back a list is complete that was read to its end: Resend keeps
@@ -127,10 +127,9 @@ func (l *ResendList) Lookup(ctx context.Context, row delivery.Row) (Page, error)
 
 // isOf reports whether a listed email is the row's.
 func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (bool, error) {
-	ours := len(m.To) == 0 // it does not say: it may be
+	ours := len(m.To) == 0 // without recipients it may be the row's email
 	for _, to := range m.To {
-		// However it is written: an address that is overlooked would be a false
-		// proof of absence, one too many costs a request.
+		// Match loosely: a missed address would be a false proof of absence, while a false match costs one request.
 		ours = ours || strings.Contains(strings.ToLower(to), strings.ToLower(row.Recipient))
 	}
 	if !ours {
@@ -148,8 +147,8 @@ func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (
 			return t.Value == l.cfg.ValueOf(row.DedupeKey), nil
 		}
 	}
-	// Its bytes may be older than the tag, or the answer leaves tags out: to take
-	// it for another's would be a false proof of absence.
+	// The email may have been rendered before tags were added, or the answer omits them. Ignoring
+	// it could be a false proof of absence.
 	return false, errors.New("an email to the recipient has no tag that says whose it is")
 }
 

@@ -61,7 +61,7 @@ func (cfg Config) round(ctx context.Context) error {
 	if err := cfg.Messages.Publish(ctx, messages...); err != nil {
 		return err
 	}
-	err = cfg.Retry.Do(ctx, "mark rows as published", nil, func(ctx context.Context) error { return cfg.Store.StampPublished(ctx, ids) })
+	err = cfg.Retry.Do(ctx, "mark rows as published", nil, func(ctx context.Context) error { return cfg.Store.MarkPublished(ctx, ids) })
 	if err == nil {
 		cfg.Log.Info("scheduled emails are due", "type", string(cfg.Type), "count", len(rows))
 	}

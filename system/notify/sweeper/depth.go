@@ -11,8 +11,8 @@ import (
 	"mailproof/system/amqp"
 )
 
-// BrokerDepth asks RabbitMQ how long a queue is, over a connection of its own,
-// because a broker that does not answer costs the connection.
+// BrokerDepth asks RabbitMQ how long a queue is, over a connection of its own, because a timeout
+// closes the connection.
 type BrokerDepth struct {
 	URLs []string
 	Name string // of the connection, for RabbitMQ's tools
@@ -50,7 +50,6 @@ func (b *BrokerDepth) Depth(ctx context.Context, queue string) (ready, consumers
 	return q.Messages, q.Consumers, nil
 }
 
-// Close ends the connection.
 func (b *BrokerDepth) Close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -54,7 +54,6 @@ const (
 	fpAfterPublish = "sweeper.after-publish"
 )
 
-// Causes lists them.
 func Causes() []string { return []string{CauseLeaseOver, CauseOverdue, CauseDead, CauseUnknown} }
 
 // Store is what the sweeper needs of the row store.
@@ -62,15 +61,14 @@ type Store interface {
 	LeaseOver(ctx context.Context, limit int) ([]delivery.Row, error)
 	CountDue(ctx context.Context, t contract.MailType) (int64, error)
 	OverdueIn(ctx context.Context, t contract.MailType, grace time.Duration, limit int) ([]delivery.Row, error)
-	Unstamped(ctx context.Context, olderThan time.Duration, limit int) ([]delivery.Row, error)
+	DeadUnpublished(ctx context.Context, olderThan time.Duration, limit int) ([]delivery.Row, error)
 	// Expire also raises [AlertsOf] the rows, in its own transaction: nobody looks
 	// for an EXPIRED row that lacks its alert.
 	Expire(ctx context.Context, limit int) ([]delivery.Row, error)
 	UnknownRows(ctx context.Context, after delivery.After, limit int) ([]delivery.Row, error)
-	DeleteAtRest(ctx context.Context, keep time.Duration, limit int) (int64, error)
+	DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error)
 }
 
-// Alerts raises alerts.
 type Alerts interface {
 	Raise(ctx context.Context, a ...alerts.Alert) error
 	RaiseNew(ctx context.Context, a ...alerts.Alert) (int, error)
@@ -88,7 +86,6 @@ type Lane struct {
 	Prefetch int
 }
 
-// Config of the sweeper.
 type Config struct {
 	Store    Store
 	Messages wakeup.Publisher
@@ -98,17 +95,16 @@ type Config struct {
 	Metrics  *metrics.Set
 	Log      *slog.Logger
 
-	Interval time.Duration // between two rounds
-	Grace    time.Duration // a row may be due for so long without a worker
-	Batch    int           // rows per cause and round at most
-	Rate     float64       // messages per second at most
+	Grace time.Duration // a row may be due for so long without a worker
+	Batch int           // rows per cause and round at most
+	Rate  float64       // messages per second at most
 	// Retention is how long settled rows are kept.
 	Retention time.Duration
 	Lanes     []Lane
-	// Timeout bounds one statement, RingTimeout the publishing of one duty:
+	// Timeout bounds one statement, PublishTimeout the publishing of one duty:
 	// leases and alerts must not wait for an unavailable RabbitMQ.
-	Timeout     time.Duration
-	RingTimeout time.Duration
+	Timeout        time.Duration
+	PublishTimeout time.Duration
 }
 
 type Sweeper struct {
@@ -172,29 +168,29 @@ func (s *Sweeper) alert(ctx context.Context, rows []delivery.Row) error {
 
 // AlertsOf returns the alerts for rows that the sweeper ended.
 func AlertsOf(rows []delivery.Row) []alerts.Alert {
-	var told []alerts.Alert
+	var needed []alerts.Alert
 	for _, r := range rows {
 		switch r.Status {
 		case delivery.Unknown:
-			told = append(told, dlq.Alert(alerts.MailUnknown, r))
+			needed = append(needed, dlq.Alert(alerts.MailUnknown, r))
 		case delivery.Expired:
-			told = append(told, dlq.Alert(alerts.MailExpired, r))
+			needed = append(needed, dlq.Alert(alerts.MailExpired, r))
 		}
 	}
-	return told
+	return needed
 }
 
 // dead publishes the dead letters and alerts of rows whose worker died before it
 // did. The grace leaves a living worker the time to do it.
 func (s *Sweeper) dead(ctx context.Context) error {
 	rows, err := s.query(ctx, func(ctx context.Context) ([]delivery.Row, error) {
-		return s.cfg.Store.Unstamped(ctx, s.cfg.Grace, s.cfg.Batch)
+		return s.cfg.Store.DeadUnpublished(ctx, s.cfg.Grace, s.cfg.Batch)
 	})
 	if err != nil {
 		return err
 	}
 	s.note(CauseDead, rows)
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.RingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.PublishTimeout)
 	defer cancel()
 	return s.cfg.Dead.Publish(ctx, rows...)
 }
@@ -237,7 +233,7 @@ func (s *Sweeper) unknown(ctx context.Context) error {
 // (A1-09).
 func (s *Sweeper) retention(ctx context.Context) error {
 	for range maxBatches {
-		n, err := s.deleteAtRest(ctx)
+		n, err := s.deleteFinished(ctx)
 		if err != nil || n < int64(s.cfg.Batch) {
 			return err
 		}
@@ -248,10 +244,10 @@ func (s *Sweeper) retention(ctx context.Context) error {
 // maxBatches bounds the deletes of one round.
 const maxBatches = 20
 
-func (s *Sweeper) deleteAtRest(ctx context.Context) (int64, error) {
+func (s *Sweeper) deleteFinished(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	return s.cfg.Store.DeleteAtRest(ctx, s.cfg.Retention, s.cfg.Batch)
+	return s.cfg.Store.DeleteFinished(ctx, s.cfg.Retention, s.cfg.Batch)
 }
 
 // overdue replaces the lost messages of one lane.
@@ -270,7 +266,7 @@ func (s *Sweeper) overdue(ctx context.Context, lane Lane) error {
 		failpoint.At(fpAfterOverdue)
 	}
 	s.note(CauseOverdue, rows)
-	return s.ring(ctx, rows)
+	return s.publishWakeUps(ctx, rows)
 }
 
 // lostAfter returns how long a row of the lane must have been due for its message
@@ -317,9 +313,9 @@ func (s *Sweeper) emptyFor(t contract.MailType) (age time.Duration, known bool) 
 	return age, age >= s.cfg.Grace
 }
 
-// ring publishes a message for each row, in chunks and at the limited rate.
-func (s *Sweeper) ring(ctx context.Context, rows []delivery.Row) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.RingTimeout)
+// publishWakeUps publishes a message for each row, in chunks and at the limited rate.
+func (s *Sweeper) publishWakeUps(ctx context.Context, rows []delivery.Row) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.PublishTimeout)
 	defer cancel()
 	for chunk := range slices.Chunk(rows, chunkSize) {
 		if err := s.limit.WaitN(ctx, len(chunk)); err != nil {
@@ -339,7 +335,7 @@ func (s *Sweeper) ring(ctx context.Context, rows []delivery.Row) error {
 
 // note counts and logs recoveries.
 func (s *Sweeper) note(cause string, rows []delivery.Row) {
-	s.cfg.Metrics.Rescue(cause, len(rows))
+	s.cfg.Metrics.Recovered(cause, len(rows))
 	for _, r := range rows {
 		s.cfg.Log.Warn("email recovered by sweeper", "cause", cause, logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(),
 			logging.Attempts, r.Attempts, "state", string(r.Status))

@@ -30,7 +30,7 @@ type world struct {
 
 	published []amqp.Message
 	alerts    map[string]bool
-	stamped   []uuid.UUID
+	marked    []uuid.UUID
 	grace     time.Duration
 }
 
@@ -50,7 +50,7 @@ func (w *world) OverdueIn(_ context.Context, _ contract.MailType, grace time.Dur
 	return w.late[:min(limit, len(w.late))], nil
 }
 
-func (w *world) Unstamped(context.Context, time.Duration, int) ([]delivery.Row, error) {
+func (w *world) DeadUnpublished(context.Context, time.Duration, int) ([]delivery.Row, error) {
 	return w.dead, nil
 }
 
@@ -64,11 +64,11 @@ func (w *world) UnknownRows(_ context.Context, after delivery.After, limit int) 
 	return out, nil
 }
 
-func (w *world) DeleteAtRest(context.Context, time.Duration, int) (int64, error) { return 0, nil }
+func (w *world) DeleteFinished(context.Context, time.Duration, int) (int64, error) { return 0, nil }
 
-func (w *world) StampDLQ(_ context.Context, rows []delivery.Row) error {
+func (w *world) MarkDLQPublished(_ context.Context, rows []delivery.Row) error {
 	for _, r := range rows {
-		w.stamped = append(w.stamped, r.ID)
+		w.marked = append(w.marked, r.ID)
 	}
 	return nil
 }
@@ -113,16 +113,16 @@ func (w *world) sweeper(m *metrics.Set) *Sweeper {
 	log := slog.New(slog.DiscardHandler)
 	quick := retry.Backoff{First: time.Microsecond, Max: time.Microsecond}
 	retry := retry.Retrier{Backoff: quick, Log: log, Count: m}
-	ring := wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m}
+	publishWakeUps := wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m}
 	return New(Config{
-		Store: w, Messages: ring, Alerts: w, Depth: w, Metrics: m, Log: log,
-		Dead:     dlq.Publisher{Store: w, Messages: ring, Alerts: w, Retry: retry, Count: m},
-		Interval: time.Second, Grace: time.Minute, Batch: 100, Rate: 1e6, Retention: time.Hour,
-		Lanes: []Lane{{Type: contract.TicketConfirmation, Prefetch: 10}}, Timeout: time.Second, RingTimeout: 10 * time.Second,
+		Store: w, Messages: publishWakeUps, Alerts: w, Depth: w, Metrics: m, Log: log,
+		Dead:  dlq.Publisher{Store: w, Messages: publishWakeUps, Alerts: w, Retry: retry, Count: m},
+		Grace: time.Minute, Batch: 100, Rate: 1e6, Retention: time.Hour,
+		Lanes: []Lane{{Type: contract.TicketConfirmation, Prefetch: 10}}, Timeout: time.Second, PublishTimeout: 10 * time.Second,
 	})
 }
 
-func rescues(t *testing.T, m *metrics.Set) map[string]float64 {
+func recoveries(t *testing.T, m *metrics.Set) map[string]float64 {
 	t.Helper()
 	out := map[string]float64{}
 	families, err := m.Registry.Gather()
@@ -142,11 +142,11 @@ func TestNothingToDoMovesNothing(t *testing.T) {
 	t.Parallel()
 	w, m := &world{}, metrics.New()
 	require.NoError(t, w.sweeper(m).Round(t.Context()))
-	require.Empty(t, rescues(t, m))
+	require.Empty(t, recoveries(t, m))
 	require.Empty(t, w.published)
 }
 
-func TestEachCauseIsRescuedAndCounted(t *testing.T) {
+func TestEachCauseIsRecoveredAndCounted(t *testing.T) {
 	t.Parallel()
 	w, m := &world{
 		over: append(rows(delivery.Unknown, 2, time.Hour), rows(delivery.Sent, 1, time.Hour)...), dead: rows(delivery.Dead, 3, time.Hour),
@@ -155,9 +155,9 @@ func TestEachCauseIsRescuedAndCounted(t *testing.T) {
 	s := w.sweeper(m)
 	s.emptySince(time.Hour)
 	require.NoError(t, s.Round(t.Context()))
-	require.Equal(t, map[string]float64{CauseLeaseOver: 3, CauseDead: 3, CauseUnknown: 2, CauseOverdue: 5}, rescues(t, m),
+	require.Equal(t, map[string]float64{CauseLeaseOver: 3, CauseDead: 3, CauseUnknown: 2, CauseOverdue: 5}, recoveries(t, m),
 		"two of the four unknown rows had just been alerted as leases over")
-	require.Len(t, w.stamped, 3)
+	require.Len(t, w.marked, 3)
 	require.Len(t, w.published, 8)
 	require.False(t, w.alerts["mail-expired ticket:0 version 3"], "the store raises it, with the transition")
 }
@@ -174,16 +174,16 @@ func TestRowsThatWaitTheirTurnAreLeftAlone(t *testing.T) {
 		due       int64
 		ready     int
 		consumers int
-		rung      int
+		wakeUps   int
 	}{
-		"a message for each due row":      {due: 5, ready: 5, rung: 0},
-		"more messages than due rows":     {due: 5, ready: 9, rung: 0},
-		"some wake-up messages are lost":  {due: 5, ready: 4, rung: 5},
-		"the rest stands in full windows": {due: 25, ready: 5, consumers: 2, rung: 0},
-		"windows are not wide enough":     {due: 26, ready: 5, consumers: 2, rung: 5},
-		"nothing waits, windows unknown":  {due: 5, ready: 0, consumers: 2, rung: 5},
-		"empty queue, dead worker's rows": {due: 0, ready: 0, consumers: 2, rung: 5},
-		"the queue's leader is silent":    {due: 5, ready: 0, consumers: 0, rung: 0},
+		"a message for each due row":      {due: 5, ready: 5, wakeUps: 0},
+		"more messages than due rows":     {due: 5, ready: 9, wakeUps: 0},
+		"some wake-up messages are lost":  {due: 5, ready: 4, wakeUps: 5},
+		"the rest stands in full windows": {due: 25, ready: 5, consumers: 2, wakeUps: 0},
+		"windows are not wide enough":     {due: 26, ready: 5, consumers: 2, wakeUps: 5},
+		"nothing waits, windows unknown":  {due: 5, ready: 0, consumers: 2, wakeUps: 5},
+		"empty queue, dead worker's rows": {due: 0, ready: 0, consumers: 2, wakeUps: 5},
+		"the queue's leader is silent":    {due: 5, ready: 0, consumers: 0, wakeUps: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -191,7 +191,7 @@ func TestRowsThatWaitTheirTurnAreLeftAlone(t *testing.T) {
 			s := w.sweeper(m)
 			s.emptySince(time.Hour)
 			require.NoError(t, s.Round(t.Context()))
-			require.Len(t, w.published, c.rung)
+			require.Len(t, w.published, c.wakeUps)
 		})
 	}
 }
@@ -234,12 +234,12 @@ func TestUnknownRowsAreAlertedOnce(t *testing.T) {
 	for range 3 {
 		require.NoError(t, s.Round(t.Context()))
 	}
-	require.Equal(t, map[string]float64{CauseUnknown: 250}, rescues(t, m))
+	require.Equal(t, map[string]float64{CauseUnknown: 250}, recoveries(t, m))
 }
 
 func TestOneFailingDutyDoesNotStopTheOthers(t *testing.T) {
 	t.Parallel()
 	w, m := &world{failLeases: true, dead: rows(delivery.Dead, 1, time.Hour)}, metrics.New()
 	require.Error(t, w.sweeper(m).Round(t.Context()))
-	require.Len(t, w.stamped, 1)
+	require.Len(t, w.marked, 1)
 }

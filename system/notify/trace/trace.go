@@ -23,7 +23,6 @@ import (
 	"mailproof/system/notify/webhook"
 )
 
-// Tracer makes reports.
 type Tracer struct {
 	Store   *delivery.Store
 	Audit   dlq.Audit
@@ -55,7 +54,7 @@ type Mail struct {
 	FirstClaimed *time.Time             `json:"first_claimed_at,omitempty"`
 	ProviderID   string                 `json:"provider_id,omitempty"`
 	Alerts       []delivery.RaisedAlert `json:"alerts,omitempty"`
-	Events       []delivery.ToldEvent   `json:"mail_events,omitempty"`
+	Events       []delivery.OutboxEvent `json:"mail_events,omitempty"`
 	Audit        []dlq.Entry            `json:"audit,omitempty"`
 	Reports      []webhook.Report       `json:"provider_reports,omitempty"`
 	Provider     []ProviderLine         `json:"provider_log,omitempty"`
@@ -129,7 +128,7 @@ func (t Tracer) mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	for i := range m.Alerts {
 		m.Alerts[i].Details = logging.Mask(m.Alerts[i].Details)
 	}
-	if m.Events, err = t.Store.ToldOf(ctx, r); err != nil {
+	if m.Events, err = t.Store.MailEventsOf(ctx, r); err != nil {
 		return m, err
 	}
 	if m.Audit, err = t.Audit.Of(ctx, r.ID); err != nil {
@@ -193,7 +192,7 @@ func timeline(s Report) []Moment {
 			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, a.Details)
 		}
 		for _, r := range m.Reports {
-			add(&r.ToldAt, m.DedupeKey, "%s, reported by the provider: %s", r.Event, orNone(r.Reason))
+			add(&r.ReportedAt, m.DedupeKey, "%s, reported by the provider: %s", r.Event, orNone(r.Reason))
 		}
 		for _, e := range m.Audit {
 			add(&e.At, m.DedupeKey, "%s by %s: %s", e.Action, e.Actor, orNone(e.Reason))

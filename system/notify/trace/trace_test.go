@@ -95,9 +95,9 @@ func TestTimeline(t *testing.T) {
 	published := at(4)
 	m := sent(func(m *Mail) {
 		m.Alerts = []delivery.RaisedAlert{{Kind: "mail-unknown", Details: "no reply", CreatedAt: *at(1)}}
-		m.Events = []delivery.ToldEvent{{EventID: "e", Type: "EmailSent", CreatedAt: *at(2), PublishedAt: published}}
+		m.Events = []delivery.OutboxEvent{{EventID: "e", Type: "EmailSent", CreatedAt: *at(2), PublishedAt: published}}
 		m.Audit = []dlq.Entry{{Action: "replay", Actor: "anna", At: *at(3)}}
-		m.Reports = []webhook.Report{{Event: "bounced", Reason: "no such mailbox", ToldAt: *at(4)}}
+		m.Reports = []webhook.Report{{Event: "bounced", Reason: "no such mailbox", ReportedAt: *at(4)}}
 	})
 	moments := timeline(Report{Mails: []Mail{m}, Cancel: &delivery.BookingCancel{Generation: 1, CancelledAt: *at(5)}})
 	var last time.Time

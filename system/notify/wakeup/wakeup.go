@@ -65,9 +65,9 @@ func body(r delivery.Row) []byte {
 }
 
 // Delayed addresses m to a retry queue of its type, which returns it to the main queue
-// after tier.
-func Delayed(m amqp.Message, t contract.MailType, tier time.Duration) amqp.Message {
-	m.Exchange = contract.RetryExchange(t, tier)
+// after delay.
+func Delayed(m amqp.Message, t contract.MailType, delay time.Duration) amqp.Message {
+	m.Exchange = contract.RetryExchange(t, delay)
 	return m
 }
 
@@ -88,18 +88,18 @@ func Unreadable(t contract.MailType, body []byte, reason string) amqp.Message {
 	}
 }
 
-// clip keeps a text of others from filling a header.
+// clip shortens a text from outside, so that it fits into a header.
 func clip(s string) string { return logging.Plain(s, 500) }
 
-// Tier returns the shortest of tiers that covers wait, else the longest: then the
-// message is delayed again. tiers are in rising order and not empty.
-func Tier(tiers []time.Duration, wait time.Duration) time.Duration {
-	for _, t := range tiers {
+// RetryDelay returns the shortest of delays that covers wait, or else the longest, after which the
+// message is delayed again. delays must be ascending and not empty.
+func RetryDelay(delays []time.Duration, wait time.Duration) time.Duration {
+	for _, t := range delays {
 		if t >= wait {
 			return t
 		}
 	}
-	return tiers[len(tiers)-1]
+	return delays[len(delays)-1]
 }
 
 // Broker publishes to RabbitMQ; [amqp.Publisher] is one.

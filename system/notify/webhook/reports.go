@@ -12,15 +12,15 @@ import (
 	"mailproof/system/notify/logging"
 )
 
-// Report is what the provider told of an email that it had taken.
+// Report is what the provider reported about an email that it had accepted.
 type Report struct {
 	// Event is the provider's word without "email.": one of [Events].
 	Event      string `json:"event"`
 	ProviderID string `json:"provider_id"`
 	// Reason in the provider's words, empty where it gave none. It may name an
 	// address.
-	Reason string    `json:"reason,omitempty"`
-	ToldAt time.Time `json:"told_at"` // by the database's clock
+	Reason     string    `json:"reason,omitempty"`
+	ReportedAt time.Time `json:"told_at"` // by the database's clock
 }
 
 // Reports keeps reports in table provider_reports.
@@ -35,7 +35,7 @@ VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
 SELECT event, provider_id, reason, told_at FROM provider_reports
 WHERE notification_id = $1 ORDER BY told_at, event`
 
-	// Only emails that came back have reports: few, beside those of a campaign.
+	// Reports are few compared with the emails of a campaign.
 	reportsOfCampaign = `-- reports_of_campaign
 SELECT r.event, count(*) FROM provider_reports r JOIN notifications n ON n.id = r.notification_id
 WHERE n.campaign_id = $1 GROUP BY r.event`
@@ -44,7 +44,7 @@ WHERE n.campaign_id = $1 GROUP BY r.event`
 // maxReason bounds a reason, in bytes.
 const maxReason = 1000
 
-// Write keeps a report of an email; false: it was told before.
+// Write stores a report. It returns false if the report exists already.
 func (s Reports) Write(ctx context.Context, mail uuid.UUID, r Report) (bool, error) {
 	tag, err := s.DB.Exec(ctx, writeReport, mail, r.Event, r.ProviderID, logging.Plain(r.Reason, maxReason))
 	if err != nil {

@@ -14,7 +14,7 @@
 //     its id, its time and its body (Svix; https://docs.svix.com/receiving/verifying-payloads/how-manual),
 //     and one that is older or newer than five minutes is refused.
 //   - A request is answered with 2xx only when what it says is durable. The
-//     provider repeats every other one; that is also how an event is put off
+//     provider repeats every other one; that is also how an event is postponed
 //     that comes before the outcome of the attempt is known.
 //   - Duplicates and any order are harmless: SENT is final, and a bounce is one
 //     event and one report however often it arrives.
@@ -57,8 +57,7 @@ type Store interface {
 	Bounced(ctx context.Context, key string) error
 }
 
-// ReportStore keeps what came of an email after it was taken; false: it was told
-// before. [Reports] is one.
+// ReportStore stores the provider's reports: see [Reports.Write].
 type ReportStore interface {
 	Write(ctx context.Context, mail uuid.UUID, r Report) (bool, error)
 }
@@ -70,15 +69,14 @@ type Result string
 const (
 	Found   Result = "found"    // an email that was UNKNOWN is SENT
 	Known   Result = "known"    // it was SENT already
-	Bounced Result = "bounced"  // it came back: EmailBounced is published, if it was a booking's
+	Bounced Result = "bounced"  // EmailBounced is published, if the email belongs to a booking
 	NotYet  Result = "not-yet"  // its attempt has not ended: the provider shall repeat it
 	Ignored Result = "ignored"  // no email of ours, or an event that says nothing
 	Refused Result = "refused"  // not signed by the provider, or too old
-	Failing Result = "failed"   // the database is away: the provider shall repeat it
+	Failing Result = "failed"   // the database is unavailable: the provider shall repeat it
 	Against Result = "conflict" // the provider has a copy of an email that ended unsent
 )
 
-// Results lists them.
 func Results() []string {
 	var out []string
 	for _, r := range []Result{Found, Known, Bounced, NotYet, Ignored, Refused, Failing, Against} {
@@ -94,7 +92,6 @@ type Counter interface {
 	ProviderReport(lane, event string)
 }
 
-// Config of the handler.
 type Config struct {
 	// Secret is the webhook's signing secret, whsec_ and base64.
 	Secret  string
@@ -119,7 +116,6 @@ type Handler struct {
 
 var _ http.Handler = (*Handler)(nil)
 
-// New makes a handler.
 func New(cfg Config) (*Handler, error) {
 	secret, err := ParseSecret(cfg.Secret)
 	if err != nil {
@@ -163,12 +159,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var e event
 	if err := json.Unmarshal(body, &e); err != nil {
 		// Signed and not readable: a repetition would not change it.
-		h.done(w, Ignored, http.StatusOK, "webhook not readable", slog.Any("error", err))
+		h.done(w, Ignored, http.StatusOK, "malformed webhook ignored", slog.Any("error", err))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.cfg.Timeout)
 	defer cancel()
-	h.hear(ctx, w, e)
+	h.handleEvent(ctx, w, e)
 }
 
 // event is the part of a webhook's body that counts here.
@@ -225,7 +221,7 @@ func (t *tags) UnmarshalJSON(b []byte) error {
 type meaning struct {
 	// reported under this name; empty: nothing more is to be known.
 	reported string
-	// returned: nobody will have read the email.
+	// returned: the recipient did not get the email.
 	returned bool
 }
 
@@ -250,12 +246,12 @@ func Events() []string {
 	return out
 }
 
-func (h *Handler) hear(ctx context.Context, w http.ResponseWriter, e event) {
+func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e event) {
 	key, tagged := h.cfg.KeyOf(e.Data.Tags[h.cfg.Tag])
-	means, tells := meanings[e.Type]
+	means, relevant := meanings[e.Type]
 	at := []any{logging.DedupeKey, key, logging.ProviderID, e.Data.EmailID, "type", e.Type}
-	if !tagged || !tells || e.Data.EmailID == "" {
-		h.done(w, Ignored, http.StatusOK, "webhook says nothing of an email of ours", at...)
+	if !tagged || !relevant || e.Data.EmailID == "" {
+		h.done(w, Ignored, http.StatusOK, "webhook ignored: unknown email or event type", at...)
 		return
 	}
 	row, res, err := h.settle(ctx, key, e.Data.EmailID)
@@ -266,7 +262,7 @@ func (h *Handler) hear(ctx context.Context, w http.ResponseWriter, e event) {
 	}
 	switch {
 	case err != nil:
-		h.done(w, Failing, http.StatusServiceUnavailable, "webhook not written down", append(at, "error", err)...)
+		h.done(w, Failing, http.StatusServiceUnavailable, "webhook not recorded, the provider will repeat it", append(at, "error", err)...)
 	case res == NotYet:
 		h.done(w, res, http.StatusServiceUnavailable, "webhook comes before the attempt has ended", at...)
 	default:
@@ -274,8 +270,7 @@ func (h *Handler) hear(ctx context.Context, w http.ResponseWriter, e event) {
 	}
 }
 
-// report keeps what became of an email that is SENT, and tells the booking side of
-// one that came back. Either may be repeated.
+// report stores a report about a SENT email, and writes the event of a bounce. It may be repeated.
 func (h *Handler) report(ctx context.Context, row delivery.Row, means meaning, e event) error {
 	if means.returned {
 		if err := h.cfg.Store.Bounced(ctx, row.DedupeKey); err != nil {
@@ -315,13 +310,13 @@ func (h *Handler) settle(ctx context.Context, key, providerID string) (delivery.
 		return row, Against, nil
 	default:
 		// A worker has it, or it waits for one: the outcome of the attempt that made
-		// this copy is not written down yet.
+		// this copy is not recorded yet.
 		return row, NotYet, nil
 	}
 }
 
-// verify checks signature and time. A header may carry several signatures, old
-// and new secret's, apart by spaces.
+// verify checks signature and time. A header may carry several signatures, separated by spaces, for
+// the old and the new secret.
 func (h *Handler) verify(head http.Header, body []byte) error {
 	id, at, signatures := head.Get("svix-id"), head.Get("svix-timestamp"), head.Get("svix-signature")
 	if id == "" || at == "" || signatures == "" {

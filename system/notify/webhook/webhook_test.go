@@ -34,14 +34,14 @@ type rows struct {
 	away    bool
 }
 
-var errAway = errors.New("the database is away")
+var errUnavailable = errors.New("the database is away")
 
 func (r *rows) ByKey(_ context.Context, key string) (delivery.Row, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch row := r.all[key]; {
 	case r.away:
-		return delivery.Row{}, errAway
+		return delivery.Row{}, errUnavailable
 	case row == nil:
 		return delivery.Row{}, delivery.ErrNoRow
 	default:

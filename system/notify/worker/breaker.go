@@ -30,13 +30,13 @@ type circuitBreaker struct {
 	onEdge func(paused bool)
 
 	mu      sync.Mutex
-	pauses  int // in a row; 0 means open
-	misses  int // failures in a row of an unavailable server, while open
+	pauses  int // in a row; 0 means that the lane runs
+	misses  int // failures in a row of an unavailable server, while the lane runs
 	until   time.Time
 	since   time.Time // start of the incident
 	opened  time.Time // end of the last pause
 	probing bool
-	quiet   time.Time     // until then the server takes no more
+	quiet   time.Time     // end of the wait that a 429 asked for
 	changed chan struct{} // closed and renewed with each change
 }
 

@@ -138,7 +138,7 @@ func TestOutageWithInterruptionsIsOneIncident(t *testing.T) {
 }
 
 // Tries under way when the lane closes count as the same refusal.
-func TestBreakerCountsOneRefusalForTriesUnderWay(t *testing.T) {
+func TestBreakerCountsOneRefusalForAttemptsInProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var edges []bool

@@ -14,27 +14,25 @@ import (
 // Workers that get their tokens one by one ask the database one by one: at 500
 // emails per second each has a statement, and a commit, of its own. Those that get
 // them in the same moment share theirs (delivery.BatchingStore), and leave the machine to
-// the tickets until the next handful.
+// the tickets until the next batch.
 type Bucket struct {
 	tokens   *rate.Limiter
 	began    time.Time
-	every    time.Duration // of a handful; 0: tokens come one by one
+	every    time.Duration // time between two batches; 0: tokens come one by one
 	returned atomic.Int64
 }
 
 var _ Limiter = (*Bucket)(nil)
 
-// longestHandful bounds how unevenly a bucket pours: nobody who counts emails per
-// second sees it.
-const longestHandful = 50 * time.Millisecond
+// maxBatchInterval is short enough not to show in a count of emails per second.
+const maxBatchInterval = 50 * time.Millisecond
 
-// NewBucket makes a bucket of that many tokens per second for so many workers: it
-// holds at most a token for each of them, and a handful is for half of them, so
-// that the others can end their emails meanwhile.
+// NewBucket returns a bucket that holds at most one token per worker. A batch serves half of the
+// workers, so that the others can finish their emails meanwhile.
 func NewBucket(perSecond float64, workers int) *Bucket {
 	b := &Bucket{tokens: rate.NewLimiter(rate.Limit(perSecond), workers), began: time.Now()}
-	if handful := min(float64(workers)/2, perSecond*longestHandful.Seconds()); handful >= 2 {
-		b.every = time.Duration(handful / perSecond * float64(time.Second))
+	if batch := min(float64(workers)/2, perSecond*maxBatchInterval.Seconds()); batch >= 2 {
+		b.every = time.Duration(batch / perSecond * float64(time.Second))
 	}
 	return b
 }
@@ -53,7 +51,7 @@ func (b *Bucket) Wait(ctx context.Context) error {
 	}
 }
 
-// next takes the next token of the limiter, with the handful to which it belongs.
+// next waits for the batch that contains the limiter's next token.
 func (b *Bucket) next(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -26,11 +26,11 @@ func TestBucketHoldsItsRate(t *testing.T) {
 // Whatever the rate and the number of workers: no more tokens come than the rate
 // and one for each worker allow, none stays away for longer than a handful, and
 // those of a handful come together.
-func TestBucketPoursByTheHandful(t *testing.T) {
+func TestBucketReleasesTokensInBatches(t *testing.T) {
 	for _, c := range []struct {
 		perSecond float64
 		workers   int
-		handful   int // tokens that come together
+		batch     int // tokens that come together
 	}{
 		{500, 32, 16}, // half of the workers
 		{1000, 32, 16},
@@ -42,7 +42,7 @@ func TestBucketPoursByTheHandful(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, began := NewBucket(c.perSecond, c.workers), time.Now()
-			n := c.workers + 40*c.handful
+			n := c.workers + 40*c.batch
 			times := make(chan time.Duration, n)
 			var waiting sync.WaitGroup
 			for range c.workers {
@@ -70,7 +70,7 @@ func TestBucketPoursByTheHandful(t *testing.T) {
 			for _, k := range together {
 				most = max(most, k)
 			}
-			require.InDelta(t, c.handful, most, 1, "%+v: %v", c, together)
+			require.InDelta(t, c.batch, most, 1, "%+v: %v", c, together)
 		})
 	}
 }
@@ -113,7 +113,7 @@ type limits struct{ taken, returned int }
 func (l *limits) Wait(context.Context) error { l.taken++; return nil }
 func (l *limits) Return()                    { l.returned++ }
 
-func TestOnlyATryUsesItsToken(t *testing.T) {
+func TestOnlyAnAttemptUsesItsToken(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct {
 		set      func(*world)

@@ -11,7 +11,7 @@ import (
 
 // OB-09: a key that the receiver may have forgotten is not used while an earlier
 // try of it is open; nothing is sent, and the settle says so.
-func TestNoTryUnderAForgottenKey(t *testing.T) {
+func TestNoAttemptUnderAForgottenKey(t *testing.T) {
 	t.Parallel()
 	first := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {

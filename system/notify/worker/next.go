@@ -23,7 +23,7 @@ type ClaimNext func(ctx context.Context) (c delivery.Claim, asked time.Time, err
 // the next claim finds a row that waits for a retry.
 //
 // leave is called at most once, while the mail server is slow: then the caller may start
-// another Next beside this one.
+// another Next in parallel.
 func (w *Worker) Next(ctx context.Context, claim ClaimNext, leave func()) (found bool) {
 	found, err := w.next(ctx, claim, leave)
 	if err != nil && ctx.Err() == nil && w.stopping.Err() == nil {
@@ -56,7 +56,7 @@ func (w *Worker) next(ctx context.Context, claim ClaimNext, leave func()) (found
 	d := amqp.NewDelivery(amqp.Delivery{Body: m.Body, Headers: m.Headers, MessageID: m.ID}, func() error { return nil })
 	d.OnLeavePlace(leave)
 	err = retry.Safely(func() error {
-		_, err := w.try(ctx, d, *won.Row, held{since: asked, until: asked.Add(won.LeaseLeft)}, permit)
+		_, err := w.attempt(ctx, d, *won.Row, held{since: asked, until: asked.Add(won.LeaseLeft)}, permit)
 		return err
 	})
 	return true, w.orPutAside(ctx, d, err)

@@ -25,7 +25,7 @@ func TestNextMakesOneAttempt(t *testing.T) {
 		"dead": {func(w *world) {
 			w.sendErr = &mail.PermanentError{Failure: failure(mail.StageRcpt)}
 			w.settled = settledAs(delivery.Dead, 0)
-		}, true, []string{"claim", "store mail", sending, "permanent", dlx, "alert mail-dead", "stamp"}},
+		}, true, []string{"claim", "store mail", sending, "permanent", dlx, "alert mail-dead", "mark"}},
 		"Postgres is away for a moment": {func(w *world) {
 			w.storeErr["claim"], w.away, w.settled = 9, 1, settledAs(delivery.Sent, 0)
 		}, true, []string{"claim", "store mail", sending, "accepted"}},

@@ -22,7 +22,7 @@ func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.R
 	}
 }
 
-// renderingOf reads a row's payload, which is its type's own.
+// renderingOf decodes a row's payload according to its type.
 func renderingOf(row delivery.Row) (mail.Rendering, error) {
 	in := mail.Rendering{
 		Template: contract.TemplateTicketConfirmed, DedupeKey: row.DedupeKey, BookingID: row.BookingID, To: row.Recipient, Date: row.CreatedAt,

@@ -12,15 +12,15 @@ import (
 	"mailproof/system/retry"
 )
 
-// patience is how long an attempt may take before its worker handles the next email
-// beside it. A mail server may need 10 minutes to answer the final dot (RFC 5321
+// slowAfter is how long an attempt may take before its worker handles the next email
+// in parallel. A mail server may need 10 minutes to answer the final dot (RFC 5321
 // 4.5.3.2.6).
-const patience = time.Second
+const slowAfter = time.Second
 
-// slowSends holds the places for attempts that go on beside the workers of a lane, and
-// knows for which recipient domains the mail server is slow now. An attempt to such a domain
-// takes a place at once. When half of the places are taken, further emails to a domain that
-// has a quarter of them are postponed, each until its turn.
+// slowSends holds the places for attempts that continue while their workers handle other emails,
+// and knows for which recipient domains the mail server is slow now. An attempt to such a domain
+// takes a place at once. When half of the places are taken, further emails to a domain that has a
+// quarter of them are postponed, each until its turn.
 type slowSends struct {
 	places chan struct{}
 
@@ -49,7 +49,7 @@ func (s *slowSends) full(domain string, now time.Time, longest time.Duration) (w
 		return 0, false
 	}
 	age := now.Sub(d.sends[0])
-	if age < 2*patience {
+	if age < 2*slowAfter {
 		return 0, true
 	}
 	wait = min(max(d.next.Sub(now), 0)+age/time.Duration(len(d.sends)), longest)
@@ -61,8 +61,8 @@ func (s *slowSends) full(domain string, now time.Time, longest time.Duration) (w
 // awaitRoom returns 0 when an email to the domain may be sent, and else how long to postpone it.
 func (w *Worker) awaitRoom(ctx context.Context, domain string) time.Duration {
 	for {
-		wait, full := w.slow.full(domain, w.cfg.Now(), w.cfg.Tiers[len(w.cfg.Tiers)-1])
-		if !full || wait > 0 || retry.Sleep(ctx, patience/20) != nil {
+		wait, full := w.slow.full(domain, w.cfg.Now(), w.cfg.RetryDelays[len(w.cfg.RetryDelays)-1])
+		if !full || wait > 0 || retry.Sleep(ctx, slowAfter/20) != nil {
 			return wait
 		}
 	}
@@ -82,7 +82,7 @@ func (s *slowSends) add(domain string, now time.Time) {
 	s.domains[domain] = d
 }
 
-// remove takes the oldest for the one that has ended: most end in their order.
+// remove drops the oldest entry, because most attempts end in the order of their start.
 func (s *slowSends) remove(domain string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,7 +107,7 @@ func (w *Worker) extendWhileSlow(ctx context.Context, d *amqp.Delivery, row deli
 				<-w.slow.places
 			}
 		}()
-		if retry.Sleep(ctx, min(patience, interval)) != nil {
+		if retry.Sleep(ctx, min(slowAfter, interval)) != nil {
 			return
 		}
 		permit.leave()
@@ -126,7 +126,7 @@ func (w *Worker) extendWhileSlow(ctx context.Context, d *amqp.Delivery, row deli
 	}
 }
 
-// leavePlace lets the worker handle the next email beside this one, if there is room.
+// leavePlace lets the worker handle the next email in parallel, if there is room.
 func (w *Worker) leavePlace(d *amqp.Delivery) bool {
 	select {
 	case w.slow.places <- struct{}{}:

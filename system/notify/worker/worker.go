@@ -64,7 +64,7 @@ const (
 	fpAfterFailure    = "worker.after-failure"
 	fpAfterSettle     = "worker.after-settle"
 	fpAfterPublish    = "worker.after-publish"
-	fpAfterTrace      = "worker.after-trace"
+	fpAfterFollowUp   = "worker.after-trace"
 	fpAfterDeadLetter = "worker.after-dead-letter"
 	fpAfterAck        = "worker.after-ack"
 )
@@ -90,7 +90,6 @@ type Store interface {
 	Get(ctx context.Context, id uuid.UUID) (delivery.Row, error)
 }
 
-// Alerts raises alerts.
 type Alerts interface {
 	Raise(ctx context.Context, a ...alerts.Alert) error
 }
@@ -106,16 +105,16 @@ type Limiter interface {
 // Config of the workers of one lane.
 type Config struct {
 	Type contract.MailType
-	// Tiers are the delays of the lane's retry queues, rising.
-	Tiers []time.Duration
-	// SlowSends limits the attempts that wait for a slow mail server beside those of the
+	// RetryDelays are the delays of the lane's retry queues, rising.
+	RetryDelays []time.Duration
+	// SlowSends limits the attempts that wait for a slow mail server in addition to those of the
 	// workers.
 	SlowSends int
 	// From is the sender address.
 	From string
 
 	Store Store
-	// Works returns nil if Postgres can write. With a full disk it still answers questions.
+	// Works returns nil if Postgres can write. With a full disk it still answers queries.
 	Works  func(ctx context.Context) error
 	Sender mail.EmailSender
 	// Render makes the email's bytes from a row. An error is permanent.
@@ -150,7 +149,6 @@ type Worker struct {
 	Stop context.CancelFunc
 }
 
-// New makes the worker of a lane.
 func New(cfg Config) *Worker {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -233,7 +231,7 @@ func (w *Worker) claimAndSend(ctx context.Context, d *amqp.Delivery, id uuid.UUI
 	}
 	w.cfg.Metrics.Claim(w.lane, "won")
 	failpoint.At(fpAfterClaim)
-	return w.try(ctx, d, *claim.Row, held, permit)
+	return w.attempt(ctx, d, *claim.Row, held, permit)
 }
 
 // awaitTurn waits until the lane may send one more email, or stops.
@@ -330,7 +328,7 @@ func (w *Worker) publishFollowUp(ctx context.Context, row delivery.Row) (err err
 		return nil
 	}
 	if err == nil {
-		failpoint.At(fpAfterTrace)
+		failpoint.At(fpAfterFollowUp)
 	}
 	return err
 }
@@ -341,11 +339,11 @@ func (w *Worker) raise(ctx context.Context, a alerts.Alert) error {
 
 // scheduleRetry publishes m to the retry queue whose delay covers wait.
 func (w *Worker) scheduleRetry(ctx context.Context, m amqp.Message, wait time.Duration) error {
-	tier := wakeup.Tier(w.cfg.Tiers, wait)
-	if err := w.cfg.Messages.Publish(ctx, wakeup.Delayed(m, w.cfg.Type, tier)); err != nil {
+	delay := wakeup.RetryDelay(w.cfg.RetryDelays, wait)
+	if err := w.cfg.Messages.Publish(ctx, wakeup.Delayed(m, w.cfg.Type, delay)); err != nil {
 		return err
 	}
-	w.cfg.Metrics.RetryPublish(contract.RetryQueue(w.cfg.Type, tier))
+	w.cfg.Metrics.RetryPublish(contract.RetryQueue(w.cfg.Type, delay))
 	failpoint.At(fpAfterPublish)
 	return nil
 }

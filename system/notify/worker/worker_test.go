@@ -27,7 +27,7 @@ import (
 )
 
 var (
-	tiers  = []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}
+	delays = []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}
 	rowID  = uuid.MustParse("0190a0a0-0000-7000-8000-000000000001")
 	events = "0190a0a0-0000-7000-8000-0000000000e1"
 )
@@ -157,7 +157,7 @@ func (w *world) works(context.Context) error {
 	return nil
 }
 
-func (w *world) StampDLQ(context.Context, []delivery.Row) error { return w.step("stamp") }
+func (w *world) MarkDLQPublished(context.Context, []delivery.Row) error { return w.step("mark") }
 
 func (w *world) Publish(_ context.Context, msgs []amqp.Message) []error {
 	errs := make([]error, len(msgs))
@@ -259,11 +259,11 @@ func (w *world) worker() *Worker {
 	quick := retry.Backoff{First: time.Millisecond, Max: time.Second}
 	log := slog.New(slog.DiscardHandler)
 	retry := retry.Retrier{Backoff: quick, Log: log, Count: m}
-	ring := wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m}
+	wakeUps := wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m}
 	return New(Config{
-		Type: contract.TicketConfirmation, Tiers: tiers, SlowSends: 8, From: "shop@example.test",
-		Store: w, Works: w.works, Sender: w, Render: w.render, Messages: ring, Alerts: w,
-		Dead:  dlq.Publisher{Store: w, Messages: ring, Alerts: w, Retry: retry, Count: m},
+		Type: contract.TicketConfirmation, RetryDelays: delays, SlowSends: 8, From: "shop@example.test",
+		Store: w, Works: w.works, Sender: w, Render: w.render, Messages: wakeUps, Alerts: w,
+		Dead:  dlq.Publisher{Store: w, Messages: wakeUps, Alerts: w, Retry: retry, Count: m},
 		Retry: retry, Metrics: m, Log: log, Pause: quick, Limit: w.limit, Now: func() time.Time { return w.now },
 	})
 }
@@ -276,11 +276,11 @@ func newWorld(t *testing.T) *world {
 }
 
 const (
-	dlx     = "publish notify.dlx"
-	tier10s = "publish notify.retry.ticket.10s"
-	tier1m  = "publish notify.retry.ticket.1m"
-	tier5m  = "publish notify.retry.ticket.5m"
-	sending = "send stored mail"
+	dlx      = "publish notify.dlx"
+	retry10s = "publish notify.retry.ticket.10s"
+	retry1m  = "publish notify.retry.ticket.1m"
+	retry5m  = "publish notify.retry.ticket.5m"
+	sending  = "send stored mail"
 )
 
 func failure(stage mail.Stage) mail.Failure {
@@ -305,33 +305,33 @@ func TestOutcomes(t *testing.T) {
 			},
 			[]string{"claim", "send first bytes", "accepted", "ack"},
 		},
-		"transient goes to the tier that covers the wait": {
+		"transient goes to the retry queue that covers the wait": {
 			func(w *world) {
 				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, time.Minute)
 			},
-			[]string{"claim", "store mail", sending, "transient", tier1m, "ack"},
+			[]string{"claim", "store mail", sending, "transient", retry1m, "ack"},
 		},
-		"a wait beyond all tiers goes to the longest": {
+		"a wait beyond all retry delays goes to the longest": {
 			func(w *world) {
 				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, time.Hour)
 			},
-			[]string{"claim", "store mail", sending, "transient", tier5m, "ack"},
+			[]string{"claim", "store mail", sending, "transient", retry5m, "ack"},
 		},
-		"tries used up: dead letter, alert, stamp, ack (AC4)": {
+		"attempts used up: dead letter, alert, mark, ack (AC4)": {
 			func(w *world) {
 				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
-			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "stamp", "ack"},
+			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "mark", "ack"},
 		},
 		"permanent: dead at once, no retry (AC5)": {
 			func(w *world) {
 				w.sendErr = &mail.PermanentError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
-			[]string{"claim", "store mail", sending, "permanent", dlx, "alert mail-dead", "stamp", "ack"},
+			[]string{"claim", "store mail", sending, "permanent", dlx, "alert mail-dead", "mark", "ack"},
 		},
 		"ambiguous under at-most-once: UNKNOWN and an alert": {
 			func(w *world) {
@@ -345,7 +345,7 @@ func TestOutcomes(t *testing.T) {
 				w.sendErr = &mail.AmbiguousError{Failure: failure(mail.StageDot)}
 				w.settled = settledAs(delivery.Failed, 10*time.Second)
 			},
-			[]string{"claim", "store mail", sending, "ambiguous", tier10s, "ack"},
+			[]string{"claim", "store mail", sending, "ambiguous", retry10s, "ack"},
 		},
 		"an error of no known kind is ambiguous, not a refusal": {
 			func(w *world) {
@@ -359,7 +359,7 @@ func TestOutcomes(t *testing.T) {
 				w.sendErr = &mail.SenderRejectedError{Failure: failure(mail.StageAuth)}
 				w.settled = settledAs(delivery.Failed, 10*time.Second)
 			},
-			[]string{"claim", "store mail", sending, "transient, free", tier10s, "ack", "alert sender-rejected"},
+			[]string{"claim", "store mail", sending, "transient, free", retry10s, "ack", "alert sender-rejected"},
 		},
 
 		"the lease was over before the email was rendered": {
@@ -367,7 +367,7 @@ func TestOutcomes(t *testing.T) {
 				w.notHeld = true
 				w.claims = append(w.claims, delivery.Claim{Status: delivery.Sending, Wait: 30 * time.Second})
 			},
-			[]string{"claim", "store mail", "claim", tier1m, "ack"},
+			[]string{"claim", "store mail", "claim", retry1m, "ack"},
 		},
 		"a row that somebody deleted does not crash the worker (C-05)": {
 			func(w *world) { w.noRow = 1 },
@@ -382,14 +382,14 @@ func TestOutcomes(t *testing.T) {
 				w.claims[0].Row.Channel = contract.SMS
 				w.settled = settledAs(delivery.Dead, 0)
 			},
-			[]string{"claim", "permanent", dlx, "alert mail-dead", "stamp", "ack"},
+			[]string{"claim", "permanent", dlx, "alert mail-dead", "mark", "ack"},
 		},
 
 		"not due": {
 			func(w *world) {
 				w.claims = []delivery.Claim{{Status: delivery.Failed, Wait: 9 * time.Second, Attempts: 1}}
 			},
-			[]string{"claim", tier10s, "ack"},
+			[]string{"claim", retry10s, "ack"},
 		},
 		"scheduled for later: its message comes when it is due": {
 			func(w *world) { w.claims = []delivery.Claim{{Status: delivery.Pending}} },
@@ -411,19 +411,19 @@ func TestOutcomes(t *testing.T) {
 		},
 		"the database fails at every step": {
 			func(w *world) {
-				w.storeErr = map[string]int{"claim": 3, "store mail": 2, "transient": 4, "stamp": 2}
+				w.storeErr = map[string]int{"claim": 3, "store mail": 2, "transient": 4, "mark": 2}
 				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
-			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "stamp", "ack"},
+			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "mark", "ack"},
 		},
 		"a publish without a confirm is repeated before the ack": {
 			func(w *world) {
-				w.pubErr[tier10s] = 3
+				w.pubErr[retry10s] = 3
 				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, 10*time.Second)
 			},
-			[]string{"claim", "store mail", sending, "transient", tier10s, "ack"},
+			[]string{"claim", "store mail", sending, "transient", retry10s, "ack"},
 		},
 	}
 	for name, c := range cases {
@@ -548,11 +548,11 @@ func TestOnlyAnAnswerOpensAPausedLane(t *testing.T) {
 		"connection refused": {func(w *world, _ *Worker) {
 			w.sendErr = &mail.TransientError{Failure: down}
 			w.settled = settledAs(delivery.Failed, time.Second)
-		}, []string{"claim", "store mail", sending, "transient, free", tier10s, "ack", "alert mail-server-unavailable"}, false},
+		}, []string{"claim", "store mail", sending, "transient, free", retry10s, "ack", "alert mail-server-unavailable"}, false},
 		"reply lost": {func(w *world, _ *Worker) {
 			w.sendErr = &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: io.EOF}}
 			w.settled = settledAs(delivery.Failed, time.Second)
-		}, []string{"claim", "store mail", sending, "ambiguous", tier10s, "ack", "alert mail-server-unavailable"}, false},
+		}, []string{"claim", "store mail", sending, "ambiguous", retry10s, "ack", "alert mail-server-unavailable"}, false},
 		"not rendered": {func(w *world, worker *Worker) {
 			worker.cfg.Render = func(delivery.Row) ([]byte, error) { return nil, errors.New("no template") }
 			w.settled = settledAs(delivery.Cancelled, 0)
@@ -624,7 +624,7 @@ func TestSlowDomainIsPostponed(t *testing.T) {
 		w.now = w.now.Add(30 * time.Second)
 		w.settled = settledAs(delivery.Failed, 30*time.Second)
 		w.deliver(t.Context(), worker, body(t))
-		require.Equal(t, []string{"claim", "transient, free", tier1m, "ack"}, w.steps)
+		require.Equal(t, []string{"claim", "transient, free", retry1m, "ack"}, w.steps)
 		require.False(t, full("other.test"))
 		for range 3 {
 			worker.slow.remove("example.test")

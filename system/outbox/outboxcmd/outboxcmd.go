@@ -1,5 +1,4 @@
-// Package outboxcmd is the command "outbox" of the services that have one: what
-// waits, what is dead, and its revival. It holds no rule of its own.
+// Package outboxcmd is the command "outbox" of bookingd and notifyd: it lists events and revives dead ones.
 package outboxcmd
 
 import (
@@ -21,10 +20,8 @@ import (
 // Open returns a connection to the outbox's database, and what closes it.
 type Open func(ctx context.Context) (*pgxpool.Pool, func(), error)
 
-// limit of a list.
 const limit = 1000
 
-// New makes the command.
 func New(out io.Writer, open Open) *cobra.Command {
 	root := &cobra.Command{
 		Use: "outbox", Short: "Look at the outbox's events, and let dead ones be tried again", Args: cobra.NoArgs,
@@ -95,7 +92,7 @@ func show(out io.Writer, entries []outbox.Entry, asJSON bool) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	terminal.Row(w, "EVENT", "TYPE", "KEY", "WRITTEN", "STATE", "ERROR")
 	for _, e := range entries {
-		terminal.Row(w, e.EventID, e.Type, e.Key, stamp(e.CreatedAt), state(e), e.LastError)
+		terminal.Row(w, e.EventID, e.Type, e.Key, formatTime(e.CreatedAt), state(e), e.LastError)
 	}
 	fmt.Fprintf(w, "%d events\n", len(entries))
 	return w.Flush()
@@ -104,9 +101,9 @@ func show(out io.Writer, entries []outbox.Entry, asJSON bool) error {
 func state(e outbox.Entry) string {
 	switch {
 	case e.DeadAt != nil:
-		return fmt.Sprintf("dead after %d attempts, %s", e.Attempts, stamp(*e.DeadAt))
+		return fmt.Sprintf("dead after %d attempts, %s", e.Attempts, formatTime(*e.DeadAt))
 	case e.PublishedAt != nil:
-		return "published " + stamp(*e.PublishedAt)
+		return "published " + formatTime(*e.PublishedAt)
 	case e.Attempts > 0:
 		return fmt.Sprintf("waits, %d attempts failed", e.Attempts)
 	default:
@@ -114,4 +111,4 @@ func state(e outbox.Entry) string {
 	}
 }
 
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -22,7 +22,6 @@ import (
 // Open runs do with an operator.
 type Open func(cmd *cobra.Command, do func(context.Context, parked.Operator) error) error
 
-// New makes the command of a service.
 func New(service string, out io.Writer, open Open) *cobra.Command {
 	root := &cobra.Command{
 		Use: "parked", Short: "List, replay or discard the events that were put aside", Args: cobra.NoArgs,
@@ -110,7 +109,7 @@ func onHold(e parked.Event) string {
 	return "booking " + short(e.BookingID, 40)
 }
 
-// short returns the first line of a text that others wrote, at most so many characters.
+// short returns the first line of a text that others wrote, cut after `most` characters.
 func short(s string, most int) string {
 	s, _, _ = strings.Cut(s, "\n")
 	r := []rune(s)

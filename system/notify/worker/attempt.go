@@ -28,7 +28,6 @@ type result struct {
 	alert      alerts.Kind
 }
 
-// The outcomes.
 const (
 	accepted       = "accepted"
 	transient      = "transient"
@@ -38,9 +37,9 @@ const (
 	postponed      = "postponed" // no attempt was made
 )
 
-// try makes one attempt for a claimed row, records the outcome and acks. again
+// attempt makes one attempt for a claimed row, records the outcome and acks. again
 // means that the row was no longer this worker's.
-func (w *Worker) try(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
+func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
 	log := w.logOf(row)
 	res, err := w.send(ctx, d, row, &held, permit)
 	if errors.Is(err, delivery.ErrNotHeld) {
@@ -225,10 +224,10 @@ func classify(id string, err error) result {
 		return result{outcome: accepted, providerID: logging.Plain(id, 500), server: answers}
 	}
 	var (
-		laneErr *mail.SenderRejectedError
-		temp    *mail.TransientError
-		perm    *mail.PermanentError
-		amb     *mail.AmbiguousError
+		rejection *mail.SenderRejectedError
+		temp      *mail.TransientError
+		perm      *mail.PermanentError
+		amb       *mail.AmbiguousError
 	)
 	switch {
 	case errors.As(err, &amb):
@@ -237,11 +236,11 @@ func classify(id string, err error) result {
 			r.server = isUnavailable
 		}
 		return r
-	case errors.As(err, &laneErr):
+	case errors.As(err, &rejection):
 		r := resultOf(senderRejected, err)
 		r.server = rejectsSender
 		r.refusal.Free = true
-		r.refusal.RetryAfter = laneErr.RetryAfter
+		r.refusal.RetryAfter = rejection.RetryAfter
 		return r
 	case errors.As(err, &perm):
 		r := resultOf(permanent, err)
