@@ -12,7 +12,7 @@ var migrations embed.FS
 
 var schema = migrate.Schema{
 	Name: "outbox", Files: migrations, Dir: "migrations",
-	VersionTable: "outbox_goose_version", Lock: 0x6f7574626f78, // "outbox"
+	VersionTable: "outbox_goose_version", Lock: 0x6f7574626f786d, // "outboxm": a running relay holds "outbox"
 }
 
 // Migrate brings table outbox of the database at url up to date. Several

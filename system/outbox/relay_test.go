@@ -882,6 +882,17 @@ func TestStopDrains(t *testing.T) {
 	goleak.VerifyNone(t, before, goleak.IgnoreTopFunction("github.com/twmb/franz-go/pkg/kfake.(*clientConn).read"))
 }
 
+func TestMigrateDoesNotWaitForTheRelay(t *testing.T) {
+	t.Parallel()
+	url := servers.EmptyDatabase(t)
+	relay, err := pgx.Connect(t.Context(), url)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, relay.Close(context.Background())) }()
+	_, err = relay.Exec(t.Context(), `SELECT pg_advisory_lock($1)`, Config{}.withDefaults().LockID)
+	require.NoError(t, err)
+	require.NoError(t, Migrate(t.Context(), url))
+}
+
 func TestMigrateConcurrently(t *testing.T) {
 	t.Parallel()
 	url := servers.EmptyDatabase(t)
