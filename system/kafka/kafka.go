@@ -29,8 +29,9 @@ const (
 	// group waits for a dead one gets no answer until that one's session is over, 45 s
 	// at most, and no stop may wait for that.
 	leaveLimit = 5 * time.Second
-	// commitLimit limits one commit. The next one makes up for one that fails.
+	// commitLimit limits one commit. One that failed is repeated after commitAgain at the latest.
 	commitLimit = 5 * time.Second
+	commitAgain = time.Second
 	// pingLimit limits one ping at the start.
 	pingLimit = 5 * time.Second
 	// batch is how many records are handled together at most.
@@ -71,6 +72,8 @@ type Consumer struct {
 	ready  chan struct{}
 	// began is when the present batch was received, in Unix nanoseconds; 0: there is none.
 	began atomic.Int64
+	// uncommitted is set while the last commit has failed. Only Run uses it.
+	uncommitted bool
 
 	mu sync.Mutex
 	// committed are the partitions of a new topic that have an offset of this process; nil: the
@@ -189,8 +192,18 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 			c.readAnew(client)
 		}
 	}()
-	fetches := client.PollRecords(ctx, batch)
+	polling := ctx
+	if c.uncommitted {
+		var cancel context.CancelFunc
+		polling, cancel = context.WithTimeout(ctx, commitAgain)
+		defer cancel()
+	}
+	fetches := client.PollRecords(polling, batch)
 	if ctx.Err() != nil {
+		return true
+	}
+	if polling.Err() != nil && fetches.NumRecords() == 0 && errors.Is(fetches.Err0(), polling.Err()) {
+		c.commit(ctx, client, nil)
 		return true
 	}
 	failed := false
@@ -262,8 +275,10 @@ func (c *Consumer) skip(ctx context.Context, client *kgo.Client, big *kgo.ErrDec
 func (c *Consumer) commit(ctx context.Context, client *kgo.Client, records []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitLimit)
 	defer cancel()
-	if err := client.CommitRecords(ctx, records...); err != nil {
-		c.cfg.Log.Warn("offsets not committed, the events will be read again", "topic", c.cfg.Topic, "error", err)
+	// The client knows what it has returned, of the partitions that are still this member's.
+	err := client.CommitUncommittedOffsets(ctx)
+	if c.uncommitted = err != nil; err != nil {
+		c.cfg.Log.Warn("offsets not committed, retrying", "topic", c.cfg.Topic, "error", err)
 		return
 	}
 	c.mu.Lock()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -145,4 +147,35 @@ func TestOffsetsOfARecreatedTopicAreReplacedForAWhile(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, map[int32]kgo.Offset{0: want, 1: kgo.NewOffset().At(8)}, got["t"], "%s later", since)
 	}
+}
+
+// No further event comes, so no later commit includes the offset.
+func TestFailedCommitIsRepeated(t *testing.T) {
+	t.Parallel()
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "events"))
+	require.NoError(t, err)
+	defer broker.Close()
+	broker.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		topic, resp := req.(*kmsg.OffsetCommitRequest).Topics[0], req.ResponseKind().(*kmsg.OffsetCommitResponse)
+		resp.Topics = []kmsg.OffsetCommitResponseTopic{{
+			Topic: topic.Topic, TopicID: topic.TopicID,
+			Partitions: []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: kerr.UnknownServerError.Code}},
+		}}
+		return resp, nil, true
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.DefaultProduceTopic("events"))
+	require.NoError(t, err)
+	defer client.Close()
+	require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord("last")).FirstErr())
+	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
+	defer stop()
+	log := slog.New(slog.DiscardHandler)
+	require.NoError(t, NewConsumer(Config{
+		Brokers: broker.ListenAddrs(), Topic: "events", Group: "g", Member: "m", Log: log, Committed: stop,
+		Retry:   retry.Retrier{Backoff: retry.Default(), Log: log},
+		Handler: Handler{Handle: func(context.Context, []*kgo.Record) error { return nil }},
+	}).Run(ctx))
+	offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), "g")
+	require.NoError(t, err)
+	require.EqualValues(t, 1, offsets["events"][0].At)
 }
