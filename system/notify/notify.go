@@ -217,15 +217,15 @@ func (s *service) runPipeline(ctx context.Context) error {
 	}
 	if s.cfg.Sweeper == "on" {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })
-		unreadable, syncer := 0, s.syncer()
-		g.Go(func() error {
-			s.rounds(ctx, "dead-letter queue", s.cfg.DLQInterval, func(ctx context.Context) (err error) {
-				unreadable, err = syncer.Round(ctx, unreadable)
-				return err
-			})
-			return nil
-		})
 	}
+	unreadable, syncer := 0, s.syncer()
+	g.Go(func() error {
+		s.rounds(ctx, "dead-letter queue", s.cfg.DLQInterval, func(ctx context.Context) (err error) {
+			unreadable, err = syncer.Round(ctx, unreadable)
+			return err
+		})
+		return nil
+	})
 	if s.cfg.Reconciler == "on" {
 		g.Go(func() error { return s.reconcile(ctx) })
 	}
