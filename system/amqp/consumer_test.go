@@ -402,3 +402,9 @@ func TestStatesReportOnlyChanges(t *testing.T) {
 	s.set(StateConnected, nil)
 	require.Equal(t, []State{StateWaiting, StateWaiting, StateConnected}, l.all())
 }
+
+func TestErrorOfAMalformedURLHidesItsPassword(t *testing.T) {
+	_, err := newDialer(Config{URLs: []string{"amqp://user:hunter2%@127.0.0.1/"}})
+	require.Error(t, err)
+	require.NotContains(t, err.Error(), "hunter2")
+}

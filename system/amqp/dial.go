@@ -93,7 +93,8 @@ func newDialer(cfg Config) (*dialer, error) {
 	}
 	for i, u := range cfg.URLs {
 		if _, err := amqp091.ParseURI(u); err != nil {
-			return nil, fmt.Errorf("amqp: URL %d of %d: %w", i+1, len(cfg.URLs), err)
+			// The parser's error would quote the password.
+			return nil, fmt.Errorf("amqp: URL %d of %d is not amqp://USER:PASSWORD@HOST:PORT/VHOST; percent-encode special characters", i+1, len(cfg.URLs))
 		}
 	}
 	return &dialer{cfg: cfg, next: rand.IntN(len(cfg.URLs))}, nil

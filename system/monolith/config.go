@@ -45,7 +45,7 @@ type Config struct {
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"orders, health and metrics"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send; empty: only programs on this machine may call"`
-	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"url" doc:"each alert is posted there as JSON; empty means log and table only"`
+	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	Instance     string     `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, in Postgres, and for the mail server"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 }

@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -222,13 +223,13 @@ func (w *webhook) post(ctx context.Context, a Alert) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("request: %w", err)
+		return fmt.Errorf("request: %w", errors.Unwrap(err)) // without the URL, which is a secret
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Close = true // a POST fails on a kept connection that the server closes, and is not repeated
 	resp, err := w.client.Do(req)
 	if err != nil {
-		return fmt.Errorf("post: %w", err)
+		return fmt.Errorf("post to %s: %w", req.URL.Host, errors.Unwrap(err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {

@@ -134,6 +134,14 @@ func TestWebhookGetsEachAlertMasked(t *testing.T) {
 	r.hook.client.CloseIdleConnections()
 }
 
+func TestErrorOfTheWebhookHidesItsURL(t *testing.T) {
+	for _, url := range []string{"http://127.0.0.1:1/hooks/hunter2", "http://[/hooks/hunter2"} {
+		err := New(&table{}, slog.New(slog.DiscardHandler), counts{}, url).hook.post(t.Context(), dead)
+		require.Error(t, err)
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+}
+
 // A webhook that hangs holds nobody: what it misses is in the table.
 func TestRaiseNeverWaitsForTheWebhook(t *testing.T) {
 	tab := &table{rows: map[string]string{}}

@@ -94,7 +94,7 @@ type Config struct {
 	SweeperRate     float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
 	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows per round and cause at most"`
 
-	DLQInterval time.Duration `env:"DLQ_INTERVAL" envDefault:"1m" doc:"how often to check that the dead-letter queue has no more messages than there are dead emails (not with SWEEPER=off)"`
+	DLQInterval time.Duration `env:"DLQ_INTERVAL" envDefault:"1m" doc:"how often to check that the dead-letter queue has no more messages than there are dead emails"`
 
 	MailEventsTopic string `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"Kafka topic for the status of each booking's email; off: no events are published"`
 
@@ -110,7 +110,7 @@ type Config struct {
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
 	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"webhooks of the email provider, with RESEND_WEBHOOK_SECRET; the only address that the internet must reach"`
-	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"url" doc:"each alert is posted there as JSON; empty means log and table only"`
+	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 }
 
