@@ -28,7 +28,6 @@ type Architecture struct {
 	PerSecond []float64 `json:"per_second"`
 }
 
-// orderClients send orders at the same time.
 const orderClients = 32
 
 // shop is one architecture that runs.
@@ -39,8 +38,8 @@ type shop struct {
 	stop   func(context.Context) error
 }
 
-// architecturesPart sends the same orders through both architectures, one after the other.
-func (r *runner) architecturesPart(ctx context.Context) error {
+// architecturesSection sends the same orders through both architectures, one after the other.
+func (r *runner) architecturesSection(ctx context.Context) error {
 	var errs []error
 	for _, a := range []struct {
 		Architecture

@@ -184,7 +184,6 @@ func (b *baseline) throughRabbitMQ(ctx context.Context) error {
 	}
 }
 
-// bareDatabase makes a database with tables of its own.
 func (r *runner) bareDatabase(ctx context.Context, name, tables string) (*pgx.Conn, error) {
 	if err := r.stack.Postgres().CreateDatabase(ctx, name); err != nil {
 		return nil, err
@@ -199,7 +198,6 @@ func (r *runner) bareDatabase(ctx context.Context, name, tables string) (*pgx.Co
 	return conn, nil
 }
 
-// sendBare sends one email on a kept connection.
 func sendBare(client *gosmtp.Client, key string) error {
 	return client.SendMail("tickets@example.test", []string{"guest@customers.test"},
 		strings.NewReader("X-Dedupe-Key: "+key+"\r\nSubject: baseline\r\n\r\n"+baselineEmail))

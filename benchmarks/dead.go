@@ -11,8 +11,8 @@ import (
 	"mailproof/loadgen"
 )
 
-// deadPart sends tickets to a mail server that rejects every recipient with a temporary error.
-func (r *runner) deadPart(ctx context.Context) (err error) {
+// deadSection sends tickets to a mail server that rejects every recipient with a temporary error.
+func (r *runner) deadSection(ctx context.Context) (err error) {
 	tickets, err := drawTickets(r.cfg.Seed, "dead", r.size.tickets)
 	if err != nil {
 		return err

@@ -53,9 +53,9 @@ func markdown(r *Result, notes string) (string, error) {
 }
 
 // Missing says why a section has no figures.
-func (r *Result) Missing(part string) string {
-	for _, p := range r.Parts {
-		if p.Name == part && p.Error != "" {
+func (r *Result) Missing(section string) string {
+	for _, p := range r.Sections {
+		if p.Name == section && p.Error != "" {
 			return "Not measured: " + p.Error + "."
 		}
 	}

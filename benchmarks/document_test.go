@@ -35,7 +35,7 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "empty.md")
-	require.NoError(t, WriteDocument(&Result{Parts: []PartOutcome{{Name: "hops", Error: "no broker answered"}}}, out))
+	require.NoError(t, WriteDocument(&Result{Sections: []SectionOutcome{{Name: "hops", Error: "no broker answered"}}}, out))
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "Not measured: no broker answered.")

@@ -13,8 +13,8 @@ import (
 // campaignDomain is that of all recipients of marketing emails.
 const campaignDomain = "@campaign.test"
 
-// ticketBound limits the wait for tickets behind a flood. In the layout with one
-// queue they wait for the whole flood, of which 250 emails per second is a slow drain.
+// ticketBound limits the wait for tickets behind a flood. With one queue they wait for the
+// whole flood, at 250 emails per second on a slow machine.
 func ticketBound(flood int) time.Duration {
 	return 30*time.Second + time.Duration(flood/250)*time.Second
 }

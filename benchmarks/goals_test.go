@@ -22,7 +22,7 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 	}
 }
 
-func TestGoalsAreJudgedByTheFigures(t *testing.T) {
+func TestGoalsAreEvaluatedByTheFigures(t *testing.T) {
 	t.Parallel()
 	for _, g := range resultOf(30, 20, 1000, 1.25).Goals() {
 		require.True(t, g.Met, g)

@@ -23,8 +23,8 @@ const (
 	answer = "answer"
 )
 
-// hopsPart measures baseline and idle system in turn, then the system behind a flood.
-func (r *runner) hopsPart(ctx context.Context) error {
+// hopsSection measures baseline and idle system in turn, then the system behind a flood.
+func (r *runner) hopsSection(ctx context.Context) error {
 	out := &Hops{Idle: HopTimes{}, Baseline: HopTimes{}, Flooded: HopTimes{}, Flood: r.size.flood}
 	r.result.Hops = out
 	for i := range r.size.hopRepeats {
@@ -55,9 +55,8 @@ func (r *runner) hopsPart(ctx context.Context) error {
 	return nil
 }
 
-// measureHops sends tickets through a system of its own, behind a flood of marketing
-// emails if there is one, and reads their way from the evidence. It returns the
-// marketing emails per second meanwhile.
+// measureHops sends tickets through a new system, behind flood marketing emails, and reads
+// their hops from the evidence. It returns the marketing emails per second meanwhile.
 func (r *runner) measureHops(ctx context.Context, tickets schedule, flood int, into HopTimes) (rate float64, err error) {
 	s, err := r.start(ctx, systemConfig{name: "hops"})
 	if err != nil {
@@ -113,7 +112,6 @@ func (s *system) awaitSent(ctx context.Context, run *ticketRun) error {
 	})
 }
 
-// add appends one repeat.
 func (h HopTimes) add(repeat map[string]Samples) {
 	for name, s := range repeat {
 		h[name] = append(h[name], s)

@@ -27,9 +27,9 @@ type layout struct {
 // noRateLimit lets marketing emails go as fast as the system can send them.
 func noRateLimit() map[string]string { return map[string]string{"NOTIFYD_MARKETING_RATE": "0"} }
 
-// latencyPart measures tickets behind a flood, layout by layout: first with an email
-// server that replies immediately, then with one that takes time for each email.
-func (r *runner) latencyPart(ctx context.Context) error {
+// latencySection measures tickets behind a flood, layout by layout. The mail server first replies
+// immediately, then takes time for each email.
+func (r *runner) latencySection(ctx context.Context) error {
 	n := r.size.repeats
 	quick := r.compare(ctx, 0, r.size.flood, []layout{
 		{name: shippedLayout, repeats: n},

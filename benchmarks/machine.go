@@ -36,7 +36,6 @@ type Machine struct {
 // Busy reports whether other programs used more than a tenth of the cores.
 func (m Machine) Busy() bool { return m.BusyPercent > 10 }
 
-// MemoryGiB is the size of the memory.
 func (m Machine) MemoryGiB() float64 { return float64(m.MemoryBytes) / (1 << 30) }
 
 func inspectMachine(ctx context.Context) (Machine, error) {

@@ -14,8 +14,8 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-// marketingPart measures the work of each server alone, then whole campaigns.
-func (r *runner) marketingPart(ctx context.Context) error {
+// marketingSection measures the work of each server alone, then whole campaigns.
+func (r *runner) marketingSection(ctx context.Context) error {
 	out := &Marketing{}
 	r.result.Marketing = out
 	for _, measure := range []func(context.Context, int) (Work, error){r.barePostgres, r.bareRabbitMQ, r.bareSMTP} {
@@ -56,7 +56,7 @@ func (r *runner) measureCampaign(ctx context.Context) (_ Work, err error) {
 		if err := s.campaign(ctx, r.size.flood); err != nil {
 			return err
 		}
-		return await(ctx, pollEvery, r.size.partBound, func() (bool, error) { return s.server.Totals().Stored >= int64(r.size.flood), nil })
+		return await(ctx, pollEvery, r.size.sectionBound, func() (bool, error) { return s.server.Totals().Stored >= int64(r.size.flood), nil })
 	})
 }
 
@@ -163,7 +163,6 @@ func (r *runner) bareSMTP(ctx context.Context, n int) (_ Work, err error) {
 	})
 }
 
-// PerSecond is the number of emails per second.
 func (w Work) PerSecond() float64 { return float64(w.Emails) / w.Seconds }
 
 // Rate is the number of emails per second of a campaign.

@@ -13,9 +13,9 @@ import (
 // queueTime limits the measurement of a full queue.
 const queueTime = 3 * time.Second
 
-// queuesPart measures the throughput of one queue for each pair of settings, with
+// queuesSection measures the throughput of one queue for each pair of settings, with
 // bare consumers and with the system's workers.
-func (r *runner) queuesPart(ctx context.Context) (err error) {
+func (r *runner) queuesSection(ctx context.Context) (err error) {
 	q, err := r.bareQueue(ctx, r.name("bare"))
 	if err != nil {
 		return err

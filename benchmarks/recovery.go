@@ -12,8 +12,8 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// recoveryPart reads the evidence of earlier chaos runs.
-func (r *runner) recoveryPart(context.Context) error {
+// recoverySection reads the evidence of earlier chaos runs.
+func (r *runner) recoverySection(context.Context) error {
 	var errs []error
 	for _, dir := range r.cfg.From {
 		files, err := filepath.Glob(filepath.Join(dir, "*", evidence.FileName))
@@ -55,7 +55,7 @@ func recoveryOf(h *evidence.History) []RecoveryGap {
 	for _, f := range faults {
 		during := longest(gaps, func(g gap) bool { return g.to >= f.Start && g.from <= max(f.Start, f.End) })
 		out = append(out, RecoveryGap{
-			Variant: h.Meta.Scenario + "/" + h.Meta.Policy, Fault: f.Name, Strikes: f.Count, Delivered: delivered,
+			Variant: h.Meta.Scenario + "/" + h.Meta.Policy, Fault: f.Name, Injections: f.Count, Delivered: delivered,
 			BaselineMillis: baseline, FaultMillis: during,
 		})
 	}

@@ -39,7 +39,7 @@ func TestRecoveryGap(t *testing.T) {
 	})
 	require.Empty(t, h.Problems)
 	require.Equal(t, []RecoveryGap{{
-		Variant: "kill-mid-send/at-least-once", Fault: "kill", Strikes: 3, BaselineMillis: 30, FaultMillis: 3000, Delivered: 4,
+		Variant: "kill-mid-send/at-least-once", Fault: "kill", Injections: 3, BaselineMillis: 30, FaultMillis: 3000, Delivered: 4,
 	}}, recoveryOf(h))
 }
 

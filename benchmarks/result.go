@@ -13,11 +13,11 @@ import (
 )
 
 // Result is everything that one run measured: the only source of the document. A
-// part that did not run leaves its field empty.
+// section that did not run leaves its field empty.
 type Result struct {
-	Run     RunInfo       `json:"run"`
-	Machine Machine       `json:"machine"`
-	Parts   []PartOutcome `json:"parts"`
+	Run      RunInfo          `json:"run"`
+	Machine  Machine          `json:"machine"`
+	Sections []SectionOutcome `json:"parts"`
 
 	Hops      *Hops         `json:"hops,omitempty"`
 	Latency   []Comparison  `json:"latency,omitempty"`
@@ -29,7 +29,6 @@ type Result struct {
 	Architectures []Architecture `json:"architectures,omitempty"`
 }
 
-// RunInfo says how the run was made.
 type RunInfo struct {
 	Began    time.Time      `json:"began"`
 	Seconds  float64        `json:"seconds"`
@@ -41,11 +40,10 @@ type RunInfo struct {
 	Versions infra.Versions `json:"versions"`
 }
 
-// PartOutcome is what became of one part.
-type PartOutcome struct {
+type SectionOutcome struct {
 	Name    string  `json:"name"`
 	Seconds float64 `json:"seconds"`
-	Load    float64 `json:"load"` // the machine's load average when the part began
+	Load    float64 `json:"load"` // the machine's load average when the section began
 	// Error that ended it; what it had measured until then is kept.
 	Error string `json:"error,omitempty"`
 }
@@ -127,7 +125,7 @@ type Dead struct {
 type RecoveryGap struct {
 	Variant        string  `json:"variant"` // scenario/policy
 	Fault          string  `json:"fault"`
-	Strikes        int     `json:"strikes"`
+	Injections     int     `json:"strikes"`
 	Delivered      int     `json:"delivered"`
 	BaselineMillis float64 `json:"baseline_ms"` // before any fault
 	FaultMillis    float64 `json:"fault_ms"`
@@ -147,7 +145,6 @@ func (r *Result) Save(path string) error {
 	return writeFile(path, append(body, '\n'))
 }
 
-// Read reads a result that Save wrote.
 func Read(path string) (*Result, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -12,15 +12,13 @@ import (
 	"mailproof/harness/infra"
 )
 
-// Config of a run.
 type Config struct {
 	// Out is the document's path. The JSON is written beside it.
 	Out string
 	// Logs receives the logs of all processes.
 	Logs string
-	// Only names the parts to run; empty means all.
-	Only []string
-	// Quick measures less of everything.
+	// Only names the sections to run; empty means all.
+	Only  []string
 	Quick bool
 	Seed  uint64
 	// From are folders of chaos runs whose evidence shows recovery.
@@ -44,8 +42,8 @@ type size struct {
 	prefetch, consumers []int
 	queued              int // messages in the queue that bare consumers empty
 	queuedEmails        int // emails in the queue that the system empties
-	// partBound limits the time of one part, runBound that of all.
-	partBound, runBound time.Duration
+	// sectionBound limits the time of one section, runBound that of all.
+	sectionBound, runBound time.Duration
 }
 
 var (
@@ -53,17 +51,16 @@ var (
 		hopRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50, 100}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		partBound: 8 * time.Minute, runBound: 15 * time.Minute,
+		sectionBound: 8 * time.Minute, runBound: 15 * time.Minute,
 	}
 	quickSize = size{
 		hopRepeats: 2, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
 		prefetch:   []int{1, 100}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
-		partBound: 150 * time.Second, runBound: 4 * time.Minute,
+		sectionBound: 150 * time.Second, runBound: 4 * time.Minute,
 	}
 )
 
-// runner is one run.
 type runner struct {
 	cfg     Config
 	size    size
@@ -72,45 +69,45 @@ type runner struct {
 	result  *Result
 }
 
-type part struct {
+type section struct {
 	name    string
 	measure func(*runner, context.Context) error
 }
 
-// recovery is the part that reads saved evidence and needs no infrastructure.
+// recovery is the section that reads saved evidence and needs no infrastructure.
 const recovery = "recovery"
 
-// parts in the order in which they run.
-var parts = []part{
-	{"hops", (*runner).hopsPart},
-	{"dead", (*runner).deadPart},
-	{recovery, (*runner).recoveryPart},
-	{"latency", (*runner).latencyPart},
-	{"marketing", (*runner).marketingPart},
-	{"queues", (*runner).queuesPart},
-	{"architectures", (*runner).architecturesPart},
+// sections in the order in which they run.
+var sections = []section{
+	{"hops", (*runner).hopsSection},
+	{"dead", (*runner).deadSection},
+	{recovery, (*runner).recoverySection},
+	{"latency", (*runner).latencySection},
+	{"marketing", (*runner).marketingSection},
+	{"queues", (*runner).queuesSection},
+	{"architectures", (*runner).architecturesSection},
 }
 
-// Parts lists the names that Config.Only knows.
-func Parts() []string {
+// Sections lists the names that Config.Only knows.
+func Sections() []string {
 	var names []string
-	for _, p := range parts {
+	for _, p := range sections {
 		names = append(names, p.name)
 	}
 	return names
 }
 
-// Knows returns an error that names the first unknown part.
+// Knows returns an error that names the first unknown section.
 func Knows(only []string) error {
 	for _, name := range only {
-		if !slices.Contains(Parts(), name) {
-			return fmt.Errorf("unknown part %q, choose from %s", name, strings.Join(Parts(), ", "))
+		if !slices.Contains(Sections(), name) {
+			return fmt.Errorf("unknown section %q, choose from %s", name, strings.Join(Sections(), ", "))
 		}
 	}
 	return nil
 }
 
-// Run measures and writes the document after each part. The error says which parts
+// Run measures and writes the document after each section. The error says which sections
 // failed.
 func Run(ctx context.Context, cfg Config) (err error) {
 	if err := Knows(cfg.Only); err != nil {
@@ -136,19 +133,19 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		}
 		defer func() { err = errors.Join(err, r.stopInfra(ctx)) }()
 	}
-	return r.run(ctx, slices.DeleteFunc(slices.Clone(parts), func(p part) bool {
+	return r.run(ctx, slices.DeleteFunc(slices.Clone(sections), func(p section) bool {
 		return len(cfg.Only) > 0 && !slices.Contains(cfg.Only, p.name)
 	}))
 }
 
-func (r *runner) run(ctx context.Context, chosen []part) error {
+func (r *runner) run(ctx context.Context, chosen []section) error {
 	began := time.Now()
 	bounded, cancel := context.WithTimeoutCause(ctx, r.size.runBound, fmt.Errorf("the run took longer than %s", r.size.runBound))
 	defer cancel()
 	var failed []error
 	for _, p := range chosen {
-		outcome := r.runPart(bounded, p)
-		r.result.Parts = append(r.result.Parts, outcome)
+		outcome := r.runSection(bounded, p)
+		r.result.Sections = append(r.result.Sections, outcome)
 		r.result.Run.Seconds = time.Since(began).Seconds()
 		if err := r.write(); err != nil {
 			return err
@@ -167,17 +164,17 @@ func (r *runner) run(ctx context.Context, chosen []part) error {
 	return nil
 }
 
-func (r *runner) runPart(ctx context.Context, p part) PartOutcome {
-	outcome := PartOutcome{Name: p.name, Load: loadAverage()}
+func (r *runner) runSection(ctx context.Context, p section) SectionOutcome {
+	outcome := SectionOutcome{Name: p.name, Load: loadAverage()}
 	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, r.size.partBound, fmt.Errorf("not done within %s", r.size.partBound))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.size.sectionBound, fmt.Errorf("not done within %s", r.size.sectionBound))
 	defer cancel()
 	err := context.Cause(ctx)
 	if err == nil {
 		err = p.measure(r, ctx)
 	}
 	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx) // what the end of the time broke off says less
+		err = context.Cause(ctx) // the timeout says more than the error that it caused
 	}
 	outcome.Seconds = time.Since(began).Seconds()
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// runParts runs parts that need no infrastructure and returns what was saved.
-func runParts(t *testing.T, ctx context.Context, size size, parts ...part) (*Result, error) {
+// runSections runs sections that need no infrastructure and returns what was saved.
+func runSections(t *testing.T, ctx context.Context, size size, sections ...section) (*Result, error) {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "doc.md")
 	r := &runner{cfg: Config{Out: out, Say: func(string) {}}, size: size, result: &Result{}}
-	err := r.run(ctx, parts)
+	err := r.run(ctx, sections)
 	require.FileExists(t, out)
 	saved, readErr := Read(filepath.Join(filepath.Dir(out), "doc.json"))
 	require.NoError(t, readErr)
@@ -29,18 +29,18 @@ func succeed(r *runner, _ context.Context) error {
 
 func hang(_ *runner, ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
-func TestFailedPartLosesNothing(t *testing.T) {
+func TestFailedSectionLosesNothing(t *testing.T) {
 	t.Parallel()
-	saved, err := runParts(t, t.Context(), size{partBound: 50 * time.Millisecond, runBound: time.Minute},
-		part{"error", func(*runner, context.Context) error { return errors.New("no broker answered") }},
-		part{"hang", hang},
-		part{"good", succeed},
+	saved, err := runSections(t, t.Context(), size{sectionBound: 50 * time.Millisecond, runBound: time.Minute},
+		section{"error", func(*runner, context.Context) error { return errors.New("no broker answered") }},
+		section{"hang", hang},
+		section{"good", succeed},
 	)
 	require.ErrorContains(t, err, "no broker answered")
-	require.Len(t, saved.Parts, 3)
-	require.Equal(t, "no broker answered", saved.Parts[0].Error)
-	require.Contains(t, saved.Parts[1].Error, "not done within")
-	require.Empty(t, saved.Parts[2].Error)
+	require.Len(t, saved.Sections, 3)
+	require.Equal(t, "no broker answered", saved.Sections[0].Error)
+	require.Contains(t, saved.Sections[1].Error, "not done within")
+	require.Empty(t, saved.Sections[2].Error)
 	require.Equal(t, 7, saved.Dead.Emails)
 }
 
@@ -48,20 +48,20 @@ func TestInterruptKeepsWhatWasMeasured(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	cause := errors.New("interrupted by the user")
-	saved, err := runParts(t, ctx, size{partBound: time.Minute, runBound: time.Minute},
-		part{"good", succeed},
-		part{"cut", func(r *runner, ctx context.Context) error { interrupt(cause); return hang(r, ctx) }},
-		part{"next", func(*runner, context.Context) error { t.Error("started after the interrupt"); return nil }},
+	saved, err := runSections(t, ctx, size{sectionBound: time.Minute, runBound: time.Minute},
+		section{"good", succeed},
+		section{"cut", func(r *runner, ctx context.Context) error { interrupt(cause); return hang(r, ctx) }},
+		section{"next", func(*runner, context.Context) error { t.Error("started after the interrupt"); return nil }},
 	)
 	require.ErrorIs(t, err, cause)
-	require.Len(t, saved.Parts, 2)
-	require.Equal(t, cause.Error(), saved.Parts[1].Error)
+	require.Len(t, saved.Sections, 2)
+	require.Equal(t, cause.Error(), saved.Sections[1].Error)
 	require.Equal(t, 7, saved.Dead.Emails)
 }
 
 func TestRunIsBounded(t *testing.T) {
 	t.Parallel()
-	saved, err := runParts(t, t.Context(), size{partBound: time.Minute, runBound: -time.Second}, part{"late", succeed})
+	saved, err := runSections(t, t.Context(), size{sectionBound: time.Minute, runBound: -time.Second}, section{"late", succeed})
 	require.ErrorContains(t, err, "the run took longer")
 	require.Nil(t, saved.Dead)
 }

@@ -19,8 +19,7 @@ const (
 	ticketRate = 10
 	// warmUp tickets are sent before those that count: they open connections and
 	// fill caches.
-	warmUp = 10
-	// requestTimeout limits one request of a client.
+	warmUp         = 10
 	requestTimeout = 10 * time.Second
 )
 
@@ -101,7 +100,6 @@ func (s *system) latencies(ctx context.Context, run *ticketRun, bound time.Durat
 	return out, err
 }
 
-// send books, confirms and awaits n tickets.
 func (r *runner) send(ctx context.Context, s *system, purpose string, n int) (Samples, error) {
 	tickets, err := drawTickets(r.cfg.Seed, purpose, n)
 	if err != nil {

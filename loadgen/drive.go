@@ -8,9 +8,7 @@ import (
 	"time"
 )
 
-// DefaultInFlight is how many operations a [Driver] has open at most. It stands
-// for the file descriptors and memory that a generator has; a schedule that
-// needs more is not made, and that is said.
+// DefaultInFlight limits the open operations of a [Driver], and so its file descriptors and memory.
 const DefaultInFlight = 512
 
 // Driver makes arrivals at their intended times. Several schedules may be driven
@@ -18,9 +16,8 @@ const DefaultInFlight = 512
 type Driver struct {
 	// Clock gives monotonic nanoseconds, the time base of intended times.
 	Clock func() int64
-	// InFlight bounds the operations in progress at once; 0 means
-	// [DefaultInFlight]. An arrival that finds them all busy is not made: to wait
-	// for a free one would hide the very stall that the latency should show.
+	// InFlight limits the operations in progress; 0 means [DefaultInFlight]. An arrival above the
+	// limit is skipped and counted, because waiting would hide the system's stall.
 	InFlight int
 
 	once    sync.Once
@@ -40,8 +37,8 @@ func Drive[T any](ctx context.Context, d *Driver, start int64, plan []Arrival[T]
 	DriveUntil(ctx, d, start, plan, nil, do)
 }
 
-// DriveUntil is [Drive] with an end that the plan does not know: once enough is
-// closed, the rest of the plan is taken back, which is no shortfall.
+// DriveUntil is [Drive], but stops when enough is closed. The remaining arrivals do not count
+// as a shortfall.
 func DriveUntil[T any](ctx context.Context, d *Driver, start int64, plan []Arrival[T], enough <-chan struct{}, do func(ctx context.Context, op T, intended int64)) {
 	slots := d.places()
 	d.planned.Add(int64(len(plan)))
@@ -103,7 +100,6 @@ type Tally struct {
 	WorstLag time.Duration
 }
 
-// Tally of the driver so far.
 func (d *Driver) Tally() Tally {
 	d.places()
 	return Tally{

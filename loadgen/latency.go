@@ -38,13 +38,11 @@ func (l *Latency) Quantile(q float64) time.Duration {
 	return l.all[min(max(int(math.Ceil(q*float64(n))), 1), n)-1]
 }
 
-// Summary of a distribution.
 type Summary struct {
 	N, Undelivered     int
 	P50, P95, P99, Max time.Duration // Never where it is infinite
 }
 
-// Summary of the samples so far.
 func (l *Latency) Summary() Summary {
 	s := Summary{N: l.N(), P50: l.Quantile(0.50), P95: l.Quantile(0.95), P99: l.Quantile(0.99), Max: l.Quantile(1)}
 	for _, d := range l.all {

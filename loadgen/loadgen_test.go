@@ -155,7 +155,7 @@ func TestALoadThatIsCutShortSaysSo(t *testing.T) {
 	})
 }
 
-func TestLagOfTheGeneratorIsTold(t *testing.T) {
+func TestLagOfTheGeneratorIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &loadgen.Driver{Clock: bubbleClock()}
 		start := d.Clock()

@@ -106,7 +106,7 @@ func applicationJUnit(a Application) ([]byte, error) {
 	suite := junitSuite{Name: a.File, junitCounts: junitCounts{Time: junitTime(a.Seconds)}}
 	for _, f := range a.Faults {
 		suite.add(junitCase{Name: f.Name, Class: "mailproof.test", Time: junitTime(f.Seconds)}, f.Verdict, &junitFault{
-			Message: visible.Text(fmt.Sprintf("%s: %s", f.Verdict, f.Said())), Text: visible.Text(f.story()),
+			Message: visible.Text(fmt.Sprintf("%s: %s", f.Verdict, f.Said())), Text: visible.Text(f.details()),
 		})
 	}
 	all := junitSuites{Name: "mailproof test", junitCounts: junitCounts{Time: junitTime(a.Seconds)}}
@@ -123,7 +123,7 @@ func (f ApplicationFault) Said() string {
 		f.Arrived, f.Expected, f.Lost, f.Late, f.Unavoidable, f.Avoidable)
 }
 
-func (f ApplicationFault) story() string {
+func (f ApplicationFault) details() string {
 	var b strings.Builder
 	for _, line := range f.Advice {
 		fmt.Fprintln(&b, line)

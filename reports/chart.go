@@ -9,17 +9,17 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// The chart's geometry, in the units of its view box, which is 960 wide. Below
-// the axis each fault has a lane.
+// The chart's geometry, in the units of its view box, which is 960 wide. Each fault has a row
+// below the axis.
 const (
 	plotLeft   = 58.0
 	plotRight  = 948.0
 	plotBottom = 236.0
-	firstLane  = 264.0
-	laneHeight = 18.0
-	// lossLane is where emails without a copy are drawn: their latency is
+	firstRow   = 264.0
+	rowHeight  = 18.0
+	// lossRow is where emails without a copy are drawn: their latency is
 	// infinite.
-	lossLane = 40.0
+	lossRow = 40.0
 	// labelWidth is about what a phase's name needs.
 	labelWidth = 52.0
 )
@@ -27,20 +27,20 @@ const (
 // chart is the latency of every email over the time of its confirmation, drawn
 // as inline SVG by the page.
 type chart struct {
-	Drawn      bool // false where there is nothing to draw
-	Height     float64
-	Delivered  string // path of dots: one copy
-	Doubled    string // more than one copy
-	Missing    string // crosses in the top lane: no copy
-	Bands      []band // faults in place
-	Phases     []tick
-	X, Y       []tick
-	Kills      []float64 // x of each process that was killed
-	Histogram  []bar
-	HistX      []tick
-	Alt        string // what a reader who cannot see it is told
-	HasMissing bool
-	HasDoubled bool
+	Drawn         bool // false where there is nothing to draw
+	Height        float64
+	Delivered     string // path of dots: one copy
+	Duplicated    string // more than one copy
+	Missing       string // crosses in the top lane: no copy
+	Bands         []band // faults in place
+	Phases        []tick
+	X, Y          []tick
+	Kills         []float64 // x of each process that was killed
+	Histogram     []bar
+	HistX         []tick
+	Alt           string // for screen readers
+	HasMissing    bool
+	HasDuplicated bool
 }
 
 type band struct {
@@ -73,7 +73,7 @@ func drawChart(h *evidence.History, all []mailLife) chart {
 	lo, hi := yRange(all)
 	y := func(ms float64) float64 {
 		share := (math.Log10(max(ms, lo)) - math.Log10(lo)) / (math.Log10(hi) - math.Log10(lo))
-		return plotBottom - (plotBottom-lossLane-18)*min(1, share)
+		return plotBottom - (plotBottom-lossRow-18)*min(1, share)
 	}
 	c := chart{Drawn: true, X: timeTicks(end-start, x, start), Y: latencyTicks(lo, hi, y)}
 	c.drawMails(all, x, y)
@@ -106,33 +106,33 @@ func (c *chart) drawMails(all []mailLife, x func(int64) float64, y func(float64)
 		px := x(m.intended)
 		switch {
 		case m.copies == 0:
-			fmt.Fprintf(&none, "M%.1f %.1fl5 5m0-5l-5 5", px-2.5, lossLane-2.5)
+			fmt.Fprintf(&none, "M%.1f %.1fl5 5m0-5l-5 5", px-2.5, lossRow-2.5)
 			c.HasMissing = true
 		case m.copies > 1:
 			fmt.Fprintf(&more, "M%.1f %.1fh0", px, y(m.latency()))
-			c.HasDoubled = true
+			c.HasDuplicated = true
 		default:
 			fmt.Fprintf(&one, "M%.1f %.1fh0", px, y(m.latency()))
 		}
 	}
-	c.Delivered, c.Doubled, c.Missing = one.String(), more.String(), none.String()
+	c.Delivered, c.Duplicated, c.Missing = one.String(), more.String(), none.String()
 }
 
 func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
-	lane := firstLane
+	row := firstRow
 	for _, f := range h.Faults {
 		if f.Outcome == evidence.Skipped || f.Start == 0 {
 			continue
 		}
 		from, to := x(f.Start), x(max(f.Start, f.End))
-		b := band{Label: f.Name, X: round1(from), W: round1(max(2, to-from)), Y: lane, TextX: round1(to + 6)}
+		b := band{Label: f.Name, X: round1(from), W: round1(max(2, to-from)), Y: row, TextX: round1(to + 6)}
 		if to > plotRight-150 {
 			b.TextX, b.Left = round1(from+6), true
 		}
 		c.Bands = append(c.Bands, b)
-		lane += laneHeight
+		row += rowHeight
 	}
-	c.Height = lane + 4
+	c.Height = row + 4
 }
 
 // yRange is the decade-aligned range of the finite latencies.

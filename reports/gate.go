@@ -53,7 +53,6 @@ func (g Gate) Red() []Criterion {
 	return red
 }
 
-// Passed counts the criteria that passed.
 func (g Gate) Passed() int {
 	n := 0
 	for _, c := range g.Criteria {
@@ -123,7 +122,7 @@ func (c Criterion) Said() string {
 
 func markdownGate(b *strings.Builder, s Summary) {
 	g := s.Gate
-	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. Seed %d, %.0f s; %s.\n\n", g.Verdict, g.Passed(), len(g.Criteria), s.Seed, s.Seconds, Parts(s.Versions))
+	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. Seed %d, %.0f s; %s.\n\n", g.Verdict, g.Passed(), len(g.Criteria), s.Seed, s.Seconds, Infrastructure(s.Versions))
 	if g.Short {
 		fmt.Fprintf(b, "> **Note.** %s\n\n", ShortNote)
 	}

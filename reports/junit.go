@@ -45,8 +45,8 @@ type junitFault struct {
 	Text    string `xml:",chardata"`
 }
 
-// add puts a case into the suite. Only fail is a failure; invalid, unknown and
-// harness-error are errors, so that a dashboard keeps them apart.
+// add puts a case into the suite. Only fail is a failure. Invalid, undecided and harness-error
+// are errors, so that a dashboard keeps them apart.
 func (s *junitSuite) add(c junitCase, v verify.Verdict, detail *junitFault) {
 	switch v {
 	case verify.Pass:
@@ -64,7 +64,6 @@ func (s *junitSuite) add(c junitCase, v verify.Verdict, detail *junitFault) {
 	s.Cases = append(s.Cases, c)
 }
 
-// include adds a suite, and its counts.
 func (all *junitSuites) include(s junitSuite) {
 	all.Suites = append(all.Suites, s)
 	all.Tests += s.Tests
@@ -126,7 +125,6 @@ func junitDetail(sc Scenario) *junitFault {
 	return d
 }
 
-// gateSuite has one case per criterion.
 func gateSuite(g Gate) junitSuite {
 	suite := junitSuite{Name: "acceptance"}
 	seconds := 0.0

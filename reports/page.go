@@ -3,7 +3,6 @@ package reports
 import (
 	"bytes"
 	"embed"
-	"fmt"
 	"html/template"
 	"time"
 
@@ -17,10 +16,9 @@ var templates embed.FS
 // page is what the template sees.
 type page struct {
 	Summary
-	Headline string
-	Passed   int
-	Totals   Counts
-	When     string
+	Headline  string
+	Passed    int
+	Confirmed int
 }
 
 func htmlReport(s Summary) ([]byte, error) {
@@ -34,7 +32,6 @@ func htmlReport(s Summary) ([]byte, error) {
 		"more":     func(f []verify.Finding) int { return max(0, len(f)-maxFindings) },
 		"anchor":   func(s Scenario) string { return s.Name + "-" + s.Policy },
 		"add":      func(a, b float64) float64 { return a + b },
-		"percent":  func(part, of int) string { return percentOf(part, of) },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
@@ -44,12 +41,7 @@ func htmlReport(s Summary) ([]byte, error) {
 		if sc.Verdict == verify.Pass {
 			p.Passed++
 		}
-		p.Totals.Confirmed += sc.Counts.Confirmed
-		p.Totals.Delivered += sc.Counts.Delivered
-		p.Totals.Duplicates += sc.Counts.Duplicates
-		p.Totals.Lost += sc.Counts.Lost
-		p.Totals.Unknown += sc.Counts.Unknown
-		p.Totals.Dead += sc.Counts.Dead
+		p.Confirmed += sc.Counts.Confirmed
 	}
 	var b bytes.Buffer
 	if err := t.Execute(&b, p); err != nil {
@@ -77,11 +69,4 @@ func headline(s Summary) string {
 	default:
 		return "A guarantee was broken. The findings say which, and on which email."
 	}
-}
-
-func percentOf(part, of int) string {
-	if of == 0 {
-		return "–"
-	}
-	return fmt.Sprintf("%.1f %%", 100*float64(part)/float64(of))
 }

@@ -162,7 +162,7 @@ func TestPageShowsFindingsAndEscapesThem(t *testing.T) {
 	require.Contains(t, page, "Plain mail server, at-most-once")
 	require.NotContains(t, page, "http://", "the page needs nothing from elsewhere")
 	require.NotContains(t, page, "https://")
-	require.Contains(t, page, `class="doubled" d="M`)
+	require.Contains(t, page, `class="duplicated" d="M`)
 	require.Contains(t, page, `class="missing" d="M`)
 	require.NotContains(t, page, "ZgotmplZ", "nothing was evaluated unsafe and replaced")
 }
@@ -201,7 +201,7 @@ func TestFaultsOfOneFamilyAreOneWord(t *testing.T) {
 	require.Empty(t, faultWords(nil))
 }
 
-func TestTableHasARowPerCell(t *testing.T) {
+func TestTableHasARowPerVariant(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	Table(&b, red(), false, 0)
@@ -240,7 +240,7 @@ func TestTableFits(t *testing.T) {
 func TestChartDrawsEachMailOnce(t *testing.T) {
 	c := drawChart(sample(), mails(sample()))
 	require.Equal(t, 1, strings.Count(c.Delivered, "M"))
-	require.Equal(t, 1, strings.Count(c.Doubled, "M"))
+	require.Equal(t, 1, strings.Count(c.Duplicated, "M"))
 	require.Equal(t, 2, strings.Count(c.Missing, "l5 5"))
 	require.Len(t, c.Bands, 1)
 	require.Len(t, c.Kills, 1)

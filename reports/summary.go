@@ -31,8 +31,8 @@ type Summary struct {
 	Scenarios []Scenario `json:"scenarios"`
 }
 
-// Parts names the infrastructure of a run and their versions.
-func Parts(v infra.Versions) string {
+// Infrastructure names the servers of a run and their versions.
+func Infrastructure(v infra.Versions) string {
 	if v == (infra.Versions{}) {
 		return "no infrastructure was started"
 	}
@@ -75,7 +75,6 @@ type Scenario struct {
 // Chart is what the page draws; summary.json does not hold it.
 func (s Scenario) Chart() any { return s.chart }
 
-// FaultResult is one fault of a scenario.
 type FaultResult struct {
 	Name    string                `json:"name"`
 	Outcome evidence.FaultOutcome `json:"outcome"`
@@ -84,14 +83,12 @@ type FaultResult struct {
 	Reason  string                `json:"reason,omitempty"` // of a skip or a failure
 }
 
-// Counts of emails, by what became of them.
 type Counts = verify.Counts
 
 // Latency of all emails, as package verify counts it: an undelivered one is written
 // as -1.
 type Latency = verify.Latency
 
-// Checked is one invariant and how much it looked at.
 type Checked = verify.Checked
 
 // Measurement is a figure that the scenario took beside its verdict.

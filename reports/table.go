@@ -11,8 +11,7 @@ import (
 	"mailproof/harness/verify"
 )
 
-// plainWidth is what a page of a log shows without wrapping, the bound where the
-// output is no terminal.
+// plainWidth is the width of the output without a terminal. A CI log shows it without wrapping.
 const plainWidth = 100
 
 // Table writes the closing table: the figures of each variant, then its faults.
@@ -26,8 +25,7 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 	faultLines(w, s, width)
 }
 
-// figures is the widest of its forms that fits: with whole words, with short ones,
-// with these close together, and without the seconds.
+// figures returns the widest form of the table that fits.
 func figures(s Summary, colours bool, width int) string {
 	whole := table.Row{"scenario", "verdict", "must", "delivered", "duplicates", "lost", "unknown", "dead", "p95", "seconds"}
 	short := table.Row{"scenario", "verdict", "must", "deliv", "dup", "lost", "unkn", "dead", "p95", "s"}
@@ -103,8 +101,7 @@ func faultLines(w io.Writer, s Summary, width int) {
 	}
 }
 
-// lines puts words, commas between them, into lines of a width; a word is never
-// parted.
+// lines joins words with commas into lines of a width. It never splits a word.
 func lines(words []string, width int) []string {
 	var all []string
 	line := ""
@@ -125,20 +122,19 @@ func lines(words []string, width int) []string {
 	return append(all, line)
 }
 
-// faultWords name the faults and how often each took effect. Those whose names have a
-// first word in common, and then a place of their own ("crash worker.after-ack
-// kill"), are counted together; which of them has no witness is told elsewhere.
+// faultWords names the faults and how often each took effect. Faults with the same first word
+// ("crash worker.after-ack kill") are counted together.
 func faultWords(all []FaultResult) []string {
 	var order []string
-	struck, unseen := map[string]int{}, map[string]int{}
+	injections, unseen := map[string]int{}, map[string]int{}
 	for _, f := range all {
 		first, _, _ := strings.Cut(f.Name, " ")
-		if _, known := struck[first]; !known {
+		if _, known := injections[first]; !known {
 			order = append(order, first)
 		}
-		struck[first] += f.Count
+		injections[first] += f.Count
 		if f.Witness == "" {
-			struck[first] -= f.Count
+			injections[first] -= f.Count
 			unseen[first]++
 		}
 	}
@@ -146,11 +142,11 @@ func faultWords(all []FaultResult) []string {
 	for i, first := range order {
 		switch n := unseen[first]; {
 		case n == 0:
-			words[i] = fmt.Sprintf("%s ×%d", first, struck[first])
-		case struck[first] == 0 && n == 1:
+			words[i] = fmt.Sprintf("%s ×%d", first, injections[first])
+		case injections[first] == 0 && n == 1:
 			words[i] = first + " (no witness)"
 		default:
-			words[i] = fmt.Sprintf("%s ×%d (%d without a witness)", first, struck[first], n)
+			words[i] = fmt.Sprintf("%s ×%d (%d without a witness)", first, injections[first], n)
 		}
 	}
 	return words

@@ -75,8 +75,7 @@ func indented(v any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// whole replaces nil lists, which a reader of the JSON would have to tell from
-// empty ones.
+// whole replaces nil lists by empty ones, so that the JSON has no null.
 func whole(s Summary) Summary {
 	list := make([]Scenario, len(s.Scenarios))
 	for i, sc := range s.Scenarios {
@@ -98,7 +97,7 @@ func whole(s Summary) Summary {
 func markdownReport(s Summary) ([]byte, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# mailproof: %s\n\n", s.Verdict)
-	fmt.Fprintf(&b, "Seed %d, %.0f s, %s.\n", s.Seed, s.Seconds, Parts(s.Versions))
+	fmt.Fprintf(&b, "Seed %d, %.0f s, %s.\n", s.Seed, s.Seconds, Infrastructure(s.Versions))
 	if s.NotRun != "" {
 		fmt.Fprintf(&b, "No variant was run: %s\n", Markdown(oneLine(s.NotRun)))
 	}
@@ -142,7 +141,7 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 	}
 }
 
-// markup is what text of others could use to write links, HTML or another cell.
+// markup escapes what untrusted text could use to write links, HTML or another table cell.
 var markup = strings.NewReplacer("\n", " ", `\`, `\\`, "|", `\|`, "`", "\\`", "*", `\*`, "[", `\[`, "]", `\]`, "<", `\<`, ">", `\>`)
 
 // Markdown escapes a text for one line or table cell of Markdown.

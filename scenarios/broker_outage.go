@@ -19,25 +19,23 @@ const (
 	faultMajority  = "rabbitmq-majority-killed"
 	faultCampaigns = "campaigns-wait"
 
-	// The API takes throttleLimit requests within throttleWindow and asks who is
-	// one too many to come again after as long: longer than the first delay
-	// between attempts, so that a system which keeps to its own delays is seen.
+	// The API accepts throttleLimit requests per throttleWindow, and answers others with a
+	// Retry-After of one window. That is longer than the first retry delay, so a system that
+	// ignores Retry-After fails.
 	throttleLimit  = 150
 	throttleWindow = 3 * time.Second
 
-	// lastingMails are marketing without an end, submitted before the outage;
-	// staleMails are submitted while the broker is unavailable, and are worth sending
-	// for staleAfter: by the time it is back nobody wants them.
+	// lastingMails are submitted before the outage and never expire. staleMails are submitted
+	// during the outage and expire after staleAfter, before it ends.
 	lastingMails = 330
 	staleMails   = 300
 	staleAfter   = 6 * time.Second
-	// drainRate is marketing's token bucket, emails per second: far below what the
-	// API takes, so that tickets find room, and so low that the campaign lasts for
-	// a minute: a busy machine has that long for the tickets.
+	// drainRate is marketing's rate limit, in emails per second. It leaves most of the API's limit
+	// to tickets. The campaign lasts a minute, so a busy machine has that long for the tickets.
 	drainRate = 5
-	// backlogFloor tickets, and as many marketing emails, are to wait when the
-	// broker is back. The outage lasts until outageTickets do.
-	backlogFloor  = 200
+	// At least minBacklog tickets, and as many marketing emails, must wait after the outage. The
+	// outage lasts until outageTickets wait.
+	minBacklog    = 200
 	outageTickets = 200
 	// bookingRate is low, because a slow machine needs 90 s to start the nodes again. All
 	// tickets of that time must then be sent before half of the marketing.
@@ -76,14 +74,13 @@ func brokerOutage() Scenario {
 	s.System.Env = map[string]string{
 		"NOTIFYD_MARKETING_RATE":     fmt.Sprint(drainRate),
 		"NOTIFYD_MARKETING_PREFETCH": "10",
-		// As many as tickets have. Its bucket holds as many tokens at most, so that
-		// much marketing may leave at once.
+		// The same number as for tickets. It is also the burst of marketing's rate limit.
 		"NOTIFYD_MARKETING_PARALLEL": "4",
 	}
 	s.Faults = func(env *Env) []faults.Fault {
 		w := newWaiting(env)
 		all := []faults.Fault{faults.Throttle(env.Mail, throttleLimit, throttleWindow), w}
-		return append(all, env.inTurn(faults.MajorityKilled(env.cluster(), w.meanwhile))...)
+		return append(all, env.sequence(faults.MajorityKilled(env.cluster(), w.meanwhile))...)
 	}
 	return s
 }
@@ -179,8 +176,7 @@ func (w *waiting) Remove(context.Context) error {
 	return w.failed
 }
 
-// Witness wants the mail server to have seen emails of the lasting campaign: what the
-// system says of its campaigns is no evidence.
+// Witness counts the first campaign's emails at the mail server. The system's own count is no evidence.
 func (w *waiting) Witness(context.Context) (faults.Witness, error) {
 	seen := w.lasting.delivered()
 	if seen == 0 {
@@ -216,9 +212,8 @@ func (c *checking) backlog() (b backlog, ok bool) {
 	return backlogOf(c.History, c.Evidence, c.Faults[i]), true
 }
 
-// backlogOf takes the first delivery after the longest silence of the outage for
-// the moment from which the backlog drains: that the cluster was whole again is
-// known seconds later.
+// backlogOf returns what waited at the first delivery after the outage's longest silence. The
+// fault's own end is recorded seconds later.
 func backlogOf(h *evidence.History, e *verify.Evidence, outage evidence.Fault) backlog {
 	var b backlog
 	b.resumed = resumedAt(deliveries(h), outage)
@@ -258,7 +253,7 @@ func resumedAt(delivered []int64, f evidence.Fault) (at int64) {
 	return at
 }
 
-// deliveredAt is when the first copy of an email was kept; never is the end of time.
+// deliveredAt returns when the email was first stored, math.MaxInt64 if never.
 func deliveredAt(m *verify.Mail) int64 {
 	at := int64(math.MaxInt64)
 	for _, a := range m.Attempts {
@@ -303,15 +298,14 @@ func checkPiledUp(c *checking) {
 	c.measure("attempts of marketing emails answered 429", float64(throttled[1]), "", "")
 	c.measure("429 per email accepted", float64(throttled[0]+throttled[1])/float64(max(accepted, 1)), "", "")
 	switch {
-	case b.all < backlogFloor || len(b.marketing) < backlogFloor:
-		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets and %d marketing emails waited when the broker was available again, the minimum is %d", b.all, len(b.marketing), backlogFloor))
+	case b.all < minBacklog || len(b.marketing) < minBacklog:
+		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets and %d marketing emails waited when the broker was available again, the minimum is %d", b.all, len(b.marketing), minBacklog))
 	case throttled[0] == 0:
 		c.find(verify.Invalid, "", "no attempt of a ticket was answered 429")
 	}
 }
 
-// checkUrgentFirst is about order alone: whatever the machine's speed, no ticket
-// of the backlog waits behind the marketing that waited beside it.
+// checkUrgentFirst checks that the backlog's tickets are delivered before half of its marketing emails.
 func checkUrgentFirst(c *checking) {
 	b, ok := c.backlog()
 	if !ok {
@@ -354,16 +348,16 @@ func checkExpiredNotSent(c *checking) {
 		c.find(verify.Invalid, "", "the campaign of the outage was never acknowledged")
 		return
 	case c.Monotonic(asked.Campaign.ExpiresAt) >= b.resumed:
-		c.find(verify.Invalid, "", "the broker was back before the campaign's time was over")
+		c.find(verify.Invalid, "", "the broker was back before the campaign expired")
 		return
 	}
 	laid := 0
 	for _, key := range asked.Campaign.Keys {
 		switch m := c.Mails[key]; {
 		case m.Delivered():
-			c.find(verify.Fail, key, "it was delivered, and its time had been over before the broker was available again")
+			c.find(verify.Fail, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			c.find(verify.Fail, key, fmt.Sprintf("its time was over before the broker was available again, and its state is %q", m.State()))
+			c.find(verify.Fail, key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}

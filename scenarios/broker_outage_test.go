@@ -89,7 +89,7 @@ func (r *outageRun) history() *evidence.History {
 	return evidence.FromRecords(append(records, evidence.Record{T: 90 * sec, Kind: evidence.KindFinal, Final: final}))
 }
 
-func TestBrokerOutageIsJudged(t *testing.T) {
+func TestBrokerOutageIsEvaluated(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		edit    func(r *outageRun)
@@ -136,7 +136,7 @@ func TestBrokerOutageIsJudged(t *testing.T) {
 			edit: func(r *outageRun) { r.staleState = "pending" }, verdict: verify.Fail, found: "expired-not-sent", text: `its state is "pending"`,
 		},
 		"the outage was too short": {
-			edit: func(r *outageRun) { r.staleEnds = 25 * sec }, verdict: verify.Invalid, found: "expired-not-sent", text: "before the campaign's time was over",
+			edit: func(r *outageRun) { r.staleEnds = 25 * sec }, verdict: verify.Invalid, found: "expired-not-sent", text: "before the campaign expired",
 		},
 		"no outage": {
 			edit: func(r *outageRun) { r.faults[0].Witness = "" }, verdict: verify.Invalid, found: "faults-under-load", text: "holds nothing",

@@ -24,8 +24,8 @@ const (
 	// The emails of so many readers may be sent only after sendLater.
 	laterReaders = 100
 	sendLater    = 10 * time.Second
-	// campaignCall is how long one call's body takes to be written at least: longer
-	// than the gaps between the kills, so that each of the first calls is cut off.
+	// campaignCall is the shortest duration of one call. It is longer than the gaps between kills,
+	// so the first calls are cut off.
 	campaignCall = 6 * time.Second
 	// campaignKills are made while the campaign is taken in and sent.
 	campaignKills = 5
@@ -44,7 +44,7 @@ func campaignIntake() Scenario {
 		Checks:   append(everyEmail(), everyReader, "calls-are-cut-off"),
 		System:   fast(),
 		Load:     Load{Baseline: 20, Bookings: 520, PerSecond: 25},
-		// A reader who does not exist must meet the server that says so.
+		// The mail server must reject unknown readers until the end.
 		FaultsUntilSettled: true,
 		FaultNames:         []string{"refusals", "kill-at-random", faultTwoCallers},
 		Quiesce:            2 * time.Minute,
@@ -55,7 +55,7 @@ func campaignIntake() Scenario {
 	s.System.ServiceTime = 10 * time.Millisecond
 	// A worker that is killed after publishing a dead letter leaves a second one, until the
 	// service compares dead letters and rows.
-	s.System.LettersEvery = time.Second
+	s.System.DLQSyncEvery = time.Second
 	s.Faults = func(env *Env) []faults.Fault {
 		kills := faults.NewKillAtRandom(env.Process("notifyd-1"), drawGaps(env.Rand("kills"), campaignKills, 2*time.Second, 5*time.Second), new(sync.Mutex))
 		return []faults.Fault{env.refusals(readerResponses()), kills, newTwoCallers(env)}
@@ -147,7 +147,7 @@ func (*twoCallers) Name() string       { return faultTwoCallers }
 func (*twoCallers) Target() string     { return "campaign" }
 func (c *twoCallers) Available() error { return c.callers[0].available() }
 
-func (c *twoCallers) Progress() (struck, of int) {
+func (c *twoCallers) Progress() (made, of int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.got), len(c.callers)

@@ -62,8 +62,7 @@ func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
 	cancel, soon := Step{After: early(r, 3*time.Second), Do: Cancel}, early(r, time.Second)
 	switch r.IntN(10) {
 	case 0:
-		// By the time of the customer's own cancellation, an email is sent unless the one
-		// that came first is remembered.
+		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.
 		return true, []Step{{After: Duration(lateReply), Do: Cancel}}
 	case 1, 2:
 		return false, []Step{cancel, {After: soon, Do: Reopen}}

@@ -19,15 +19,15 @@ import (
 	"mailproof/harness/verify"
 )
 
-// What befalls a process at a crash point.
+// What happens to a process at a crash point.
 const (
 	actKill  = "kill"
 	actPause = "pause"
 )
 
-// crashes is the crash table, a scenario for each part of the pipeline. At each crash point
-// a few customers book, and the process that reaches the point is killed, or paused until its
-// lease is over and another process has taken over.
+// crashes returns the crash table, one scenario per section of the pipeline. At each crash
+// point a few customers book. The process that reaches it is killed, or paused until another
+// process has taken over.
 func crashes(d Draw) []Scenario {
 	groups := []struct {
 		name, title string
@@ -48,8 +48,8 @@ func crashes(d Draw) []Scenario {
 		s.OnDemand = true
 		if g.name == "reconciler" {
 			s.System.ReconcileEvery = 300 * time.Millisecond
-			// A session that a process left behind is released within seconds, and
-			// the log is written at once: an absence is proven then.
+			// An abandoned session ends within seconds and is logged immediately. After that, a missing
+			// entry proves that the email was not sent.
 			s.System.Env = maps.Clone(s.System.Env)
 			s.System.Env["NOTIFYD_SERVER_SESSION"], s.System.Env["NOTIFYD_PROVIDER_PROCESSING"] = "4s", "1s"
 		}
@@ -67,7 +67,7 @@ func crash(name, title string, proves []string) Scenario {
 		Title:    crashTitle + title,
 		Proves:   proves,
 		Variants: []Variant{atLeastOnce(), atMostOnce(), idempotent()},
-		// As many faults as the cell has; each needs its witness.
+		// The minimum of faults is set per variant, from FaultsOf.
 		Minimums: evidence.Minimums{Confirmed: 10},
 		// The crash table states what must become of each email.
 		Undelivered:  func(Variant, Plan) int { return math.MaxInt32 },
@@ -98,12 +98,11 @@ func crashSystem() System {
 	// As in expired-lease: a stopped process keeps its messages, and the
 	// sweeper hands its emails to the other one.
 	s.SweepEvery, s.SweepGrace = 250*time.Millisecond, 200*time.Millisecond
-	s.LettersEvery = time.Second
+	s.DLQSyncEvery = time.Second
 	s.MailServices, s.BookingServices, s.CrashPoints = 2, 2, true
 	s.Env = map[string]string{
 		"BOOKINGD_RELAY_SESSION_TIMEOUT": "2s", "BOOKINGD_RELAY_STANDBY": "300ms", "BOOKINGD_RELAY_MAX_REJECTIONS": "1",
-		// A paused process has room for few of the wake-up messages for
-		// the emails that it holds: the others find the process that lives.
+		// With a small prefetch, a paused process takes few wake-up messages, so most reach the running one.
 		"NOTIFYD_TICKET_CONSUMERS": "3", "NOTIFYD_TICKET_PREFETCH": "1", "NOTIFYD_MARKETING_PREFETCH": "1",
 	}
 	return s
@@ -146,13 +145,12 @@ const crashPrefix = "crash "
 const (
 	// crashBatch is how many customers are sent past a point at a time.
 	crashBatch = 6
-	// crashTries of a batch that did not lead the chosen process past the point:
-	// two processes share the work, and which of them leads is theirs to say.
-	crashTries = 10
+	// crashBatches limits the batches per crash point. Two processes share the work, so the other one
+	// may take a batch.
+	crashBatches = 10
 	// hitWait is how long a batch may take to reach the point.
 	hitWait = 4 * time.Second
-	// takeWait bounds how long a process is kept stopped for another to finish
-	// what it had begun.
+	// takeWait limits how long a process stays paused while another one finishes its work.
 	takeWait = 20 * time.Second
 	// crashIdleTimeout bounds the wait until the system is idle after each fault. What is
 	// pending then has until the end of the run.
@@ -191,15 +189,15 @@ type crashRun struct {
 	begin sync.Once
 }
 
-func newCrashRun(env *Env, strikes []*crashCase) *crashRun {
+func newCrashRun(env *Env, cases []*crashCase) *crashRun {
 	r := &crashRun{
-		Task: faults.NewTask(), env: env, lastKilled: map[string]string{}, cases: strikes,
-		queue: make(chan *crashCase, len(strikes)),
+		Task: faults.NewTask(), env: env, lastKilled: map[string]string{}, cases: cases,
+		queue: make(chan *crashCase, len(cases)),
 	}
 	if t, ok := env.Target.(crashable); ok && env.System.CrashPoints {
 		r.target = t
 	}
-	for _, s := range strikes {
+	for _, s := range cases {
 		s.run = r
 	}
 	return r
@@ -286,7 +284,7 @@ func (s *crashCase) Inject(ctx context.Context) error {
 
 func (s *crashCase) Done() <-chan struct{} { return s.done }
 
-func (s *crashCase) Progress() (struck, of int) {
+func (s *crashCase) Progress() (made, of int) {
 	select {
 	case <-s.done:
 		return 1, 1
@@ -325,14 +323,14 @@ func (s *crashCase) make(ctx context.Context) {
 
 func (s *crashCase) try(ctx context.Context) error {
 	r := s.run.env.Rand(s.Name())
-	for range crashTries {
+	for range crashBatches {
 		passage := 1 + r.IntN(s.point.most)
 		hit, err := s.runBatch(ctx, s.victim(), passage, s.draw(r))
 		if err != nil || hit {
 			return err
 		}
 	}
-	return fmt.Errorf("crash point %s not reached in %d batches of %d customers", s.point.ID(), crashTries, crashBatch)
+	return fmt.Errorf("crash point %s not reached in %d batches of %d customers", s.point.ID(), crashBatches, crashBatch)
 }
 
 // victim returns the process of that kind that was not the last victim: after a kill the
@@ -352,47 +350,46 @@ func (s *crashCase) victim() targets.Process {
 
 // runBatch lets a few customers book, and kills or pauses the process at the crash point. It
 // returns false when the process did not reach the point.
-func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passage int, cast []Booking) (hit bool, err error) {
-	play := &batch{crashCase: s, victim: victim, customers: cast}
+func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passage int, customers []Booking) (hit bool, err error) {
+	current := &batch{crashCase: s, victim: victim, customers: customers}
 	s.mu.Lock()
 	s.batches++
-	if s.point.Path != pathGarbage && s.point.Path != pathBroken {
-		s.customers = append(s.customers, cast...)
+	if s.point.Path != pathMalformed && s.point.Path != pathBroken {
+		s.customers = append(s.customers, customers...)
 	}
 	s.mu.Unlock()
-	if err := play.before(ctx); err != nil {
+	if err := current.before(ctx); err != nil {
 		return false, fmt.Errorf("before the process reaches the crash point: %w", err)
 	}
 	trap, err := s.arm(ctx, victim, passage)
 	if err != nil {
 		return false, err
 	}
-	played := make(chan error, 1)
-	go func() { played <- play.past(ctx) }()
+	finishedBatch := make(chan error, 1)
+	go func() { finishedBatch <- current.past(ctx) }()
 	what, err := trap.await(ctx)
 	if what != "" {
-		play.isCaught.Store(true)
+		current.isCaught.Store(true)
 	}
 	if err != nil || what == "" {
 		trap.disarm()
-		return false, errors.Join(err, <-played)
+		return false, errors.Join(err, <-finishedBatch)
 	}
 	switch s.act {
 	case actKill:
 		err = s.kill(ctx, victim, trap)
 	default:
-		err = s.pause(ctx, victim, trap, play)
+		err = s.pause(ctx, victim, trap, current)
 	}
-	if err = errors.Join(err, <-played); err != nil {
+	if err = errors.Join(err, <-finishedBatch); err != nil {
 		return false, err
 	}
 	s.mu.Lock()
 	s.process, s.hit = victim.Name(), what
 	s.mu.Unlock()
-	return true, s.awaitIdle(ctx, play, crashIdleTimeout)
+	return true, s.awaitIdle(ctx, current, crashIdleTimeout)
 }
 
-// key of the customer's email.
 func (s *crashCase) key(b Booking) string {
 	if s.point.Path == pathOffer {
 		return s.run.target.CampaignKey(s.campaign(), b.Recipient)
@@ -424,14 +421,14 @@ const restartBound = time.Minute
 func (s *crashCase) pause(ctx context.Context, victim targets.Process, t trap, p *batch) (err error) {
 	began := time.Now()
 	defer func() {
-		if wake := victim.Resume(context.WithoutCancel(ctx)); wake != nil {
-			err = errors.Join(err, fmt.Errorf("resuming %s: %w", victim.Name(), wake))
+		if resumeErr := victim.Resume(context.WithoutCancel(ctx)); resumeErr != nil {
+			err = errors.Join(err, fmt.Errorf("resuming %s: %w", victim.Name(), resumeErr))
 		}
 	}()
 	if err := t.stopped(ctx); err != nil {
 		return err
 	}
-	// Stopped already, or held by the mail server: this writes it down.
+	// At a crash point of the build the process has paused itself, and this only records the event.
 	if err := victim.Pause(ctx); err != nil {
 		return fmt.Errorf("pausing %s: %w", victim.Name(), err)
 	}
@@ -451,7 +448,7 @@ func (s *crashCase) awaitIdle(ctx context.Context, p *batch, bound time.Duration
 	why := ""
 	for quiet, deadline := 0, time.Now().Add(bound); ; {
 		var err error
-		if why, err = p.unsettled(ctx); err != nil {
+		if why, err = p.waitsFor(ctx); err != nil {
 			why = err.Error() // the database may be unavailable for a moment
 		}
 		if quiet++; why != "" {
@@ -490,12 +487,12 @@ func (s *crashCase) Witness(ctx context.Context) (faults.Witness, error) {
 			text += ", and was resumed when another had finished its work"
 		}
 	}
-	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.told(ctx)
+	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.checkReported(ctx)
 }
 
-// told compares what the booking service reports with the rows.
-func (s *crashCase) told(ctx context.Context) error {
-	began, deadline := evidence.Now(), time.Now().Add(toldBound)
+// checkReported compares the reported status of each email with its row.
+func (s *crashCase) checkReported(ctx context.Context) error {
+	began, deadline := evidence.Now(), time.Now().Add(reportBound)
 	states, err := s.run.target.States(ctx)
 	if err != nil {
 		return err
@@ -505,14 +502,14 @@ func (s *crashCase) told(ctx context.Context) error {
 	}
 	for _, b := range s.customers {
 		key := s.key(b)
-		told, err := s.awaitTold(ctx, b, states[key], deadline)
+		reported, err := s.awaitReported(ctx, b, states[key], deadline)
 		if err != nil {
 			return err
 		}
-		text := fmt.Sprintf("its email is %s, and the booking service reports %q", states[key], told)
+		text := fmt.Sprintf("its email is %s, and the booking service reports %q", states[key], reported)
 		switch {
-		case toldFits(states[key], told):
-		case told == "pending":
+		case statusFits(states[key], reported):
+		case reported == "pending":
 			s.run.env.Missed(missedLimit{From: began, To: evidence.Now(), Invariant: "reported-status-is-true", Key: key, Text: text})
 		default:
 			s.run.env.Find(verify.Fail, "reported-status-is-true", key, text)
@@ -521,29 +518,29 @@ func (s *crashCase) told(ctx context.Context) error {
 	return nil
 }
 
-func (s *crashCase) awaitTold(ctx context.Context, b Booking, state string, deadline time.Time) (string, error) {
+func (s *crashCase) awaitReported(ctx context.Context, b Booking, state string, deadline time.Time) (string, error) {
 	for {
-		told, err := s.run.target.ReportedStatus(ctx, b.ID)
-		if err != nil || toldFits(state, told) || time.Now().After(deadline) {
-			return told, err
+		reported, err := s.run.target.ReportedStatus(ctx, b.ID)
+		if err != nil || statusFits(state, reported) || time.Now().After(deadline) {
+			return reported, err
 		}
 		if !pause(ctx, 50*time.Millisecond) {
-			return told, ctx.Err()
+			return reported, ctx.Err()
 		}
 	}
 }
 
-// toldFits says whether the booking service may report told for an email in that state.
-func toldFits(state, told string) bool {
+// statusFits reports whether an email in that state may have this reported status.
+func statusFits(state, reported string) bool {
 	switch state {
 	case "sent":
-		return told == "sent" || told == "too-late"
+		return reported == "sent" || reported == "too-late"
 	case "cancelled":
-		return told == "cancelled"
+		return reported == "cancelled"
 	case "dead", "expired":
-		return told == "failed"
+		return reported == "failed"
 	case "unknown":
-		return told == "pending" || told == "failed"
+		return reported == "pending" || reported == "failed"
 	}
-	return told == "pending" || told == ""
+	return reported == "pending" || reported == ""
 }

@@ -72,12 +72,12 @@ func (p *batch) past(ctx context.Context) error {
 		return err
 	case pathOrphan:
 		return nil // its lease runs out by itself
-	case pathGarbage:
-		return p.tell(ctx, func(ctx context.Context, b Booking) error {
+	case pathMalformed:
+		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
 			return p.run.target.ProduceMalformedEvent(ctx, b.ID, "no event: "+b.ID)
 		})
 	case pathBroken:
-		return p.tell(ctx, func(ctx context.Context, b Booking) error { return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID) })
+		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error { return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID) })
 	}
 	if p.point.Path == pathOffer {
 		return p.offer(ctx)
@@ -85,8 +85,8 @@ func (p *batch) past(ctx context.Context) error {
 	return p.confirmAll(ctx)
 }
 
-// unsettled says what the batch still waits for; "" is nothing.
-func (p *batch) unsettled(ctx context.Context) (string, error) {
+// waitsFor says what the batch still waits for, "" for nothing.
+func (p *batch) waitsFor(ctx context.Context) (string, error) {
 	pending, err := p.run.target.Pending(ctx)
 	if err != nil {
 		return "", err
@@ -95,7 +95,7 @@ func (p *batch) unsettled(ctx context.Context) (string, error) {
 		return key + ": " + pending[key], nil
 	}
 	switch p.point.Path {
-	case pathGarbage:
+	case pathMalformed:
 		return p.unparked(ctx)
 	case pathBroken:
 		return p.undead(ctx)
@@ -140,7 +140,7 @@ func (p *batch) each(ctx context.Context, do func(context.Context, Booking) erro
 	return g.Wait()
 }
 
-func (p *batch) tell(ctx context.Context, do func(context.Context, Booking) error) error {
+func (p *batch) oneByOne(ctx context.Context, do func(context.Context, Booking) error) error {
 	for _, b := range p.customers {
 		if err := do(ctx, b); err != nil {
 			return err
@@ -157,7 +157,6 @@ func (p *batch) confirm(ctx context.Context, b Booking) error {
 	})
 }
 
-// op makes an operation of one customer.
 func (p *batch) op(ctx context.Context, name string, b Booking, do func(context.Context) evidence.OpOutcome) error {
 	o := evidence.Op{Name: name, Booking: b.ID, Key: p.key(b), Recipient: b.Recipient, Intended: evidence.Now()}
 	return p.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { o.Outcome = do(ctx) })
@@ -169,7 +168,7 @@ func (p *batch) operate(ctx context.Context, o evidence.Op, do func(context.Cont
 	ctx, cancel := context.WithTimeout(ctx, crashFind)
 	defer cancel()
 	customer := p.run.env.customer()
-	customer.calls = int(crashFind / tryAgain)
+	customer.calls = int(crashFind / retryPause)
 	return customer.operate(ctx, o, do)
 }
 
@@ -184,13 +183,13 @@ func (p *batch) await(ctx context.Context, state string) error {
 		}
 		why = ""
 		for _, key := range p.keys() {
-			// One that is past it was faster than this look.
+			// The email may have passed that state between two polls.
 			if s := states[key]; s != state && (state == "dead" || s != "sent") {
 				why = fmt.Sprintf("%s is %q, not %s", key, s, state)
 			}
 		}
 		if why == "" && state == "dead" {
-			why, err = p.unsettled(ctx)
+			why, err = p.waitsFor(ctx)
 		}
 		if why == "" && err == nil {
 			return nil
@@ -235,13 +234,12 @@ func (p *batch) orphan(ctx context.Context) error {
 	return owner.Restart(ctx)
 }
 
-// replayMore is what each replayed email gets.
+// replayMore is the number of further attempts of a replayed email.
 const replayMore = 2
 
-// replay asks the chosen process for each email, and somebody else for those of
-// which no answer came: a replay that was cut off is simply run again.
+// replay asks the chosen process to replay each email. Without an answer it asks another process.
 func (p *batch) replay(ctx context.Context) error {
-	return p.tell(ctx, func(ctx context.Context, b Booking) error {
+	return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
 		return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
 			_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
 			return outcomeOf(err)
@@ -270,17 +268,17 @@ func outcomeOf(err error) evidence.OpOutcome {
 	return evidence.OpOK
 }
 
-// discard gives each email up, and brings it back by its name.
+// discard discards each email, and then replays it by its key.
 func (p *batch) discard(ctx context.Context) error {
-	return p.tell(ctx, func(ctx context.Context, b Booking) error {
+	return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
 		for deadline := time.Now().Add(crashFind); ; {
-			try, cancel := context.WithTimeout(ctx, tryTimeout)
+			try, cancel := context.WithTimeout(ctx, callTimeout)
 			err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
 			cancel()
 			if err == nil {
 				break
 			}
-			if time.Now().After(deadline) || !pause(ctx, tryAgain) {
+			if time.Now().After(deadline) || !pause(ctx, retryPause) {
 				return err
 			}
 		}

@@ -9,9 +9,9 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-// CrashPoint is one boundary between two steps of the pipeline. Most are crash
-// points of the system's tagged build; the stages of a mail session are held by
-// the mail server, so that no step of the system is needed to find them.
+// CrashPoint is a place between two steps of the pipeline. Most are in the system's build with
+// the tag failpoint. At the stages of an SMTP session, the mail server holds the session
+// instead.
 type CrashPoint struct {
 	// Name of the crash point in the source, or "smtp." and the stage.
 	Name string
@@ -24,14 +24,13 @@ type CrashPoint struct {
 	Process string
 	// Between says which steps it stands between.
 	Between string
-	// Policies under which it is run; nil: resend and hold.
+	// Policies under which it is run; nil: at-least-once and at-most-once.
 	Policies []string
 
 	stage script.Stage // held there by the mail server; "": a crash point of the build
-	// most: the point acts at a passage drawn from 1 to this.
+	// The crash point acts the n-th time that it is reached, with n drawn from 1 to most.
 	most int
-	// pauseFor is how long a stopped process stays stopped at least: past its
-	// lease, its session, its membership, whichever counts there.
+	// pauseFor is the shortest pause. It outlasts the process's lease, session or group membership.
 	pauseFor time.Duration
 }
 
@@ -72,30 +71,28 @@ const (
 	pathLost      = "lost"      // the first 250 is lost
 	pathReplayed  = "replayed"  // dead, then replayed
 	pathDiscarded = "discarded" // dead, discarded, then replayed by name
-	pathAgain     = "again"     // sent, then sent again for a customer who asks
 	pathStolen    = "stolen"    // waits for its next attempt when its wake-up message is lost
-	pathOutdated  = "outdated"  // the same, and worthless by then
+	pathOutdated  = "outdated"  // the same, and expired by then
 	pathOrphan    = "orphan"    // its worker is killed at DATA, and its lease runs out
-	pathGarbage   = "garbage"   // a record that nobody can read
+	pathMalformed = "garbage"   // a malformed event
 	pathBroken    = "broken"    // an event that the broker refuses
 	pathOffer     = "offer"     // a campaign's email
 )
 
-func holdOnly() []string   { return []string{"at-most-once"} }
-func resendOnly() []string { return []string{"at-least-once"} }
+func atMostOnceOnly() []string  { return []string{"at-most-once"} }
+func atLeastOnceOnly() []string { return []string{"at-least-once"} }
 
-// everyPolicy is for the points at which the receiver decides what a second attempt
+// everyPolicy is for the points at which the mail server decides what a second attempt
 // does.
 func everyPolicy() []string { return []string{"at-least-once", "at-most-once", "idempotent"} }
 
-// CrashPoints is every boundary, in the order of an email's life. A crash point
-// that stands in the source and not here fails TestEveryCrashPointIsInTheTable,
-// and the other way round.
+// CrashPoints returns every crash point, in the order in which an email passes them.
+// TestEveryCrashPointIsInTheTable compares the list with the source.
 func CrashPoints() []CrashPoint {
 	var all []CrashPoint
-	add := func(group, process string, asleep time.Duration, points ...CrashPoint) {
+	add := func(group, process string, pauseLength time.Duration, points ...CrashPoint) {
 		for _, p := range points {
-			p.Group, p.Process, p.pauseFor = group, process, asleep
+			p.Group, p.Process, p.pauseFor = group, process, pauseLength
 			if p.Path == "" {
 				p.Path = pathSent
 			}
@@ -103,7 +100,7 @@ func CrashPoints() []CrashPoint {
 			all = append(all, p)
 		}
 	}
-	// What the policy has no say in is run under one.
+	// Where the policy does not matter, one policy is enough.
 	add("booking", "bookingd", pastSession, // the idle transaction of a stopped process is ended after 5 s
 		CrashPoint{Name: "booking.before-commit", most: 2, Between: "booking and event written → committed"},
 		CrashPoint{Name: "booking.after-commit", most: 2, Between: "committed → relay notified, client answered"},
@@ -116,12 +113,12 @@ func CrashPoints() []CrashPoint {
 	}
 	add("booking", "bookingd", pastRelay, relay...)
 	add("booking", "bookingd", pastRelay,
-		CrashPoint{Name: "outbox.after-dead", Path: pathBroken, Policies: resendOnly(), Between: "event marked as dead → alert"},
-		CrashPoint{Name: "outbox.after-alert", Path: pathBroken, Policies: resendOnly(), Between: "alert → alert recorded"},
+		CrashPoint{Name: "outbox.after-dead", Path: pathBroken, Policies: atLeastOnceOnly(), Between: "event marked as dead → alert"},
+		CrashPoint{Name: "outbox.after-alert", Path: pathBroken, Policies: atLeastOnceOnly(), Between: "alert → alert recorded"},
 	)
 	add("bridge", "notifyd", pastSession,
 		CrashPoint{Name: "bridge.after-poll", Between: "events fetched → rows inserted"},
-		CrashPoint{Name: "bridge.after-park", Path: pathGarbage, Policies: resendOnly(), Between: "malformed event parked → alert"},
+		CrashPoint{Name: "bridge.after-park", Path: pathMalformed, Policies: atLeastOnceOnly(), Between: "malformed event parked → alert"},
 		CrashPoint{Name: "bridge.after-rows", Between: "rows inserted → alert for events that are too old"},
 		CrashPoint{Name: "bridge.after-insert", Between: "rows inserted → cancellations applied"},
 		CrashPoint{Name: "bridge.after-cancel", Path: pathCancelled, Between: "cancellations applied → wake-up messages published"},
@@ -157,8 +154,8 @@ func CrashPoints() []CrashPoint {
 		CrashPoint{Name: "worker.after-settle", most: 2, Policies: everyPolicy(), Between: "SENT recorded → message acked"},
 		CrashPoint{Name: "worker.after-settle", Path: pathLater, most: 2, Between: "FAILED recorded → message for the next attempt published"},
 		CrashPoint{Name: "worker.after-publish", Path: pathLater, most: 2, Between: "message for the next attempt confirmed → old message acked"},
-		CrashPoint{Name: "worker.after-settle", Path: pathLost, most: 2, Policies: holdOnly(), Between: "UNKNOWN recorded → alert"},
-		CrashPoint{Name: "worker.after-trace", Path: pathLost, most: 2, Policies: holdOnly(), Between: "alert → message acked"},
+		CrashPoint{Name: "worker.after-settle", Path: pathLost, most: 2, Policies: atMostOnceOnly(), Between: "UNKNOWN recorded → alert"},
+		CrashPoint{Name: "worker.after-trace", Path: pathLost, most: 2, Policies: atMostOnceOnly(), Between: "alert → message acked"},
 		CrashPoint{Name: "worker.after-ack", most: 3, Policies: everyPolicy(), Between: "message acked → next message"},
 	)
 	add("end", "notifyd", pastLease,
@@ -168,24 +165,24 @@ func CrashPoints() []CrashPoint {
 		CrashPoint{Name: "dlq.after-stamp", Path: pathRefused, most: 2, Between: "dead letter recorded → message acked"},
 		CrashPoint{Name: "sweeper.after-overdue", Path: pathStolen, Between: "overdue rows found → wake-up messages published again"},
 		CrashPoint{Name: "sweeper.after-publish", Path: pathStolen, Between: "wake-up messages confirmed → next round"},
-		CrashPoint{Name: "sweeper.after-leases", Path: pathOrphan, Policies: holdOnly(), Between: "expired leases set to UNKNOWN → alert"},
+		CrashPoint{Name: "sweeper.after-leases", Path: pathOrphan, Policies: atMostOnceOnly(), Between: "expired leases set to UNKNOWN → alert"},
 		CrashPoint{Name: "sweeper.after-expired", Path: pathOutdated, Between: "rows set to EXPIRED → alert"},
 		CrashPoint{Name: "replay.after-move", Path: pathReplayed, Between: "row PENDING again → wake-up message published"},
 		CrashPoint{Name: "replay.after-publish", Path: pathReplayed, Between: "wake-up message confirmed → dead letter removed"},
 		CrashPoint{Name: "letters.after-remove", Path: pathReplayed, Between: "dead letter acked → next dead letter"},
 		CrashPoint{Name: "replay.after-letters", Path: pathReplayed, Between: "dead letters removed → operator answered"},
-		CrashPoint{Name: "discard.after-audit", Path: pathDiscarded, Policies: resendOnly(), Between: "discard recorded → dead letter removed"},
+		CrashPoint{Name: "discard.after-audit", Path: pathDiscarded, Policies: atLeastOnceOnly(), Between: "discard recorded → dead letter removed"},
 	)
 	add("campaign", "notifyd", pastLease,
-		CrashPoint{Name: "campaign.after-read", Path: pathOffer, Policies: resendOnly(), Between: "lines read → rows inserted"},
-		CrashPoint{Name: "campaign.after-insert", Path: pathOffer, Policies: resendOnly(), Between: "rows inserted → messages published"},
-		CrashPoint{Name: "campaign.after-publish", Path: pathOffer, Policies: resendOnly(), Between: "messages confirmed → rows marked as published"},
-		CrashPoint{Name: "campaign.after-stamp", Path: pathOffer, Policies: resendOnly(), Between: "rows marked as published → caller answered"},
+		CrashPoint{Name: "campaign.after-read", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "lines read → rows inserted"},
+		CrashPoint{Name: "campaign.after-insert", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "rows inserted → messages published"},
+		CrashPoint{Name: "campaign.after-publish", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "messages confirmed → rows marked as published"},
+		CrashPoint{Name: "campaign.after-stamp", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "rows marked as published → caller answered"},
 	)
 	add("reconciler", "notifyd", pastLease,
-		CrashPoint{Name: "reconciler.after-lookup", Path: pathLost, Policies: holdOnly(), Between: "email found in the mail server's log → row SENT"},
-		CrashPoint{Name: "reconciler.after-move", Path: pathOrphan, Policies: holdOnly(), Between: "email not in the log, row PENDING again → wake-up message"},
-		CrashPoint{Name: "reconciler.after-publish", Path: pathOrphan, Policies: holdOnly(), Between: "wake-up message confirmed → next UNKNOWN email"},
+		CrashPoint{Name: "reconciler.after-lookup", Path: pathLost, Policies: atMostOnceOnly(), Between: "email found in the mail server's log → row SENT"},
+		CrashPoint{Name: "reconciler.after-move", Path: pathOrphan, Policies: atMostOnceOnly(), Between: "email not in the log, row PENDING again → wake-up message"},
+		CrashPoint{Name: "reconciler.after-publish", Path: pathOrphan, Policies: atMostOnceOnly(), Between: "wake-up message confirmed → next UNKNOWN email"},
 	)
 	add("events", "notifyd", pastRelay10, relay...)
 	add("events", "bookingd", pastSession,

@@ -29,7 +29,6 @@ type CrashCell struct {
 	Found []string
 }
 
-// key is the cell's place in the table.
 func (c CrashCell) key() string { return c.Policy + " " + faultOf(c.Point, c.Act) }
 
 // CrashTable is the cells of one or more runs; of several runs of a cell the
@@ -38,8 +37,8 @@ type CrashTable struct {
 	cells map[string]CrashCell
 	// Runs are the runs that it was made from, in the order of reading.
 	Runs []reports.Summary
-	// Loose are findings that name no email of a cell: they speak against the whole
-	// run. Of several runs of a scenario under a policy the last one's count.
+	// Loose are findings that belong to no cell, so they fail the whole table. The last run of each
+	// variant counts.
 	Loose []string
 }
 
@@ -83,13 +82,13 @@ func (t *CrashTable) add(h *evidence.History, sc reports.Scenario) {
 		}
 	}
 	for _, f := range sc.Findings {
-		if text := told(f); !owned[text] {
+		if text := findingLine(f); !owned[text] {
 			t.Loose = append(t.Loose, of+text)
 		}
 	}
 }
 
-func told(f verify.Finding) string {
+func findingLine(f verify.Finding) string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s: %s", f.Verdict, f.Invariant, f.Key, f.Text))
 }
 
@@ -131,7 +130,7 @@ func crashCellsOf(h *evidence.History, findings []verify.Finding) []CrashCell {
 			}
 		}
 		cells[i].Verdict = verify.Worse(cells[i].Verdict, f.Verdict)
-		cells[i].Found = append(cells[i].Found, told(f))
+		cells[i].Found = append(cells[i].Found, findingLine(f))
 	}
 	return cells
 }
@@ -256,7 +255,7 @@ func (t *CrashTable) writeSummary(b *strings.Builder, cells []CrashCell) {
 	b.WriteString("\n")
 }
 
-// plainCommand leaves out where the program lay.
+// plainCommand replaces the program's folder by bin/.
 func plainCommand(command string) string {
 	program, rest, _ := strings.Cut(command, " ")
 	return "bin/" + filepath.Base(program) + " " + rest
@@ -314,7 +313,6 @@ func groupTitle(group string) string {
 	return group
 }
 
-// short is the cell in the matrix.
 func (c CrashCell) short() string {
 	words := []string{string(c.Verdict)}
 	if c.Mails > 0 {

@@ -48,7 +48,7 @@ func TestACellTellsWhatBecameOfItsMails(t *testing.T) {
 	require.Contains(t, table.Markdown(), "*not run*")
 }
 
-// A cell whose process was not seen at the boundary proves nothing.
+// A cell whose process was not seen at the crash point proves nothing.
 func TestACellWithoutAWitnessIsInvalid(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*evidence.Fault){
@@ -64,7 +64,7 @@ func TestACellWithoutAWitnessIsInvalid(t *testing.T) {
 	}
 }
 
-func TestAFindingIsItsMailsCells(t *testing.T) {
+func TestFindingFailsTheCellOfItsEmail(t *testing.T) {
 	t.Parallel()
 	lost := verify.Finding{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "k2", Text: "gone"}
 	c, table := cellOfTable(t, tabled(nil), lost)

@@ -44,7 +44,7 @@ func (s *crashCase) armBuild(victim targets.Process, passage int) (trap, error) 
 		await: func(ctx context.Context) (string, error) {
 			hit, err := awaitHit(ctx, points, s.hitWait())
 			if errors.Is(err, context.DeadlineExceeded) {
-				// What was about to act when it was disarmed acts, and is heard of.
+				// The process may have read its order just before Disarm, so wait for a late hit.
 				if err := points.Disarm(); err != nil {
 					return "", err
 				}
@@ -149,10 +149,10 @@ func (s *crashCase) draw(r *rand.Rand) []Booking {
 	if s.point.Path == pathBroken {
 		n = 1 // each takes its time: see hitWait
 	}
-	cast := make([]Booking, n)
-	for i := range cast {
+	customers := make([]Booking, n)
+	for i := range customers {
 		id := drawUUID(r)
-		cast[i] = Booking{ID: id, Recipient: fmt.Sprintf("%s.%s@customers.test", s.point.Path, id[:8])}
+		customers[i] = Booking{ID: id, Recipient: fmt.Sprintf("%s.%s@customers.test", s.point.Path, id[:8])}
 	}
-	return cast
+	return customers
 }

@@ -32,9 +32,9 @@ func dlqReplay() Scenario {
 		Expect:     70 * time.Second,
 	}
 	s.System.MaxAttempts, s.System.RetryDelays = 2, []time.Duration{time.Second}
-	// A dead letter that a worker wrote while its email was being replayed, or that
-	// one replay held while the next one looked, is cleared by the service.
-	s.System.LettersEvery = time.Second
+	// A replay can miss a dead letter that a worker or another replay is handling. The service
+	// removes it at its next sync.
+	s.System.DLQSyncEvery = time.Second
 	s.Faults = func(env *Env) []faults.Fault { return []faults.Fault{newReplays(env)} }
 	return s
 }
@@ -44,10 +44,10 @@ const faultReplays = "dead-then-replayed"
 const (
 	// deadBound is how long the last email may take to be DEAD.
 	deadBound = 2 * time.Minute
-	// replayTries is what each replayed email gets.
-	replayTries = 2
-	// replayPace of the slower one of the two, per second. It comes to emails that the
-	// other one replayed and that were sent meanwhile.
+	// replayAttempts is the number of further attempts of a replayed email.
+	replayAttempts = 2
+	// replayPace is the rate of the slower operator, in emails per second. So that replay meets
+	// emails that the other one has already sent.
 	replayPace = 60
 )
 
@@ -57,7 +57,7 @@ type replayer interface {
 	ReplayDead(ctx context.Context, attempts int, rate float64) (targets.ReplayReport, error)
 }
 
-// replays is the refusal and what people do after it, as a campaign.
+// replays is a background fault: the rejection of all emails, and the three replays after it.
 type replays struct {
 	*faults.Task
 	env    *Env
@@ -83,7 +83,7 @@ func (r *replays) Available() error {
 	return nil
 }
 
-func (r *replays) Progress() (struck, of int) {
+func (r *replays) Progress() (made, of int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.reports), 3
@@ -134,10 +134,10 @@ func (r *replays) awaitDead(ctx context.Context) error {
 	return fmt.Errorf("%d of %d emails were dead after %s", dead, want, deadBound)
 }
 
-// replay is one person's, an operation on every email.
+// replay makes one operator's replay, and records it as an operation on every email.
 func (r *replays) replay(ctx context.Context, pace float64) error {
 	call := evidence.Now()
-	report, err := r.target.ReplayDead(ctx, replayTries, pace)
+	report, err := r.target.ReplayDead(ctx, replayAttempts, pace)
 	returned := evidence.Now()
 	outcome := evidence.OpOK
 	if err != nil {
@@ -158,20 +158,20 @@ func (r *replays) replay(ctx context.Context, pace float64) error {
 	return nil
 }
 
-// Remove ends the refusal, and people who are still at it.
+// Remove ends the rejections, and replays in progress.
 func (r *replays) Remove(ctx context.Context) error {
 	r.env.Mail.RemoveRule(r.rule)
 	return r.Task.Remove(ctx)
 }
 
-// Witness wants each email moved by exactly one of the three.
+// Witness checks that the three operators together replayed as many emails as were dead.
 func (r *replays) Witness(context.Context) (faults.Witness, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	want, moved, text := len(r.env.Plan.DuringFaults), 0, ""
 	for _, report := range r.reports {
 		moved += report.Replayed
-		text += fmt.Sprintf("; %d found, %d replayed, %d were another's", report.Matched, report.Replayed, report.Refused)
+		text += fmt.Sprintf("; %d found, %d replayed, %d already replayed by another operator", report.Matched, report.Replayed, report.Refused)
 	}
 	if moved != want {
 		return faults.Witness{}, fmt.Errorf("%d dead emails, and %d replayed%s", want, moved, text)

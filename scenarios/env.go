@@ -53,8 +53,7 @@ type Env struct {
 	// Evidence ends the collectors and returns what they hold that has not
 	// been recorded yet: the mail server's ledger, the write-ahead log.
 	Evidence func(ctx context.Context) ([]evidence.Record, error)
-	// Counted is how much the collectors themselves say that they took, once
-	// Evidence has ended them: [evidence.Final.Counted]. May be nil.
+	// Counted returns [evidence.Final.Counted], after Evidence was called. May be nil.
 	Counted func() map[string]int64
 	// Restore restarts every shared server that a fault stopped. May be nil.
 	Restore func(ctx context.Context) error

@@ -102,22 +102,22 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 
 // unlistedVariants returns the folders that hold a history and are not in the summary: somebody
 // may have removed a variant that failed.
-func unlistedVariants(dir string, told []reports.Scenario) ([]reports.Scenario, error) {
+func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("the run's folder: %w", err)
 	}
-	var untold []reports.Scenario
+	var unlisted []reports.Scenario
 	for _, e := range entries {
 		if !e.IsDir() || !exists(filepath.Join(dir, e.Name(), evidence.FileName)) ||
-			slices.ContainsFunc(told, func(s reports.Scenario) bool { return s.Dir == e.Name() }) {
+			slices.ContainsFunc(listed, func(s reports.Scenario) bool { return s.Dir == e.Name() }) {
 			continue
 		}
 		result := evaluateVariantAgain(dir, reports.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
 		noEvidence(&result, "the folder %s holds a history that the run's summary does not list", e.Name())
-		untold = append(untold, result)
+		unlisted = append(unlisted, result)
 	}
-	return untold, nil
+	return unlisted, nil
 }
 
 // evaluateVariantAgain evaluates one variant from its history. A variant without a history keeps
@@ -125,14 +125,14 @@ func unlistedVariants(dir string, told []reports.Scenario) ([]reports.Scenario, 
 // runner's findings that has changed since the run is a harness error: lines can be removed so
 // that nothing contradicts itself.
 func evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
-	cell := filepath.Join(dir, old.Dir)
-	if old.Dir == "" || !exists(filepath.Join(cell, evidence.FileName)) {
+	variant := filepath.Join(dir, old.Dir)
+	if old.Dir == "" || !exists(filepath.Join(variant, evidence.FileName)) {
 		if old.Verdict != verify.HarnessError {
-			noEvidence(&old, "the evidence is gone: %s is missing, so the earlier verdict does not count", filepath.Join(cell, evidence.FileName))
+			noEvidence(&old, "the evidence is gone: %s is missing, so the earlier verdict does not count", filepath.Join(variant, evidence.FileName))
 		}
 		return old
 	}
-	again, err := Evaluate(cell)
+	again, err := Evaluate(variant)
 	if err != nil {
 		noEvidence(&old, "evaluated again: %v", err)
 		return old
@@ -143,14 +143,14 @@ func evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
 	return again
 }
 
-// sameAsThen compares a file with the SHA-256 in the summary and returns what the next summary
-// must say: the first value, so that the next evaluation finds the change too.
-func sameAsThen(cell *reports.Scenario, file, now, then string) string {
+// sameAsThen adds a finding if a file's SHA-256 differs from the summary's. It returns the
+// summary's value, so that the next evaluation finds the change too.
+func sameAsThen(variant *reports.Scenario, file, now, then string) string {
 	switch {
 	case then == "":
-		noEvidence(cell, "the run's summary has no SHA-256 of the %s, so nothing shows that it is unchanged", file)
+		noEvidence(variant, "the run's summary has no SHA-256 of the %s, so nothing shows that it is unchanged", file)
 	case now != then:
-		noEvidence(cell, "the %s has changed since the run: its SHA-256 is %s, and was %s", file, now, then)
+		noEvidence(variant, "the %s has changed since the run: its SHA-256 is %s, and was %s", file, now, then)
 	}
 	return then
 }

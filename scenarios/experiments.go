@@ -34,7 +34,7 @@ func experiments(chosen ...string) Scenario {
 		Load:     Load{Baseline: 20, Bookings: 490, PerSecond: 24},
 		Expect:   60 * time.Second,
 	}
-	// As in cancel-races: a held email must outlive the way of its cancel.
+	// As in cancel-races, an email must stay held until its cancellation arrives.
 	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
 	s.System.BookingServices = 2
 	for _, x := range list {
@@ -53,7 +53,6 @@ func experiments(chosen ...string) Scenario {
 
 const experimentsName = "experiments"
 
-// experiment is one experiment.
 type experiment struct {
 	name string // lab-flag: LAB-FLAG of the requirements
 	what string // the set-up
@@ -63,7 +62,7 @@ type experiment struct {
 	after func(ctx context.Context, s *experimentEnv) (seen string, err error)
 }
 
-// experimentsOf are those of the names, all without one.
+// experimentsOf returns the named experiments, or all if names is empty.
 func experimentsOf(names []string) []experiment {
 	return slices.DeleteFunc(allExperiments(), func(x experiment) bool { return len(names) > 0 && !slices.Contains(names, x.name) })
 }
@@ -85,7 +84,6 @@ type experimentEnv struct {
 	booking    Booking // of the experiment's own customer, not in the plan
 }
 
-// experimentTimeout ends the wait for one thing.
 const experimentTimeout = 30 * time.Second
 
 // database is a new connection to one of the system's databases.
@@ -182,7 +180,6 @@ func (t *experimentRun) Witness(ctx context.Context) (faults.Witness, error) {
 	return faults.Witness{Text: wantMark + t.env.experiment.want + seenMark + t.seen, Count: 1, Keys: keys}, nil
 }
 
-// checkExperiments compares the outcome of each experiment with the expected one.
 func checkExperiments(c *checking) {
 	for _, f := range c.Faults {
 		want, seen, ok := strings.Cut(strings.TrimPrefix(f.Witness, wantMark), seenMark)

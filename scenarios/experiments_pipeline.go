@@ -39,15 +39,15 @@ func allExperiments() []experiment {
 			want: "1 row, 1 copy", run: runDuplicateEvent(4, true), after: rowsAndCopies,
 		},
 		{
-			name: "lab-cancel-sending", what: "the cancel comes while the server holds the email's dot",
+			name: "lab-cancel-sending", what: "the cancellation comes while the server holds the email's dot",
 			want: "1 copy, SENT", run: runCancelWhileHeld(smtp.StageDot, false),
 		},
 		{
-			name: "lab-flag", what: "the cancel comes while the email is sent, and the mail server rejects it temporarily",
+			name: "lab-flag", what: "the cancellation comes while the email is sent, and the mail server rejects it temporarily",
 			want: "0 copies, CANCELLED", run: runCancelWhileHeld(smtp.StageData, true),
 		},
 		{
-			name: "lab-tomb", what: "the cancel's event comes before the confirmation's",
+			name: "lab-tomb", what: "the cancellation's event comes before the confirmation's",
 			want: "a tombstone without event id; the confirmation adds 0 rows; 0 copies", run: runTombstone, after: afterTomb,
 		},
 	}
@@ -85,19 +85,19 @@ func (s *experimentEnv) settled(ctx context.Context) (string, error) {
 	}, s.key())
 }
 
-func (s *experimentEnv) tries() (tries, copies int, messageIDs map[string]bool) {
+func (s *experimentEnv) attempts() (attempts, copies int, messageIDs map[string]bool) {
 	messageIDs = map[string]bool{}
 	for _, a := range s.Mail.Ledger() {
 		if a.Key != s.key() {
 			continue
 		}
-		tries++
+		attempts++
 		if a.Stored {
 			copies++
 		}
 		messageIDs[a.MessageID] = true
 	}
-	return tries, copies, messageIDs
+	return attempts, copies, messageIDs
 }
 
 func (s *experimentEnv) rule(b smtp.Builder) error {
@@ -117,8 +117,8 @@ func runLostReply(ctx context.Context, s *experimentEnv) (string, error) {
 		return "", err
 	}
 	state, err := s.settled(ctx)
-	tries, _, ids := s.tries()
-	return fmt.Sprintf("%d attempts, %s, %s", tries, howMany(len(ids), "Message-ID", "Message-IDs"), state), err
+	attempts, _, ids := s.attempts()
+	return fmt.Sprintf("%d attempts, %s, %s", attempts, howMany(len(ids), "Message-ID", "Message-IDs"), state), err
 }
 
 // runCancelWhileHeld cancels while the mail server holds the email at a stage, and releases the email
@@ -144,14 +144,14 @@ func runCancelWhileHeld(at script.Stage, refused bool) func(context.Context, *ex
 		if err := s.cancel(ctx); err != nil {
 			return "", err
 		}
-		if _, err := await(ctx, s, "the cancel meets the email while it is sent", "notify",
+		if _, err := await(ctx, s, "the cancellation meets the email while it is sent", "notify",
 			`SELECT cancel_requested FROM notifications WHERE dedupe_key = $1 AND status = 'SENDING'`,
 			func(asked bool) bool { return asked }, s.key()); err != nil {
 			return "", err
 		}
 		s.Mail.Release(hold.ID)
 		state, err := s.settled(ctx)
-		_, copies, _ := s.tries()
+		_, copies, _ := s.attempts()
 		return howMany(copies, "copy", "copies") + ", " + state, err
 	}
 }
@@ -193,7 +193,7 @@ func runRelayLock(ctx context.Context, s *experimentEnv) (string, error) {
 // runOutboxBatch uses the outbox of the mail service: its relay is the same code, and the booking
 // service ignores events that are not its own.
 func runOutboxBatch(ctx context.Context, s *experimentEnv) (string, error) {
-	told, ok := s.Target.(repeater)
+	target, ok := s.Target.(repeater)
 	if !ok {
 		return "", errors.New("the target publishes no events about emails")
 	}
@@ -205,7 +205,7 @@ func runOutboxBatch(ctx context.Context, s *experimentEnv) (string, error) {
 	// A record of 1.2 MB is above what the topic takes.
 	if _, err := conn.Exec(ctx, `INSERT INTO outbox (event_id, topic, key, event_type, payload)
 SELECT gen_random_uuid(), $1, 'lab-batch', 'Lab' || n, jsonb_build_object('n', n, 'fill', CASE n WHEN 3 THEN repeat('x', 1200000) ELSE '' END)
-FROM generate_series(1, 5) n ORDER BY n`, told.MailTopic()); err != nil {
+FROM generate_series(1, 5) n ORDER BY n`, target.MailTopic()); err != nil {
 		return "", err
 	}
 	const stateSQL = `SELECT string_agg(right(event_type, 1) || CASE
@@ -246,7 +246,7 @@ func runDuplicateEvent(more int, foreign bool) func(context.Context, *experiment
 
 func rowsAndCopies(ctx context.Context, s *experimentEnv) (string, error) {
 	rows, err := read[int](ctx, s, "notify", `SELECT count(*) FROM notifications WHERE booking_id = $1`, s.booking.ID)
-	_, copies, _ := s.tries()
+	_, copies, _ := s.attempts()
 	return howMany(rows, "row", "rows") + ", " + howMany(copies, "copy", "copies"), err
 }
 
@@ -273,6 +273,6 @@ func afterTomb(ctx context.Context, s *experimentEnv) (string, error) {
 	what, err := read[string](ctx, s, "notify", `SELECT string_agg(
   CASE WHEN status = 'CANCELLED' THEN 'a tombstone' ELSE status END || CASE WHEN event_id IS NULL THEN ' without event id' ELSE ' with an event id' END, ', ')
   || '; the confirmation adds ' || count(*) - 1 || ' rows' FROM notifications WHERE booking_id = $1`, s.booking.ID)
-	_, copies, _ := s.tries()
+	_, copies, _ := s.attempts()
 	return what + "; " + howMany(copies, "copy", "copies"), err
 }

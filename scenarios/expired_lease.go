@@ -36,16 +36,15 @@ func expiredLease() Scenario {
 	}
 	s.System.MailServices = 2
 	s.System.SendDeadline, s.System.Lease = time.Second, 2*time.Second
-	// The stopped process keeps its message: only the sweeper hands its emails to
-	// the other one. Half of its wake-up messages go to the stopped process too (whose
-	// consumers have room until the broker misses their heartbeats, after 10 s), so
-	// it runs early and often. Each recovery here is explained by a stop.
+	// The paused process keeps its message, so only the sweeper passes the email to the other
+	// process. Half of the sweeper's wake-up messages go to the paused process too, until the
+	// broker misses its heartbeats after 10 s. So the sweeper runs early and often.
 	s.System.SweepEvery, s.System.SweepGrace = 250*time.Millisecond, 200*time.Millisecond
 	s.Faults = func(env *Env) []faults.Fault {
 		// Paused for so long past the lease that a late dot cannot be taken for one
 		// that was slow on a busy machine.
-		asleep := s.System.Lease + 2*time.Second
-		return []faults.Fault{faults.NewPauseWhileHeld(env.Mail, env.Sender(), resumes, asleep,
+		pauseLength := s.System.Lease + 2*time.Second
+		return []faults.Fault{faults.NewPauseWhileHeld(env.Mail, env.Sender(), resumes, pauseLength,
 			drawGap(env.Rand("pauses"), 200*time.Millisecond, time.Second))}
 	}
 	return s
@@ -56,26 +55,26 @@ const faultPaused = "pause-while-held"
 // checkExpiredLease allows no duplicate. duplicates-explained would excuse one here, because
 // the worker was paused past its lease.
 func checkExpiredLease(c *checking) {
-	struck := map[string]int{} // key → copies
+	stored := map[string]int{} // key → copies
 	for _, f := range c.Faults {
 		if f.Name != faultPaused {
 			continue
 		}
 		for _, key := range f.Keys {
-			struck[key] = 0
+			stored[key] = 0
 		}
 	}
 	for _, a := range c.Attempts {
-		if _, ok := struck[a.Key]; ok && a.Stored {
-			struck[a.Key]++
+		if _, ok := stored[a.Key]; ok && a.Stored {
+			stored[a.Key]++
 		}
 	}
-	c.looked(len(struck))
-	if len(struck) < resumes {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d emails of %d planned had a worker that was resumed", len(struck), resumes))
+	c.looked(len(stored))
+	if len(stored) < resumes {
+		c.find(verify.Invalid, "", fmt.Sprintf("%d emails of %d planned had a worker that was resumed", len(stored), resumes))
 	}
-	for _, key := range slices.Sorted(maps.Keys(struck)) {
-		if copies := struck[key]; copies != 1 {
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		if copies := stored[key]; copies != 1 {
 			c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored; its first worker was resumed after the email had been delivered", copies))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"mailproof/harness/verify"
 )
 
-func TestWokenWorkersLeaveOneCopyEach(t *testing.T) {
+func TestResumedWorkersLeaveOneCopyEach(t *testing.T) {
 	t.Parallel()
 	fault := evidence.Fault{Name: faultPaused}
 	var attempts []evidence.Attempt

@@ -76,8 +76,8 @@ func Criteria() []Criterion {
 			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
 			Figure: func(r results) string {
 				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95); %.0f with a temporary error beside them: %.3g attempts each",
-					r.measured("emails with a permanent error"), r.measured(triesForGood), milliseconds(r.measured(letterDelay)),
-					r.measured("emails with a temporary error"), r.measured(triesForNow))
+					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)),
+					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
 			},
 		},
 		{
@@ -222,7 +222,7 @@ func (c Criterion) decide(r results) reports.Criterion {
 		worsen(v, why)
 		out.Findings = append(out.Findings, findings...)
 		for _, name := range c.By {
-			if why := notJudged(s, name); why != "" {
+			if why := notEvaluated(s, name); why != "" {
 				worsen(verify.Invalid, id+": "+why)
 			}
 		}
@@ -259,7 +259,7 @@ func (c Criterion) decideVariant(s reports.Scenario) (v verify.Verdict, why stri
 			continue
 		}
 		mine = append(mine, f)
-		// Of the worst, what the criterion is about goes first.
+		// Among the worst findings, prefer one of a check in By.
 		named := slices.Contains(c.By, f.Invariant)
 		if verify.Worse(v, f.Verdict) != v || f.Verdict == v && named && !spoken {
 			v, why, spoken = f.Verdict, strings.TrimSpace(f.Invariant+" "+f.Key)+": "+f.Text, named
@@ -286,8 +286,8 @@ func (c Criterion) concerns(f verify.Finding) bool {
 	})
 }
 
-// notJudged says why an invariant decided nothing in a variant; "" if it did.
-func notJudged(result reports.Scenario, name string) string {
+// notEvaluated says why an invariant decided nothing in a variant; "" if it did.
+func notEvaluated(result reports.Scenario, name string) string {
 	for _, k := range result.Invariants {
 		if k.Name != name {
 			continue

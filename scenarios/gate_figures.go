@@ -68,14 +68,14 @@ func (r results) perPolicy() string {
 
 func (r results) givenUp() string {
 	result := r.first()
-	letters := 0
+	deadLetters := 0
 	for _, q := range result.Queues {
 		if strings.HasSuffix(q.Name, "dlq") {
-			letters += q.Messages
+			deadLetters += q.Messages
 		}
 	}
 	return fmt.Sprintf("%.3g attempts per email (%d allowed) at %s, then %d of %d DEAD, %d dead letters",
-		r.measured("attempts per email"), result.MaxAttempts, durations(result.RetryDelays), result.Counts.Dead, result.Counts.Confirmed, letters)
+		r.measured("attempts per email"), result.MaxAttempts, durations(result.RetryDelays), result.Counts.Dead, result.Counts.Confirmed, deadLetters)
 }
 
 func (r results) idling() string {

@@ -56,8 +56,8 @@ func criterion(t *testing.T, g reports.Gate, id string) reports.Criterion {
 	return g.Criteria[i]
 }
 
-// editCell changes one variant of a summary.
-func editCell(sum *reports.Summary, name string, change func(*reports.Scenario)) {
+// editVariant changes one variant of a summary.
+func editVariant(sum *reports.Summary, name string, change func(*reports.Scenario)) {
 	for i := range sum.Scenarios {
 		if s := &sum.Scenarios[i]; s.Name == name || s.Name+"/"+s.Policy == name {
 			change(s)
@@ -73,7 +73,7 @@ func finds(v verify.Verdict, invariant string) func(*reports.Scenario) {
 	}
 }
 
-func TestAGateWhoseCellsPassedPasses(t *testing.T) {
+func TestAGateWhoseVariantsPassedPasses(t *testing.T) {
 	t.Parallel()
 	g := DecideGate(passedGate(t), Criteria(), again)
 	require.Equal(t, verify.Pass, g.Verdict, "%+v", g.Red())
@@ -92,7 +92,7 @@ func TestAGateWhoseCellsPassedPasses(t *testing.T) {
 }
 
 // What befalls a variant decides exactly the criteria that rest on it.
-func TestACriterionIsAsGoodAsItsCells(t *testing.T) {
+func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 	t.Parallel()
 	gone := func(name string) func(*reports.Summary) {
 		return func(sum *reports.Summary) {
@@ -100,7 +100,7 @@ func TestACriterionIsAsGoodAsItsCells(t *testing.T) {
 		}
 	}
 	edit := func(name string, change func(*reports.Scenario)) func(*reports.Summary) {
-		return func(sum *reports.Summary) { editCell(sum, name, change) }
+		return func(sum *reports.Summary) { editVariant(sum, name, change) }
 	}
 	nothing := map[string]verify.Verdict{}
 	for _, c := range Criteria() {
@@ -141,7 +141,7 @@ func TestACriterionIsAsGoodAsItsCells(t *testing.T) {
 			*s = reports.Scenario{Name: s.Name, Policy: s.Policy, Dir: s.Dir}
 			finds(broken, "harness")(s)
 		}), map[string]verify.Verdict{"AC4": broken, "AC8": broken}, "harness"},
-		{"still moving at the bound", edit("dlq-replay", finds(unknown, "quiesced")), map[string]verify.Verdict{"AC7": unknown}, ""},
+		{"still moving at the time limit", edit("dlq-replay", finds(unknown, "quiesced")), map[string]verify.Verdict{"AC7": unknown}, ""},
 		{"a fail outweighs an invalid run", edit("dlq-replay", func(s *reports.Scenario) {
 			finds(invalid, "assurance")(s)
 			finds(fail, "duplicates-explained")(s)
@@ -200,7 +200,7 @@ func TestACriterionIsAsGoodAsItsCells(t *testing.T) {
 	}
 }
 
-func TestOnlySomeCriteriaAreDecidedFromTheirOwnCells(t *testing.T) {
+func TestOnlySomeCriteriaAreDecidedFromTheirOwnVariants(t *testing.T) {
 	t.Parallel()
 	some, err := ChooseCriteria(Criteria(), []string{"ac7", "AC5"})
 	require.NoError(t, err)
@@ -226,7 +226,7 @@ func TestAGateIsDecidedAgainFromItsSummary(t *testing.T) {
 	require.Equal(t, g, *second)
 
 	// What the evidence says now counts, not what was said before.
-	editCell(&sum, "duplicate-events", finds(verify.Fail, "one-row-per-key"))
+	editVariant(&sum, "duplicate-events", finds(verify.Fail, "one-row-per-key"))
 	second, err = decideGateAgain(sum)
 	require.NoError(t, err)
 	require.Equal(t, verify.Fail, criterion(t, *second, "AC1").Verdict)

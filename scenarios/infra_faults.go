@@ -17,13 +17,11 @@ const (
 	ticketQueue = "q.notify.ticket"
 	// marketingQueue is empty unless a scenario has campaigns.
 	marketingQueue = "q.notify.marketing"
-	// healedBound is how long the system may take to be ready and deliver again
-	// once a part is whole. A new AMQP channel was seen to wait for 70 s where a
-	// queue's leader had stopped without a word.
-	healedBound = 90 * time.Second
-	healedPoll  = 100 * time.Millisecond
-	// outage is how long a part stays broken: longer than the pauses after which
-	// clients look for it again.
+	// recoveryBound is how long the system may take to be ready and deliver after a server is
+	// restored. A new AMQP channel was seen to wait 70 s for a silent leader.
+	recoveryBound = 90 * time.Second
+	recoveryPoll  = 100 * time.Millisecond
+	// outage is how long a server stays unavailable. It is longer than the clients' reconnect delays.
 	outage = 3 * time.Second
 )
 
@@ -46,25 +44,24 @@ func infraScenario(name, title string, faultNames ...string) Scenario {
 	return s
 }
 
-// cluster is the variant's RabbitMQ.
 func (env *Env) cluster() faults.Cluster {
 	return faults.Cluster{RabbitMQ: env.Stack.RabbitMQ(), Vhost: env.Vhost, Queue: ticketQueue}
 }
 
-// inTurn injects one fault after the other, each when the system has recovered.
-func (env *Env) inTurn(acts ...faults.Outage) []faults.Fault {
-	return faults.Sequence(evidence.Now, env.awaitHealed, acts...)
+// sequence injects one fault after the other, each when the system has recovered.
+func (env *Env) sequence(outages ...faults.Outage) []faults.Fault {
+	return faults.Sequence(evidence.Now, env.awaitRecovery, outages...)
 }
 
-// awaitHealed waits until every process is ready and an email has been delivered since the
-// call, at most healedBound. checkRecovery finds a system that does not recover.
-func (env *Env) awaitHealed(ctx context.Context) error {
+// awaitRecovery waits until every process is ready and an email has been delivered since the
+// call, at most recoveryBound. checkRecovery finds a system that does not recover.
+func (env *Env) awaitRecovery(ctx context.Context) error {
 	before := env.Stored()
-	for end := time.Now().Add(healedBound); time.Now().Before(end); {
+	for end := time.Now().Add(recoveryBound); time.Now().Before(end); {
 		if env.Stored() > before && (env.Unready == nil || len(env.Unready()) == 0) {
 			return nil
 		}
-		if !pause(ctx, healedPoll) {
+		if !pause(ctx, recoveryPoll) {
 			return ctx.Err()
 		}
 	}
@@ -82,9 +79,9 @@ func unreadyDuring(fault string) bool {
 }
 
 func checkUnderLoad(c *checking) {
-	struck := struckInfra(c.History)
-	c.looked(len(struck))
-	for _, f := range struck {
+	injected := injectedFaults(c.History)
+	c.looked(len(injected))
+	for _, f := range injected {
 		during := slices.ContainsFunc(c.Ops, func(op evidence.Op) bool {
 			return op.Intended >= f.Start-int64(time.Second) && op.Intended <= f.End+int64(time.Second)
 		})
@@ -94,17 +91,17 @@ func checkUnderLoad(c *checking) {
 	}
 }
 
-// checkRecovery allows healedBound for the first delivery after a fault, or the time until the
+// checkRecovery allows recoveryBound for the first delivery after a fault, or the time until the
 // next one.
 func checkRecovery(c *checking) {
 	measureRecovery(c)
-	struck := struckInfra(c.History)
-	c.looked(len(struck))
+	injected := injectedFaults(c.History)
+	c.looked(len(injected))
 	delivered := deliveries(c.History)
-	for i, f := range struck {
-		until := f.End + int64(healedBound)
-		if i+1 < len(struck) {
-			until = struck[i+1].Start
+	for i, f := range injected {
+		until := f.End + int64(recoveryBound)
+		if i+1 < len(injected) {
+			until = injected[i+1].Start
 		}
 		if _, ok := firstIn(delivered, f.End, until); !ok {
 			c.missed(f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
@@ -117,19 +114,19 @@ func checkRecovery(c *checking) {
 			continue // the run is over, and the system is being stopped
 		}
 		switch {
-		case p.Event == "started" && !struckProcess(c.Faults, p.Name):
+		case p.Event == "started" && !affectsProcess(c.Faults, p.Name):
 			if starts[p.Name]++; starts[p.Name] > 1 {
 				c.find(verify.Fail, "", fmt.Sprintf("%s was started again at %s", p.Name, sinceStart(c.History, p.At)))
 			}
-		case p.Event == "exited" && !struckProcess(c.Faults, p.Name):
+		case p.Event == "exited" && !affectsProcess(c.Faults, p.Name):
 			c.find(verify.Fail, "", fmt.Sprintf("%s ended by itself at %s: %s", p.Name, sinceStart(c.History, p.At), p.Detail))
 		}
 	}
 }
 
-// struckProcess reports whether a fault acted on the process, also one that could not be
+// affectsProcess reports whether a fault acted on the process, also one that could not be
 // removed in time: package verify makes such a run invalid.
-func struckProcess(all []evidence.Fault, name string) bool {
+func affectsProcess(all []evidence.Fault, name string) bool {
 	return slices.ContainsFunc(all, func(f evidence.Fault) bool { return strings.Contains(f.Target, name) })
 }
 
@@ -148,7 +145,7 @@ func checkReadiness(c *checking) {
 			c.missed(p.At, c.End, fmt.Sprintf("%s was not ready at the end: %s", process, p.Detail))
 		}
 	}
-	for _, f := range struckInfra(c.History) {
+	for _, f := range injectedFaults(c.History) {
 		if !unreadyDuring(f.Name) {
 			continue
 		}
@@ -164,11 +161,11 @@ func checkReadiness(c *checking) {
 // measureRecovery measures the longest gap without a delivery around each fault, and what was
 // published or delivered again.
 func measureRecovery(c *checking) {
-	struck, delivered := struckInfra(c.History), deliveries(c.History)
-	for i, f := range struck {
+	injected, delivered := injectedFaults(c.History), deliveries(c.History)
+	for i, f := range injected {
 		until := c.End
-		if i+1 < len(struck) {
-			until = struck[i+1].Start
+		if i+1 < len(injected) {
+			until = injected[i+1].Start
 		}
 		c.measure("longest gap without a delivery, "+f.Name, longestGap(delivered, f.Start, until).Seconds(), "s",
 			fmt.Sprintf("the fault lasted %.1f s", time.Duration(f.End-f.Start).Seconds()))
@@ -176,7 +173,7 @@ func measureRecovery(c *checking) {
 			c.measure("first delivery after "+f.Name, time.Duration(at-f.End).Seconds(), "s", "from the end of the fault")
 		}
 	}
-	var again, rescued float64
+	var again, recovered float64
 	if c.Final == nil {
 		return
 	}
@@ -185,13 +182,13 @@ func measureRecovery(c *checking) {
 			again += n
 		}
 		if strings.Contains(counter, "rescue") && n > 0 {
-			rescued += n
+			recovered += n
 			c.measure("recovered: "+counter, n, "", "")
 		}
 	}
 	c.measure("events in the topic more than once", float64(topicRepeats(c.History)), "", "published again since an answer did not come")
 	c.measure("redeliveries", again, "", "marked as such by the broker")
-	c.measure("recovered by the sweeper", rescued, "", "")
+	c.measure("recovered by the sweeper", recovered, "", "")
 }
 
 // topicRepeats counts the records of the topic that repeat an event.
@@ -206,17 +203,17 @@ func topicRepeats(h *evidence.History) (n int) {
 	return n
 }
 
-// struckInfra are the faults that took effect, in the order in which they did.
-func struckInfra(h *evidence.History) []evidence.Fault {
-	var struck []evidence.Fault
+// injectedFaults are the faults that took effect, in the order in which they did.
+func injectedFaults(h *evidence.History) []evidence.Fault {
+	var injected []evidence.Fault
 	for _, f := range h.Faults {
 		// Two faults of broker-outage are in place during the whole run.
 		if f.Outcome == evidence.Installed && f.Witness != "" && f.Name != faults.ThrottleName && f.Name != faultCampaigns {
-			struck = append(struck, f)
+			injected = append(injected, f)
 		}
 	}
-	slices.SortFunc(struck, func(a, b evidence.Fault) int { return int(min(1, max(-1, a.Start-b.Start))) })
-	return struck
+	slices.SortFunc(injected, func(a, b evidence.Fault) int { return int(min(1, max(-1, a.Start-b.Start))) })
+	return injected
 }
 
 // deliveries are the times at which copies were kept, in order.
@@ -239,8 +236,7 @@ func firstIn(times []int64, from, to int64) (int64, bool) {
 	return 0, false
 }
 
-// longestGap between two deliveries, as far as it lies between from and until: a
-// gap that reaches into the time of the next fault is that one's.
+// longestGap returns the longest time between two deliveries, cut to [from, until].
 func longestGap(delivered []int64, from, until int64) time.Duration {
 	var longest int64
 	for i := 1; i < len(delivered); i++ {

@@ -12,9 +12,9 @@ import (
 
 const sec = int64(time.Second)
 
-// partRun is a run in which a part was broken from second 10 to 13 and another
+// infraRun is a run in which a server was broken from second 10 to 13 and another
 // from 20 to 22, both got over: the golden good history.
-func partRun() *evidence.History {
+func infraRun() *evidence.History {
 	h := &evidence.History{
 		End: 40 * sec, Final: &evidence.Final{At: 39 * sec, Counters: map[string]float64{}},
 		Faults: []evidence.Fault{
@@ -38,7 +38,7 @@ func partRun() *evidence.History {
 	return h
 }
 
-func TestPartsAreJudged(t *testing.T) {
+func TestInfraFaultsAreEvaluated(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		edit    func(h *evidence.History)
@@ -84,7 +84,7 @@ func TestPartsAreJudged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := partRun()
+			h := infraRun()
 			c.edit(h)
 			found := runChecks(h, nil, "faults-under-load", "recovers-without-restart", "readiness-follows-outage")
 			if c.verdict == "" {
@@ -101,7 +101,7 @@ func TestPartsAreJudged(t *testing.T) {
 // A process that a fault is about may end and be started.
 func TestAFaultOfAProcessExplainsItsEnd(t *testing.T) {
 	t.Parallel()
-	h := partRun()
+	h := infraRun()
 	h.Faults[0].Target = "notifyd-1"
 	h.Processes = append(h.Processes,
 		evidence.Process{Name: "notifyd-1", Event: "exited", At: 20 * sec}, evidence.Process{Name: "notifyd-1", Event: "started", At: 21 * sec},
@@ -114,7 +114,7 @@ func TestAFaultOfAProcessExplainsItsEnd(t *testing.T) {
 func TestGapsAreMeasured(t *testing.T) {
 	t.Parallel()
 	var own runnerFindings
-	runChecks(partRun(), &own, "recovers-without-restart")
+	runChecks(infraRun(), &own, "recovers-without-restart")
 	first, ok := own.measured("longest gap without a delivery, postgres-killed")
 	require.True(t, ok)
 	require.InDelta(t, 4.5, first, 0.001, "from the fault to the next delivery")

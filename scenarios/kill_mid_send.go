@@ -26,12 +26,12 @@ func killMidSend() Scenario {
 		Title:    "the mail service is killed while it sends",
 		Proves:   []string{"AC3", "M6-10", "M6-16", "OB-04"},
 		Variants: []Variant{atLeastOnce(), atMostOnce()},
-		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawStrikes(rng(0, "", "")))}},
+		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawKills(rng(0, "", "")))}},
 		Undelivered: func(v Variant, _ Plan) int {
 			if v.Policy != "at-most-once" {
 				return 0
 			}
-			return undeliveredPerKill * (len(drawStrikes(rng(0, "", ""))) + randomKills)
+			return undeliveredPerKill * (len(drawKills(rng(0, "", ""))) + randomKills)
 		},
 		Checks: everyEmail(),
 		System: fast(),
@@ -46,7 +46,7 @@ func killMidSend() Scenario {
 			one := new(sync.Mutex)
 			r := env.Rand("kills")
 			return []faults.Fault{
-				faults.NewKillWhileHeld(env.Mail, victim, drawStrikes(r), drawGap(r, 200*time.Millisecond, time.Second), one),
+				faults.NewKillWhileHeld(env.Mail, victim, drawKills(r), drawGap(r, 200*time.Millisecond, time.Second), one),
 				faults.NewKillAtRandom(victim, drawGaps(env.Rand("random kills"), randomKills, 2*time.Second, 7*time.Second), one),
 			}
 		},
@@ -55,13 +55,13 @@ func killMidSend() Scenario {
 	return s
 }
 
-// drawStrikes returns two kills for each stage of a session, three where the outcome is unknown, in the
+// drawKills returns two kills for each stage of a session, three where the outcome is unknown, in the
 // order of the seed.
-func drawStrikes(r *rand.Rand) []faults.Kill {
-	var strikes []faults.Kill
+func drawKills(r *rand.Rand) []faults.Kill {
+	var kills []faults.Kill
 	add := func(n int, s faults.Kill) {
 		for range n {
-			strikes = append(strikes, s)
+			kills = append(kills, s)
 		}
 	}
 	add(2, faults.Kill{Stage: smtp.StageConnect})
@@ -77,10 +77,10 @@ func drawStrikes(r *rand.Rand) []faults.Kill {
 	// All but one in the seed's order: the first must be at a stage that kept
 	// connections pass.
 	add(1, faults.Kill{Stage: smtp.StageDot})
-	last := len(strikes) - 1
-	r.Shuffle(last, func(i, j int) { strikes[i], strikes[j] = strikes[j], strikes[i] })
-	strikes[0], strikes[last] = strikes[last], strikes[0]
-	return strikes
+	last := len(kills) - 1
+	r.Shuffle(last, func(i, j int) { kills[i], kills[j] = kills[j], kills[i] })
+	kills[0], kills[last] = kills[last], kills[0]
+	return kills
 }
 
 // drawGap draws a pause between lo and hi at each call.

@@ -20,7 +20,7 @@ func lateDependencies() Scenario {
 			}
 			all = append(all, stoppable)
 		}
-		return env.inTurn(faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
+		return env.sequence(faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
 			if strings.HasPrefix(process, mailService) {
 				return []string{"database", "RabbitMQ", "Kafka", "consumers"}
 			}

@@ -55,7 +55,7 @@ type InfraConfig struct {
 	// "" for any.
 	SameSystem string
 	// Progress receives what is being waited for, from several goroutines.
-	Progress func(part, state string)
+	Progress func(node, state string)
 }
 
 // InfraLauncher runs variants on real infrastructure that is started once.
@@ -79,7 +79,7 @@ var _ Launcher = (*InfraLauncher)(nil)
 // system where it has to be built. On an error nothing is left running.
 func StartInfra(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
 	spec := infra.Spec{LogDir: cfg.LogDir, Postgres: cfg.Monolith, Progress: cfg.Progress}
-	parts, err := provider.Select(cfg.Provider, spec)
+	servers, err := provider.Select(cfg.Provider, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func StartInfra(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
 		return launcher.identify(cfg.SameSystem)
 	})
 	both.Go(func() (err error) {
-		launcher.stack, err = parts.Start(bothCtx, spec)
+		launcher.stack, err = servers.Start(bothCtx, spec)
 		return err
 	})
 	if err := both.Wait(); err != nil {
@@ -262,7 +262,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 	if err != nil {
 		return nil, err
 	}
-	// The command line has the last word: a planted defect may need the sweeper off.
+	// The command line overrides the scenario, because a planted defect may need the sweeper off.
 	env := map[string]string{}
 	if n := spec.System.ticketPrefetch(); n > 0 {
 		env["NOTIFYD_TICKET_PREFETCH"] = strconv.Itoa(n)
@@ -278,7 +278,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		Stack: l.stack, Name: fmt.Sprintf("c%d", number), LogDir: spec.Dir, Binaries: binaries,
 		Policy: spec.Variant.Policy, RetryDelays: spec.System.RetryDelays, MaxAttempts: spec.System.MaxAttempts,
 		SendDeadline: spec.System.SendDeadline, ReplyDeadline: spec.System.ReplyDeadline, Lease: spec.System.Lease,
-		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, LettersEvery: spec.System.LettersEvery,
+		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
 		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record,
@@ -458,7 +458,7 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 		c.counted[evidence.CountedChanges+log.Database()] = log.Stats().Changes
 	}
 	c.logs = nil
-	totals := c.server.Totals() // first: an attempt that begins in between is none that was lost
+	totals := c.server.Totals() // first, so that an attempt that begins in between does not count as missing
 	rows := c.server.Ledger()
 	c.counted[evidence.CountedAttempts] = max(totals.Rows+totals.Open, int64(len(rows)))
 	records := make([]evidence.Record, len(rows))
@@ -469,7 +469,7 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 	return records, errors.Join(errs...)
 }
 
-// campaignSample: of campaigns one email in so many is read. They may be 50,000.
+// The text of one in campaignSample marketing emails is read, because there may be 50,000.
 const campaignSample = 50
 
 // attempt is a row of the ledger as evidence.

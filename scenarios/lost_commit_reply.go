@@ -7,11 +7,9 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-// lostCommitReply loses the server's answer to what it has stored, at each place where a
-// service writes: the booking with its event, the mark of the relay, the row of the
-// bridge, the claim, the outcome; the record in Kafka, the offsets, the message in
-// RabbitMQ. A service that takes "no answer" for "not done" makes a duplicate; one that
-// takes it for "done" loses the email.
+// lostCommitReply loses the server's answer at each place where a service writes: see
+// [lostAnswers]. A service that treats "no answer" as "not done" makes a duplicate. One that
+// treats it as "done" loses the email.
 func lostCommitReply() Scenario {
 	names := []string{"kafka-connections-reset", "rabbitmq-connections-reset"}
 	for _, a := range lostAnswers() {
@@ -33,7 +31,7 @@ func lostCommitReply() Scenario {
 		for _, server := range []string{"Kafka", "RabbitMQ"} {
 			all = append(all, faults.ConnectionsReset(server, env.Proxies.to(server), 2, time.Second))
 		}
-		return env.inTurn(all...)
+		return env.sequence(all...)
 	}
 	return s
 }

@@ -13,10 +13,10 @@ import (
 	"mailproof/harness/faults"
 )
 
-// lostReply is T6.7: the mail server stores the email and the 250 is lost, by a closed connection, a
-// reset, or silence until the sender's deadline; over HTTP also by a proxy's 502. The policy decides
-// what happens to an email whose outcome is unknown. An SMTP server also rejects the next attempt of
-// some of these emails with 550, and disconnects after the 250 of others.
+// lostReply lets the mail server store the email and lose the 250 (T6.7). The connection is
+// closed, reset or silent, or an HTTP proxy answers 502. The policy decides what happens next.
+// An SMTP server also rejects the next attempt of some emails with 550, and disconnects after
+// the 250 of others.
 func lostReply() Scenario {
 	return Scenario{
 		Name:     "lost-reply",

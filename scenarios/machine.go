@@ -76,8 +76,7 @@ func readMachine(containers []infra.Node) machineReading {
 func (m *machineReading) since(before machineReading) evidence.Machine {
 	var own time.Duration
 	for root, used := range m.own {
-		// A process that ended while the table was read is missing in it until its
-		// parent's figure holds it.
+		// The sum can fall for a moment, until the time of an ended process is added to its parent.
 		m.own[root] = max(used, before.own[root])
 		own += m.own[root] - before.own[root]
 	}

@@ -160,14 +160,14 @@ func checkMalformedEvents(c *checking) {
 		}
 	}
 	if len(seen) != events {
-		c.find(verify.Fail, "", fmt.Sprintf("%d of %d unreadable records have an alert", len(seen), events))
+		c.find(verify.Fail, "", fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
 	}
 	for place, n := range seen {
 		if n > 1 {
 			c.find(verify.Fail, "", fmt.Sprintf("the record at %s was alerted %d times", place, n))
 		}
 	}
-	if letters := len(c.Final.DLQ); letters != messages {
-		c.find(verify.Fail, "", fmt.Sprintf("%d malformed messages left %d dead letters", messages, letters))
+	if deadLetters := len(c.Final.DLQ); deadLetters != messages {
+		c.find(verify.Fail, "", fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

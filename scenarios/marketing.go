@@ -21,7 +21,6 @@ type campaigner interface {
 }
 
 const (
-	// handOverTimeout bounds one call for a whole campaign.
 	handOverTimeout = 2 * time.Minute
 	// depthEvery is how often the broker is asked for the depth of its queues.
 	depthEvery = 500 * time.Millisecond

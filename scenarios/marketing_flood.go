@@ -19,28 +19,24 @@ const (
 
 	// floodMails is AC6's flood.
 	floodMails = 50_000
-	// floodAccepted is what the hand-over of them takes at most on two cores that do
-	// nothing else; it is reported. A slower machine has its flood later, and the
-	// tickets are measured from then on: only one that takes floodTooLate is none
-	// to measure on.
+	// floodAccepted is the expected time of the hand-over on two idle cores. It is only reported. A
+	// hand-over that takes longer than floodTooLate is a finding.
 	floodAccepted = 10 * time.Second
 	floodTooLate  = 4 * time.Minute
 	// ac6 is the bound on the tickets' p95.
 	ac6 = 5 * time.Second
-	// floodSamples is the least number of tickets on either side that a p95 is taken of, and
-	// handOverSamples that of tickets during the hand-over, which a fast machine ends soon.
+	// floodSamples is the minimum of tickets for a p95. handOverSamples is the minimum during the
+	// hand-over, which is short on a fast machine.
 	floodSamples    = 100
 	handOverSamples = 20
 	// besideFlood is how long tickets are measured after the hand-over.
 	besideFlood = 20 * time.Second
-	// providerTime is how long the mail server works on each email: a slow
-	// provider, so that a connection is worth 10 emails a second and pools matter.
+	// providerTime is how long the mail server takes for each email. A connection then sends 10
+	// emails a second, so the pools matter.
 	providerTime = 100 * time.Millisecond
-	// Workers of each lane, each with a connection of its own, and the token bucket of
-	// marketing. The tickets' connections are worth 80 emails a second, or 20 on a slow
-	// machine, where the statements of an email take longer than its sending: twice the
-	// load. If 128 marketing workers queued for the same ones, the tickets' share would
-	// be worth 7, less than the load.
+	// Each worker has its own connection. The ticket workers can send 80 emails a second, or 20 on
+	// a slow machine, which is twice the load. If the 128 marketing workers shared their
+	// connections, tickets would get 7 a second, less than the load.
 	ticketWorkers    = 8
 	marketingWorkers = 128
 	ticketRate       = 10
@@ -153,8 +149,7 @@ func (f *flooding) ticketsPending(ctx context.Context) bool {
 	return false
 }
 
-// Witness wants the mail server to have seen emails of it: what the system says of
-// its own campaign is no evidence.
+// Witness counts the campaign's emails at the mail server. The system's own count is no evidence.
 func (f *flooding) Witness(context.Context) (faults.Witness, error) {
 	seen := f.delivered()
 	if seen == 0 {
@@ -296,17 +291,17 @@ func leastWaiting(e *verify.Evidence, from, to int64) int {
 	waiting, left := 0, []int64{}
 	for _, key := range e.Keys {
 		m := e.Mails[key]
-		if m.Campaign == "" || len(m.Moves) == 0 {
+		if m.Campaign == "" || len(m.Transitions) == 0 {
 			continue
 		}
 		leaves := int64(math.MaxInt64)
-		for i := range m.Moves {
-			if m.Moves[i].To != "PENDING" {
-				leaves = m.Moves[i].At
+		for i := range m.Transitions {
+			if m.Transitions[i].To != "PENDING" {
+				leaves = m.Transitions[i].At
 				break
 			}
 		}
-		if m.Moves[0].At <= from && leaves > from {
+		if m.Transitions[0].At <= from && leaves > from {
 			waiting++
 			if leaves <= to {
 				left = append(left, leaves)
@@ -341,13 +336,12 @@ func checkMarketingRate(c *checking) {
 	c.measure("marketing emails sent", float64(states["sent"]), "", "")
 	c.measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
 	c.measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
-	if at := restedAt(c.Evidence, stopped.Return); at > 0 {
+	if at := lastSettledAt(c.Evidence, stopped.Return); at > 0 {
 		c.measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
 	}
 }
 
-// paceUnder is the share of its bucket that the lane must send, at least: one that stands
-// still leaves the tickets alone.
+// paceUnder is the share of its rate limit that marketing must reach to compete with the tickets.
 const paceUnder = 0.3
 
 // checkPace wants marketing to be sent beside the tickets, within its rate limit (M6-17). A lane that
@@ -367,14 +361,14 @@ func checkPace(c *checking, from, to int64, sent int) {
 	}
 }
 
-// restedAt is when the last campaign email was settled, 0 if none was after from.
-func restedAt(e *verify.Evidence, from int64) (at int64) {
+// lastSettledAt is when the last campaign email was settled, 0 if none was after from.
+func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
 	for _, m := range e.Mails {
 		if m.Campaign == "" {
 			continue
 		}
-		for i := range m.Moves {
-			if t := m.Moves[i].At; t > from {
+		for i := range m.Transitions {
+			if t := m.Transitions[i].At; t > from {
 				at = max(at, t)
 			}
 		}

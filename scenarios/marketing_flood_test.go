@@ -158,7 +158,7 @@ func (b *floodBuilder) campaign(at, took time.Duration, accepted, sent int) {
 	b.op(at, took, &evidence.Op{Name: "campaign", Key: "campaign:flood", Campaign: c})
 }
 
-func TestFloodIsJudgedByTicketsAndByItsBeingThere(t *testing.T) {
+func TestFloodIsEvaluatedByTicketsAndByItsBeingThere(t *testing.T) {
 	t.Parallel()
 	good := floodRun{idle: 80 * time.Millisecond, flooded: 120 * time.Millisecond, handOver: 6 * time.Second}
 	for _, c := range []struct {

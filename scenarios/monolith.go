@@ -43,7 +43,7 @@ func lostOrderReply() Scenario {
 			spec.Every = 3
 			return faults.AnswerLost("answer-lost-"+where, "Postgres", env.Proxies.Postgres, spec, time.Minute)
 		}
-		return env.inTurn(
+		return env.sequence(
 			lost("order", proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),
 			lost("claim", proxy.Order{Statement: "commit", After: "-- claim_batch\n", Count: 10}),
 			lost("settle", proxy.Order{Statement: "-- accepted\n", Tag: "UPDATE 1", Count: 10}),

@@ -60,7 +60,7 @@ func checkOffsetReset(c *checking) {
 	absorbed := c.Final.Counters[duplicatesCounter]
 	c.looked(again)
 	c.measure("events that came again", float64(again), "", "")
-	c.measure("of those, told apart as duplicates", absorbed, "", "")
+	c.measure("of those, recognised as duplicates", absorbed, "", "")
 	switch {
 	case again < 200:
 		c.find(verify.Invalid, "", fmt.Sprintf("only %d events came again, the minimum is 200", again))

@@ -50,8 +50,7 @@ type response struct {
 	code     int
 	enhanced string
 	times    int // to its first attempts only; 0: to all
-	// forms are addresses that no server can be asked about, for fmt.Sprintf with
-	// the local part.
+	// forms are malformed addresses, as formats for the local part.
 	forms []string
 }
 
@@ -100,15 +99,15 @@ func (f response) rule() script.Rule {
 	return r
 }
 
-// forGood reports that no repetition can change the outcome.
-func (f response) forGood() bool { return f.forms != nil || f.code >= 500 }
+// permanent reports whether the response is a permanent failure.
+func (f response) permanent() bool { return f.forms != nil || f.code >= 500 }
 
-// attempts that the email must get: at the server, and by claim.
-func (f response) tries(limit int) (seen, claims int) {
+// attempts returns how often the mail server must see the email, and how often it must be claimed.
+func (f response) attempts(limit int) (seen, claims int) {
 	switch {
 	case f.forms != nil:
 		return 0, 1 // no server can be asked
-	case f.code == 0 || f.forGood():
+	case f.code == 0 || f.permanent():
 		return 1, 1
 	case f.times > 0:
 		return f.times + 1, f.times + 1
@@ -119,7 +118,7 @@ func (f response) tries(limit int) (seen, claims int) {
 
 // end is the final state of the email.
 func (f response) end() string {
-	if f.forGood() || f.code != 0 && f.times == 0 {
+	if f.permanent() || f.code != 0 && f.times == 0 {
 		return "dead"
 	}
 	return "sent"
@@ -166,12 +165,12 @@ func addressByResponse(p *Plan, r *rand.Rand) {
 }
 
 const (
-	deadAtOnce  = "dead-at-once"
-	stillTried  = "transient-beside"
-	letterDelay = "from the only attempt to its dead letter, p95"
+	deadAtOnce      = "dead-at-once"
+	stillTried      = "transient-beside"
+	deadLetterDelay = "from the only attempt to its dead letter, p95"
 
-	triesForGood = "attempts per email with a permanent error"
-	triesForNow  = "attempts per email with a temporary error"
+	attemptsPermanent = "attempts per email with a permanent error"
+	attemptsTemporary = "attempts per email with a temporary error"
 )
 
 // checkPermanentErrors is AC5, by the evidence of each email: attempts in the ledger,
@@ -180,38 +179,38 @@ func checkPermanentErrors(c *checking) {
 	refused, claims := checkResponses(c, true)
 	checkRetryQueues(c)
 	c.measure("emails with a permanent error", float64(refused), "", "")
-	c.measure(triesForGood, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
+	c.measure(attemptsPermanent, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
 	var waits []float64
 	for _, key := range c.Keys {
 		m := c.Mails[key]
 		f, ok := responseOf(recipientOf(m))
-		if !ok || !f.forGood() || !m.Confirmed() {
+		if !ok || !f.permanent() || !m.Confirmed() {
 			continue
 		}
-		if w, ok := untilLetter(m); ok {
+		if w, ok := untilDeadLetter(m); ok {
 			waits = append(waits, w)
 		}
 	}
 	if len(waits) > 0 {
 		slices.Sort(waits)
-		c.measure(letterDelay, waits[(len(waits)*95+99)/100-1], "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(c.Meta.RetryDelays)))
+		c.measure(deadLetterDelay, waits[(len(waits)*95+99)/100-1], "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(c.Meta.RetryDelays)))
 	}
 }
 
 func checkTemporaryErrors(c *checking) {
 	refused, claims := checkResponses(c, false)
 	c.measure("emails with a temporary error", float64(refused), "", "")
-	c.measure(triesForNow, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
+	c.measure(attemptsTemporary, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
 }
 
 // checkResponses compares each email with what the server's response must lead to. It
 // returns how many emails the server refused, and how often they were claimed.
-func checkResponses(c *checking, forGood bool) (refused, claims int) {
+func checkResponses(c *checking, permanent bool) (refused, claims int) {
 	seen := map[string]bool{}
 	for _, key := range c.Keys {
 		m := c.Mails[key]
 		f, ok := responseOf(recipientOf(m))
-		if !ok || f.forGood() != forGood {
+		if !ok || f.permanent() != permanent {
 			continue
 		}
 		seen[f.name] = true
@@ -226,7 +225,7 @@ func checkResponses(c *checking, forGood bool) (refused, claims int) {
 	}
 	c.looked(refused)
 	for _, f := range responses() {
-		if f.forGood() == forGood && !seen[f.name] {
+		if f.permanent() == permanent && !seen[f.name] {
 			c.find(verify.Invalid, "", fmt.Sprintf("no email of kind %s was confirmed", f.name))
 		}
 	}
@@ -247,15 +246,15 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 	breach := func(format string, args ...any) {
 		c.find(verify.Fail, m.Key, f.name+": "+fmt.Sprintf(format, args...))
 	}
-	seen, claims := f.tries(c.Meta.MaxAttempts)
+	seen, claims := f.attempts(c.Meta.MaxAttempts)
 	if n := len(m.Attempts); n != seen {
 		breach("the server saw %d attempts, %d are right", n, seen)
 	}
 	waited := false
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		claimed += btoi(mv.To == "SENDING" && mv.From != "SENDING")
-		waited = waited || mv.To == "FAILED"
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		claimed += btoi(tr.To == "SENDING" && tr.From != "SENDING")
+		waited = waited || tr.To == "FAILED"
 	}
 	if claimed != claims {
 		breach("claimed %d times, %d are right", claimed, claims)
@@ -266,8 +265,8 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 	if m.State() != f.end() {
 		breach("its state is %q, not %q", m.State(), f.end())
 	}
-	if f.end() == "dead" && (m.Letters != 1 || !m.Alerted("dead")) {
-		breach("%d dead letters, alerted: %t", m.Letters, m.Alerted("dead"))
+	if f.end() == "dead" && (m.DeadLetters != 1 || !m.Alerted("dead")) {
+		breach("%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
 	}
 	return claimed
 }
@@ -279,23 +278,23 @@ func btoi(b bool) int {
 	return 0
 }
 
-// untilLetter is the time from the end of an email's only attempt (the claim, where no
+// untilDeadLetter is the time from the end of an email's only attempt (the claim, where no
 // server could be asked) to its confirmed dead letter, in milliseconds.
-func untilLetter(m *verify.Mail) (float64, bool) {
-	var over, letter int64
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if over == 0 && mv.To == "SENDING" {
-			over = mv.At
+func untilDeadLetter(m *verify.Mail) (float64, bool) {
+	var over, deadLetter int64
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if over == 0 && tr.To == "SENDING" {
+			over = tr.At
 		}
-		if letter == 0 && mv.To == "DEAD" && mv.New["dlq_published_at"] != "" {
-			letter = mv.At
+		if deadLetter == 0 && tr.To == "DEAD" && tr.New["dlq_published_at"] != "" {
+			deadLetter = tr.At
 		}
 	}
 	for _, a := range m.Attempts {
 		over = max(over, a.To)
 	}
-	return float64(letter-over) / 1e6, over > 0 && letter > 0
+	return float64(deadLetter-over) / 1e6, over > 0 && deadLetter > 0
 }
 
 // checkRetryQueues compares the messages in retry queues with the temporary errors: a permanent error
@@ -311,8 +310,8 @@ func checkRetryQueues(c *checking) {
 	due := 0
 	for _, key := range c.Keys {
 		m := c.Mails[key]
-		for i := range m.Moves {
-			due += btoi(m.Moves[i].To == "FAILED" && m.Moves[i].From == "SENDING")
+		for i := range m.Transitions {
+			due += btoi(m.Transitions[i].To == "FAILED" && m.Transitions[i].From == "SENDING")
 		}
 	}
 	c.measure("messages through the retry queues", published, "", fmt.Sprintf("for %d refusals that ask for one", due))

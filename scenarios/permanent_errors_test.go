@@ -13,7 +13,7 @@ import (
 	"mailproof/harness/verify"
 )
 
-func TestEachBookingHasItsFateAndSoHasItsAddress(t *testing.T) {
+func TestEachBookingHasItsResponseAndSoHasItsAddress(t *testing.T) {
 	t.Parallel()
 	s := permanentErrors()
 	draw := func(seed uint64) Plan {
@@ -51,17 +51,17 @@ func TestEachBookingHasItsFateAndSoHasItsAddress(t *testing.T) {
 
 // life is an email of the scenario as the evidence shows it.
 type life struct {
-	f         response
-	attempts  int
-	moves     []string // statuses after PENDING
-	state     string
-	letters   int
-	alerted   bool
-	published bool // its dead letter is stamped
+	f           response
+	attempts    int
+	moves       []string // statuses after PENDING
+	state       string
+	deadLetters int
+	alerted     bool
+	published   bool // its dead letter is stamped
 }
 
 func rightLife(f response) life {
-	seen, claims := f.tries(4)
+	seen, claims := f.attempts(4)
 	l := life{f: f, attempts: seen, state: f.end()}
 	for i := range claims {
 		l.moves = append(l.moves, "SENDING")
@@ -71,7 +71,7 @@ func rightLife(f response) life {
 	}
 	l.moves = append(l.moves, strings.ToUpper(l.state))
 	if l.state == "dead" {
-		l.letters, l.alerted, l.published = 1, true, true
+		l.deadLetters, l.alerted, l.published = 1, true, true
 	}
 	return l
 }
@@ -118,7 +118,7 @@ func evidenceOf(tiers float64, lives ...life) *evidence.History {
 			change("UPDATE", map[string]string{"dlq_published_at": "2026-03-01 12:00:01+00"})
 		}
 		h.Final.Rows = append(h.Final.Rows, evidence.MailState{Key: key, State: l.state})
-		for range l.letters {
+		for range l.deadLetters {
 			h.Final.DLQ = append(h.Final.DLQ, evidence.DeadLetter{Key: key})
 		}
 		if l.alerted {
@@ -128,7 +128,7 @@ func evidenceOf(tiers float64, lives ...life) *evidence.History {
 	return h
 }
 
-func TestPermanentErrorsAreJudgedMailByMail(t *testing.T) {
+func TestPermanentErrorsAreEvaluatedMailByMail(t *testing.T) {
 	t.Parallel()
 	with := func(name string, change func(*life)) []life {
 		var all []life
@@ -159,14 +159,14 @@ func TestPermanentErrorsAreJudgedMailByMail(t *testing.T) {
 			l.moves = []string{"SENDING", "FAILED", "SENDING", "DEAD"}
 		}), due, verify.Fail, deadAtOnce, "malformed: "},
 		{"a server was asked about no address", with("malformed", func(l *life) { l.attempts = 1 }), due, verify.Fail, deadAtOnce, "saw 1 attempts, 0 are right"},
-		{"no dead letter", with("unknown-user", func(l *life) { l.letters = 0 }), due, verify.Fail, deadAtOnce, "0 dead letters"},
-		{"two dead letters", with("unknown-user", func(l *life) { l.letters = 2 }), due, verify.Fail, deadAtOnce, "2 dead letters"},
+		{"no dead letter", with("unknown-user", func(l *life) { l.deadLetters = 0 }), due, verify.Fail, deadAtOnce, "0 dead letters"},
+		{"two dead letters", with("unknown-user", func(l *life) { l.deadLetters = 2 }), due, verify.Fail, deadAtOnce, "2 dead letters"},
 		{"no alert", with("too-large", func(l *life) { l.alerted = false }), due, verify.Fail, deadAtOnce, "alerted: false"},
 		{"not dead", with("bad-mailbox", func(l *life) { l.state = "sent" }), due, verify.Fail, deadAtOnce, `its state is "sent"`},
 		{"through a tier all the same", right, due + 4, verify.Fail, deadAtOnce, "10 messages went through the retry queues for 6"},
 		{"nothing counted", right, 0, verify.Invalid, deadAtOnce, "counted no message"},
 		{"a transient error given up at once", with("greylisted", func(l *life) {
-			l.attempts, l.moves, l.state, l.letters, l.alerted = 1, []string{"SENDING", "DEAD"}, "dead", 1, true
+			l.attempts, l.moves, l.state, l.deadLetters, l.alerted = 1, []string{"SENDING", "DEAD"}, "dead", 1, true
 		}), due - 1, verify.Fail, stillTried, "greylisted: "},
 		{"given up early", with("full", func(l *life) {
 			l.attempts, l.moves = 3, l.moves[2:]

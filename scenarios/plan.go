@@ -21,8 +21,8 @@ type Booking struct {
 	At Duration `json:"at"`
 	// Sends is how often the customer sends the confirmation at once; 0 means once.
 	Sends int `json:"sends,omitempty"`
-	// Overtaken lets the mail service hear of a cancellation before it hears of the
-	// confirmation. The customer's own cancellation must follow.
+	// Overtaken lets a cancellation reach the mail service before the confirmation. The customer's
+	// own cancellation must follow.
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Then is what the customer does after the confirmation, in this order.
 	Then []Step `json:"then,omitempty"`
@@ -68,7 +68,7 @@ type Plan struct {
 	DuringFaults []Booking
 }
 
-// operations counts what the customers ask for: operations of another name, or about another email.
+// operations counts the customers' operations, distinct by name and email.
 func (p Plan) operations() int {
 	n := len(p.Baseline) + len(p.DuringFaults)
 	for _, b := range p.DuringFaults {
@@ -127,12 +127,10 @@ func drawAddresses(r *rand.Rand, bookings []Booking) {
 	}
 }
 
-// cancelWithin is the time after a confirmation in which a customer of the
-// workload cancels, if at all: from the moment of the confirmation, when the
-// email is on its way, to well after it has arrived.
+// cancelWithin is the longest time from a confirmation to its cancellation. It ends well after
+// the email has arrived.
 const cancelWithin = 2 * time.Second
 
-// drawCancels lets n of the bookings be cancelled.
 func drawCancels(r *rand.Rand, bookings []Booking, n int) {
 	for _, i := range r.Perm(len(bookings))[:min(n, len(bookings))] {
 		bookings[i].Then = []Step{{After: early(r, cancelWithin), Do: Cancel}}

@@ -94,19 +94,19 @@ func TestFaultsAreDrawnFromTheSeed(t *testing.T) {
 		losses := faults.DrawLosses(rng(seed, "lost-reply", "lose-250"), who, 0.2, faults.OverSMTP())
 		require.Equal(t, losses, faults.DrawLosses(rng(seed, "lost-reply", "lose-250"), who, 0.2, faults.OverSMTP()))
 		require.Len(t, losses, 20)
-		require.Equal(t, drawStrikes(rng(seed, "kill-mid-send", "kills")), drawStrikes(rng(seed, "kill-mid-send", "kills")))
+		require.Equal(t, drawKills(rng(seed, "kill-mid-send", "kills")), drawKills(rng(seed, "kill-mid-send", "kills")))
 		require.Equal(t,
 			drawGaps(rng(seed, "kill-mid-send", "g"), 5, time.Second, 2*time.Second),
 			drawGaps(rng(seed, "kill-mid-send", "g"), 5, time.Second, 2*time.Second))
 	})
 }
 
-func TestStrikesCoverEveryStageAtLeastTwentyTimes(t *testing.T) {
+func TestKillsCoverEveryStageAtLeastTwentyTimes(t *testing.T) {
 	t.Parallel()
-	strikes := drawStrikes(rng(1, "kill-mid-send", "kills"))
-	require.GreaterOrEqual(t, len(strikes), 20)
+	kills := drawKills(rng(1, "kill-mid-send", "kills"))
+	require.GreaterOrEqual(t, len(kills), 20)
 	stages := map[string]int{}
-	for _, s := range strikes {
+	for _, s := range kills {
 		stages[s.String()]++
 	}
 	require.Len(t, stages, 10)

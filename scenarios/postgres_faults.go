@@ -6,8 +6,8 @@ import (
 	"mailproof/harness/faults"
 )
 
-// postgresFaults takes the database away in three ways: the server dies, the
-// connections are cut, and the connections are open and carry nothing.
+// postgresFaults makes the database unavailable in three ways: the server is killed,
+// connections are reset, and connections stall.
 func postgresFaults() Scenario {
 	const killed, stalled = "postgres-killed", "postgres-stalled"
 	s := infraScenario("postgres-faults", "Postgres is killed and restarted; its connections are reset, then they stall",
@@ -16,7 +16,7 @@ func postgresFaults() Scenario {
 	s.System.Proxies = true
 	s.Faults = func(env *Env) []faults.Fault {
 		pg := env.Stack.Postgres()
-		return env.inTurn(
+		return env.sequence(
 			faults.ServerKilled(killed, pg, outage, faults.PostgresRefuses(pg)),
 			faults.ConnectionsReset("Postgres", env.Proxies.Postgres, 4, 500*time.Millisecond),
 			// Longer than the readiness waits for an answer.

@@ -13,11 +13,11 @@ import (
 const (
 	faultLeaderKilled = "rabbitmq-leader-killed"
 	faultLeaderCutOff = "rabbitmq-leader-cut-off"
-	// goneBound is how long the leader is left away at most. A new AMQP channel
-	// was seen to wait for 70 s where a leader had stopped without a word.
+	// goneBound limits how long the leader stays unavailable. A new AMQP channel was seen to wait
+	// 70 s for a silent leader.
 	goneBound = 90 * time.Second
-	// carriedMeanwhile emails are to be delivered while it is unavailable: more than may
-	// have been with a worker already.
+	// carriedMeanwhile emails must be delivered without the old leader. That is more than the
+	// workers can have prefetched.
 	carriedMeanwhile = 100
 )
 
@@ -32,7 +32,7 @@ func queueLeaderLost() Scenario {
 	s.System.Env = withoutSweeper()
 	s.Checks = append(s.Checks, "outlives-leader")
 	s.Faults = func(env *Env) []faults.Fault {
-		return env.inTurn(faults.LeaderKilled(env.cluster(), env.carriedOn), faults.LeaderCutOff(env.cluster(), env.carriedOn))
+		return env.sequence(faults.LeaderKilled(env.cluster(), env.carriedOn), faults.LeaderCutOff(env.cluster(), env.carriedOn))
 	}
 	return s
 }
@@ -45,7 +45,7 @@ func (env *Env) carriedOn(ctx context.Context) error {
 		if env.Stored() >= before+carriedMeanwhile {
 			return nil
 		}
-		if !pause(ctx, healedPoll) {
+		if !pause(ctx, recoveryPoll) {
 			return ctx.Err()
 		}
 	}

@@ -28,7 +28,7 @@ const (
 
 type waitResult struct {
 	state   waitState
-	pending map[string]string // what each unsettled email waits for
+	pending map[string]string // what each email waits for
 	between map[string]string // what topics and queues hold
 	still   time.Duration     // for how long nothing had changed
 }
@@ -108,9 +108,8 @@ func merged(a, b map[string]string) map[string]string {
 	return all
 }
 
-// signOfLife changes whenever the system gets on: another set of pending emails,
-// another reason, another attempt at the mail server. Digits are left out of the
-// reasons, since a countdown is no progress.
+// signOfLife changes whenever the system makes progress: other pending emails, another reason,
+// or another attempt. It ignores digits in the reasons, because a countdown is no progress.
 func (x *variantRun) signOfLife(pending map[string]string) string {
 	var b strings.Builder
 	if x.env.Attempts != nil {

@@ -6,11 +6,8 @@ import (
 	"mailproof/harness/faults"
 )
 
-// rabbitMQFaults breaks the cluster in the ways that T6.5 does not: a node that leads
-// nothing, two nodes of three, a memory alarm, consumers that the broker cancels or
-// whose ack takes too long, and a queue and a binding that somebody removes. The
-// marketing queue is the one that is deleted, because it is empty: without the sweeper
-// the messages of a deleted queue are lost.
+// rabbitMQFaults injects the faults of RabbitMQ that queue-leader-lost does not. It deletes the
+// empty marketing queue, because without the sweeper the messages of a deleted queue are lost.
 func rabbitMQFaults() Scenario {
 	const majority = "rabbitmq-majority-killed"
 	s := infraScenario("rabbitmq-faults", "RabbitMQ loses a follower, then its majority, blocks publishers, moves a leader, ends consumers; a queue and a binding disappear",
@@ -20,10 +17,10 @@ func rabbitMQFaults() Scenario {
 	// An email is held for as long as rabbitmqctl takes to time its consumer out.
 	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
 	s.Proves = []string{"M6-08", "A2-10", "A2-16"}
-	// A cancelled consumer is back within milliseconds: too soon to be seen red.
+	// A cancelled consumer returns within milliseconds, too soon for its readiness to show it.
 	s.Faults = func(env *Env) []faults.Fault {
 		c := env.cluster()
-		return env.inTurn(
+		return env.sequence(
 			faults.FollowerKilled(c, outage),
 			faults.MajorityKilled(c, faults.For(outage)),
 			faults.PublishersBlocked(c, outage),

@@ -26,8 +26,7 @@ const (
 	// defaultInputTime is how long random input is made unless somebody asks for longer.
 	defaultInputTime = 3 * time.Minute
 	// inputEvery is the pause between two random inputs.
-	inputEvery = 100 * time.Millisecond
-	// inputTimeout limits one random input.
+	inputEvery   = 100 * time.Millisecond
 	inputTimeout = time.Second
 	// inputBookings are confirmed in a second, beside the random input.
 	inputBookings = 4
@@ -60,7 +59,7 @@ func RandomInput(length time.Duration) Scenario {
 	}
 }
 
-// open is a target whose every door can be reached.
+// open is a target whose topics, queues and HTTP endpoints can be reached.
 type open interface {
 	inner
 	Addr(process string) string
@@ -79,11 +78,11 @@ type randomInputs struct {
 
 func newRandomInputs(env *Env, length time.Duration) *randomInputs {
 	i := &randomInputs{env: env, target: env.Target.(open), r: env.Rand("random input"), samples: map[string][]float64{}}
-	type door struct {
+	type inputKind struct {
 		name string
 		put  func(ctx context.Context) error
 	}
-	doors := []door{
+	inputKinds := []inputKind{
 		{"requests to bookingd", func(ctx context.Context) error { return i.request(ctx, i.url("bookingd-1", "/bookings")) }},
 		{"events", func(ctx context.Context) error { return i.record(ctx, i.target.Topic(), bookingEvent()) }},
 		{"messages", func(ctx context.Context) error {
@@ -97,19 +96,19 @@ func newRandomInputs(env *Env, length time.Duration) *randomInputs {
 		{"half requests", i.halfRequest},
 	}
 	if env.Variant.HTTP {
-		doors = append(doors, door{"webhooks", func(ctx context.Context) error { return i.request(ctx, i.target.WebhookURL("notifyd-1")) }})
+		inputKinds = append(inputKinds, inputKind{"webhooks", func(ctx context.Context) error { return i.request(ctx, i.target.WebhookURL("notifyd-1")) }})
 	}
 	i.Inputs = faults.NewInputs("random-input", inputEvery, int(length/inputEvery), func(ctx context.Context, n int) (string, error) {
 		if n%20 == 0 {
 			i.measure(ctx)
 		}
-		door := doors[n%len(doors)]
+		inputKind := inputKinds[n%len(inputKinds)]
 		bounded, cancel := context.WithTimeout(ctx, inputTimeout)
 		defer cancel()
-		if err := door.put(bounded); err != nil {
-			return door.name + " (refused)", ctx.Err()
+		if err := inputKind.put(bounded); err != nil {
+			return inputKind.name + " (refused)", ctx.Err()
 		}
-		return door.name, nil
+		return inputKind.name, nil
 	})
 	return i
 }
@@ -201,9 +200,8 @@ func (i *randomInputs) halfRequest(ctx context.Context) error {
 	return err
 }
 
-// oddReply lets the mail server answer the next attempt in a way that no client expects. It has not kept
-// the email then, and accepts the next attempt. A reply of more than 512 bytes would be none (RFC 5321
-// section 4.5.3.1.5), and no client could read it.
+// oddReply makes the mail server fail the next attempt with an unexpected reply, without
+// storing the email. The reply stays within 512 bytes (RFC 5321 4.5.3.1.5).
 func (i *randomInputs) oddReply(context.Context) error {
 	action := script.Action{Kind: pick(i.r, []script.Kind{script.Reply, script.Garbage, smtp.Mismatch}), Stage: smtp.StageRcpt, Code: 400 + i.r.IntN(100), Text: fmt.Sprintf("%.100s", i.text())}
 	if i.env.Variant.HTTP {
@@ -216,7 +214,7 @@ func (i *randomInputs) oddReply(context.Context) error {
 	return err
 }
 
-// grows lists what a service may need more of with time, and how much more is no finding.
+// grows lists the metrics that could show a leak, with the growth that is tolerated.
 var grows = map[string]float64{"go_goroutines": 30, "process_open_fds": 30, "go_memstats_heap_inuse_bytes": 32 << 20}
 
 func (i *randomInputs) measure(ctx context.Context) {
@@ -229,8 +227,8 @@ func (i *randomInputs) measure(ctx context.Context) {
 	}
 }
 
-// Witness also compares the least that each service needed in the first and in the last third of the
-// time: what is in use for a moment is in neither.
+// Witness also compares each metric's minimum in the first and the last third of the run. The
+// minimum ignores short peaks.
 func (i *randomInputs) Witness(ctx context.Context) (faults.Witness, error) {
 	for name, samples := range i.samples {
 		third := len(samples) / 3

@@ -25,11 +25,11 @@ func reconcileWebhook() Scenario {
 	s.Title = "the 200 is lost; webhooks (many are lost too) and the provider's list resolve the outcome"
 	s.Proves = []string{"OB-07", "A2-14"}
 	s.Variants = []Variant{atMostOnceHTTP()}
-	// So seldom that webhooks have their turn.
+	// The interval is long, so that webhooks resolve some emails first.
 	s.System.ReconcileEvery = 3 * time.Second
 	s.FaultNames = append(s.FaultNames, faultWebhooks)
 	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, bouncesAreTold)
+	s.Checks = append(s.Checks, bouncesAreReported)
 	lose := s.Faults
 	s.Faults = func(env *Env) []faults.Fault { return append(lose(env), newHooking(env)) }
 	return s
@@ -40,8 +40,8 @@ const faultWebhooks = "lose-webhooks"
 // returned is how many emails bounce.
 const returned = 20
 
-// toldBound is how long the booking service may take to report the last emails.
-const toldBound = 30 * time.Second
+// reportBound is how long the booking service may take to report the last emails.
+const reportBound = 30 * time.Second
 
 // hookServer is a mail server that sends webhooks.
 type hookServer interface {
@@ -56,7 +56,7 @@ type counting interface {
 	Counted(ctx context.Context, process, metric string) (float64, error)
 }
 
-// hooking loses, doubles and forges webhooks, and lets some emails bounce.
+// hooking loses, duplicates and forges webhooks, and lets some emails bounce.
 type hooking struct {
 	env    *Env
 	server hookServer // nil: the mail server sends none
@@ -84,7 +84,7 @@ func (h *hooking) Available() error {
 
 func (h *hooking) Inject(context.Context) error {
 	rules := []script.Rule{
-		// Either of the two settles an email, so that both are lost for a quarter of them.
+		// Either webhook resolves an email. A quarter of the emails lose both.
 		resendapi.On(resendapi.StageWebhook, resendapi.Drop).Header(":type", "email.sent").Chance(0.5).Rule(),
 		resendapi.On(resendapi.StageWebhook, resendapi.Drop).Header(":type", "email.delivered").Chance(0.5).Rule(),
 		resendapi.On(resendapi.StageWebhook, resendapi.Duplicate).Chance(0.3).Rule(),
@@ -112,27 +112,27 @@ func (h *hooking) Remove(context.Context) error {
 
 // Witness counts the webhooks, and waits for the reported status of the emails that bounced.
 func (h *hooking) Witness(ctx context.Context) (faults.Witness, error) {
-	// What was put off for minutes comes now: that is the provider's clock.
+	// Advance the provider's clock, so that it retries its webhooks now.
 	h.server.Advance(time.Hour)
-	lost, heard, refused := 0, 0, 0
+	lost, accepted, refused := 0, 0, 0
 	for _, d := range h.server.Deliveries() {
 		switch {
 		case d.Status >= 200 && d.Status < 300:
-			heard++
+			accepted++
 		case d.Status == 401:
 			refused++
 		case d.Status == 0:
 			lost++
 		}
 	}
-	keys, err := h.awaitTold(ctx)
+	keys, err := h.awaitReported(ctx)
 	if err != nil {
 		return faults.Witness{}, err
 	}
 	if err := h.lie(ctx); err != nil {
 		return faults.Witness{}, err
 	}
-	told, err := h.target.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
+	byWebhook, err := h.target.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
 	if err != nil {
 		return faults.Witness{}, err
 	}
@@ -140,20 +140,20 @@ func (h *hooking) Witness(ctx context.Context) (faults.Witness, error) {
 	if err != nil {
 		return faults.Witness{}, err
 	}
-	if told == 0 || listed == 0 {
-		return faults.Witness{}, fmt.Errorf("of the UNKNOWN emails %v were settled by a webhook, %v by the list: each must happen", told, listed)
+	if byWebhook == 0 || listed == 0 {
+		return faults.Witness{}, fmt.Errorf("of the UNKNOWN emails %v were settled by a webhook, %v by the list: each must happen", byWebhook, listed)
 	}
-	if lost == 0 || heard == 0 || refused == 0 {
-		return faults.Witness{}, fmt.Errorf("of the webhooks %d were lost, %d accepted, %d refused as forged: each must happen", lost, heard, refused)
+	if lost == 0 || accepted == 0 || refused == 0 {
+		return faults.Witness{}, fmt.Errorf("of the webhooks %d were lost, %d accepted, %d refused as forged: each must happen", lost, accepted, refused)
 	}
 	return faults.Witness{
-		Text: fmt.Sprintf("%d webhooks were lost, %d accepted, %d refused as forged; UNKNOWN emails settled by a webhook %v, by the list %v; %d emails came back",
-			lost, heard, refused, told, listed, len(h.back)),
+		Text: fmt.Sprintf("%d webhooks were lost, %d accepted, %d refused as forged; UNKNOWN emails settled by a webhook %v, by the list %v; %d emails bounced",
+			lost, accepted, refused, byWebhook, listed, len(h.back)),
 		Count: lost, Keys: keys,
 	}, nil
 }
 
-// lie tells the system, without any signature, that emails bounced which were delivered.
+// lie sends unsigned webhooks that report bounces of delivered emails.
 func (h *hooking) lie(ctx context.Context) error {
 	sent := h.server.Deliveries()
 	for _, d := range sent[:min(returned, len(sent))] {
@@ -169,16 +169,16 @@ func (h *hooking) lie(ctx context.Context) error {
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {
-			h.env.Find(verify.Fail, bouncesAreTold, d.Key, "a webhook without any signature was answered "+resp.Status)
+			h.env.Find(verify.Fail, bouncesAreReported, d.Key, "a webhook without any signature was answered "+resp.Status)
 		}
 	}
 	return nil
 }
 
-// awaitTold waits until the booking service reports each bounce, at most toldBound. A bounce that is
+// awaitReported waits until the booking service reports each bounce, at most reportBound. A bounce that is
 // never reported is a finding, not an error.
-func (h *hooking) awaitTold(ctx context.Context) ([]string, error) {
-	began, deadline := evidence.Now(), time.Now().Add(toldBound)
+func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
+	began, deadline := evidence.Now(), time.Now().Add(reportBound)
 	keys := make([]string, len(h.back))
 	for i, b := range h.back {
 		keys[i] = h.env.Target.Key(b.ID, 1)
@@ -192,8 +192,8 @@ func (h *hooking) awaitTold(ctx context.Context) ([]string, error) {
 			}
 			if time.Now().After(deadline) {
 				h.env.Missed(missedLimit{
-					From: began, To: evidence.Now(), Invariant: bouncesAreTold, Key: keys[i],
-					Text: fmt.Sprintf("it bounced, and %s later the booking service still reports %q", toldBound, status),
+					From: began, To: evidence.Now(), Invariant: bouncesAreReported, Key: keys[i],
+					Text: fmt.Sprintf("it bounced, and %s later the booking service still reports %q", reportBound, status),
 				})
 				break
 			}
@@ -206,8 +206,8 @@ func (h *hooking) awaitTold(ctx context.Context) ([]string, error) {
 }
 
 const (
-	bounced        = "bounced" // the reported status of an email that bounced
-	bouncesAreTold = "bounces-are-told"
+	bounced            = "bounced" // the reported status of an email that bounced
+	bouncesAreReported = "bounces-are-told"
 )
 
 // checkBounces finds bounces that are reported of other emails. Those that the booking

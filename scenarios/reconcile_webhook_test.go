@@ -24,7 +24,7 @@ type teller struct {
 func (teller) Key(booking string, _ int) string                         { return "ticket:" + booking }
 func (t teller) ReportedStatus(context.Context, string) (string, error) { return t.told() }
 
-func TestABounceThatIsNeverToldFails(t *testing.T) {
+func TestABounceThatIsNeverReportedFails(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		told  func(since time.Duration) (string, error)
@@ -33,7 +33,7 @@ func TestABounceThatIsNeverToldFails(t *testing.T) {
 	}{
 		"told at once": {told: func(time.Duration) (string, error) { return "bounced", nil }},
 		"told in the end": {told: func(d time.Duration) (string, error) {
-			return map[bool]string{true: "bounced", false: "sent"}[d > toldBound/2], nil
+			return map[bool]string{true: "bounced", false: "sent"}[d > reportBound/2], nil
 		}},
 		"never told":        {told: func(time.Duration) (string, error) { return "sent", nil }, finds: 2},
 		"nobody can say so": {told: func(time.Duration) (string, error) { return "", errors.New("refused") }, fails: true},
@@ -48,7 +48,7 @@ func TestABounceThatIsNeverToldFails(t *testing.T) {
 					env: &Env{Target: who, Missed: own.miss}, target: who,
 					back: []Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
 				}
-				keys, err := h.awaitTold(t.Context())
+				keys, err := h.awaitReported(t.Context())
 				require.Equal(t, c.fails, err != nil)
 				require.Len(t, own.Missed, c.finds)
 				if c.fails {
@@ -65,7 +65,7 @@ func TestABounceThatIsNeverToldFails(t *testing.T) {
 	}
 }
 
-func TestABounceThatIsToldOfAnotherEmailFails(t *testing.T) {
+func TestABounceThatIsReportedOfAnotherEmailFails(t *testing.T) {
 	t.Parallel()
 	found := runChecks(&evidence.History{
 		Faults: []evidence.Fault{{Name: faultWebhooks, Keys: []string{"ticket:b1"}}},
@@ -73,7 +73,7 @@ func TestABounceThatIsToldOfAnotherEmailFails(t *testing.T) {
 			Rows:     []evidence.MailState{{Key: "ticket:b1"}, {Key: "ticket:b2"}, {Key: "ticket:b3"}},
 			Reported: map[string]string{"ticket:b1": "bounced", "ticket:b2": "bounced", "ticket:b3": "sent"},
 		},
-	}, nil, bouncesAreTold)
+	}, nil, bouncesAreReported)
 	require.Len(t, found, 1)
 	require.Equal(t, "ticket:b2", found[0].Key)
 }

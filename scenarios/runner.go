@@ -40,11 +40,10 @@ type Runner struct {
 	// EndStalled ends the wait for an idle system once nothing has happened for longer than
 	// any delay of the system. The verdict is the same as at the time limit.
 	EndStalled bool
-	// SideBySide is how many variants run at a time at most; 0 means one. Variants that
+	// Parallel is how many variants run at a time at most; 0 means one. Variants that
 	// mostly wait are not counted.
-	SideBySide int
-	// Room reports whether the machine has time for one more variant. It takes two seconds.
-	// Nil means always.
+	Parallel int
+	// Room reports whether the machine has time for one more variant. It takes some seconds. Nil means always.
 	Room func(context.Context) bool
 	// Earlier is the summary to go on from. The variants that it has finished are not
 	// run again.
@@ -54,7 +53,7 @@ type Runner struct {
 	Save func(reports.Summary)
 	// Again writes the command line that runs these variants ("kill-mid-send/at-most-once") again
 	// with the same seed; no variants means all that were chosen.
-	Again func(cells ...string) string
+	Again func(variants ...string) string
 	Watch Watcher
 }
 
@@ -64,7 +63,6 @@ type Watcher interface {
 	Begin(i, n int, s Scenario, v Variant)
 	// Status comes a few times per second.
 	Status(Status)
-	// Done ends a variant.
 	Done(reports.Scenario)
 }
 
@@ -78,9 +76,8 @@ type Status struct {
 	Injected, Injections    int
 }
 
-// Run takes every variant through its phases and returns the summary. An error
-// means that the harness could not go on at all; whatever befalls a single variant
-// is in the variant's verdict.
+// Run takes every variant through its phases and returns the summary. It returns an error only
+// if ctx ended. A variant's own errors are in its verdict.
 func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, error) {
 	began := r.Began
 	if began == 0 {
@@ -118,7 +115,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 		}
 	}
 	save()
-	r.inTurn(ctx, left, func(p place) (evaluate func()) {
+	r.runAll(ctx, left, func(p place) (evaluate func()) {
 		if ctx.Err() != nil {
 			return func() {}
 		}
@@ -151,11 +148,11 @@ func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary
 	return sum
 }
 
-// inTurn runs every variant. Those that mostly wait run during the whole time, and the others in
-// parallel, as far as the machine has room. Then come those that need the machine for themselves,
-// and last those with faults in the shared servers. The evaluation of one variant runs while the
-// next one starts.
-func (r *Runner) inTurn(ctx context.Context, places []place, run func(place) (evaluate func())) {
+// runAll runs every variant. Those that mostly wait run during the whole time, and the others
+// in parallel, as far as the machine has room. Then come those that need the whole machine, and
+// last those with faults in the shared servers. One variant is evaluated while the next one
+// starts.
+func (r *Runner) runAll(ctx context.Context, places []place, run func(place) (evaluate func())) {
 	turns := map[turn][]place{}
 	for _, p := range places {
 		turns[p.turn()] = append(turns[p.turn()], p)
@@ -167,7 +164,7 @@ func (r *Runner) inTurn(ctx context.Context, places []place, run func(place) (ev
 		waiting.Go(func() { run(p)() })
 	}
 	var others errgroup.Group
-	others.SetLimit(max(r.SideBySide, 1))
+	others.SetLimit(max(r.Parallel, 1))
 	var running atomic.Int32
 	for _, p := range turns[withOthers] {
 		for r.Room != nil && running.Load() > 0 && ctx.Err() == nil && !r.Room(ctx) {

@@ -23,9 +23,9 @@ import (
 	"mailproof/reports"
 )
 
-// fakeLab opens benches in memory: a target that settles each email after a
+// fakeLauncher opens environments in memory: a target that settles each email after a
 // while, beside a server that is a slice of attempts.
-type fakeLab struct {
+type fakeLauncher struct {
 	clock  func() int64
 	settle time.Duration     // from the confirmation to the copy; 0: never
 	adjust func(*fakeTarget) // before it is used
@@ -36,11 +36,11 @@ type fakeLab struct {
 	seen   *beginnings              // may be nil
 }
 
-func (l *fakeLab) Versions() infra.Versions {
+func (l *fakeLauncher) Versions() infra.Versions {
 	return infra.Versions{Postgres: "15.0", RabbitMQ: "3.10", Kafka: "4.3"}
 }
 
-func (l *fakeLab) Open(_ context.Context, spec EnvSpec) (*Env, error) {
+func (l *fakeLauncher) Open(_ context.Context, spec EnvSpec) (*Env, error) {
 	if l.failed != nil {
 		return nil, l.failed
 	}
@@ -250,7 +250,7 @@ func small(fs ...faults.Fault) Scenario {
 }
 
 // inBubble runs the scenario on a fake clock. change may alter the runner.
-func inBubble(t *testing.T, launcher *fakeLab, s Scenario, change func(*Runner)) (sum reports.Summary, dir string) {
+func inBubble(t *testing.T, launcher *fakeLauncher, s Scenario, change func(*Runner)) (sum reports.Summary, dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -294,7 +294,7 @@ func findings(sc reports.Scenario, v verify.Verdict) []string {
 
 func TestGreenRunGoesThroughEveryPhaseInOrder(t *testing.T) {
 	log := &callLog{}
-	launcher := &fakeLab{settle: 100 * time.Millisecond}
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
 	sum, dir := inBubble(t, launcher, small(&fakeFault{name: "a", log: log}, &fakeFault{name: "b", log: log}), nil)
 
 	sc := only(t, sum)
@@ -316,7 +316,7 @@ func TestGreenRunGoesThroughEveryPhaseInOrder(t *testing.T) {
 
 // A generator that ran out of clients measured itself.
 func TestArrivalsThatWereNotMadeMakeTheRunInvalid(t *testing.T) {
-	launcher := &fakeLab{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.slow = 4 * time.Second }}
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.slow = 4 * time.Second }}
 	s := small()
 	s.Load = Load{Bookings: 600, PerSecond: 2000}
 	sum, _ := inBubble(t, launcher, s, nil)
@@ -328,28 +328,28 @@ func TestArrivalsThatWereNotMadeMakeTheRunInvalid(t *testing.T) {
 }
 
 func TestUnknownOutcomeIsRepeatedWithTheSameBooking(t *testing.T) {
-	launcher := &fakeLab{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.unsure = true }}
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.unsure = true }}
 	sum, dir := inBubble(t, launcher, small(), nil)
 	require.Equal(t, 25, only(t, sum).Counts.Confirmed)
 	h := loadVariant(t, dir)
 	require.Len(t, h.Ops, 50)
-	tries := map[string][]evidence.OpOutcome{}
+	attempts := map[string][]evidence.OpOutcome{}
 	intended := map[string]int64{}
 	for _, op := range h.Ops {
 		if first, seen := intended[op.Booking]; seen {
 			require.Equal(t, first, op.Intended, "a repeated operation keeps its intended time")
 		}
 		intended[op.Booking] = op.Intended
-		tries[op.Booking] = append(tries[op.Booking], op.Outcome)
+		attempts[op.Booking] = append(attempts[op.Booking], op.Outcome)
 	}
-	for booking, outcomes := range tries {
+	for booking, outcomes := range attempts {
 		require.Equal(t, []evidence.OpOutcome{evidence.OpUnknown, evidence.OpOK}, outcomes, booking)
 	}
 }
 
 func TestDisabledFaultMakesTheRunInvalid(t *testing.T) {
 	log := &callLog{}
-	sum, _ := inBubble(t, &fakeLab{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: log}),
+	sum, _ := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: log}),
 		func(r *Runner) { r.DisabledFaults = []string{"a"} })
 	sc := only(t, sum)
 	require.Equal(t, verify.Invalid, sum.Verdict)
@@ -368,15 +368,15 @@ func TestDisablingAFaultThatDoesNotExistIsRefused(t *testing.T) {
 }
 
 func TestNoTrafficIsInvalid(t *testing.T) {
-	sum, dir := inBubble(t, &fakeLab{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: &callLog{}}),
+	sum, dir := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: &callLog{}}),
 		func(r *Runner) { r.NoTraffic = true })
 	require.Equal(t, verify.Invalid, sum.Verdict)
 	require.Empty(t, loadVariant(t, dir).Ops)
 }
 
-func TestFaultThatIsNotAvailableIsSkippedAndMissesTheFloor(t *testing.T) {
+func TestFaultThatIsNotAvailableIsSkippedAndMissesTheMinimum(t *testing.T) {
 	log := &callLog{}
-	sum, dir := inBubble(t, &fakeLab{settle: 100 * time.Millisecond},
+	sum, dir := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond},
 		small(&fakeFault{name: "a", log: log, away: errors.New("no such part here")}), nil)
 	require.Equal(t, verify.Invalid, sum.Verdict)
 	require.Empty(t, log.calls)
@@ -387,7 +387,7 @@ func TestFaultThatIsNotAvailableIsSkippedAndMissesTheFloor(t *testing.T) {
 
 // The canary: a defect that a harness must never miss.
 func TestCanaryDuplicateIsRed(t *testing.T) {
-	launcher := &fakeLab{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.twice = true }}
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.twice = true }}
 	sum, _ := inBubble(t, launcher, small(), nil)
 	require.Equal(t, verify.Fail, sum.Verdict)
 	all := findings(only(t, sum), verify.Fail)
@@ -397,7 +397,7 @@ func TestCanaryDuplicateIsRed(t *testing.T) {
 }
 
 func TestStalledSystemFailsWithTheReasonOfEachMail(t *testing.T) {
-	sum, dir := inBubble(t, &fakeLab{settle: 0}, small(), nil)
+	sum, dir := inBubble(t, &fakeLauncher{settle: 0}, small(), nil)
 	sc := only(t, sum)
 	require.Equal(t, verify.Fail, sum.Verdict)
 	all := findings(sc, verify.Fail)
@@ -411,7 +411,7 @@ func TestStalledSystemFailsWithTheReasonOfEachMail(t *testing.T) {
 }
 
 func TestQueueThatNeverEmptiesFails(t *testing.T) {
-	launcher := &fakeLab{settle: 100 * time.Millisecond, unrest: func() map[string]string {
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, unrest: func() map[string]string {
 		return map[string]string{"queue q.notify.retry.1s": "1 message, 0 ready, 0 unacked"}
 	}}
 	sum, _ := inBubble(t, launcher, small(), nil)
@@ -422,7 +422,7 @@ func TestQueueThatNeverEmptiesFails(t *testing.T) {
 func TestSystemStillMovingAtTheBoundIsUnknown(t *testing.T) {
 	n := 0
 	states := []string{"SENDING", "FAILED, due soon"}
-	launcher := &fakeLab{settle: 100 * time.Millisecond, unrest: func() map[string]string {
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, unrest: func() map[string]string {
 		n++
 		return map[string]string{"queue q": states[n%2]}
 	}}
@@ -433,7 +433,7 @@ func TestSystemStillMovingAtTheBoundIsUnknown(t *testing.T) {
 
 func TestCountdownIsNoSignOfLife(t *testing.T) {
 	n := 0
-	launcher := &fakeLab{settle: 100 * time.Millisecond, unrest: func() map[string]string {
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond, unrest: func() map[string]string {
 		n++
 		return map[string]string{"queue q": fmt.Sprintf("1 message for %d s", n)}
 	}}
@@ -446,7 +446,7 @@ func TestPanicInAFaultIsTheHarnessesFault(t *testing.T) {
 		t.Run(where, func(t *testing.T) {
 			log := &callLog{}
 			other := &fakeFault{name: "other", log: log}
-			sum, dir := inBubble(t, &fakeLab{settle: 100 * time.Millisecond},
+			sum, dir := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond},
 				small(other, &fakeFault{name: "bad", log: log, panic: where}), nil)
 			require.Equal(t, verify.HarnessError, sum.Verdict)
 			require.Contains(t, findings(only(t, sum), verify.HarnessError)[0], "planted in "+where)
@@ -467,18 +467,18 @@ func count(list []string, s string) int {
 	return n
 }
 
-func TestPartsThatDoNotStartAreAHarnessError(t *testing.T) {
-	sum, _ := inBubble(t, &fakeLab{failed: errors.New("no database")}, small(), nil)
+func TestServersThatDoNotStartAreAHarnessError(t *testing.T) {
+	sum, _ := inBubble(t, &fakeLauncher{failed: errors.New("no database")}, small(), nil)
 	require.Equal(t, verify.HarnessError, sum.Verdict)
 	require.Contains(t, findings(only(t, sum), verify.HarnessError)[0], "no database")
 }
 
-func TestEvidenceIsOnDiskBeforeItIsJudged(t *testing.T) {
+func TestEvidenceIsOnDiskBeforeItIsEvaluated(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		clock := func() int64 { return int64(time.Since(began)) + 1_000_000 }
-		launcher := &fakeLab{settle: 100 * time.Millisecond, clock: clock}
+		launcher := &fakeLauncher{settle: 100 * time.Millisecond, clock: clock}
 		x := &variantRun{
 			runner:   &Runner{Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{}, Again: func(...string) string { return "" }},
 			scenario: small(), variant: atLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
@@ -497,7 +497,7 @@ func TestEvidenceIsOnDiskBeforeItIsJudged(t *testing.T) {
 }
 
 func TestJudgingAgainGivesTheSameVerdict(t *testing.T) {
-	for name, launcher := range map[string]*fakeLab{
+	for name, launcher := range map[string]*fakeLauncher{
 		"green":   {settle: 100 * time.Millisecond},
 		"stalled": {settle: 0},
 	} {
@@ -558,7 +558,7 @@ func TestJudgingAgainIsNotGreenOnOtherEvidence(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sum, dir := inBubble(t, &fakeLab{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: &callLog{}}), nil)
+			sum, dir := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, small(&fakeFault{name: "a", log: &callLog{}}), nil)
 			require.Equal(t, verify.Pass, sum.Verdict)
 			require.NoError(t, reports.Write(dir, sum))
 			damage(t, filepath.Join(dir, sum.Scenarios[0].Dir, evidence.FileName))
@@ -612,8 +612,8 @@ func runAll(t *testing.T, dir string, change func(*Runner), chosen ...Scenario) 
 		clock := func() int64 { return int64(time.Since(began)) + 1_000_000 }
 		seen = &beginnings{beside: map[string][]string{}}
 		r := Runner{
-			Launcher: &fakeLab{settle: 100 * time.Millisecond, clock: clock, seen: seen}, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
-			Again: func(...string) string { return "" }, SideBySide: 2,
+			Launcher: &fakeLauncher{settle: 100 * time.Millisecond, clock: clock, seen: seen}, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
+			Again: func(...string) string { return "" }, Parallel: 2,
 		}
 		if change != nil {
 			change(&r)
@@ -633,7 +633,7 @@ func named(name string, bookings int) Scenario {
 	return s
 }
 
-func TestCellsRunSideBySideAsFarAsThatChangesNoVerdict(t *testing.T) {
+func TestVariantsRunInParallelAsFarAsThatChangesNoVerdict(t *testing.T) {
 	waits, measures, breaks, breaksToo := named("waits", 2000), named("measures", 20), named("breaks", 20), named("breaks too", 20)
 	waits.Waits, measures.Alone = true, true
 	breaks.Exclusive, breaksToo.Exclusive = true, true
@@ -663,7 +663,7 @@ func TestAResumedRunKeepsWhatWasFinishedAndRunsTheRest(t *testing.T) {
 	// The run is killed when its first variant has ended: what was saved last counts.
 	var saved []reports.Summary
 	whole, _ := runAll(t, dir, func(r *Runner) {
-		r.SideBySide = 1
+		r.Parallel = 1
 		r.Save = func(s reports.Summary) { saved = append(saved, s) }
 	}, chosen...)
 	require.Equal(t, []int{3, 2, 1, 0}, []int{saved[0].Left, saved[1].Left, saved[2].Left, saved[3].Left})
@@ -695,12 +695,12 @@ func TestAResumedRunDoesNotKeepAVerdictWithoutItsEvidence(t *testing.T) {
 	require.Equal(t, verify.HarnessError, resumed.Verdict)
 }
 
-func TestAnInterruptEndsAllCellsThatRun(t *testing.T) {
+func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 	dir, log := t.TempDir(), &callLog{}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		clock := func() int64 { return int64(time.Since(began)) + 1_000_000 }
-		launcher := &fakeLab{settle: 100 * time.Millisecond, clock: clock}
+		launcher := &fakeLauncher{settle: 100 * time.Millisecond, clock: clock}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		stop := errors.New("Ctrl-C")
 		time.AfterFunc(5*time.Second, func() { cancel(stop) }) // in the faults phase
@@ -709,7 +709,7 @@ func TestAnInterruptEndsAllCellsThatRun(t *testing.T) {
 		long.Load.PerSecond, first.Load.PerSecond = 1, 1
 		r := Runner{
 			Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
-			Again: func(...string) string { return "" }, SideBySide: 2,
+			Again: func(...string) string { return "" }, Parallel: 2,
 		}
 		sum, err := r.Run(ctx, []Scenario{long, first, never})
 		require.ErrorIs(t, err, stop)

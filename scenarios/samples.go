@@ -6,10 +6,8 @@ import (
 	"mailproof/loadgen"
 )
 
-// samplesOf is one sample for each email that was asked for and not cancelled:
-// from the intended time of the first acknowledged request to the server's first
-// positive answer and to the commit of SENT. An email that was cancelled and is not
-// delivered is nobody's latency.
+// samplesOf returns one sample per acknowledged email, from the intended time of its request.
+// It leaves out emails that were cancelled and not delivered.
 func samplesOf(e *verify.Evidence) []loadgen.Sample {
 	var samples []loadgen.Sample
 	for _, key := range e.Keys {
@@ -46,9 +44,9 @@ func acceptedAt(m *verify.Mail) int64 {
 }
 
 func sentAt(m *verify.Mail) int64 {
-	for i := range m.Moves {
-		if mv := &m.Moves[i]; mv.To == "SENT" && mv.From != "SENT" {
-			return mv.At
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.To == "SENT" && tr.From != "SENT" {
+			return tr.At
 		}
 	}
 	return 0

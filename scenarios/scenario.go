@@ -95,7 +95,6 @@ type Variant struct {
 	HTTP bool
 }
 
-// Name of the variant within its scenario.
 func (v Variant) Name() string {
 	if v.HTTP {
 		return v.Policy + "-http"
@@ -121,9 +120,9 @@ type System struct {
 	Lease         time.Duration
 	MaxAttempts   int
 	RetryDelays   []time.Duration
-	// LettersEvery is the period at which dead letters are compared with their
+	// DLQSyncEvery is the period at which dead letters are compared with their
 	// rows; 0 leaves the system's default.
-	LettersEvery time.Duration
+	DLQSyncEvery time.Duration
 	// SweepEvery is the period of the sweeper; 0 leaves the system's default.
 	SweepEvery time.Duration
 	// SweepGrace is how long a row must have been due before its wake-up message
@@ -179,11 +178,10 @@ func idempotentHTTP() Variant {
 func atMostOnceHTTP() Variant { return Variant{Policy: "at-most-once", HTTP: true} }
 func atLeastOnce() Variant    { return Variant{Policy: "at-least-once"} }
 
-// fast is the configuration of every scenario that does not test a figure of
-// the specification: deadline and lease as short as real sends allow. A worker
-// whose outcome is not written when its lease is over loses the email to another
-// worker, who sends it again. Beside a load of 60 the way from the claim to the
-// send and the write of the outcome took 6 s each at most, of 16,000 emails.
+// fast is the default configuration of scenarios, with deadline and lease as short as real
+// sends allow. If a lease ends before the outcome is recorded, another worker sends the email
+// again. At a load average of 60, starting to send and recording the outcome each took up to 6
+// s (16,000 emails).
 func fast() System {
 	return System{
 		SendDeadline: 2 * time.Second,
@@ -197,10 +195,9 @@ func fast() System {
 	}
 }
 
-// ticketPrefetch returns how many emails a consumer may hold so that each is
-// claimed before the sweeper's grace is over, even if every send takes its whole
-// deadline; one more deadline is left for the machine. 0 leaves the system's
-// default, also where a sweeper is to be early on purpose.
+// ticketPrefetch returns a prefetch at which each email is claimed within the sweeper's grace,
+// even if every send takes its whole deadline. One deadline is left as a margin. 0 means the
+// system's default, also for a sweeper that is early on purpose.
 func (s System) ticketPrefetch() int {
 	const systemDefault = 10
 	n := int(s.SweepGrace / s.SendDeadline)
@@ -236,7 +233,7 @@ func withEarlySweeper() []string {
 type Draw struct {
 	// RealDelays uses 10s, 1m, 5m where the specification names them.
 	RealDelays bool
-	// CrashCell chooses variants of the crash table; nil means all.
+	// CrashCell chooses cells of the crash table; nil means all.
 	CrashCell func(policy string, p CrashPoint, act string) bool
 }
 
@@ -379,8 +376,7 @@ func policies(s Scenario) []string {
 	return names
 }
 
-// variantFolder names a variant in folders, databases and --scenario. A scenario of one
-// variant needs no policy in its folder.
+// variantFolder returns the name of a variant's folder.
 func variantFolder(s Scenario, v Variant) string { return s.Name + "-" + v.Name() }
 
 // rng is the stream of random numbers for one purpose: adding a purpose changes

@@ -42,7 +42,7 @@ type Scheduled struct {
 	After Duration `json:"after"`
 	When  string   `json:"when,omitempty"`
 	Lasts Duration `json:"lasts,omitzero"`
-	// Share of the emails that a fault of the mail server strikes; 0 means all.
+	// Share of the emails that a fault of the mail server affects; 0 means all.
 	Share float64 `json:"share,omitempty"`
 }
 
@@ -63,8 +63,8 @@ func (f Scheduled) String() string {
 // whenBound is how long a fault waits for an email to enter a state, for a session or for an answer.
 const whenBound = 8 * time.Second
 
-// States of an email at which a fault can begin: as an event, which monolithd has none of, and as a
-// row.
+// States returns the states of an email at which a fault can begin. The first two are states of
+// its event, which monolithd does not have.
 func States(monolith bool) []string {
 	all := []string{"WRITTEN", "PUBLISHED", "PENDING", "SENDING", "SENT", "FAILED", "CANCELLED", "UNKNOWN", "DEAD"}
 	if monolith {
@@ -159,7 +159,6 @@ func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Boo
 	return customers, err
 }
 
-// LoadSchedule reads a saved schedule.
 func LoadSchedule(name string) (Schedule, error) { return loadSchedule(os.ReadFile, name) }
 
 func loadSchedule(read func(name string) ([]byte, error), name string) (s Schedule, err error) {
@@ -250,7 +249,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	}
 	system := fast()
 	system.Proxies, system.MailServices = true, 2
-	system.LettersEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
+	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
 	system.Monolith, system.Env = s.Monolith, map[string]string{}
 	if s.OneSender {
 		system.MailServices = 1
@@ -287,7 +286,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	return scenario, nil
 }
 
-// String tells the schedule in one line.
+// String describes the schedule in one line.
 func (s Schedule) String() string {
 	words := []string{fmt.Sprintf("%d customers", len(s.Customers))}
 	if s.Marketing > 0 {

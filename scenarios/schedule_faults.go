@@ -129,7 +129,7 @@ func events(count int, put func(ctx context.Context, n int) (string, error)) fau
 		for n := 0; n < count; {
 			if _, err := put(ctx, n); err == nil {
 				n++
-			} else if !pause(ctx, tryAgain) {
+			} else if !pause(ctx, retryPause) {
 				return faults.Witness{}, errors.Join(err, ctx.Err())
 			}
 		}

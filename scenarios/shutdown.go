@@ -26,7 +26,7 @@ func shutdown() Scenario {
 		if notifyd == nil || bookingd == nil {
 			return env.impossible(s.FaultNames, "the target's processes cannot be asked to end")
 		}
-		return env.inTurn(
+		return env.sequence(
 			faults.Drained(env.Mail, notifyd, 3),
 			faults.StoppedAtOnce(env.Mail, notifyd),
 			faults.Ended("bookingd-terminated", bookingd),
@@ -42,32 +42,32 @@ func (env *Env) stoppable(name string) faults.Stoppable {
 
 // impossible returns faults that are skipped, with the reason.
 func (env *Env) impossible(names []string, why string) []faults.Fault {
-	acts := make([]faults.Outage, len(names))
+	outages := make([]faults.Outage, len(names))
 	for i, name := range names {
-		acts[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}
+		outages[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}
 	}
-	return env.inTurn(acts...)
+	return env.sequence(outages...)
 }
 
 func checkShutdown(c *checking) {
-	tries := map[string]int{}
+	attempts := map[string]int{}
 	for _, f := range c.Faults {
 		if f.Name == faultDrained {
 			for _, key := range f.Keys {
-				tries[key] = 0
+				attempts[key] = 0
 			}
 		}
 	}
 	for _, a := range c.Attempts {
-		if _, ok := tries[a.Key]; ok {
-			tries[a.Key]++
+		if _, ok := attempts[a.Key]; ok {
+			attempts[a.Key]++
 		}
 	}
-	c.looked(len(tries))
-	if len(tries) == 0 {
+	c.looked(len(attempts))
+	if len(attempts) == 0 {
 		c.find(verify.Invalid, "", "no email was being sent when its process got SIGTERM")
 	}
-	for key, n := range tries {
+	for key, n := range attempts {
 		if n != 1 {
 			c.find(verify.Fail, key, fmt.Sprintf("it was being sent when its process got SIGTERM, and %d attempts were made", n))
 		}

@@ -48,9 +48,9 @@ func smtpRejectsAll(d Draw) Scenario {
 }
 
 func checkExactAttempts(c *checking) {
-	tries := map[string]int{}
+	attempts := map[string]int{}
 	for _, a := range c.Attempts {
-		tries[a.Key]++
+		attempts[a.Key]++
 	}
 	confirmed := map[string]bool{}
 	for _, op := range c.Ops {
@@ -60,7 +60,7 @@ func checkExactAttempts(c *checking) {
 	}
 	c.looked(len(confirmed))
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
-		if n := tries[key]; n != c.Meta.MaxAttempts {
+		if n := attempts[key]; n != c.Meta.MaxAttempts {
 			c.find(verify.Fail, key, fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts))
 		}
 	}
@@ -109,8 +109,8 @@ func measuredProcesses(usage map[string]evidence.Usage, prefix string) int {
 func measuredAll(h *evidence.History, prefix string) bool {
 	n := measuredProcesses(h.Final.Usage, prefix)
 	from, _, begun := h.Phase("faults")
-	to, _, healed := h.Phase("heal")
-	if begun && healed {
+	to, _, removed := h.Phase("heal")
+	if begun && removed {
 		for _, p := range h.Processes {
 			if strings.HasPrefix(p.Name, prefix) && p.At >= from && p.At < to && (p.Event == "exited" || p.Event == "killed" || p.Event == "started") {
 				return false
@@ -134,14 +134,14 @@ func checkDeliveries(c *checking) {
 			again += n
 		}
 	}
-	mails, tries := float64(len(c.Final.Rows)), float64(len(c.Attempts))
+	mails, attempts := float64(len(c.Final.Rows)), float64(len(c.Attempts))
 	if all == 0 || mails == 0 {
 		c.find(verify.Invalid, "", "the system counted no deliveries")
 		return
 	}
 	c.measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
 	c.measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
-	if all > tries*slack {
-		c.find(verify.Fail, "", fmt.Sprintf("the broker delivered %.0f messages for %.0f attempts", all, tries))
+	if all > attempts*slack {
+		c.find(verify.Fail, "", fmt.Sprintf("the broker delivered %.0f messages for %.0f attempts", all, attempts))
 	}
 }

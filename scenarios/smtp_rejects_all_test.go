@@ -11,7 +11,7 @@ import (
 )
 
 // down is a history of two emails with the given number of attempts each.
-func down(cpu float64, deliveries float64, tries ...int) *evidence.History {
+func down(cpu float64, deliveries float64, attempts ...int) *evidence.History {
 	h := &evidence.History{
 		Meta: &evidence.Meta{Scenario: "smtp-rejects-all", MaxAttempts: 4},
 		Final: &evidence.Final{
@@ -22,7 +22,7 @@ func down(cpu float64, deliveries float64, tries ...int) *evidence.History {
 			},
 		},
 	}
-	for i, n := range tries {
+	for i, n := range attempts {
 		key := fmt.Sprintf("ticket:%d", i)
 		h.Ops = append(h.Ops, evidence.Op{Name: "confirm", Key: key, Outcome: evidence.OpOK})
 		h.Final.Rows = append(h.Final.Rows, evidence.MailState{Key: key})
@@ -46,7 +46,7 @@ func replaced(h *evidence.History) *evidence.History {
 	return h
 }
 
-func TestSMTPDownIsJudgedByTriesCPUAndDeliveries(t *testing.T) {
+func TestSMTPDownIsEvaluatedByAttemptsCPUAndDeliveries(t *testing.T) {
 	t.Parallel()
 	idle := func(v float64) runnerFindings {
 		var o runnerFindings

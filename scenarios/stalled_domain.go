@@ -17,8 +17,8 @@ const (
 	othersStayFast = "others-stay-fast"
 	// stalledShare: one ticket in so many goes to the domain that stalls.
 	stalledShare = 4
-	// slowDot is how long the mail server takes after the final dot of the emails that it accepts
-	// in the end: longer than all other limits of the sender, and shorter than its limit there.
+	// slowDot is the delay after the final dot. It is shorter than the sender's limit for that
+	// reply, and longer than its other limits.
 	slowDot = 5 * time.Second
 )
 

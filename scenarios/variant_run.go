@@ -26,9 +26,9 @@ const (
 	baselineBound = 30 * time.Second
 	// faultTimeout bounds the faults phase beyond its workload.
 	faultTimeout = 3 * time.Minute
-	// healBound and saveBound bound what is done even after an interrupt.
-	healBound = 2 * time.Minute
-	saveBound = 2 * time.Minute
+	// removeBound and saveBound bound what is done even after an interrupt.
+	removeBound = 2 * time.Minute
+	saveBound   = 2 * time.Minute
 	// idleStretch is how long an idle system's CPU time is sampled.
 	idleStretch = 3 * time.Second
 )
@@ -65,7 +65,7 @@ func (x *variantRun) run(ctx context.Context) (evaluate func() reports.Scenario)
 	}
 	stopWatch := x.watch()
 	err := guard("phases", func() error { return x.phases(ctx) })
-	err = errors.Join(err, guard("heal", func() error { return x.heal(ctx) }))
+	err = errors.Join(err, guard("heal", func() error { return x.removeFaults(ctx) }))
 	x.noteError(err)
 	if ctx.Err() == nil {
 		x.noteError(guard("saving the evidence", func() error { return x.save(ctx) }))
@@ -157,12 +157,12 @@ func (x *variantRun) describer() (d interface{ Contains(booking string) []string
 
 func (x *variantRun) meta() *evidence.Meta {
 	s := x.scenario
-	floors := s.Minimums
+	minimums := s.Minimums
 	if s.Undelivered != nil {
-		floors.Undelivered = s.Undelivered(x.variant, x.plan)
+		minimums.Undelivered = s.Undelivered(x.variant, x.plan)
 	}
 	if s.FaultsOf != nil {
-		floors.Faults = len(x.planned())
+		minimums.Faults = len(x.planned())
 	}
 	replyDeadline := cmp.Or(s.System.ReplyDeadline, s.System.SendDeadline)
 	if x.variant.HTTP {
@@ -171,7 +171,7 @@ func (x *variantRun) meta() *evidence.Meta {
 	meta := &evidence.Meta{
 		Scenario: s.Name, Policy: x.variant.Policy, Server: x.variant.Server(), Seed: x.seed(),
 		MaxAttempts: s.System.MaxAttempts, RetryDelays: s.System.RetryDelays, Lease: s.System.Lease,
-		Wall: time.Now(), Minimums: floors, Invariants: s.Checks,
+		Wall: time.Now(), Minimums: minimums, Invariants: s.Checks,
 		Params: map[string]string{
 			paramTitle:                  s.Title,
 			paramVariant:                x.variant.Name(),
@@ -189,7 +189,6 @@ func (x *variantRun) meta() *evidence.Meta {
 	return meta
 }
 
-// planned are the names of the variant's faults.
 func (x *variantRun) planned() []string {
 	if x.scenario.FaultsOf != nil {
 		return x.scenario.FaultsOf(x.variant)
@@ -207,7 +206,7 @@ func (x *variantRun) phases(ctx context.Context) error {
 	}{
 		{"baseline", x.baseline},
 		{"faults", x.injectFaults},
-		{"heal", x.heal},
+		{"heal", x.removeFaults},
 		{"quiesce", x.quiesce},
 	} {
 		x.enter(p.name)
@@ -240,10 +239,10 @@ func (x *variantRun) baseline(ctx context.Context) error {
 	if len(x.plan.Baseline) == 0 {
 		return ctx.Err()
 	}
-	rest := x.awaitIdle(ctx, baselineBound, x.mails)
-	if rest.state != idle && ctx.Err() == nil {
+	waited := x.awaitIdle(ctx, baselineBound, x.mails)
+	if waited.state != idle && ctx.Err() == nil {
 		x.findings.miss(missedLimit{From: began, To: x.clock(), Invariant: "baseline", Text: fmt.Sprintf(
-			"before any fault the system settles the baseline's %d emails within %s; %s", len(x.plan.Baseline), baselineBound, rest.describe())})
+			"before any fault the system settles the baseline's %d emails within %s; %s", len(x.plan.Baseline), baselineBound, waited.describe())})
 	}
 	return ctx.Err()
 }
@@ -274,11 +273,11 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 // confirmed: a client may give up while Postgres, RabbitMQ or Kafka is unavailable.
 func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 	driving, driven := context.WithCancel(ctx)
-	struck, enough := make(chan struct{}), make(chan struct{})
-	go func() { defer close(struck); x.awaitFaults(ctx) }()
+	injected, enough := make(chan struct{}), make(chan struct{})
+	go func() { defer close(injected); x.awaitFaults(ctx) }()
 	go func() {
 		defer close(enough)
-		<-struck
+		<-injected
 		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && pause(driving, pollEvery) {
 			continue
 		}
@@ -299,10 +298,10 @@ func (x *variantRun) awaitFaults(ctx context.Context) {
 	}
 }
 
-// heal removes every fault that is still in place, the last one first. It is called as a phase
+// removeFaults removes every fault that is still in place, the last one first. It is called as a phase
 // and once more after the phases, whatever ended them.
-func (x *variantRun) heal(ctx context.Context) error {
-	removing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healBound)
+func (x *variantRun) removeFaults(ctx context.Context) error {
+	removing, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeBound)
 	defer cancel()
 	var errs []error
 	for _, f := range slices.Backward(x.runs) {
@@ -310,8 +309,8 @@ func (x *variantRun) heal(ctx context.Context) error {
 	}
 	if x.scenario.Exclusive && x.env.Restore != nil && !x.restored {
 		x.restored = true
-		// The time for a fault that could not be removed is over.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healBound)
+		// A fault that could not be removed may have used up the first time limit.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeBound)
 		defer cancel()
 		errs = append(errs, x.env.Restore(ctx))
 	}
@@ -322,19 +321,19 @@ func (x *variantRun) heal(ctx context.Context) error {
 // undecided, and one that does nothing has failed. The check "quiesced" reports the emails, and
 // this function what topics and queues still hold.
 func (x *variantRun) quiesce(ctx context.Context) error {
-	rest := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
-	if ctx.Err() != nil || rest.state == idle {
+	waited := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
+	if ctx.Err() != nil || waited.state == idle {
 		return ctx.Err()
 	}
-	_ = x.journal.Note("%s after %s: %s", rest.state, x.quiesceBound(), rest.describe())
-	verdict, how := verify.Fail, fmt.Sprintf("nothing has moved for %s", rest.still.Round(time.Second))
-	if rest.state == moving {
+	_ = x.journal.Note("%s after %s: %s", waited.state, x.quiesceBound(), waited.describe())
+	verdict, how := verify.Fail, fmt.Sprintf("nothing has moved for %s", waited.still.Round(time.Second))
+	if waited.state == moving {
 		verdict, how = verify.Undecided, "the system was still working at the time limit"
 	}
-	for _, part := range firstKeys(rest.between, maxStalled) {
+	for _, where := range firstKeys(waited.between, maxStalled) {
 		x.findings.find(verdict, "comes-to-rest", "", fmt.Sprintf(
 			"with all faults removed every record is consumed and every queue empties within %s; %s, and %s: %s",
-			x.quiesceBound(), how, part, rest.between[part]))
+			x.quiesceBound(), how, where, waited.between[where]))
 	}
 	return nil
 }
@@ -370,8 +369,8 @@ func (x *variantRun) save(ctx context.Context) error {
 	return errors.Join(append(errs, x.journal.Close())...)
 }
 
-// measure adds what the generator of the load did. One that could not keep its
-// schedule measured itself, and the run counts for nothing.
+// measure adds the load generator's figures. The run is invalid if the generator could not keep
+// its schedule.
 func (x *variantRun) measure() {
 	tally := x.clients.driver.Tally()
 	x.findings.measure("arrivals not made", float64(tally.Planned-tally.Made), "", "the schedule asked for them")
@@ -449,8 +448,8 @@ func (x *variantRun) status() Status {
 		s.Stored = x.env.Stored()
 	}
 	for _, f := range x.runs {
-		if name, struck, of, ok := f.Progress(); ok && struck < of {
-			s.Fault, s.Injected, s.Injections = name, struck, of
+		if name, injected, of, ok := f.Progress(); ok && injected < of {
+			s.Fault, s.Injected, s.Injections = name, injected, of
 			break
 		}
 	}

@@ -8,9 +8,8 @@ import (
 	"mailproof/harness/targets"
 )
 
-// hook is a webhook at the mail API. The system must know its secret before it
-// starts, and the API the system's address afterwards: so it is made first and
-// aimed later.
+// hook is a webhook at the mail API. It is created before the system starts, which needs its
+// secret. aim then sets the system's address.
 type hook struct{ api, id, secret string }
 
 func newHook(api string) (hook, error) {

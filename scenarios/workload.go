@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// tryTimeout bounds one call of a client; after it the outcome is unknown.
-	tryTimeout = 5 * time.Second
-	// tryAgain is a client's pause before it repeats an operation.
-	tryAgain = 200 * time.Millisecond
-	// maxTries of one client: two minutes of a system that does not answer.
-	maxTries = 25
+	// callTimeout bounds one call of a client; after it the outcome is unknown.
+	callTimeout = 5 * time.Second
+	// retryPause is a client's pause before it repeats an operation.
+	retryPause = 200 * time.Millisecond
+	// maxCalls of one client: two minutes of a system that does not answer.
+	maxCalls = 25
 )
 
 // client repeats an operation until it is acknowledged, and records each call. An
@@ -34,7 +34,7 @@ type client struct {
 
 // customer returns the client of a customer who books or cancels.
 func (env *Env) customer() client {
-	return client{clock: evidence.Now, record: env.Record, calls: maxTries, timeout: tryTimeout}
+	return client{clock: evidence.Now, record: env.Record, calls: maxCalls, timeout: callTimeout}
 }
 
 // operate makes the operation o. do calls the system under test and sets the outcome,
@@ -54,7 +54,7 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 		if one.Outcome == evidence.OpOK {
 			return nil
 		}
-		if !pause(ctx, tryAgain) {
+		if !pause(ctx, retryPause) {
 			return fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err())
 		}
 	}
@@ -146,13 +146,13 @@ func (c *clients) step(ctx context.Context, b Booking, do Deed, generation int) 
 
 // onTopic puts records on the topic that no customer makes. The history has them from the topic.
 func (c *clients) onTopic(ctx context.Context, b Booking, do func(changer) error) error {
-	for range maxTries {
+	for range maxCalls {
 		err := do(c.target.(changer))
 		if err == nil {
 			return nil
 		}
 		c.record(evidence.Record{T: c.clock(), Kind: evidence.KindNote, Note: &evidence.Note{Text: "topic: booking " + b.ID + ": " + err.Error()}})
-		if !pause(ctx, tryAgain) {
+		if !pause(ctx, retryPause) {
 			return ctx.Err()
 		}
 	}
@@ -160,7 +160,7 @@ func (c *clients) onTopic(ctx context.Context, b Booking, do func(changer) error
 }
 
 func (c *clients) operate(ctx context.Context, o evidence.Op, do func(context.Context, *evidence.Op)) error {
-	return client{clock: c.clock, record: c.record, calls: maxTries, timeout: tryTimeout}.operate(ctx, o, do)
+	return client{clock: c.clock, record: c.record, calls: maxCalls, timeout: callTimeout}.operate(ctx, o, do)
 }
 
 // reporting is a target that tells customers what became of their email.
@@ -191,7 +191,7 @@ func possible(t targets.Target, plan Plan) error {
 	return nil
 }
 
-// mistake lets the customer first make a request that must be refused, if he is one who does.
+// mistake makes an invalid request first, for some customers.
 func (c *clients) mistake(ctx context.Context, o evidence.Op) {
 	target, ok := c.target.(interface {
 		Mistake(ctx context.Context, booking string) (made bool, outcome evidence.OpOutcome, why error)
@@ -199,7 +199,7 @@ func (c *clients) mistake(ctx context.Context, o evidence.Op) {
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	o.Name, o.Recipient, o.Call = "refusal", "", c.clock()
 	made, outcome, why := target.Mistake(ctx, o.Booking)

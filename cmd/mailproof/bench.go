@@ -40,16 +40,16 @@ tables. All raw samples are in the JSON beside it, from which --render writes
 the document again.
 
 A run takes at most a quarter of an hour, four minutes with --quick. Nothing else
-should run meanwhile: the document says how busy the machine was. Each part is
+should run meanwhile: the document says how busy the machine was. Each section is
 saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 
 Exit codes: 0 all was measured, 2 interrupted, 4 something was not measured (the
 document says what), 64 a mistake in the command line.
 
-Parts: ` + strings.Join(benchmarks.Parts(), ", ") + `.`,
+Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.`,
 		Example: `  mailproof bench                                     everything, into ` + benchDocument + `
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
-  mailproof bench --only hops                         one part
+  mailproof bench --only hops                         one section
   mailproof bench --from runs/latest                  recovery from this chaos run
   mailproof bench --render docs/benchmarks/m06-notification.json
                                                       only write the document again`,
@@ -59,13 +59,13 @@ Parts: ` + strings.Join(benchmarks.Parts(), ", ") + `.`,
 				return renderBench(f)
 			}
 			if cmd.Flags().Changed("only") && len(f.only) == 0 {
-				return usage(errors.New("--only names no part; leave it out for all of them"))
+				return usage(errors.New("--only names no section; leave it out for all of them"))
 			}
 			return bench(cmd.Context(), binary, f, cmd.OutOrStdout())
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.only, "only", nil, "only these parts, separated by commas: "+strings.Join(benchmarks.Parts(), ","))
+	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ","))
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
 	seedFlag(cmd, &f.seed, "draw the same arrivals as an earlier run (default: new ones)")
 	flags.StringVar(&f.out, "out", benchDocument, "the document; the JSON is written beside it")
@@ -115,7 +115,7 @@ func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) erro
 		Out: f.out, Logs: f.logs, Only: f.only, Quick: f.quick, Seed: f.seed, From: f.from,
 		Command: f.again(binary), Revision: version(), Say: show.say,
 	})
-	written, _ := os.Stat(f.out) // no error but "not there" can be, and that says it
+	written, _ := os.Stat(f.out) // nil if nothing was written
 	measured := written != nil && !written.ModTime().Before(show.began.Truncate(time.Second))
 	switch {
 	case errors.Is(err, errInterrupted) && measured:

@@ -21,7 +21,6 @@ import (
 	"mailproof/scenarios"
 )
 
-// chaosFlags are the flags of "mailproof chaos".
 type chaosFlags struct {
 	scenarios  []string
 	target     string
@@ -127,7 +126,6 @@ func resume(cmd *cobra.Command, binary string, f *chaosFlags) error {
 	return chaos(cmd.Context(), binary, *f, cmd.OutOrStdout())
 }
 
-// again writes the command line that repeats a run, or variants of it.
 func (f chaosFlags) again(binary string, variants ...string) string {
 	if f.command != nil {
 		return f.command(variants...)
@@ -181,7 +179,7 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 	if err != nil {
 		return usage(err)
 	}
-	// Before anything starts: a typing error should not cost a minute.
+	// Check before anything starts, so that a typing error does not cost a minute.
 	if err := (&scenarios.Runner{DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
 		return usage(fmt.Errorf("--disable-fault: %w", err))
 	}
@@ -189,8 +187,8 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 	return err
 }
 
-// sideBySide is how many variants run at a time, if the machine has room.
-const sideBySide = 4
+// variantsAtOnce is how many variants run at a time, if the machine has room.
+const variantsAtOnce = 4
 
 // runScenarios runs them on infrastructure of their own, writes the report, and returns
 // the run's folder, "" when nothing was run.
@@ -213,7 +211,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
 		Monolith:   scenarios.NeedPostgresOnly(chosen),
-		SameSystem: soFar.System, Progress: show.Part,
+		SameSystem: soFar.System, Progress: show.Server,
 	})
 	if err != nil {
 		show.end()
@@ -231,7 +229,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	}
 	runner := scenarios.Runner{
 		Launcher: infra, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
-		SideBySide: sideBySide, Room: scenarios.MachineHasRoom, Earlier: soFar,
+		Parallel: variantsAtOnce, Room: scenarios.MachineHasRoom, Earlier: soFar,
 		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
@@ -259,8 +257,7 @@ func (f chaosFlags) notResumed(binary string, err error) error {
 	return err
 }
 
-// notRun is the summary of a run whose parts did not start: nothing can be said of
-// the system.
+// notRun returns the summary of a run whose infrastructure did not start.
 func notRun(dir string, seed uint64, began int64, err error) reports.Summary {
 	sum := reports.Summary{
 		RunID: filepath.Base(dir), Seed: seed, Seconds: time.Duration(evidence.Now() - began).Seconds(),
@@ -272,7 +269,6 @@ func notRun(dir string, seed uint64, began int64, err error) reports.Summary {
 	return sum
 }
 
-// stopTimeout bounds the stop of all parts.
 const stopTimeout = time.Minute
 
 func stopInfra(ctx context.Context, infra *scenarios.InfraLauncher) error {
@@ -337,7 +333,7 @@ func printSummary(out io.Writer, dir string, sum reports.Summary) {
 				strings.TrimSpace(finding.Invariant+" "+finding.Key), finding.Text))))
 		}
 	}
-	fmt.Fprintln(out, "\n"+t.fit(fmt.Sprintf("%s  seed %d, %.0f s, %s", t.paint(sum.Verdict), sum.Seed, sum.Seconds, reports.Parts(sum.Versions))))
+	fmt.Fprintln(out, "\n"+t.fit(fmt.Sprintf("%s  seed %d, %.0f s, %s", t.paint(sum.Verdict), sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions))))
 	if sum.NotRun != "" {
 		fmt.Fprintln(out, t.fit(visible.Text("no variant was run: "+sum.NotRun)))
 	}

@@ -48,8 +48,8 @@ run was a gate, its criteria are decided again. It starts nothing.`,
 	}
 }
 
-// unlessReadOnly lets evidence be evaluated where it lies, another's folder or a
-// CI's archive: that it may not be written to is said, and hides no verdict.
+// unlessReadOnly prints the error of a read-only folder and returns nil. So evidence can be
+// evaluated in another user's folder or in a CI archive.
 func unlessReadOnly(out io.Writer, err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		fmt.Fprintf(out, "the files in the folder stay as they were: %v\n", err)

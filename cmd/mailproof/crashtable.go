@@ -15,7 +15,6 @@ import (
 	"mailproof/scenarios"
 )
 
-// crashTableFlags are the flags of "mailproof crash-table".
 type crashTableFlags struct {
 	points, policies, acts []string
 	seed                   uint64
@@ -66,7 +65,6 @@ func (f crashTableFlags) wants(policy string, p scenarios.CrashPoint, act string
 		(len(f.acts) == 0 || slices.Contains(f.acts, act))
 }
 
-// again is the command line that repeats the run.
 func (f crashTableFlags) again(binary string) string {
 	return strings.Join(append([]string{binary, "crash-table"}, typed("--act", f.acts, "--point", f.points, "--policy", f.policies,
 		"--from EARLIER --resume", f.resume, "--seed", f.seed)...), " ")

@@ -14,7 +14,6 @@ import (
 	"mailproof/scenarios"
 )
 
-// gateFlags are the flags of "mailproof gate".
 type gateFlags struct {
 	seed  uint64
 	out   string
@@ -49,7 +48,7 @@ say for each criterion why it was not evaluated.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("only") && len(f.only) == 0 {
-				// An empty variable of a CI must not become all eight.
+				// An empty variable in a CI job must not select all eight criteria.
 				return usage(errors.New("--only names no criterion; leave out the flag to decide all"))
 			}
 			return gate(cmd.Context(), binary, f, cmd.OutOrStdout())
@@ -63,7 +62,6 @@ say for each criterion why it was not evaluated.`,
 	return cmd
 }
 
-// again writes the command line that repeats the gate, or some criteria of it.
 func (f gateFlags) again(binary string, ids ...string) string {
 	if len(ids) == 0 {
 		ids = f.only
@@ -126,7 +124,7 @@ func decision(out io.Writer, dir string, sum reports.Summary) error {
 		only = ", the others were not decided"
 	}
 	fmt.Fprintf(out, "\n%s  %d of %d criteria passed%s; seed %d, %.0f s, %s\nreport: %s\n",
-		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, sum.Seed, sum.Seconds, reports.Parts(sum.Versions), filepath.Join(dir, "index.html"))
+		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions), filepath.Join(dir, "index.html"))
 	red := g.Red()
 	if len(red) == 0 {
 		return nil

@@ -14,9 +14,9 @@ import (
 	"mailproof/scenarios"
 )
 
-// TestAGateWhosePartsDoNotStartSaysSoOfEachCriterion: a CI that reads the files
+// TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion: a CI that reads the files
 // finds them, and none of them is green.
-func TestAGateWhosePartsDoNotStartSaysSoOfEachCriterion(t *testing.T) {
+func TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
 	t.Setenv("GITHUB_STEP_SUMMARY", page)
 	t.Setenv(provider.Variable, "nowhere")

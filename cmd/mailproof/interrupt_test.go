@@ -103,9 +103,9 @@ func (c *command) left(t *testing.T) []string {
 	return found
 }
 
-// TestCtrlCWhilePartsStart: the command says what it does, ends as unknown, keeps
+// TestCtrlCWhileServersStart: the command says what it does, ends as unknown, keeps
 // what there is to keep, and leaves no server and no data.
-func TestCtrlCWhilePartsStart(t *testing.T) {
+func TestCtrlCWhileServersStart(t *testing.T) {
 	for name, args := range map[string][]string{
 		"gate":  {"gate", "--only", "AC1", "--short", "--seed", "7"},
 		"chaos": {"chaos", "--scenario", "duplicate-events", "--seed", "7"},

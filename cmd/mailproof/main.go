@@ -33,8 +33,7 @@ func main() {
 // errInterrupted is the cause of a context that Ctrl-C or SIGTERM ended.
 var errInterrupted = errors.New("interrupted")
 
-// verdictError carries a verdict to the exit code; everything there is to say
-// has been printed.
+// verdictError carries a verdict to the exit code. The result is already printed.
 type verdictError struct{ verdict verify.Verdict }
 
 func (e verdictError) Error() string { return string(e.verdict) }
@@ -69,9 +68,9 @@ func exitCode(err error, stderr interface{ WriteString(string) (int, error) }) i
 	return verify.HarnessError.ExitCode()
 }
 
-// interruptible ends its context at the first Ctrl-C or SIGTERM, so that the
-// run removes the faults of and stops what it started. A second one ends the process at once;
-// the guardian cleans up.
+// interruptible cancels its context at the first Ctrl-C or SIGTERM, so that the run removes its
+// faults and stops its servers. A second signal ends the process immediately, and the guardian
+// cleans up.
 func interruptible(stderr *os.File) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)

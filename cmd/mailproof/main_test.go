@@ -224,7 +224,7 @@ func TestLinesFitTheTerminal(t *testing.T) {
 	require.Equal(t, strings.Fields(line), strings.Fields(narrow), "no word is lost or parted")
 }
 
-func TestProgressTellsCellsThatRunSideBySideApart(t *testing.T) {
+func TestProgressTellsVariantsThatRunInParallelApart(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{RealDelays: true}), []string{"duplicate-events", "smtp-rejects-all"})

@@ -20,8 +20,8 @@ import (
 // summaryName is the file in the folder of the mutants' runs.
 const summaryName = "summary.md"
 
-// matrixWidth is what a terminal and a page of a log show without wrapping.
-const matrixWidth = 100
+// reportWidth is the number of columns that a terminal or a CI log shows without wrapping.
+const reportWidth = 100
 
 // mutantResult is what became of one defect.
 type mutantResult struct {
@@ -35,7 +35,6 @@ type mutantResult struct {
 	seconds float64
 }
 
-// The results.
 const (
 	caught          = "caught"
 	caughtByAnother = "found by another"
@@ -72,8 +71,8 @@ func evaluateMutant(m mutants.Mutant, sum reports.Summary, err error) mutantResu
 	return k
 }
 
-// criterionOf is the gate's line on one criterion, from the variants of this run
-// alone: a failure in one of its variants is enough for it to be red.
+// criterionOf returns the gate's line for one criterion, from the variants of this run alone.
+// One failed variant fails the criterion.
 func criterionOf(id string, sum reports.Summary) (line string, v verify.Verdict) {
 	criteria, err := scenarios.ChooseCriteria(scenarios.Criteria(), []string{id})
 	if err != nil {
@@ -83,8 +82,8 @@ func criterionOf(id string, sum reports.Summary) (line string, v verify.Verdict)
 	return reports.GateLine(g.Criteria[0]), g.Verdict
 }
 
-// told is the finding in one line, or what there is instead.
-func (k mutantResult) told() string {
+// finding returns the first finding in one line, or why there is none.
+func (k mutantResult) finding() string {
 	switch {
 	case k.err != nil:
 		return visible.Text(k.err.Error())
@@ -131,8 +130,7 @@ func (x mutantReport) conclusion() string {
 	return text
 }
 
-// text is the matrix for a terminal, no line longer than matrixWidth: a line per
-// defect, then what was found of each.
+// text returns the report for a terminal, at most reportWidth wide.
 func (x mutantReport) text() string {
 	t := table.NewWriter()
 	t.SetStyle(table.StyleRounded)
@@ -144,7 +142,7 @@ func (x mutantReport) text() string {
 	var b strings.Builder
 	b.WriteString(t.Render() + "\n")
 	for _, k := range x {
-		b.WriteString(indent(k.mutant.Name, k.told()))
+		b.WriteString(indent(k.mutant.Name, k.finding()))
 		if k.line != "" {
 			b.WriteString(indent("", "gate: "+k.line))
 		}
@@ -161,7 +159,7 @@ func indent(name, said string) string {
 	const column = 26
 	var b strings.Builder
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(said), "\n") {
-		for line := range strings.SplitSeq(text.WrapSoft(paragraph, matrixWidth-column), "\n") {
+		for line := range strings.SplitSeq(text.WrapSoft(paragraph, reportWidth-column), "\n") {
 			fmt.Fprintf(&b, "%-*s%s\n", column, name, strings.TrimRight(line, " "))
 			name = ""
 		}
@@ -169,7 +167,7 @@ func indent(name, said string) string {
 	return b.String()
 }
 
-// markdown is the matrix for people who were not there.
+// markdown returns the report for summary.md.
 func (x mutantReport) markdown(seed uint64) string {
 	t := table.NewWriter()
 	t.AppendHeader(table.Row{"defect", "what is wrong", "trap", "scenario", "must be found by", "result", "s"})
@@ -180,7 +178,7 @@ func (x mutantReport) markdown(seed uint64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Planted defects, seed %d\n\n%s.\n\n%s\n\n## What was found\n\n", seed, x.conclusion(), t.RenderMarkdown())
 	for _, k := range x {
-		fmt.Fprintf(&b, "- **%s**: %s\n", k.mutant.Name, reports.Markdown(k.told()))
+		fmt.Fprintf(&b, "- **%s**: %s\n", k.mutant.Name, reports.Markdown(k.finding()))
 		if k.line != "" {
 			fmt.Fprintf(&b, "  - gate: %s\n", k.line)
 		}
@@ -191,7 +189,6 @@ func (x mutantReport) markdown(seed uint64) string {
 	return b.String()
 }
 
-// save writes the summary into the folder of the runs.
 func (x mutantReport) save(dir string, seed uint64) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("the folder of the mutants' runs: %w", err)

@@ -51,7 +51,7 @@ func TestWhatBecomesOfADefect(t *testing.T) {
 	}
 }
 
-func TestKillMatrixFitsTheScreen(t *testing.T) {
+func TestMutantReportFitsTheScreen(t *testing.T) {
 	t.Parallel()
 	all, err := mutants.All()
 	require.NoError(t, err)
@@ -66,7 +66,7 @@ func TestKillMatrixFitsTheScreen(t *testing.T) {
 	x = append(x, evaluateMutant(mutants.Mutant{Name: "broken", Scenario: "duplicate-events/at-least-once", Invariant: "duplicates-explained"}, reports.Summary{},
 		errors.New("build the system: exit status 1\nworker/try.go:15:2: imported and not used")))
 	for line := range strings.SplitSeq(x.text(), "\n") {
-		require.LessOrEqual(t, utf8.RuneCountInString(line), matrixWidth, line)
+		require.LessOrEqual(t, utf8.RuneCountInString(line), reportWidth, line)
 	}
 	require.Contains(t, x.text(), "imported and not used", "a compile error is told")
 	require.Contains(t, x.text(), "also: quiesced")
@@ -111,7 +111,7 @@ func TestADefectMustTurnItsCriterionRed(t *testing.T) {
 	require.Equal(t, verify.Fail, k.verdict)
 }
 
-func TestResumeSkipsOnlyWhatTheSameSeedHasJudged(t *testing.T) {
+func TestResumeSkipsOnlyWhatTheSameSeedHasEvaluated(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	m := mutants.Mutant{Name: "auto-ack", Scenario: "kill-mid-send/at-least-once", Invariant: "nothing-lost"}

@@ -130,8 +130,8 @@ func listMutants(out io.Writer, all []mutants.Mutant) {
 	}
 }
 
-// defectsAtOnce defects are run at once: most of a run is waiting. Those that break
-// the servers themselves are run alone, after all others.
+// defectsAtOnce defects run in parallel, because a run mostly waits. Defects whose scenarios
+// break the shared servers run alone, after all others.
 const defectsAtOnce = 2
 
 // plantAll runs each defect's scenario on one set of servers and writes the
@@ -177,12 +177,12 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		fmt.Fprintf(out, "\nresume with: %s --resume\n", f.again(binary, f.only...))
 		return context.Cause(ctx)
 	}
-	matrix := p.matrix()
-	if err := errors.Join(err, matrix.save(f.out, f.seed)); err != nil {
+	results := p.resultsSoFar()
+	if err := errors.Join(err, results.save(f.out, f.seed)); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s\nsummary: %s\n", matrix.text(), filepath.Join(f.out, summaryName))
-	if v := matrix.verdict(); v != verify.Pass {
+	fmt.Fprintf(out, "\n%s\nsummary: %s\n", results.text(), filepath.Join(f.out, summaryName))
+	if v := results.verdict(); v != verify.Pass {
 		return verdictError{v}
 	}
 	return nil
@@ -215,7 +215,7 @@ func (p *planter) start(ctx context.Context) error {
 	}
 	show := newProgress(p.out, nil)
 	defer show.end()
-	p.infra, err = scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: dir, Progress: show.Part})
+	p.infra, err = scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: dir, Progress: show.Server})
 	return err
 }
 
@@ -232,8 +232,7 @@ func (p *planter) finished(m mutants.Mutant) (mutantResult, bool) {
 	return p.evaluate(m, sum, nil), true
 }
 
-// run runs one defect's scenario. What kept it from being run is part of the
-// result: the next defect has its turn all the same.
+// run runs one defect's scenario. An error of the run goes into the result, so the next defect still runs.
 func (p *planter) run(ctx context.Context, m mutants.Mutant, i int) error {
 	if ctx.Err() != nil {
 		return nil
@@ -252,7 +251,7 @@ func (p *planter) run(ctx context.Context, m mutants.Mutant, i int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.results[i] = &k
-	return p.matrix().save(p.flags.out, p.flags.seed)
+	return p.resultsSoFar().save(p.flags.out, p.flags.seed)
 }
 
 // evaluate compares a run with what its defect must do to it. A search may find it by any check.
@@ -269,8 +268,7 @@ func (p *planter) say(format string, args ...any) {
 	fmt.Fprintf(p.out, format, args...)
 }
 
-// matrix of the defects that were run so far.
-func (p *planter) matrix() mutantReport {
+func (p *planter) resultsSoFar() mutantReport {
 	var x mutantReport
 	for _, k := range p.results {
 		if k != nil {
@@ -304,7 +302,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 	}
 	show := newProgress(out, []scenarios.Scenario{scenario})
 	defer show.end()
-	infra, err := p.infra.WithSystem(ctx, scenarios.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Part})
+	infra, err := p.infra.WithSystem(ctx, scenarios.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Server})
 	if err != nil {
 		return reports.Summary{}, fmt.Errorf("with its defect: %w", err)
 	}
@@ -318,7 +316,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 	}
 	runner := scenarios.Runner{
 		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true,
-		Again: func(cells ...string) string { return run.again(p.binary, cells...) }, Watch: show,
+		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
 	if err != nil {
@@ -335,7 +333,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir string, monolith bool, out io.Writer) (reports.Summary, error) {
 	s := search.New(on)
 	s.Monolith = monolith
-	s.Dir, s.Seed, s.SideBySide, s.Coverage, s.CoverageFile = dir, p.flags.seed, schedulesAtOnce, search.Coverage{}, filepath.Join(dir, "coverage.json")
+	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, p.flags.seed, schedulesAtOnce, search.Coverage{}, filepath.Join(dir, "coverage.json")
 	sum := reports.Summary{RunID: filepath.Base(dir), Seed: p.flags.seed, Versions: on.Versions(), Verdict: verify.Undecided}
 	s.Progress = func(so search.Progress) { sum.Verdict = so.Verdict() }
 	began := time.Now()
@@ -348,11 +346,11 @@ func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir stri
 		return sum, err
 	}
 	if found != nil && p.flags.shrink > 0 {
-		story, err := shrink(ctx, s, found, p.flags.shrink, func(text string) { p.say("%s\n", text) })
+		timeline, err := shrink(ctx, s, found, p.flags.shrink, func(text string) { p.say("%s\n", text) })
 		if err != nil {
 			return sum, err
 		}
-		fmt.Fprint(out, story)
+		fmt.Fprint(out, timeline)
 	}
 	return sum, save(dir, sum)
 }

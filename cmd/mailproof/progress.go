@@ -22,7 +22,7 @@ const (
 	// plainEvery is the pause between two lines of a phase where there is no
 	// terminal.
 	plainEvery = 15 * time.Second
-	// startExpected is how long all parts take to start on two cores.
+	// startExpected is how long the infrastructure takes to start on two cores.
 	startExpected = 40 * time.Second
 )
 
@@ -61,9 +61,8 @@ func (s screen) paint(v verify.Verdict) string {
 	return text.Colors{colour, text.Bold}.Sprint(word)
 }
 
-// fit wraps a line between words to the terminal's width, the lines after the
-// first indented; where there is no terminal a line stays whole for those who
-// search in it.
+// fit wraps a line to the terminal's width. Without a terminal the line is not wrapped, so that
+// grep finds it.
 func (s screen) fit(line string) string {
 	if s.width <= 0 || text.StringWidthWithoutEscSequences(line) <= s.width {
 		return line
@@ -73,7 +72,6 @@ func (s screen) fit(line string) string {
 	return strings.TrimRight(first, " ") + "\n  " + strings.ReplaceAll(trimmedLines(text.WrapSoft(rest, s.width-2)), "\n", "\n  ")
 }
 
-// trimmedLines are without the spaces that fill them up.
 func trimmedLines(s string) string {
 	all := strings.Split(s, "\n")
 	for i := range all {
@@ -82,8 +80,8 @@ func trimmedLines(s string) string {
 	return strings.Join(all, "\n")
 }
 
-// progress shows how a run gets on: in a terminal a line per running variant, which
-// is redrawn, plain lines elsewhere.
+// progress shows the progress of a run. In a terminal it redraws one line per running variant.
+// Elsewhere it prints plain lines.
 type progress struct {
 	out    io.Writer
 	screen screen
@@ -92,7 +90,7 @@ type progress struct {
 	began    time.Time
 	variants []*variantProgress
 	drawn    int // live lines that stand on the screen
-	parts    map[string]string
+	servers  map[string]string
 }
 
 // variantProgress is a variant that was chosen, and how far it is.
@@ -108,7 +106,7 @@ type variantProgress struct {
 }
 
 func newProgress(out io.Writer, chosen []scenarios.Scenario) *progress {
-	p := &progress{out: out, screen: terminal(out), began: time.Now(), parts: map[string]string{}}
+	p := &progress{out: out, screen: terminal(out), began: time.Now(), servers: map[string]string{}}
 	for _, s := range chosen {
 		for _, c := range s.Variants {
 			p.variants = append(p.variants, &variantProgress{id: variantID(s.Name, c.Name()), scenario: s, place: s.Name + " " + c.Name()})
@@ -125,23 +123,22 @@ func (p *progress) start(seed uint64, dir, again string) {
 	p.line("about %s", rough(p.left()+startExpected))
 }
 
-// Part is told what a part of the infrastructure is doing.
-func (p *progress) Part(part, state string) {
+// Server shows the state of a server that is starting.
+func (p *progress) Server(server, state string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.parts[part] = state
+	p.servers[server] = state
 	if p.screen.live && !strings.HasPrefix(state, "ready") {
-		words := make([]string, 0, len(p.parts))
-		for _, name := range slices.Sorted(maps.Keys(p.parts)) {
-			words = append(words, name+" "+p.parts[name])
+		words := make([]string, 0, len(p.servers))
+		for _, name := range slices.Sorted(maps.Keys(p.servers)) {
+			words = append(words, name+" "+p.servers[name])
 		}
 		p.draw("starting  " + strings.Join(words, "  "))
 		return
 	}
-	p.lineLocked("%s %s", part, state)
+	p.lineLocked("%s %s", server, state)
 }
 
-// Begin begins the i-th of n variants.
 func (p *progress) Begin(i, n int, s scenarios.Scenario, c scenarios.Variant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -213,7 +210,7 @@ func (p *progress) left() time.Duration {
 			shared, longest = shared+rest, max(longest, rest)
 		}
 	}
-	return max(max(shared/sideBySide, longest)+alone, waits, 5*time.Second)
+	return max(max(shared/variantsAtOnce, longest)+alone, waits, 5*time.Second)
 }
 
 func (c *variantProgress) left() time.Duration {
@@ -227,7 +224,6 @@ func (c *variantProgress) left() time.Duration {
 	}
 }
 
-// Done ends a variant.
 func (p *progress) Done(r reports.Scenario) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -280,7 +276,7 @@ func (p *progress) clear() {
 	}
 }
 
-// rough writes a duration the way one says it.
+// rough rounds a duration to 5 s or to minutes.
 func rough(d time.Duration) string {
 	if d < 90*time.Second {
 		return fmt.Sprintf("%d s", int(d.Round(5*time.Second).Seconds()))

@@ -27,14 +27,14 @@ type sandbox struct {
 	Policy string
 	// Monolith runs monolithd and one Postgres instead.
 	Monolith bool
-	// Out is told what is waited for, and at the end how to use it.
+	// Out receives the progress, and then the instructions.
 	Out io.Writer
 }
 
-// The short sandboxDelays let a person see an email die within seconds.
+// sandboxDelays are short, so that a person sees an email become DEAD within seconds.
 var sandboxDelays = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
-// Check refuses a configuration that would fail only when the infrastructure has started.
+// check rejects a configuration that would otherwise fail only after the infrastructure has started.
 func (c sandbox) check() error {
 	switch c.Policy {
 	case "at-least-once", "at-most-once", "idempotent":
@@ -58,8 +58,8 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	began := time.Now()
 	stack, err := processes.New(setup.Locate()).Start(ctx, infra.Spec{
 		LogDir: dir, Postgres: cfg.Monolith, // alone; without it, all servers
-		Progress: func(part, state string) {
-			fmt.Fprintf(cfg.Out, "%5.1f s  %s: %s\n", time.Since(began).Seconds(), part, state)
+		Progress: func(node, state string) {
+			fmt.Fprintf(cfg.Out, "%5.1f s  %s: %s\n", time.Since(began).Seconds(), node, state)
 		},
 	})
 	if err != nil {
@@ -120,7 +120,6 @@ func writeSandboxEnv(dir string, p *targets.Pipeline, fake string) (string, erro
 	return path, os.WriteFile(path, []byte(b.String()), 0o600)
 }
 
-// shellQuote quotes for a shell.
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 func explainSandbox(w io.Writer, p *targets.Pipeline, server *smtp.Server, stack infra.Stack, dir, env string) {

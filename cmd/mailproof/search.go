@@ -16,7 +16,7 @@ import (
 	"mailproof/scenarios/search"
 )
 
-// schedulesAtOnce run side by side. Most of a run is waiting.
+// schedulesAtOnce schedules run in parallel, because a run mostly waits.
 const schedulesAtOnce = 3
 
 type searchFlags struct {
@@ -89,7 +89,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	show := newProgress(out, nil)
 	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
-	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Part, Monolith: monolith})
+	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: monolith})
 	if err != nil {
 		show.end()
 		return err
@@ -98,7 +98,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	var last search.Progress
 	s := search.New(infra)
 	s.Monolith = monolith
-	s.Dir, s.Seed, s.SideBySide, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce, coverage, visited
+	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce, coverage, visited
 	s.Progress = func(p search.Progress) {
 		if p.Last != last.Last {
 			show.line("undecided %s", visible.Text(p.Last))
@@ -107,11 +107,11 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 		show.line("%d schedules, %d emails, %d faults; %d of %d moments visited", p.Schedules, p.Emails, p.Faults, p.Visited, p.Of)
 	}
 	found, err := s.Run(ctx, f.length)
-	var story string
+	var timeline string
 	if found != nil {
 		show.line("%s fails: %s", found.Check(), found.Schedule)
 		var shrinking error
-		story, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
+		timeline, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
 		err = errors.Join(err, shrinking)
 	}
 	show.end()
@@ -119,7 +119,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	fmt.Fprintf(out, "%d schedules with %d emails and %d faults; in %d a fault met no email, %d could not be decided for another reason\n",
 		last.Schedules, last.Emails, last.Faults, last.Idle, last.Undecided)
 	if found != nil {
-		fmt.Fprintf(out, "%srun it again: %s search --schedule %s\n", story, binary, filepath.Join(dir, "found", search.FileName))
+		fmt.Fprintf(out, "%srun it again: %s search --schedule %s\n", timeline, binary, filepath.Join(dir, "found", search.FileName))
 	}
 	switch {
 	case err != nil || ctx.Err() != nil:
@@ -133,11 +133,11 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	return nil
 }
 
-// shrink makes the schedule smaller, saves it in the folder "found", and returns its story for a terminal.
-func shrink(ctx context.Context, s *search.Search, found *search.Found, limit time.Duration, tell func(string)) (string, error) {
+// shrink makes the schedule smaller, saves it in the folder "found", and returns its timeline.
+func shrink(ctx context.Context, s *search.Search, found *search.Found, limit time.Duration, say func(string)) (string, error) {
 	dir := filepath.Join(s.Dir, "found")
 	_, first := found.Save(dir) // what follows takes minutes, and may be interrupted
-	found, shrinking := s.Shrink(ctx, found, limit, tell)
-	story, last := found.Save(dir)
-	return visible.Text(story), errors.Join(first, shrinking, last)
+	found, shrinking := s.Shrink(ctx, found, limit, say)
+	timeline, last := found.Save(dir)
+	return visible.Text(timeline), errors.Join(first, shrinking, last)
 }

@@ -188,19 +188,19 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 	fmt.Fprintf(s.out, testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected),
 		fmt.Sprint(f.Lost), fmt.Sprint(f.Late), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds))
 	if f.Verdict != verify.Pass {
-		s.tell(f)
+		s.explain(f)
 	}
 }
 
-// mostTold emails of each fault are told on the screen; the report has more.
-const mostTold = 1
+// mostShown limits the emails of each fault on the screen. The report has more.
+const mostShown = 1
 
-func (s *testScreen) tell(f reports.ApplicationFault) {
+func (s *testScreen) explain(f reports.ApplicationFault) {
 	fmt.Fprintf(s.out, "  %s\n", visible.Text(f.Text))
 	if f.Reason != "" {
 		fmt.Fprintf(s.out, "  %s\n", visible.Text(f.Reason))
 	}
-	for _, m := range f.Emails[:min(mostTold, len(f.Emails))] {
+	for _, m := range f.Emails[:min(mostShown, len(f.Emails))] {
 		fmt.Fprintf(s.out, "  %s: %q to %s\n", m.What, visible.Text(m.Name), visible.Text(m.Recipient))
 		for _, line := range m.Timeline {
 			fmt.Fprintf(s.out, "  %s\n", visible.Text(line))

@@ -30,14 +30,13 @@ func usage(err error) error {
 	return usageError{err}
 }
 
-// markUsage lets a command and all below it mark what is wrong with flags and
-// arguments.
+// markUsage makes a command and its subcommands return a usageError for wrong flags and arguments.
 func markUsage(c *cobra.Command) {
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(inWords(err)) })
 	if fits := c.Args; fits != nil {
 		c.Args = func(c *cobra.Command, args []string) error { return usage(fits(c, args)) }
 	}
-	// cobra looks for required flags too late for a mark of its own.
+	// cobra checks required flags later, where its error cannot be marked.
 	before := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if err := c.ValidateRequiredFlags(); err != nil {
@@ -53,8 +52,7 @@ func markUsage(c *cobra.Command) {
 	}
 }
 
-// inWords says what a number may be, where pflag names the function that could
-// not read it.
+// inWords replaces pflag's error for a malformed number by one that says what is allowed.
 func inWords(err error) error {
 	var value *pflag.InvalidValueError
 	var number *strconv.NumError
@@ -68,8 +66,8 @@ func inWords(err error) error {
 	return fmt.Errorf("--%s %q is no %s", value.GetFlag().Name, value.GetValue(), kind)
 }
 
-// writable reports whether a file could be written that is made only at the end
-// of a long run. It makes the folder, and leaves no file.
+// writable returns an error if file cannot be written, so that a long run does not fail at its
+// end. It creates the folder, but no file.
 func writable(file string) error {
 	dir := filepath.Dir(file)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -92,7 +90,6 @@ func writable(file string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// execute runs the command line.
 func execute(ctx context.Context, root *cobra.Command, args []string) error {
 	if _, _, err := root.Find(args); err != nil {
 		return usage(err)

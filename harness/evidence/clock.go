@@ -9,10 +9,9 @@ import (
 	"mailproof/fakes/socket"
 )
 
-// Now is the time base of every record: nanoseconds of CLOCK_MONOTONIC_RAW.
-// All processes of one machine share it, and no clock adjustment bends it
-// (CLOCK_MONOTONIC is slewed by NTP). It returns 0 only where the kernel has no
-// such clock; a zero time is refused by the recorder.
+// Now is the time base of every record: nanoseconds of CLOCK_MONOTONIC_RAW. All processes of a
+// machine share it, and NTP does not adjust it, unlike CLOCK_MONOTONIC. It returns 0 if the
+// kernel has no such clock. The recorder rejects that time.
 func Now() int64 { return socket.Monotonic() }
 
 // clockPair is one instant on both clocks.
@@ -49,21 +48,18 @@ func (h *History) pairClocks() {
 			h.jump = jump
 		}
 	}
-	// Where the wall clock was set back, only what follows the jump can still
-	// be told apart.
+	// The search in Monotonic needs rising pairs, so drop a pair at which a clock went back.
 	h.pairs = slices.CompactFunc(h.pairs, func(a, b clockPair) bool { return b.wall <= a.wall || b.mono <= a.mono })
 }
 
-// ClockJump is the most by which the wall clock went ahead of the monotonic one
-// between two pairs of readings, negative where it was set back. What NTP does to
-// a clock in the minutes of a run is some ten milliseconds; after a jump nobody
-// can place a commit on the run's time base, see [History.Monotonic].
+// ClockJump returns the largest jump of the wall clock between two readings, negative if it was
+// set back. NTP causes some ten milliseconds in a run. After a real jump, [History.Monotonic]
+// returns wrong times.
 func (h *History) ClockJump() time.Duration { return h.jump }
 
-// Monotonic places an instant of the wall clock, a commit's for example, on the
-// run's time base. Two clocks drift apart by some ten milliseconds in an hour,
-// more while NTP corrects one of them, so the nearest pairs recorded before and
-// after the instant are used. It returns 0 for a history without any pair.
+// Monotonic converts a wall-clock time, such as that of a commit, to the run's time base. It
+// interpolates between the nearest readings of both clocks, because they drift by some ten
+// milliseconds in an hour. It returns 0 for a history without readings.
 func (h *History) Monotonic(wall time.Time) int64 {
 	n := len(h.pairs)
 	if n == 0 {

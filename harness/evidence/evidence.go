@@ -1,10 +1,13 @@
-// Package evidence records what happened in a run: operations of clients, faults
-// with their witnesses, the mail server's ledger, every committed change of a row as
-// read from Postgres' write-ahead log, processes, and the final state. It is saved
-// before it is evaluated, one JSON object per line, so that "mailproof check RUN" can
-// evaluate it again.
+// Package evidence records what happened in a run:
 //
-// One time base: nanoseconds of CLOCK_MONOTONIC_RAW of this machine (field t).
+//   - operations of clients
+//   - faults with their witnesses
+//   - the mail server's ledger
+//   - every committed change of a row, from Postgres' write-ahead log
+//   - events of processes, and the final state
+//
+// The history is saved before it is evaluated, one JSON object per line, so that "mailproof
+// check RUN" can evaluate it again. All times are nanoseconds of CLOCK_MONOTONIC_RAW (field t).
 //
 // Package evidence knows nothing of the system under test.
 package evidence
@@ -38,7 +41,6 @@ type Record struct {
 // Kind names the part of a [Record] that is set.
 type Kind string
 
-// The kinds.
 const (
 	KindMeta    Kind = "meta"
 	KindPhase   Kind = "phase"
@@ -67,41 +69,40 @@ type Meta struct {
 	Wall        time.Time       `json:"wall"` // wall clock at T
 	Minimums    Minimums        `json:"minimums"`
 	Invariants  []string        `json:"invariants"` // names of the checkers that evaluate it
-	// Records that the scenario did not make, and may be evaluated by: name → value.
+	// Params are further settings that checks read, by name.
 	Params map[string]string `json:"params,omitempty"`
 
 	// At is the record's T, the instant of Wall. Filled in by [FromRecords].
 	At int64 `json:"-"`
 }
 
-// Names of Params that the evaluate understands. All are optional.
+// Names of Params that the checks read. All are optional.
 const (
 	// ParamFaults lists the faults that were planned, comma-separated names:
 	// one that has no record makes the run invalid.
 	ParamFaults = "planned_faults"
-	// ParamArrivals is how many operations (distinct name and key) the
-	// schedule holds: fewer made, and the run is invalid.
+	// ParamArrivals is the number of scheduled operations, distinct by name and key. A run that
+	// made fewer is invalid.
 	ParamArrivals = "arrivals"
 	// ParamSendDeadline is the sender's own limit on one attempt, as
 	// time.ParseDuration reads it: a reply written later reached nobody.
 	ParamSendDeadline = "send_deadline"
-	// ParamReplyDeadline is how long the sender waits for the reply to the final dot,
-	// where that has a limit of its own beside ParamSendDeadline (RFC 5321 4.5.3.2.6).
+	// ParamReplyDeadline is how long the sender waits for the reply to the final dot, if that has a
+	// separate limit (RFC 5321 4.5.3.2.6).
 	ParamReplyDeadline = "reply_deadline"
-	// ParamStaleAfter is the age, as time.ParseDuration reads it, from which an
-	// event is too old for its email: one that is younger may not be put aside.
+	// ParamStaleAfter is the age, as time.ParseDuration reads it, from which an event is too old.
+	// The email of a younger event must be sent.
 	ParamStaleAfter = "stale_after"
-	// ParamSubject says what the subject of an email names, so that one with
-	// another's contents is told from it: "booking" is the id of the booking that
-	// asked for it (or, of a campaign's email, its recipient). Default: nothing.
+	// ParamSubject says what the subject of an email contains, so that a check finds mixed-up
+	// contents. "booking" means the booking's id, or the recipient of a marketing email. The
+	// default is nothing.
 	ParamSubject = "subject_names"
 	// ParamSystem names the system under test, whose tables the checks read; default
 	// mailproof's own of bookingd and notifyd.
 	ParamSystem = "system"
-	// ParamEvidence lists the kinds of evidence beside the ledger that the
-	// target can show, comma-separated: wal, outbox, topic, queues, alerts. A
-	// checker that a scenario names and that finds its evidence missing makes
-	// the run invalid, unless this list is there and leaves that kind out.
+	// ParamEvidence lists the evidence that the target has apart from the ledger, comma-separated:
+	// wal, outbox, topic, queues, alerts. A run is invalid if one of its checks lacks evidence of a
+	// listed kind. Without the list, all kinds are expected.
 	ParamEvidence = "evidence"
 )
 
@@ -140,8 +141,8 @@ type Op struct {
 	// Client is the logical process that made it, "" if the caller does not
 	// say. A client has one operation open at a time.
 	Client string `json:"client,omitempty"`
-	// Name is confirm, cancel, reopen, replay, ask (what is known of the email?), or refusal (of a
-	// request that cannot be carried out: ok means that the answer says why); of a campaign: campaign, stop.
+	// Name is confirm, cancel, reopen, replay, campaign, stop, ask or refusal. ask reads the
+	// reported status. refusal is an invalid request, and is ok if the answer says what is wrong.
 	Name      string    `json:"name"`
 	Booking   string    `json:"booking"`
 	Key       string    `json:"key"` // dedupe key of the email it is about, or the campaign's name
@@ -170,8 +171,7 @@ type Campaign struct {
 	// same order. A stop names none: it is about all that the campaign has.
 	Recipients []string `json:"recipients,omitempty"`
 	Keys       []string `json:"keys,omitempty"`
-	// ExpiresAt is when an email that waits is not worth sending any more; zero:
-	// never.
+	// ExpiresAt is when unsent emails expire; zero: never.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// SendAfter is when the emails may be sent at the earliest; zero: at once.
 	SendAfter time.Time `json:"send_after,omitzero"`
@@ -181,10 +181,9 @@ type Campaign struct {
 	Known int `json:"known"`
 }
 
-// FaultOutcome says whether a fault took hold.
+// FaultOutcome says whether a fault was injected.
 type FaultOutcome string
 
-// The outcomes of a fault.
 const (
 	Installed     FaultOutcome = "installed"
 	Skipped       FaultOutcome = "skipped"
@@ -252,14 +251,13 @@ type Attempt struct {
 	DotAt int64 `json:"dot_at"`
 	// Stored is set when a copy was kept, so that the customer has it.
 	Stored bool `json:"stored"`
-	// Deduplicated is set when the receiver recognised the key and kept no
+	// Deduplicated is set when the mail server recognised the key and kept no
 	// second copy.
 	Deduplicated bool `json:"deduplicated"`
 	// ReplyWritten is set when the whole final reply was handed to the socket.
 	ReplyWritten bool   `json:"reply_written"`
 	Reply        string `json:"reply,omitempty"` // the final reply's first line
-	// RetryAfter is how long the reply asked the client to stay away (HTTP
-	// Retry-After); 0 where it named nothing.
+	// RetryAfter is how long the reply asked the client to wait (HTTP Retry-After), or 0.
 	RetryAfter time.Duration `json:"retry_after,omitempty"`
 	// PeerGone is set when the client's end was seen closed before the reply
 	// was written: it reached nobody.
@@ -269,8 +267,8 @@ type Attempt struct {
 	ClosedWithoutStoring bool `json:"closed_without_storing"`
 	// Fault is the scripted action that affected it, "" if none.
 	Fault string `json:"fault,omitempty"`
-	// Breach is set where the script broke the protocol (250 and discard, 451
-	// and keep): a loss or double that follows is the provider's.
+	// Breach is set if the mail server broke the protocol: 250 without storing, or 451 after
+	// storing. The loss or duplicate that follows is the provider's fault.
 	Breach   bool   `json:"breach,omitempty"`
 	BodyHash string `json:"body_hash,omitempty"` // sha256 of the whole email as read
 	Subject  string `json:"subject,omitempty"`
@@ -292,12 +290,10 @@ type Change struct {
 	Order    int64             `json:"order"` // position in commit order, from 1
 	Old      map[string]string `json:"old,omitempty"`
 	New      map[string]string `json:"new,omitempty"`
-	// Row names the row within its table, "" where the collector does not know
-	// how rows are told apart.
+	// Row identifies the row within its table, "" if the collector knows no identity column.
 	Row string `json:"row,omitempty"`
-	// Delta is set on a line whose Old and New hold only the columns in which
-	// they differ: a row of 50,000 is written down once, not with each of its
-	// transitions. Whoever reads a history finds both whole, and Delta false.
+	// Delta is set on a saved line whose Old and New hold only the changed columns, to keep the
+	// file small. Loading a history restores the whole rows and clears Delta.
 	Delta bool `json:"delta,omitempty"`
 
 	// At is CommitAt on the run's time base: see [History.Monotonic].
@@ -313,18 +309,16 @@ type Final struct {
 	Queues []QueueState `json:"queues,omitempty"`
 	// Topic is the whole event topic read from its start.
 	Topic []TopicRecord `json:"topic,omitempty"`
-	// Reported is what the customers' side of the system says at the end of the
-	// latest email of each booking, by dedupe key: pending, sent, failed, cancelled,
-	// too-late, bounced.
+	// Reported is the final reported status of each booking's latest email, by dedupe key: pending,
+	// sent, failed, cancelled, too-late, bounced.
 	Reported map[string]string `json:"reported,omitempty"`
-	// Logs are what stands in the logs of the system's processes up to here.
+	// Logs summarize the logs of the system's processes.
 	Logs []Log `json:"logs,omitempty"`
 	// Counters of the system under test: sweeper recoveries by cause, deliveries,
 	// redeliveries …
 	Counters map[string]float64 `json:"counters,omitempty"`
-	// Counted is how many records the collectors themselves say that they took,
-	// by kind: [CountedAttempts], [CountedChanges] and the database. A history
-	// that holds fewer lost its end.
+	// Counted is the number of records that each collector reports: see [CountedAttempts] and
+	// [CountedChanges]. A history with fewer records is truncated.
 	Counted map[string]int64 `json:"counted,omitempty"`
 	// Pending says for each email that is not settled what it waits for.
 	Pending map[string]string `json:"pending,omitempty"`
@@ -349,8 +343,7 @@ type Usage struct {
 	WallSeconds float64 `json:"wall_seconds"`
 }
 
-// MailState is the final state of one email as the system under test tells it,
-// in the words of this package.
+// MailState is the final state of one email's row.
 type MailState struct {
 	Key            string `json:"key"`
 	Booking        string `json:"booking"`
@@ -415,7 +408,7 @@ type TopicRecord struct {
 	// Producer is the part of the harness that made the record, "" where it was the
 	// system under test.
 	Producer string `json:"producer,omitempty"`
-	// Time is the record's own time stamp, in milliseconds.
+	// Time is the record's timestamp, in whole milliseconds.
 	Time time.Time `json:"time,omitzero"`
 
 	// At is Time on the run's time base, 0 where there is no Time.
@@ -426,8 +419,8 @@ type TopicRecord struct {
 type Log struct {
 	Process string `json:"process"`
 	Lines   int    `json:"lines"`
-	// Panics and Addresses are the first lines that tell of a panic, and that hold
-	// the address of a recipient.
+	// Panics are the first lines that mention a panic. Addresses are the first lines that contain a
+	// recipient's address.
 	Panics    []string `json:"panics,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
 }
@@ -464,8 +457,7 @@ type Note struct {
 	At   int64  `json:"-"` // the record's T
 }
 
-// Refused is written in the place of a record that was malformed: evidence was
-// offered and could not be kept, so the history is not whole.
+// Refused replaces a malformed record. A history that has one is incomplete.
 type Refused struct {
 	Kind   Kind   `json:"kind"`
 	Reason string `json:"reason"`

@@ -200,9 +200,8 @@ func (h *History) arrange() {
 	}
 }
 
-// fillIn makes the old and the new row of each difference whole again. A row
-// before a change and the one after the change before it are the same map, and
-// nobody may write to it.
+// fillIn restores the whole rows of each Delta change. The New of one change and the Old of the
+// next share a map, so neither may be modified.
 func (h *History) fillIn() {
 	type row struct{ db, table, name string }
 	last := map[row]map[string]string{}
@@ -227,8 +226,7 @@ func (h *History) fillIn() {
 	}
 }
 
-// applied is the row before with a difference made to it: columns that only the
-// old side names became NULL.
+// applied returns the row after a Delta change. Columns that only old names became NULL.
 func applied(before, old, new map[string]string) map[string]string {
 	after := make(map[string]string, len(before)+len(new))
 	for column, v := range before {

@@ -14,19 +14,18 @@ import (
 // FileName is the history's file in the folder of a scenario.
 const FileName = "history.jsonl"
 
-// flushAfter bounds what a killed harness loses of its evidence.
+// flushAfter limits how much evidence is lost if the harness is killed.
 const flushAfter = time.Second
 
-// ErrClosed is returned by a recorder that was closed.
 var ErrClosed = errors.New("the history is closed")
 
 // Recorder appends records to one file. It is safe for concurrent use.
 //
-// A malformed record is refused: the call returns [ErrMalformed], a record of
-// kind "refused" takes its place, and [Recorder.Close] returns the first such
-// error, so that it cannot be overlooked. Rules that need more than one record
-// are kept here too: the first record is the meta, there is one meta and one
-// final, and a client has one operation open at a time.
+// For a malformed record it returns [ErrMalformed] and writes a [Refused] record instead.
+// [Recorder.Close] returns the first such error too, so that it cannot be overlooked.
+//
+// The meta must come first, and there is only one meta and one final. A client has one
+// operation open at a time.
 type Recorder struct {
 	// Clock is the time base of the records, set before the first one; nil means
 	// [Now].
@@ -66,9 +65,8 @@ func (r *Recorder) Note(format string, args ...any) error {
 	return r.Record(Record{T: Now(), Kind: KindNote, Note: &Note{Text: fmt.Sprintf(format, args...)}})
 }
 
-// Record appends any record.
 func (r *Recorder) Record(rec Record) error {
-	r.stampWall(&rec)
+	r.setWall(&rec)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -81,10 +79,8 @@ func (r *Recorder) Record(rec Record) error {
 	return r.write(rec)
 }
 
-// stampWall pairs the record's time with the wall clock, where a record has
-// room for it and the caller left it empty: the pairs place what other clocks
-// stamped, a commit for one, on the run's time base.
-func (r *Recorder) stampWall(rec *Record) {
+// setWall fills in an empty Wall field. [History.Monotonic] needs these readings of both clocks.
+func (r *Recorder) setWall(rec *Record) {
 	clock := r.Clock
 	if clock == nil {
 		clock = Now

@@ -164,7 +164,7 @@ func TestFirstRecordIsTheMeta(t *testing.T) {
 	require.ErrorContains(t, r.Note("too early"), "first record must be the meta")
 }
 
-func TestMetaNamesWhatItCannotJudge(t *testing.T) {
+func TestMetaNamesWhatItCannotEvaluate(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*evidence.Meta){
 		"without a scenario": func(m *evidence.Meta) { m.Scenario = "" },

@@ -22,8 +22,8 @@ func NewTask() *Task { return &Task{done: make(chan struct{})} }
 // errNotRestored marks the error of a fault that left a process killed or paused.
 var errNotRestored = errors.New("not restored")
 
-// Start begins the work. A panic becomes its error. Errors after a stop are those
-// of the step that was cut short, unless they say that it left something broken.
+// Start runs work in the background. A panic becomes its error. After Remove, only a panic or
+// errNotRestored counts as an error.
 func (t *Task) Start(ctx context.Context, work func(context.Context) error) {
 	ctx, t.cancel = context.WithCancel(ctx)
 	go func() {
@@ -97,8 +97,8 @@ func (s *series[T]) add(shown T) {
 	s.seen = append(s.seen, shown)
 }
 
-// results returns what the steps have shown. Fewer than planned are an error,
-// unless there is none: the run did not cover what it says.
+// results returns what the steps have shown. It returns an error if some, but not all, planned
+// steps were made.
 func (s *series[T]) results(steps string) ([]T, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// ClockWrong proves by the times in a process's log that its wall clock is wrong by shift,
-// as it is from its start to its end.
+// ClockWrong checks in a process's log that its wall clock is wrong by shift. It injects
+// nothing, because the process was started with that clock.
 func ClockWrong(process, log string, shift time.Duration) Outage {
 	return Outage{
 		Title: "clock-wrong", Target: "the wall clock of " + process,

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// DuplicateRecords produces every record of a topic again, Copies times, byte
-// for byte: what a relay that died between publish and mark does, or a producer
-// without idempotence (A2-08, AC1).
+// DuplicateRecords produces every record of a topic again, Copies times, byte for byte. So does
+// a relay that dies between publishing and marking, or a producer without idempotence (A2-08,
+// AC1).
 type DuplicateRecords struct {
 	Brokers []string
 	Topic   string
@@ -19,13 +19,10 @@ type DuplicateRecords struct {
 	tail *tail
 }
 
-// Name of the fault.
 func (*DuplicateRecords) Name() string { return "duplicate-records" }
 
-// Target is the topic.
 func (d *DuplicateRecords) Target() string { return "topic " + d.Topic }
 
-// Available everywhere.
 func (*DuplicateRecords) Available() error { return nil }
 
 // Inject starts to follow the topic from its end.
@@ -47,9 +44,8 @@ func (d *DuplicateRecords) Inject(ctx context.Context) error {
 // Remove follows the topic up to its present end and stops.
 func (d *DuplicateRecords) Remove(ctx context.Context) error { return d.tail.finish(ctx) }
 
-// Witness counts, in the whole topic read from offset 0, the records that are
-// there at least 1 + Copies times, and checks that every consumer group has
-// read to the end: a copy that nobody read proves nothing.
+// Witness counts the records that are in the topic at least 1 + Copies times. Every consumer
+// group must have read them, because an unread copy proves nothing.
 func (d *DuplicateRecords) Witness(ctx context.Context) (Witness, error) {
 	records, err := readByAll(ctx, d.Brokers, d.Topic)
 	if err != nil {

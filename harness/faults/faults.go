@@ -2,7 +2,7 @@
 // and the processes of the tested system, and removes them again. A fault is a
 // value with five methods; a new one is one file, one line in this comment, and
 // an entry in Faults and FaultNames of the scenario that uses it. "make search" draws
-// only the faults of scheduledFaults in scenarios/schedule.go.
+// only the faults of scheduledFaults in scenarios/schedule_faults.go.
 //
 //	lose-250             lose250.go    the mail server stores the email, its 250 (an API's 200) is dropped, reset, never sent, or becomes a 502
 //	kill-while-held      killheld.go   SIGKILL of a process while the mail server holds its session at a chosen stage
@@ -68,8 +68,8 @@ type Targeted interface{ Target() string }
 // [evidence.Fault.Delays].
 type Selective interface{ Delays() []string }
 
-// Spanned is a fault that knows better than its Inject and Remove when it began and
-// when it was over: monotonic nanoseconds, zero for what has not come.
+// Spanned is a fault that reports its own start and end, in monotonic nanoseconds. A time that
+// has not come yet is zero.
 type Spanned interface{ Span() (from, to int64) }
 
 // Witness is evidence that a fault took effect.
@@ -166,8 +166,7 @@ func (r *Run) Remove(ctx context.Context) error {
 	return onlyPanic(err)
 }
 
-// Witness asks the fault for its evidence. None stays empty in the record, and
-// the run is invalid.
+// Witness records the fault's witness. Without one the run is invalid.
 func (r *Run) Witness(ctx context.Context) error {
 	if !r.begun {
 		return nil

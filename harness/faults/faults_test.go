@@ -238,7 +238,7 @@ func TestRulesApplyForATime(t *testing.T) {
 	t.Parallel()
 	s := server(t, smtp.Plain)
 	rules := &MailRules{Title: "rejects", Server: s, Rules: []script.Rule{{ID: "rejects", Action: script.Action{Kind: script.Reply, Stage: smtp.StageRcpt, Code: 451}}}}
-	require.Empty(t, strike(t, rules.During(time.Millisecond)).Witness, "nobody sent")
+	require.Empty(t, injectFault(t, rules.During(time.Millisecond)).Witness, "nobody sent")
 	rejected := make(chan struct{})
 	go func() {
 		defer close(rejected)
@@ -257,6 +257,6 @@ func TestRulesApplyForATime(t *testing.T) {
 		s.RemoveRule("rejects")
 		return inject(ctx)
 	}
-	require.Contains(t, strike(t, outage).Witness, "rejects 1")
+	require.Contains(t, injectFault(t, outage).Witness, "rejects 1")
 	require.NoError(t, send(s, "a@x.test", "a"), "the rules are gone")
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ForeignDuplicate produces every record of a topic once more from another
-// producer, with the one JSON member that identifies the event replaced: the
-// same intent, told by somebody else (LAB-E3).
+// ForeignDuplicate produces every record of a topic once more, with a new event id, as a second
+// producer would (LAB-E3).
 type ForeignDuplicate struct {
 	Brokers []string
 	Topic   string
@@ -22,13 +21,10 @@ type ForeignDuplicate struct {
 	mine sync.Map // value of Member → true
 }
 
-// Name of the fault.
 func (*ForeignDuplicate) Name() string { return "foreign-duplicate" }
 
-// Target is the topic.
 func (f *ForeignDuplicate) Target() string { return "topic " + f.Topic }
 
-// Available everywhere.
 func (*ForeignDuplicate) Available() error { return nil }
 
 // Inject starts to follow the topic from its end.

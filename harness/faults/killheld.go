@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// holdWait bounds the wait until a session reaches the chosen stage, and
-	// holdBound the hold itself: longer than anything that the harness waits
-	// for meanwhile.
+	// holdWait limits the wait until a session reaches the chosen stage. holdBound limits the hold,
+	// and is longer than any wait of the harness meanwhile.
 	holdWait  = 30 * time.Second
 	holdBound = 2 * time.Minute
 	// restartWait bounds a kill and the restart after it.
@@ -27,9 +26,8 @@ const (
 // Kill is one planned kill: hold a session at Stage, then kill.
 type Kill struct {
 	Stage script.Stage
-	// Discard loses an email that was held before it was stored; otherwise the
-	// server keeps it when it is released, as RFC 5321 4.2.5 asks of a server
-	// that has read the final dot.
+	// Discard drops an email that was held before it was stored. Otherwise the mail server stores
+	// it on release, because it has read the final dot (RFC 5321 4.2.5).
 	Discard bool
 }
 
@@ -47,9 +45,8 @@ func (s Kill) String() string {
 	return string(s.Stage)
 }
 
-// KillWhileHeld kills a process while the mail server holds one of its sessions
-// at a chosen stage, so that the moment of death is certain and needs no timing;
-// then it lets the session go and starts the process again.
+// KillWhileHeld kills a process while the mail server holds one of its sessions at a chosen
+// stage, so timing does not matter. Then it releases the session and restarts the process.
 type KillWhileHeld struct {
 	*series[heldKill]
 	server MailServer

@@ -11,10 +11,8 @@ import (
 	"mailproof/fakes/script"
 )
 
-// Lose250 makes the server keep an email and lose its answer (T6.7, RFC 1047):
-// the client saw the final dot, or the whole request, leave and never learns
-// what became of it. The server is an SMTP server or an HTTP API: both fakes
-// keep an email at the stage "stored".
+// Lose250 makes the mail server store an email and lose its reply, so the client never learns
+// the outcome (T6.7, RFC 1047). It works with SMTP and with the HTTP API.
 type Lose250 struct {
 	server    MailServer
 	target    string
@@ -26,8 +24,8 @@ type Lose250 struct {
 // Loss is one email whose answers are lost.
 type Loss struct {
 	Recipient string
-	// How the answers to the first, second … stored try are lost: drop, reset,
-	// hang, or reply: a proxy's 502 in place of an API's 200.
+	// How says how the reply to each stored attempt is lost: drop, reset, hang, or reply (a proxy's
+	// 502 instead of the 200).
 	How []script.Kind
 }
 
@@ -40,9 +38,8 @@ func OverHTTP() []script.Kind { return append(OverSMTP(), script.Reply) }
 // storedStage is where both fakes have kept an email and not answered yet.
 const storedStage script.Stage = "stored"
 
-// DrawLosses picks a share of the recipients, and for each in which of the ways
-// its first answer is lost; every third of them loses the answer to its second
-// try too, closed or reset.
+// DrawLosses picks a share of the recipients, and the way in which each loses its first reply.
+// A third of them lose the second reply too.
 func DrawLosses(r *rand.Rand, recipients []string, share float64, kinds []script.Kind) []Loss {
 	picked := r.Perm(len(recipients))[:int(share*float64(len(recipients)))]
 	slices.Sort(picked)
@@ -63,17 +60,13 @@ func NewLose250(server MailServer, target string, losses []Loss) *Lose250 {
 	return &Lose250{server: server, target: target, losses: losses, installed: map[string]bool{}}
 }
 
-// Name of the fault.
 func (*Lose250) Name() string { return "lose-250" }
 
-// Target is the mail server.
 func (l *Lose250) Target() string { return l.target }
 
-// Available everywhere.
 func (*Lose250) Available() error { return nil }
 
-// Inject installs one rule per lost answer. A rule applies once: a recipient's
-// second loss waits for the second stored or recognised try.
+// Inject installs one rule per lost reply. Each rule applies to one stored or deduplicated attempt.
 func (l *Lose250) Inject(context.Context) error {
 	for _, loss := range l.losses {
 		for n, kind := range loss.How {
@@ -112,9 +105,8 @@ func (l *Lose250) Remove(context.Context) error {
 	return nil
 }
 
-// Witness counts the ledger's attempts to which a rule of this fault was applied, that kept
-// the email (or recognised it), and whose answer was not written, or was a 502. A
-// drawn email without a lost reply is an error: the run did not cover what it says.
+// Witness counts the attempts in the ledger that lost their reply to this fault. It returns an
+// error if only some of the drawn emails lost one.
 func (l *Lose250) Witness(context.Context) (Witness, error) {
 	by := map[string]int{}
 	keys, affected := map[string]bool{}, map[string]bool{}

@@ -64,16 +64,12 @@ func (r *MailRules) During(lasts time.Duration) Outage {
 	}
 }
 
-// Name of the fault.
 func (r *MailRules) Name() string { return r.Title }
 
-// Target is the mail server.
 func (r *MailRules) Target() string { return cmp.Or(r.target, "smtp server") }
 
-// Available everywhere.
 func (*MailRules) Available() error { return nil }
 
-// Delays: see Only.
 func (r *MailRules) Delays() []string { return r.Only }
 
 func (r *MailRules) Inject(context.Context) error {

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// nodeBound bounds one act on a server: a restart on busy cores.
+	// nodeBound limits one operation on a server, such as a restart on busy cores.
 	nodeBound = 2 * time.Minute
-	// askBound bounds one question to a server that may be away, and askEvery is
-	// the pause between two.
+	// askBound limits one request to a server that may be unavailable. askEvery is the pause
+	// between two requests.
 	askBound = 5 * time.Second
 	askEvery = 100 * time.Millisecond
 )
 
-// ServerKilled is a server that gets SIGKILL, stays away for down, and is
-// started again on its data. refused shows from a client's side that it is unavailable.
+// ServerKilled kills a server with SIGKILL and restarts it on the same data after down. refused
+// must return a client's error meanwhile.
 func ServerKilled(title string, n infra.Node, down time.Duration, refused func(ctx context.Context) error) Outage {
 	return Outage{
 		Title: title, Target: n.Name(), Cleanup: n.Restart,
@@ -53,7 +53,7 @@ func ServerKilled(title string, n infra.Node, down time.Duration, refused func(c
 	}
 }
 
-// short is an error's last word, without addresses of its own layers.
+// short returns the innermost message of an error, which has no addresses.
 func short(err error) string {
 	text := err.Error()
 	if i := strings.LastIndex(text, ": "); i >= 0 {
@@ -69,7 +69,7 @@ func PostgresRefuses(pg infra.Postgres) func(context.Context) error {
 		defer cancel()
 		conn, err := pgx.Connect(ctx, pg.URL("postgres"))
 		if err == nil {
-			_ = conn.Close(ctx) // it serves: the caller's finding
+			_ = conn.Close(ctx) // the caller reports that it still serves
 		}
 		return err
 	}
@@ -169,14 +169,14 @@ func LeaderCutOff(c Cluster, meanwhile func(ctx context.Context) error) Outage {
 		})
 }
 
-func leaderLost(c Cluster, title, what string, meanwhile func(context.Context) error, strike, repair func(context.Context, infra.Node) error) Outage {
+func leaderLost(c Cluster, title, what string, meanwhile func(context.Context) error, inject, repair func(context.Context, infra.Node) error) Outage {
 	var leader infra.Node
 	return Outage{
 		Title: title, Target: "RabbitMQ leader of " + c.Queue, Cleanup: c.restore,
 		Prepare: func(ctx context.Context) (err error) { leader, err = c.leader(ctx); return err },
 		Inject: func(ctx context.Context) (Witness, error) {
 			pid := leader.PID()
-			if err := strike(ctx, leader); err != nil {
+			if err := inject(ctx, leader); err != nil {
 				return Witness{}, err
 			}
 			gone := dialAMQP(ctx, c.url(leader))
@@ -211,8 +211,8 @@ func FollowerKilled(c Cluster, down time.Duration) Outage {
 			if err != nil {
 				return Witness{}, err
 			}
-			act := ServerKilled("", n, down, func(ctx context.Context) error { return dialAMQP(ctx, c.url(n)) })
-			w, err := act.Inject(ctx)
+			outage := ServerKilled("", n, down, func(ctx context.Context) error { return dialAMQP(ctx, c.url(n)) })
+			w, err := outage.Inject(ctx)
 			if err == nil {
 				err = c.awaitOnline(ctx)
 			}
@@ -221,7 +221,7 @@ func FollowerKilled(c Cluster, down time.Duration) Outage {
 	}
 }
 
-// For is a meanwhile that lasts d.
+// For returns a function that waits for d, to be passed as meanwhile.
 func For(d time.Duration) func(ctx context.Context) error {
 	return func(ctx context.Context) error {
 		if !sleep(ctx, d) {
@@ -231,8 +231,8 @@ func For(d time.Duration) func(ctx context.Context) error {
 	}
 }
 
-// MajorityKilled kills all nodes but one until meanwhile returns: the last one
-// steps aside, and no queue has a quorum.
+// MajorityKilled kills all nodes but one, until meanwhile returns. The last node pauses itself
+// (pause_minority), and no queue has a quorum.
 func MajorityKilled(c Cluster, meanwhile func(ctx context.Context) error) Outage {
 	return Outage{
 		Title: "rabbitmq-majority-killed", Target: "RabbitMQ, two nodes of three", Cleanup: c.restore,
@@ -292,18 +292,18 @@ func PublishersBlocked(c Cluster, lasts time.Duration) Outage {
 			if err != nil {
 				return Witness{}, err
 			}
-			defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }() // a publisher of nothing
-			told := conn.NotifyBlocked(make(chan amqp091.Blocking, 4))
+			defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }() // it has published nothing that matters
+			notices := conn.NotifyBlocked(make(chan amqp091.Blocking, 4))
 			if err := c.Alarm(ctx, n, true); err != nil {
 				return Witness{}, err
 			}
-			// The broker tells a connection once it publishes; the default exchange
-			// drops what no queue is named for.
+			// The broker blocks a connection only after it publishes. The default exchange drops this
+			// message, because no queue has that name.
 			if err := ch.PublishWithContext(ctx, "", "nobody", false, false, amqp091.Publishing{}); err != nil {
 				return Witness{}, err
 			}
 			began := time.Now()
-			reason, err := blocking(ctx, told, true)
+			reason, err := blocking(ctx, notices, true)
 			if err != nil {
 				return Witness{}, err
 			}
@@ -313,23 +313,23 @@ func PublishersBlocked(c Cluster, lasts time.Duration) Outage {
 			if err := end(ctx); err != nil {
 				return Witness{}, err
 			}
-			if _, err := blocking(ctx, told, false); err != nil {
+			if _, err := blocking(ctx, notices, false); err != nil {
 				return Witness{}, err
 			}
 			return Witness{
-				Text:  fmt.Sprintf("a publisher of %s was told blocked (%q), and unblocked after %.1f s", c.other(n).Name(), reason, time.Since(began).Seconds()),
+				Text:  fmt.Sprintf("a publisher of %s was blocked (%q), and unblocked after %.1f s", c.other(n).Name(), reason, time.Since(began).Seconds()),
 				Count: 1,
 			}, nil
 		},
 	}
 }
 
-func blocking(ctx context.Context, told <-chan amqp091.Blocking, active bool) (string, error) {
+func blocking(ctx context.Context, notices <-chan amqp091.Blocking, active bool) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBound)
 	defer cancel()
 	for {
 		select {
-		case b, ok := <-told:
+		case b, ok := <-notices:
 			if !ok {
 				return "", errors.New("the connection of the publisher that was to be blocked has ended")
 			}
@@ -337,7 +337,7 @@ func blocking(ctx context.Context, told <-chan amqp091.Blocking, active bool) (s
 				return b.Reason, nil
 			}
 		case <-ctx.Done():
-			return "", fmt.Errorf("the publisher was not told blocked=%t: %w", active, ctx.Err())
+			return "", fmt.Errorf("the publisher did not receive blocked=%t: %w", active, ctx.Err())
 		}
 	}
 }

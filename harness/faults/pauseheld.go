@@ -15,17 +15,15 @@ import (
 )
 
 const (
-	// takenWait bounds the wait until another process has delivered the email of
-	// the one that is stopped: its lease, and some wake-up messages that the broker gave
-	// to the stopped process.
+	// takenWait limits the wait until another process has delivered the email. It covers the lease,
+	// and wake-up messages that went to the paused process.
 	takenWait = time.Minute
 	// endWait bounds the wait until a resumed process has ended its session.
 	endWait = 30 * time.Second
 	// finWait is how long the end of a connection over loopback may take to be
 	// seen.
 	finWait = 100 * time.Millisecond
-	// tooLate is how often a pause may come after the sender's own deadline and be
-	// repeated, per planned pause.
+	// tooLate limits the repeats per planned pause. A pause is repeated if it came after the sender's deadline.
 	tooLate = 3
 )
 
@@ -37,45 +35,41 @@ type WatchedMailServer interface {
 	Subscribe(ctx context.Context) <-chan ledger.Attempt
 }
 
-// Pausable is a process that can be stopped and continued; targets.Process is
-// one.
+// Pausable is a process that can be paused and resumed, such as a targets.Process.
 type Pausable interface {
 	Process
 	Pause(ctx context.Context) error  // SIGSTOP; returns when no thread of it runs
 	Resume(ctx context.Context) error // SIGCONT
 }
 
-// PauseWhileHeld stops a process with SIGSTOP while the mail server withholds
-// from one of its sessions the 354 that lets it send the email. The 354 is then
-// let go into the socket of the stopped process, another process takes the email
-// over and delivers it, and the first is resumed: with nothing between it and the
-// final dot but its own look at the clock. No moment is left to chance.
+// PauseWhileHeld pauses a process while one of its sessions waits for the 354. The mail server
+// then writes the 354, and another process delivers the email. After the first process is
+// resumed, only its lease check keeps it from sending the final dot.
 //
-// A client must say its process's name in EHLO, followed by a dot and the
-// worker: "notifyd-1.ticket-3".
+// A client must send its process's name in EHLO, followed by a dot and the worker: "notifyd-1.ticket-3".
 type PauseWhileHeld struct {
-	*series[wakening]
+	*series[resumption]
 	server WatchedMailServer
 	victim Pausable
 	least  time.Duration
 	gap    func() time.Duration
 }
 
-// wakening is one worker that was resumed after its email had been delivered by
+// resumption is one worker that was resumed after its email had been delivered by
 // another.
-type wakening struct {
-	pid    int
-	key    string // of the email, as the other's copy carries it
-	asleep time.Duration
-	dotted bool // it sent the email all the same
+type resumption struct {
+	pid       int
+	key       string // of the email, as the other's copy carries it
+	pausedFor time.Duration
+	dotted    bool // it sent the email all the same
 }
 
-// NewPauseWhileHeld prepares so many pauses, with a gap after each. The process is
-// paused for at least so long, which must be well beyond its lease, and until
-// another has delivered the email.
+// NewPauseWhileHeld prepares the pauses, with a gap after each. A pause lasts until another
+// process has delivered the email, and no shorter than least. least must be well above the
+// lease.
 func NewPauseWhileHeld(server WatchedMailServer, victim Pausable, pauses int, least time.Duration, gap func() time.Duration) *PauseWhileHeld {
 	p := &PauseWhileHeld{server: server, victim: victim, least: least, gap: gap}
-	p.series = newSeries[wakening]("pause-while-held", victim.Name(), pauses, p.run)
+	p.series = newSeries[resumption]("pause-while-held", victim.Name(), pauses, p.run)
 	return p
 }
 
@@ -98,8 +92,8 @@ func (p *PauseWhileHeld) run(ctx context.Context) error {
 	return nil
 }
 
-// pauseOnce makes one wakening. It returns false when the sender had given its
-// session up before the process was stopped: then nothing was tested.
+// pauseOnce pauses and resumes the process. It returns false if the sender had already closed
+// its session, so that nothing was tested.
 func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
 	hold, err := holdSession(ctx, p.server, p.victim.Name(), smtp.StageData, holdWait)
 	if err != nil {
@@ -109,7 +103,7 @@ func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
 	watch, stop := context.WithCancel(ctx)
 	defer stop()
 	finished := p.server.Subscribe(watch)
-	w, ok, err := p.standStill(ctx, hold, finished)
+	w, ok, err := p.pauseUntilDelivered(ctx, hold, finished)
 	if err != nil || !ok {
 		return false, err
 	}
@@ -122,13 +116,13 @@ func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
 	return true, nil
 }
 
-// standStill stops the process, lets the 354 into its socket, and continues it
-// when another has delivered the email, or whatever else ends the wait.
-func (p *PauseWhileHeld) standStill(ctx context.Context, hold script.Hold, finished <-chan ledger.Attempt) (w wakening, ok bool, err error) {
+// pauseUntilDelivered pauses the process and releases the 354. It resumes the process after another one
+// has delivered the email, or after an error.
+func (p *PauseWhileHeld) pauseUntilDelivered(ctx context.Context, hold script.Hold, finished <-chan ledger.Attempt) (w resumption, ok bool, err error) {
 	pid, began := p.victim.PID(), time.Now()
 	defer func() {
-		if wake := p.victim.Resume(context.WithoutCancel(ctx)); wake != nil {
-			ok, err = false, errors.Join(err, fmt.Errorf("%w: resuming %s: %w", errNotRestored, p.victim.Name(), wake))
+		if resumeErr := p.victim.Resume(context.WithoutCancel(ctx)); resumeErr != nil {
+			ok, err = false, errors.Join(err, fmt.Errorf("%w: resuming %s: %w", errNotRestored, p.victim.Name(), resumeErr))
 		}
 	}()
 	if err := p.victim.Pause(ctx); err != nil {
@@ -142,20 +136,20 @@ func (p *PauseWhileHeld) standStill(ctx context.Context, hold script.Hold, finis
 		return a.Stored && a.Recipient == hold.Recipient && !p.ours(a.Client)
 	})
 	if err != nil {
-		return w, false, fmt.Errorf("no other process delivered the email for %s, which the stopped %s had claimed: %w", hold.Recipient, p.victim.Name(), err)
+		return w, false, fmt.Errorf("no other process delivered the email for %s, which the paused %s had claimed: %w", hold.Recipient, p.victim.Name(), err)
 	}
 	if !sleep(ctx, p.least-time.Since(began)) {
 		return w, false, ctx.Err()
 	}
-	return wakening{pid: pid, key: copied.Key, asleep: time.Since(began)}, true, nil
+	return resumption{pid: pid, key: copied.Key, pausedFor: time.Since(began)}, true, nil
 }
 
 func (p *PauseWhileHeld) ours(client string) bool {
 	return strings.HasPrefix(client, p.victim.Name()+".")
 }
 
-// stillHeld reports that the process has not given the held session up before
-// it was stopped: a FIN or RST that left it is seen within the wait.
+// stillHeld reports whether the session was still open when the process was paused. An earlier
+// FIN or RST arrives within finWait.
 func (p *PauseWhileHeld) stillHeld(ctx context.Context, hold script.Hold) bool {
 	ctx, cancel := context.WithTimeout(ctx, finWait)
 	defer cancel()
@@ -191,7 +185,7 @@ func awaitRow(ctx context.Context, finished <-chan ledger.Attempt, bound time.Du
 // Witness counts the pauses after which a worker went on although another process
 // had delivered its email.
 func (p *PauseWhileHeld) Witness(context.Context) (Witness, error) {
-	seen, err := p.results("wakenings")
+	seen, err := p.results("pauses")
 	if len(seen) == 0 {
 		return Witness{}, err
 	}
@@ -200,7 +194,7 @@ func (p *PauseWhileHeld) Witness(context.Context) (Witness, error) {
 	for _, w := range seen {
 		pids[w.pid] = true
 		keys[w.key] = true
-		longest = max(longest, w.asleep)
+		longest = max(longest, w.pausedFor)
 		if w.dotted {
 			dotted++
 		}

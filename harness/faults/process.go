@@ -23,7 +23,7 @@ func Killed(p Process) Outage {
 	}
 }
 
-// Paused is a process that stands still for lasts, as during a long garbage collection.
+// Paused pauses a process for lasts, as a long garbage collection would.
 func Paused(p Pausable, lasts time.Duration) Outage {
 	return Outage{
 		Title: "paused", Target: p.Name(), Cleanup: p.Resume,
@@ -31,14 +31,14 @@ func Paused(p Pausable, lasts time.Duration) Outage {
 			if err := p.Pause(ctx); err != nil {
 				return Witness{}, err
 			}
-			woken := sleep(ctx, lasts)
+			waited := sleep(ctx, lasts)
 			if err := p.Resume(context.WithoutCancel(ctx)); err != nil {
 				return Witness{}, errors.Join(errNotRestored, err)
 			}
-			if !woken {
+			if !waited {
 				return Witness{}, ctx.Err()
 			}
-			return Witness{Text: fmt.Sprintf("%s was stopped for %.1f s and continued", p.Name(), lasts.Seconds()), Count: 1}, nil
+			return Witness{Text: fmt.Sprintf("%s was paused for %.1f s and resumed", p.Name(), lasts.Seconds()), Count: 1}, nil
 		},
 	}
 }

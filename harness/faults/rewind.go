@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Rewind kills a consumer of a topic, moves every group that reads the topic
-// back to its beginning once nobody is a member any more, and starts the
-// consumer again: what a wrong reset of offsets does (CASE-3).
+// Rewind imitates a wrong reset of offsets (CASE-3). It kills a consumer, moves every group of
+// the topic back to the beginning, and restarts the consumer.
 type Rewind struct {
 	*series[rewound]
 	brokers []string

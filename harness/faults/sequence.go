@@ -27,10 +27,9 @@ type Outage struct {
 	Cleanup func(ctx context.Context) error
 }
 
-// Sequence makes one fault of each outage. All are injected together and take
-// place one after the other. Between two of them, settle returns when the next may
-// come, so no outage hides that the system did not recover from the one before.
-// clock gives monotonic nanoseconds.
+// Sequence returns one fault per outage. They are injected together and take place one after
+// the other. After each, settle waits for the system to recover, so that the next outage hides
+// nothing. clock gives monotonic nanoseconds.
 func Sequence(clock func() int64, settle func(ctx context.Context) error, outages ...Outage) []Fault {
 	var before <-chan struct{}
 	all := make([]Fault, len(outages))

@@ -15,7 +15,7 @@ func ticks() func() int64 {
 	return func() int64 { n++; return n }
 }
 
-func TestActsStrikeInTurn(t *testing.T) {
+func TestOutagesComeInSequence(t *testing.T) {
 	t.Parallel()
 	var order []string
 	note := func(what string) { order = append(order, what) } // acts never overlap: no lock
@@ -49,14 +49,14 @@ func TestActsStrikeInTurn(t *testing.T) {
 
 func TestActThatFailsIsMended(t *testing.T) {
 	t.Parallel()
-	mended, struck := false, false
+	mended, injected := false, false
 	all := Sequence(ticks(), nil,
 		Outage{
 			Title: "broken", Target: "part",
 			Inject:  func(context.Context) (Witness, error) { return Witness{}, errors.New("no") },
 			Cleanup: func(context.Context) error { mended = true; return nil },
 		},
-		Outage{Title: "next", Inject: func(context.Context) (Witness, error) { struck = true; return Witness{Text: "seen"}, nil }})
+		Outage{Title: "next", Inject: func(context.Context) (Witness, error) { injected = true; return Witness{Text: "seen"}, nil }})
 	runs := []*Run{NewRun(all[0], ticks()), NewRun(all[1], ticks())}
 	for _, r := range runs {
 		require.NoError(t, r.Inject(t.Context()))
@@ -67,12 +67,12 @@ func TestActThatFailsIsMended(t *testing.T) {
 		require.NoError(t, r.Witness(t.Context()))
 	}
 	require.True(t, mended)
-	require.True(t, struck)
+	require.True(t, injected)
 	require.Equal(t, evidence.Indeterminate, runs[0].Record().Outcome)
 	require.Empty(t, runs[0].Record().Witness)
 }
 
-func TestActBeforeItsTurn(t *testing.T) {
+func TestOutageBeforeItsTurn(t *testing.T) {
 	t.Parallel()
 	begun := make(chan struct{})
 	all := Sequence(ticks(), nil,

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// drains is how long a process that was asked to end is watched before its
-	// emails may go on: an end that does not wait for them shows within it.
+	// drains is how long emails stay held after SIGTERM. A process that does not wait for them ends
+	// within this time.
 	drains = 500 * time.Millisecond
 	// endBound is how long a process may take to end once nothing holds it up.
 	endBound = 20 * time.Second
@@ -39,9 +39,8 @@ type Stoppable interface {
 
 const cleanEnd = "exit status 0"
 
-// Drained asks a process to end while the mail server has read the dots of some
-// of its emails and answers none. It must wait for the answers, write them down,
-// and end by itself.
+// Drained sends SIGTERM while some emails wait for the reply to their final dot. The process
+// must wait for the replies, record the outcomes, and exit.
 func Drained(server MailServer, p Stoppable, mails int) Outage {
 	return Outage{
 		Title: "terminated-while-sending", Target: p.Name(), Cleanup: revive(p),
@@ -74,8 +73,8 @@ func Drained(server MailServer, p Stoppable, mails int) Outage {
 	}
 }
 
-// StoppedAtOnce sends a second SIGTERM while an email holds up the end: the
-// process must be gone at once, and its email is whoever comes next's.
+// StoppedAtOnce sends a second SIGTERM while an email delays the shutdown. The process must
+// exit immediately and leave the email to the next worker.
 func StoppedAtOnce(server MailServer, p Stoppable) Outage {
 	return Outage{
 		Title: "terminated-twice", Target: p.Name(), Cleanup: revive(p),
@@ -105,7 +104,7 @@ func StoppedAtOnce(server MailServer, p Stoppable) Outage {
 	}
 }
 
-// Ended asks a process to end while it is at work, and starts it again.
+// Ended sends SIGTERM to a process under load, and restarts it.
 func Ended(title string, p Stoppable) Outage {
 	return Outage{
 		Title: title, Target: p.Name(), Cleanup: revive(p),
@@ -200,10 +199,9 @@ func keysOf(holds []script.Hold) []string {
 	return sortedKeys(keys)
 }
 
-// StartedBefore starts processes while all infrastructure is unavailable: they
-// must wait, say for what, and go on by themselves when it is available. unready
-// is what each says of its readiness; said returns the words that one of them
-// must name while it waits.
+// StartedBefore starts processes while all infrastructure is unavailable. They must report what
+// they wait for, and become ready without a restart. unready returns their reports. said
+// returns the words that a process's report must contain.
 func StartedBefore(stack infra.Stack, all []Stoppable, unready func() map[string]string, said func(process string) []string) Outage {
 	names := make([]string, len(all))
 	for i, p := range all {
@@ -259,7 +257,7 @@ func ready(ctx context.Context, p Stoppable) error {
 	return p.AwaitReady(ctx)
 }
 
-// named wants each process to run, and to name what it waits for.
+// named returns an error unless each process runs and names what it waits for.
 func named(all []Stoppable, unready map[string]string, said func(string) []string) (map[string]string, error) {
 	for _, p := range all {
 		why := unready[p.Name()]

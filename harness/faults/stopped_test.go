@@ -151,8 +151,8 @@ func (s *service) Restart(ctx context.Context) error {
 	return s.Begin(ctx)
 }
 
-// strike runs one act to its end.
-func strike(t *testing.T, act Outage) evidence.Fault {
+// injectFault runs one outage to its end.
+func injectFault(t *testing.T, act Outage) evidence.Fault {
 	t.Helper()
 	r := NewRun(Sequence(clock, nil, act)[0], clock)
 	require.NoError(t, r.Inject(t.Context()))
@@ -167,7 +167,7 @@ func TestHastyEndHasNoWitness(t *testing.T) {
 	server := server(t, smtp.Plain)
 	s := startService(t, server)
 	s.hasty = true
-	f := strike(t, Drained(server, s, 1))
+	f := injectFault(t, Drained(server, s, 1))
 	require.Equal(t, evidence.Indeterminate, f.Outcome)
 	require.Contains(t, f.Reason, "between dot and reply")
 	require.Empty(t, f.Witness)
@@ -180,7 +180,7 @@ func TestStubbornProcessHasNoWitness(t *testing.T) {
 	s := startService(t, server)
 	s.stubborn = true
 	began := time.Now()
-	f := strike(t, StoppedAtOnce(server, s))
+	f := injectFault(t, StoppedAtOnce(server, s))
 	require.GreaterOrEqual(t, time.Since(began), atOnce, "it was given its time")
 	require.Contains(t, f.Reason, "after a second signal")
 	require.Empty(t, f.Witness)
@@ -189,14 +189,14 @@ func TestStubbornProcessHasNoWitness(t *testing.T) {
 func TestEnded(t *testing.T) {
 	t.Parallel()
 	s := startService(t, server(t, smtp.Plain))
-	f := strike(t, Ended("asked-to-end", s))
+	f := injectFault(t, Ended("asked-to-end", s))
 	require.Contains(t, f.Witness, "service got SIGTERM and ended with exit status 0")
 	s.hasty = true
-	f = strike(t, Ended("asked-to-end", s))
+	f = injectFault(t, Ended("asked-to-end", s))
 	require.Contains(t, f.Reason, "service ended with signal: terminated")
 }
 
-func TestNamedWantsEachPart(t *testing.T) {
+func TestNamedWantsEachServer(t *testing.T) {
 	t.Parallel()
 	s := startService(t, server(t, smtp.Plain))
 	said := func(string) []string { return []string{"database", "RabbitMQ"} }

@@ -28,8 +28,7 @@ type Provider interface {
 type Spec struct {
 	// LogDir receives one log per node and outlives the stack.
 	LogDir string
-	// Progress, when set, is told what is being waited for; it is called from
-	// several goroutines.
+	// Progress, if set, receives the state of each starting server, from several goroutines.
 	Progress func(server, state string)
 	// Which servers; all false means all of them.
 	Postgres, RabbitMQ, Kafka bool
@@ -88,7 +87,6 @@ type Postgres interface {
 	Node
 	// URL of a database, for a superuser.
 	URL(database string) string
-	// CreateDatabase makes an empty database.
 	CreateDatabase(ctx context.Context, name string) error
 }
 
@@ -104,26 +102,23 @@ type RabbitMQ interface {
 	Queues(ctx context.Context, vhost string) ([]Queue, error)
 	// Leader is the node that leads a quorum queue.
 	Leader(ctx context.Context, vhost, queue string) (Node, error)
-	// MoveLeader makes the member on node to lead a quorum queue, and returns
-	// when it does. Consumers and publishers stay where they are.
+	// MoveLeader makes node to the leader of a quorum queue, and waits for that. Consumers and
+	// publishers keep their connections.
 	MoveLeader(ctx context.Context, vhost, queue string, to Node) error
 
-	// CutOff isolates a node from all its peers at one instant, both ways; clients
-	// reach all of them as before. It returns when the node has stepped aside as
-	// the minority that it is. Only one node at a time can be cut off.
+	// CutOff isolates a node from all its peers at once, in both directions. The clients' network
+	// is not affected. It returns when the node has paused itself (pause_minority). Only one node
+	// at a time can be cut off.
 	CutOff(ctx context.Context, n Node) error
 	// Rejoin undoes CutOff and returns when every node serves and sees every
 	// other. It is no error if none was cut off. Every node must run.
 	Rejoin(ctx context.Context) error
 
-	// Alarm raises (on) or ends a node's memory alarm, as if its memory were
-	// used up: while it lasts the whole cluster takes no message from publishers
-	// and tells them that they are blocked. Consumers are served.
+	// Alarm raises or ends a node's memory alarm. During an alarm the whole cluster blocks
+	// publishers, and still serves consumers.
 	Alarm(ctx context.Context, n Node, on bool) error
-	// CancelConsumers makes the broker cancel every consumer of a quorum queue
-	// with a basic.cancel that the clients did not ask for, as it does when the
-	// queue has ended; the queue itself stays. It returns how many channels were
-	// told.
+	// CancelConsumers makes the broker send basic.cancel to every consumer of a quorum queue, as if
+	// the queue were deleted. It returns the number of channels.
 	CancelConsumers(ctx context.Context, vhost, queue string) (int, error)
 	// TimeOutConsumers ends the time that consumers of a queue have for an ack
 	// (consumer_timeout): the broker closes each channel that holds a message. It

@@ -22,7 +22,7 @@ func TestEveryMutantApplies(t *testing.T) {
 
 // A defect whose scenario or invariant has been renamed would be an error of the
 // harness after a minute, or survive for ever.
-func TestEveryMutantNamesACellAndAnInvariant(t *testing.T) {
+func TestEveryMutantNamesAVariantAndAnInvariant(t *testing.T) {
 	t.Parallel()
 	all, err := mutants.All()
 	require.NoError(t, err)

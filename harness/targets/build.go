@@ -18,7 +18,6 @@ type Binaries struct {
 	Monolithd string
 }
 
-// BuildConfig says how to build them.
 type BuildConfig struct {
 	// Dir receives the binaries. Required.
 	Dir string
@@ -33,7 +32,6 @@ type BuildConfig struct {
 	Monolith bool
 }
 
-// modulePath is the module that has the programs.
 const modulePath = "mailproof"
 
 // Build builds bookingd and notifyd, or monolithd. The compiler's cache makes a second call

@@ -18,10 +18,8 @@ import (
 // requestTimeout of one request; an answer that takes longer is unknown.
 const requestTimeout = 10 * time.Second
 
-// client speaks to bookingd as its customers' front end would.
-//
-// It keeps to one process until that does not answer, as a load balancer's
-// health check would have it.
+// client calls bookingd as a front end would. Like a load balancer, it changes to another
+// process when one does not answer.
 type client struct {
 	http *http.Client
 	to   []func() string // address of each process, "" while it does not listen
@@ -35,7 +33,7 @@ func newClient(to []func() string) *client {
 	}}
 }
 
-// answer of one request: what is known of it, and why no more.
+// answer is the outcome of one request, and the reason if it is not ok.
 type answer struct {
 	outcome evidence.OpOutcome
 	err     error
@@ -52,7 +50,7 @@ func unknown(format string, a ...any) answer {
 	return answer{outcome: evidence.OpUnknown, err: fmt.Errorf(format, a...)}
 }
 
-// post sends one request and says truthfully what became of it.
+// post sends one request. The outcome is unknown if the request may have taken effect without an answer.
 func (c *client) post(ctx context.Context, path string, body any) answer {
 	turn := c.turn.Load()
 	addr := c.pick(turn)

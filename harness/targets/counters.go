@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// scrapeEvery is how often counters are read, so that a SIGKILL takes at
-	// most this much of them away.
+	// scrapeEvery is how often counters are read. A SIGKILL loses the counts of one such interval at most.
 	scrapeEvery   = time.Second
 	scrapeTimeout = 700 * time.Millisecond
 )
@@ -37,7 +36,6 @@ func newCounters() *counters {
 	}
 }
 
-// run scrapes until ctx ends.
 func (c *counters) run(ctx context.Context, programs []*program) {
 	tick := time.NewTicker(scrapeEvery)
 	defer tick.Stop()
@@ -54,7 +52,6 @@ func (c *counters) run(ctx context.Context, programs []*program) {
 	}
 }
 
-// scrape reads one process's counters.
 func (c *counters) scrape(ctx context.Context, pid int, addr string) error {
 	if addr == "" {
 		return nil

@@ -12,10 +12,9 @@ import (
 	"syscall"
 )
 
-// CrashPoints arms the crash points of one process, and hears of those that it
-// reached. The process reads its orders from a file at each passage, so it is
-// armed and disarmed while it runs, and writes each action into a pipe before it
-// takes it: the witness that the point was reached outlives the process.
+// CrashPoints arms the crash points of one running process. The process reads its orders from a
+// file each time it reaches one. It writes each action into a pipe first, so the witness
+// survives a kill.
 type CrashPoints struct {
 	path    string
 	pipe    *os.File
@@ -39,7 +38,7 @@ func (h Hit) String() string {
 // CrashPoints of a process; nil when the pipeline was started without.
 func (p *Pipeline) CrashPoints(process string) *CrashPoints { return p.crash[process] }
 
-// maxHits is more than anybody leaves unread: a process acts once per order.
+// maxHits is never reached, because a process acts once per order.
 const maxHits = 1024
 
 func newCrashPoints(dir, process string) (*CrashPoints, error) {
@@ -58,8 +57,7 @@ func newCrashPoints(dir, process string) (*CrashPoints, error) {
 	if err := syscall.Mkfifo(path+".hits", 0o600); err != nil {
 		return nil, fmt.Errorf("crash points of %s: pipe: %w", process, err)
 	}
-	// Open for both: the process never finds it without a reader, and the end of
-	// one process is not the end of the pipe.
+	// With O_RDWR the pipe always has a reader, and stays open when a process ends.
 	c.pipe, err = os.OpenFile(path+".hits", os.O_RDWR|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("crash points of %s: pipe: %w", process, err)
@@ -98,18 +96,16 @@ func parseHit(line string) (Hit, error) {
 // Arm makes the point act at its n-th passage from now, once: action is "kill"
 // or "stop".
 func (c *CrashPoints) Arm(point, action string, passage int) error {
-	// Numbered, by a point that does not exist: passages are counted anew also for
-	// an order that is given twice.
+	// The numbered dummy point makes each order different, so the process restarts its count.
 	c.orders++
 	return c.order(fmt.Sprintf("%s=%s@%d;order-%d=sleep:0s\n", point, action, passage, c.orders))
 }
 
-// Disarm makes no point act. What the process was about to do when it read the
-// order before may still be done, and is then heard of.
+// Disarm disables all crash points. A process that has already read its order may still act,
+// and Await returns that hit.
 func (c *CrashPoints) Disarm() error { return c.order("") }
 
-// order replaces the file at once: a process reads all of it or all of the one
-// before.
+// order replaces the file atomically.
 func (c *CrashPoints) order(text string) error {
 	tmp := c.path + ".tmp"
 	if err := os.WriteFile(tmp, []byte(text), 0o644); err != nil {
@@ -153,9 +149,8 @@ func (c *CrashPoints) AwaitDeath(ctx context.Context) error {
 	return nil
 }
 
-// AwaitStop returns when the process has stopped itself. It tells of the hit
-// before: a SIGSTOP of the harness's in between would be the first of two, and
-// the process would stop once more when it is continued.
+// AwaitStop waits until the process has paused itself, which it does after reporting the hit.
+// If the harness paused it in between, it would pause again after being resumed.
 func (c *CrashPoints) AwaitStop(ctx context.Context) error {
 	l := c.program.running()
 	if l == nil {

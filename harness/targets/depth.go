@@ -10,9 +10,8 @@ import (
 	"mailproof/system/contract"
 )
 
-// Depths asks the broker how many messages wait in the main queues. It keeps a
-// channel, so that it may be asked twice a second: the broker's own tool takes
-// half a second of CPU for one answer, and that may be five seconds old.
+// Depths reads the length of the main queues over a kept channel, cheaply enough for twice a
+// second. rabbitmqctl needs half a second of CPU time, and its figures may be five seconds old.
 type Depths struct {
 	pipeline *Pipeline
 	conn     *amqp091.Connection

@@ -28,13 +28,12 @@ const (
 	topicTimeout = time.Minute
 	// drainPoll is how often a queue is looked at whose messages somebody holds.
 	drainPoll = 20 * time.Millisecond
-	// lettersTime is how long notifyd may look through its dead letters. It holds all of
-	// them meanwhile.
-	lettersTime = 10 * time.Millisecond // for each
+	// deadLetterTime is how long notifyd may take to read its dead letters. They are all unacked meanwhile.
+	deadLetterTime = 10 * time.Millisecond // for each
 	// quorumTick is how often quorum queues refresh the figures that the
 	// broker's tool lists (rabbit.quorum_tick_interval).
 	quorumTick = 5 * time.Second
-	// reportedAtOnce are the questions to the booking service that wait at a time.
+	// reportedAtOnce limits the parallel requests to the booking service.
 	reportedAtOnce = 8
 	// maxQuoted lines of a log are kept of each kind.
 	maxQuoted = 5
@@ -71,9 +70,9 @@ func (p *Pipeline) Final(ctx context.Context) (evidence.Final, error) {
 	read(err)
 	f.Pending, err = p.Pending(ctx)
 	read(err)
-	f.Queues, err = p.queuesAtRest(ctx)
+	f.Queues, err = p.idleQueues(ctx)
 	read(err)
-	f.DLQ, err = p.drainDLQ(ctx, letters(f.Queues))
+	f.DLQ, err = p.drainDLQ(ctx, countDeadLetters(f.Queues))
 	read(err)
 	f.Topic, err = p.readTopic(ctx)
 	read(err)
@@ -106,7 +105,7 @@ func (p *Pipeline) outbox(ctx context.Context) ([]evidence.OutboxLeft, error) {
 
 const (
 	alertsSQL = `SELECT kind, dedupe_key, created_at FROM alerts ORDER BY id`
-	// An event is alerted once alerted_at is stamped.
+	// A dead event counts as alerted once alerted_at is set.
 	deadOutboxSQL = `
 SELECT 'dead-outbox', coalesce(payload->>'dedupe_key', ''), alerted_at FROM outbox
 WHERE dead_at IS NOT NULL AND alerted_at IS NOT NULL ORDER BY id`
@@ -121,14 +120,13 @@ func (p *Pipeline) alerts(ctx context.Context) ([]evidence.Alert, error) {
 	return append(mails, events...), err
 }
 
-// queuesAtRest reads the queues' figures. A quorum queue refreshes them every
-// quorumTick only: figures that show no rest are read again until they cannot be
-// older than this call.
-func (p *Pipeline) queuesAtRest(ctx context.Context) ([]evidence.QueueState, error) {
+// idleQueues reads the queues' figures, which a quorum queue refreshes only every quorumTick.
+// Unless they show an idle system, it reads again until they must be newer than this call.
+func (p *Pipeline) idleQueues(ctx context.Context) ([]evidence.QueueState, error) {
 	for begin := time.Now(); ; {
 		asked := time.Since(begin)
 		qs, err := p.queues(ctx)
-		if err != nil || asked > 2*quorumTick+time.Duration(letters(qs))*lettersTime || p.restShown(qs) {
+		if err != nil || asked > 2*quorumTick+time.Duration(countDeadLetters(qs))*deadLetterTime || p.showIdle(qs) {
 			return qs, err
 		}
 		select {
@@ -139,9 +137,9 @@ func (p *Pipeline) queuesAtRest(ctx context.Context) ([]evidence.QueueState, err
 	}
 }
 
-// restShown reports whether the figures agree with what is true idle: the
-// dead-letter queue's with the broker's live count, and nothing elsewhere.
-func (p *Pipeline) restShown(qs []evidence.QueueState) bool {
+// showIdle reports whether the dead-letter queue's figures match its live count, and all other
+// queues are empty.
+func (p *Pipeline) showIdle(qs []evidence.QueueState) bool {
 	dead, err := p.countDLQ()
 	for _, q := range qs {
 		want := 0
@@ -194,8 +192,8 @@ func (p *Pipeline) channel() (*amqp091.Connection, *amqp091.Channel, error) {
 	return nil, nil, fmt.Errorf("no RabbitMQ node answers: %w", errors.Join(errs...))
 }
 
-// letters is how many messages the dead-letter queue holds.
-func letters(qs []evidence.QueueState) int {
+// countDeadLetters returns the length of the dead-letter queue.
+func countDeadLetters(qs []evidence.QueueState) int {
 	for _, q := range qs {
 		if q.Name == contract.QueueDLQ {
 			return q.Messages
@@ -204,12 +202,8 @@ func letters(qs []evidence.QueueState) int {
 	return 0
 }
 
-// drainDLQ takes every message out of the dead-letter queue. They are acked:
-// getting and requeueing would drop them at the delivery limit.
-//
-// The mail service sees that the queue changes and looks its letters through: it
-// may hold some of them for a moment, and gives them back. want is how many
-// there are.
+// drainDLQ reads and acks every dead letter. Requeueing would drop them at the delivery limit.
+// It waits for want of them, because the mail service may hold some for a moment.
 func (p *Pipeline) drainDLQ(ctx context.Context, want int) ([]evidence.DeadLetter, error) {
 	conn, ch, err := p.channel()
 	if err != nil {
@@ -217,19 +211,19 @@ func (p *Pipeline) drainDLQ(ctx context.Context, want int) ([]evidence.DeadLette
 	}
 	defer func() { _ = conn.Close() }() // every message was acked one by one
 	out := []evidence.DeadLetter{}
-	for patience := time.Now().Add(quorumTick + time.Duration(want)*lettersTime); ctx.Err() == nil; {
+	for deadline := time.Now().Add(quorumTick + time.Duration(want)*deadLetterTime); ctx.Err() == nil; {
 		d, ok, err := ch.Get(contract.QueueDLQ, false)
 		if err != nil {
 			return out, fmt.Errorf("dead-letter queue: %w", err)
 		}
-		if !ok && len(out) < want && time.Now().Before(patience) {
+		if !ok && len(out) < want && time.Now().Before(deadline) {
 			time.Sleep(drainPoll) // no event tells that a message was given back
 			continue
 		}
 		if !ok {
 			return out, nil
 		}
-		out = append(out, letter(d))
+		out = append(out, decodeDeadLetter(d))
 		if err := d.Ack(false); err != nil {
 			return out, fmt.Errorf("dead-letter queue: ack: %w", err)
 		}
@@ -237,8 +231,8 @@ func (p *Pipeline) drainDLQ(ctx context.Context, want int) ([]evidence.DeadLette
 	return out, fmt.Errorf("dead-letter queue: %w", ctx.Err())
 }
 
-// letter reads a dead letter; one that cannot be read has no key.
-func letter(d amqp091.Delivery) evidence.DeadLetter {
+// decodeDeadLetter returns a dead letter without a key for a malformed message.
+func decodeDeadLetter(d amqp091.Delivery) evidence.DeadLetter {
 	reason, _ := d.Headers[contract.HeaderReason].(string)
 	if reason == "" { // dead-lettered by the broker itself
 		reason, _ = d.Headers["x-first-death-reason"].(string)
@@ -342,9 +336,9 @@ func (p *Pipeline) Counters(ctx context.Context) (map[string]float64, error) {
 const (
 	// What the mail service has and has not settled. DEAD counts as settled once
 	// its dead letter and its alert are confirmed.
-	unsettledSQL = `
+	pendingSQL = `
 SELECT dedupe_key,
-       status || ' after ' || attempts || ' of ' || attempt_limit || ' tries'
+       status || ' after ' || attempts || ' of ' || attempt_limit || ' attempts'
        || CASE WHEN status = 'SENDING' THEN ', leased for ' || round(extract(epoch FROM locked_until - clock_timestamp())::numeric, 1) || ' s'
                WHEN status = 'DEAD' THEN ', its dead letter is not confirmed'
                WHEN next_attempt_at > clock_timestamp() THEN ', due in ' || round(extract(epoch FROM next_attempt_at - clock_timestamp())::numeric, 1) || ' s'
@@ -355,9 +349,9 @@ FROM notifications
 WHERE campaign_id IS NULL
   AND (status IN ('PENDING', 'SENDING', 'FAILED') OR (status = 'DEAD' AND dlq_published_at IS NULL) OR (status = 'UNKNOWN' AND $1))`
 
-	// A campaign's emails are counted: 50,000 reasons a few times per second would
-	// load the very machine that is measured. No row of it is read but in the index.
-	unsettledCampaignsSQL = `
+	// Marketing emails are only counted, from the index. Reading 50,000 rows several times a second
+	// would disturb the measurement.
+	pendingCampaignsSQL = `
 SELECT campaign_id, status, count(*) FROM notifications
 WHERE campaign_id IS NOT NULL AND (status IN ('PENDING', 'SENDING', 'FAILED') OR (status = 'UNKNOWN' AND $1))
 GROUP BY campaign_id, status ORDER BY campaign_id, status`
@@ -382,8 +376,7 @@ type event struct {
 // outbox, between Kafka and the mail service, or in the mail service. The emails
 // of a campaign stand together under its name and their number.
 func (p *Pipeline) Pending(ctx context.Context) (map[string]string, error) {
-	// The outbox is read first: what it published later cannot be missed, what
-	// arrives meanwhile is found in the mail service.
+	// Read the outbox first, so that an event that moves on meanwhile is found in the mail service.
 	events, err := query(ctx, p.dbs[bookingDB], "pending events", eventsSQL, pgx.RowToStructByPos[event])
 	if err != nil {
 		return nil, err
@@ -392,8 +385,8 @@ func (p *Pipeline) Pending(ctx context.Context) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	type unsettled struct{ Key, Reason string }
-	rows, err := query(ctx, p.dbs[notifyDB], "unsettled emails", unsettledSQL, pgx.RowToStructByPos[unsettled], p.cfg.ReconcileEvery > 0)
+	type pendingRow struct{ Key, Reason string }
+	rows, err := query(ctx, p.dbs[notifyDB], "pending emails", pendingSQL, pgx.RowToStructByPos[pendingRow], p.cfg.ReconcileEvery > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -408,7 +401,7 @@ func (p *Pipeline) pendingCampaigns(ctx context.Context, pending map[string]stri
 		Campaign, Status string
 		N                int
 	}
-	counts, err := query(ctx, p.dbs[notifyDB], "unsettled campaigns", unsettledCampaignsSQL, pgx.RowToStructByPos[count], p.cfg.ReconcileEvery > 0)
+	counts, err := query(ctx, p.dbs[notifyDB], "pending campaigns", pendingCampaignsSQL, pgx.RowToStructByPos[count], p.cfg.ReconcileEvery > 0)
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,8 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Customers enter what programmers do not expect. One in [oneIn] of them has an unusual text, one
-// an unusual address, and one first makes a request that must be refused. Which ones is a matter
-// of the booking's id, and so of the seed.
+// One in oneIn customers has an unusual text, one an unusual address, and one first makes an
+// invalid request. The seed decides which customers.
 const oneIn = 20
 
 // UnusualTexts arrive in the email exactly as they are. bookingd takes 500 bytes, and an email shows

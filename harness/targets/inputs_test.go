@@ -14,7 +14,7 @@ import (
 
 // A service that is too busy to read a request says nothing about the mistake in it. Any other
 // answer must name the mistake.
-func TestOnlyAMistakeThatWasReadIsJudged(t *testing.T) {
+func TestOnlyAMistakeThatWasReadIsEvaluated(t *testing.T) {
 	t.Parallel()
 	n := 0
 	for drawOf(fmt.Sprint("b", n), "mistake")%oneIn != 0 {

@@ -132,8 +132,7 @@ SELECT (SELECT count(*) FROM parked_events WHERE body = $1),
         ON a.kind = 'event-parked' AND a.dedupe_key = e.topic || '/' || e.partition || '/' || e."offset"
         WHERE e.body = $1)`
 
-// ParkedLike is how many events with that body stand parked, and how many alerts
-// tell of them.
+// ParkedLike returns the number of parked events with that body, and of their alerts.
 func (p *Pipeline) ParkedLike(ctx context.Context, value string) (parked, alerts int, err error) {
 	type counts struct{ Parked, Alerts int }
 	rows, err := query(ctx, p.dbs[notifyDB], "parked events", parkedLikeSQL, pgx.RowToStructByPos[counts], []byte(value))
@@ -147,8 +146,8 @@ func (p *Pipeline) ParkedLike(ctx context.Context, value string) (parked, alerts
 const insertBrokenSQL = `
 INSERT INTO outbox (event_id, topic, key, event_type, payload) VALUES ($1, 'no topic!', $2, 'BookingConfirmed', $3)`
 
-// WriteRefusedEvent writes an event into the outbox that the broker refuses for
-// its own sake, and rings nobody.
+// WriteRefusedEvent writes an event that the broker always rejects into the outbox. It does not
+// notify the relay.
 func (p *Pipeline) WriteRefusedEvent(ctx context.Context, name string) error {
 	payload, err := json.Marshal(map[string]string{"dedupe_key": name})
 	if err != nil {
@@ -163,13 +162,13 @@ func (p *Pipeline) WriteRefusedEvent(ctx context.Context, name string) error {
 const deadEventSQL = `
 SELECT count(*) FROM outbox WHERE payload->>'dedupe_key' = $1 AND dead_at IS NOT NULL AND alerted_at IS NOT NULL`
 
-// DeadEvent reports that the event is dead and that its alert is stamped.
+// DeadEvent reports whether the event is dead and its alert is recorded.
 func (p *Pipeline) DeadEvent(ctx context.Context, name string) (bool, error) {
 	n, err := query(ctx, p.dbs[bookingDB], "dead event", deadEventSQL, pgx.RowTo[int], name)
 	return err == nil && n[0] == 1, err
 }
 
-// ReplayOne gives the dead email of a key more attempts, asked of one process.
+// ReplayOne asks a process to give one dead email more attempts.
 func (p *Pipeline) ReplayOne(ctx context.Context, process, key string, attempts int) (ReplayReport, error) {
 	var r ReplayReport
 	err := p.adminOf(ctx, process, http.MethodPost, "/admin/dlq/replay", map[string]any{
@@ -178,7 +177,7 @@ func (p *Pipeline) ReplayOne(ctx context.Context, process, key string, attempts 
 	return r, err
 }
 
-// DiscardOne gives the dead email of a key up, asked of one process.
+// DiscardOne asks a process to discard one dead email.
 func (p *Pipeline) DiscardOne(ctx context.Context, process, key string) error {
 	var r struct{}
 	return p.adminOf(ctx, process, http.MethodPost, "/admin/dlq/discard", map[string]any{

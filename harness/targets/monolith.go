@@ -60,7 +60,6 @@ func (p *Pipeline) monolithdEnv() map[string]string {
 	return env
 }
 
-// Name is "monolith".
 func (*Monolith) Name() string { return "monolith" }
 
 // Processes are monolithd-1 ….
@@ -72,7 +71,6 @@ func (m *Monolith) Addr(process string) string { return m.p.Addr(process) }
 // Unready says of each process that runs why it is not ready.
 func (m *Monolith) Unready() map[string]string { return m.p.Unready() }
 
-// Databases is one.
 func (m *Monolith) Databases() []Database {
 	return []Database{{Name: monolithDB, URL: m.p.databaseURL(monolithDB), Tables: []string{"public.orders", "public.notifications", "public.alerts"}}}
 }
@@ -85,12 +83,10 @@ func (*Monolith) Key(order string, generation int) string {
 // Contains returns the words that the email of an order must contain.
 func (m *Monolith) Contains(order string) []string { return m.p.Contains(order) }
 
-// Confirm places an order.
 func (m *Monolith) Confirm(ctx context.Context, order, recipient string) evidence.OpOutcome {
 	return m.p.bookings.post(ctx, "/orders", requestOf(order, recipient)).outcome
 }
 
-// Cancel cancels an order.
 func (m *Monolith) Cancel(ctx context.Context, order string) evidence.OpOutcome {
 	return m.p.bookings.post(ctx, "/orders/"+order+"/cancel", map[string]any{}).outcome
 }
@@ -109,8 +105,8 @@ func (m *Monolith) reported(ctx context.Context, order string) (key, status stri
 
 // Pending says for each email that is not settled what it waits for.
 func (m *Monolith) Pending(ctx context.Context) (map[string]string, error) {
-	type unsettled struct{ Key, Reason string }
-	rows, err := query(ctx, m.p.dbs[monolithDB], "unsettled emails", unsettledSQL, pgx.RowToStructByPos[unsettled], false)
+	type pendingRow struct{ Key, Reason string }
+	rows, err := query(ctx, m.p.dbs[monolithDB], "pending emails", pendingSQL, pgx.RowToStructByPos[pendingRow], false)
 	pending := map[string]string{}
 	for _, r := range rows {
 		pending[r.Key] = r.Reason

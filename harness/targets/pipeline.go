@@ -26,9 +26,8 @@ import (
 	"mailproof/system/contract"
 )
 
-// StaleAfter is the age from which the pipeline's bridge takes an event for too
-// old, notifyd's own default: far longer than any run, so that one that puts a
-// mail aside for its age has lost it.
+// StaleAfter is the age from which the bridge treats an event as too old, notifyd's default. It
+// is far longer than any run, so no email of the workload may expire by age.
 const StaleAfter = 24 * time.Hour
 
 // PipelineConfig says how mailproof's own system is run: outbox → Kafka →
@@ -43,7 +42,7 @@ type PipelineConfig struct {
 	// SMTPAddr of the mail server, or ResendURL of a mail API over HTTP, which
 	// takes any API key. One of them is required.
 	SMTPAddr, ResendURL string
-	// ResendWebhookSecret lets notifyd hear the API's webhooks.
+	// ResendWebhookSecret lets notifyd verify the API's webhooks.
 	ResendWebhookSecret string
 	// LogDir receives one log per process. Required.
 	LogDir string
@@ -66,9 +65,9 @@ type PipelineConfig struct {
 	// SweepEvery and SweepGrace: how often the sweeper looks, and for how long
 	// a row must have been due before its wake-up message counts as lost.
 	SweepEvery, SweepGrace time.Duration
-	// LettersEvery is how often dead letters are compared with the rows they
+	// DLQSyncEvery is how often dead letters are compared with the rows they
 	// point to, default the system's own.
-	LettersEvery time.Duration
+	DLQSyncEvery time.Duration
 	// ProviderLog is the URL of the mail server's delivery log, "" if there is
 	// none. ReconcileEvery is how often emails that are UNKNOWN are looked up
 	// there, default the system's own; where it is set, they count as pending.
@@ -88,11 +87,10 @@ type PipelineConfig struct {
 	// binaries must be built with a ShiftableClock.
 	Clocks map[string]time.Duration
 
-	// Record hears of every process that starts, is ready, killed, paused,
-	// resumed, or exits. It must be safe for concurrent use. May be nil.
+	// Record receives every event of a process. It must be safe for concurrent use. May be nil.
 	Record func(evidence.Record)
-	// WatchReadiness polls each process's readiness and tells Record of every
-	// change, as process events "ready" and "unready" with the reason.
+	// WatchReadiness polls each process's readiness and records every change, as the events "ready"
+	// and "unready".
 	WatchReadiness bool
 	// AddrOf returns the host and port at which the services reach the server at
 	// host:port, when that is a proxy. nil: the server's own.
@@ -103,8 +101,7 @@ const (
 	// kafkaSessionTimeout: a bridge that is silent for longer loses its
 	// partitions. It is the shortest that brokers allow by default.
 	kafkaSessionTimeout = 6 * time.Second
-	// partitions of a topic.
-	partitions = 6
+	partitions          = 6
 	// startTimeout of one process: three quorum queues on busy cores take their time.
 	startTimeout = time.Minute
 	// stopTimeout between SIGTERM and SIGKILL.
@@ -238,7 +235,7 @@ func (p *Pipeline) watch(ctx context.Context) {
 	var watching sync.WaitGroup
 	watching.Go(func() { p.counters.run(scraping, p.programs) })
 	if p.cfg.WatchReadiness {
-		p.readiness = newReadiness(p.tell)
+		p.readiness = newReadiness(p.emit)
 		watching.Go(func() { p.readiness.run(scraping, p.programs) })
 	}
 	p.stopScraping = func() { stop(); watching.Wait() }
@@ -344,7 +341,7 @@ func (p *Pipeline) add(kind string, n int, path string, args []string, env map[s
 	}
 	log := filepath.Join(p.cfg.LogDir, name+".log")
 	prog := &program{
-		name: name, guardian: p.cfg.Stack.Guardian(), tell: p.tell,
+		name: name, guardian: p.cfg.Stack.Guardian(), emit: p.emit,
 		command: guardian.Command{Path: path, Args: args, Env: environ(env), Stdout: log, Stderr: log},
 	}
 	p.programs = append(p.programs, prog)
@@ -354,7 +351,7 @@ func (p *Pipeline) add(kind string, n int, path string, args []string, env map[s
 	return nil
 }
 
-func (p *Pipeline) tell(e evidence.Process) {
+func (p *Pipeline) emit(e evidence.Process) {
 	p.cfg.Record(evidence.Record{T: evidence.Now(), Kind: evidence.KindProcess, Process: &e})
 }
 
@@ -377,7 +374,6 @@ func each(servers []string, as func(string) string) string {
 	return strings.Join(out, ",")
 }
 
-// override applies the caller's variables.
 func (p *Pipeline) override(env map[string]string, prefix string) {
 	for k, v := range p.cfg.Env {
 		ours := strings.HasPrefix(k, prefix)
@@ -442,7 +438,7 @@ func (p *Pipeline) notifydEnv() map[string]string {
 	setDuration(env, "NOTIFYD_LEASE_MARGIN", c.LeaseMargin)
 	setDuration(env, "NOTIFYD_SWEEPER_INTERVAL", c.SweepEvery)
 	setDuration(env, "NOTIFYD_SWEEPER_GRACE", c.SweepGrace)
-	setDuration(env, "NOTIFYD_DLQ_INTERVAL", c.LettersEvery)
+	setDuration(env, "NOTIFYD_DLQ_INTERVAL", c.DLQSyncEvery)
 	setDuration(env, "NOTIFYD_KAFKA_SESSION_TIMEOUT", kafkaSessionTimeout)
 	return env
 }
@@ -502,7 +498,6 @@ func (p *Pipeline) startAll(ctx context.Context) error {
 	return errors.Join(all...)
 }
 
-// Name is "pipeline".
 func (*Pipeline) Name() string { return "pipeline" }
 
 // Processes are bookingd-1 … and notifyd-1 ….
@@ -517,13 +512,12 @@ func (p *Pipeline) Processes() []Process {
 // Topic of the events, for faults that act on it.
 func (p *Pipeline) Topic() string { return p.topic }
 
-// MailTopic is where the mail service tells the booking service of its emails.
+// MailTopic is where the mail service publishes events about emails for the booking service.
 func (p *Pipeline) MailTopic() string { return contract.TopicMailEvents + "." + p.cfg.Name }
 
 // Group is the consumer group of the bridge.
 func (p *Pipeline) Group() string { return "notify." + p.cfg.Name }
 
-// Vhost is the virtual host of the run.
 func (p *Pipeline) Vhost() string { return p.vhost }
 
 // Addr is where a process listens for HTTP, "" while it does not run.
@@ -573,8 +567,7 @@ func (p *Pipeline) Databases() []Database {
 	}
 }
 
-// Confirm books and confirms. What was not even asked for, since the booking
-// could not be made, has definitely not been confirmed.
+// Confirm books and confirms. If the booking fails, the outcome is fail, because no confirmation was sent.
 func (p *Pipeline) Confirm(ctx context.Context, booking, recipient string) evidence.OpOutcome {
 	outcome, _ := p.ConfirmWhy(ctx, booking, recipient)
 	return outcome

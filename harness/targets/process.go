@@ -16,9 +16,7 @@ import (
 )
 
 const (
-	// goneTimeout bounds the wait for a process after SIGKILL.
-	goneTimeout = 10 * time.Second
-	// stoppedTimeout bounds the wait until SIGSTOP has taken hold.
+	goneTimeout    = 10 * time.Second
 	stoppedTimeout = 5 * time.Second
 	// logPoll is the pause between two looks at the log of a starting process.
 	logPoll = 10 * time.Millisecond
@@ -31,8 +29,8 @@ type program struct {
 	name     string
 	guardian *guardian.Guardian
 	command  guardian.Command
-	// tell records every change in the process's life.
-	tell func(evidence.Process)
+	// emit records every event of the process.
+	emit func(evidence.Process)
 
 	mu   sync.Mutex
 	life *life // the latest; nil before the first start
@@ -87,7 +85,7 @@ func (p *program) addr() string {
 }
 
 func (p *program) record(l *life, event, detail string) {
-	p.tell(evidence.Process{Name: p.name, PID: l.PID(), Event: event, Detail: detail})
+	p.emit(evidence.Process{Name: p.name, PID: l.PID(), Event: event, Detail: detail})
 }
 
 // Begin starts the program and does not wait until it is ready: what it needs
@@ -115,7 +113,7 @@ func (p *program) Begin(ctx context.Context) error {
 	go l.readLog(p.Log(), written)
 	go func() {
 		defer close(l.recorded)
-		// At once: a kill returns later, when it has looked for descendants.
+		// Record the end here, because Kill returns only after it has searched for descendants.
 		if how := l.Exit(); l.Killed() {
 			p.record(l, "killed", "SIGKILL")
 		} else {
@@ -230,7 +228,6 @@ func (p *program) Pause(ctx context.Context) error {
 	return nil
 }
 
-// Resume continues a paused process.
 func (p *program) Resume(ctx context.Context) error {
 	l, err := p.signal(ctx, syscall.SIGCONT, "resumed", "SIGCONT")
 	if err != nil {

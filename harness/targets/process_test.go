@@ -26,7 +26,7 @@ func TestOwnEndIsNotRecordedAsKill(t *testing.T) {
 	p := &program{
 		name: "service-1", guardian: g,
 		command: guardian.Command{Path: "/bin/sh", Args: []string{"-c", "exit 7"}},
-		tell: func(e evidence.Process) {
+		emit: func(e evidence.Process) {
 			if e.Event != "started" {
 				ends = append(ends, e)
 			}
@@ -63,7 +63,7 @@ func TestProcessIsRecordedThroughItsLives(t *testing.T) {
 		command: guardian.Command{
 			Path: "/bin/sh", Args: []string{"-c", script}, Env: []string{"PATH=/usr/bin:/bin"}, Stdout: log, Stderr: log,
 		},
-		tell: func(e evidence.Process) {
+		emit: func(e evidence.Process) {
 			mu.Lock()
 			defer mu.Unlock()
 			events = append(events, e.Event)

@@ -26,8 +26,8 @@ const (
 // readiness asks the processes for /readyz and remembers the last answers.
 type readiness struct {
 	http *http.Client
-	// tell hears of each change of an answer.
-	tell func(evidence.Process)
+	// emit receives each change of readiness.
+	emit func(evidence.Process)
 
 	mu   sync.Mutex
 	last map[string]readyAnswer // by process
@@ -39,10 +39,10 @@ type readyAnswer struct {
 	why string
 }
 
-func newReadiness(tell func(evidence.Process)) *readiness {
+func newReadiness(emit func(evidence.Process)) *readiness {
 	return &readiness{
 		http: &http.Client{Timeout: readyTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 2}},
-		tell: tell, last: map[string]readyAnswer{},
+		emit: emit, last: map[string]readyAnswer{},
 	}
 }
 
@@ -68,8 +68,7 @@ func (r *readiness) run(ctx context.Context, programs []*program) {
 	}
 }
 
-// look asks one process. One that does not run, or does not answer, says
-// nothing: its life is told elsewhere.
+// look asks one process. It records nothing if the process does not run or does not answer.
 func (r *readiness) look(ctx context.Context, p *program) {
 	addr, pid := p.addr(), p.PID()
 	if addr == "" || pid == 0 {
@@ -86,9 +85,9 @@ func (r *readiness) look(ctx context.Context, p *program) {
 	switch {
 	case known && old.pid == pid && sameReasons(old.why, why):
 	case why == "":
-		r.tell(evidence.Process{Name: p.name, PID: pid, Event: "ready", Detail: "readyz", Wall: time.Now()})
+		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "ready", Detail: "readyz", Wall: time.Now()})
 	default:
-		r.tell(evidence.Process{Name: p.name, PID: pid, Event: "unready", Detail: why, Wall: time.Now()})
+		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "unready", Detail: why, Wall: time.Now()})
 	}
 }
 

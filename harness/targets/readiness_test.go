@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestReadinessNamesTheParts(t *testing.T) {
+func TestReadinessNamesTheServers(t *testing.T) {
 	t.Parallel()
 	why := reasons([]byte(`{"database":"no route","lane ticket":"ok","publisher":"not connected"}`))
 	require.Equal(t, "database: no route; publisher: not connected", why)
@@ -15,7 +15,7 @@ func TestReadinessNamesTheParts(t *testing.T) {
 	require.Equal(t, "not ready", reasons([]byte(`{}`)))
 }
 
-func TestOnlyAChangeOfPartsIsAChange(t *testing.T) {
+func TestOnlyAChangeOfServersIsAChange(t *testing.T) {
 	t.Parallel()
 	require.True(t, sameReasons("database: dial 127.0.0.1:1", "database: dial 127.0.0.1:2"))
 	require.False(t, sameReasons("database: away", "database: away; publisher: away"))

@@ -80,9 +80,8 @@ SELECT payload::text FROM outbox WHERE key = $1 AND event_type = $2 AND (payload
 	unpublishedSQL = `SELECT id FROM outbox WHERE key = $1 AND published_at IS NULL`
 )
 
-// RepeatCancel waits until everything about the booking is published, and puts
-// its cancel event of that generation on the topic once more, byte for byte:
-// what a relay that died before its mark does, however late.
+// RepeatCancel waits until the booking's events are published, then produces the cancellation
+// of that generation again. So does a relay that died before marking it as published.
 func (p *Pipeline) RepeatCancel(ctx context.Context, booking string, generation int) error {
 	if err := p.awaitPublished(ctx, booking); err != nil {
 		return err
@@ -129,20 +128,19 @@ func (p *Pipeline) event(ctx context.Context, booking string, t contract.EventTy
 	return []byte(bodies[0]), nil
 }
 
-// CancelOvertakes puts a cancel of a booking on the topic that has no event there
-// yet: what a relay without an order does to a booking that is confirmed and
-// cancelled at once (TRAP-2-7, LAB-TOMB).
+// CancelOvertakes produces a cancellation before the booking's first event, as a relay that
+// does not keep the order could (TRAP-2-7, LAB-TOMB).
 func (p *Pipeline) CancelOvertakes(ctx context.Context, booking, recipient string) error {
 	id, err := uuid.NewV7()
 	if err != nil {
-		return fmt.Errorf("cancel of %s: %w", booking, err)
+		return fmt.Errorf("cancellation of %s: %w", booking, err)
 	}
 	body, err := json.Marshal(contract.Event{
 		EventID: id.String(), EventType: contract.BookingCancelled, Version: contract.EventVersion, OccurredAt: time.Now(),
 		BookingID: booking, Generation: 1, DedupeKey: contract.TicketKey(booking, 1), Data: contract.EventData{Recipient: recipient},
 	})
 	if err != nil {
-		return fmt.Errorf("cancel of %s: %w", booking, err)
+		return fmt.Errorf("cancellation of %s: %w", booking, err)
 	}
 	return p.produce(ctx, booking, body)
 }
@@ -175,8 +173,7 @@ func (p *Pipeline) awaitPublished(ctx context.Context, booking string) error {
 	})
 }
 
-// adminTimeout of a request to the mail service's operators' side: a replay
-// answers when all its emails are on their way.
+// adminTimeout limits a request to the admin API. A replay answers only after it has queued all its emails.
 const adminTimeout = 2 * time.Minute
 
 // DeadCount is how many dead emails the mail service lists, at most 1000.
@@ -200,10 +197,10 @@ func (p *Pipeline) Dead(ctx context.Context) (int, error) {
 
 // ReplayReport is what a replay did, by emails and by dead letters.
 type ReplayReport struct {
-	Matched  int `json:"matched"`
-	Replayed int `json:"replayed"`
-	Refused  int `json:"refused"`
-	Letters  struct {
+	Matched     int `json:"matched"`
+	Replayed    int `json:"replayed"`
+	Refused     int `json:"refused"`
+	DeadLetters struct {
 		Removed int `json:"removed"`
 	} `json:"dead_letters"`
 }

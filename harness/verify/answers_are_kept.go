@@ -10,7 +10,7 @@ import (
 // was on its way together with another operation, or one of them had no answer.
 var answersAreKept = rule{
 	name:      "answers-are-kept",
-	statement: "A booking ends as its customer was last told: confirmed after an acknowledged confirm or reopen, and not after an acknowledged cancel. What was answered with \"not done\" was not done.",
+	statement: "A booking ends confirmed if its last acknowledged request was to confirm or reopen it, and not after a cancellation. A confirmation that was answered with \"not done\" has no effect.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		c := e.Columns.Orders
@@ -30,7 +30,7 @@ var answersAreKept = rule{
 		for i := range e.Ops {      // in the order of their calls
 			o := &e.Ops[i]
 			if at := confirmed[o.Booking]; o.Name == "confirm" && o.Outcome == evidence.OpFail && at > o.Call-sameInstant && at < o.Return+sameInstant && !e.anotherConfirmed(o, at) {
-				r.breach(o.Key, "the client was told that booking %s had not been confirmed, and it was confirmed %d ms before that", o.Booking, (o.Return-at)/1e6)
+				r.breach(o.Key, "the answer said that booking %s had not been confirmed, and it was confirmed %d ms before that", o.Booking, (o.Return-at)/1e6)
 			}
 			if o.Name != "confirm" && o.Name != "cancel" && o.Name != "reopen" || o.Outcome == evidence.OpFail {
 				continue

@@ -8,8 +8,8 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// A run that proves nothing is invalid, never green. Most harnesses of the
-// field have passed runs without traffic, or whose faults never took effect.
+// assurance makes a run invalid that proves nothing. Most known harnesses have passed runs
+// without traffic, or with faults that never took effect.
 var assurance = rule{
 	name:      "assurance",
 	statement: "The run can prove something: it started empty, the traffic was made, every planned fault took effect and has a witness.",
@@ -48,7 +48,7 @@ func checkTraffic(e *Evidence, invalid harnessFinding) {
 		if o.Outcome == evidence.OpOK {
 			okays[o.Name]++
 		}
-		if o.Campaign == nil && o.Name != refusal { // of the schedule's arrivals none
+		if o.Campaign == nil && o.Name != refusal { // these two are not arrivals of the schedule
 			made[[2]string{o.Name, o.Key}] = true
 		}
 	}
@@ -108,8 +108,8 @@ func checkEmptyStart(e *Evidence, invalid harnessFinding) {
 		invalid(a.Key, "attempt %d began %d ms before the first operation: the start was not empty", a.ID, (first-a.From)/1e6)
 	}
 	e.mails(func(m *Mail) {
-		if len(m.Moves) > 0 && m.Moves[0].Op != "INSERT" {
-			invalid(m.Key, "the first change of its row in the log is an %s: the table was not empty at the start", m.Moves[0].Op)
+		if len(m.Transitions) > 0 && m.Transitions[0].Op != "INSERT" {
+			invalid(m.Key, "the first change of its row in the log is an %s: the table was not empty at the start", m.Transitions[0].Op)
 		}
 	})
 }

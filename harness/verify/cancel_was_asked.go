@@ -9,7 +9,7 @@ import (
 
 var cancelWasAsked = rule{
 	name:      "cancel-was-asked",
-	statement: "A row is marked as cancelling, or becomes CANCELLED, only after somebody has requested the cancellation of this email, of its booking or of its campaign.",
+	statement: "A row records a cancellation, or becomes CANCELLED, only after somebody has cancelled the email, its booking or its campaign.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		cancels := map[string][]*evidence.Op{} // by booking
@@ -21,16 +21,16 @@ var cancelWasAsked = rule{
 		e.mails(func(m *Mail) {
 			r.looked(1)
 			asked := e.cancelAskedAt(m, cancels)
-			for i := range m.Moves {
-				mv := &m.Moves[i]
+			for i := range m.Transitions {
+				tr := &m.Transitions[i]
 				column := e.Columns.Mails.CancelAsked
-				marked := isTrue(mv.New[column]) && !isTrue(mv.Before[column]) || mv.To == stCancelled && mv.From != stCancelled
+				marked := isTrue(tr.New[column]) && !isTrue(tr.Before[column]) || tr.To == stCancelled && tr.From != stCancelled
 				switch {
-				case !marked || asked <= mv.At+sameInstant:
+				case !marked || asked <= tr.At+sameInstant:
 				case asked == math.MaxInt64:
-					r.breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(mv.From), mv.To, mv.Order)
+					r.breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				default:
-					r.breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(mv.From), mv.To, (asked-mv.At)/1e6, mv.Order)
+					r.breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
 				}
 			}
 		})
@@ -70,5 +70,4 @@ func (m *Mail) firstCancel() int64 {
 	return first
 }
 
-// cancelRecord reports an event that cancels.
 func cancelRecord(rec *evidence.TopicRecord) bool { return strings.HasSuffix(rec.Type, "Cancelled") }

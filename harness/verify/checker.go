@@ -16,7 +16,6 @@ type Checker interface {
 	Check(e *Evidence) Outcome
 }
 
-// Outcome of one checker.
 type Outcome struct {
 	Looked   int // pieces of evidence that were evaluated
 	Findings []Finding
@@ -40,7 +39,6 @@ func Checkers() []Checker {
 	}
 }
 
-// Names of all checkers.
 func Names() []string {
 	var names []string
 	for _, c := range Checkers() {
@@ -88,8 +86,8 @@ func (e *Evidence) missing(kind evidenceKind) string {
 type rule struct {
 	name, statement string
 	needs           evidenceKind
-	// rare: a good run may hold nothing that it evaluates, such as a DEAD email. Any
-	// other rule that a scenario names and that looked at nothing makes it invalid.
+	// rare means that a good run may have nothing to evaluate, such as no DEAD email. For any other
+	// rule, that makes the run invalid.
 	rare  bool
 	check func(e *Evidence, r *report)
 }
@@ -114,7 +112,6 @@ type report struct {
 
 func (r *report) looked(n int) { r.out.Looked += n }
 
-// skip gives up evaluating.
 func (r *report) skip(format string, args ...any) { r.out.Skipped = fmt.Sprintf(format, args...) }
 
 // breach reports a finding that fails the system.

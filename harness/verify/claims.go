@@ -10,11 +10,11 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// A defective worker can fail at every second email and still deliver all of them
-// later, or give them up in good order: only the reason of each failure shows it.
+// A defective worker can fail every second attempt and still lose no email. Only the cause of
+// each failure shows the defect.
 var failuresHaveACause = rule{
 	name:      "failures-have-a-cause",
-	statement: "An attempt fails only for a cause from outside: the mail server rejected it or lost its reply, or a fault affected its process or the database while the attempt was in progress.",
+	statement: "An attempt fails only for a cause from outside. The mail server rejected it or lost its reply, or a fault affected its process or the database meanwhile.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
@@ -31,9 +31,8 @@ var failuresHaveACause = rule{
 	},
 }
 
-// reportFailure reports a failed attempt without a cause. One that lasted until the
-// sender's own limit missed a time limit, and so did the emails before one that was
-// postponed because of them.
+// reportFailure reports a failed attempt without a cause. A timeout, or an email postponed
+// behind slow ones, counts as a missed time limit.
 func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
 	const text = "%s, and nothing from outside made it fail"
 	if c.end-c.At+sameInstant >= e.sendLimit() || e.costNothing(c) {
@@ -45,10 +44,10 @@ func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
 
 // claim is the time in which one worker owned the row of an email.
 type claim struct {
-	*Move
-	end      int64  // when the row left SENDING or was claimed again; else the end of the run
-	next     string // the status that followed; SENDING where another worker claimed the row
-	settled  *Move  // that change; nil at the end of the run
+	*Transition
+	end      int64       // when the row left SENDING or was claimed again; else the end of the run
+	next     string      // the status that followed; SENDING where another worker claimed the row
+	settled  *Transition // that change; nil at the end of the run
 	attempts []*evidence.Attempt
 }
 
@@ -56,13 +55,13 @@ type claim struct {
 // under it.
 func (e *Evidence) claims(m *Mail) []claim {
 	var all []claim
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if n := len(all); n > 0 && all[n-1].next == "" && mv.From == stSending && (mv.claim || mv.To != stSending) {
-			all[n-1].end, all[n-1].next, all[n-1].settled = mv.At, mv.To, mv
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if n := len(all); n > 0 && all[n-1].next == "" && tr.From == stSending && (tr.claim || tr.To != stSending) {
+			all[n-1].end, all[n-1].next, all[n-1].settled = tr.At, tr.To, tr
 		}
-		if mv.claim {
-			all = append(all, claim{Move: mv, end: e.End})
+		if tr.claim {
+			all = append(all, claim{Transition: tr, end: e.End})
 		}
 	}
 	for _, a := range m.Attempts {
@@ -73,8 +72,8 @@ func (e *Evidence) claims(m *Mail) []claim {
 	return all
 }
 
-// ownClaim is the claim that lasted longest while the attempt was in progress, or
-// the nearest one: commits and the ledger have clocks of their own.
+// ownClaim returns the claim that overlaps the attempt most, or else the nearest one. Commits
+// and the ledger have different clocks.
 func ownClaim(all []claim, a *evidence.Attempt) *claim {
 	var own *claim
 	longest := int64(math.MinInt64)
@@ -86,8 +85,8 @@ func ownClaim(all []claim, a *evidence.Attempt) *claim {
 	return own
 }
 
-// askedBefore is how long after a pause a claim may commit that was asked for before it. Its
-// lease began when it was asked for.
+// askedBefore is how long after a pause a claim may commit that was requested before the pause.
+// Its lease began with the request.
 const askedBefore = int64(time.Second)
 
 // failureCause says what kept the owner of a claim from delivering the email; ""
@@ -98,7 +97,7 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 		case refused(a):
 			return fmt.Sprintf("attempt %d was %s", a.ID, replyOf(a))
 		case madeToFail(a):
-			return fmt.Sprintf("the mail server was told to fail at attempt %d (%s)", a.ID, a.Fault)
+			return fmt.Sprintf("a rule of the mail server made attempt %d fail (%s)", a.ID, a.Fault)
 		}
 		if why := e.replyLost(m, a); a.DotAt > 0 && why != "" {
 			return why
@@ -129,7 +128,7 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 			}
 		}
 	}
-	if f := e.faultOf(partDatabase, overlaps(c.At-sameInstant, c.end+sameInstant)); f != nil {
+	if f := e.faultOf(serverDatabase, overlaps(c.At-sameInstant, c.end+sameInstant)); f != nil {
 		return fmt.Sprintf("%s affected %s from %s to %s", f.Name, f.Target, e.ms(f.Start), e.ms(f.End))
 	}
 	if noAddress(m) {
@@ -160,7 +159,7 @@ func (e *Evidence) connectionRefused(c claim) *evidence.Fault {
 	if len(c.attempts) > 0 {
 		return nil
 	}
-	return e.faultOf(partMailServer, func(f *evidence.Fault) bool {
+	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
 		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= c.end && s.To >= c.At })
 	})
 }
@@ -186,7 +185,7 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	if !e.costNothing(c) {
 		return ""
 	}
-	f := e.faultOf(partMailServer, func(f *evidence.Fault) bool {
+	f := e.faultOf(serverMail, func(f *evidence.Fault) bool {
 		return f.Delays != nil && m.DelayedBy(f) && f.Start <= c.At && f.End+e.sendLimit() >= c.At
 	})
 	if f != nil {

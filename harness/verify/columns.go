@@ -7,10 +7,9 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Columns maps the words of the evaluate to the tables and columns of a system's
-// databases, as the write-ahead log names them. It is all that the evaluate knows
-// of a schema; another system gives its own. An empty name means that the
-// system has no such column, and the checks that need it are left out.
+// Columns names the tables and columns that the checks read in the write-ahead log. The checks
+// know nothing else about a schema. An empty name means that the system has no such column, and
+// skips the checks that need it.
 type Columns struct {
 	Mails  MailColumns
 	Outbox string // table of the outbox, schema-qualified
@@ -30,7 +29,7 @@ type MailColumns struct {
 	Token         string
 	LockedUntil   string
 	NextAttemptAt string
-	ExpiresAt     string // from when on an email that waits is not worth sending
+	ExpiresAt     string
 	CancelAsked   string
 	Recoveries    string // how often the sweeper has taken care of the row
 	SentAt        string // when the email was accepted

@@ -12,7 +12,7 @@ import (
 
 var contentAndRecipient = rule{
 	name:      "content-and-recipient",
-	statement: "An email goes to the customer who asked for it, it is about what he asked for, and its row names his booking.",
+	statement: "An email goes to the customer who booked, and contains what was booked. Its row names that booking.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			o := m.request()
@@ -37,8 +37,7 @@ var contentAndRecipient = rule{
 	},
 }
 
-// escapedTwice finds "&amp;amp;" and "%2540": links that lead nowhere, words that
-// nobody can read.
+// escapedTwice finds "&amp;amp;" and "%2540", which break text and links.
 var escapedTwice = regexp.MustCompile(`&amp;(?:[a-z]+|#\d+);|%25[0-9A-F]{2}`)
 
 // checkTexts looks for what the customer booked in the plain text and in the HTML.
@@ -61,9 +60,8 @@ func checkTexts(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
 	}
 }
 
-// checkSubject looks for the email's own mark in its subject, where the target
-// promises one: the right person with another's ticket is the worst email of all,
-// and neither key nor recipient shows it.
+// checkSubject checks that the subject names the email's booking, if the target promises that.
+// Key and recipient do not show that a customer received another customer's ticket.
 func checkSubject(e *Evidence, m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
 	if e.Meta.Params[evidence.ParamSubject] != "booking" || a.DotAt == 0 {
 		return

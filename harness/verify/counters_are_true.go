@@ -10,22 +10,22 @@ import (
 // countersAreTrue holds for counters that the system has; alerts are made from them.
 var countersAreTrue = rule{
 	name:      "counters-are-true",
-	statement: "The system's own counters agree with the evidence: emails accepted by the mail server, claims won, and alerts of each kind. Where a process died, the database was affected or work went on, they may count less, never more.",
+	statement: "The system's own counters agree with the evidence: emails accepted by the mail server, claims won, and alerts of each kind. They never count more. They may count less after a fault of a process or the database, or while emails are pending.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		if e.Final.Counters == nil {
 			r.skip("no counters were recorded")
 			return
 		}
-		sentMoves, claims, replies := 0, 0, 0
+		becameSent, claims, replies := 0, 0, 0
 		alerts := map[string]int{}
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
-				if m.Moves[i].claim {
+			for i := range m.Transitions {
+				if m.Transitions[i].claim {
 					claims++
 				}
-				if m.Moves[i].From == stSending && m.Moves[i].To == stSent {
-					sentMoves++
+				if m.Transitions[i].From == stSending && m.Transitions[i].To == stSent {
+					becameSent++
 				}
 			}
 			for _, a := range m.Attempts {
@@ -38,7 +38,7 @@ var countersAreTrue = rule{
 			}
 		})
 		// A reply may be written to a client that has just given up.
-		e.checkCounter(r, "sends_total", `outcome="accepted"`, min(sentMoves, replies), replies)
+		e.checkCounter(r, "sends_total", `outcome="accepted"`, min(becameSent, replies), replies)
 		e.checkCounter(r, "claims_total", `answer="won"`, claims, claims)
 		if len(e.Final.Pending) > 0 {
 			return // alerts may have been raised between the two readings
@@ -49,8 +49,7 @@ var countersAreTrue = rule{
 	},
 }
 
-// checkCounter compares the sum of a counter over all that has the label with what
-// it may be.
+// checkCounter checks that the sum of all series with the label lies in [least, most].
 func (e *Evidence) checkCounter(r *report, counter, label string, least, most int) {
 	sum, has := 0.0, false
 	for name, n := range e.Final.Counters {
@@ -62,7 +61,7 @@ func (e *Evidence) checkCounter(r *report, counter, label string, least, most in
 		return
 	}
 	r.looked(1)
-	if e.workerStruck(e.Start, e.Final.At) || len(e.Final.Pending) > 0 {
+	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 {
 		least = 0 // what a process counts last dies with it; the log goes on after the counters are read
 	}
 	if int(sum) < least || int(sum) > most {

@@ -8,13 +8,12 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Counts of emails, by what became of them: of those that bookings asked for, and
-// apart from them of those that campaigns did.
+// Counts are the emails of bookings, by outcome. Marketing emails are counted separately, in Campaign.
 type Counts struct {
 	Confirmed  int `json:"confirmed"`     // asked for, and acknowledged
 	Due        int `json:"due,omitempty"` // must be delivered, as the scenario states
 	Delivered  int `json:"delivered"`
-	Duplicates int `json:"duplicates"` // duplicates
+	Duplicates int `json:"duplicates"`
 	Lost       int `json:"lost"`
 	Unknown    int `json:"unknown"`
 	Dead       int `json:"dead"`

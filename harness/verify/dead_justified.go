@@ -8,14 +8,14 @@ import (
 
 var deadJustified = rule{
 	name:      "dead-justified",
-	statement: "An email is given up only after a permanent refusal, when its recipient is no address, or when every attempt it may have was made and refused; the dead-letter queue holds the dead emails and nothing else.",
+	statement: "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. The dead-letter queue holds the dead emails and nothing else.",
 	rare:      true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			// A cancellation leaves the dead letter of an email that had died where it is.
 			buried := m.State() == dead || m.State() == cancelled && m.deaths() > 0
-			if m.Letters > 0 && !buried && !e.waiting(m) {
-				r.breach(m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.Letters, m.State())
+			if m.DeadLetters > 0 && !buried && !e.waiting(m) {
+				r.breach(m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
 			}
 			if m.State() == dead {
 				r.looked(1)
@@ -28,7 +28,7 @@ var deadJustified = rule{
 
 func checkDeath(e *Evidence, m *Mail, r *report) {
 	for _, a := range m.Attempts {
-		if refusedForGood(a) {
+		if failedPermanently(a) {
 			return
 		}
 	}
@@ -41,7 +41,7 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 	}
 	claims := e.claims(m)
 	if len(claims) == 0 { // no log: the ledger has to show each attempt
-		if len(m.Attempts) < m.Rows[0].Attempts && !e.workerStruck(e.lifetime(m)) {
+		if len(m.Attempts) < m.Rows[0].Attempts && !e.workerAffected(e.lifetime(m)) {
 			r.breach(m.Key, "DEAD with %d attempts claimed, but the mail server saw only %d", m.Rows[0].Attempts, len(m.Attempts))
 		}
 		return
@@ -58,8 +58,7 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 	}
 }
 
-// noAddress reports an email that no server can be asked to take: what it was
-// asked for under is no address by RFC 5322 section 3.4.1 (AC5).
+// noAddress reports whether the recipient is a malformed address (RFC 5322 3.4.1, AC5).
 func noAddress(m *Mail) bool {
 	o := m.request()
 	if o == nil || o.Recipient == "" {
@@ -95,7 +94,7 @@ func checkDeadAlerts(e *Evidence, m *Mail, r *report) {
 		r.breach(m.Key, "%d alerts say that it is dead, and it never was", alerts)
 		return
 	}
-	if alerts > deaths && !e.workerStruck(m.firstDeath(e), e.End) {
+	if alerts > deaths && !e.workerAffected(m.firstDeath(e), e.End) {
 		r.breach(m.Key, "%d alerts for %d deaths, and no fault explains a repeat", alerts, deaths)
 	}
 }
@@ -103,8 +102,8 @@ func checkDeadAlerts(e *Evidence, m *Mail, r *report) {
 // deaths counts how often the email became DEAD; without a log, whether it is.
 func (m *Mail) deaths() int {
 	n := 0
-	for i := range m.Moves {
-		if m.Moves[i].To == stDead && m.Moves[i].From != stDead {
+	for i := range m.Transitions {
+		if m.Transitions[i].To == stDead && m.Transitions[i].From != stDead {
 			n++
 		}
 	}
@@ -116,9 +115,9 @@ func (m *Mail) deaths() int {
 
 // firstDeath is when the email first became DEAD; without a log, the start.
 func (m *Mail) firstDeath(e *Evidence) int64 {
-	for i := range m.Moves {
-		if m.Moves[i].To == stDead {
-			return m.Moves[i].At
+	for i := range m.Transitions {
+		if m.Transitions[i].To == stDead {
+			return m.Transitions[i].At
 		}
 	}
 	return e.Start

@@ -6,24 +6,19 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// dotTolerance absorbs what lies between a worker's last look at its clock and
-// the server's stamp of the dot: the scheduling of two processes on a busy
-// machine, and the pairing of two clocks. A worker that was stopped past its
-// lease and sends all the same is later than that by as long as it was stopped.
+// dotTolerance is the time allowed between a worker's lease check and the mail server's reading
+// of the dot. It covers scheduling on a busy machine, and the conversion between two clocks.
 const dotTolerance = time.Second
 
-// It evaluates what duplicates-explained must excuse: under policy at-least-once a copy of a worker
-// that was stopped past its lease counts as justified, whether or not it looked
-// at its clock when it was resumed.
+// dotWithinLease finds a worker that sends without checking its lease after a pause. Under
+// at-least-once, duplicates-explained must excuse that duplicate.
 //
-// What it does not see: a worker that lost its lease before it began the attempt.
-// The newest claim is then another's, and the dot is held to that one's lease;
-// duplicates-explained and no-needless-send excuse no such copy. Nor can any worker look
-// at its clock in the very instant of the write: one that is stopped between the
-// two (microseconds) is found here, and is no fault of the system.
+// It misses a worker that lost its lease before the attempt began, because it then uses another
+// worker's claim. duplicates-explained and no-needless-send find that duplicate. It wrongly
+// reports a worker that was paused in the microseconds between its lease check and the write.
 var dotWithinLease = rule{
 	name:      "dot-within-lease",
-	statement: "No worker sends the final dot before its claim is committed or after its row was settled, nor after its lease is over, because another worker may own the email by then.",
+	statement: "A worker sends the final dot only while it owns the email. Its claim is committed, its lease has not expired, and no outcome is recorded yet.",
 	needs:     needsWAL,
 	rare:      true, // no attempt reaches the dot while a server rejects every recipient
 	check: func(e *Evidence, r *report) {
@@ -35,20 +30,16 @@ var dotWithinLease = rule{
 	},
 }
 
-// checkDot compares the time at which the dot was read with the lease of the
-// claim that the attempt was made under.
+// checkDot compares the time at which the dot was read with the lease of the attempt's claim.
 //
-// The time of reading stands for the time of writing. That does not hold where
-// the script made the server read the body late, or where the process was dead
-// by then and the dot on its way: such attempts say nothing. A session that was
-// held at an earlier stage is evaluated: a client has no leave to write the email
-// before the 354 (RFC 5321 3.3), so the dot follows the hold. So is one held at
-// the dot: the ledger stamps it before it holds.
+// It skips attempts whose dot may have been written much earlier: see dotWasOnItsWay. A session
+// that was held before the 354 counts, because a client must wait for that reply (RFC 5321
+// 3.3). A session held at the dot counts too, because the ledger records the time first.
 func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 	if a.DotAt == 0 || e.dotWasOnItsWay(a) {
 		return
 	}
-	if len(m.Moves) == 0 {
+	if len(m.Transitions) == 0 {
 		return // nothing-lost and no-unrequested-email evaluate an email without a row
 	}
 	r.looked(1)
@@ -75,30 +66,29 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 
 // settleOf is the change by which the row of a claim left SENDING, nil if it has
 // not.
-func (m *Mail) settleOf(claim *Move) *Move {
-	for i := range m.Moves {
-		if mv := &m.Moves[i]; mv.Order > claim.Order && mv.From == stSending && mv.To != stSending {
-			return mv
+func (m *Mail) settleOf(claim *Transition) *Transition {
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.Order > claim.Order && tr.From == stSending && tr.To != stSending {
+			return tr
 		}
 	}
 	return nil
 }
 
 // claimOf is the newest claim that was committed when the attempt began.
-func (m *Mail) claimOf(a *evidence.Attempt) *Move {
-	var newest *Move
-	for i := range m.Moves {
-		if mv := &m.Moves[i]; mv.claim && mv.At <= a.From+sameInstant && (newest == nil || mv.At >= newest.At) {
-			newest = mv
+func (m *Mail) claimOf(a *evidence.Attempt) *Transition {
+	var newest *Transition
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.claim && tr.At <= a.From+sameInstant && (newest == nil || tr.At >= newest.At) {
+			newest = tr
 		}
 	}
 	return newest
 }
 
-// leaseEnd is when the lease of a claim is over, on the run's time base: as the
-// row says, or, for a system that keeps no such column, the configured lease
-// after the commit.
-func (e *Evidence) leaseEnd(claim *Move) (int64, error) {
+// leaseEnd returns when the lease of a claim ends, on the run's time base. Without such a
+// column, it adds the configured lease to the commit.
+func (e *Evidence) leaseEnd(claim *Transition) (int64, error) {
 	column := e.Columns.Mails.LockedUntil
 	if column == "" {
 		return claim.At + e.Meta.Lease.Nanoseconds(), nil

@@ -12,14 +12,14 @@ import (
 
 const dotName = "dot-within-lease"
 
-// wokenLate is a life in which a worker is stopped in the middle of an attempt,
+// resumedLate is a life in which a worker is stopped in the middle of an attempt,
 // wakes after so long, and its dot is read then.
-func wokenLate(m *mail, asleep time.Duration, how ...func(*evidence.Attempt)) {
+func resumedLate(m *mail, pausedFor time.Duration, how ...func(*evidence.Attempt)) {
 	w := m.w
 	m.confirmed().claimed("notifyd-1.w1").try(how...)
 	late := m.lastTry
 	w.process("notifyd-1", "paused")
-	w.pass(asleep)
+	w.pass(pausedFor)
 	w.process("notifyd-1", "resumed")
 	w.step()
 	late.DotAt, late.To = w.now, w.now+1000
@@ -53,13 +53,13 @@ func TestWhichDotsAreHeldToTheLease(t *testing.T) {
 		evaluated int
 	}{
 		{"in time", func(m *mail) { m.delivered() }, false, 1},
-		{"at the end of the lease, as busy cores allow", func(m *mail) { wokenLate(m, simLease+500*time.Millisecond) }, false, 1},
-		{"woken and sent", func(m *mail) { wokenLate(m, simLease+2*time.Second) }, true, 1},
+		{"at the end of the lease, as busy cores allow", func(m *mail) { resumedLate(m, simLease+500*time.Millisecond) }, false, 1},
+		{"woken and sent", func(m *mail) { resumedLate(m, simLease+2*time.Second) }, true, 1},
 		{"the server read the body late", func(m *mail) {
-			wokenLate(m, simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "body:hold" })
+			resumedLate(m, simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "body:hold" })
 		}, false, 0},
 		{"held before the 354: the dot follows", func(m *mail) {
-			wokenLate(m, simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "data:hold" })
+			resumedLate(m, simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "data:hold" })
 		}, true, 1},
 		{"held at the dot: the answer is late, the dot was not", func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(func(a *evidence.Attempt) { a.Fault = "dot:hold" })
@@ -79,12 +79,12 @@ func TestWhichDotsAreHeldToTheLease(t *testing.T) {
 			m.confirmed().claimed("notifyd-1.w1").try(func(a *evidence.Attempt) {
 				a.DotAt, a.Stored, a.ReplyWritten, a.Reply, a.ClosedWithoutStoring = 0, false, true, "451 4.4.2 Connection lost", true
 			})
-			asleep := m.lastTry
+			pausedAttempt := m.lastTry
 			m.w.process("notifyd-1", "paused")
 			m.w.pass(simLease + 2*time.Second)
 			m.claimed("notifyd-2.w1").try().sent()
 			m.w.process("notifyd-1", "resumed")
-			asleep.To = m.w.now + 1000
+			pausedAttempt.To = m.w.now + 1000
 		}, false, 1},
 		{"its own lease counts, not that of the claim before", func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(refuse("451 later")).failed()
@@ -125,10 +125,10 @@ func TestTheConfiguredLeaseCountsWhereTheRowNamesNone(t *testing.T) {
 	t.Parallel()
 	columns := verify.DefaultColumns()
 	columns.Mails.LockedUntil = ""
-	for asleep, late := range map[time.Duration]bool{simLease: false, simLease + 2*time.Second: true} {
+	for pausedFor, late := range map[time.Duration]bool{simLease: false, simLease + 2*time.Second: true} {
 		w := newWorld("at-least-once", "plain")
 		w.meta.Invariants = []string{dotName}
-		wokenLate(w.mail("b1"), asleep)
+		resumedLate(w.mail("b1"), pausedFor)
 		res := verify.NewEvidence(w.rest().history(), columns).Evaluate()
 		require.Equal(t, late, res.Verdict == verify.Fail, explain(res))
 	}
@@ -151,7 +151,7 @@ func TestALeaseThatCannotBeReadIsTheHarnessesFault(t *testing.T) {
 func TestRescuesAreExplainedByAStoppedProcess(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-least-once", "plain")
-	struckLives("at-least-once", "plain")["stopped past its lease, taken over"](w.mail("b1"))
+	affectedLives("at-least-once", "plain")["stopped past its lease, taken over"](w.mail("b1"))
 	w.rest()
 	w.final.Counters[`sweeper_rescues_total{cause="overdue"}`] = 3
 	requirePass(t, w.evaluate())

@@ -13,7 +13,7 @@ var duplicatesExplained = rule{
 				return
 			}
 			if policy := e.policy(m); policy != "at-least-once" || e.Meta.Server != "plain" {
-				r.breach(m.Key, "%d copies were kept; under policy %s and a %s receiver it may be 1", len(copies), policy, e.Meta.Server)
+				r.breach(m.Key, "%d copies were kept; under policy %s and a %s mail server it may be 1", len(copies), policy, e.Meta.Server)
 				return
 			}
 			checkExtraCopies(e, m, copies, r)
@@ -21,12 +21,12 @@ var duplicatesExplained = rule{
 	},
 }
 
-// checkExtraCopies demands a reason for each copy after the first: the copy
-// before it, or this one itself, is of an attempt that was unsettled.
+// checkExtraCopies demands a cause for each duplicate: the attempt before it was unresolved, or
+// its own attempt was overtaken.
 func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *report) {
 	for i := 1; i < len(copies); i++ {
 		before, extra := copies[i-1], copies[i]
-		if e.unsettled(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != "" {
+		if e.unresolved(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != "" {
 			continue
 		}
 		r.breach(m.Key, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)",
@@ -34,9 +34,8 @@ func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *repor
 	}
 }
 
-// overtaken says why an attempt was sent although another had taken the email
-// over: its process was stopped past the lease, or the dot had left a process
-// that was killed before the server read it.
+// overtaken says why an attempt arrived after another worker had taken over. Its process was
+// paused past the lease, or killed before the mail server read the dot.
 func (e *Evidence) overtaken(m *Mail, a *evidence.Attempt) string {
 	if name, _ := e.death(a, a.From, a.DotAt); name != "" {
 		return name + " was killed before the server read its dot"

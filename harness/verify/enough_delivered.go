@@ -1,10 +1,10 @@
 package verify
 
-// Each excuse for an email that did not arrive may be right, and all of them
-// together still too many: the scenario states how many its faults can explain.
+// Every undelivered email may have a valid cause, and there may still be too many. So the
+// scenario states how many its faults can explain.
 var enoughDelivered = rule{
 	name:      "enough-delivered",
-	statement: "As many emails are delivered as the scenario states: all that were confirmed and not cancelled, less those that its faults may keep from their customers.",
+	statement: "As many emails are delivered as the scenario states. These are all that were confirmed and not cancelled, except the number that its faults may leave undelivered.",
 	check: func(e *Evidence, r *report) {
 		owed, delivered := e.owed()
 		r.looked(owed)

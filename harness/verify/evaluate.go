@@ -18,7 +18,6 @@ type Result struct {
 	Latency   Latency   `json:"latency_ms"`
 }
 
-// Checked is one invariant, and how much it looked at.
 type Checked struct {
 	Name      string `json:"name"`
 	Statement string `json:"statement"`
@@ -27,9 +26,8 @@ type Checked struct {
 	Skipped   string `json:"skipped,omitempty"`
 }
 
-// MaxFindings bounds how many findings of one invariant are listed, and
-// MaxTimelines how many of them tell the email's timeline: a broken system breaks the
-// same thing 50,000 times.
+// MaxFindings limits the listed findings of one check, and MaxTimelines those with a timeline.
+// One defect can cause 50,000 findings.
 const (
 	MaxFindings  = 50
 	MaxTimelines = 10
@@ -144,7 +142,7 @@ func splitList(text string) []string {
 	return items
 }
 
-// Guarantee is the row by which a run is evaluated, in words.
+// Guarantee returns the guarantee that applies to a run's policy and mail server.
 func Guarantee(meta evidence.Meta) string {
 	const never = "Nothing is lost, and nothing is sent again without need."
 	switch {

@@ -17,12 +17,11 @@ import (
 type Evidence struct {
 	*evidence.History
 	Columns Columns
-	// Emails by dedupe key, in the order of Keys (sorted).
+	// Mails by dedupe key. Keys lists them in sorted order.
 	Mails map[string]*Mail
 	Keys  []string
-	// Strays is what names no key and cannot be told to belong to one: an
-	// attempt that ended before its headers were read, to a recipient who
-	// expects several emails.
+	// Strays is evidence that belongs to no known email. An example is an attempt without headers
+	// to a recipient who expects several emails.
 	Strays Mail
 
 	lives         map[string]*life  // process → its kills and pauses
@@ -33,7 +32,7 @@ type Evidence struct {
 	replyDeadline time.Duration     // 0: part of sendDeadline
 	staleAfter    time.Duration     // 0: not known
 	recordTime    int64             // see timeToRecord
-	lastRest      int64             // when the last email finished
+	lastFinish    int64             // when the last email finished
 }
 
 // Mail is what is known of one dedupe key.
@@ -43,19 +42,19 @@ type Mail struct {
 	SendAfter time.Time
 	// Campaign is the id of the campaign that asked for it, "" for an email of a
 	// booking.
-	Campaign string
-	Ops      []*evidence.Op
-	Attempts []*evidence.Attempt // by first byte
-	Moves    []Move              // of its rows, in commit order
-	Rows     []*evidence.MailState
-	Outbox   []*evidence.OutboxLeft
-	Topic    []*evidence.TopicRecord
-	Letters  int // in the dead-letter queue
-	Alerts   []*evidence.Alert
+	Campaign    string
+	Ops         []*evidence.Op
+	Attempts    []*evidence.Attempt // by first byte
+	Transitions []Transition        // of its rows, in commit order
+	Rows        []*evidence.MailState
+	Outbox      []*evidence.OutboxLeft
+	Topic       []*evidence.TopicRecord
+	DeadLetters int // in the dead-letter queue
+	Alerts      []*evidence.Alert
 }
 
-// Move is one committed change of an email's row.
-type Move struct {
+// Transition is one committed change of an email's row.
+type Transition struct {
 	*evidence.Change
 	ID       string
 	From, To string // status before and after; "" where there was no row
@@ -67,7 +66,7 @@ type Move struct {
 func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 	e := &Evidence{History: h, Columns: columns, Mails: make(map[string]*Mail, len(h.Ops)), clients: map[string]string{}}
 	ops := e.addOps()
-	e.addMoves()
+	e.addTransitions()
 	e.addAttempts(keysOfRecipients(ops))
 	e.addFinal()
 	for key := range e.Mails {
@@ -75,7 +74,7 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 	}
 	slices.Sort(e.Keys)
 	e.addProcesses()
-	e.lastRest = e.latestRest()
+	e.lastFinish = e.latestFinish()
 	if h.Meta != nil {
 		// A malformed value is reported by well-formed-history.
 		e.sendDeadline, _ = time.ParseDuration(h.Meta.Params[evidence.ParamSendDeadline])
@@ -155,9 +154,9 @@ func (e *Evidence) addAttempts(expected map[string][]string) {
 	}
 }
 
-// keyOf finds the email of an attempt among those that its recipient expects. Of several, as
-// after a booking was reopened, it is the one whose claim has no attempt yet and ended nearest to
-// the reply: a worker settles an email right after it.
+// keyOf finds the email of an attempt among those that its recipient expects. A reopened
+// booking has several. It chooses the claim without an attempt that ended nearest to the reply,
+// because a worker records the outcome immediately.
 func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) string {
 	if len(keys) == 1 {
 		return keys[0]
@@ -188,7 +187,7 @@ func (e *Evidence) mail(key string) *Mail {
 	return m
 }
 
-func (e *Evidence) addMoves() {
+func (e *Evidence) addTransitions() {
 	c := e.Columns.Mails
 	last := map[string]map[string]string{} // row → its columns after the latest change
 	for i := range e.Changes {
@@ -205,14 +204,14 @@ func (e *Evidence) addMoves() {
 		if ch.Op == "UPDATE" && before == nil {
 			before = ch.Old // the row is older than the log
 		}
-		move := Move{Change: ch, ID: id, Before: before, From: before[c.Status], To: ch.New[c.Status]}
-		move.claim = move.To == stSending && (move.From != stSending || before[c.Token] != ch.New[c.Token])
+		transition := Transition{Change: ch, ID: id, Before: before, From: before[c.Status], To: ch.New[c.Status]}
+		transition.claim = transition.To == stSending && (transition.From != stSending || before[c.Token] != ch.New[c.Token])
 		key := row[c.Key]
 		if key == "" {
 			key = before[c.Key]
 		}
 		m := e.mail(key)
-		m.Moves = append(m.Moves, move)
+		m.Transitions = append(m.Transitions, transition)
 		if ch.Op == "DELETE" {
 			delete(last, id)
 			continue
@@ -242,7 +241,7 @@ func (e *Evidence) addFinal() {
 		places[fmt.Sprintf("%d/%d", rec.Partition, rec.Offset)] = rec.Key
 	}
 	for i := range f.DLQ {
-		e.mail(f.DLQ[i].Key).Letters++
+		e.mail(f.DLQ[i].Key).DeadLetters++
 	}
 	for i := range f.Alerts {
 		a := &f.Alerts[i]
@@ -355,8 +354,7 @@ func (m *Mail) Copies() []*evidence.Attempt {
 
 func byDot(a, b *evidence.Attempt) int { return cmp.Compare(a.DotAt, b.DotAt) }
 
-// Delivered reports that at least one copy is there, whoever is to blame for
-// how it came.
+// Delivered reports whether the mail server stored the email, even in breach of its protocol.
 func (m *Mail) Delivered() bool {
 	return slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.Stored })
 }
@@ -367,7 +365,7 @@ func (m *Mail) discarded() bool {
 	return slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.Breach && !a.Stored && accepted(a) })
 }
 
-// policy for an ambiguous outcome of this email.
+// policy returns the email's policy for an unknown outcome.
 func (e *Evidence) policy(m *Mail) string {
 	if m.Campaign != "" {
 		return "at-most-once"
@@ -422,9 +420,9 @@ func replyOf(a *evidence.Attempt) string {
 // refused reports that the answer was negative.
 func refused(a *evidence.Attempt) bool { return answered(a) && !strings.HasPrefix(a.Reply, "2") }
 
-// refusedForGood reports a refusal that no later try can change: SMTP 5xx; of
-// an HTTP API a 4xx other than those about time, rate, concurrency and rights.
-func refusedForGood(a *evidence.Attempt) bool {
+// failedPermanently reports a permanent failure: SMTP 5xx, or an HTTP 4xx that is not about time,
+// rate, concurrency or permissions.
+func failedPermanently(a *evidence.Attempt) bool {
 	if !refused(a) {
 		return false
 	}

@@ -13,17 +13,17 @@ var expiryIsHonoured = rule{
 			return
 		}
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
-				checkWorthSending(m, &m.Moves[i], column, r)
+			for i := range m.Transitions {
+				checkNotExpired(m, &m.Transitions[i], column, r)
 			}
 		})
 	},
 }
 
-// checkWorthSending compares two times of the database's own clock.
-func checkWorthSending(m *Mail, mv *Move, column string, r *report) {
-	text := mv.New[column]
-	if text == "" || (mv.From != "" && !mv.claim) {
+// checkNotExpired compares two times of the database's own clock.
+func checkNotExpired(m *Mail, tr *Transition, column string, r *report) {
+	text := tr.New[column]
+	if text == "" || (tr.From != "" && !tr.claim) {
 		return // a row counts once, when it comes, and with each claim
 	}
 	r.looked(1)
@@ -32,7 +32,7 @@ func checkWorthSending(m *Mail, mv *Move, column string, r *report) {
 		r.find(HarnessError, m.Key, "column %s: %v", column, err)
 		return
 	}
-	if late := mv.CommitAt.Sub(at); mv.claim && late > claimUnderWay {
-		r.breach(m.Key, "claimed %s after its time was over (commit %d)", late.Round(time.Millisecond), mv.Order)
+	if late := tr.CommitAt.Sub(at); tr.claim && late > claimInProgress {
+		r.breach(m.Key, "claimed %s after it had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
 	}
 }

@@ -22,7 +22,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 	for _, mode := range modes {
 		policy, server := mode[0], mode[1]
 		named := lives(policy, server)
-		maps.Copy(named, struckLives(policy, server))
+		maps.Copy(named, affectedLives(policy, server))
 		for _, name := range slices.Sorted(maps.Keys(named)) {
 			t.Run(policy+"/"+server+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -182,7 +182,7 @@ func goldens() []golden {
 			}, edit: func(w *world) { w.dropAttempt(2) },
 		},
 		{
-			invariant: "well-formed-history", name: "the last page of the ledger is missing", mode: sameKey, verdict: verify.HarnessError, text: "2 attempts were taken down, and the history holds 1",
+			invariant: "well-formed-history", name: "the last page of the ledger is missing", mode: sameKey, verdict: verify.HarnessError, text: "2 attempts were collected, and the history holds 1",
 			build: one(func(m *mail) { m.delivered().try() }), edit: func(w *world) {
 				w.final.Counted = map[string]int64{evidence.CountedAttempts: 2}
 				w.dropAttempt(2)
@@ -193,7 +193,7 @@ func goldens() []golden {
 			build: func(w *world) { w.mail("b1").delivered(); w.mail("b2").delivered().lastTry.ID = 1 },
 		},
 		{
-			invariant: "well-formed-history", name: "the log was cut at a record", mode: hold, verdict: verify.HarnessError, text: "4 changes notify were taken down, and the history holds 3",
+			invariant: "well-formed-history", name: "the log was cut at a record", mode: hold, verdict: verify.HarnessError, text: "4 changes notify were collected, and the history holds 3",
 			build: delivered, edit: func(w *world) {
 				w.final.Counted = map[string]int64{"changes notify": 4, "changes booking": 2, "letters of a newer harness": 7}
 			},
@@ -349,10 +349,10 @@ func goldens() []golden {
 			m.confirmed().settled("CANCELLED", nil).w.pass(time.Second)
 			m.op("cancel", evidence.OpOK)
 		})},
-		{invariant: "nothing-lost", name: "expired before its time", mode: hold, text: "worth sending until", build: one(func(m *mail) {
+		{invariant: "nothing-lost", name: "expired before its time", mode: hold, text: "expires only at", build: one(func(m *mail) {
 			m.confirmed().settled("EXPIRED", map[string]string{"expires_at": m.pg(time.Hour)}).alerts = []string{"expired"}
 		})},
-		{invariant: "nothing-lost", name: "expired, and had no time", mode: hold, text: "nothing says", build: one(func(m *mail) {
+		{invariant: "nothing-lost", name: "expired, and had no time", mode: hold, text: "no expiry time", build: one(func(m *mail) {
 			m.confirmed().settled("EXPIRED", nil).alerts = []string{"expired"}
 		})},
 		{invariant: "nothing-lost", name: "expired, and its time is none", mode: hold, text: "cannot be read", build: one(func(m *mail) {
@@ -638,15 +638,15 @@ func goldens() []golden {
 			}
 			m.claimed("notifyd-1.w1").try().sent()
 		})},
-		{invariant: "throttle-is-honoured", name: "tried again before it was asked to", mode: sameKey, text: "and to wait for 2s", build: one(func(m *mail) {
+		{invariant: "throttle-is-honoured", name: "tried again before it was asked to", mode: sameKey, text: "asked to wait for 2s", build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(throttle(2 * time.Second)).spared(simDelays[0]).w.pass(time.Second)
 			m.claimed("notifyd-1.w1").try(overHTTP).sent()
 		})},
-		{invariant: "throttle-is-honoured", name: "a refusal of the email names a time, and is not heeded", mode: sameKey, text: "and to wait for 2s", build: one(func(m *mail) {
+		{invariant: "throttle-is-honoured", name: "a refusal of the email names a time, and is not heeded", mode: sameKey, text: "asked to wait for 2s", build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(throttle(2*time.Second), func(a *evidence.Attempt) { a.Reply = "503 service_unavailable" }).failed()
 			m.claimed("notifyd-1.w1").try(overHTTP).sent()
 		})},
-		{invariant: "throttle-is-honoured", name: "the client goes on with other emails", mode: sameKey, text: "notifyd-1.w1 was told by attempt 1 to wait for 4s", build: one(func(m *mail) {
+		{invariant: "throttle-is-honoured", name: "the client goes on with other emails", mode: sameKey, text: "notifyd-1.w1 was asked by attempt 1 to wait for 4s", build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(throttle(4 * time.Second)).spared(4 * time.Second).w.pass(2 * time.Second)
 			m.w.mail("b2").confirmed().claimed("notifyd-1.w1").try(overHTTP).sent().w.pass(2 * time.Second)
 			m.claimed("notifyd-1.w1").try(overHTTP).sent()
@@ -685,7 +685,7 @@ func goldens() []golden {
 		}},
 		// dot-within-lease
 		{invariant: "dot-within-lease", name: "woken past its lease", mode: resend, text: "after its lease was over (token 1", build: one(func(m *mail) {
-			wokenLate(m, simLease+2*time.Second)
+			resumedLate(m, simLease+2*time.Second)
 		})},
 		{invariant: "dot-within-lease", name: "sent, then claimed", mode: hold, text: "before any claim", build: one(func(m *mail) {
 			m.confirmed().try()
@@ -702,7 +702,7 @@ func goldens() []golden {
 			m.confirmed().cancelled().change(map[string]string{"status": "PENDING", "cancel_requested": "false"})
 			m.claimed("notifyd-1.w1").try().sent()
 		})},
-		{invariant: "terminal-is-final", name: "replay undoes a cancel", mode: hold, text: "cancel was asked for", build: one(func(m *mail) {
+		{invariant: "terminal-is-final", name: "replay undoes a cancel", mode: hold, text: "cancellation was asked for", build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(refuse("550 no")).dead()
 			m.op("cancel", evidence.OpOK)
 			m.change(map[string]string{"cancel_requested": "true"})
@@ -734,7 +734,7 @@ func goldens() []golden {
 			m.change(map[string]string{"cancel_requested": "true"})
 			m.failed().settled("CANCELLED", nil)
 		})},
-		{invariant: "cancel-is-honoured", name: "the claim ignores the flag", mode: hold, text: "although its cancel had been committed", build: one(func(m *mail) {
+		{invariant: "cancel-is-honoured", name: "the claim ignores the flag", mode: hold, text: "although its cancellation had been committed", build: one(func(m *mail) {
 			m.confirmed().op("cancel", evidence.OpOK)
 			m.change(map[string]string{"cancel_requested": "true"})
 			m.claimed("notifyd-1.w1").try().sent()
@@ -806,14 +806,14 @@ func goldens() []golden {
 			}), edit: func(w *world) { w.final.Topic[1].Producer = "" },
 		},
 		// reported-status-is-true
-		{invariant: "reported-status-is-true", name: "sent, and the customer hears nothing", mode: hold, text: `told "pending"`, build: delivered, edit: reports("pending")},
+		{invariant: "reported-status-is-true", name: "sent, and the customer hears nothing", mode: hold, text: `status is "pending"`, build: delivered, edit: reports("pending")},
 		{invariant: "reported-status-is-true", name: "sent, and told cancelled", mode: hold, text: "should be too-late", build: one(func(m *mail) {
 			m.delivered().op("cancel", evidence.OpOK)
 		}), edit: reports("cancelled")},
 		{invariant: "reported-status-is-true", name: "dead, and told sent", mode: hold, text: "should be failed", build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(refuse("550 no")).dead()
 		}), edit: reports("sent")},
-		{invariant: "reported-status-is-true", name: "told cancelled too early", mode: hold, text: `was told "cancelled", and the mail server has 1`, build: one(func(m *mail) {
+		{invariant: "reported-status-is-true", name: "told cancelled too early", mode: hold, text: `status was "cancelled", and the mail server has 1`, build: one(func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").op("cancel", evidence.OpOK)
 			m.op("ask", evidence.OpOK).Answer = "cancelled"
 			m.change(map[string]string{"cancel_requested": "true"})
@@ -1033,7 +1033,7 @@ func goldens() []golden {
 			w.pass(2 * time.Second)
 			m.claimed("notifyd-1.marketing-1").try().sent()
 		}},
-		{invariant: "expiry-is-honoured", name: "claimed after its time was over", mode: resend, text: "claimed 2.", build: func(w *world) {
+		{invariant: "expiry-is-honoured", name: "claimed after it had expired", mode: resend, text: "claimed 2.", build: func(w *world) {
 			w.mail("b0").delivered()
 			m := w.campaign("spring", evidence.OpOK, "c1")[0]
 			m.change(map[string]string{"status": "PENDING", "expires_at": m.pg(time.Second)})
@@ -1090,7 +1090,7 @@ func goldens() []golden {
 			build: delivered, edit: func(w *world) { w.final.Counters[`notifyd_deliveries_total{lane="ticket"}`] = 200 },
 		},
 		// provider-breach
-		{invariant: "provider-breach", name: "accepted and thrown away", mode: hold, verdict: verify.Pass, text: "lost by the receiver", build: func(w *world) {
+		{invariant: "provider-breach", name: "accepted and thrown away", mode: hold, verdict: verify.Pass, text: "lost by the mail server", build: func(w *world) {
 			w.mail("b0").delivered()
 			lives("at-most-once", "plain")["thrown away by the server"](w.mail("b1"))
 		}},

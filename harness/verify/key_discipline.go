@@ -49,7 +49,7 @@ func checkAttemptKeys(m *Mail, owners map[string]string, r *report) {
 		case first == nil:
 			first = a
 			if a.MessageID == "" && a.Transport == "smtp" { // an HTTP API makes it
-				r.breach(m.Key, "attempt %d carries no Message-ID: no receiver can tell its copies from other emails (OB-03)", a.ID)
+				r.breach(m.Key, "attempt %d carries no Message-ID: no mail server can recognise its duplicates (OB-03)", a.ID)
 			}
 		case a.BodyHash != first.BodyHash:
 			r.breach(m.Key, "the bytes of attempt %d differ from those of attempt %d", a.ID, first.ID)

@@ -11,20 +11,19 @@ import (
 // Beside a test suite that used 40 % retries came 2.7 s late.
 const lateShare = 0.25
 
-// fullShare of all cores' time, used by the run itself, is named beside a missed limit.
+// fullShare is the run's own share of all CPU time from which a finding mentions it.
 const fullShare = 0.85
 
 // lateBefore is how long a busy machine delays what comes after: work waits in queues.
 const lateBefore = 20 * time.Second
 
-// MissedLimit returns the verdict for a time limit that ran from from and was
-// still missed at to. It is fail, or invalid if programs outside the run kept the
-// machine busy during this stretch of time, or during the [lateBefore] until its end.
-// why is the measured figure, and must be part of the finding.
+// MissedLimit returns the verdict for a time limit that began at from and was still missed at
+// to. The verdict is fail, or invalid if other programs kept the machine busy. That is measured
+// over [from, to], and over the last [lateBefore]. why is the measured figure, and must be part
+// of the finding.
 //
-// It is for time limits only: a busy machine excuses no email that is lost, or
-// delivered twice. The CPU time of the run itself excuses nothing either, so a
-// system that wastes it fails.
+// Use it for time limits only, because a busy machine excuses no loss and no duplicate. The
+// run's own CPU time excuses nothing, so a system that wastes it fails.
 func MissedLimit(h *evidence.History, from, to int64) (v Verdict, why string) {
 	own, during, ok := cpuShares(h, from, to)
 	_, before, _ := cpuShares(h, to-int64(lateBefore), to)

@@ -2,8 +2,8 @@ package verify
 
 import "strings"
 
-// A worker that publishes its message again at once, or a sweeper that does not see
-// what waits, harms nobody until the broker is busy with nothing else.
+// Needless messages from a worker or the sweeper lose no email, so no other check finds them.
+// But they can overload the broker.
 var messagesHaveAReason = rule{
 	name:      "messages-have-a-reason",
 	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most.",
@@ -21,11 +21,11 @@ var messagesHaveAReason = rule{
 		}
 		reasons := 0
 		e.mails(func(m *Mail) {
-			if len(m.Moves) > 0 {
+			if len(m.Transitions) > 0 {
 				reasons++
 			}
-			for i := range m.Moves {
-				if m.Moves[i].claim {
+			for i := range m.Transitions {
+				if m.Transitions[i].claim {
 					reasons++
 				}
 			}

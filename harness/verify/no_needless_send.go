@@ -7,11 +7,10 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Without it a receiver that deduplicates would hide a system that sends every
-// mail ten times.
+// Without this check, a mail server that deduplicates would hide a system that sends every email ten times.
 var noNeedlessSend = rule{
 	name:      "no-needless-send",
-	statement: "An email is handed over again only when the outcome of every earlier attempt was a refusal, or could not be known or recorded. Duplicates that the mail server dropped count too.",
+	statement: "An email is sent again only if every earlier attempt was rejected, or its outcome could not be known or recorded. Duplicates that the mail server dropped count too.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			var dots []*evidence.Attempt
@@ -43,20 +42,19 @@ func (e *Evidence) settledBefore(m *Mail, earlier []*evidence.Attempt, later *ev
 		if refused(a) || a.To > later.DotAt && !a.PeerGone { // it may still be in progress
 			continue
 		}
-		// An attempt that began before the other was over may have been claimed
-		// in good faith; what it must not do is write the dot afterwards.
+		// The later attempt may rightly begin before the earlier one ends. But it must not write its
+		// dot afterwards.
 		until := max(later.From, a.To)
-		if e.unsettled(m, a, until) == "" {
+		if e.unresolved(m, a, until) == "" {
 			return a
 		}
 	}
 	return nil
 }
 
-// dotWasOnItsWay reports that the server may have read the dot long after it
-// was written: the script did not read the body for a while, or the process
-// that wrote it was dead by then. In all other cases the time of reading is,
-// over loopback, the time of writing.
+// dotWasOnItsWay reports whether the mail server may have read the dot long after it was
+// written. That happens if a rule delayed reading the body, or the sender was already dead.
+// Otherwise both times are equal on loopback.
 func (e *Evidence) dotWasOnItsWay(a *evidence.Attempt) bool {
 	if strings.Contains(a.Fault, "body:") {
 		return true

@@ -4,7 +4,7 @@ import "mailproof/harness/evidence"
 
 var noUnrequestedEmail = rule{
 	name:      "no-unrequested-email",
-	statement: "Every copy belongs to an email that was asked for; what definitely failed sends nothing.",
+	statement: "Every delivered email was requested. A request that definitely failed causes no email.",
 	check: func(e *Evidence, r *report) {
 		if n := len(e.Strays.storedAll()); n > 0 {
 			r.breach("", "%d copies were kept of emails that carry no key, of recipients who expect none or several", n)

@@ -18,7 +18,7 @@ var nothingLost = rule{
 			case evidence.OpOK:
 				r.looked(1)
 			case evidence.OpUnknown:
-				// It happened or it did not: a row, where there is one, obeys.
+				// The confirmation took effect only if it left a row.
 				if len(m.Rows) == 0 && len(m.Outbox) == 0 {
 					return
 				}
@@ -54,12 +54,12 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 		return false, "" // provider-breach evaluates what was thrown away
 	}
 	if e.waiting(m) {
-		rest := e.unrest(m)
-		return rest.stalled, rest.why // one that still moves is quiesced's
+		left := e.unfinished(m)
+		return left.stalled, left.why // one that still moves is quiesced's
 	}
 	switch m.State() {
 	case dead:
-		if m.Letters == 0 {
+		if m.DeadLetters == 0 {
 			return true, "it is DEAD, and the dead-letter queue holds no message of it"
 		}
 		return !m.Alerted(alertDead), "it is DEAD, and no alert was raised"
@@ -88,18 +88,17 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 // it, or of its campaign, was called.
 func (e *Evidence) cancelledUnasked(m *Mail) bool {
 	asked := m.firstCancel()
-	for i := range m.Moves {
-		if mv := &m.Moves[i]; mv.To == stCancelled && mv.From != stCancelled {
-			return mv.At+sameInstant < asked
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.To == stCancelled && tr.From != stCancelled {
+			return tr.At+sameInstant < asked
 		}
 	}
 	return false
 }
 
-// refusedFrom is the least size in bytes of an event that the broker refuses for
-// its own sake: message.max.bytes of Kafka, 1 MiB and 12 as it comes, less what a
-// record costs beside its value. A broker that is unavailable refuses nothing; a relay
-// that gives events up for that has lost them, whatever it tells.
+// refusedFrom is the smallest event, in bytes, that Kafka may reject for its size. It is the
+// default message.max.bytes (1 MiB + 12) less a record's overhead. A relay that gives up a
+// smaller event, as during an outage, has lost it.
 const refusedFrom = 1000 << 10
 
 func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
@@ -126,9 +125,8 @@ func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
 	return true, "its event left the outbox, and the mail service holds no row of it"
 }
 
-// parkedUnread reports an email whose event the mail service put aside although the
-// very record that the booking service wrote can be read. An alert alone excuses
-// nothing: a bridge that parks every other event and says so would lose none.
+// parkedUnread reports an email whose event was parked although it is well-formed. An alert is
+// no excuse, or a bridge could park every event and pass.
 func (e *Evidence) parkedUnread(m *Mail) (bool, string) {
 	for i := range e.Faults {
 		if f := &e.Faults[i]; f.Outcome == evidence.Installed && slices.Contains(f.Keys, m.Key) {
@@ -144,9 +142,8 @@ func (e *Evidence) parkedUnread(m *Mail) (bool, string) {
 	return false, ""
 }
 
-// stoppedFirst reports that the stop of the email's campaign may have come before
-// the campaign had been taken: an email of it need not have a row then. One that was
-// acknowledged before anybody called the stop has its row, whatever becomes of it.
+// stoppedFirst reports whether the campaign may have been stopped before it was accepted. Only
+// then may its email have no row.
 func (m *Mail) stoppedFirst() bool {
 	taken, stop := int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, o := range m.Ops {
@@ -160,14 +157,13 @@ func (m *Mail) stoppedFirst() bool {
 	return stop < taken
 }
 
-// expiredEarly says why an EXPIRED email was still worth sending; "" where its time
-// was over, or where nothing shows when it became EXPIRED. An alert alone excuses
-// nothing: a system that put every email aside and said so would lose none.
+// expiredEarly says why an email became EXPIRED too early. It returns "" if it did not, or if
+// the time is unknown. An alert is no excuse, or a system could expire every email and pass.
 func (e *Evidence) expiredEarly(m *Mail) string {
-	var end *Move
-	for i := range m.Moves {
-		if m.Moves[i].To == stExpired {
-			end = &m.Moves[i]
+	var end *Transition
+	for i := range m.Transitions {
+		if m.Transitions[i].To == stExpired {
+			end = &m.Transitions[i]
 		}
 	}
 	if end == nil {
@@ -190,14 +186,14 @@ func (e *Evidence) expiredEarly(m *Mail) string {
 	// Both are times of the database's own clock.
 	text := end.New[column]
 	if text == "" {
-		return "it is EXPIRED, and nothing says that it ever would be"
+		return "it is EXPIRED, and has no expiry time"
 	}
 	at, err := parsePGTime(text)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("it is EXPIRED, and its time cannot be read: %v", err)
 	case end.CommitAt.Before(at):
-		return fmt.Sprintf("it became EXPIRED at %s, and was worth sending until %s", end.CommitAt.UTC().Format(time.RFC3339Nano), at.UTC().Format(time.RFC3339Nano))
+		return fmt.Sprintf("it became EXPIRED at %s, but expires only at %s", end.CommitAt.UTC().Format(time.RFC3339Nano), at.UTC().Format(time.RFC3339Nano))
 	}
 	return ""
 }

@@ -13,7 +13,7 @@ import (
 // heard "no such user", it may still offer the envelope. It may not do so as
 // somebody who claimed the row again, nor as the one who heard the refusal, nor
 // send its dot.
-func TestWhoHeldTheRowBeforeARefusalForGood(t *testing.T) {
+func TestWhoHeldTheRowBeforeAPermanentFailure(t *testing.T) {
 	t.Parallel()
 	const older, heard = "notifyd-1.w1", "notifyd-2.w1"
 	from := func(client string) func(*evidence.Attempt) {

@@ -14,16 +14,16 @@ import (
 const (
 	// ticketBound is how long 95 % of the tickets may take that no fault delays (AC6).
 	ticketBound = 5 * time.Second
-	// promptRetry is how soon after its due time at least one retry in ten must be
-	// claimed: the others may wait for workers that a mail server holds.
+	// promptRetry is how soon after its due time one retry in ten must be claimed. The others may
+	// wait for busy workers.
 	promptRetry = 2 * time.Second
-	// leastWaits is how many waits a share is taken of.
+	// leastWaits is the smallest sample for a quantile.
 	leastWaits = 20
 )
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s (delivered, if each fault says what it delays); retries are claimed when they are due. Beside n other variants of the run, each limit is n+1 times as long.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. With n other variants in parallel, each limit is n+1 times as long.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		var tickets []wait
@@ -36,7 +36,7 @@ var onTime = rule{
 			if w, ok := e.ticketTime(m); ok {
 				tickets = append(tickets, w)
 			}
-			for i := range m.Moves {
+			for i := range m.Transitions {
 				e.addRetry(retries, m, i)
 			}
 		})
@@ -82,35 +82,35 @@ func quantile(waits []wait, p float64) (w wait, ok bool) {
 	return waits[int(p*float64(len(waits)))], true
 }
 
-// ticketTime is from the acknowledged confirmation to the first claim, or to the first copy
-// in a run whose faults say which emails they delay: elsewhere a fault may delay every
-// delivery. ok is false where a fault can have delayed it.
+// ticketTime returns the time from the acknowledged confirmation to the first claim. If the
+// run's faults say which emails they delay, it measures to the delivery instead. ok is false if
+// a fault may have delayed the email.
 func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
 	o := m.request()
-	i := slices.IndexFunc(m.Moves, func(mv Move) bool { return mv.claim })
+	i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim })
 	if o == nil || i < 0 || !m.Confirmed() {
 		return wait{}, false
 	}
-	at := m.Moves[i].At
+	at := m.Transitions[i].At
 	selective := slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil })
 	if copies := m.Copies(); selective && len(copies) > 0 {
 		at = copies[0].DotAt
 	}
-	return wait{m.Key, time.Duration(at - o.Return), at}, !e.brokenBetween(m, o.Call, at, partDatabase, partBroker, partTopic, partMailServer)
+	return wait{m.Key, time.Duration(at - o.Return), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, serverMail)
 }
 
-// brokenBetween reports a fault of a process or of these parts in [from, to] that can delay an
-// email. Records that arrive again and marketing emails are load, and no excuse.
-func (e *Evidence) brokenBetween(m *Mail, from, to int64, parts ...[]string) bool {
+// brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
+// the email. Duplicate records and marketing emails are only load.
+func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...[]string) bool {
 	const restart = int64(5 * time.Second) // a process that was killed needs time to start
 	for _, l := range e.lives {
 		if l.interrupted(from-restart, to) {
 			return true
 		}
 	}
-	for _, part := range parts {
+	for _, server := range servers {
 		// What waited meanwhile needs up to as long again to be sent.
-		if e.faultOf(part, func(f *evidence.Fault) bool {
+		if e.faultOf(server, func(f *evidence.Fault) bool {
 			return m.DelayedBy(f) && f.Start <= to && 2*f.End-f.Start+restart >= from
 		}) != nil {
 			return true
@@ -129,17 +129,17 @@ func (m *Mail) DelayedBy(f *evidence.Fault) bool {
 }
 
 func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
-	mv, c := &m.Moves[i], e.Columns.Mails
-	if !mv.claim || mv.From != stFailed {
+	tr, c := &m.Transitions[i], e.Columns.Mails
+	if !tr.claim || tr.From != stFailed {
 		return
 	}
-	due, err := parsePGTime(mv.Before[c.NextAttemptAt])
+	due, err := parsePGTime(tr.Before[c.NextAttemptAt])
 	if err != nil {
 		return
 	}
-	w := wait{m.Key, mv.CommitAt.Sub(due), mv.At}
-	if since := mv.At - w.lasted.Nanoseconds(); !e.afterOutage(since, mv.At) && !e.workerStruck(since, mv.At) {
-		n := mv.New[c.Attempts]
+	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
+	if since := tr.At - w.lasted.Nanoseconds(); !e.afterOutage(since, tr.At) && !e.workerAffected(since, tr.At) {
+		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}
 }
@@ -147,7 +147,7 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 // afterOutage reports whether the mail server refused connections in [from, to], or so shortly
 // before that the emails which had waited for it came first.
 func (e *Evidence) afterOutage(from, to int64) bool {
-	return e.faultOf(partMailServer, func(f *evidence.Fault) bool {
+	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
 		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
 	}) != nil
 }

@@ -5,7 +5,7 @@ var oneRowPerKey = rule{
 	statement: "However often its event arrives, an email has one row (AC1).",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			if len(m.Rows)+len(m.Moves) == 0 {
+			if len(m.Rows)+len(m.Transitions) == 0 {
 				return
 			}
 			r.looked(1)
@@ -19,9 +19,9 @@ var oneRowPerKey = rule{
 // rowsMade counts the rows of the email that the log saw made.
 func (m *Mail) rowsMade() int {
 	ids := map[string]bool{}
-	for i := range m.Moves {
-		if m.Moves[i].Op == "INSERT" {
-			ids[m.Moves[i].ID] = true
+	for i := range m.Transitions {
+		if m.Transitions[i].Op == "INSERT" {
+			ids[m.Transitions[i].ID] = true
 		}
 	}
 	return len(ids)

@@ -8,7 +8,7 @@ import (
 
 var outboxAtomicity = rule{
 	name:      "outbox-atomicity",
-	statement: "A booking is confirmed if and only if the same transaction left an outbox row; what failed left neither.",
+	statement: "A booking is confirmed if and only if the same transaction wrote an outbox row. A failed confirmation does neither.",
 	needs:     needsOutbox,
 	check: func(e *Evidence, r *report) {
 		checkOutboxOfOps(e, r)
@@ -17,7 +17,7 @@ var outboxAtomicity = rule{
 	},
 }
 
-// checkOutboxOfOps compares what clients were told with the rows that are left.
+// checkOutboxOfOps compares the answers to clients with the outbox rows.
 func checkOutboxOfOps(e *Evidence, r *report) {
 	e.mails(func(m *Mail) {
 		asked := m.Asked()
@@ -34,8 +34,8 @@ func checkOutboxOfOps(e *Evidence, r *report) {
 	})
 }
 
-// checkOrdersFollowed wants the orders' log, where there is a log at all: without
-// it half of this invariant is evaluated and all of it reported as kept.
+// checkOrdersFollowed makes a run invalid whose log has no changes of orders. Otherwise half of
+// this check would pass without evidence.
 func checkOrdersFollowed(e *Evidence, r *report) {
 	if e.Columns.Orders.Table == "" || !e.hasWAL() || !slices.ContainsFunc(e.Ops, func(o evidence.Op) bool {
 		return o.Name == "confirm" && o.Outcome == evidence.OpOK

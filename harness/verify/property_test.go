@@ -21,7 +21,7 @@ func drawWorld(t *rapid.T) *world {
 	w := newWorld(mode[0], mode[1])
 	named := lives(mode[0], mode[1])
 	if rapid.Bool().Draw(t, "processes struck") {
-		maps.Copy(named, struckLives(mode[0], mode[1]))
+		maps.Copy(named, affectedLives(mode[0], mode[1]))
 	}
 	names := slices.Sorted(maps.Keys(named))
 	w.mail("always").delivered()
@@ -183,7 +183,7 @@ func TestOneLieIsFound(t *testing.T) {
 }
 
 // What the recorder wrote is evaluated the same a year later.
-func TestASavedHistoryIsJudgedTheSame(t *testing.T) {
+func TestASavedHistoryIsEvaluatedTheSame(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		w := drawWorld(rt)
@@ -209,7 +209,7 @@ func TestASavedHistoryIsJudgedTheSame(t *testing.T) {
 
 // Whatever a file holds, it is evaluated or refused, never a panic; and one with an
 // unreadable line never passes.
-func TestAnyHistoryIsJudged(t *testing.T) {
+func TestAnyHistoryIsEvaluated(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var lines []any

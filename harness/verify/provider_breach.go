@@ -1,8 +1,8 @@
 package verify
 
-// The guarantee holds for servers that keep RFC 5321 section 4.2.5 and their
-// key's lifetime. Where the script broke that, the finding says so and does not
-// fail the system; the other checkers leave those copies out.
+// The guarantees need a mail server that follows RFC 5321 4.2.5 and keeps its idempotency keys.
+// providerBreach reports each breach without failing the system. The other checks ignore those
+// copies.
 var providerBreach = rule{
 	name:      "provider-breach",
 	statement: "The mail server follows its protocol. Losses and duplicates that it causes by a breach are not the system's.",
@@ -21,7 +21,7 @@ var providerBreach = rule{
 			switch {
 			case breaches == 0:
 			case stored == 0 && m.discarded():
-				r.find(Pass, m.Key, "lost by the receiver: it accepted the email and threw it away")
+				r.find(Pass, m.Key, "lost by the mail server: it accepted the email and threw it away")
 			case stored > len(m.Copies()) && stored > 1:
 				r.find(Pass, m.Key, "duplicated by the mail server: it kept an email that it had refused, or forgot a key that it had promised to keep")
 			}

@@ -31,6 +31,6 @@ func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
 	// messages alone shows what at-least-once dead-lettering holds back: it is
 	// neither ready nor unacked.
 	if q.Messages != 0 || q.Ready != 0 || q.Unacked != 0 {
-		r.breach("", "queue %s is not empty idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
+		r.breach("", "queue %s is not empty although the system is idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
 	}
 }

@@ -17,27 +17,27 @@ func checkQuiesced(e *Evidence, r *report) {
 		if !e.waiting(m) {
 			return
 		}
-		rest := e.unrest(m)
-		if !rest.stalled {
-			r.find(Undecided, m.Key, "%s", rest.why)
+		left := e.unfinished(m)
+		if !left.stalled {
+			r.find(Undecided, m.Key, "%s", left.why)
 			return
 		}
 		if lost, _ := e.lost(m); lost {
 			return // one breach, one finding: nothing-lost has it
 		}
-		r.breach(m.Key, "%s", rest.why)
+		r.breach(m.Key, "%s", left.why)
 	})
 }
 
-// unrest says what became of an email that had not finished at the bound.
-type unrest struct {
+// unfinished describes an email that was still pending at the time limit.
+type unfinished struct {
 	stalled bool // nothing moves it any more
 	why     string
 }
 
-// unrest evaluates an email that is waiting at the bound.
-func (e *Evidence) unrest(m *Mail) unrest {
-	// The bound is where evaluating begins; reading what was left takes a while.
+// unfinished says whether an email that is pending at the time limit has stalled.
+func (e *Evidence) unfinished(m *Mail) unfinished {
+	// The time limit is the start of the phase "evaluate", because reading the final state takes a while.
 	bound, _, ok := e.Phase("evaluate")
 	if !ok {
 		bound = e.Final.At
@@ -47,20 +47,19 @@ func (e *Evidence) unrest(m *Mail) unrest {
 		why = "its row is " + m.State()
 	}
 	last := e.lastSign(m)
-	switch quiet := bound - e.patience(); {
+	switch quiet := bound - e.stallAfter(); {
 	case last >= quiet:
-		return unrest{false, "still moving at the bound: " + why}
+		return unfinished{false, "still moving at the time limit: " + why}
 	case e.drainedSince(quiet):
-		return unrest{false, "still waiting at the time limit while others finish: " + why}
+		return unfinished{false, "still waiting at the time limit while others finish: " + why}
 	default:
-		return unrest{true, fmt.Sprintf("stalled for %d ms at the bound: %s", (bound-last)/1e6, why)}
+		return unfinished{true, fmt.Sprintf("stalled for %d ms at the time limit: %s", (bound-last)/1e6, why)}
 	}
 }
 
-// patience is longer than anything for which an email may rightly wait without a
-// sign of life: a lease, or the longest delay between attempts, and time to be
-// noticed.
-func (e *Evidence) patience() int64 {
+// stallAfter is how long an email may show no progress. It is well above the lease and the
+// longest retry delay.
+func (e *Evidence) stallAfter() int64 {
 	longest := e.Meta.Lease
 	for _, d := range e.Meta.RetryDelays {
 		longest = max(longest, d)
@@ -77,27 +76,27 @@ func (e *Evidence) lastSign(m *Mail) int64 {
 	for _, a := range m.Attempts {
 		last = max(last, a.To)
 	}
-	for i := range m.Moves {
-		last = max(last, m.Moves[i].At)
+	for i := range m.Transitions {
+		last = max(last, m.Transitions[i].At)
 	}
 	return last
 }
 
 // drainedSince reports that some email finished after since: a backlog is
 // being worked off.
-func (e *Evidence) drainedSince(since int64) bool { return e.lastRest >= since }
+func (e *Evidence) drainedSince(since int64) bool { return e.lastFinish >= since }
 
-// latestRest is when the last email finished. An email that loops for ever
+// latestFinish is when the last email finished. An email that loops for ever
 // does not count.
-func (e *Evidence) latestRest() int64 {
+func (e *Evidence) latestFinish() int64 {
 	var latest int64
 	for _, key := range e.Keys {
 		m := e.Mails[key]
 		if e.waiting(m) {
 			continue
 		}
-		if n := len(m.Moves); n > 0 && m.Moves[n-1].From != m.Moves[n-1].To {
-			latest = max(latest, m.Moves[n-1].At)
+		if n := len(m.Transitions); n > 0 && m.Transitions[n-1].From != m.Transitions[n-1].To {
+			latest = max(latest, m.Transitions[n-1].At)
 		}
 		for _, a := range m.Attempts {
 			if a.Stored {

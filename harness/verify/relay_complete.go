@@ -4,7 +4,7 @@ import "mailproof/harness/evidence"
 
 var relayComplete = rule{
 	name:      "relay-complete",
-	statement: "Every committed outbox row is in the topic, none is marked published without a record, and the events of one booking first appear in the order in which they were committed.",
+	statement: "Every committed outbox row is in the topic. None is marked as published without a record. The events of one booking first appear in the order in which they were committed.",
 	needs:     needsTopic,
 	check:     checkRelay,
 }

@@ -15,7 +15,7 @@ const publishTolerance = time.Second
 // repeatsExplained leaves out what the harness itself put on the topic.
 var repeatsExplained = rule{
 	name:      "repeats-explained",
-	statement: "The system publishes an event once. It does so again only if a fault of the publishing service, its database or Kafka came between the first record and its mark in the outbox.",
+	statement: "The system publishes an event once. A repeat needs a fault of the publishing service, its database or Kafka before the event was marked as published.",
 	needs:     needsTopic,
 	check: func(e *Evidence, r *report) {
 		marks, relays := e.outboxMarks(), e.relays()
@@ -37,7 +37,7 @@ var repeatsExplained = rule{
 			if mark, ok := marks[rec.EventID]; ok {
 				until = min(until, mark)
 			}
-			if !e.relayStruck(relays, before.At-sameInstant, until+sameInstant) {
+			if !e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
 				r.breach(rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
 					rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
 			}
@@ -73,11 +73,10 @@ func (e *Evidence) relays() []*life {
 	return relays
 }
 
-// relayStruck reports a fault in [from, to] that can keep the answer to a publish,
-// or its mark, from the relay: the end or stop of its process, or a fault of the
-// database or of Kafka.
-func (e *Evidence) relayStruck(relays []*life, from, to int64) bool {
+// relayAffected reports a fault in [from, to] that can keep the relay from marking an event as
+// published. It may affect the relay's process, the database or Kafka.
+func (e *Evidence) relayAffected(relays []*life, from, to int64) bool {
 	from -= publishTolerance.Nanoseconds()
 	return slices.ContainsFunc(relays, func(l *life) bool { return l.interrupted(from, to) }) ||
-		e.faultOf(partDatabase, overlaps(from, to)) != nil || e.faultOf(partTopic, overlaps(from, to)) != nil
+		e.faultOf(serverDatabase, overlaps(from, to)) != nil || e.faultOf(serverTopic, overlaps(from, to)) != nil
 }

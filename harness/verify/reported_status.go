@@ -7,15 +7,15 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Words of what a customer is told of an email, beside those of its states.
+// Reported statuses that are not states of a row.
 const (
-	tooLate = "too-late" // the cancel came after the email had been sent
+	tooLate = "too-late" // the cancellation came after the email had been sent
 	bounced = "bounced"
 )
 
 var reportedStatusIsTrue = rule{
 	name:      "reported-status-is-true",
-	statement: "What the booking service says of an email is true: sent, or too late to cancel, if the customer has it; cancelled or failed if it will not come; pending while its outcome is unknown (C-12).",
+	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12).",
 	check: func(e *Evidence, r *report) {
 		if e.Final.Reported == nil {
 			r.skip("the reported status was not recorded")
@@ -29,15 +29,15 @@ var reportedStatusIsTrue = rule{
 			}
 			r.looked(1)
 			if want := m.mayBeReported(); !slices.Contains(want, got) {
-				r.breach(m.Key, "the customer is told %q; the row says %s and the mail server has %d copies, so it should be %s",
+				r.breach(m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
 					got, m.State(), len(m.storedAll()), strings.Join(want, " or "))
 			}
 		})
 	},
 }
 
-// checkAnswers evaluates what customers were told while the system ran. Cancelled and
-// sent are final: neither may turn out to be wrong later.
+// checkAnswers evaluates the statuses that were reported during the run. Cancelled and sent are
+// final, so they must still be true at the end.
 func checkAnswers(m *Mail, r *report) {
 	for _, o := range m.Ops {
 		if o.Name != "ask" {
@@ -46,12 +46,12 @@ func checkAnswers(m *Mail, r *report) {
 		r.looked(1)
 		copies := len(m.storedAll())
 		if o.Answer == cancelled && copies > 0 || (o.Answer == sent || o.Answer == tooLate) && copies == 0 && !m.discarded() {
-			r.breach(m.Key, "the customer was told %q, and the mail server has %d copies", o.Answer, copies)
+			r.breach(m.Key, "the reported status was %q, and the mail server has %d copies", o.Answer, copies)
 		}
 	}
 }
 
-// mayBeReported is what a customer may be told of an email that is idle.
+// mayBeReported returns the statuses that may be reported for a finished email.
 func (m *Mail) mayBeReported() []string {
 	switch m.State() {
 	case sent:

@@ -8,13 +8,13 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// retrySlack absorbs that the server stamps the end of an attempt after it has
-// written the reply: on a busy machine the client may act on the reply first.
+// retrySlack is needed because the mail server records the end of an attempt after writing the
+// reply. On a busy machine the client may act first.
 const retrySlack = 50 * time.Millisecond
 
 var retryDiscipline = rule{
 	name:      "retry-discipline",
-	statement: "A refused email waits for its delay before the next attempt, is never tried after a permanent refusal, and is tried no more often than configured.",
+	statement: "After a temporary failure, an email waits for its retry delay. After a permanent failure, it gets no further attempt. No email gets more attempts than configured.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			checkGaps(e, m, r)
@@ -25,19 +25,19 @@ var retryDiscipline = rule{
 	},
 }
 
-// checkLimit counts claims where there is a log of them, else the attempts that
-// got so far that a client must count them: one that ends before its email was
-// offered may be a dead kept connection, dialled again within the same attempt.
+// checkLimit counts the claims in the log. Without a log it counts attempts that were rejected
+// or reached the dot. Any other may be a dead kept connection, which the client replaces within
+// one attempt.
 func checkLimit(e *Evidence, m *Mail, r *report) {
 	limit := e.limit(m)
 	if limit == 0 || m.wasReplayed() {
 		return
 	}
-	if len(m.Moves) > 0 {
-		for i := range m.Moves {
-			mv := &m.Moves[i]
-			if n, ok := number(mv.New, e.Columns.Mails.Attempts); ok && mv.claim && int(n) > limit {
-				r.breach(m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, mv.Order)
+	if len(m.Transitions) > 0 {
+		for i := range m.Transitions {
+			tr := &m.Transitions[i]
+			if n, ok := number(tr.New, e.Columns.Mails.Attempts); ok && tr.claim && int(n) > limit {
+				r.breach(m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, tr.Order)
 			}
 		}
 		return
@@ -53,7 +53,7 @@ func checkLimit(e *Evidence, m *Mail, r *report) {
 	}
 }
 
-// counts reports an attempt that costs its sender one.
+// counts reports whether an attempt counts towards the limit.
 func counts(a *evidence.Attempt) bool {
 	return (a.DotAt > 0 || refused(a)) && !aboutSender(a)
 }
@@ -72,7 +72,7 @@ func throttled(a *evidence.Attempt) bool {
 	return refused(a) && len(a.Reply) >= 3 && a.Reply[:3] == "429"
 }
 
-// checkGaps evaluates on the mail server's ledger.
+// checkGaps checks the time between attempts in the mail server's ledger.
 func checkGaps(e *Evidence, m *Mail, r *report) {
 	number := 0 // of the attempt, counted as the system counts it, or fewer
 	for i, a := range m.Attempts {
@@ -88,10 +88,9 @@ func checkGaps(e *Evidence, m *Mail, r *report) {
 		if replayed(m, a.From, next.From) || m.redialled(a, next) {
 			continue
 		}
-		if refusedForGood(a) && !a.Breach {
-			// The refusal may have been read by a process that could not write it
-			// down.
-			if e.struckBeforeSettled(m, a, next.From) != "" || m.byOlderHolder(a, next) {
+		if failedPermanently(a) && !a.Breach {
+			// A fault may have kept the process from recording the rejection.
+			if e.faultBeforeSettled(m, a, next.From) != "" || m.byOlderHolder(a, next) {
 				continue
 			}
 			r.breach(m.Key, "attempt %d was made after attempt %d had got a permanent error: %s", next.ID, a.ID, a.Reply)
@@ -101,28 +100,26 @@ func checkGaps(e *Evidence, m *Mail, r *report) {
 	}
 }
 
-// redialled reports that a client could not read the reply on a connection that it had kept, and
-// opened a new one for the same claim: such a connection may be dead.
+// redialled reports whether a client opened a new connection under the same claim, after a
+// malformed reply on a kept one.
 func (m *Mail) redialled(a, next *evidence.Attempt) bool {
-	return a.DotAt == 0 && strings.Contains(a.Fault, "alter-mismatch") && next.Session != a.Session && len(m.Moves) > 0 &&
-		!slices.ContainsFunc(m.Moves, func(mv Move) bool { return mv.claim && mv.At > a.From && mv.At < next.From })
+	return a.DotAt == 0 && strings.Contains(a.Fault, "alter-mismatch") && next.Session != a.Session && len(m.Transitions) > 0 &&
+		!slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return tr.claim && tr.At > a.From && tr.At < next.From })
 }
 
-// byOlderHolder reports that next was made under a claim older than that of a, and
-// got no further than the envelope: a sender that stood still since before its
-// lease was over goes on where it was, and stops before its dot, which
-// dot-within-lease demands. The row had been claimed twice before a, by another
-// client than next's at last, and was not claimed between the two.
+// byOlderHolder reports whether next was made under an older claim than a, and ended before its
+// dot. A worker does that when it is resumed after its lease. The signs are different clients,
+// two claims before a, and no claim between the two attempts.
 func (m *Mail) byOlderHolder(a, next *evidence.Attempt) bool {
 	if next.DotAt > 0 || next.Client == a.Client {
 		return false
 	}
 	before := 0
-	for i := range m.Moves {
-		mv := &m.Moves[i]
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
 		switch {
-		case !mv.claim || mv.At >= next.From:
-		case mv.At > a.From:
+		case !tr.claim || tr.At >= next.From:
+		case tr.At > a.From:
 			return false
 		default:
 			before++
@@ -134,7 +131,7 @@ func (m *Mail) byOlderHolder(a, next *evidence.Attempt) bool {
 func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *report) {
 	// An attempt that was cut short by a fault comes again when its lease is
 	// over; single-flight evaluates that.
-	if accepted(a) || e.struckBeforeSettled(m, a, next.From) != "" {
+	if accepted(a) || e.faultBeforeSettled(m, a, next.From) != "" {
 		return
 	}
 	// Without a whole reply the client may have given up any time after the
@@ -142,8 +139,8 @@ func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *re
 	over := max(a.From, a.DotAt)
 	if answered(a) {
 		over = a.To
-		// The server stamps the end after the reply has left: what the client did
-		// with the reply by then is in the log, and it had read it before that.
+		// The mail server records the end after sending the reply. If the outcome was committed
+		// earlier, the client had the reply by then.
 		if at, ok := m.settledAt(a.From, next.From); ok {
 			over = min(over, at)
 		}
@@ -157,18 +154,17 @@ func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *re
 // settledAt is when the log shows that an attempt of this stretch was settled as
 // failed, ok is false where it shows none.
 func (m *Mail) settledAt(from, to int64) (at int64, ok bool) {
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if mv.From == stSending && mv.To == stFailed && mv.At > from && mv.At < to {
-			return mv.At, true
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if tr.From == stSending && tr.To == stFailed && tr.At > from && tr.At < to {
+			return tr.At, true
 		}
 	}
 	return 0, false
 }
 
-// leastDelay is the shortest delay that may follow the number-th attempt or a
-// later one: an attempt that never reached the receiver is missing from the
-// ledger, so the true number may be higher.
+// leastDelay returns the shortest delay after attempt number or a later one. The true number
+// may be higher, because the ledger lacks attempts that never connected.
 func leastDelay(delays []time.Duration, number int) time.Duration {
 	if len(delays) == 0 {
 		return 0
@@ -176,19 +172,16 @@ func leastDelay(delays []time.Duration, number int) time.Duration {
 	return slices.Min(delays[min(number, len(delays))-1:])
 }
 
-// delaySlack is what a delay may be longer than configured: from the statement's
-// own clock to its commit is a moment, and the row's word is of the same clock.
+// delaySlack is how much longer than configured a delay may be. Both compared times are the database's.
 const delaySlack = 2 * time.Second
 
 // leastPostponed is how long an email may be postponed because of other emails to its domain,
 // even if no delay after an attempt is that long.
 const leastPostponed = 5 * time.Second
 
-// checkDelays evaluates on the log the delay that a refused email was given: that of
-// its attempt and not much more (no less: checkGap). An email that is put off for an hour is not
-// lost, and nobody would call it delivered either (AC4: 10s, 1m, 5m, in this
-// order). Only a reply about the sender may put it off for longer, or a mail
-// server that let nobody try.
+// checkDelays finds a retry that is scheduled much later than configured (AC4). checkGap finds
+// one that is too early. A longer delay is allowed after a reply about the sender, or while the
+// mail server was unavailable.
 func checkDelays(e *Evidence, m *Mail, r *report) {
 	delays, c := e.Meta.RetryDelays, e.Columns.Mails
 	if len(delays) == 0 || c.NextAttemptAt == "" || slices.ContainsFunc(m.Attempts, aboutSender) {
@@ -198,9 +191,9 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 		if claim.next != stFailed || e.notTried(claim) {
 			continue
 		}
-		mv := claim.settled
-		n, ok := number(mv.New, c.Attempts)
-		due, err := parsePGTime(mv.New[c.NextAttemptAt])
+		tr := claim.settled
+		n, ok := number(tr.New, c.Attempts)
+		due, err := parsePGTime(tr.New[c.NextAttemptAt])
 		postponed := e.postponed(m, claim) != ""
 		if !ok || n < 1 && !postponed || err != nil {
 			continue // checkDueTimes reads it again
@@ -210,8 +203,8 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 		if !postponed {
 			want = delays[min(int(n), len(delays))-1]
 		}
-		if got := due.Sub(mv.CommitAt); got > want+delaySlack {
-			r.breach(m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, mv.Order)
+		if got := due.Sub(tr.CommitAt); got > want+delaySlack {
+			r.breach(m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, tr.Order)
 		}
 	}
 }
@@ -220,15 +213,15 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 // Both times are the database's.
 func checkDueTimes(e *Evidence, m *Mail, r *report) {
 	c := e.Columns.Mails
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if !mv.claim || mv.From == stSending {
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if !tr.claim || tr.From == stSending {
 			continue
 		}
-		if early := m.SendAfter.Sub(mv.CommitAt); early > 0 {
-			r.breach(m.Key, "claimed %s before its campaign may be sent (commit %d)", early.Round(time.Millisecond), mv.Order)
+		if early := m.SendAfter.Sub(tr.CommitAt); early > 0 {
+			r.breach(m.Key, "claimed %s before its campaign may be sent (commit %d)", early.Round(time.Millisecond), tr.Order)
 		}
-		due, ok := mv.Before[c.NextAttemptAt]
+		due, ok := tr.Before[c.NextAttemptAt]
 		if !ok {
 			continue
 		}
@@ -238,8 +231,8 @@ func checkDueTimes(e *Evidence, m *Mail, r *report) {
 			r.find(HarnessError, m.Key, "column %s: %v", c.NextAttemptAt, err)
 			continue
 		}
-		if mv.CommitAt.Before(at) {
-			r.breach(m.Key, "claimed %s before it was due (commit %d)", at.Sub(mv.CommitAt).Round(time.Millisecond), mv.Order)
+		if tr.CommitAt.Before(at) {
+			r.breach(m.Key, "claimed %s before it was due (commit %d)", at.Sub(tr.CommitAt).Round(time.Millisecond), tr.Order)
 		}
 	}
 }

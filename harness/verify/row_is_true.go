@@ -6,16 +6,16 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// rowIsTrue compares what a row says of its own life with the log and the ledger.
+// rowIsTrue compares a row's attempts and time of sending with the log and the ledger.
 var rowIsTrue = rule{
 	name:      "row-is-true",
-	statement: "A row counts its attempts truly: each claim adds one, and only an attempt that the mail server never evaluated is taken back; one whose connection was refused always is. It becomes SENT after the server has read the email, and names the time at which that was.",
+	statement: "Each claim adds one to the attempts of a row. An attempt is subtracted again only if the mail server never evaluated the email, and always if the connection was refused. A row becomes SENT after the mail server has read the email, and records that time.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
+			for i := range m.Transitions {
 				checkAttemptCount(e, m, i, r)
-				checkSentTime(e, m, &m.Moves[i], r)
+				checkSentTime(e, m, &m.Transitions[i], r)
 			}
 			for _, c := range e.claims(m) {
 				checkOutageIsFree(e, m, c, r)
@@ -25,33 +25,32 @@ var rowIsTrue = rule{
 }
 
 func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
-	mv := &m.Moves[i]
-	before, ok1 := number(mv.Before, e.Columns.Mails.Attempts)
-	after, ok2 := number(mv.New, e.Columns.Mails.Attempts)
+	tr := &m.Transitions[i]
+	before, ok1 := number(tr.Before, e.Columns.Mails.Attempts)
+	after, ok2 := number(tr.New, e.Columns.Mails.Attempts)
 	if !ok1 || !ok2 {
 		return
 	}
 	r.looked(1)
 	switch diff := after - before; {
-	case mv.claim && diff != 1:
-		r.breach(m.Key, "a claim changed the number of attempts from %d to %d (commit %d)", before, after, mv.Order)
-	case mv.claim || diff == 0:
-	case diff == -1 && mv.From == stSending && i > 0:
-		began := m.Moves[i-1].At
+	case tr.claim && diff != 1:
+		r.breach(m.Key, "a claim changed the number of attempts from %d to %d (commit %d)", before, after, tr.Order)
+	case tr.claim || diff == 0:
+	case diff == -1 && tr.From == stSending && i > 0:
+		began := m.Transitions[i-1].At
 		evaluated := slices.IndexFunc(m.Attempts, func(a *evidence.Attempt) bool {
-			return a.From >= began-sameInstant && a.To <= mv.At && a.DotAt > 0 && !aboutSender(a)
+			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a)
 		})
 		if evaluated >= 0 {
-			r.breach(m.Key, "attempt %d was answered %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, mv.Order)
+			r.breach(m.Key, "attempt %d was answered %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
 		}
 	default:
-		r.breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(mv.From), mv.To, before, after, mv.Order)
+		r.breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(tr.From), tr.To, before, after, tr.Order)
 	}
 }
 
-// checkOutageIsFree finds an attempt that the row counts although its worker could not
-// connect: a mail server that is down for longer than all delays together would turn
-// every email DEAD.
+// checkOutageIsFree finds an attempt that the row counts although its worker could not connect.
+// A long outage would then make every email DEAD.
 func checkOutageIsFree(e *Evidence, m *Mail, c claim, r *report) {
 	f := e.connectionRefused(c)
 	if f == nil || c.next != stFailed && c.next != stDead {
@@ -65,8 +64,8 @@ func checkOutageIsFree(e *Evidence, m *Mail, c claim, r *report) {
 }
 
 // checkSentTime looks at the transition to SENT.
-func checkSentTime(e *Evidence, m *Mail, mv *Move, r *report) {
-	if mv.To != stSent || mv.From == stSent {
+func checkSentTime(e *Evidence, m *Mail, tr *Transition, r *report) {
+	if tr.To != stSent || tr.From == stSent {
 		return
 	}
 	r.looked(1)
@@ -76,20 +75,20 @@ func checkSentTime(e *Evidence, m *Mail, mv *Move, r *report) {
 			first = a
 		}
 	}
-	if first == nil || first.DotAt > mv.At+sameInstant {
-		r.breach(m.Key, "SENT before the mail server had read the email (commit %d)", mv.Order)
+	if first == nil || first.DotAt > tr.At+sameInstant {
+		r.breach(m.Key, "SENT before the mail server had read the email (commit %d)", tr.Order)
 		return
 	}
 	column := e.Columns.Mails.SentAt
 	if column == "" {
 		return
 	}
-	at, err := parsePGTime(mv.New[column])
+	at, err := parsePGTime(tr.New[column])
 	if err != nil {
-		r.breach(m.Key, "SENT, and column %s: %v (commit %d)", column, err, mv.Order)
+		r.breach(m.Key, "SENT, and column %s: %v (commit %d)", column, err, tr.Order)
 		return
 	}
-	if t := e.Monotonic(at); t < first.From-sameInstant || t > mv.At+sameInstant {
-		r.breach(m.Key, "SENT since %s, and it was sent between %s and %s (commit %d)", e.ms(t), e.ms(first.From), e.ms(mv.At), mv.Order)
+	if t := e.Monotonic(at); t < first.From-sameInstant || t > tr.At+sameInstant {
+		r.breach(m.Key, "SENT since %s, and it was sent between %s and %s (commit %d)", e.ms(t), e.ms(first.From), e.ms(tr.At), tr.Order)
 	}
 }

@@ -2,7 +2,7 @@ package verify
 
 var sentIsTrue = rule{
 	name:      "sent-is-true",
-	statement: "The state tells the truth: SENT means that the customer has it; CANCELLED, DEAD and EXPIRED mean that he has not.",
+	statement: "SENT means that the customer has the email. CANCELLED, DEAD and EXPIRED mean that the customer does not have it.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			if len(m.Rows) == 0 {

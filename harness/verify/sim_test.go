@@ -13,7 +13,7 @@ import (
 )
 
 // A small language for histories. A world is a run on a clock that only moves
-// when it is told to; an email in it lives by calling the steps of its life, and
+// when a test advances it; an email in it lives by calling the steps of its life, and
 // each step leaves the evidence that a real one would leave. Steps follow the
 // system's rules; what breaks them is written by editing the evidence.
 
@@ -409,7 +409,7 @@ func (w *world) rest() *world {
 	return w
 }
 
-// reported is what the customer is told at the end.
+// reported is the reported status at the end.
 func (m *mail) reported() string {
 	switch m.row["status"] {
 	case "SENT":
@@ -720,8 +720,8 @@ func lives(policy, server string) map[string]func(m *mail) {
 	return all
 }
 
-// struckLives need a fault of a process, which touches the whole run.
-func struckLives(policy, server string) map[string]func(m *mail) {
+// affectedLives need a fault of a process, which touches the whole run.
+func affectedLives(policy, server string) map[string]func(m *mail) {
 	again := []func(*evidence.Attempt){}
 	if server == "deduplicating" {
 		again = append(again, known)

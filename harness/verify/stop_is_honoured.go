@@ -6,10 +6,9 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// claimUnderWay is how long a claim may take from its look at the flag to its
-// commit, on a busy machine: one that looked before the flag was set may commit
-// after it (READ COMMITTED), and its email goes out in good faith.
-const claimUnderWay = time.Second
+// claimInProgress is how long a claim may take to commit on a busy machine. A claim that read the
+// row before a stop or an expiry may commit after it (READ COMMITTED).
+const claimInProgress = time.Second
 
 var stopIsHonoured = rule{
 	name:      "stop-is-honoured",
@@ -25,10 +24,10 @@ var stopIsHonoured = rule{
 				return
 			}
 			r.looked(1)
-			for i := range m.Moves {
-				mv := &m.Moves[i]
-				if late := time.Duration(mv.At - stopped); mv.claim && late > claimUnderWay {
-					r.missed(e, stopped, mv.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, mv.Order)
+			for i := range m.Transitions {
+				tr := &m.Transitions[i]
+				if late := time.Duration(tr.At - stopped); tr.claim && late > claimInProgress {
+					r.missed(e, stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
 				}
 			}
 		})

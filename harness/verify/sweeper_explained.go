@@ -10,7 +10,7 @@ import (
 
 var sweeperExplained = rule{
 	name:      "sweeper-explained",
-	statement: "The sweeper is only a safety net: each email that it recovers lost its message or its worker to a fault after the email's last step, or waited for a mail server that was down.",
+	statement: "The sweeper recovers an email only after a fault. Since its last step, the email lost its message or its worker, or waited for an unavailable mail server.",
 	rare:      true,
 	check: func(e *Evidence, r *report) {
 		if e.Final.Counters == nil {
@@ -19,8 +19,8 @@ var sweeperExplained = rule{
 		}
 		recovered := 0
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
-				if e.recovers(&m.Moves[i]) {
+			for i := range m.Transitions {
+				if e.recovers(&m.Transitions[i]) {
 					recovered++
 					r.looked(1)
 					e.checkRecovery(m, i, r)
@@ -32,9 +32,9 @@ var sweeperExplained = rule{
 }
 
 // recovers reports a change by which the sweeper takes care of a row.
-func (e *Evidence) recovers(mv *Move) bool {
-	before, _ := number(mv.Before, e.Columns.Mails.Recoveries)
-	after, known := number(mv.New, e.Columns.Mails.Recoveries)
+func (e *Evidence) recovers(tr *Transition) bool {
+	before, _ := number(tr.Before, e.Columns.Mails.Recoveries)
+	after, known := number(tr.New, e.Columns.Mails.Recoveries)
 	return known && after > before
 }
 
@@ -45,28 +45,28 @@ const pausedAfterOutage = int64(20 * time.Second)
 // checkRecovery looks for a fault between the email's last step and its recovery.
 func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
 	since := int64(0)
-	for _, mv := range m.Moves[:i] {
-		if !e.recovers(&mv) { // an earlier recovery may have lost its message too
-			since = mv.At
+	for _, tr := range m.Transitions[:i] {
+		if !e.recovers(&tr) { // an earlier recovery may have lost its message too
+			since = tr.At
 		}
 	}
-	mv := &m.Moves[i]
-	if e.messageLost(m, since-sameInstant, mv.At) == "" && !e.afterOutage(max(since, mv.At-pausedAfterOutage), mv.At) {
-		r.missed(e, since, mv.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
-			e.ms(mv.At), time.Duration(mv.At-since).Round(time.Millisecond), mv.From)
+	tr := &m.Transitions[i]
+	if e.messageLost(m, since-sameInstant, tr.At) == "" && !e.afterOutage(max(since, tr.At-pausedAfterOutage), tr.At) {
+		r.missed(e, since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
+			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
 	}
 }
 
-// messageLost names a fault in [from, to] that can take an email's message or its
-// worker away: of a process that sends, the database or the broker.
+// messageLost names a fault in [from, to] that can lose an email's message or worker. It may
+// affect a sending process, the database or the broker.
 func (e *Evidence) messageLost(m *Mail, from, to int64) string {
 	for _, name := range e.senders {
 		if e.lives[name].interrupted(from, to) {
 			return name
 		}
 	}
-	for _, part := range [][]string{partDatabase, partBroker} {
-		if f := e.faultOf(part, overlaps(from, to)); f != nil {
+	for _, server := range [][]string{serverDatabase, serverBroker} {
+		if f := e.faultOf(server, overlaps(from, to)); f != nil {
 			return f.Name
 		}
 	}
@@ -76,8 +76,8 @@ func (e *Evidence) messageLost(m *Mail, from, to int64) string {
 	return ""
 }
 
-// checkRecoveryCounters holds the system's own count against the log: what it counts
-// beyond the rows that show it needs at least one fault of a part that can cause it.
+// checkRecoveryCounters compares the system's count of recoveries with the log. A higher count
+// needs a fault that can lose messages.
 func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
 	total, names := 0.0, []string{}
 	for _, name := range slices.Sorted(maps.Keys(e.Final.Counters)) {

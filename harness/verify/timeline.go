@@ -9,27 +9,26 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// storyLine is one piece of evidence on the run's time base.
-type storyLine struct {
+// timelineEntry is one piece of evidence on the run's time base.
+type timelineEntry struct {
 	at   int64
 	text string
 	of   string // the process that it is about
 }
 
-// Timeline tells the life of one email, a line per piece of evidence, in order of
-// time. Times are milliseconds since the email's first operation, or since the
-// start of the run when it has none.
+// Timeline returns one line per piece of evidence about an email, in order of time. Times are
+// milliseconds since its first operation, or since the start of the run.
 func (e *Evidence) Timeline(key string) []string {
 	m := e.Mails[key]
 	if m == nil {
 		return nil
 	}
-	var lines []storyLine
+	var lines []timelineEntry
 	lines = append(lines, e.opLines(m)...)
-	lines = append(lines, e.moveLines(m)...)
+	lines = append(lines, e.transitionLines(m)...)
 	lines = append(lines, e.attemptLines(m)...)
 	lines = append(lines, e.faultLines(m, lines)...)
-	slices.SortStableFunc(lines, func(a, b storyLine) int {
+	slices.SortStableFunc(lines, func(a, b timelineEntry) int {
 		switch {
 		case a.at < b.at:
 			return -1
@@ -55,9 +54,9 @@ func (e *Evidence) Timeline(key string) []string {
 
 // shorten cuts what happened to one process while nothing happened to the email:
 // an email that waits for its lease may see thirty restarts.
-func shorten(lines []storyLine) []storyLine {
+func shorten(lines []timelineEntry) []timelineEntry {
 	const keep = 3 // killed, started, ready
-	var out []storyLine
+	var out []timelineEntry
 	for i := 0; i < len(lines); {
 		end := i + 1
 		for lines[i].of != "" && end < len(lines) && lines[end].of == lines[i].of {
@@ -76,56 +75,56 @@ func shorten(lines []storyLine) []storyLine {
 	return out
 }
 
-func (e *Evidence) opLines(m *Mail) []storyLine {
-	var lines []storyLine
+func (e *Evidence) opLines(m *Mail) []timelineEntry {
+	var lines []timelineEntry
 	for _, o := range m.Ops {
 		text := fmt.Sprintf("client      %s of booking %s: %s after %.1f ms", o.Name, o.Booking, o.Outcome, float64(o.Return-o.Call)/1e6)
 		if o.Err != "" {
 			text += " (" + o.Err + ")"
 		}
-		lines = append(lines, storyLine{at: o.Call, text: text})
+		lines = append(lines, timelineEntry{at: o.Call, text: text})
 	}
 	return lines
 }
 
-func (e *Evidence) moveLines(m *Mail) []storyLine {
+func (e *Evidence) transitionLines(m *Mail) []timelineEntry {
 	c := e.Columns.Mails
-	var lines []storyLine
-	for i := range m.Moves {
-		mv := &m.Moves[i]
+	var lines []timelineEntry
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
 		var text string
 		switch {
-		case mv.Op == "DELETE":
-			text = "row         deleted, it was " + mv.From
-		case mv.From == "":
-			text = "row         created as " + mv.To
-		case mv.From == mv.To && !mv.claim:
-			text = "row         " + mv.To + " still: " + changedColumns(mv)
+		case tr.Op == "DELETE":
+			text = "row         deleted, it was " + tr.From
+		case tr.From == "":
+			text = "row         created as " + tr.To
+		case tr.From == tr.To && !tr.claim:
+			text = "row         " + tr.To + " still: " + changedColumns(tr)
 		default:
-			text = fmt.Sprintf("row         %s → %s", mv.From, mv.To)
+			text = fmt.Sprintf("row         %s → %s", tr.From, tr.To)
 		}
 		for _, col := range []string{c.Attempts, c.Token} {
-			if v := mv.New[col]; v != "" && v != mv.Before[col] && mv.From != "" {
+			if v := tr.New[col]; v != "" && v != tr.Before[col] && tr.From != "" {
 				text += fmt.Sprintf(", %s %s", col, v)
 			}
 		}
-		if due, err := parsePGTime(mv.New[c.NextAttemptAt]); err == nil && mv.To == stFailed {
-			text += fmt.Sprintf(", next attempt due %.1f ms later", float64(due.Sub(mv.CommitAt))/1e6)
+		if due, err := parsePGTime(tr.New[c.NextAttemptAt]); err == nil && tr.To == stFailed {
+			text += fmt.Sprintf(", next attempt due %.1f ms later", float64(due.Sub(tr.CommitAt))/1e6)
 		}
-		lines = append(lines, storyLine{at: mv.At, text: fmt.Sprintf("%s (commit %d)", text, mv.Order)})
+		lines = append(lines, timelineEntry{at: tr.At, text: fmt.Sprintf("%s (commit %d)", text, tr.Order)})
 	}
 	return lines
 }
 
-func changedColumns(mv *Move) string {
+func changedColumns(tr *Transition) string {
 	var changed []string
-	for col, v := range mv.New {
-		if mv.Before[col] != v {
+	for col, v := range tr.New {
+		if tr.Before[col] != v {
 			changed = append(changed, col)
 		}
 	}
-	for col := range mv.Before {
-		if _, ok := mv.New[col]; !ok {
+	for col := range tr.Before {
+		if _, ok := tr.New[col]; !ok {
 			changed = append(changed, col)
 		}
 	}
@@ -136,18 +135,18 @@ func changedColumns(mv *Move) string {
 	return strings.Join(changed, ", ") + " changed"
 }
 
-func (e *Evidence) attemptLines(m *Mail) []storyLine {
-	var lines []storyLine
+func (e *Evidence) attemptLines(m *Mail) []timelineEntry {
+	var lines []timelineEntry
 	for _, a := range m.Attempts {
 		text := fmt.Sprintf("server      attempt %d from %s for %s, session %d", a.ID, a.Client, a.Recipient, a.Session)
 		if a.Fault != "" {
 			text += ", fault " + a.Fault
 		}
-		lines = append(lines, storyLine{at: a.From, text: text})
+		lines = append(lines, timelineEntry{at: a.From, text: text})
 		if a.DotAt > 0 {
-			lines = append(lines, storyLine{at: a.DotAt, text: fmt.Sprintf("server      attempt %d: dot read, %s", a.ID, kept(a))})
+			lines = append(lines, timelineEntry{at: a.DotAt, text: fmt.Sprintf("server      attempt %d: dot read, %s", a.ID, kept(a))})
 		}
-		lines = append(lines, storyLine{at: a.To, text: fmt.Sprintf("server      attempt %d over at %s: %s", a.ID, a.Stage, outcomeOf(a))})
+		lines = append(lines, timelineEntry{at: a.To, text: fmt.Sprintf("server      attempt %d over at %s: %s", a.ID, a.Stage, outcomeOf(a))})
 	}
 	return lines
 }
@@ -182,7 +181,7 @@ func outcomeOf(a *evidence.Attempt) string {
 
 // faultLines are the faults and process events that lie within the email's life
 // and may have touched it.
-func (e *Evidence) faultLines(m *Mail, life []storyLine) []storyLine {
+func (e *Evidence) faultLines(m *Mail, life []timelineEntry) []timelineEntry {
 	if len(life) == 0 {
 		return nil
 	}
@@ -190,16 +189,16 @@ func (e *Evidence) faultLines(m *Mail, life []storyLine) []storyLine {
 	for _, l := range life {
 		from, to = min(from, l.at), max(to, l.at)
 	}
-	var lines []storyLine
+	var lines []timelineEntry
 	for i := range e.Faults {
 		f := &e.Faults[i]
-		struck := slices.Contains(f.Keys, m.Key)
-		if f.Outcome != evidence.Installed || !struck && (len(f.Keys) > 0 || f.Start > to || f.End < from) {
+		affected := slices.Contains(f.Keys, m.Key)
+		if f.Outcome != evidence.Installed || !affected && (len(f.Keys) > 0 || f.Start > to || f.End < from) {
 			continue
 		}
 		lines = append(lines,
-			storyLine{at: f.Start, text: fmt.Sprintf("fault       %s on %s begins", f.Name, f.Target)},
-			storyLine{at: f.End, text: fmt.Sprintf("fault       %s removed: %s", f.Name, f.Witness)})
+			timelineEntry{at: f.Start, text: fmt.Sprintf("fault       %s on %s begins", f.Name, f.Target)},
+			timelineEntry{at: f.End, text: fmt.Sprintf("fault       %s removed: %s", f.Name, f.Witness)})
 	}
 	mine := map[string]bool{}
 	for _, a := range m.Attempts {
@@ -213,7 +212,7 @@ func (e *Evidence) faultLines(m *Mail, life []storyLine) []storyLine {
 			continue
 		}
 		text := fmt.Sprintf("process     %s (pid %d) %s %s", p.Name, p.PID, p.Event, p.Detail)
-		lines = append(lines, storyLine{at: p.At, text: strings.TrimRight(text, " "), of: p.Name})
+		lines = append(lines, timelineEntry{at: p.At, text: strings.TrimRight(text, " "), of: p.Name})
 	}
 	return lines
 }
@@ -233,8 +232,8 @@ func (e *Evidence) endLines(m *Mail) []string {
 	for _, o := range m.Outbox {
 		lines = append(lines, fmt.Sprintf("outbox      event %s, published %t, dead %t", o.EventID, o.Published, o.Dead))
 	}
-	if m.Letters > 0 {
-		lines = append(lines, fmt.Sprintf("dead letter %d in the queue", m.Letters))
+	if m.DeadLetters > 0 {
+		lines = append(lines, fmt.Sprintf("dead letter %d in the queue", m.DeadLetters))
 	}
 	alerts := map[string]int{}
 	for _, a := range m.Alerts {

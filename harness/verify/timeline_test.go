@@ -128,7 +128,7 @@ func TestMissingEvidenceIsSkipped(t *testing.T) {
 	require.Equal(t, verify.Pass, w.evaluate().Verdict, "unless the target cannot show it")
 }
 
-func TestOnlyNamedInvariantsJudge(t *testing.T) {
+func TestOnlyNamedInvariantsEvaluate(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-most-once", "plain")
 	w.mail("b0").delivered()
@@ -144,7 +144,7 @@ func TestOnlyNamedInvariantsJudge(t *testing.T) {
 	require.Equal(t, []string{"well-formed-history", "assurance", "no-unrequested-email", "provider-breach"}, names)
 }
 
-func TestABrokenSystemIsToldInBounds(t *testing.T) {
+func TestABrokenSystemIsReportedInBounds(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-most-once", "plain")
 	for i := range 3 * verify.MaxFindings {

@@ -6,7 +6,7 @@ import "slices"
 // stands for no row. Transitions out of a final state are terminal-is-final's.
 var legal = map[string][]string{
 	"": {stPending, stCancelled, stExpired},
-	// W → DEAD without an attempt: a channel that has no sender.
+	// A waiting email becomes DEAD without an attempt if its channel has no sender.
 	stPending: {stSending, stSent, stUnknown, stCancelled, stExpired, stDead},
 	stFailed:  {stSending, stSent, stUnknown, stCancelled, stExpired, stDead},
 	stSending: {stSent, stFailed, stUnknown, stDead, stCancelled},
@@ -15,18 +15,18 @@ var legal = map[string][]string{
 
 var legalTransitions = rule{
 	name:      "legal-transitions",
-	statement: "Every committed transition of a row stands in the state table.",
+	statement: "Every committed transition of a row is in the state table.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
-				mv := &m.Moves[i]
-				if mv.From == mv.To || mv.Op == "DELETE" {
+			for i := range m.Transitions {
+				tr := &m.Transitions[i]
+				if tr.From == tr.To || tr.Op == "DELETE" {
 					continue
 				}
 				r.looked(1)
-				if next, ok := legal[mv.From]; ok && !slices.Contains(next, mv.To) {
-					r.breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(mv.From), mv.To, mv.Order)
+				if next, ok := legal[tr.From]; ok && !slices.Contains(next, tr.To) {
+					r.breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				}
 			}
 		})
@@ -35,37 +35,37 @@ var legalTransitions = rule{
 
 var terminalIsFinal = rule{
 	name:      "terminal-is-final",
-	statement: "SENT, CANCELLED and EXPIRED are never left; DEAD only by a replay, which must not undo a cancellation, or by a cancellation; no unfinished row is deleted.",
+	statement: "SENT, CANCELLED and EXPIRED are final. A row leaves DEAD only by a cancellation or a replay. A replay never undoes a cancellation. No unfinished row is deleted.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			for i := range m.Moves {
-				checkFinal(e, m, &m.Moves[i], r)
+			for i := range m.Transitions {
+				checkFinal(e, m, &m.Transitions[i], r)
 			}
 		})
 	},
 }
 
-func checkFinal(e *Evidence, m *Mail, mv *Move, r *report) {
+func checkFinal(e *Evidence, m *Mail, tr *Transition, r *report) {
 	r.looked(1)
-	if mv.Op == "DELETE" {
-		switch mv.From {
+	if tr.Op == "DELETE" {
+		switch tr.From {
 		case stPending, stFailed, stSending, stUnknown:
-			r.breach(m.Key, "the row was deleted while it was %s (commit %d)", mv.From, mv.Order)
+			r.breach(m.Key, "the row was deleted while it was %s (commit %d)", tr.From, tr.Order)
 		}
 		return
 	}
-	if mv.From == mv.To {
+	if tr.From == tr.To {
 		return
 	}
-	switch mv.From {
+	switch tr.From {
 	case stSent, stCancelled, stExpired:
-		r.breach(m.Key, "%s is final, and the row went on to %s (commit %d)", mv.From, mv.To, mv.Order)
+		r.breach(m.Key, "%s is final, and the row went on to %s (commit %d)", tr.From, tr.To, tr.Order)
 	case stDead:
-		if mv.To == stPending && isTrue(mv.Before[e.Columns.Mails.CancelAsked]) {
-			r.breach(m.Key, "a replay of an email whose cancel was asked for (commit %d)", mv.Order)
-		} else if mv.To != stPending && mv.To != stCancelled {
-			r.breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", mv.To, mv.Order)
+		if tr.To == stPending && isTrue(tr.Before[e.Columns.Mails.CancelAsked]) {
+			r.breach(m.Key, "a replay of an email whose cancellation was asked for (commit %d)", tr.Order)
+		} else if tr.To != stPending && tr.To != stCancelled {
+			r.breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", tr.To, tr.Order)
 		}
 	}
 }

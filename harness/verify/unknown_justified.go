@@ -20,24 +20,23 @@ var unknownJustified = rule{
 				r.breach(m.Key, "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt")
 				return
 			}
-			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.refusedForGood() {
+			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() {
 				r.breach(m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
 			}
 		})
 	},
 }
 
-// refusedForGood: no policy sends again then, and an earlier attempt that is open
-// keeps the email from being called dead.
-func (m *Mail) refusedForGood() bool { return slices.ContainsFunc(m.Attempts, refusedForGood) }
+// failedPermanently reports a permanent failure, after which no policy sends again. The email is
+// then UNKNOWN, not DEAD, if an earlier attempt is unresolved.
+func (m *Mail) failedPermanently() bool { return slices.ContainsFunc(m.Attempts, failedPermanently) }
 
-// outcomeUnknown looks for an attempt whose outcome nobody could know: one in the
-// ledger, or a claim whose owner a fault took away before the server answered. The
-// worker that comes after a dead one cannot tell how far it got.
+// outcomeUnknown looks for an unresolved attempt in the ledger, or for a claim that lost its
+// owner to a fault. The next worker cannot know how far that owner got.
 func (e *Evidence) outcomeUnknown(m *Mail) bool {
 	for _, a := range m.Attempts {
 		// A server that disconnects inside an email may do it when the sender has written all of it.
-		if e.unsettled(m, a, e.End) != "" || (a.Stage == "body" && !answered(a) && madeToFail(a)) {
+		if e.unresolved(m, a, e.End) != "" || (a.Stage == "body" && !answered(a) && madeToFail(a)) {
 			return true
 		}
 	}
@@ -48,7 +47,7 @@ func (e *Evidence) outcomeUnknown(m *Mail) bool {
 			return true
 		}
 	}
-	return len(m.Moves) == 0 && len(m.Attempts) < m.Rows[0].Attempts && e.workerStruck(e.Start, e.End)
+	return len(m.Transitions) == 0 && len(m.Attempts) < m.Rows[0].Attempts && e.workerAffected(e.Start, e.End)
 }
 
 // ownerLost reports when the process that owned a claim was killed or paused, or cut
@@ -57,11 +56,11 @@ func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
 	leaseOver := c.At + e.Meta.Lease.Nanoseconds()
 	end := min(c.end, leaseOver) + sameInstant
 	for _, name := range e.owners(c) {
-		if at, ok := e.lives[name].struckAt(c.At-sameInstant, end); ok {
+		if at, ok := e.lives[name].interruptedAt(c.At-sameInstant, end); ok {
 			return true, at
 		}
 	}
-	if f := e.faultOf(partDatabase, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
+	if f := e.faultOf(serverDatabase, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
 		return true, f.Start
 	}
 	return false, 0
@@ -76,26 +75,25 @@ func (e *Evidence) outlivedOwner(c claim) bool {
 	})
 }
 
-// limit is how many attempts the email may have: the configured number, or what
-// a replay or the reconciler raised it to. The row's own word does not count
-// before that.
+// limit returns the configured number of attempts, or the higher one that a replay or the
+// reconciler set. Otherwise it does not trust the row's limit.
 func (e *Evidence) limit(m *Mail) int {
 	limit := e.Meta.MaxAttempts
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if !revives(mv) {
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if !revives(tr) {
 			continue
 		}
-		if n, ok := number(mv.New, e.Columns.Mails.Limit); ok {
+		if n, ok := number(tr.New, e.Columns.Mails.Limit); ok {
 			limit = max(limit, int(n))
 		}
 	}
 	return limit
 }
 
-// revives reports a replay, or an absence that was proven.
-func revives(mv *Move) bool {
-	return mv.To == stPending && (mv.From == stDead || mv.From == stUnknown)
+// revives reports a replay, or that the reconciler proved that the email was not sent.
+func revives(tr *Transition) bool {
+	return tr.To == stPending && (tr.From == stDead || tr.From == stUnknown)
 }
 
 func (e *Evidence) usedUp(m *Mail) bool {
@@ -103,9 +101,9 @@ func (e *Evidence) usedUp(m *Mail) bool {
 }
 
 func replayed(m *Mail, from, to int64) bool {
-	for i := range m.Moves {
-		mv := &m.Moves[i]
-		if revives(mv) && mv.At >= from && mv.At <= to {
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if revives(tr) && tr.At >= from && tr.At <= to {
 			return true
 		}
 	}

@@ -16,12 +16,12 @@ const (
 	Pass         Verdict = "pass"
 	SkippedRun   Verdict = "skipped"       // with a reason
 	Invalid      Verdict = "invalid"       // no traffic, no witness, a minimum missed
-	Undecided    Verdict = "undecided"     // still moving at the bound
+	Undecided    Verdict = "undecided"     // still moving at the time limit
 	HarnessError Verdict = "harness-error" // the harness itself failed
 	Fail         Verdict = "fail"
 )
 
-// rank orders the verdicts; ExitCode is what the binary exits with.
+// lattice gives each verdict its rank and its exit code.
 var lattice = map[Verdict]struct{ rank, exit int }{
 	Pass: {0, 0}, SkippedRun: {1, 0}, Invalid: {2, 3}, Undecided: {3, 2}, HarnessError: {4, 4}, Fail: {5, 1},
 }

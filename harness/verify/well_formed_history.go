@@ -13,7 +13,7 @@ import (
 // Its findings are the harness's fault, and nothing else is evaluated then.
 var wellFormedHistory = rule{
 	name:      "well-formed-history",
-	statement: "The evidence is whole and does not contradict itself: every line can be read, nothing was refused, no client had two operations open, no page of the ledger or of the log is missing, the log of changes ends where the rows stand.",
+	statement: "The evidence is complete and consistent. Every record is well-formed, and no client had two operations open. No attempt or change is missing. The last change of each row matches its final state.",
 	check:     checkWellFormed,
 }
 
@@ -35,7 +35,7 @@ func checkWellFormed(e *Evidence, r *report) {
 		return
 	}
 	if jump := e.ClockJump(); jump.Abs() > clockTolerance {
-		harness("", "the machine's wall clock jumped by %s during the run: no commit can be told to lie before or after anything", jump.Round(time.Millisecond))
+		harness("", "the machine's wall clock jumped by %s during the run: commits cannot be ordered against other events", jump.Round(time.Millisecond))
 	}
 	checkParams(e.Meta.Params, harness)
 	checkClients(e, harness)
@@ -43,8 +43,7 @@ func checkWellFormed(e *Evidence, r *report) {
 	checkLogEnds(e, harness)
 }
 
-// clockTolerance absorbs that the two clocks are read one after the other, with
-// whatever a busy machine does in between, and what NTP does.
+// clockTolerance covers NTP, and the time between the readings of the two clocks on a busy machine.
 const clockTolerance = 2 * time.Second
 
 type harnessFinding func(key, format string, args ...any)
@@ -80,10 +79,8 @@ func checkClients(e *Evidence, harness harnessFinding) {
 	}
 }
 
-// checkWhole counts. The ledger numbers its rows and the collector its changes
-// from 1 and without a gap, and both tell at the end how many there were: a page
-// that is missing in the middle or at the end is a hole in what everything else
-// is evaluated by. A copy that only the missing page shows would be no double.
+// checkWhole finds missing records, which could hide a duplicate. Attempts and changes are
+// numbered from 1 without gaps, and each collector reports its total.
 func checkWhole(e *Evidence, harness harnessFinding) {
 	ids := make([]int64, len(e.Attempts))
 	for i := range e.Attempts {
@@ -110,7 +107,7 @@ func checkWhole(e *Evidence, harness harnessFinding) {
 			continue // a newer harness counted it
 		}
 		if n := e.Final.Counted[what]; n != have {
-			harness("", "%d %s were taken down, and the history holds %d", n, what, have)
+			harness("", "%d %s were collected, and the history holds %d", n, what, have)
 		}
 	}
 }
@@ -127,29 +124,27 @@ func firstHole(numbers []int64) int64 {
 	return 0
 }
 
-// checkLogEnds compares the last status in the log with the row that was read
-// at the end: a difference means that the log is not whole, and what it does
-// not show was not evaluated.
+// checkLogEnds compares the last status in the log with the final row. A difference means that
+// the log is incomplete.
 func checkLogEnds(e *Evidence, harness harnessFinding) {
 	if !e.hasWAL() {
 		return
 	}
 	e.mails(func(m *Mail) {
-		if len(m.Rows) == 0 && len(m.Moves) > 0 && m.Moves[len(m.Moves)-1].Op != "DELETE" {
-			// A delivered email needs its row for no other invariant: a reading of
-			// the table that missed it would go unseen.
-			harness(m.Key, "the log leaves a row at %q, and none was read at the end", m.Moves[len(m.Moves)-1].To)
+		if len(m.Rows) == 0 && len(m.Transitions) > 0 && m.Transitions[len(m.Transitions)-1].Op != "DELETE" {
+			// No other check would notice that the row of a delivered email was not read.
+			harness(m.Key, "the log leaves a row at %q, and none was read at the end", m.Transitions[len(m.Transitions)-1].To)
 			return
 		}
 		if len(m.Rows) != 1 || m.rowsMade() > 1 || e.waiting(m) {
 			return // one-row-per-key and quiesced evaluate those
 		}
-		i := slices.IndexFunc(m.Moves, func(mv Move) bool { return mv.Op != "DELETE" })
+		i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.Op != "DELETE" })
 		if i < 0 {
 			harness(m.Key, "the row stands at %s and the log holds no change of it", m.State())
 			return
 		}
-		last := m.Moves[len(m.Moves)-1]
+		last := m.Transitions[len(m.Transitions)-1]
 		if !strings.EqualFold(last.To, m.State()) {
 			harness(m.Key, "the row stands at %s, the log ends at %q", m.State(), last.To)
 		}

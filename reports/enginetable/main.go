@@ -81,7 +81,7 @@ func run(folders []string) error {
 func cell(runs []reports.Application, faults []string) string {
 	const unknown = "not tested"
 	var lost, late, twice, again span
-	judged := false
+	evaluated := false
 	for _, r := range runs {
 		var worst reports.ApplicationFault
 		for _, f := range r.Faults {
@@ -91,14 +91,14 @@ func cell(runs []reports.Application, faults []string) string {
 			if f.Verdict == verify.Invalid || f.Verdict == verify.HarnessError {
 				return unknown
 			}
-			judged = true
+			evaluated = true
 			worst.Lost, worst.Late = max(worst.Lost, f.Lost), max(worst.Late, f.Late)
 			worst.Avoidable, worst.Again = max(worst.Avoidable, f.Avoidable), max(worst.Again, f.Again)
 		}
 		lost, late = append(lost, worst.Lost), append(late, worst.Late)
 		twice, again = append(twice, worst.Avoidable), append(again, worst.Again)
 	}
-	if !judged {
+	if !evaluated {
 		return unknown
 	}
 	words := slices.DeleteFunc([]string{lost.text("lost"), late.text("late"), twice.text("twice"), again.text("twice, hours later")}, func(s string) bool { return s == "" })

@@ -28,7 +28,6 @@ import (
 	"mailproof/reports"
 )
 
-// Config of a test.
 type Config struct {
 	File application.File
 	// Dir receives the logs, a folder for each run.
@@ -36,7 +35,7 @@ type Config struct {
 	Seed uint64
 	// Only these faults; all if empty.
 	Only []string
-	// Begin is told of each run before it starts, Progress where it is, and Done how it ended.
+	// Begin is called before each run, Progress during it, and Done with its result.
 	Begin    func(name, text string)
 	Progress func(text string)
 	Done     func(reports.ApplicationFault)
@@ -58,8 +57,8 @@ type tester struct {
 	transport string        // of the ledger's rows: smtp, resend
 	workload  time.Duration // the longest
 	scheduled int           // what pending still counts at the end, such as jobs for the next day
-	// middle is the recipient in the middle of a run, "" for any. What breaks while his email is
-	// sent may also concern the emails before it.
+	// middle is the recipient in the middle of a run, "" for any. A fault at that email may also
+	// affect the emails before it.
 	middle string
 }
 
@@ -88,7 +87,7 @@ func Run(ctx context.Context, c Config) (result reports.Application, err error) 
 	result.Expected, result.Verdict = len(t.expected), verify.Pass
 	for _, f := range chosen {
 		c.Begin(f.Name, f.Text)
-		judged, err := t.try(ctx, f)
+		evaluated, err := t.try(ctx, f)
 		if ctx.Err() != nil {
 			result.Verdict = verify.Worse(result.Verdict, verify.Undecided)
 			return result, context.Cause(ctx)
@@ -97,9 +96,9 @@ func Run(ctx context.Context, c Config) (result reports.Application, err error) 
 			result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
 			return result, fmt.Errorf("fault %s: %w", f.Name, err)
 		}
-		result.Faults = append(result.Faults, judged)
-		result.Verdict = verify.Worse(result.Verdict, judged.Verdict)
-		c.Done(judged)
+		result.Faults = append(result.Faults, evaluated)
+		result.Verdict = verify.Worse(result.Verdict, evaluated.Verdict)
+		c.Done(evaluated)
 	}
 	return result, nil
 }
@@ -209,7 +208,7 @@ Check that env gives the application the address of its mail server. The logs ar
 	return sent, nil
 }
 
-// run is one run of the application, over.
+// run is one finished run of the application.
 type run struct {
 	tester   *tester
 	expected map[email]bool

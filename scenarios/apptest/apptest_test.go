@@ -339,7 +339,7 @@ func TestVerdictFollowsFromWhatCustomersReceived(t *testing.T) {
 		tester := &tester{}
 		r := &run{tester: tester, expected: map[email]bool{ann: true, bob: true}, rows: c.rows, events: c.events, pending: c.pending, witness: "seen"}
 		result := reports.ApplicationFault{Verdict: verify.Pass, Expected: len(r.expected)}
-		r.judge(&result)
+		r.evaluate(&result)
 		tester.decide(&result, r)
 		require.Equal(t, []int{c.lost, c.late, c.again}, []int{result.Lost, result.Late, result.Again}, name)
 		require.Equal(t, c.verdict, result.Verdict, name)

@@ -47,7 +47,7 @@ type Fault struct {
 
 func always(b script.Builder) func(int) script.Builder { return func(int) script.Builder { return b } }
 
-// third strikes the first attempt of a third of the emails.
+// third applies a rule to the first attempt of a third of the emails.
 func third(b script.Builder) func(int) script.Builder {
 	return func(n int) script.Builder {
 		if n < someOf {
@@ -118,7 +118,7 @@ func Faults() []Fault {
 			avoidable: "Both workers sent the same email. A worker must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED.",
 		}, {
 			Name: "paused", Text: fmt.Sprintf("the process that sends is paused for %s, as on an overloaded machine", pause),
-			smtp: stored, resend: resendStored, act: whileHeld(standStill), lost: keepAndRetry,
+			smtp: stored, resend: resendStored, act: whileHeld(pauseProcess), lost: keepAndRetry,
 			avoidable: "The reply was there when the process continued, but it sent the email again. Read the reply before you look at the time limit.",
 		}, {
 			// The email is not complete: whoever gives up now loses it.
@@ -261,7 +261,7 @@ func loseWorker(ctx context.Context, p *application.Process, _ int, _ func()) er
 	return p.Halt(ctx)
 }
 
-func standStill(ctx context.Context, p *application.Process, _ int, release func()) error {
+func pauseProcess(ctx context.Context, p *application.Process, _ int, release func()) error {
 	if err := p.Pause(ctx); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 // Coverage counts the emails that were in a state when a fault began: fault → state → emails.
 type Coverage map[string]map[string]int
 
-// justNow is how long an email counts as being in a state that nothing moves it out of.
+// justNow is how long a final state counts after an email has entered it.
 const justNow = int64(time.Second)
 
 // reaction is how long a fault takes to begin once an email has entered a state.
@@ -93,8 +93,8 @@ func fields(monolith bool) (all []field) {
 	return all
 }
 
-// wanted returns the fields to draw from: those of faults that were never injected, else the empty
-// ones, else all, and those that were visited seldom many times.
+// wanted returns the fields to draw from: those of faults that were never injected, or else the
+// unvisited ones. Otherwise it returns all, and repeats those with few visits.
 func (c Coverage) wanted(fields []field) (all []field) {
 	for _, visited := range []func(field) bool{
 		// Faults that stop a server come late, because their schedules take the whole machine.
@@ -171,7 +171,6 @@ func LoadCoverage(path string) (Coverage, error) {
 	return c, nil
 }
 
-// writeJSON replaces a file.
 func writeJSON(path string, v any) error {
 	body, err := json.MarshalIndent(v, "", " ")
 	if err == nil {

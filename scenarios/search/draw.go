@@ -58,7 +58,7 @@ func (p *Plan) Next() scenarios.Schedule {
 
 // draw also returns the fields that the schedule is to visit.
 func (p *Plan) draw(t *rapid.T) (s scenarios.Schedule, met []field) {
-	// rapid prefers small numbers and what stands first. Times, fields and floods are to be even.
+	// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
 	r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
 	s = scenarios.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
 	variants := []string{"at-least-once", "at-most-once", "idempotent"}

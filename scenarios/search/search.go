@@ -25,8 +25,8 @@ type Search struct {
 	Seed uint64 // of the first schedule; the others count on from it
 	// Monolith runs the schedules on monolithd.
 	Monolith bool
-	// SideBySide is how many schedules run at a time.
-	SideBySide int
+	// Parallel is how many schedules run at a time.
+	Parallel int
 	// Coverage is what earlier searches have visited. The search adds to it, and writes it to
 	// CoverageFile after each schedule.
 	Coverage     Coverage
@@ -97,7 +97,7 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	}
 	end := time.Now().Add(length)
 	running, ctx := errgroup.WithContext(ctx)
-	running.SetLimit(max(s.SideBySide, 1))
+	running.SetLimit(max(s.Parallel, 1))
 	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, Planned: s.Coverage.clone()}
 	for n := 1; time.Now().Before(end) && ctx.Err() == nil; n++ {
 		schedule := plan.Next()
@@ -124,8 +124,8 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 // not beside other schedules too.
 func alone(s scenarios.Schedule) bool { return s.Marketing == fullFlood || s.Exclusive() }
 
-// one runs one schedule unless end has passed, and notes what came of it. If that could not be decided,
-// it must run again: without an end it runs alone, and what is undecided then is a failure.
+// one runs a schedule unless end has passed, and records the result. The caller repeats an
+// undecided schedule with a zero end. Then it runs alone, and undecided counts as a failure.
 func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, end time.Time) (decided bool, err error) {
 	again := end.IsZero()
 	if again || alone(schedule) {
@@ -191,8 +191,8 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 // assurance is the check that a run can prove something.
 const assurance = "assurance"
 
-// broken reports a fault that has failed although it cannot miss: a process did not end as it should, or
-// marketing was not accepted.
+// broken reports a missing witness of a fault that always has one: a process did not end
+// properly, or marketing was not accepted.
 func broken(r *reports.Scenario) bool {
 	return slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool {
 		return f.Witness == "" && (f.Name == "flood" || strings.Contains(f.Name, "-service-"))
@@ -206,8 +206,8 @@ func idle(r *reports.Scenario) bool {
 		!slices.ContainsFunc(r.Findings, func(f verify.Finding) bool { return f.Invariant != assurance })
 }
 
-// failure puts the finding first by which a run fails: one of this check, "" for any. With strict, a
-// system that does not come to rest has failed too, and so has one with a broken fault.
+// failure reports whether the run fails this check ("" for any), and moves that finding to the
+// front. With strict, a system that does not become idle fails too, and so does a broken fault.
 func failure(r *reports.Scenario, check string, strict bool) bool {
 	at := slices.IndexFunc(r.Findings, func(f verify.Finding) bool {
 		return (check == "" || f.Invariant == check) &&

@@ -152,7 +152,7 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 	t.Parallel()
 	var victim string
 	s := Search{
-		Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Seed: 1, SideBySide: 3, Coverage: Coverage{},
+		Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Seed: 1, Parallel: 3, Coverage: Coverage{},
 		execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
 			killed := slices.ContainsFunc(schedule.Faults, func(f scenarios.Scheduled) bool { return f.Name == "mail-service-killed" })
 			if killed && victim == "" {
@@ -164,11 +164,11 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 			return reports.Scenario{Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "ticket:" + victim}}}, nil
 		},
 	}
-	s.SideBySide = 1 // execute has one victim
+	s.Parallel = 1 // execute has one victim
 	found, err := s.Run(t.Context(), time.Minute)
 	require.NoError(t, err)
 	require.NotNil(t, found)
-	s.SideBySide = 3
+	s.Parallel = 3
 	found, err = s.Shrink(t.Context(), found, time.Minute, func(string) {})
 	require.NoError(t, err)
 	require.Len(t, found.Schedule.Customers, 1)

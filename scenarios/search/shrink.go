@@ -25,7 +25,7 @@ const (
 
 // Shrink makes a schedule smaller for as long as the same check fails. A quarter of limit is left to run the
 // smallest one several times, and count how often that fails.
-func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, tell func(string)) (*Found, error) {
+func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say func(string)) (*Found, error) {
 	end, n := time.Now().Add(limit), 0
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, tell
 				continue
 			}
 			f, all, smaller = again, candidates(again), true
-			tell("still fails with " + f.Schedule.String())
+			say("still fails with " + f.Schedule.String())
 		}
 	}
 	runs := repeats
@@ -64,7 +64,7 @@ func (s *Search) atOnce(schedule scenarios.Schedule) int {
 	if alone(schedule) {
 		return 1
 	}
-	return max(s.SideBySide, 1)
+	return max(s.Parallel, 1)
 }
 
 // vote runs a schedule up to n times, and stops once the check of f has failed, or has not, in enough
@@ -159,8 +159,8 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 // soonest is when a customer comes after faults that begin at once.
 const soonest = scenarios.Duration(200 * time.Millisecond)
 
-// aimedAt returns the schedule with one customer, and without chance: each fault begins at once and
-// affects every email, and the process that it affects is the only one that sends.
+// aimedAt returns the schedule with one customer and one sender. Each fault begins immediately
+// and affects every email.
 func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
 	b.At = soonest
 	s.Customers, s.Faults, s.OneSender = []scenarios.Booking{b}, slices.Clone(s.Faults), true

@@ -176,8 +176,7 @@ func isNameByte(b byte) bool {
 	return b >= 'a' && b <= 'z' || b >= '0' && b <= '9' || b == '_'
 }
 
-// quoted reads up to the closing quote, which stands doubled inside. The
-// opening one has been read.
+// quoted reads from after the opening quote to the closing one. Two quotes inside mean one.
 func (s *scanner) quoted(quote byte) (string, error) {
 	begin, doubled := s.at, false
 	for s.at < len(s.text) {
@@ -256,8 +255,7 @@ func (s *scanner) expect(prefix string) error {
 	return nil
 }
 
-// summary stands in for a value that is too large to keep: two that are equal
-// stay equal, two that differ differ.
+// summary replaces a large value by its length and hash, so that values can still be compared.
 func summary(value string) string {
 	data := []byte(value)
 	if digits, ok := strings.CutPrefix(value, `\x`); ok {

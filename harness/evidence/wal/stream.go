@@ -15,15 +15,12 @@ import (
 // (PostgreSQL documentation, "Streaming Replication Protocol").
 
 const (
-	// feedbackEvery is how often the position is confirmed. The server ends a
-	// session that it has not heard of for wal_sender_timeout (60 s).
+	// feedbackEvery is how often the position is confirmed. The server ends a session that is
+	// silent for wal_sender_timeout (60 s).
 	feedbackEvery = time.Second
-	// silence is when a server that sends nothing, no keepalive either, is given
-	// up: it was stopped, or the connection is dead without a word. The server
-	// asks for a sign of life after half of wal_sender_timeout, and answers the
-	// feedback's own request at once.
-	silence = 20 * time.Second
-	// dialLimit bounds one attempt to connect.
+	// silence is how long the server may send nothing before the collector reconnects. A working
+	// server answers each feedback immediately.
+	silence   = 20 * time.Second
 	dialLimit = 10 * time.Second
 )
 
@@ -39,19 +36,19 @@ func (c *Collector) stream(ctx context.Context) error {
 		return err
 	}
 	defer closeSoon(conn.Close)
-	heard, told := time.Now(), time.Now()
+	lastReceived, lastFeedback := time.Now(), time.Now()
 	for {
-		if time.Since(told) >= feedbackEvery {
+		if time.Since(lastFeedback) >= feedbackEvery {
 			if err := c.feedback(conn); err != nil {
 				return err
 			}
-			told = time.Now()
+			lastFeedback = time.Now()
 		}
-		data, err := receive(ctx, conn, told.Add(feedbackEvery))
+		data, err := receive(ctx, conn, lastFeedback.Add(feedbackEvery))
 		switch {
 		case err == nil:
-			heard = time.Now()
-		case ctx.Err() == nil && pgconn.Timeout(err) && time.Since(heard) < silence:
+			lastReceived = time.Now()
+		case ctx.Err() == nil && pgconn.Timeout(err) && time.Since(lastReceived) < silence:
 			continue
 		default:
 			return fmt.Errorf("stream: %w", err)
@@ -144,8 +141,7 @@ func (c *Collector) message(data []byte) (end bool, err error) {
 	case len(data) >= dataHeader && data[0] == kindData:
 		return c.line(lsn(binary.BigEndian.Uint64(data[1:])), string(data[dataHeader:]))
 	case len(data) >= keepaliveSize && data[0] == kindKeepalive:
-		// All commits up to here have been sent, and so been read: the slot may
-		// let go of what other databases wrote.
+		// All commits up to here were read, so the slot may release the log of other databases.
 		c.seen = max(c.seen, lsn(binary.BigEndian.Uint64(data[1:])))
 		return false, nil
 	default:
@@ -156,8 +152,8 @@ func (c *Collector) message(data []byte) (end bool, err error) {
 // postgresEpoch is where the protocol's microseconds start.
 var postgresEpoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// feedback confirms what the sink has, and asks for an answer, so that a server
-// that is silent can be told from one that is gone.
+// feedback confirms what the sink has. It asks for an answer, to distinguish an idle server
+// from an unavailable one.
 func (c *Collector) feedback(conn *pgconn.PgConn) error {
 	msg := []byte{'r'}
 	for range 3 { // written, flushed, applied

@@ -17,7 +17,6 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Config of a collector.
 type Config struct {
 	// Database as the changes name it.
 	Database string
@@ -30,10 +29,9 @@ type Config struct {
 	// Drop names columns whose values are replaced by their length and hash:
 	// whole emails, for example.
 	Drop []string
-	// Identity is the column by whose value the rows of a followed table are told
-	// apart, "id" for one. Where it is given and a table has it, each row is
-	// written down whole once, and of later changes what they changed
-	// ([evidence.Change.Delta]). "" writes every row whole.
+	// Identity is the column that identifies a row, such as "id". With it, later changes of a row
+	// hold only the changed columns ([evidence.Change.Delta]). With "", every change holds the
+	// whole row.
 	Identity string
 	// Sink is given each change, from one goroutine at a time. Its error ends
 	// the collector.
@@ -43,7 +41,6 @@ type Config struct {
 // retryEvery is the wait before Postgres is asked again after an error.
 const retryEvery = 200 * time.Millisecond
 
-// Stats of a collector.
 type Stats struct {
 	Transactions int64 // with changes in the followed tables
 	Changes      int64
@@ -60,13 +57,13 @@ type Collector struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the reader has ended
 
-	// Of the reader; others look at failed after done.
+	// Only the reader uses these fields. Others may read failed after done is closed.
 	tx     transaction
 	order  int64
 	last   lsn                  // of the last commit that the sink has
 	seen   lsn                  // everything up to here has been read
 	whole  map[rowName]struct{} // rows that the sink has been given whole
-	failed error                // for good: the evidence is not whole
+	failed error                // permanent: the evidence is incomplete
 
 	mu    sync.Mutex
 	stats Stats
@@ -144,8 +141,7 @@ func (c *Collector) wrap(err error) error {
 	return fmt.Errorf("wal of %s: %w", c.cfg.Database, err)
 }
 
-// run streams until the end mark has been read, ctx ends, or the evidence is
-// known to be broken. Every other error is Postgres' absence, and passes.
+// run streams until the end mark, the end of ctx, or a final error. After any other error it reconnects.
 func (c *Collector) run(ctx context.Context) {
 	defer close(c.done)
 	for {
@@ -168,8 +164,8 @@ func (c *Collector) run(ctx context.Context) {
 
 var errSink = errors.New("sink")
 
-// final tells the errors that mean that changes are missing: the slot is gone
-// or was invalidated, a line that cannot be read, a sink that takes no more.
+// final reports whether err means that changes are missing: the slot is gone or invalidated, a
+// line is malformed, or the sink failed.
 func final(err error) bool {
 	if errors.Is(err, errSyntax) || errors.Is(err, errSink) {
 		return true
@@ -178,7 +174,6 @@ func final(err error) bool {
 	return errors.As(err, &pgErr) && (pgErr.Code == "42704" || pgErr.Code == "55000")
 }
 
-// transaction is one that is being read.
 type transaction struct {
 	xid     uint64
 	changes []evidence.Change
@@ -211,8 +206,8 @@ func (c *Collector) line(at lsn, line string) (end bool, err error) {
 	return false, nil
 }
 
-// follows reports a line of a followed table, before it is read as a whole: the
-// others may hold whole emails.
+// follows reports whether a line is about a followed table. It does not parse the line, because
+// other tables may hold whole emails.
 func (c *Collector) follows(line string) bool {
 	rest, ok := strings.CutPrefix(line, "table ")
 	if !ok {
@@ -228,8 +223,7 @@ func (c *Collector) follows(line string) bool {
 
 func (c *Collector) drops(column string) bool { return slices.Contains(c.cfg.Drop, column) }
 
-// commit hands a transaction to the sink, unless it did so before a crash took
-// the slot back.
+// commit passes a transaction to the sink, unless it is a repeat after a crash.
 func (c *Collector) commit(at lsn, line string) error {
 	when, err := parseCommit(line)
 	if err != nil {
@@ -256,7 +250,7 @@ func (c *Collector) commit(at lsn, line string) error {
 
 type rowName struct{ table, id string }
 
-// shorten leaves out of a change what the sink has been told before.
+// shorten removes the unchanged columns of a row that the sink already has.
 func (c *Collector) shorten(change *evidence.Change) {
 	if c.cfg.Identity == "" {
 		return
@@ -293,10 +287,8 @@ func (c *Collector) count(f func(*Stats)) {
 	f(&c.stats)
 }
 
-// Database is the name under which its changes are recorded.
 func (c *Collector) Database() string { return c.cfg.Database }
 
-// Stats of the collector so far.
 func (c *Collector) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// maxMessage of the protocol that is taken for one, in bytes: more is not
-	// this protocol.
+	// maxMessage is the size limit of a message, in bytes. A larger size means a protocol error.
 	maxMessage = 64 << 20
 	buffer     = 32 << 10
 	// maxRemembered statements of one transaction.
@@ -186,8 +185,8 @@ func (s *postgresSession) push(e *execution) {
 	s.waiting = append(s.waiting, e)
 }
 
-// fromServer passes answers on. Those of a series with an answer to lose are
-// held until the series is over: then they are lost, or passed on after all.
+// fromServer forwards the server's answers. If a series has an answer to lose, it buffers the
+// series until ready decides.
 func (s *postgresSession) fromServer() {
 	in := bufio.NewReaderSize(s.server, buffer)
 	var held []byte
@@ -266,10 +265,8 @@ func (s *postgresSession) fail() {
 	s.failed = true
 }
 
-// ready ends a series and reports whether its answers are lost: an execution
-// whose answer shall be was completed, nothing in the series failed, and the
-// session is outside of a transaction, so that it is committed. A transaction
-// that failed ends in ROLLBACK.
+// ready ends a series and reports whether to drop its answers. They are dropped only if the
+// chosen statement was committed: it completed, nothing failed, and no transaction is open.
 func (s *postgresSession) ready(status byte) (lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

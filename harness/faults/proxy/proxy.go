@@ -29,7 +29,6 @@ import (
 	"time"
 )
 
-// dialTimeout of the server behind the proxy.
 const dialTimeout = 5 * time.Second
 
 // Protocol passes the messages of one connection until a side closes it: [Postgres],
@@ -68,8 +67,7 @@ func Start(protocol Protocol, servers ...string) (*Proxy, error) {
 	return p, nil
 }
 
-// Addr returns the host and port at which clients reach server through the proxy, false
-// if it does not stand before that server.
+// Addr returns the proxy's host and port for server, or false for an unknown server.
 func (p *Proxy) Addr(server string) (string, bool) {
 	l, ok := p.listeners[server]
 	if !ok {
@@ -104,9 +102,9 @@ func (p *Proxy) accept(l net.Listener, server string) {
 
 func (p *Proxy) serve(client net.Conn, addr string) {
 	p.mu.Lock()
-	turnedAway := p.refusing || p.closed
+	rejected := p.refusing || p.closed
 	p.mu.Unlock()
-	if turnedAway {
+	if rejected {
 		reset(client)
 		return
 	}
@@ -130,7 +128,7 @@ func (p *Proxy) serve(client net.Conn, addr string) {
 	p.mu.Unlock()
 }
 
-// Refuse turns new connections away, or takes them again. Open ones go on.
+// Refuse switches the rejection of new connections on or off. Open connections continue.
 func (p *Proxy) Refuse(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,8 +147,8 @@ func (p *Proxy) Reset() int {
 	return len(all)
 }
 
-// Stall lets nothing through in either direction until it is called again with
-// false. Connections stay open: nobody learns of anything.
+// Stall blocks both directions until it is called with false. Connections stay open, so neither
+// side sees an error.
 func (p *Proxy) Stall(on bool) { p.stall(on, false) }
 
 // StallAnswers is Stall for what the server says. What clients say still arrives.
@@ -179,7 +177,7 @@ func (p *Proxy) Stalled() int {
 	return p.stalled
 }
 
-// gate is closed when a message may pass.
+// gate returns a channel that is closed when a message may pass.
 func (p *Proxy) gate(answer bool) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -208,12 +206,12 @@ type Order struct {
 	// Tag that the answer must have, "UPDATE 1"; "" is any. An answer with
 	// another one is passed on.
 	Tag string
-	// Count of answers to lose, and Every: each that many-th execution only. 0
-	// means 1.
+	// Count is the number of answers to lose. Every n means that only each n-th matching execution
+	// loses one. For both, 0 means 1.
 	Count, Every int
 }
 
-// Loss is an order that was given.
+// Loss is an active [Order].
 type Loss struct {
 	order Order
 	done  chan struct{}
@@ -272,8 +270,8 @@ func (o Order) matches(statement string, before []string) bool {
 		(o.After == "" || slices.ContainsFunc(before, func(b string) bool { return holds(b, o.After) }))
 }
 
-// counts reports whether an answer with this tag is one to lose: the end of a
-// transaction that failed is ROLLBACK, and a statement without an answer has none.
+// counts reports whether an answer with this tag may be lost. ROLLBACK and an empty tag mean
+// that nothing was committed.
 func (o Order) counts(tag string) bool {
 	return tag != "" && tag != "ROLLBACK" && (o.Tag == "" || o.Tag == tag)
 }

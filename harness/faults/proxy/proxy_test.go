@@ -261,7 +261,7 @@ func TestNoTLS(t *testing.T) {
 	require.NoError(t, connect(t, u.String()).Ping(t.Context()))
 }
 
-func TestServerAway(t *testing.T) {
+func TestServerUnavailable(t *testing.T) {
 	const nobody = "127.0.0.1:1"
 	p, err := proxy.Start(proxy.Postgres, nobody)
 	require.NoError(t, err)

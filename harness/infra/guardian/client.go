@@ -88,8 +88,8 @@ func start(logPath string) (*Guardian, error) {
 	return g, nil
 }
 
-// essentials is the environment that a guardian needs: where temporary files
-// go, and what the race detector and the coverage of a test binary look for.
+// essentials returns the environment that a guardian needs: for temporary files, the race
+// detector and test coverage.
 func essentials() []string {
 	var env []string
 	for _, name := range []string{"PATH", "HOME", "GOCOVERDIR", "GORACE"} {

@@ -50,8 +50,7 @@ const (
 	// bound is after how long the guardian gives up on processes that do not
 	// die of SIGKILL (in the kernel's uninterruptible sleep).
 	bound = 10 * time.Second
-	// poll is the pause between two looks at /proc; the kernel offers no event
-	// for "this process of somebody else is gone" that covers grandchildren.
+	// poll is the pause between two readings of /proc. The kernel has no event for the end of a grandchild.
 	poll = 5 * time.Millisecond
 )
 

@@ -77,8 +77,8 @@ func (t table) has(id Identity) bool {
 	return ok && s.Starttime == id.Start && !dead(s)
 }
 
-// family is the roots and every process, dead ones too, that descends from a
-// member, or shares the session of a member that leads one.
+// family returns the roots, their descendants, and all processes in a session that one of these
+// leads. Dead processes count too.
 func (t table) family(roots ...Identity) map[Identity]bool {
 	members := map[Identity]bool{}
 	for _, r := range roots {
@@ -98,8 +98,8 @@ func (t table) family(roots ...Identity) map[Identity]bool {
 	return members
 }
 
-// isMember reports whether pid is a member, and older than a process that
-// started at born: a younger one is another process that got the same pid.
+// isMember reports whether pid is a member that started no later than born. A younger process
+// has only reused the pid.
 func (t table) isMember(members map[Identity]bool, pid int, born uint64) bool {
 	s, ok := t[pid]
 	return ok && members[identityOf(s)] && s.Starttime <= born

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lost is the status of a process whose end nobody saw, since the guardian
-// ended before it: wait(2) never reports it of a process that has ended.
+// lost is the status of a process whose guardian ended first. wait(2) never reports this value
+// for a process that has ended.
 const lost syscall.WaitStatus = 0x7f
 
 // Process is a process that the guardian started.
@@ -77,8 +77,8 @@ func (p *Process) Signal(ctx context.Context, sig syscall.Signal) error {
 
 func (p *Process) order(ctx context.Context, o Order) error {
 	o.Process = p.id
-	// Given up half-way, a pause could take effect after the resume that follows it.
-	// The guardian itself gives up after a while.
+	// The call cannot be cancelled, because a pause could then take effect after its resume. The
+	// guardian has its own time limit.
 	if err := p.guardian.call(context.WithoutCancel(ctx), "Signal", o, new(struct{})); err != nil {
 		return fmt.Errorf("send %s to process %d: %w", unix.SignalName(o.Signal), p.id.PID, err)
 	}
@@ -88,8 +88,7 @@ func (p *Process) order(ctx context.Context, o Order) error {
 // Pause stops the process and its descendants with SIGSTOP, and returns when no
 // thread of them runs.
 func (p *Process) Pause(ctx context.Context) error {
-	// Before the signal: whoever looks for a server that answers must not be sent
-	// to one that is about to stop.
+	// Set this before the signal, so that no caller chooses a server that is about to pause.
 	p.paused.Store(true)
 	return p.order(ctx, Order{Signal: syscall.SIGSTOP, Tree: true})
 }
@@ -152,7 +151,7 @@ func (p *Process) AwaitStopped(ctx context.Context) error {
 			return fmt.Errorf("process %d has not stopped itself: %w", p.id.PID, ctx.Err())
 		case <-p.done:
 			return fmt.Errorf("process %d has not stopped itself: %w", p.id.PID, os.ErrProcessDone)
-		case <-time.After(time.Millisecond): // nothing else tells who does not trace the process
+		case <-time.After(time.Millisecond): // there is no event for this without tracing the process
 		}
 	}
 	return nil

@@ -100,7 +100,7 @@ func (s *server) obey() {
 	}
 }
 
-// do has f done by the main thread, unless the run is over.
+// do runs f on the main thread, unless the run is over.
 func (s *server) do(f func() error) error {
 	done := make(chan error, 1)
 	select {
@@ -182,7 +182,6 @@ func fork(c Command) (*child, error) {
 	return &child{Identity: identityOf(s), stop: c.StopSignal, done: make(chan struct{})}, nil
 }
 
-// standardFiles opens standard input, output and error.
 func standardFiles(c Command) ([]*os.File, error) {
 	in, err := os.Open(os.DevNull)
 	if err != nil {
@@ -216,8 +215,8 @@ func appendTo(path string) (*os.File, error) {
 func (s *server) reap() {
 	for {
 		var info unix.Siginfo
-		// WNOWAIT only looks: the pid stays taken until the lock is held, so no
-		// signal of [server.Signal] can hit a process that got it anew.
+		// WNOWAIT does not reap. The pid cannot be reused before the lock is held, so [server.Signal]
+		// never reaches a wrong process.
 		err := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOWAIT, nil)
 		switch {
 		case errors.Is(err, unix.EINTR):

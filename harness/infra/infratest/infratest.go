@@ -1,7 +1,6 @@
-// Package infratest is the one suite that every provider of package infra must
-// pass. It starts a whole stack once and takes it through what runs rely on:
-// addresses that work, virtual hosts that do not see each other, servers that
-// keep what they confirmed across SIGKILL, and a stop that leaves nothing.
+// Package infratest is the conformance suite for every provider of package infra. It starts one
+// stack and checks its addresses, separate virtual hosts, durability after SIGKILL, and a clean
+// stop.
 //
 // It imports no provider.
 package infratest
@@ -66,7 +65,7 @@ func (s *suite) servers(t *testing.T) {
 				step{"virtual hosts are apart", s.vhosts},
 				step{"keeps a confirmed message when the leader gets SIGKILL", s.leaderKilled},
 				step{"goes on when the leader is paused", s.leaderPaused},
-				step{"its leader moves when it is told to", s.leaderMoved},
+				step{"its leader moves on request", s.leaderMoved},
 				step{"cancels consumers and keeps the queue", s.consumersCancelled},
 				step{"closes the channel of a consumer that does not ack", s.consumersTimedOut},
 				step{"blocks publishers while a node has an alarm", s.alarmed},

@@ -12,7 +12,6 @@ import (
 	"mailproof/harness/infra"
 )
 
-// another is a node that is not n.
 func (s *suite) another(n infra.Node) infra.Node {
 	for _, other := range s.stack.RabbitMQ().Nodes() {
 		if other.Name() != n.Name() {
@@ -58,7 +57,7 @@ func (s *suite) consumersCancelled(t *testing.T) {
 	case tag := <-cancelled:
 		require.Equal(t, "watched", tag)
 	case <-ctx.Done():
-		require.Fail(t, "the consumer was not told")
+		require.Fail(t, "the consumer was not notified")
 	}
 	require.NoError(t, ch.Close())
 	require.NoError(t, publish(t.Context(), s.otherURL(leader), "to a queue that is still there"))
@@ -127,13 +126,13 @@ func (s *suite) alarmed(t *testing.T) {
 	require.Contains(t, bodies, "under the alarm")
 }
 
-func requireBlocking(ctx context.Context, t *testing.T, told <-chan amqp.Blocking, active bool) {
+func requireBlocking(ctx context.Context, t *testing.T, notices <-chan amqp.Blocking, active bool) {
 	t.Helper()
 	select {
-	case b := <-told:
+	case b := <-notices:
 		require.Equal(t, active, b.Active)
 	case <-ctx.Done():
-		require.Fail(t, "the publisher was not told", "blocked: %t", active)
+		require.Fail(t, "the publisher was not notified", "blocked: %t", active)
 	}
 }
 

@@ -36,7 +36,7 @@ func (s *suite) requireState(t *testing.T, n infra.Node, letters string) {
 	require.Contains(t, letters, state, n.Name())
 }
 
-// requireGone accepts a zombie: who reaps it is not the provider's to choose.
+// requireGone accepts a zombie, because the provider may not be the one that reaps it.
 func (s *suite) requireGone(t *testing.T, pid int) {
 	t.Helper()
 	if !s.pids {
@@ -76,8 +76,6 @@ func eventually(t *testing.T, what string, ask func(context.Context) error) {
 		}
 	}
 }
-
-// Postgres.
 
 func (s *suite) query(ctx context.Context, database, sql string, args ...any) (text string, err error) {
 	conn, err := pgx.Connect(ctx, s.stack.Postgres().URL(database))
@@ -153,9 +151,6 @@ func (s *suite) postgresPaused(t *testing.T) {
 	require.NoError(t, <-answered, "the session goes on")
 }
 
-// RabbitMQ.
-
-// queueName is the queue that the steps share.
 const queueName = "q.conform"
 
 func (s *suite) rabbitmq(t *testing.T) {
@@ -330,7 +325,6 @@ func (s *suite) nextLeader(t *testing.T, former infra.Node) infra.Node {
 	return next
 }
 
-// otherURL is that of a node which is not n.
 func (s *suite) otherURL(n infra.Node) string {
 	for i, other := range s.stack.RabbitMQ().Nodes() {
 		if other.Name() != n.Name() {
@@ -387,9 +381,8 @@ func (s *suite) requireList(t *testing.T) {
 func (s *suite) leaderPaused(t *testing.T) {
 	leader := s.leader(t)
 	other := s.otherURL(leader)
-	// A channel that has published already is told of the next leader. A new one
-	// would ask the paused node, which the cluster's tables name as the leader
-	// until the net tick time of 60 s is over.
+	// A channel that has published learns of the next leader. A new channel would ask the paused
+	// node until the net tick time of 60 s is over.
 	p, err := openPublisher(other)
 	require.NoError(t, err)
 	defer p.close()
@@ -409,8 +402,6 @@ func (s *suite) leaderPaused(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, bodies, "confirmed meanwhile")
 }
-
-// Kafka.
 
 const topic = "conform"
 

@@ -1,6 +1,5 @@
-// Package kafka is an Apache Kafka broker in KRaft mode, its own controller, that
-// somebody else has started, as a process or in a container: how it must be
-// configured, and what is asked of it.
+// Package kafka configures and queries a single Kafka broker in KRaft mode. A provider starts
+// the broker, as a process or in a container.
 //
 // It must import neither system/ nor harness/targets/.
 package kafka
@@ -49,7 +48,6 @@ func (b *Broker) Version() string { return b.version }
 // Brokers are the seeds of a client.
 func (b *Broker) Brokers() []string { return []string{b.Address} }
 
-// CreateTopic makes a topic.
 func (b *Broker) CreateTopic(ctx context.Context, name string, partitions int) error {
 	return CreateTopic(ctx, b.Brokers(), name, partitions)
 }
@@ -86,22 +84,21 @@ func Properties(l Listeners, data string) []string {
 		"auto.create.topics.enable=false",
 		// A killed consumer holds its partitions for a session; tests wait that long.
 		"group.min.session.timeout.ms=1000",
-		// A broker that comes back after SIGKILL is refused until the controller has
-		// given up its former self. Longer than a stall of a busy machine.
+		// After SIGKILL the controller rejects the broker until its old session has expired. The
+		// session must still outlast a stall of a busy machine.
 		"broker.session.timeout.ms=4000",
 		"broker.heartbeat.interval.ms=500",
 		"group.initial.rebalance.delay.ms=0",
 	}
 }
 
-// Java is the arguments of java that run a main class of Kafka's, from the jars
-// of a directory; home gets what Kafka itself writes beside its data.
+// Java returns the arguments of java that run a main class of Kafka from the jars in lib. Kafka
+// writes its logs to home.
 func Java(lib, logging, home, main string, args ...string) []string {
 	all := append(JVM(), "-Dlog4j2.configurationFile="+logging, "-Dkafka.logs.dir="+home, "-cp", lib+"/*", main)
 	return append(all, args...)
 }
 
-// The main classes.
 const (
 	StorageTool = "kafka.tools.StorageTool"
 	Main        = "kafka.Kafka"

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// EndOffsets returns the end of each partition.
 func EndOffsets(ctx context.Context, brokers []string, topic string) (map[int32]int64, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
 	if err != nil {

@@ -12,30 +12,29 @@ import (
 
 // Chooser chooses free TCP ports on loopback, each once.
 //
-// They lie below the range out of which the kernel takes source ports. A server
-// that is killed must find its port free when it comes back; inside that range
-// a client that dials the dead server may be given that very port, and even
-// connect to itself.
+// They lie below the kernel's range of source ports, so a killed server finds its port free
+// when it restarts. Inside that range, a client of the dead server could get that port, and
+// even connect to itself.
 type Chooser struct {
 	chosen []int
 }
 
 const (
-	lowestPort = 10000
-	portTries  = 200
+	lowestPort   = 10000
+	portAttempts = 200
 )
 
 // Next is a port that nobody listens on.
 func (p *Chooser) Next() (int, error) {
 	low := lowestSourcePort()
-	for range portTries {
+	for range portAttempts {
 		port := lowestPort + rand.IntN(low-lowestPort)
 		if isFree(port) && !slices.Contains(p.chosen, port) {
 			p.chosen = append(p.chosen, port)
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("no free port on loopback between %d and %d after %d attempts", lowestPort, low, portTries)
+	return 0, fmt.Errorf("no free port on loopback between %d and %d after %d attempts", lowestPort, low, portAttempts)
 }
 
 // Taken reports whether somebody else holds one of the chosen ports; to be

@@ -1,5 +1,5 @@
-// Package postgres is a Postgres server that somebody else has started, as a
-// process or in a container: how it must be configured, and what is asked of it.
+// Package postgres configures and queries a Postgres server. A provider starts the server, as a
+// process or in a container.
 //
 // It must import neither system/ nor harness/targets/.
 package postgres
@@ -76,7 +76,6 @@ func (s *Server) URL(database string) string {
 	return u.String()
 }
 
-// CreateDatabase makes an empty database.
 func (s *Server) CreateDatabase(ctx context.Context, name string) (err error) {
 	conn, err := pgx.Connect(ctx, s.URL("postgres"))
 	if err != nil {

@@ -76,7 +76,6 @@ func (n *node) launch(ctx context.Context) error {
 	return nil
 }
 
-// Kill ends the server's processes with SIGKILL.
 func (n *node) Kill(ctx context.Context) error {
 	if !n.Running() {
 		return nil
@@ -84,12 +83,10 @@ func (n *node) Kill(ctx context.Context) error {
 	return n.act(ctx, "kill", (*guardian.Process).Kill)
 }
 
-// Pause stops the server's processes with SIGSTOP.
 func (n *node) Pause(ctx context.Context) error {
 	return n.act(ctx, "pause", (*guardian.Process).Pause)
 }
 
-// Resume lets them run again.
 func (n *node) Resume(ctx context.Context) error {
 	return n.act(ctx, "resume", (*guardian.Process).Resume)
 }

@@ -1,16 +1,15 @@
-// Package processes runs Postgres, RabbitMQ and Kafka as plain processes of this
-// machine: Postgres from its server binaries, a RabbitMQ cluster of three nodes from its
-// scripts, Kafka in KRaft mode from a directory of jars. It needs no container
-// engine and no rights; as root it starts each server as a user that the server
+// Package processes runs Postgres, a RabbitMQ cluster and Kafka as plain processes. It needs no
+// container engine and no privileges. As root, it starts each server as a user that the server
 // accepts.
 //
-// It guarantees that every server listens on loopback alone, with passwords made
-// up for the run, on ports and in directories that nobody else uses; that no
-// service, cluster or configuration of the machine is touched; and, through
-// package guardian, that nothing it started outlives the caller.
+// Guarantees:
 //
-// It must not import system or target. A binary that uses it calls
-// guardian.MaybeRun first thing.
+//   - Every server listens only on loopback, with new passwords, and has its own ports and directories.
+//   - No service, cluster or configuration of the machine is changed.
+//   - No process outlives the caller: see package guardian.
+//
+// It must import neither system/ nor harness/targets/. A binary that uses it must call
+// guardian.MaybeRun first.
 package processes
 
 import (
@@ -36,12 +35,10 @@ const (
 	startTimeout = 3 * time.Minute
 	// stopTimeout bounds the clean-up after a failed start.
 	stopTimeout = 20 * time.Second
-	// startTries is how often a server is started again on other ports when one of
-	// its ports was taken between being chosen and being used.
-	startTries = 3
+	// startAttempts limits the starts of a server: see withFreshPorts.
+	startAttempts = 3
 )
 
-// Provider starts processes.
 type Provider struct {
 	paths setup.Paths
 }
@@ -51,7 +48,6 @@ var _ infra.Provider = (*Provider)(nil)
 // New makes a provider of the servers at paths, as [setup.Locate] finds them.
 func New(paths setup.Paths) *Provider { return &Provider{paths: paths} }
 
-// Name is "processes".
 func (*Provider) Name() string { return "processes" }
 
 // Start starts the servers of spec in parallel.
@@ -142,14 +138,12 @@ func (e *environment) dir(name string) (string, error) {
 	return dir, os.MkdirAll(dir, 0o700)
 }
 
-// log is the path of a node's log.
 func (e *environment) log(node string) string { return filepath.Join(e.logs, node+".log") }
 
-// withFreshPorts starts a server, and again on other ports when one of those it
-// was given turned out to be taken: no reservation can bridge the moment between
-// choosing a port and a server's bind.
+// withFreshPorts starts a server, and retries on other ports if one was taken. A port cannot be
+// reserved until the server binds it.
 func withFreshPorts[T any](ctx context.Context, e *environment, name string, start func(context.Context, *environment, *ports.Chooser) (T, error)) (T, error) {
-	for try := 1; ; try++ {
+	for attempt := 1; ; attempt++ {
 		e.progress(name, "starting")
 		began := time.Now()
 		chosen := &ports.Chooser{}
@@ -158,7 +152,7 @@ func withFreshPorts[T any](ctx context.Context, e *environment, name string, sta
 			e.progress(name, fmt.Sprintf("ready after %.1f s", time.Since(began).Seconds()))
 			return server, nil
 		}
-		if try == startTries || ctx.Err() != nil || !chosen.Taken() {
+		if attempt == startAttempts || ctx.Err() != nil || !chosen.Taken() {
 			return server, fmt.Errorf("start %s: %w", name, err)
 		}
 		e.progress(name, "a port was taken meanwhile, once more on others")

@@ -187,9 +187,7 @@ func (r *rabbitmq) add(e *environment, choose *ports.Chooser, folder, cookie str
 				"RABBITMQ_PID_FILE="+home+"/pid",
 				"RABBITMQ_CONF_ENV_FILE="+os.DevNull,
 				"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+distributionOnLoopback,
-				// The script then becomes the Erlang VM instead of waiting for it as
-				// a shell that traps signals: the process that is known is the one
-				// that must be signalled.
+				// With this the script replaces itself by the Erlang VM, so signals reach the VM and not a shell.
 				"RUNNING_UNDER_SYSTEMD=true",
 			)...),
 			Dir:    home,
@@ -234,7 +232,6 @@ func (r *rabbitmq) killAll(ctx context.Context, mapper *node) error {
 	return errors.Join(errs...)
 }
 
-// ctl runs rabbitmqctl against a node.
 func (r *rabbitmq) ctl(ctx context.Context, m *cluster.Member, args ...string) ([]byte, error) {
 	return r.guardian.Run(ctx, r.scratch, guardian.Command{
 		Path: filepath.Join(r.bin, "rabbitmqctl"),

@@ -9,7 +9,6 @@ import (
 	"mailproof/harness/infra/servers"
 )
 
-// Stack is the running infrastructure.
 type Stack struct {
 	guardian *guardian.Guardian
 	servers.Servers
@@ -17,10 +16,8 @@ type Stack struct {
 
 var _ infra.Stack = (*Stack)(nil)
 
-// Versions is what each server said of itself.
 func (s *Stack) Versions() infra.Versions { return s.VersionsOf("processes") }
 
-// Guardian starts processes beside the servers.
 func (s *Stack) Guardian() *guardian.Guardian { return s.guardian }
 
 // Stop ends every node and every guarded process, and removes the data.

@@ -12,8 +12,8 @@ import (
 	"mailproof/harness/infra/guardian"
 )
 
-// userFor returns whom to run a server as: nil, which is the caller itself,
-// unless the caller is root; then the user that the server's package made.
+// userFor returns the user of the server's package if the caller is root. Otherwise it returns
+// nil, which means the caller.
 func userFor(name string) (*guardian.User, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
@@ -33,8 +33,8 @@ func userFor(name string) (*guardian.User, error) {
 	return &guardian.User{UID: uint32(uid), GID: uint32(gid)}, nil
 }
 
-// own gives the folder path and everything in it to owner; nil leaves it as it is. It must be
-// the caller's last act in the folder: from then on, a file there may be a link to any other.
+// own gives path and everything in it to owner, unless owner is nil. The caller must not use
+// the folder afterwards, because owner can replace files by links.
 func own(path string, owner *guardian.User) error {
 	if owner == nil {
 		return nil
@@ -66,9 +66,8 @@ func plainEnv(home string, more ...string) []string {
 	}, more...)
 }
 
-// checkEntry refuses a folder that another user than the caller cannot pass
-// through, such as one below root's home: its server would fail with an error
-// that names neither the folder nor the reason.
+// checkEntry rejects a folder that other users cannot enter, such as one below root's home. The
+// server's own error would name neither folder nor reason.
 func checkEntry(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil

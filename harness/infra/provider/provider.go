@@ -26,12 +26,11 @@ const (
 // package: MAILPROOF_PROVIDER=containers make test.
 const Variable = "MAILPROOF_PROVIDER"
 
-// askTimeout bounds the question whether a container engine answers.
 const askTimeout = 5 * time.Second
 
-// Select returns a provider by name, of the servers that this machine has. [Auto]
-// (or "") is what [Variable] says; else plain processes, and containers only
-// where one of the wanted servers is missing and a container engine answers.
+// Select returns a provider by name. [Auto] or "" uses [Variable], if that is set. Otherwise it
+// chooses processes, or containers if a wanted server is missing and a container engine
+// answers.
 func Select(name string, wanted infra.Spec) (infra.Provider, error) {
 	paths := setup.Locate()
 	if name == "" || name == Auto {

@@ -1,10 +1,7 @@
-// Package rabbitmq operates a RabbitMQ cluster whose nodes somebody else has
-// started, as processes or in containers: virtual hosts, queues and their
-// leaders, and the faults that the broker itself can be asked for. All of it goes
-// through rabbitmqctl, and none of it needs a right on the machine.
+// Package rabbitmq operates a running RabbitMQ cluster: virtual hosts, queues, leaders and
+// faults. It uses rabbitmqctl and needs no privileges.
 //
-// It knows nothing of how nodes are started, killed or reached, and must import
-// neither system/ nor harness/targets/.
+// It does not start or kill nodes, and must import neither system/ nor harness/targets/.
 package rabbitmq
 
 import (
@@ -27,8 +24,7 @@ import (
 // User of every cluster: the one in URLs.
 const User = "mailproof"
 
-// MemoryLimit of a node, as its configuration must set it: shares of the machine
-// would differ from one machine to the next, and three nodes share it.
+// MemoryLimit of a node is absolute, because a share of the memory would differ between machines.
 const MemoryLimit = "1024MB"
 
 const (
@@ -39,13 +35,13 @@ const (
 	askTimeout = 3 * time.Second
 	// askEvery is the pause between two questions of a wait.
 	askEvery = 100 * time.Millisecond
-	// settleBound is how long a node may take to step aside, or a leader to move.
+	// settleBound is how long a node may take to pause itself, or a leader to move.
 	settleBound = 30 * time.Second
 	// rejoinBound bounds a rejoin, with the recovery that it includes.
 	rejoinBound = 2 * time.Minute
 )
 
-// Server is a node as whoever started it knows it.
+// Server is a node as its provider sees it.
 type Server interface {
 	infra.Node
 	// Serving reports whether it runs and is not paused.
@@ -80,7 +76,7 @@ func (c *Cluster) Version() string { return c.version }
 // Config is what every node's rabbitmq.conf holds, whatever else it needs.
 func (c *Cluster) Config() []string {
 	return []string{
-		// A minority steps aside instead of going on with a history of its own.
+		// Nodes in a minority stop serving, so their data cannot diverge.
 		"cluster_partition_handling = pause_minority",
 		"default_user = " + User,
 		"default_pass = " + c.Password,
@@ -98,17 +94,16 @@ func (c *Cluster) Config() []string {
 	}
 }
 
-// Advanced is every node's advanced.config. A quorum queue tells how many messages
-// it holds every second, not every five: a run waits for these figures at its end.
+// Advanced is every node's advanced.config. Quorum queues report their length every second
+// instead of every five, because each run waits for these figures.
 const Advanced = "[{rabbit, [{quorum_tick_interval, 1000}]}].\n"
 
-// Formation is what the i-th node's rabbitmq.conf says of its peers. The first
-// node is told of nobody and forms the cluster; it must serve before the others
-// start. Started all at once, a node can join while the first is still turning
-// its feature flags on, finds tables of another form and gives up
-// (schema_integrity_check_failed); and where each knows all, as the
-// documentation has it, each waits for 5 s for another to form the cluster. On
-// two cores the order costs nothing: booting is bound by them.
+// Formation returns the peer settings of the i-th node. The first node has no peers and forms the cluster.
+//
+// It must serve before the others start. A node that joins while the first one enables its
+// feature flags fails with schema_integrity_check_failed. If every node lists all others, as
+// the documentation suggests, each waits 5 s for another to form the cluster. On two cores this
+// order costs no time.
 func (c *Cluster) Formation(i int) []string {
 	lines := []string{"cluster_formation.peer_discovery_backend = classic_config"}
 	if i == 0 {
@@ -177,7 +172,6 @@ func (c *Cluster) readVersion(ctx context.Context) error {
 	return conn.Close()
 }
 
-// Nodes of the cluster.
 func (c *Cluster) Nodes() []infra.Node {
 	nodes := make([]infra.Node, len(c.Members))
 	for i, m := range c.Members {
@@ -204,9 +198,8 @@ func (c *Cluster) url(m *Member, vhost string) string {
 	return u.String()
 }
 
-// CreateVhost makes all of them with one call of rabbitmqctl. It returns when each
-// node serves them: the others start one when they hear of it, a moment later than
-// the node that made it.
+// CreateVhost creates all virtual hosts with one call of rabbitmqctl. It waits until every node
+// serves them, because the other nodes start them a moment later.
 func (c *Cluster) CreateVhost(ctx context.Context, names ...string) error {
 	if _, err := c.ctlAny(ctx, "eval", addVhosts(names)); err != nil {
 		return fmt.Errorf("create virtual hosts %q: %w", names, err)
@@ -247,13 +240,11 @@ func (c *Cluster) awaitVhost(ctx context.Context, m *Member, vhost string) error
 
 var errNoneServes = errors.New("no node of the cluster is running")
 
-// serving lists the nodes that run and are not paused.
 func (c *Cluster) serving() []*Member {
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return !m.Serving() })
 }
 
-// ctlAny asks the nodes in turn until one answers: one that has stepped aside
-// as a minority runs, and answers nothing.
+// ctlAny tries the nodes until one answers. A node in a minority runs, but does not answer.
 func (c *Cluster) ctlAny(ctx context.Context, args ...string) ([]byte, error) {
 	errs := []error{errNoneServes}
 	for _, m := range c.serving() {
@@ -336,9 +327,9 @@ func ledHere(vhost string) string {
 			(%[2]s)(Q) =:= node()].`, erlangBinary(vhost), leaderOf)
 }
 
-// Leader of a quorum queue, as the members themselves know it; of a classic queue
-// the node that it is on. The cluster's tables, and with them list_queues, learn of a leader's end by SIGSTOP only
-// when the net tick time of 60 s is over; the members elect the next in 10 s.
+// Leader asks the members of a quorum queue for its leader. For a classic queue it returns the
+// queue's node. The members replace a paused leader in 10 s, but list_queues shows that only
+// after the net tick time of 60 s.
 func (c *Cluster) Leader(ctx context.Context, vhost, queue string) (infra.Node, error) {
 	out, err := c.ctlAny(ctx, "eval", leaderExpression(vhost, queue))
 	if err != nil {

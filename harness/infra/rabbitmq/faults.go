@@ -33,12 +33,10 @@ func (c *Cluster) eval(ctx context.Context, n *Member, expression string) (strin
 	return strings.TrimSpace(string(out)), err
 }
 
-// CutOff needs no privilege and no proxy: both sides are told to use another
-// cookie for the other, each its own, so that neither can connect again, and
-// then the node drops all its connections in one step. In two steps
-// pause_minority would see a partial partition, and pause a node of the
-// majority too; and with the same wrong cookie on both sides they would find
-// together again at once.
+// CutOff gives each side a wrong cookie for the other, so it needs no privilege and no proxy.
+// The two cookies differ, or the sides would reconnect. The node then drops all connections in
+// one step. In two steps, pause_minority would see a partial partition and pause a node of the
+// majority too.
 func (c *Cluster) CutOff(ctx context.Context, n infra.Node) error {
 	cut, err := c.own(n)
 	if err != nil {
@@ -51,7 +49,7 @@ func (c *Cluster) CutOff(ctx context.Context, n infra.Node) error {
 	if _, err := c.eval(ctx, cut, drop); err != nil {
 		return errors.Join(fmt.Errorf("cut off %s: %w", cut.Name(), err), c.Rejoin(context.WithoutCancel(ctx)))
 	}
-	if err := c.awaitAside(ctx, cut); err != nil {
+	if err := c.awaitNotServing(ctx, cut); err != nil {
 		return errors.Join(fmt.Errorf("cut off %s: %w", cut.Name(), err), c.Rejoin(context.WithoutCancel(ctx)))
 	}
 	return nil
@@ -89,8 +87,8 @@ func erlangNodes(nodes []*Member) string {
 	return "[" + strings.Join(names, ",") + "]"
 }
 
-// awaitAside waits until a node has stopped serving by itself.
-func (c *Cluster) awaitAside(ctx context.Context, n *Member) error {
+// awaitNotServing waits until a node has stopped serving by itself.
+func (c *Cluster) awaitNotServing(ctx context.Context, n *Member) error {
 	ctx, cancel := context.WithTimeout(ctx, settleBound)
 	defer cancel()
 	return infra.Until(ctx, askEvery, func() (bool, error) {
@@ -101,9 +99,8 @@ func (c *Cluster) awaitAside(ctx context.Context, n *Member) error {
 	})
 }
 
-// Rejoin sets all cookies back, and the nodes ask for their peers by themselves. A node
-// that is stepping aside may refuse the order, so it is repeated: one cookie that
-// stays wrong keeps the cluster apart.
+// Rejoin restores all cookies, and the nodes reconnect by themselves. It retries, because a
+// node that is pausing itself may reject the command.
 func (c *Cluster) Rejoin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, rejoinBound)
 	defer cancel()
@@ -122,8 +119,8 @@ func (c *Cluster) Rejoin(ctx context.Context) error {
 	return nil
 }
 
-// Restore undoes cuts, waits until the cluster is whole, and ends alarms: a node that
-// has stepped aside takes no order about its memory. Every node must run.
+// Restore rejoins the cluster and then ends alarms, because a node in a minority rejects that
+// command. Every node must run.
 func (c *Cluster) Restore(ctx context.Context) error {
 	if err := c.Rejoin(ctx); err != nil {
 		return err
@@ -131,7 +128,6 @@ func (c *Cluster) Restore(ctx context.Context) error {
 	return c.each(ctx, func(ctx context.Context, m *Member) error { return c.Alarm(ctx, m, false) })
 }
 
-// each acts on all members side by side.
 func (c *Cluster) each(ctx context.Context, act func(context.Context, *Member) error) error {
 	acting, ctx := errgroup.WithContext(ctx)
 	for _, m := range c.Members {
@@ -217,13 +213,12 @@ func (c *Cluster) MoveLeader(ctx context.Context, vhost, queue string, to infra.
 	return nil
 }
 
-// CancelConsumers sends each channel that consumes from the queue the message
-// that a quorum queue's leader sends at its end. A channel would then consume
-// anew by itself, since the queue is there, unless its consumer has asked to be
-// told instead (x-cancel-on-ha-failover): that is put into its state first.
-// Nothing gentler makes a broker cancel the consumers of a quorum queue that
-// goes on: they outlive its leaders, and on RabbitMQ 3.10 to 4.2 a consumer that
-// is late costs its channel.
+// CancelConsumers sends each consuming channel the message that a quorum queue's leader sends
+// when the queue ends. First it sets x-cancel-on-ha-failover in the channel's state, or the
+// channel would subscribe again by itself.
+//
+// There is no simpler way. Consumers survive a change of leader, and a consumer timeout closes
+// the whole channel on RabbitMQ 3.10 to 4.2.
 func (c *Cluster) CancelConsumers(ctx context.Context, vhost, queue string) (int, error) {
 	n, err := c.editChannels(ctx, vhost, queue, `fun(F) when is_map(F) ->
 			maps:map(fun(_, {In, {NoAck, Prefetch, Exclusive, Args}}) when is_list(Args) ->
@@ -238,9 +233,9 @@ func (c *Cluster) CancelConsumers(ctx context.Context, vhost, queue string) (int
 	return n, nil
 }
 
-// TimeOutConsumers sets the time for an ack in the state of each channel to nothing,
-// and lets the channel look at it now, which it does once a minute by itself. It works
-// up to RabbitMQ 4.2: later versions count the time in the queue.
+// TimeOutConsumers sets each channel's ack timeout to zero and triggers its check, which
+// otherwise runs once a minute. It works up to RabbitMQ 4.2. Later versions check the timeout
+// in the queue.
 func (c *Cluster) TimeOutConsumers(ctx context.Context, vhost, queue string) (int, error) {
 	n, err := c.editChannels(ctx, vhost, queue, `fun(F) when element(1, F) =:= conf ->
 			{ok, Limit} = application:get_env(rabbit, consumer_timeout),
@@ -254,9 +249,10 @@ func (c *Cluster) TimeOutConsumers(ctx context.Context, vhost, queue string) (in
 	return n, nil
 }
 
-// editChannels replaces fields in the state of each channel that consumes from the queue,
-// and then calls tell with it. All three are Erlang; result evaluates to a number.
-func (c *Cluster) editChannels(ctx context.Context, vhost, queue, field, tell, result string) (int, error) {
+// editChannels applies field to the state of each channel that consumes from the queue, then
+// calls notify with the channel. field, notify and result are Erlang. result evaluates to a
+// number.
+func (c *Cluster) editChannels(ctx context.Context, vhost, queue, field, notify, result string) (int, error) {
 	said, err := c.ctlAny(ctx, "eval", fmt.Sprintf(`{ok, Q} = %s,
 		Field = %s,
 		Channel = fun(S) when is_tuple(S), element(1, S) =:= ch -> list_to_tuple(lists:map(Field, tuple_to_list(S))); (S) -> S end,
@@ -264,7 +260,7 @@ func (c *Cluster) editChannels(ctx context.Context, vhost, queue, field, tell, r
 		Channels = lists:usort([element(1, C) || C <- rabbit_amqqueue:consumers(Q)]),
 		lists:foreach(fun(C) -> sys:replace_state(C, Server) end, Channels),
 		lists:foreach(%s, Channels),
-		%s.`, lookup(vhost, queue), field, tell, result))
+		%s.`, lookup(vhost, queue), field, notify, result))
 	if err != nil {
 		return 0, err
 	}

@@ -8,7 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// openTimeout bounds the handshake with a node that may be away.
+// openTimeout limits the handshake with a node that may be unavailable.
 const openTimeout = 5 * time.Second
 
 // Open opens a connection with a channel, as a client does.

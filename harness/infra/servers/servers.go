@@ -60,7 +60,6 @@ func (s *Servers) VersionsOf(provider string) infra.Versions {
 	return v
 }
 
-// Nodes of all servers.
 func (s *Servers) Nodes() []infra.Node {
 	var nodes []infra.Node
 	if s.Server != nil {

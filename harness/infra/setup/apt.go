@@ -14,8 +14,7 @@ import (
 	"syscall"
 )
 
-// What is put in place for the time of an installation. A run that was killed
-// in between leaves it; the next one recognises and removes it.
+// Files that exist only during an installation. If it is killed, the next installation removes them.
 const (
 	// policyFile is asked by the packages' scripts whether they may start their
 	// service; see invoke-rc.d(8).
@@ -43,9 +42,8 @@ func (i *installation) privileged(ctx context.Context, out io.Writer, argv ...st
 	return i.exec(ctx, out, argv...)
 }
 
-// install installs packages, starts and enables none of their services, and
-// leaves nothing else behind. Once dpkg is at work a signal is heeded only after
-// it has finished and everything is back in its place.
+// install installs packages without starting or enabling their services. While dpkg runs, a
+// signal is delayed until it has finished and the temporary files are removed.
 func (i *installation) install(ctx context.Context, packages []string) (err error) {
 	if err := i.privileged(ctx, i.out, "apt-get", "update", "-q"); err != nil {
 		return err
@@ -163,7 +161,6 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// installed lists the installed packages.
 func (i *installation) installed(ctx context.Context) map[string]bool {
 	packages := make(map[string]bool)
 	for line := range strings.Lines(i.text(ctx, "dpkg-query", "-W", "-f", "${Package} ${db:Status-Status}\n")) {
@@ -176,14 +173,12 @@ func (i *installation) installed(ctx context.Context) map[string]bool {
 
 var unitFile = regexp.MustCompile(`(?m)/systemd/system/([^/@\n]+\.(?:service|socket|timer))$`)
 
-// disableNew takes back what the scripts of new packages do even when their
-// service may not start: they enable it, so it would start at the next boot.
+// disableNew disables the services of new packages, which would otherwise start at the next boot.
 func (i *installation) disableNew(ctx context.Context, before map[string]bool) error {
-	// Without systemd, in a container, the links are made all the same, for a
-	// systemd that might come.
+	// The packages create the links even without systemd, as in a container.
 	disable := []string{"systemctl", "--quiet", "disable"}
 	if lookPath("systemctl") == "" {
-		// It serves packages' scripts, and refuses where it sees none.
+		// deb-systemd-helper runs only if it seems to be called by a package's script.
 		disable = []string{"env", "DPKG_MAINTSCRIPT_PACKAGE=mailproof", "deb-systemd-helper", "disable"}
 	}
 	var units []string

@@ -31,7 +31,6 @@ type Item struct {
 	Fix []string
 }
 
-// askTimeout bounds a question to a program about its version.
 const askTimeout = 10 * time.Second
 
 // Check says of each of them whether it is there. Maven is looked for only where

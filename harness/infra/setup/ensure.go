@@ -16,13 +16,12 @@ import (
 // and they were not installed. Its text holds the commands for a person.
 var ErrMissing = errors.New("servers are missing")
 
-// Options of [Ensure].
 type Options struct {
 	// Yes agrees to everything. So do YES=1 and CI=true in the environment.
 	Yes bool
 	// In is asked when it is a terminal; nil is standard input.
 	In io.Reader
-	// Out is told what is to be done and what happens; nil is standard output.
+	// Out receives the plan and the progress; nil is standard output.
 	Out io.Writer
 }
 

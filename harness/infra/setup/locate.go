@@ -1,11 +1,12 @@
-// Package setup finds the servers that a run needs, says what is missing, and
-// installs it when it is allowed to.
+// Package setup finds the servers that a run needs, and installs missing ones.
 //
-// It guarantees that nothing is changed before the user, or YES=1 or CI=true,
-// has agreed; that no service is started or enabled; and that whatever it puts
-// aside for the time of an installation is put back, also after a failure.
+// Guarantees:
 //
-// It must not import infra or system: infra asks it where the servers are.
+//   - Nothing is changed before the user agrees, or YES=1 or CI=true is set.
+//   - No service is started or enabled.
+//   - Files that it moves for an installation are restored, even after a failure.
+//
+// It must import neither infra nor system/.
 package setup
 
 import (
@@ -29,23 +30,22 @@ const KafkaVersion = "4.3.1"
 
 // Paths is where the servers are; an empty field is a server that is missing.
 type Paths struct {
-	PostgresBin   string // directory of initdb and postgres
-	PostgresMajor int
-	RabbitMQBin   string // directory of the scripts, not the wrappers of Debian
-	Epmd          string // Erlang's port mapper
-	ErlangBin     string // directory of erl
-	Java          string // file
-	JavaMajor     int
-	Maven         string // file
-	KafkaLib      string // directory of jars
-	KafkaVersion  string
+	PostgresBin  string // directory of initdb and postgres
+	RabbitMQBin  string // directory of the scripts, not the wrappers of Debian
+	Epmd         string // Erlang's port mapper
+	ErlangBin    string // directory of erl
+	Java         string // file
+	JavaMajor    int
+	Maven        string // file
+	KafkaLib     string // directory of jars
+	KafkaVersion string
 }
 
 // Locate looks for the servers in the places where packages put them, then
 // along PATH. It starts at most "java -version".
 func Locate() Paths {
 	var p Paths
-	p.PostgresBin, p.PostgresMajor = locatePostgres("/usr/lib/postgresql")
+	p.PostgresBin, _ = locatePostgres("/usr/lib/postgresql")
 	p.RabbitMQBin = locateRabbitMQ()
 	p.Epmd = lookPath("epmd")
 	if erl := lookPath("erl"); erl != "" {

@@ -12,8 +12,7 @@ import (
 	"syscall"
 )
 
-// jarsMB is what the jars of [KafkaVersion] weigh, as measured; what Maven needs
-// for itself comes on top, once.
+// jarsMB is the measured size of the jars of [KafkaVersion], without Maven's own downloads.
 const jarsMB = 44
 
 // Plan is what [Ensure] would do.
@@ -70,7 +69,6 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 	return p
 }
 
-// Empty reports that nothing is missing.
 func (p Plan) Empty() bool { return len(p.Missing) == 0 }
 
 // byHand lists the commands that do what Ensure does.
@@ -102,8 +100,7 @@ func (p Plan) byHand(debian bool) []string {
 	return c
 }
 
-// again is the command that looks once more and does the rest, as this process
-// was called: bin/ is not on anybody's PATH.
+// again returns the setup command with the path of this program, because bin/ is not on the PATH.
 func again() string { return os.Args[0] + " setup" }
 
 // String is what a person reads before being asked.

@@ -22,7 +22,6 @@ import (
 	"mailproof/harness/infra/setup"
 )
 
-// startTimeout bounds the start of three servers on a busy machine.
 const startTimeout = 4 * time.Minute
 
 // Shared is the infrastructure of a package's tests. The first test that needs it starts it.

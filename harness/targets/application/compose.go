@@ -14,8 +14,9 @@ import (
 	"syscall"
 )
 
-// removal of the project $1 with the folder $2 begins when standard input ends; $3 is its log. It looks
-// twice, because a container that was being created appears late. Containers leave files of other users.
+// removal is a script that removes project $1 and folder $2 when its standard input ends. $3 is
+// its log. It lists containers twice, because one that was being created appears late.
+// Containers leave files of other users.
 const removal = `exec >"$3" 2>&1; cat
 for pass in 1 2; do docker ps -aq --filter label=com.docker.compose.project=$1 | xargs -r docker rm -fv; done
 docker volume ls -q --filter label=com.docker.compose.project=$1 | xargs -r docker volume rm

@@ -85,10 +85,8 @@ type Allow struct {
 // Limit is a number, or any.
 type Limit int
 
-// Any number is allowed.
 const Any Limit = -1
 
-// Exceeded reports whether n is more than the limit.
 func (l Limit) Exceeded(n int) bool { return l != Any && n > int(l) }
 
 // UnmarshalYAML reads a number, or "any".

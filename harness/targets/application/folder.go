@@ -9,11 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// protectFolder lets the commands of this run change the application's folder without changing
-// it: they see a copy, which costs nothing, and which is thrown away. So a test does not touch the
-// database file of a developer, and each run begins with the same files.
+// protectFolder gives the run's commands a temporary overlay of the application's folder. So a
+// test does not change a developer's database file, and each run begins with the same files.
 //
-// Without mounts of our own (see [Isolate]) the commands work in the real folder.
+// Without [Isolate] the commands work in the real folder.
 func (s *System) protectFolder() error {
 	if !Isolated() {
 		return nil

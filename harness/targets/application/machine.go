@@ -85,7 +85,7 @@ func (m *Machine) services(ctx context.Context, name, dir string) (env map[strin
 		env["RABBITMQ_URL"] = m.stack.RabbitMQ().URLs(name)[0]
 	}
 	if m.stack != nil && m.stack.Kafka() != nil {
-		// Topics cannot be told apart by a name in the address: the application names them.
+		// A Kafka address has no namespace, so the application must read its topic from $KAFKA_TOPIC.
 		if err := m.stack.Kafka().CreateTopic(ctx, name, partitions); err != nil {
 			return nil, nil, err
 		}
@@ -116,7 +116,6 @@ func (m *Machine) database(ctx context.Context, name string, env map[string]stri
 	return nil
 }
 
-// redisTimeout bounds the start of a Redis without data.
 const redisTimeout = 10 * time.Second
 
 func (m *Machine) startRedis(ctx context.Context, dir string, env map[string]string) (end func(context.Context) error, err error) {

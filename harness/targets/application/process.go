@@ -130,7 +130,7 @@ func (p *Process) supervise() {
 	}
 }
 
-// Said is how the process is, and the end of what it wrote.
+// Said returns the state of the process and the end of its log.
 func (p *Process) Said() string {
 	life := p.current()
 	return fmt.Sprintf("process %s (%s): %v, %s", p.name, p.Run, life, life.LogTail())
@@ -142,7 +142,7 @@ const (
 	Paused     = "paused by mailproof"
 	Resumed    = "continued"
 	Terminated = "got SIGTERM"
-	// Ended begins what a process did by itself.
+	// Ended is the prefix of the event of a process that failed by itself.
 	Ended = "ended by itself: "
 )
 

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// poll is the pause between two questions to what announces nothing.
+	// poll is the interval of waits that have no event.
 	poll = 50 * time.Millisecond
 	// readyTimeout bounds the wait for a process that names a URL in ready.
 	readyTimeout = time.Minute
@@ -126,7 +126,7 @@ func (s *System) setEnvironment(services map[string]string) error {
 	v := map[string]string{"PORT": s.port, "RUN_DIR": filepath.Join(s.dir, "data")}
 	maps.Copy(v, s.settings)
 	maps.Copy(v, services)
-	// First all of the file's are read: one must not change what another means.
+	// Expand all of the file's variables first, so that they do not affect each other.
 	own := map[string]string{}
 	for name, value := range s.file.Env {
 		own[name] = os.Expand(value, func(variable string) string {
@@ -213,7 +213,6 @@ func (s *System) Output(ctx context.Context, line string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// Processes lists all of them.
 func (s *System) Processes() []*Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()

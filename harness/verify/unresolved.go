@@ -34,19 +34,19 @@ type life struct {
 
 type span struct{ from, to int64 }
 
-// sameInstant absorbs the order of two time stamps taken by two goroutines for
-// one event: the ledger stamps a reply after writing it, the harness a kill
-// after the process is gone. 100 ms is what two busy cores were seen to need.
+// sameInstant is how far two timestamps of one event may differ. The ledger records a reply
+// after writing it, and the harness a kill after the process is gone. Two busy cores were seen
+// to need 100 ms.
 const sameInstant = int64(100 * time.Millisecond)
 
 // interrupted reports a death or a pause in [from, to].
 func (l *life) interrupted(from, to int64) bool {
-	_, ok := l.struckAt(from, to)
+	_, ok := l.interruptedAt(from, to)
 	return ok
 }
 
-// struckAt is when the first death or pause in [from, to] began.
-func (l *life) struckAt(from, to int64) (at int64, ok bool) {
+// interruptedAt is when the first death or pause in [from, to] began.
+func (l *life) interruptedAt(from, to int64) (at int64, ok bool) {
 	at = math.MaxInt64
 	for _, death := range l.deaths {
 		if death >= from && death <= to {
@@ -187,33 +187,32 @@ func (e *Evidence) missedReply(m *Mail, a *evidence.Attempt) (name string, s spa
 // commit of the latest claim before it, or the attempt's first byte.
 func (e *Evidence) leaseStart(m *Mail, a *evidence.Attempt) int64 {
 	start := a.From
-	for i := range m.Moves {
-		if m.Moves[i].claim && m.Moves[i].At <= a.From+sameInstant {
-			start = min(m.Moves[i].At, a.From)
+	for i := range m.Transitions {
+		if m.Transitions[i].claim && m.Transitions[i].At <= a.From+sameInstant {
+			start = min(m.Transitions[i].At, a.From)
 		}
 	}
 	return start
 }
 
-// databaseAway returns an installed fault of the database that lasted from before
-// from until after to: nothing could be written in all that time.
-func (e *Evidence) databaseAway(from, to int64) *evidence.Fault {
-	return e.faultOf(partDatabase, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
+// databaseUnavailable returns a fault of the database that covers all of [from, to].
+func (e *Evidence) databaseUnavailable(from, to int64) *evidence.Fault {
+	return e.faultOf(serverDatabase, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
 }
 
 // databaseHeld returns a fault in [from, to] during which statements did not reach the
 // database. One that only loses answers is none.
 func (e *Evidence) databaseHeld(from, to int64) *evidence.Fault {
-	return e.faultOf(partDatabase, func(f *evidence.Fault) bool {
+	return e.faultOf(serverDatabase, func(f *evidence.Fault) bool {
 		return overlaps(from, to)(f) && !strings.HasPrefix(f.Target, "answers of ")
 	})
 }
 
-// faultOf returns an installed fault of one part of the system that applies.
-func (e *Evidence) faultOf(part []string, applies func(f *evidence.Fault) bool) *evidence.Fault {
+// faultOf returns an installed fault of the server for which applies is true.
+func (e *Evidence) faultOf(server []string, applies func(f *evidence.Fault) bool) *evidence.Fault {
 	for i := range e.Faults {
 		f := &e.Faults[i]
-		if f.Outcome == evidence.Installed && strikes(f, part) && applies(f) {
+		if f.Outcome == evidence.Installed && affects(f, server) && applies(f) {
 			return f
 		}
 	}
@@ -225,19 +224,18 @@ func overlaps(from, to int64) func(f *evidence.Fault) bool {
 	return func(f *evidence.Fault) bool { return f.Start <= to && f.End >= from }
 }
 
-// The parts beside the system's own processes that a fault can strike, by the words
-// that name them in a fault's target.
+// The servers that a fault can affect, by the words that name them in its target.
 var (
-	partDatabase   = []string{"postgres"}
-	partBroker     = []string{"rabbitmq"}
-	partTopic      = []string{"kafka"}
-	partMailServer = []string{"smtp server", "mail server", "mail api"}
+	serverDatabase = []string{"postgres"}
+	serverBroker   = []string{"rabbitmq"}
+	serverTopic    = []string{"kafka"}
+	serverMail     = []string{"smtp server", "mail server", "mail api"}
 )
 
-// strikes reports that a fault is one of this part.
-func strikes(f *evidence.Fault, part []string) bool {
+// affects reports whether the fault's target is this server.
+func affects(f *evidence.Fault, server []string) bool {
 	target := strings.ToLower(f.Target)
-	return slices.ContainsFunc(part, func(word string) bool { return strings.Contains(target, word) })
+	return slices.ContainsFunc(server, func(word string) bool { return strings.Contains(target, word) })
 }
 
 // namedByFault reports a fault that names the email itself.
@@ -249,18 +247,17 @@ func (e *Evidence) namedByFault(m *Mail) bool {
 
 // committedSent returns when the email became SENT in the log, up to until.
 func committedSent(m *Mail, until int64) (int64, bool) {
-	for i := range m.Moves {
-		if m.Moves[i].To == stSent && m.Moves[i].From != stSent && m.Moves[i].At <= until {
-			return m.Moves[i].At, true
+	for i := range m.Transitions {
+		if m.Transitions[i].To == stSent && m.Transitions[i].From != stSent && m.Transitions[i].At <= until {
+			return m.Transitions[i].At, true
 		}
 	}
 	return 0, false
 }
 
-// unsettled says why the outcome of an attempt could not be known or recorded
-// before until; "" means that it could. Only an attempt whose dot was read can be
-// unsettled.
-func (e *Evidence) unsettled(m *Mail, a *evidence.Attempt, until int64) string {
+// unresolved says why the outcome of an attempt could not be known or recorded before until, or
+// returns "". Only an attempt whose dot was read can be unresolved.
+func (e *Evidence) unresolved(m *Mail, a *evidence.Attempt, until int64) string {
 	if a.DotAt == 0 {
 		return ""
 	}
@@ -270,14 +267,14 @@ func (e *Evidence) unsettled(m *Mail, a *evidence.Attempt, until int64) string {
 	if _, ok := committedSent(m, until); ok {
 		return ""
 	}
-	return e.struckBeforeSettled(m, a, until)
+	return e.faultBeforeSettled(m, a, until)
 }
 
 // replyLost says why the reply to an attempt cannot have reached its sender. A
 // sender that hung up by itself, before its time limit, has no excuse.
 func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 	if !answered(a) && madeToFail(a) {
-		return fmt.Sprintf("the mail server was told to fail at it (%s), and no whole reply reached anybody", a.Fault)
+		return fmt.Sprintf("a rule of the mail server made it fail (%s), and no whole reply reached anybody", a.Fault)
 	}
 	began, limit := e.replyLimit(m, a)
 	if waited := a.To - began; limit > 0 && waited+sameInstant >= limit {
@@ -292,8 +289,8 @@ func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 	return ""
 }
 
-// replyLimit is how long the sender of an attempt waits for its reply, and since when. A server
-// that was told to read the body late does not know when the dot was sent.
+// replyLimit returns when the sender began to wait for the reply, and for how long. If a rule
+// delayed reading the body, the time of the dot is unknown.
 func (e *Evidence) replyLimit(m *Mail, a *evidence.Attempt) (began, limit int64) {
 	if e.replyDeadline > 0 && a.DotAt > 0 && !strings.Contains(a.Fault, "body:") {
 		return a.DotAt, e.replyDeadline.Nanoseconds()
@@ -301,9 +298,8 @@ func (e *Evidence) replyLimit(m *Mail, a *evidence.Attempt) (began, limit int64)
 	return e.leaseStart(m, a), e.sendLimit()
 }
 
-// madeToFail reports that the mail server was told to do more to an attempt than to
-// take its time, or to disconnect after its reply. A server that is slow with every email
-// excuses none.
+// madeToFail reports whether a rule of the mail server made the attempt fail. A delay, or a
+// disconnect after the reply, does not count.
 func madeToFail(a *evidence.Attempt) bool {
 	for fault := range strings.SplitSeq(a.Fault, ",") {
 		if fault != "" && !strings.HasSuffix(fault, ":delay") && !strings.HasPrefix(fault, "replied:") {
@@ -322,9 +318,9 @@ func (e *Evidence) sendLimit() int64 {
 	return e.Meta.Lease.Nanoseconds()
 }
 
-// struckBeforeSettled looks for a fault that kept the system from recording an
+// faultBeforeSettled looks for a fault that kept the system from recording an
 // attempt's outcome before until.
-func (e *Evidence) struckBeforeSettled(m *Mail, a *evidence.Attempt, until int64) string {
+func (e *Evidence) faultBeforeSettled(m *Mail, a *evidence.Attempt, until int64) string {
 	recorded := e.recordedBy(a)
 	if name, at := e.death(a, a.From, min(until, recorded)+sameInstant); name != "" {
 		return fmt.Sprintf("%s was killed at %s, before it could commit the outcome", name, e.ms(at))
@@ -336,7 +332,7 @@ func (e *Evidence) struckBeforeSettled(m *Mail, a *evidence.Attempt, until int64
 		return fmt.Sprintf("%s was paused from %s to %s, past its limit for the reply", name, e.ms(s.from), e.ms(s.to))
 	}
 	leaseOver := e.leaseStart(m, a) + e.Meta.Lease.Nanoseconds()
-	if f := e.databaseAway(recorded+sameInstant, min(until, leaseOver)-sameInstant); f != nil {
+	if f := e.databaseUnavailable(recorded+sameInstant, min(until, leaseOver)-sameInstant); f != nil {
 		return fmt.Sprintf("%s affected %s from %s to %s: the outcome could not be committed before the lease was over", f.Name, f.Target, e.ms(f.Start), e.ms(f.End))
 	}
 	return ""
@@ -368,9 +364,9 @@ const (
 	recordTimes     = 4 // times the 99th percentile
 )
 
-// timeToRecord is how long after a reply its outcome may still be on its way to the
-// row. It is taken from the run itself, so that it holds on a slow machine too, and
-// from the outcomes that were recorded, so that those that were not cannot stretch it.
+// timeToRecord returns how long the system may take to record an outcome. It is measured in the
+// run, so it fits a slow machine too. Only recorded outcomes count, so lost ones cannot raise
+// it.
 func (e *Evidence) timeToRecord() int64 {
 	var took []int64
 	e.mails(func(m *Mail) {
@@ -389,9 +385,9 @@ func (e *Evidence) timeToRecord() int64 {
 	return min(max(recordTimes*took[len(took)*99/100], least), most)
 }
 
-// workerStruck reports a fault in [from, to] that can keep a worker from finishing
+// workerAffected reports a fault in [from, to] that can keep a worker from finishing
 // an attempt or recording it: of a process that sends, or of the database.
-func (e *Evidence) workerStruck(from, to int64) bool {
+func (e *Evidence) workerAffected(from, to int64) bool {
 	return slices.ContainsFunc(e.senders, func(name string) bool { return e.lives[name].interrupted(from, to) }) ||
-		e.faultOf(partDatabase, overlaps(from, to)) != nil
+		e.faultOf(serverDatabase, overlaps(from, to)) != nil
 }

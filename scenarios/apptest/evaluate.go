@@ -31,7 +31,7 @@ func (t *tester) try(ctx context.Context, f Fault) (reports.ApplicationFault, er
 		result.Verdict, result.Reason = verify.SkippedRun, r.skipped.Error()
 		return result, nil
 	}
-	r.judge(&result)
+	r.evaluate(&result)
 	t.decide(&result, r)
 	if result.Lost > 0 {
 		result.Advice = append(result.Advice, f.lost)
@@ -51,7 +51,7 @@ func (t *tester) try(ctx context.Context, f Fault) (reports.ApplicationFault, er
 	return result, nil
 }
 
-// decide turns counts into a verdict. What makes a loss doubtful comes before the loss.
+// decide turns counts into a verdict. Reasons to doubt a loss are checked before the loss.
 func (t *tester) decide(result *reports.ApplicationFault, r *run) {
 	allow := t.File.Allow
 	switch {
@@ -86,8 +86,8 @@ If they come late without a fault too, raise quiet (%s) or set pending. If not, 
 	}
 }
 
-// judge counts the expected emails and the duplicates.
-func (r *run) judge(result *reports.ApplicationFault) {
+// evaluate counts the expected emails and the duplicates.
+func (r *run) evaluate(result *reports.ApplicationFault) {
 	all := r.emails()
 	h := newHistory(r.rows, r.events)
 	customers, arrived := map[string]bool{}, map[email]bool{}
@@ -113,7 +113,7 @@ func (r *run) judge(result *reports.ApplicationFault) {
 		}
 		result.Avoidable += avoidable
 		result.Unavoidable += max(0, len(stored)-1) - avoidable
-		if what := fate(len(stored), avoidable); what != "" {
+		if what := problemOf(len(stored), avoidable); what != "" {
 			result.Emails = append(result.Emails, reports.ApplicationMail{
 				Recipient: e.recipient, Name: e.name, What: what, Timeline: h.timeline(attempts),
 			})
@@ -137,27 +137,27 @@ func (r *run) judge(result *reports.ApplicationFault) {
 	result.Emails = result.Emails[:min(len(result.Emails), mostEmails)]
 }
 
-// mostEmails of a fault are told in full.
+// mostEmails limits the timelines per fault.
 const mostEmails = 20
 
-// fate names what is wrong with an email, "" for nothing.
-func fate(copies, avoidable int) string {
+// problemOf names what is wrong with an email, "" for nothing.
+func problemOf(copies, avoidable int) string {
 	switch {
 	case copies == 0:
-		return fates[0]
+		return problems[0]
 	case avoidable > 0:
-		return fates[1]
+		return problems[1]
 	case copies > 1:
-		return fates[2]
+		return problems[2]
 	}
 	return ""
 }
 
-var fates = []string{"not arrived", "duplicated, avoidable", "duplicated, unavoidable"} // the worst first
+var problems = []string{"not arrived", "duplicated, avoidable", "duplicated, unavoidable"} // the worst first
 
-func rank(what string) int { return slices.Index(fates, what) }
+func rank(what string) int { return slices.Index(problems, what) }
 
-// history is what a run has shown, for the question who could know what.
+// history is the evidence of a run, from which follows what a sender could know.
 type history struct {
 	rows     []ledger.Attempt // by beginning
 	events   []application.Event
@@ -179,9 +179,9 @@ func newHistory(rows []ledger.Attempt, events []application.Event) *history {
 	return h
 }
 
-// unavoidable reports whether the sender of the second attempt could not know that the first one
-// had stored the email: its reply was lost on purpose, or mailproof killed the sender, or paused it
-// until after the second attempt, before it could note the reply.
+// unavoidable reports whether the sender could not know that the first attempt had stored the
+// email. Either the reply was lost, or the sender was killed before it could record it. A pause
+// that lasted until the second attempt counts too.
 func (h *history) unavoidable(first, second ledger.Attempt) bool {
 	if first.Transport == "resend" {
 		return false // with the same Idempotency-Key, there is no second copy
@@ -242,7 +242,7 @@ func (h *history) resumed(pause int) int64 {
 	return 1<<63 - 1
 }
 
-// timeline tells the life of one email: its attempts, and what happened to the processes meanwhile.
+// timeline lists the attempts of one email, and the events of processes meanwhile.
 func (h *history) timeline(attempts []ledger.Attempt) []string {
 	if len(attempts) == 0 {
 		return []string{"the application never tried to send it"}
@@ -254,7 +254,7 @@ func (h *history) timeline(attempts []ledger.Attempt) []string {
 	start, end := attempts[0].From, attempts[len(attempts)-1].To
 	var all []moment
 	for i, a := range attempts {
-		all = append(all, moment{a.From, fmt.Sprintf("attempt %d: %s", i+1, told(a))})
+		all = append(all, moment{a.From, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
 	}
 	for _, e := range h.events {
 		if e.At >= start && (end == 0 || e.At <= end) {
@@ -269,21 +269,21 @@ func (h *history) timeline(attempts []ledger.Attempt) []string {
 	return lines
 }
 
-// told says what became of an attempt, and what its sender could read.
-func told(a ledger.Attempt) string {
-	fate := "not stored"
+// describe says what became of an attempt, and what its sender could read.
+func describe(a ledger.Attempt) string {
+	outcome := "not stored"
 	if a.Stored {
-		fate = "stored"
+		outcome = "stored"
 	}
 	switch {
 	case a.To == 0:
-		return fate + ", still open at the end"
+		return outcome + ", still open at the end"
 	case a.PeerGone:
-		return fate + "; the sender was gone before the reply"
+		return outcome + "; the sender was gone before the reply"
 	case a.ReplyWritten:
-		return fmt.Sprintf("%s, reply %q", fate, a.Reply)
+		return fmt.Sprintf("%s, reply %q", outcome, a.Reply)
 	case a.Fault != "":
-		return fate + "; mailproof closed the connection without a reply"
+		return outcome + "; mailproof closed the connection without a reply"
 	}
-	return fate + "; the connection was closed before the email was complete"
+	return outcome + "; the connection was closed before the email was complete"
 }
