@@ -38,11 +38,11 @@ imports() {
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
 }
-# Words that docs/glossary.md replaced, in documents and messages.
+# Words that docs/glossary.md replaced, in documents, templates and messages.
 words() {
   local old='doorbells?|far side|rung|copies (more|beyond)|raw floors?|at rest|struck|doubled|unplugs?|nobody knows|the row decides'
-  git grep -nwE "$old" -- '*.md'
-  git grep -nE "\"([^\"]* )?($old)[ ,.:;\"]" -- '*.go' ':!*_test.go'
+  git grep -niwE "$old" -- '*.md' '*.tmpl' '*.html'
+  git grep -niE "\"([^\"]* )?($old)[ ,.:;\"]" -- '*.go' ':!*_test.go'
   return 0
 }
 shell_syntax() { local f; for f in $(git ls-files "*.sh") .ci/run; do bash -n "$f"; done; }
