@@ -140,8 +140,14 @@ func (r *runner) measureRate(ctx context.Context, s *shop, repeat int, into *Arc
 	if err := clients.Wait(); err != nil {
 		return err
 	}
-	if _, err := s.await(ctx, tickets); err != nil {
+	accepted, err := s.await(ctx, tickets)
+	if err != nil {
 		return err
+	}
+	for _, t := range tickets {
+		if accepted[s.Key(t.Op.booking, 1)] == 0 {
+			return fmt.Errorf("the email of order %s did not arrive within %s", t.Op.booking, ticketBound(0))
+		}
 	}
 	into.PerSecond = append(into.PerSecond, float64(len(tickets))/time.Since(began).Seconds())
 	return nil

@@ -151,7 +151,11 @@ func (l *InfraLauncher) findBinaries(ctx context.Context, cfg InfraConfig) error
 var ErrOtherSystem = errors.New("the system under test has changed since the run began")
 
 func (l *InfraLauncher) identify(same string) error {
-	for _, path := range []string{l.binaries.Bookingd, l.binaries.Notifyd} {
+	paths := []string{l.binaries.Bookingd, l.binaries.Notifyd}
+	if exists(l.binaries.Monolithd) { // else it is built when a variant needs it
+		paths = append(paths, l.binaries.Monolithd)
+	}
+	for _, path := range paths {
 		sum, err := fingerprint(path)
 		if err != nil {
 			return err

@@ -27,7 +27,7 @@ func reconcileWebhook() Scenario {
 	s.Variants = []Variant{atMostOnceHTTP()}
 	// The interval is long, so that webhooks resolve some emails first.
 	s.System.ReconcileEvery = 3 * time.Second
-	s.FaultNames = append(s.FaultNames, faultWebhooks)
+	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
 	s.Minimums.Faults = len(s.FaultNames)
 	s.Checks = append(s.Checks, bouncesAreReported)
 	lose := s.Faults

@@ -275,11 +275,11 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		system.SweepGrace = time.Minute
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
 	}
-	if slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == faults.ThrottleName }) {
-		scenario.Checks = append(scenario.Checks, "throttle-is-honoured")
-	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
+		if check := checkOfFault[f.Name]; check != "" && !slices.Contains(scenario.Checks, check) {
+			scenario.Checks = append(scenario.Checks, check)
+		}
 	}
 	scenario.System = system
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
+	"mailproof/harness/verify"
 )
 
 // Needs is a set of things without which a fault of a schedule cannot work.
@@ -135,4 +136,25 @@ func events(count int, put func(ctx context.Context, n int) (string, error)) fau
 		}
 		return faults.Witness{Text: fmt.Sprintf("Kafka accepted %d events", count), Count: count}, nil
 	}}
+}
+
+// checkOfFault names what must also hold in a schedule with this fault.
+var checkOfFault = map[string]string{
+	faults.ThrottleName: "throttle-is-honoured", "malformed-events": eventsAreAlerted, "old-events": eventsAreAlerted,
+}
+
+const eventsAreAlerted = "events-are-alerted"
+
+func checkEventsAreAlerted(c *checking) {
+	alerts := map[string]int{}
+	for _, a := range c.Final.Alerts {
+		alerts[a.Kind]++
+	}
+	for _, f := range c.Faults {
+		if kind := map[string]string{"malformed-events": "event-parked", "old-events": "mail-expired"}[f.Name]; kind != "" {
+			if c.looked(f.Count); alerts[kind] < f.Count {
+				c.find(verify.Fail, "", fmt.Sprintf("%s: %d events, and %d alerts of kind %s", f.Name, f.Count, alerts[kind], kind))
+			}
+		}
+	}
 }

@@ -19,9 +19,14 @@ const (
 	callTimeout = 5 * time.Second
 	// retryPause is a client's pause before it repeats an operation.
 	retryPause = 200 * time.Millisecond
-	// maxCalls of one client: two minutes of a system that does not answer.
+	// maxCalls of one client: two minutes of a system that does not answer, or 30 s of one that refuses.
 	maxCalls = 25
+	// topicTimeout bounds the wait for a booking's events, which a defective relay never publishes.
+	topicTimeout = time.Minute
 )
+
+// pauseAfter returns the pause after the n-th call, counted from 0.
+func pauseAfter(n int) time.Duration { return max(retryPause, time.Duration(n)*retryPause/2) }
 
 // client repeats an operation until it is acknowledged, and records each call. An
 // outcome that is unknown stays unknown in the history.
@@ -40,7 +45,7 @@ func (env *Env) customer() client {
 // operate makes the operation o. do calls the system under test and sets the outcome,
 // and what else the system answered.
 func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.Context, o *evidence.Op)) error {
-	for range c.calls {
+	for n := range c.calls {
 		one := o
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		one.Call = c.clock()
@@ -54,7 +59,7 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 		if one.Outcome == evidence.OpOK {
 			return nil
 		}
-		if !pause(ctx, retryPause) {
+		if !pause(ctx, pauseAfter(n)) {
 			return fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err())
 		}
 	}
@@ -91,7 +96,7 @@ func (c *clients) drive(ctx context.Context, start int64, bookings []Booking, en
 func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	o := evidence.Op{Name: "confirm", Booking: b.ID, Key: c.target.Key(b.ID, 1), Recipient: b.Recipient, Intended: intended}
 	c.mistake(ctx, o)
-	if b.Overtaken && c.onTopic(ctx, b, func(t changer) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
+	if b.Overtaken && c.onTopic(ctx, b, func(ctx context.Context, t changer) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
 		return
 	}
 	var sends errgroup.Group
@@ -133,7 +138,7 @@ func (c *clients) step(ctx context.Context, b Booking, do Deed, generation int) 
 			}
 		})
 	}
-	return c.onTopic(ctx, b, func(t changer) error {
+	return c.onTopic(ctx, b, func(ctx context.Context, t changer) error {
 		switch do {
 		case CancelAgain:
 			return t.RepeatCancel(ctx, b.ID, 1)
@@ -145,14 +150,16 @@ func (c *clients) step(ctx context.Context, b Booking, do Deed, generation int) 
 }
 
 // onTopic puts records on the topic that no customer makes. The history has them from the topic.
-func (c *clients) onTopic(ctx context.Context, b Booking, do func(changer) error) error {
-	for range maxCalls {
-		err := do(c.target.(changer))
+func (c *clients) onTopic(ctx context.Context, b Booking, do func(context.Context, changer) error) error {
+	ctx, cancel := context.WithTimeout(ctx, topicTimeout)
+	defer cancel()
+	for n := range maxCalls {
+		err := do(ctx, c.target.(changer))
 		if err == nil {
 			return nil
 		}
 		c.record(evidence.Record{T: c.clock(), Kind: evidence.KindNote, Note: &evidence.Note{Text: "topic: booking " + b.ID + ": " + err.Error()}})
-		if !pause(ctx, retryPause) {
+		if !pause(ctx, pauseAfter(n)) {
 			return ctx.Err()
 		}
 	}

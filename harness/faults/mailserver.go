@@ -66,7 +66,8 @@ func MailServerDown(server MailServer, lasts time.Duration) Outage {
 				}
 			}
 			if closed == 0 {
-				return Witness{}, nil // nobody tried to send
+				// No witness, because a refused connection leaves no trace. It still explains a failed claim.
+				return Witness{Refused: []evidence.Span{refused}}, nil
 			}
 			return Witness{
 				Text:  fmt.Sprintf("connections were refused for %.1f s, and %d that clients had kept were closed when they were to be used", lasts.Seconds(), closed),

@@ -98,6 +98,8 @@ type RabbitMQ interface {
 	// CreateVhost makes virtual hosts that the user of URLs may use. To make many at
 	// once costs little more than to make one.
 	CreateVhost(ctx context.Context, names ...string) error
+	// DeleteVhost deletes a virtual host with its queues.
+	DeleteVhost(ctx context.Context, name string) error
 	// Queues lists the queues of a virtual host as the broker's own tool does.
 	Queues(ctx context.Context, vhost string) ([]Queue, error)
 	// Leader is the node that leads a quorum queue.

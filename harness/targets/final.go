@@ -460,11 +460,15 @@ func (p *Pipeline) notArrived(ctx context.Context, events []event) (map[string]s
 	return pending, nil
 }
 
-// removeOwn removes what the run had on the shared infrastructure: databases, and the
-// queues, which would go on costing their nodes. The topic and the empty
-// virtual host stay until the stack is stopped.
+// removeOwn removes what the run had on the shared infrastructure. A long search makes hundreds of
+// runs, and a server that is killed would have to recover the data of all of them.
 func (p *Pipeline) removeOwn(ctx context.Context) error {
-	return errors.Join(p.dropDatabases(ctx), p.deleteQueues(ctx))
+	err := p.dropDatabases(ctx)
+	if len(p.programs) == 0 || p.vhost == "" {
+		return err // there are no queues and topics, or they may not exist
+	}
+	return errors.Join(err, p.cfg.Stack.RabbitMQ().DeleteVhost(ctx, p.vhost),
+		kafka.DeleteTopics(ctx, p.cfg.Stack.Kafka().Brokers(), p.topic, p.MailTopic()))
 }
 
 func (p *Pipeline) dropDatabases(ctx context.Context) error {
@@ -484,28 +488,6 @@ func (p *Pipeline) dropDatabases(ctx context.Context) error {
 		name := p.database(service)
 		if _, err := conn.Exec(ctx, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize()+" WITH (FORCE)"); err != nil {
 			errs = append(errs, fmt.Errorf("drop database %s: %w", name, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func (p *Pipeline) deleteQueues(ctx context.Context) error {
-	if len(p.programs) == 0 || p.vhost == "" {
-		return nil // there is no virtual host, or it may not exist
-	}
-	qs, err := p.cfg.Stack.RabbitMQ().Queues(ctx, p.vhost)
-	if err != nil || len(qs) == 0 {
-		return err
-	}
-	conn, ch, err := p.channel()
-	if err != nil {
-		return fmt.Errorf("delete the run's queues: %w", err)
-	}
-	defer func() { _ = conn.Close() }() // each deletion was answered
-	var errs []error
-	for _, q := range qs {
-		if _, err := ch.QueueDelete(q.Name, false, false, false); err != nil {
-			errs = append(errs, fmt.Errorf("delete queue %s: %w", q.Name, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -820,6 +820,11 @@ func goldens() []golden {
 			m.try().sent()
 		})},
 		// no-crash
+		{invariant: "no-crash", name: "no clean exit after SIGTERM", mode: hold, text: "notifyd-1 (pid 42)", build: func(w *world) {
+			w.mail("b1").delivered()
+			w.process("notifyd-1", "terminated")
+			w.process("notifyd-1", "exited")
+		}},
 		{invariant: "no-crash", name: "ended by itself", mode: hold, text: "notifyd-1 (pid 42) ended by itself", build: func(w *world) {
 			w.mail("b1").delivered()
 			w.process("notifyd-1", "exited")

@@ -11,7 +11,7 @@ var noCrash = rule{
 	name:      "no-crash",
 	statement: "No process of the system ends by itself, and none reports a panic: only the harness ends them.",
 	check: func(e *Evidence, r *report) {
-		terminated := map[int]bool{}
+		terminated := map[int]int{}
 		for i := range e.Processes {
 			p := &e.Processes[i]
 			if p.At > e.Final.At {
@@ -19,9 +19,11 @@ var noCrash = rule{
 			}
 			r.looked(1)
 			if p.Event == "terminated" {
-				terminated[p.PID] = true
+				terminated[p.PID]++
 			}
-			if p.Event == "exited" && !terminated[p.PID] && !e.atCrashPoint(p) {
+			// Only a second SIGTERM allows an exit with an error.
+			asked := terminated[p.PID] > 1 || terminated[p.PID] == 1 && p.Detail == "exit status 0"
+			if p.Event == "exited" && !asked && !e.atCrashPoint(p) {
 				r.breach("", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
 			}
 		}

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -24,7 +25,7 @@ var throttleIsHonoured = rule{
 					checkComesBack(e, m, a, m.Attempts[i+1], r)
 				}
 				if throttled(a) {
-					checkClientWaits(e, m, a, attempts[a.Client], r)
+					checkClientWaits(e, m, a, attempts[lane(a)], r)
 					checkCostsNothing(e, m, a, r)
 				}
 			}
@@ -38,13 +39,16 @@ type clientAttempt struct {
 	*evidence.Attempt
 }
 
+// lane is the name of an attempt's client without the number of its connection.
+func lane(a *evidence.Attempt) string { return strings.TrimRight(a.Client, "0123456789") }
+
 // attemptsOfClients are the attempts of each client in the order in which they
 // began.
 func attemptsOfClients(e *Evidence) map[string][]clientAttempt {
 	attempts := map[string][]clientAttempt{}
 	e.mails(func(m *Mail) {
 		for _, a := range m.Attempts {
-			attempts[a.Client] = append(attempts[a.Client], clientAttempt{m, a})
+			attempts[lane(a)] = append(attempts[lane(a)], clientAttempt{m, a})
 		}
 	})
 	for _, of := range attempts {
@@ -75,7 +79,12 @@ func checkClientWaits(e *Evidence, m *Mail, a *evidence.Attempt, of []clientAtte
 	at, until := retryAfterSpan(a)
 	from, _ := slices.BinarySearchFunc(of, at, func(t clientAttempt, at int64) int { return int(min(1, max(-1, t.From-at))) })
 	for _, t := range of[from:] {
-		if t.From >= until {
+		// A process that was started again does not know of the rejection.
+		if died, _ := e.death(a, a.From, t.From); died != "" || t.From >= until {
+			return
+		}
+		// A claim that began before the rejection commits late if the process or the database stands still.
+		if e.workerAffected(at, at+claimInProgress.Nanoseconds()) {
 			return
 		}
 		if t.mail == m {

@@ -161,7 +161,7 @@ func (e *Evidence) stopped(m *Mail, a *evidence.Attempt) (name string, s span) {
 	leaseOver := e.leaseStart(m, a) + e.Meta.Lease.Nanoseconds()
 	for _, name := range e.makers(a) {
 		for _, s := range e.lives[name].pauses {
-			if s.from <= a.To+e.recordTime+sameInstant && s.to >= a.From && s.to >= leaseOver-sameInstant {
+			if s.from <= e.recordedBy(a)+sameInstant && s.to >= a.From && s.to >= leaseOver-sameInstant {
 				return name, s
 			}
 		}
@@ -353,6 +353,9 @@ func (e *Evidence) recordedBy(a *evidence.Attempt) int64 {
 		}
 		if f := e.databaseHeld(by-e.recordTime+1, by); f != nil {
 			by = f.End + e.recordTime
+			if f.Name == "postgres-killed" {
+				by += int64(reconnectPause)
+			}
 		}
 	}
 	return by
@@ -362,6 +365,8 @@ func (e *Evidence) recordedBy(a *evidence.Attempt) int64 {
 const (
 	leastRecordTime = 250 * time.Millisecond
 	recordTimes     = 4 // times the 99th percentile
+	// reconnectPause is the longest pause of a service between two connections that Postgres refuses.
+	reconnectPause = 2 * time.Second
 )
 
 // timeToRecord returns how long the system may take to record an outcome. It is measured in the

@@ -198,3 +198,34 @@ func TestFromWhenTheLimitOfAReplyCounts(t *testing.T) {
 		require.Equal(t, c.found, slices.Contains(foundBy(res), "duplicates-explained"), explain(res))
 	}
 }
+
+func TestKilledWhileItReconnectsToPostgres(t *testing.T) {
+	t.Parallel()
+	for later, excused := range map[time.Duration]bool{time.Second: true, 3 * time.Second: false} {
+		w := newWorld("at-least-once", "plain")
+		w.mail("b0").delivered()
+		m := w.mail("b1").confirmed().claimed("notifyd-1.w1").try()
+		w.pass(time.Second)
+		w.fault("postgres-killed", "postgres", time.Second)
+		w.pass(later)
+		w.process("notifyd-1", "killed")
+		w.pass(simLease)
+		m.claimed("notifyd-2.w1").try().sent()
+		require.Equal(t, excused, !slices.Contains(foundBy(w.rest().evaluate()), "no-needless-send"), later)
+	}
+}
+
+func TestAllConnectionsWaitAfter429UnlessTheProcessIsNew(t *testing.T) {
+	t.Parallel()
+	for _, killed := range []bool{false, true} {
+		w := newWorld(sameKey[0], sameKey[1])
+		m := w.mail("b1").confirmed().claimed("notifyd-1.w1").try(throttle(4 * time.Second)).spared(4 * time.Second)
+		if w.pass(3 * time.Second); killed {
+			w.process("notifyd-1", "killed")
+		}
+		w.mail("b2").confirmed().claimed("notifyd-1.w2").try(overHTTP).sent()
+		w.pass(2 * time.Second)
+		m.claimed("notifyd-1.w1").try(overHTTP).sent()
+		require.Equal(t, !killed, slices.Contains(foundBy(w.rest().evaluate()), "throttle-is-honoured"))
+	}
+}

@@ -38,6 +38,12 @@ func (c Coverage) add(h *evidence.History) {
 		if losesAnswer(f.Name) {
 			began = f.End // from Start on it waits for the answer
 		}
+		// A fault of a process may first wait for a session, or for another fault.
+		if i := slices.IndexFunc(h.Processes, func(p evidence.Process) bool {
+			return p.Name == f.Target && p.At >= f.Start && p.At <= f.End && strings.Contains(f.Name, p.Event)
+		}); i >= 0 {
+			began = h.Processes[i].At
+		}
 		rows := map[string]entered{}
 		for i := range h.Changes {
 			ch := &h.Changes[i]

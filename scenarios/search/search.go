@@ -57,11 +57,17 @@ type Progress struct {
 	Visited, Of                int // fields of the coverage
 	// Last says what the last schedule was that could not be decided.
 	Last string
+
+	survived int            // faults of the schedules that passed
+	twice    verify.Verdict // of a schedule that could not be decided alone either
 }
 
 // Verdict of a search that has found nothing.
 func (p Progress) Verdict() verify.Verdict {
-	if p.Schedules == p.Idle+p.Undecided {
+	if p.twice != "" {
+		return p.twice
+	}
+	if p.survived == 0 {
 		return verify.Undecided
 	}
 	return verify.Pass
@@ -169,6 +175,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 			s.found = &Found{Schedule: schedule, Result: result, Dir: evidenceDir, Failed: 1, Runs: 1}
 		}
 	case result.Verdict == verify.Pass:
+		p.survived += len(schedule.Faults)
 		err = os.RemoveAll(dir)
 	case idle(&result):
 		p.Idle++
@@ -180,6 +187,12 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		if s.undecided = append(s.undecided, dir); len(s.undecided) > keptUndecided {
 			err = os.RemoveAll(s.undecided[0])
 			s.undecided = s.undecided[1:]
+		}
+		if again {
+			p.twice = result.Verdict
+		}
+		if p.twice == verify.HarnessError { // the servers may be broken
+			err = errors.New(p.Last)
 		}
 	}
 	if s.Progress != nil {
@@ -202,6 +215,7 @@ func broken(r *reports.Scenario) bool {
 // idle reports a run that proves nothing because a fault met no email.
 func idle(r *reports.Scenario) bool {
 	return r.Verdict == verify.Invalid && !broken(r) &&
+		!slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Outcome == evidence.Indeterminate }) &&
 		slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Witness == "" }) &&
 		!slices.ContainsFunc(r.Findings, func(f verify.Finding) bool { return f.Invariant != assurance })
 }

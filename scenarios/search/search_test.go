@@ -237,3 +237,28 @@ func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	require.Equal(t, 2, flaky, "two runs decide")
 	require.Equal(t, []int{repeats, repeats}, []int{last.Failed, last.Runs})
 }
+
+func TestASearchWhoseFaultsProvedNothingDoesNotPass(t *testing.T) {
+	t.Parallel()
+	for want, result := range map[verify.Verdict]reports.Scenario{
+		verify.Pass:         {Verdict: verify.Pass},
+		verify.Undecided:    found(verify.Invalid, assurance, reports.FaultResult{Name: "reply-lost"}),
+		verify.Invalid:      found(verify.Invalid, assurance, reports.FaultResult{Name: "kafka-killed", Outcome: evidence.Indeterminate}),
+		verify.HarnessError: found(verify.HarnessError, "harness"),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := Search{
+				Dir: t.TempDir(), Coverage: Coverage{},
+				execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+					if time.Sleep(time.Minute); len(s.Faults) == 0 {
+						return reports.Scenario{Verdict: verify.Pass}, nil
+					}
+					return result, nil
+				},
+			}
+			_, err := s.Run(t.Context(), 5*time.Minute)
+			require.Equal(t, want == verify.HarnessError, err != nil)
+			require.Equal(t, want, s.progress.Verdict())
+		})
+	}
+}

@@ -5,6 +5,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/base64"
@@ -166,6 +167,20 @@ func CreateTopic(ctx context.Context, brokers []string, name string, partitions 
 	}
 	if r.Err != nil {
 		return fmt.Errorf("create topic %s: %w", name, r.Err)
+	}
+	return nil
+}
+
+// DeleteTopics deletes topics. Kafka then removes their offsets, and later the groups that read them.
+func DeleteTopics(ctx context.Context, brokers []string, names ...string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+	if err != nil {
+		return fmt.Errorf("delete topics %v: %w", names, err)
+	}
+	defer client.Close()
+	r, err := kadm.NewClient(client).DeleteTopics(ctx, names...)
+	if err = cmp.Or(err, r.Error()); err != nil {
+		return fmt.Errorf("delete topics %v: %w", names, err)
 	}
 	return nil
 }

@@ -214,6 +214,13 @@ func (c *Cluster) CreateVhost(ctx context.Context, names ...string) error {
 	return nil
 }
 
+func (c *Cluster) DeleteVhost(ctx context.Context, name string) error {
+	if _, err := c.ctlAny(ctx, "delete_vhost", name); err != nil {
+		return fmt.Errorf("delete virtual host %s: %w", name, err)
+	}
+	return nil
+}
+
 // addVhosts is Erlang that makes virtual hosts, and lets [User] do everything in them.
 func addVhosts(names []string) string {
 	hosts := make([]string, len(names))

@@ -138,7 +138,8 @@ func newPlaceOn(t *testing.T, database string, opt smtp.Options) *place {
 			"NOTIFYD_LEASE":                 "4s",
 			"NOTIFYD_LEASE_MARGIN":          "1s",
 			// Off: no test here needs the net, and none may be saved by it.
-			"NOTIFYD_SWEEPER": "off",
+			"NOTIFYD_SWEEPER":      "off",
+			"NOTIFYD_DLQ_INTERVAL": "1h",
 		},
 	}
 }
