@@ -15,12 +15,12 @@ import (
 )
 
 // dlqReplay rejects every email until all are DEAD with a dead letter and an alert. Then the
-// mail server works again, two operators replay all emails at the same moment, and a third one
+// mail server works again, three operators replay all emails at the same moment, and a fourth one
 // afterwards (AC7). Each email is delivered once.
 func dlqReplay() Scenario {
 	s := Scenario{
 		Name:       "dlq-replay",
-		Title:      "every email is DEAD; the mail server works again, and three operators replay them",
+		Title:      "every email is DEAD; the mail server works again, and four operators replay them",
 		Proves:     []string{"AC7", "M6-04", "M6-14", "TRAP-M6-10", "CASE-5"},
 		Variants:   []Variant{atLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
@@ -46,9 +46,9 @@ const (
 	deadBound = 2 * time.Minute
 	// replayAttempts is the number of further attempts of a replayed email.
 	replayAttempts = 2
-	// replayPace is the rate of the slower operator, in emails per second. So that replay meets
-	// emails that the other one has already sent.
-	replayPace = 60
+	// replayPace of the slow operator, per second. It selects a DEAD email and replays it 5 s later,
+	// when the email has been sent.
+	replayPace = 0.2
 )
 
 // replayer is a target whose dead emails can be replayed; the pipeline is one.
@@ -86,7 +86,7 @@ func (r *replays) Available() error {
 func (r *replays) Progress() (made, of int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.reports), 3
+	return len(r.reports), 4
 }
 
 // Inject refuses every recipient from now on.
@@ -106,11 +106,11 @@ func (r *replays) run(ctx context.Context) error {
 		return err
 	}
 	r.env.Mail.RemoveRule(r.rule)
-	errs := make(chan error, 2)
-	for _, pace := range []float64{replayPace, 0} {
+	errs := make(chan error, 3)
+	for _, pace := range []float64{replayPace, 0, 0} {
 		go func() { errs <- r.replay(ctx, pace) }()
 	}
-	if err := errors.Join(<-errs, <-errs); err != nil {
+	if err := errors.Join(<-errs, <-errs, <-errs); err != nil {
 		return err
 	}
 	return r.replay(ctx, 0)
@@ -164,7 +164,7 @@ func (r *replays) Remove(ctx context.Context) error {
 	return r.Task.Remove(ctx)
 }
 
-// Witness checks that the three operators together replayed as many emails as were dead.
+// Witness checks that the four operators together replayed as many emails as were dead.
 func (r *replays) Witness(context.Context) (faults.Witness, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
