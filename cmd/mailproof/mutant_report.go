@@ -60,6 +60,10 @@ func evaluateMutant(m mutants.Mutant, sum reports.Summary, err error) mutantResu
 		k.result, k.verdict = gateGreen, verify.Fail
 	case sum.Verdict == verify.Fail && k.first.Invariant == m.Invariant:
 		k.result, k.verdict = caught, verify.Pass
+	case slices.ContainsFunc(sum.Scenarios, func(s reports.Scenario) bool {
+		return slices.ContainsFunc(s.Findings, func(f verify.Finding) bool { return f.Invariant == m.Invariant && f.Verdict == verify.Invalid })
+	}): // the named check could not decide, for example on a busy machine
+		k.result, k.verdict = "run is invalid", verify.Invalid
 	case sum.Verdict == verify.Fail:
 		k.result, k.verdict = caughtByAnother, verify.Fail
 	case sum.Verdict == verify.Pass:

@@ -229,7 +229,8 @@ func (p *planter) finished(m mutants.Mutant) (mutantResult, bool) {
 	if err != nil || sum.Seed != p.flags.seed || sum.Verdict != verify.Fail && sum.Verdict != verify.Pass {
 		return mutantResult{}, false
 	}
-	return p.evaluate(m, sum, nil), true
+	k := p.evaluate(m, sum, nil)
+	return k, k.verdict != verify.Invalid
 }
 
 // run runs one defect's scenario. An error of the run goes into the result, so the next defect still runs.
