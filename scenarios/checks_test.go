@@ -33,6 +33,9 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 			used[name] = true
 		}
 	}
+	for _, name := range checkOfFault {
+		used[name] = true
+	}
 	for _, c := range scenarioChecks() {
 		require.True(t, used[c.name], "no scenario has the check %s", c.name)
 	}

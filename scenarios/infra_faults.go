@@ -106,6 +106,9 @@ func checkRecovery(c *checking) {
 		if _, ok := firstIn(delivered, f.End, until); !ok {
 			c.missed(f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
 				f.Name, f.Target, sinceStart(c.History, f.End), time.Duration(until-f.End).Seconds()))
+		} else if n := undeliveredSince(c.Evidence, f.End); n > 0 { // what was delivered was already on its way
+			c.find(verify.Fail, "", fmt.Sprintf("%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
+				f.Name, f.Target, sinceStart(c.History, f.End), n))
 		}
 	}
 	starts := map[string]int{}
@@ -122,6 +125,20 @@ func checkRecovery(c *checking) {
 			c.find(verify.Fail, "", fmt.Sprintf("%s ended by itself at %s: %s", p.Name, sinceStart(c.History, p.At), p.Detail))
 		}
 	}
+}
+
+// undeliveredSince counts the emails that were confirmed after a time, if none of them was delivered.
+func undeliveredSince(e *verify.Evidence, from int64) (n int) {
+	for _, m := range e.Mails {
+		if len(m.Ops) == 0 || m.Ops[0].Call <= from || !m.Confirmed() || m.MayBeCancelled() {
+			continue
+		}
+		if m.Delivered() {
+			return 0
+		}
+		n++
+	}
+	return n
 }
 
 // affectsProcess reports whether a fault acted on the process, also one that could not be

@@ -67,6 +67,11 @@ func TestInfraFaultsAreEvaluated(t *testing.T) {
 				}
 			}, verdict: verify.Fail, text: "second on kafka",
 		},
+		"only earlier emails are delivered after the last": {
+			edit: func(h *evidence.History) {
+				h.Ops = append(h.Ops, evidence.Op{Name: "confirm", Key: "ticket:b1", Call: 30 * sec, Return: 30 * sec, Outcome: evidence.OpOK})
+			}, verdict: verify.Fail, text: "emails that were confirmed after it",
+		},
 		"a process was started again": {
 			edit: func(h *evidence.History) {
 				h.Processes = append(h.Processes, evidence.Process{Name: "notifyd-1", Event: "started", At: 14 * sec})

@@ -18,7 +18,7 @@ func offsetReset() Scenario {
 		Title:       "Kafka offsets are reset to the beginning: every event comes again",
 		Proves:      []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
 		Variants:    []Variant{atMostOnce()}, // no duplicate has an excuse here
-		Minimums:    evidence.Minimums{Confirmed: 500, Faults: 1},
+		Minimums:    evidence.Minimums{Confirmed: 500, Faults: 2},
 		Undelivered: func(Variant, Plan) int { return undeliveredPerKill }, // the bridge's process is killed once
 		Checks:      append(everyEmail(), "absorbed"),
 		System:      fast(),

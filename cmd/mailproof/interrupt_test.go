@@ -145,7 +145,7 @@ func TestCtrlCWhileServersStart(t *testing.T) {
 // TestASecondCtrlCLeavesAtOnce: it does not wait for a stop in good order; the
 // guardian ends every server all the same.
 func TestASecondCtrlCLeavesAtOnce(t *testing.T) {
-	c := startCommand(t, "chaos", "--scenario", "duplicate-events", "--seed", "7", "--out", filepath.Join(t.TempDir(), "runs"))
+	c := startCommand(t, "chaos", "--provider", "processes", "--scenario", "duplicate-events", "--seed", "7", "--out", filepath.Join(t.TempDir(), "runs"))
 	c.sees(t, "rabbitmq ready") // what runs takes longer to stop than what is being started
 	c.interrupt(t)
 	c.sees(t, "press Ctrl-C again")

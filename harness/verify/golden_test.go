@@ -1185,6 +1185,7 @@ func TestEndsThatTheHarnessOrdered(t *testing.T) {
 	w.mail("b1").delivered()
 	w.process("notifyd-1", "terminated")
 	w.process("notifyd-1", "exited")
+	w.records[len(w.records)-1].Process.Detail = "exit status 0"
 	w.process("bookingd-1", "exited")
 	exit := w.records[len(w.records)-1].Process
 	exit.PID, exit.Detail = 43, "signal: killed"
