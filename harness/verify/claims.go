@@ -89,6 +89,16 @@ func ownClaim(all []claim, a *evidence.Attempt) *claim {
 // Its lease began with the request.
 const askedBefore = int64(time.Second)
 
+// requested is when Postgres received a claim. Postgres commits it also if its process dies after
+// that: on a busy machine, 118 ms after the death.
+func (e *Evidence) requested(c claim) int64 {
+	until, err := e.leaseEnd(c.Transition)
+	if err != nil {
+		return c.At // dot-within-lease reports the error
+	}
+	return min(c.At, max(until-e.Meta.Lease.Nanoseconds(), c.At-askedBefore))
+}
+
 // failureCause says what kept the owner of a claim from delivering the email; ""
 // means nothing did. Each cause names this email, or acted while the claim lasted.
 func (e *Evidence) failureCause(m *Mail, c claim) string {
@@ -118,7 +128,7 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 	for _, name := range e.owners(c) {
 		l := e.lives[name]
 		for _, at := range l.deaths {
-			if at >= c.At-sameInstant && at <= c.end+sameInstant {
+			if at >= e.requested(c)-sameInstant && at <= c.end+sameInstant {
 				return fmt.Sprintf("%s was killed at %s", name, e.ms(at))
 			}
 		}

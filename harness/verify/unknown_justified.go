@@ -56,7 +56,7 @@ func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
 	leaseOver := c.At + e.Meta.Lease.Nanoseconds()
 	end := min(c.end, leaseOver) + sameInstant
 	for _, name := range e.owners(c) {
-		if at, ok := e.lives[name].interruptedAt(c.At-sameInstant, end); ok {
+		if at, ok := e.lives[name].interruptedAt(e.requested(c)-sameInstant, end); ok {
 			return true, at
 		}
 	}

@@ -229,3 +229,18 @@ func TestAllConnectionsWaitAfter429UnlessTheProcessIsNew(t *testing.T) {
 		require.Equal(t, !killed, slices.Contains(foundBy(w.rest().evaluate()), "throttle-is-honoured"))
 	}
 }
+
+// The claim is committed 300 ms after its process died.
+func TestKilledBeforeItsClaimWasCommitted(t *testing.T) {
+	t.Parallel()
+	for took, excused := range map[time.Duration]bool{400 * time.Millisecond: true, 0: false} {
+		w := newWorld("at-least-once", "plain")
+		m := w.mail("b1").confirmed()
+		w.process("notifyd-1", "killed")
+		w.pass(300 * time.Millisecond)
+		m.change(map[string]string{"status": "SENDING", "attempts": "1", "token": "1", "unsettled": "1", "locked_until": m.pg(simLease - took)})
+		w.pass(simLease)
+		m.claimed("notifyd-2.w1").try().sent()
+		require.Equal(t, excused, !slices.Contains(foundBy(w.rest().evaluate()), "failures-have-a-cause"), took)
+	}
+}
