@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
@@ -18,13 +18,15 @@ import (
 // without them it does, or this test would show nothing.
 func TestPlansOfASmallTableAreGoodForALargeOne(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, scansAfterGrowth(t, true))
-	require.NotZero(t, scansAfterGrowth(t, false))
+	for _, before := range []int{0, 100, 1000} {
+		assert.Less(t, readAfterGrowth(t, true, before), 500, "after %d finished emails", before)
+	}
+	require.Greater(t, readAfterGrowth(t, false, 0), 5000)
 }
 
-// scansAfterGrowth counts the sequential scans of a group's statements in a
-// session that has planned them before the table grew.
-func scansAfterGrowth(t *testing.T, steady bool) (scans int64) {
+// readAfterGrowth counts the rows and index entries that a group's statements read in a
+// session that has planned them before the table grew. It had so many finished emails then.
+func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 	t.Helper()
 	b := newBench(t, AtMostOnce)
 	// No ANALYZE may come to help.
@@ -64,6 +66,8 @@ func scansAfterGrowth(t *testing.T, steady bool) (scans int64) {
 		tx, err := session.Begin(t.Context())
 		require.NoError(t, err)
 		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+		const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname LIKE 'notification%'`
+		require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
 		s := New(session, testConfig(AtMostOnce)).On(tx)
 		require.NoError(t, s.MarkPublished(t.Context(), ids))
 		asked := make([]claiming, len(ids))
@@ -83,13 +87,14 @@ func scansAfterGrowth(t *testing.T, steady bool) (scans int64) {
 		require.NoError(t, err)
 		_, err = s.acceptedGroup(t.Context(), accepts)
 		require.NoError(t, err)
-		res, err := tx.Query(t.Context(),
-			`SELECT seq_scan FROM pg_stat_xact_user_tables WHERE relname IN ('notifications', 'notification_mails')`)
-		require.NoError(t, err)
-		seen, err := pgx.CollectRows(res, pgx.RowTo[int64])
-		require.NoError(t, err)
-		require.Len(t, seen, 2)
-		scans = seen[0] + seen[1]
+		require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))
+	}
+	if finished > 0 {
+		add(-finished, 0)
+		for _, sql := range []string{"UPDATE notifications SET status = 'EXPIRED'", "VACUUM ANALYZE notifications"} {
+			_, err := b.pool.Exec(t.Context(), sql)
+			require.NoError(t, err)
+		}
 	}
 	few := add(0, 4)
 	for range 10 { // from the sixth time on a plan is kept
@@ -99,5 +104,5 @@ func scansAfterGrowth(t *testing.T, steady bool) (scans int64) {
 		add(from, from+500)
 	}
 	life(few)
-	return scans
+	return read
 }

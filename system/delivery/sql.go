@@ -19,6 +19,11 @@ const (
 
 	waiting = `n.status IN ('PENDING', 'FAILED')`
 
+	// waitingByID is waiting for rows that are found by id. coalesce keeps the planner from the index
+	// notifications_waiting, which looks empty before a campaign. Each claim then read all of
+	// it, and marketing dropped from 500 to 70 emails per second.
+	waitingByID = `coalesce(` + waiting + `, false)`
+
 	// postponed: its send_after is ahead.
 	postponed = `coalesce(n.send_after > ` + clock + `, false)`
 
@@ -206,7 +211,7 @@ WITH asked AS (
   SELECT n.id, u.claim_id FROM unnest($1::uuid[], $4::uuid[]) AS u(id, claim_id)
   JOIN notifications n ON n.id = u.id
   WHERE ` + sendable + `
-    AND (` + waiting + ` AND ` + due + `
+    AND (` + waitingByID + ` AND ` + due + `
       OR ` + takeover + `)
   FOR UPDATE OF n SKIP LOCKED
 )
@@ -416,14 +421,14 @@ RETURNING ` + columns
 // row that a claim was refused for.
 const sqlCancelCampaign = `-- cancel_campaign
 UPDATE notifications n SET ` + setCancelled + `
-WHERE n.id = $1 AND ` + stopped + ` AND (` + waiting + ` OR ` + leaseOver + ` AND NOT n.cancel_requested)
+WHERE n.id = $1 AND ` + stopped + ` AND (` + waitingByID + ` OR ` + leaseOver + ` AND NOT n.cancel_requested)
 RETURNING ` + columns
 
 // sqlCancelCampaignGroup is cancel_campaign for the waiting ones of several rows.
 const sqlCancelCampaignGroup = `-- cancel_campaign_group
 WITH asked AS (
   SELECT n.id FROM notifications n
-  WHERE n.id = ANY($1::uuid[]) AND ` + waiting + ` AND ` + stopped + `
+  WHERE n.id = ANY($1::uuid[]) AND ` + waitingByID + ` AND ` + stopped + `
   FOR UPDATE SKIP LOCKED
 )
 UPDATE notifications n SET ` + setCancelled + `
@@ -443,14 +448,14 @@ FROM notifications n WHERE n.campaign_id = $1 GROUP BY n.status`
 // sqlExpire: W past expires_at → EXPIRED, or UNKNOWN when an attempt is unresolved.
 const sqlExpire = `-- expire
 UPDATE notifications n SET ` + setExpired + `
-WHERE n.id = $1 AND ` + waiting + ` AND ` + pastExpiry + `
+WHERE n.id = $1 AND ` + waitingByID + ` AND ` + pastExpiry + `
 RETURNING ` + columns
 
 // sqlExpireGroup is expire for several rows.
 const sqlExpireGroup = `-- expire_group
 WITH asked AS (
   SELECT n.id FROM notifications n
-  WHERE n.id = ANY($1::uuid[]) AND ` + waiting + ` AND ` + pastExpiry + `
+  WHERE n.id = ANY($1::uuid[]) AND ` + waitingByID + ` AND ` + pastExpiry + `
   FOR UPDATE SKIP LOCKED
 )
 UPDATE notifications n SET ` + setExpired + `
@@ -476,7 +481,7 @@ UPDATE notifications n SET
   dlq_published_at = NULL,
   last_error = $2,
   ` + transition + `
-WHERE n.id = $1 AND ` + waiting + `
+WHERE n.id = $1 AND ` + waitingByID + `
 RETURNING ` + columns + `, ` + waitColumn
 
 // sqlReplay: DEAD, no cancel request → PENDING. The token is kept: an old
