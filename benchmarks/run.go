@@ -51,7 +51,7 @@ var (
 		hopRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50, 100}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		sectionBound: 8 * time.Minute, runBound: 15 * time.Minute,
+		sectionBound: 8 * time.Minute, runBound: 20 * time.Minute,
 	}
 	quickSize = size{
 		hopRepeats: 2, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,

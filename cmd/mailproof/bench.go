@@ -39,7 +39,7 @@ same run, the same work done by bare clients, and writes a document with
 tables. All raw samples are in the JSON beside it, from which --render writes
 the document again.
 
-A run takes at most a quarter of an hour, four minutes with --quick. Nothing else
+A run takes at most 20 minutes, four minutes with --quick. Nothing else
 should run meanwhile: the document says how busy the machine was. Each section is
 saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 
