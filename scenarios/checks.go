@@ -37,6 +37,7 @@ func scenarioChecks() []check {
 		{"expired-lease-sends-nothing", "A worker that was resumed after another had delivered its email closes the session without the dot: one copy each.", checkExpiredLease},
 		{"parked-and-alerted", "Each malformed event has one alert, which names its place in the topic. Each malformed message is a dead letter.", checkMalformedEvents},
 		{eventsAreAlerted, "Each event that is malformed or too old has an alert.", checkEventsAreAlerted},
+		{rateIsLimited, "No mail service sends marketing faster than its rate limit allows, in any stretch of time (M6-17).", checkRateIsLimited},
 		{growthBound, "Memory, goroutines and open files of the services do not grow with the random input.", checkGrowth},
 		{"absorbed", "An event that arrives again is found by its key and changes nothing.", checkOffsetReset},
 		{"faults-under-load", "Customers confirm bookings while each fault is in place.", checkUnderLoad},

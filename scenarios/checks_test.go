@@ -26,7 +26,7 @@ func runChecks(h *evidence.History, runner *runnerFindings, names ...string) (fo
 
 func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	t.Parallel()
-	used := map[string]bool{}
+	used := map[string]bool{rateIsLimited: true} // by schedules with marketing
 	for _, s := range All(Draw{}) {
 		require.Subset(t, CheckNames(), s.Checks, s.Name)
 		for _, name := range s.Checks {

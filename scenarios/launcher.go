@@ -473,7 +473,7 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 	return records, errors.Join(errs...)
 }
 
-// The text of one in campaignSample marketing emails is read, because there may be 50,000.
+// The text of the first marketing emails is read, and then of one in campaignSample, because there may be 50,000.
 const campaignSample = 50
 
 // attempt is a row of the ledger as evidence.
@@ -485,7 +485,7 @@ func (c *variantInfra) attempt(row ledger.Attempt) evidence.Attempt {
 		Reply: row.Reply, RetryAfter: time.Duration(row.RetryAfter), ClosedWithoutStoring: row.ClosedWithoutStoring, Fault: row.Fault, Breach: row.Breach,
 		BodyHash: row.BodyHash, Subject: row.Subject,
 	}
-	if row.Stored && (!strings.HasPrefix(row.Key, "campaign:") || row.ID%campaignSample == 0) {
+	if row.Stored && (!strings.HasPrefix(row.Key, "campaign:") || row.ID <= campaignSample || row.ID%campaignSample == 0) {
 		if raw, kept := c.server.Mail(row.ID); kept {
 			text, html := control.Texts(raw)
 			a.Texts = []string{text, html}

@@ -20,7 +20,7 @@ func postgresFaults() Scenario {
 			faults.ServerKilled(killed, pg, outage, faults.PostgresRefuses(pg)),
 			faults.ConnectionsReset("Postgres", env.Proxies.Postgres, 4, 500*time.Millisecond),
 			// Longer than the readiness waits for an answer.
-			faults.DatabaseStalled(env.Proxies.Postgres, 2*outage),
+			faults.Stalled("Postgres", env.Proxies.Postgres, 2*outage, false),
 		)
 	}
 	return s

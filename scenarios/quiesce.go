@@ -22,6 +22,8 @@ const (
 	// idlePolls in a row must find nothing pending: a message on its way from
 	// one hop to the next may be in neither for an instant.
 	idlePolls = 2
+	// brokerPolls are needed in addition, because the broker's figures are up to a second old.
+	brokerPolls = 4
 	// maxStalled bounds the findings of one stall; the rest is counted.
 	maxStalled = 20
 )
@@ -31,6 +33,7 @@ type waitResult struct {
 	pending map[string]string // what each email waits for
 	between map[string]string // what topics and queues hold
 	still   time.Duration     // for how long nothing had changed
+	polls   int               // that must find nothing, beyond idlePolls
 }
 
 func (r waitResult) describe() string {
@@ -64,7 +67,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		over := time.Duration(now-start) >= bound ||
 			x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace
 		switch {
-		case empty >= idlePolls:
+		case empty >= idlePolls+r.polls:
 			r.state = idle
 			return r
 		case over && r.still >= x.stallAfter():
@@ -86,15 +89,15 @@ func (x *variantRun) mails(ctx context.Context) waitResult {
 	return waitResult{pending: pending}
 }
 
-// everything returns what mails returns, and what topics and queues hold. Asking the broker
-// costs half a second of CPU, and its figures are up to a second old: it is asked only once no
-// email is pending.
+// everything returns what mails returns, and what topics and queues hold. It asks the brokers
+// only once no email is pending.
 func (x *variantRun) everything(ctx context.Context) waitResult {
 	r := x.mails(ctx)
 	if x.env.InTransit == nil || len(r.pending)+len(r.between) > 0 {
 		return r
 	}
 	var err error
+	r.polls = brokerPolls
 	if r.between, err = x.env.InTransit(ctx); err != nil {
 		r.between = map[string]string{"queues and topics": "cannot be read: " + err.Error()}
 	}

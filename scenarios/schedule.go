@@ -27,7 +27,7 @@ type Schedule struct {
 	Seed      uint64      `json:"seed"`                 // of what the faults draw themselves
 	Monolith  bool        `json:"monolith,omitempty"`   // runs on monolithd
 	Variant   string      `json:"variant"`              // policy: at-least-once
-	OneSender bool        `json:"one_sender,omitempty"` // one mail service instead of two
+	OneSender bool        `json:"one_sender,omitempty"` // one process of each service instead of two
 	NoSweeper bool        `json:"no_sweeper,omitempty"` // the sweeper hides lost messages
 	Customers []Booking   `json:"customers"`
 	Marketing int         `json:"marketing,omitempty"` // emails of a campaign, submitted at the start
@@ -142,12 +142,18 @@ func (s *states) await(ctx context.Context, state string) error {
 	}
 }
 
+// otherDomain is that of one customer in three.
+const otherDomain = "@other.test"
+
 // DrawCustomers draws n customers. One in three changes the booking afterwards. Orders of monolithd
 // can only be cancelled.
 func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Booking, error) {
 	customers, err := drawBookings(r, n, perSecond, "guest")
 	drawAddresses(r, customers)
 	for i := range customers {
+		if i%3 == 0 {
+			customers[i].Recipient = strings.Replace(customers[i].Recipient, "@customers.test", otherDomain, 1)
+		}
 		if r.IntN(3) == 0 {
 			customers[i].Overtaken, customers[i].Then = drawChanges(r)
 		}
@@ -254,6 +260,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	if s.OneSender {
 		system.MailServices = 1
 	}
+	system.BookingServices = system.MailServices
 	if s.NoSweeper {
 		system.Env = withoutSweeper()
 	}
@@ -268,12 +275,22 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		Expect:      40 * time.Second,
 		Exclusive:   s.Exclusive(),
 	}
-	if s.Marketing > 0 {
-		scenario.FaultNames = []string{faultFlood}
+	if s.Marketing > 0 || slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == faultExpires }) {
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
-		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured", "stop-is-honoured")
-		system.SweepGrace = time.Minute
+		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
+		if !s.NoSweeper {
+			system.SweepGrace = time.Minute
+		}
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
+		if s.Marketing < floodMails {
+			scenario.Checks = append(scenario.Checks, rateIsLimited)
+			maps.Copy(system.Env, map[string]string{
+				"NOTIFYD_MARKETING_RATE": fmt.Sprint(slowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(slowWorkers),
+			})
+		}
+	}
+	if s.Marketing > 0 {
+		scenario.FaultNames, scenario.Checks = []string{faultFlood}, append(scenario.Checks, "stop-is-honoured")
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)

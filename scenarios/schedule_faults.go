@@ -7,24 +7,27 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
+	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
 
 // Needs is a set of things without which a fault of a schedule cannot work.
-type Needs uint8
+type Needs uint16
 
 const (
 	NeedsPipeline Needs = 1 << iota // a booking service or a broker, which monolithd has not
 	NeedsSMTP
 	NeedsHTTP
 	NeedsAttempt  // it affects an email only while that is sent
-	NeedsServers  // it stops a server, so no other schedule may run meanwhile
+	NeedsServers  // it stops a server or measures times, so no other schedule may run meanwhile
+	NeedsDead     // it affects only emails that are DEAD
 	NeedsDuration // it uses [Scheduled.Lasts]
 	NeedsShare    // it uses [Scheduled.Share]
 )
@@ -72,6 +75,20 @@ var scheduledFaults = withProxyFaults(map[string]scheduledFault{
 	"closes-before-dot": mailRule(NeedsSMTP, script.Action{Kind: script.Drop, Stage: smtp.StageBody}),
 	faults.ThrottleName: mailRule(NeedsHTTP, script.Action{Kind: script.Rate, Stage: resendapi.StageRequest, Limit: 1, For: Duration(throttleWindow)}),
 
+	"one-domain-stalls": {NeedsPipeline | NeedsSMTP | NeedsAttempt | NeedsServers, func(in injection) faults.Outage {
+		rule := script.Rule{ID: in.id, Match: script.Match{Recipient: "*" + otherDomain}, Action: script.Action{Kind: script.Hang, Stage: smtp.StageRcpt}}
+		return (&faults.MailRules{Server: in.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(15 * time.Second)
+	}},
+
+	"dead-replayed": {NeedsPipeline | NeedsSMTP | NeedsDead, func(in injection) faults.Outage {
+		return repeated(faults.Outage{Target: "operators", Inject: in.replayTwice})
+	}},
+	faultExpires: {NeedsPipeline, func(in injection) faults.Outage {
+		return faults.Outage{Target: "campaign", Inject: in.expiringCampaign}
+	}},
+	"rabbitmq-binding-removed": {NeedsPipeline, func(in injection) faults.Outage {
+		return repeated(faults.TopologyRemoved(in.cluster(), "", "notify.x", "notify.ticket.*"))
+	}},
 	"malformed-events": {NeedsPipeline, func(in injection) faults.Outage {
 		topic, records := in.Target.(inner), malformedRecords(in.Rand(in.id), bookingEvent())
 		return events(len(records), func(ctx context.Context, n int) (string, error) {
@@ -80,7 +97,9 @@ var scheduledFaults = withProxyFaults(map[string]scheduledFault{
 	}},
 	"old-events": {NeedsPipeline, func(in injection) faults.Outage { return events(5, in.oldEvent) }},
 
-	"postgres-stalled": {NeedsDuration, func(in injection) faults.Outage { return faults.DatabaseStalled(in.Proxies.Postgres, in.lasts) }},
+	"postgres-stalled": {NeedsDuration, func(in injection) faults.Outage {
+		return faults.Stalled("Postgres", in.Proxies.Postgres, in.lasts, false)
+	}},
 	"postgres-killed": {NeedsServers | NeedsDuration, func(in injection) faults.Outage {
 		return faults.ServerKilled("", in.Stack.Postgres(), in.lasts, faults.PostgresRefuses(in.Stack.Postgres()))
 	}},
@@ -97,9 +116,12 @@ func withProxyFaults(all map[string]scheduledFault) map[string]scheduledFault {
 		all[strings.ToLower(server)+"-connections-cut"] = scheduledFault{needs, func(in injection) faults.Outage {
 			return faults.ConnectionsReset(server, in.Proxies.to(server), 2, time.Second)
 		}}
+		all[strings.ToLower(server)+"-unreachable"] = scheduledFault{needs | NeedsDuration, func(in injection) faults.Outage {
+			return faults.Stalled(server, in.Proxies.to(server), in.lasts, true)
+		}}
 	}
 	for _, a := range lostAnswers() {
-		a.order.Count = 1
+		a.order.Count = 2
 		all[a.name] = scheduledFault{NeedsPipeline, func(in injection) faults.Outage {
 			return faults.AnswerLost(a.name, a.server, in.Proxies.to(a.server), a.order, whenBound)
 		}}
@@ -123,24 +145,75 @@ func mailRule(needs Needs, action script.Action) scheduledFault {
 	}}
 }
 
-// events puts count events on the topic. Each is tried again, because another fault may have
-// stopped Kafka.
+// repeated injects a fault again until that works, because another fault may have stopped what it needs.
+func repeated(o faults.Outage) faults.Outage {
+	inject := o.Inject
+	o.Inject = func(ctx context.Context) (faults.Witness, error) {
+		for {
+			if w, err := inject(ctx); err == nil || !pause(ctx, retryPause) {
+				return w, err
+			}
+		}
+	}
+	return o
+}
+
+// events puts count events on the topic.
 func events(count int, put func(ctx context.Context, n int) (string, error)) faults.Outage {
-	return faults.Outage{Target: "inputs", Inject: func(ctx context.Context) (faults.Witness, error) {
-		for n := 0; n < count; {
-			if _, err := put(ctx, n); err == nil {
-				n++
-			} else if !pause(ctx, retryPause) {
-				return faults.Witness{}, errors.Join(err, ctx.Err())
+	n := 0
+	return repeated(faults.Outage{Target: "inputs", Inject: func(ctx context.Context) (faults.Witness, error) {
+		for ; n < count; n++ {
+			if _, err := put(ctx, n); err != nil {
+				return faults.Witness{}, err
 			}
 		}
 		return faults.Witness{Text: fmt.Sprintf("Kafka accepted %d events", count), Count: count}, nil
-	}}
+	}})
+}
+
+// replayTwice lets a slow operator replay the DEAD emails, while a fast one does the same again and again.
+func (in injection) replayTwice(ctx context.Context) (w faults.Witness, err error) {
+	var slow targets.ReplayReport
+	var failed error
+	target := in.Target.(replayer)
+	replaying, done := context.WithCancel(ctx)
+	var operator sync.WaitGroup
+	operator.Go(func() {
+		defer done()
+		slow, failed = target.ReplayDead(ctx, replayAttempts, 0.5)
+	})
+	for n := 0; n < 10 && err == nil && pause(replaying, 500*time.Millisecond); n++ {
+		var fast targets.ReplayReport
+		fast, err = target.ReplayDead(ctx, replayAttempts, 0)
+		w.Count += fast.Replayed
+	}
+	operator.Wait()
+	if w.Count += slow.Replayed; w.Count > 0 {
+		w.Text = fmt.Sprintf("%d replays", w.Count)
+	}
+	return w, errors.Join(err, failed)
+}
+
+const faultExpires = "campaign-expires"
+
+// expiringCampaign submits more marketing than can be sent before it expires, with some readers in
+// two spellings. Then it stops another campaign, which must cancel none of these emails.
+func (in injection) expiringCampaign(ctx context.Context) (faults.Witness, error) {
+	m := newMarketing(in.Env, in.id, "late", 10*slowMarketing)
+	for _, to := range m.recipients[:10] {
+		m.add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
+	}
+	if _, err := m.handOver(ctx, time.Now().Add(2*time.Second)); err != nil {
+		return faults.Witness{}, err
+	}
+	w := faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted", len(m.keys)), Count: len(m.keys)}
+	return w, newMarketing(in.Env, "withdrawn-"+in.id, "", 0).stop(ctx)
 }
 
 // checkOfFault names what must also hold in a schedule with this fault.
 var checkOfFault = map[string]string{
 	faults.ThrottleName: "throttle-is-honoured", "malformed-events": eventsAreAlerted, "old-events": eventsAreAlerted,
+	faultExpires: "expiry-is-honoured",
 }
 
 const eventsAreAlerted = "events-are-alerted"
@@ -155,6 +228,40 @@ func checkEventsAreAlerted(c *checking) {
 			if c.looked(f.Count); alerts[kind] < f.Count {
 				c.find(verify.Fail, "", fmt.Sprintf("%s: %d events, and %d alerts of kind %s", f.Name, f.Count, alerts[kind], kind))
 			}
+		}
+	}
+}
+
+const (
+	rateIsLimited = "rate-is-limited"
+	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
+	// campaign lasts as long as the faults.
+	slowMarketing = 10
+	// slowWorkers send them. The rate limit saves up one email for each.
+	slowWorkers = 8
+)
+
+// checkRateIsLimited allows one full bucket more whenever a process starts.
+func checkRateIsLimited(c *checking) {
+	began := map[string][]int64{} // by process
+	for _, a := range c.Attempts {
+		if c.looked(1); a.Stored && strings.HasPrefix(a.Key, "campaign:") {
+			process, _, _ := strings.Cut(a.Client, ".")
+			began[process] = append(began[process], a.From)
+		}
+	}
+	for process, times := range began {
+		most := 3.0 * slowWorkers // in the bucket, about to be sent, and sent slowly
+		for _, p := range c.Processes {
+			most += slowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
+		}
+		slices.Sort(times)
+		ahead := 1.0
+		for i := 1; i < len(times) && ahead <= most; i++ {
+			ahead = 1 + max(0, ahead-slowMarketing*seconds(times[i]-times[i-1]))
+		}
+		if ahead > most {
+			c.find(verify.Fail, "", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
 		}
 	}
 }

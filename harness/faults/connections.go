@@ -11,7 +11,7 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-// AnswerLost loses answers of server to work that it has done. If too few answers come within wait,
+// AnswerLost loses answers of server to work that it has done. If no answer comes within wait,
 // the fault has no witness.
 func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait time.Duration) Outage {
 	return Outage{
@@ -21,10 +21,11 @@ func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait ti
 			defer cancel()
 			loss := p.LoseAnswers(order)
 			defer p.Cancel(loss)
-			if err := loss.Await(ctx); err != nil {
-				return Witness{}, unlessTimeout(err)
-			}
+			err := unlessTimeout(loss.Await(ctx))
 			n, tags := loss.Lost()
+			if err != nil || n == 0 {
+				return Witness{}, err
+			}
 			return Witness{
 				Text: fmt.Sprintf("%d times the server had done the work and answered %s; the connection was cut before the client read it",
 					n, strings.Join(slices.Sorted(maps.Keys(tags)), ", ")),
@@ -55,17 +56,20 @@ func ConnectionsReset(server string, p *proxy.Proxy, rounds int, pause time.Dura
 	}
 }
 
-// DatabaseStalled lets nothing through between the system and Postgres, in
-// either direction, for lasts; connections stay open.
-func DatabaseStalled(p *proxy.Proxy, lasts time.Duration) Outage {
+// Stalled lets nothing through between the system and server, in either direction, for lasts.
+// With cut, the connections then end, and what waited is lost.
+func Stalled(server string, p *proxy.Proxy, lasts time.Duration, cut bool) Outage {
 	return Outage{
-		Title: "postgres-stalled", Target: "connections to Postgres",
+		Title: strings.ToLower(server) + "-stalled", Target: "connections to " + server,
 		Cleanup: func(context.Context) error { p.Stall(false); return nil },
 		Inject: func(ctx context.Context) (Witness, error) {
 			before := p.Stalled()
 			p.Stall(true)
 			ok := sleep(ctx, lasts)
 			n := p.Stalled() - before
+			if cut {
+				p.Reset()
+			}
 			p.Stall(false)
 			if !ok {
 				return Witness{}, ctx.Err()
@@ -73,7 +77,7 @@ func DatabaseStalled(p *proxy.Proxy, lasts time.Duration) Outage {
 			if n == 0 {
 				return Witness{}, nil
 			}
-			return Witness{Text: fmt.Sprintf("%d messages between the system and Postgres waited, for up to %.1f s", n, lasts.Seconds()), Count: n}, nil
+			return Witness{Text: fmt.Sprintf("%d messages between the system and %s waited, for up to %.1f s", n, server, lasts.Seconds()), Count: n}, nil
 		},
 	}
 }

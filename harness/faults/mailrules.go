@@ -50,7 +50,7 @@ func Throttle(api MailServer, limit int, window time.Duration) *MailRules {
 // During applies the rules for lasts.
 func (r *MailRules) During(lasts time.Duration) Outage {
 	return Outage{
-		Title: r.Title, Target: r.Target(), Cleanup: r.Remove,
+		Title: r.Title, Target: r.Target(), Only: r.Only, Cleanup: r.Remove,
 		Inject: func(ctx context.Context) (Witness, error) {
 			if err := r.Inject(ctx); err != nil {
 				return Witness{}, err

@@ -400,24 +400,29 @@ func ConsumersTimedOut(c Cluster, server MailServer) Outage {
 // TopologyRemoved deletes a queue, and removes the binding through which c.Queue gets its
 // messages, as an operator may by mistake. Nobody but the tested system repairs it. The
 // messages of a deleted queue are lost: choose an empty one, unless the system must
-// replace them.
+// replace them. With deleted "", it only removes the binding.
 func TopologyRemoved(c Cluster, deleted, exchange, key string) Outage {
 	return Outage{
-		Title: "rabbitmq-topology-removed", Target: "RabbitMQ queue " + deleted + " and the binding of " + c.Queue,
+		Title: "rabbitmq-topology-removed", Target: "RabbitMQ topology of " + c.Queue,
 		Inject: func(ctx context.Context) (Witness, error) {
 			conn, ch, err := rabbitmq.Open(ctx, c.URLs(c.Vhost)[0])
 			if err != nil {
 				return Witness{}, err
 			}
 			defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }()
-			n, err := ch.QueueDelete(deleted, false, false, false)
+			w := Witness{Text: fmt.Sprintf("the broker unbound %s from %s", c.Queue, exchange), Count: 1}
+			if deleted != "" {
+				var n int
+				n, err = ch.QueueDelete(deleted, false, false, false)
+				w.Text, w.Count = fmt.Sprintf("%s, and deleted %s with %d messages", w.Text, deleted, n), 2
+			}
 			if err == nil {
 				err = ch.QueueUnbind(c.Queue, key, exchange, nil)
 			}
 			if err != nil {
 				return Witness{}, err
 			}
-			return Witness{Text: fmt.Sprintf("the broker deleted %s with %d messages, and unbound %s from %s", deleted, n, c.Queue, exchange), Count: 2}, nil
+			return w, nil
 		},
 	}
 }

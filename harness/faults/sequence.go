@@ -11,6 +11,8 @@ import (
 type Outage struct {
 	// Title and Target are the fault's name and target.
 	Title, Target string
+	// Only are the recipients whose emails it delays: see [MailRules.Only].
+	Only []string
 	// Unavailable is nil, or says why the outage cannot be injected here.
 	Unavailable error
 	// Prepare finds out what Inject needs to know. May be nil.
@@ -56,6 +58,8 @@ type step struct {
 }
 
 func (s *step) Available() error { return s.outage.Unavailable }
+
+func (s *step) Delays() []string { return s.outage.Only }
 
 // Span is when the outage began and when it was over; zero before that.
 func (s *step) Span() (from, to int64) { return s.from.Load(), s.to.Load() }

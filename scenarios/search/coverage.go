@@ -82,6 +82,9 @@ type field struct{ fault, state string }
 // meets reports whether a fault can do anything to an email in a state: some are never sent again.
 // Only an SMTP server rejects emails here, which is the way to FAILED.
 func meets(fault, state string) bool {
+	if scenarios.FaultNeeds(fault, scenarios.NeedsDead) {
+		return state == "DEAD"
+	}
 	if state == "FAILED" && scenarios.FaultNeeds(fault, scenarios.NeedsHTTP) {
 		return false
 	}
@@ -103,10 +106,6 @@ func fields(monolith bool) (all []field) {
 // unvisited ones. Otherwise it returns all, and repeats those with few visits.
 func (c Coverage) wanted(fields []field) (all []field) {
 	for _, visited := range []func(field) bool{
-		// Faults that stop a server come late, because their schedules take the whole machine.
-		func(f field) bool {
-			return len(c[f.fault]) > 0 || scenarios.FaultNeeds(f.fault, scenarios.NeedsServers)
-		},
 		func(f field) bool { return len(c[f.fault]) > 0 },
 		func(f field) bool { return c[f.fault][f.state] > 0 },
 	} {

@@ -7,6 +7,7 @@ package search
 
 import (
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ const (
 	perSecond = 25
 	// faultsWithin is the time in which faults begin.
 	faultsWithin = 6 * time.Second
+	smallFlood   = 200
 	// A full flood is handed over in one to three minutes. Customers and faults are spread over
 	// floodLasts, and the whole schedule takes floodTakes at most.
 	fullFlood  = 50_000
@@ -39,13 +41,30 @@ type Plan struct {
 	drawn   int
 }
 
-// Next draws a schedule: first one without faults. Then two of three have one fault, at a moment that
-// nobody has visited, as long as there are any. All others have up to three faults, and often marketing.
-// One in ten of these has a full flood.
+// Next draws a schedule. The first ones are those of [groups], and so is every fifth after them.
+// Of the rest, two of three have one fault, at a moment that nobody has visited, as long as there are
+// any. All others have up to three faults, and often marketing. One in ten of these has a full flood.
 func (p *Plan) Next() scenarios.Schedule {
 	var met []field
 	s := rapid.Custom(func(t *rapid.T) (s scenarios.Schedule) {
-		s, met = p.draw(t)
+		// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
+		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
+		switch {
+		case p.drawn < len(groups):
+			s, met = p.drawGroup(r, groups[p.drawn])
+		case p.drawn%5 == 4:
+			s, met = p.drawGroup(r, groups[1+r.IntN(len(groups)-1)])
+		default:
+			s, met = p.draw(t, r)
+		}
+		rate := float64(perSecond)
+		if s.Marketing == fullFlood {
+			rate = customers / floodLasts.Seconds()
+		}
+		var err error
+		if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
+			t.Fatal(err)
+		}
 		return s
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
 	s.Seed = p.Seed
@@ -56,28 +75,73 @@ func (p *Plan) Next() scenarios.Schedule {
 	return s
 }
 
+// group is a schedule with all faults of one kind. Each of them meets other emails, so one run
+// tries them all.
+type group struct {
+	faults    string // a regular expression for their names
+	variant   string
+	marketing int
+}
+
+const mailServerFaults = "^(reply|rejected|closes|dead)-"
+
+// groups begin with a run without faults. They hold every fault that can run beside other schedules.
+var groups = []group{
+	{"^$", "at-most-once", smallFlood},
+	{mailServerFaults, "at-least-once", 0},
+	{"-events|campaign-|provider-", "idempotent-http", 0},
+	{"^answer-lost-", "at-most-once", 0},
+	{"^killed-|service-killed", "at-least-once", smallFlood},
+	{mailServerFaults, "at-most-once", 0},
+	{"-unreachable|mail-server-down", "at-least-once", 0},
+	{"paused", "at-least-once", 0},
+	{"-cut|-removed|stall|-stopped", "idempotent", 0},
+}
+
+// drawGroup switches the sweeper off, because it would hide a lost message.
+func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []field) {
+	s = scenarios.Schedule{Variant: g.variant, Marketing: g.marketing, NoSweeper: true}
+	if p.Monolith {
+		s = scenarios.Schedule{Variant: strings.TrimSuffix(g.variant, "-http"), Monolith: true}
+	}
+	s.OneSender = strings.Contains(g.faults, "killed") // so that each kill meets the bridge and the workers
+	chosen := regexp.MustCompile(g.faults)
+	for _, name := range scenarios.ScheduledFaults(p.Monolith) {
+		if !chosen.MatchString(name) || scenarios.FaultNeeds(name, scenarios.NeedsServers) {
+			continue
+		}
+		at := field{name, "PENDING"}
+		f := drawFaults(r, at, faultsWithin*2/3)[0]
+		switch {
+		case scenarios.FaultNeeds(name, scenarios.NeedsDead):
+			at.state, f.When, f.After = "DEAD", "DEAD", scenarios.Duration(faultsWithin*2/3)
+		case g.faults == mailServerFaults:
+			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
+		case name == "paused-before-dot":
+			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // first, and past the lease
+		}
+		s.Faults, met = append(s.Faults, f), append(met, at)
+	}
+	return s, met
+}
+
 // draw also returns the fields that the schedule is to visit.
-func (p *Plan) draw(t *rapid.T) (s scenarios.Schedule, met []field) {
-	// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
-	r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
+func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field) {
 	s = scenarios.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
 	variants := []string{"at-least-once", "at-most-once", "idempotent"}
 	if !p.Monolith {
 		variants, s.NoSweeper = append(variants, "idempotent-http"), rapid.Bool().Draw(t, "no sweeper")
 	}
 	faults := 1
-	switch {
-	case p.drawn == 0:
-		faults = 0
-	case p.drawn%3 == 2 || len(p.Planned.empty(p.Monolith)) == 0:
+	if p.drawn%3 == 2 || len(p.Planned.empty(p.Monolith)) == 0 {
 		faults = rapid.SampledFrom([]int{3, 2, 3, 2, 1}).Draw(t, "faults")
 		if !p.Monolith {
-			s.Marketing = []int{0, 0, 0, 0, 0, 0, 500, 500, 500, fullFlood}[r.IntN(10)]
+			s.Marketing = []int{0, 0, 0, 0, 0, 0, smallFlood, smallFlood, smallFlood, fullFlood}[r.IntN(10)]
 		}
 	}
-	rate, within := float64(perSecond), faultsWithin
+	within := faultsWithin
 	if s.Marketing == fullFlood {
-		rate, within = customers/floodLasts.Seconds(), floodLasts
+		within = floodLasts
 	}
 	possible := fields(p.Monolith)
 	for range faults {
@@ -88,10 +152,6 @@ func (p *Plan) draw(t *rapid.T) (s scenarios.Schedule, met []field) {
 		possible = slices.DeleteFunc(possible, func(next field) bool { return next.fault == f.fault || len(next.variants(variants)) == 0 })
 	}
 	s.Variant = rapid.SampledFrom(variants).Draw(t, "variant")
-	var err error
-	if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
-		t.Fatal(err)
-	}
 	return s, met
 }
 

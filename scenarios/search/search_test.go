@@ -50,6 +50,9 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	plan := Plan{Planned: full()}
 	delete(plan.Planned["mail-service-killed"], "FAILED")
 	require.Empty(t, plan.Next().Faults, "a search begins without faults")
+	for range groups {
+		plan.Next()
+	}
 	s := plan.Next()
 	require.Equal(t, []string{"rejected-451", "mail-service-killed"}, []string{s.Faults[0].Name, s.Faults[1].Name})
 	require.Zero(t, s.Marketing)
@@ -59,8 +62,11 @@ func TestDrawnTimesAreSpread(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: full()}
 	var early, faults, pastLease, pauses, floods int
-	for range 1000 {
+	for n := range 1250 {
 		s := plan.Next()
+		if n < len(groups) || n%5 == 4 {
+			continue
+		}
 		last := s.Customers[len(s.Customers)-1].At.D()
 		if s.Marketing == fullFlood {
 			floods++
@@ -91,9 +97,14 @@ func TestEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 	t.Parallel()
 	for _, monolith := range []bool{false, true} {
 		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(scenarios.ScheduledFaults(monolith))
-		for n := range len(fields(monolith)) {
+		for n := range 2 * len(fields(monolith)) {
 			_, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
+			for _, name := range scenarios.ScheduledFaults(monolith) {
+				if n == len(groups)-1 && !scenarios.FaultNeeds(name, scenarios.NeedsServers) {
+					require.Contains(t, plan.Planned, name, "it is in no group")
+				}
+			}
 			if n == faults {
 				require.Len(t, plan.Planned, faults)
 			}

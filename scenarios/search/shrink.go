@@ -118,8 +118,8 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 	if s.Marketing > 0 {
 		with(func(c *scenarios.Schedule) { c.Marketing = 0 })
 	}
-	if s.Marketing > 500 {
-		with(func(c *scenarios.Schedule) { c.Marketing = 500 })
+	if s.Marketing > smallFlood {
+		with(func(c *scenarios.Schedule) { c.Marketing = smallFlood })
 	}
 	customers := func(keep []scenarios.Booking) {
 		if len(keep) > 0 && len(keep) < len(s.Customers) {
@@ -132,6 +132,11 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 		}
 		customers(named[:1])
 		customers(named)
+	}
+	if len(s.Faults) > 3 {
+		for half := range slices.Chunk(s.Faults, (len(s.Faults)+1)/2) {
+			with(func(c *scenarios.Schedule) { c.Faults = half })
+		}
 	}
 	for i := range s.Faults {
 		with(func(c *scenarios.Schedule) { c.Faults = slices.Delete(slices.Clone(s.Faults), i, i+1) })

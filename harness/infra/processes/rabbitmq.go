@@ -26,6 +26,7 @@ type rabbitmq struct {
 	guardian *guardian.Guardian
 	nodes    []*node // in the order of the members
 	bin      string
+	erlCall  string
 	scratch  string // for the output of rabbitmqctl
 	owner    *guardian.User
 	env      []string // of rabbitmqctl
@@ -44,10 +45,11 @@ func startRabbitMQ(ctx context.Context, e *environment, choose *ports.Chooser, s
 		Cluster:  &cluster.Cluster{Password: rand.Text()},
 		guardian: e.guardian,
 		bin:      e.paths.RabbitMQBin,
+		erlCall:  filepath.Join(filepath.Dir(e.paths.Epmd), "erl_call"),
 		scratch:  e.base,
 		owner:    owner,
 	}
-	r.Ctl = r.ctl
+	r.Ctl, r.Eval = r.ctl, r.eval
 	folder := "rmq-" + strconv.Itoa(epmd)
 	cookie := rand.Text()
 	home, err := r.home(e, filepath.Join(folder, "ctl"), cookie)
@@ -236,6 +238,17 @@ func (r *rabbitmq) ctl(ctx context.Context, m *cluster.Member, args ...string) (
 	return r.guardian.Run(ctx, r.scratch, guardian.Command{
 		Path: filepath.Join(r.bin, "rabbitmqctl"),
 		Args: append([]string{"--quiet", "-n", m.Erlang}, args...),
+		Env:  r.env,
+		User: r.owner,
+	})
+}
+
+// eval uses erl_call, which starts no Erlang VM. That saves half a second of CPU time.
+func (r *rabbitmq) eval(ctx context.Context, m *cluster.Member, expression string) ([]byte, error) {
+	program := "io:put_chars(rabbit_json:encode(#{value => begin " + expression + " end})). "
+	return r.guardian.Run(ctx, r.scratch, guardian.Command{
+		Path: r.erlCall,
+		Args: []string{"-sname", m.Erlang, "-R", "-fetch_stdout", "-no_result_term", "-a", `erl_eval eval_str ["` + program + `"]`},
 		Env:  r.env,
 		User: r.owner,
 	})

@@ -64,6 +64,8 @@ type Cluster struct {
 	Password string
 	// Ctl runs rabbitmqctl with args against a member and returns what it prints.
 	Ctl func(ctx context.Context, m *Member, args ...string) ([]byte, error)
+	// Eval is a faster "rabbitmqctl eval --formatter json". If it is nil or fails, Ctl is used.
+	Eval func(ctx context.Context, m *Member, expression string) ([]byte, error)
 
 	version string
 }
@@ -198,10 +200,10 @@ func (c *Cluster) url(m *Member, vhost string) string {
 	return u.String()
 }
 
-// CreateVhost creates all virtual hosts with one call of rabbitmqctl. It waits until every node
+// CreateVhost creates all virtual hosts with one call. It waits until every node
 // serves them, because the other nodes start them a moment later.
 func (c *Cluster) CreateVhost(ctx context.Context, names ...string) error {
-	if _, err := c.ctlAny(ctx, "eval", addVhosts(names)); err != nil {
+	if _, err := c.value(ctx, addVhosts(names)); err != nil {
 		return fmt.Errorf("create virtual hosts %q: %w", names, err)
 	}
 	for _, m := range c.serving() {
@@ -215,7 +217,7 @@ func (c *Cluster) CreateVhost(ctx context.Context, names ...string) error {
 }
 
 func (c *Cluster) DeleteVhost(ctx context.Context, name string) error {
-	if _, err := c.ctlAny(ctx, "delete_vhost", name); err != nil {
+	if _, err := c.value(ctx, fmt.Sprintf("ok = rabbit_vhost:delete(%s, %s)", erlangBinary(name), erlangBinary(User))); err != nil {
 		return fmt.Errorf("delete virtual host %s: %w", name, err)
 	}
 	return nil
@@ -230,7 +232,7 @@ func addVhosts(names []string) string {
 	return fmt.Sprintf(`lists:foreach(fun(Host) ->
 			ok = rabbit_vhost:add(Host, %[2]s),
 			ok = rabbit_auth_backend_internal:set_permissions(%[2]s, Host, %[3]s, %[3]s, %[3]s, %[2]s)
-		end, [%[1]s]).`, strings.Join(hosts, ", "), erlangBinary(User), erlangBinary(".*"))
+		end, [%[1]s])`, strings.Join(hosts, ", "), erlangBinary(User), erlangBinary(".*"))
 }
 
 func (c *Cluster) awaitVhost(ctx context.Context, m *Member, vhost string) error {
@@ -267,6 +269,28 @@ func (c *Cluster) ctlAny(ctx context.Context, args ...string) ([]byte, error) {
 	return nil, errors.Join(errs...)
 }
 
+// value returns the value of an Erlang expression as JSON.
+func (c *Cluster) value(ctx context.Context, expression string) ([]byte, error) {
+	if members := c.serving(); c.Eval != nil && len(members) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, ctlTimeout)
+		defer cancel()
+		if out, err := valueOf(c.Eval(ctx, members[0], expression)); err == nil {
+			return out, nil
+		}
+	}
+	return valueOf(c.ctlAny(ctx, "eval", "--formatter", "json", expression+"."))
+}
+
+func valueOf(out []byte, err error) ([]byte, error) {
+	var said struct {
+		Value json.RawMessage `json:"value"`
+	}
+	if err == nil {
+		err = json.Unmarshal(out, &said)
+	}
+	return said.Value, err
+}
+
 func (c *Cluster) ctl(ctx context.Context, m *Member, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, ctlTimeout)
 	defer cancel()
@@ -282,12 +306,22 @@ func (c *Cluster) Queues(ctx context.Context, vhost string) ([]infra.Queue, erro
 	if c.anyPaused() {
 		return c.queuesNodeByNode(ctx, vhost)
 	}
-	out, err := c.ctlAny(ctx, "list_queues", "-p", vhost, "--formatter", "json",
-		"name", "type", "leader", "members", "messages", "messages_ready", "messages_unacknowledged", "online")
+	out, err := c.value(ctx, listQueues(vhost))
 	if err != nil {
 		return nil, fmt.Errorf("list the queues of virtual host %s: %w", vhost, err)
 	}
 	return parseQueues(out)
+}
+
+// listQueues is Erlang that does what list_queues does. Only its leader knows a queue's length.
+func listQueues(vhost string) string {
+	return fmt.Sprintf(`true = rabbit:is_running(),
+		Items = [type, leader, members, messages, messages_ready, messages_unacknowledged, online],
+		[maps:from_list([{name, element(4, amqqueue:get_name(Q))} |
+			case rpc:call(amqqueue:qnode(Q), rabbit_amqqueue, info, [Q, Items]) of
+				{badrpc, _} -> rabbit_amqqueue:info(Q, Items);
+				Info -> Info
+			end]) || Q <- rabbit_amqqueue:list(%s)]`, erlangBinary(vhost))
 }
 
 func (c *Cluster) anyPaused() bool {
@@ -305,17 +339,11 @@ func (c *Cluster) queuesNodeByNode(ctx context.Context, vhost string) ([]infra.Q
 	asking, ctx := errgroup.WithContext(ctx)
 	for i, m := range members {
 		asking.Go(func() error {
-			out, err := c.ctl(ctx, m, "eval", "--formatter", "json", ledHere(vhost))
+			out, err := valueOf(c.ctl(ctx, m, "eval", "--formatter", "json", ledHere(vhost)))
 			if err != nil {
-				return err
-			}
-			var said struct {
-				Value json.RawMessage `json:"value"`
-			}
-			if err := json.Unmarshal(out, &said); err != nil {
 				return fmt.Errorf("queues that %s leads: %w", m.Name(), err)
 			}
-			found[i], err = parseQueues(said.Value)
+			found[i], err = parseQueues(out)
 			return err
 		})
 	}
