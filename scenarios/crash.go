@@ -117,7 +117,7 @@ func withPoints(s Scenario, points []CrashPoint, want func(policy string, p Cras
 		for _, p := range points {
 			for _, act := range []string{actKill, actPause} {
 				if p.under(policy) && want(policy, p, act) {
-					all = append(all, &crashCase{point: p, act: act, done: make(chan struct{})})
+					all = append(all, &crashCase{Task: faults.NewTask(), point: p, act: act})
 				}
 			}
 		}
@@ -133,7 +133,7 @@ func withPoints(s Scenario, points []CrashPoint, want func(policy string, p Cras
 	for _, v := range s.Variants {
 		s.FaultNames = append(s.FaultNames, s.FaultsOf(v)...)
 	}
-	s.Faults = func(env *Env) []faults.Fault { return newCrashRun(env, chosen(env.Variant.Policy)).faults() }
+	s.Faults = func(env *Env) []faults.Fault { return crashFaults(env, chosen(env.Variant.Policy)) }
 	return s
 }
 
@@ -177,68 +177,40 @@ type crashable interface {
 	CampaignKey(id, recipient string) string
 }
 
-// crashRun makes the faults of one variant, one after another.
+// crashRun is what the faults of one variant share. They take place one after another.
 type crashRun struct {
-	*faults.Task
 	env        *Env
-	target     crashable // nil: the target has no crash points
-	cases      []*crashCase
+	target     crashable         // nil: the target has no crash points
 	lastKilled map[string]string // kind of process → the last one that was killed or paused
-
-	queue chan *crashCase
-	begin sync.Once
+	latest     *crashCase        // the last one that was injected
 }
 
-func newCrashRun(env *Env, cases []*crashCase) *crashRun {
-	r := &crashRun{
-		Task: faults.NewTask(), env: env, lastKilled: map[string]string{}, cases: cases,
-		queue: make(chan *crashCase, len(cases)),
-	}
+func crashFaults(env *Env, cases []*crashCase) []faults.Fault {
+	r := &crashRun{env: env, lastKilled: map[string]string{}}
 	if t, ok := env.Target.(crashable); ok && env.System.CrashPoints {
 		r.target = t
 	}
-	for _, s := range cases {
+	all := make([]faults.Fault, len(cases))
+	for i, s := range cases {
 		s.run = r
-	}
-	return r
-}
-
-func (r *crashRun) faults() []faults.Fault {
-	all := make([]faults.Fault, len(r.cases))
-	for i, s := range r.cases {
 		all[i] = s
 	}
 	return all
 }
 
-// start sets the rules of the mail server and starts to work off the queue.
-func (r *crashRun) start(ctx context.Context) (err error) {
-	r.begin.Do(func() {
-		for _, rule := range []script.Rule{
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathRefused + "*").Rule(),
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathReplayed + "*").First(1).Rule(),
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathDiscarded + "*").First(1).Rule(),
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathLater + "*").First(1).Rule(),
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathStolen + "*").First(1).Rule(),
-			smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathOutdated + "*").Rule(),
-			smtp.On(smtp.StageStored, smtp.Drop).To(pathLost + "*").First(1).Rule(),
-		} {
-			if _, err = r.env.Mail.AddRule(rule); err != nil {
-				return
-			}
-		}
-		r.Start(ctx, r.work)
-	})
-	return err
-}
-
-func (r *crashRun) work(ctx context.Context) error {
-	for made := 0; made < len(r.cases); made++ {
-		select {
-		case s := <-r.queue:
-			s.make(ctx)
-		case <-ctx.Done():
-			return nil
+// addRules tells the mail server how to answer the customers of each path.
+func (r *crashRun) addRules() error {
+	for _, rule := range []script.Rule{
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathRefused + "*").Rule(),
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathReplayed + "*").First(1).Rule(),
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).To(pathDiscarded + "*").First(1).Rule(),
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathLater + "*").First(1).Rule(),
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathStolen + "*").First(1).Rule(),
+		smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To(pathOutdated + "*").Rule(),
+		smtp.On(smtp.StageStored, smtp.Drop).To(pathLost + "*").First(1).Rule(),
+	} {
+		if _, err := r.env.Mail.AddRule(rule); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -247,10 +219,10 @@ func (r *crashRun) work(ctx context.Context) error {
 // crashCase is one cell of the table under one policy: a fault with batches of customers of
 // its own.
 type crashCase struct {
+	*faults.Task
 	run   *crashRun
 	point CrashPoint
 	act   string
-	done  chan struct{}
 
 	mu         sync.Mutex
 	start, end int64
@@ -274,33 +246,28 @@ func (s *crashCase) Available() error {
 	return nil
 }
 
+// Inject lets the fault take place when the one that was injected before it is over.
 func (s *crashCase) Inject(ctx context.Context) error {
-	if err := s.run.start(ctx); err != nil {
-		return err
+	before := s.run.latest
+	if before == nil {
+		if err := s.run.addRules(); err != nil {
+			return err
+		}
 	}
-	s.run.queue <- s
+	s.run.latest = s
+	s.Start(ctx, func(ctx context.Context) error {
+		if before != nil {
+			select {
+			case <-before.Done():
+			case <-ctx.Done():
+			}
+		}
+		if ctx.Err() == nil {
+			s.make(ctx)
+		}
+		return nil // Witness reports what failed
+	})
 	return nil
-}
-
-func (s *crashCase) Done() <-chan struct{} { return s.done }
-
-func (s *crashCase) Progress() (made, of int) {
-	select {
-	case <-s.done:
-		return 1, 1
-	default:
-		return 0, 1
-	}
-}
-
-// Remove ends the faults; one in progress is completed.
-func (s *crashCase) Remove(ctx context.Context) error {
-	select {
-	case <-s.done:
-		return nil
-	default:
-		return s.run.Remove(ctx)
-	}
 }
 
 // Span is when this fault was in place, within the time of all of them.
@@ -311,7 +278,6 @@ func (s *crashCase) Span() (from, to int64) {
 }
 
 func (s *crashCase) make(ctx context.Context) {
-	defer close(s.done)
 	s.mu.Lock()
 	s.start = evidence.Now()
 	s.mu.Unlock()
