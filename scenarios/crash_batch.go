@@ -26,8 +26,6 @@ type batch struct {
 	isCaught atomic.Bool
 }
 
-func (p *batch) caught() bool { return p.isCaught.Load() }
-
 // before makes the state that the customers need, without a fault.
 func (p *batch) before(ctx context.Context) error {
 	switch p.point.Path {
@@ -58,9 +56,9 @@ func (p *batch) past(ctx context.Context) error {
 			return p.op(ctx, "cancel", b, func(ctx context.Context) evidence.OpOutcome { return p.run.target.Cancel(ctx, b.ID) })
 		})
 	case pathReplayed:
-		return p.replay(ctx)
+		return p.oneByOne(ctx, p.replay)
 	case pathDiscarded:
-		return p.discard(ctx)
+		return p.oneByOne(ctx, p.discard)
 	case pathStolen:
 		_, err := p.run.target.PurgeRetryQueues(ctx)
 		return err
@@ -78,8 +76,7 @@ func (p *batch) past(ctx context.Context) error {
 		})
 	case pathBroken:
 		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error { return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID) })
-	}
-	if p.point.Path == pathOffer {
+	case pathOffer:
 		return p.offer(ctx)
 	}
 	return p.confirmAll(ctx)
@@ -237,20 +234,18 @@ func (p *batch) orphan(ctx context.Context) error {
 // replayMore is the number of further attempts of a replayed email.
 const replayMore = 2
 
-// replay asks the chosen process to replay each email. Without an answer it asks another process.
-func (p *batch) replay(ctx context.Context) error {
-	return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
-		return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
-			_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
-			return outcomeOf(err)
-		})
+// replay asks the chosen process to replay an email. Without an answer it asks another process.
+func (p *batch) replay(ctx context.Context, b Booking) error {
+	return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
+		_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
+		return outcomeOf(err)
 	})
 }
 
 // operator is the process that is asked: the one that is to pass the point, as
 // long as it answers.
 func (p *batch) operator() string {
-	if p.victim.Running() && !p.caught() {
+	if p.victim.Running() && !p.isCaught.Load() {
 		return p.victim.Name()
 	}
 	for _, other := range p.run.target.Processes() {
@@ -268,25 +263,19 @@ func outcomeOf(err error) evidence.OpOutcome {
 	return evidence.OpOK
 }
 
-// discard discards each email, and then replays it by its key.
-func (p *batch) discard(ctx context.Context) error {
-	return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
-		for deadline := time.Now().Add(crashFind); ; {
-			try, cancel := context.WithTimeout(ctx, callTimeout)
-			err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
-			cancel()
-			if err == nil {
-				break
-			}
-			if time.Now().After(deadline) || !pause(ctx, retryPause) {
-				return err
-			}
+// discard discards an email, and then replays it by its key.
+func (p *batch) discard(ctx context.Context, b Booking) error {
+	for deadline := time.Now().Add(crashFind); ; {
+		try, cancel := context.WithTimeout(ctx, callTimeout)
+		err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
+		cancel()
+		if err == nil {
+			return p.replay(ctx, b)
 		}
-		return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
-			_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
-			return outcomeOf(err)
-		})
-	})
+		if time.Now().After(deadline) || !pause(ctx, retryPause) {
+			return err
+		}
+	}
 }
 
 // offer submits a campaign with all emails in one call, until it is acknowledged.

@@ -48,7 +48,7 @@ func (s *crashCase) armBuild(victim targets.Process, passage int) (trap, error) 
 				if err := points.Disarm(); err != nil {
 					return "", err
 				}
-				hit, err = awaitLate(ctx, points)
+				hit, err = awaitHit(ctx, points, lateHit)
 			}
 			if errors.Is(err, context.DeadlineExceeded) {
 				return "", nil
@@ -89,12 +89,6 @@ func (s *crashCase) hitWait() time.Duration {
 
 // lateHit is how long a process takes from reading an order to reporting it.
 const lateHit = 200 * time.Millisecond
-
-func awaitLate(ctx context.Context, points *targets.CrashPoints) (targets.Hit, error) {
-	ctx, cancel := context.WithTimeout(ctx, lateHit)
-	defer cancel()
-	return points.Await(ctx)
-}
 
 // armServer makes the mail server hold the process's next session at the stage.
 func (s *crashCase) armServer(ctx context.Context, victim targets.Process) (trap, error) {

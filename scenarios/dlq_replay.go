@@ -139,14 +139,10 @@ func (r *replays) replay(ctx context.Context, pace float64) error {
 	call := evidence.Now()
 	report, err := r.target.ReplayDead(ctx, replayAttempts, pace)
 	returned := evidence.Now()
-	outcome := evidence.OpOK
-	if err != nil {
-		outcome = evidence.OpUnknown
-	}
 	for _, b := range r.env.Plan.DuringFaults {
 		r.env.Record(evidence.Op{
 			Name: "replay", Booking: b.ID, Key: r.env.Target.Key(b.ID, 1), Recipient: b.Recipient,
-			Intended: call, Call: call, Return: returned, Outcome: outcome,
+			Intended: call, Call: call, Return: returned, Outcome: outcomeOf(err),
 		}.Record())
 	}
 	if err != nil {
