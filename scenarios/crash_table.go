@@ -207,7 +207,7 @@ func (t *CrashTable) Markdown() string {
 	var b strings.Builder
 	b.WriteString("# The crash table\n\n" + crashIntro + "\n")
 	t.writeSummary(&b, cells)
-	t.writeMatrix(&b, cells)
+	t.writeMatrix(&b)
 	t.writeElsewhere(&b)
 	t.writeFound(&b, cells)
 	return b.String()
@@ -261,13 +261,10 @@ func plainCommand(command string) string {
 	return "bin/" + filepath.Base(program) + " " + rest
 }
 
-func (t *CrashTable) writeMatrix(b *strings.Builder, cells []CrashCell) {
-	at := map[string]CrashCell{}
-	for _, c := range cells {
-		at[c.key()] = c
-	}
+func (t *CrashTable) writeMatrix(b *strings.Builder) {
 	group, begun := "", map[string]bool{}
-	for _, p := range CrashPoints() {
+	points := CrashPoints()
+	for i, p := range points {
 		if p.Group != group {
 			group = p.Group
 			more := ""
@@ -280,7 +277,7 @@ func (t *CrashTable) writeMatrix(b *strings.Builder, cells []CrashCell) {
 		fmt.Fprintf(b, "| `%s` | %s |", p.ID(), p.Between)
 		for _, policy := range crashPolicies {
 			for _, act := range []string{actKill, actPause} {
-				c, ran := at[policy+" "+faultOf(p, act)]
+				c, ran := t.cells[policy+" "+faultOf(p, act)]
 				switch {
 				case !p.under(policy):
 					b.WriteString(" |")
@@ -292,16 +289,10 @@ func (t *CrashTable) writeMatrix(b *strings.Builder, cells []CrashCell) {
 			}
 		}
 		b.WriteString("\n")
-		if last(p) {
+		if i+1 == len(points) || points[i+1].Group != group {
 			b.WriteString("\n")
 		}
 	}
-}
-
-func last(p CrashPoint) bool {
-	all := CrashPoints()
-	i := slices.IndexFunc(all, func(q CrashPoint) bool { return q.ID() == p.ID() })
-	return i+1 == len(all) || all[i+1].Group != p.Group
 }
 
 func groupTitle(group string) string {
