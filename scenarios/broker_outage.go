@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/infra"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -137,15 +138,10 @@ func (w *waiting) meanwhile(ctx context.Context) error {
 			w.failed = err
 		})
 	}
-	for end := time.Now().Add(goneBound); time.Now().Before(end); {
-		if time.Now().After(expires) && w.piledUp(ctx) {
-			return nil
-		}
-		if !pause(ctx, pollEvery) {
-			return ctx.Err()
-		}
-	}
-	return nil
+	end := time.Now().Add(goneBound)
+	return infra.Until(ctx, pollEvery, func() (bool, error) {
+		return time.Now().After(end) || time.Now().After(expires) && w.piledUp(ctx), nil
+	})
 }
 
 // piledUp reports whether enough tickets wait, and every email of the second

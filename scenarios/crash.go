@@ -15,6 +15,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/infra"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -468,7 +469,11 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 	}
 	for _, b := range s.customers {
 		key := s.key(b)
-		reported, err := s.awaitReported(ctx, b, states[key], deadline)
+		var reported string
+		err := infra.Until(ctx, 50*time.Millisecond, func() (_ bool, err error) {
+			reported, err = s.run.target.ReportedStatus(ctx, b.ID)
+			return err != nil || statusFits(states[key], reported) || time.Now().After(deadline), err
+		})
 		if err != nil {
 			return err
 		}
@@ -482,18 +487,6 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (s *crashCase) awaitReported(ctx context.Context, b Booking, state string, deadline time.Time) (string, error) {
-	for {
-		reported, err := s.run.target.ReportedStatus(ctx, b.ID)
-		if err != nil || statusFits(state, reported) || time.Now().After(deadline) {
-			return reported, err
-		}
-		if !pause(ctx, 50*time.Millisecond) {
-			return reported, ctx.Err()
-		}
-	}
 }
 
 // statusFits reports whether an email in that state may have this reported status.

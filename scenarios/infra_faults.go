@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/infra"
 	"mailproof/harness/verify"
 )
 
@@ -56,16 +57,11 @@ func (env *Env) sequence(outages ...faults.Outage) []faults.Fault {
 // awaitRecovery waits until every process is ready and an email has been delivered since the
 // call, at most recoveryBound. checkRecovery finds a system that does not recover.
 func (env *Env) awaitRecovery(ctx context.Context) error {
-	before := env.Stored()
-	for end := time.Now().Add(recoveryBound); time.Now().Before(end); {
-		if env.Stored() > before && (env.Unready == nil || len(env.Unready()) == 0) {
-			return nil
-		}
-		if !pause(ctx, recoveryPoll) {
-			return ctx.Err()
-		}
-	}
-	return nil
+	before, end := env.Stored(), time.Now().Add(recoveryBound)
+	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
+		recovered := env.Stored() > before && (env.Unready == nil || len(env.Unready()) == 0)
+		return recovered || time.Now().After(end), nil
+	})
 }
 
 // infraChecks are those of a scenario that breaks the infrastructure.

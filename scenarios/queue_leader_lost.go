@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/infra"
 )
 
 const (
@@ -40,16 +41,10 @@ func queueLeaderLost() Scenario {
 // carriedOn returns when the system has delivered carriedMeanwhile more emails,
 // or after goneBound: whether it has is evaluated from the evidence.
 func (env *Env) carriedOn(ctx context.Context) error {
-	before := env.Stored()
-	for end := time.Now().Add(goneBound); time.Now().Before(end); {
-		if env.Stored() >= before+carriedMeanwhile {
-			return nil
-		}
-		if !pause(ctx, recoveryPoll) {
-			return ctx.Err()
-		}
-	}
-	return nil
+	before, end := env.Stored(), time.Now().Add(goneBound)
+	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
+		return env.Stored() >= before+carriedMeanwhile || time.Now().After(end), nil
+	})
 }
 
 func checkOutlivesLeader(c *checking) {
