@@ -147,15 +147,9 @@ func (w *waiting) meanwhile(ctx context.Context) error {
 // piledUp reports whether enough tickets wait, and every email of the second
 // campaign has its row.
 func (w *waiting) piledUp(ctx context.Context) bool {
-	pending, err := w.env.Target.Pending(ctx)
+	tickets, err := w.env.pendingTickets(ctx)
 	if err != nil {
 		return false
-	}
-	tickets := 0
-	for what := range pending {
-		if !strings.HasPrefix(what, "campaign:") {
-			tickets++
-		}
 	}
 	if tickets < outageTickets || w.askStale == nil {
 		return tickets >= outageTickets

@@ -111,8 +111,6 @@ func newTwoCallers(env *Env) *twoCallers {
 		for _, to := range m.recipients[:100] {
 			m.add(strings.Replace(to, "@subscribers.test", "@Subscribers.TEST", 1))
 		}
-	}
-	for _, m := range c.callers {
 		m.pace = campaignCall
 	}
 	return c

@@ -131,22 +131,21 @@ func (f *flooding) Inject(ctx context.Context) error {
 func (f *flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
 	defer f.doneReading()
-	for deadline := time.Now().Add(ticketsLeft); time.Now().Before(deadline) && f.ticketsPending(ctx) && pause(ctx, pollEvery); {
+	for deadline := time.Now().Add(ticketsLeft); time.Now().Before(deadline); {
+		if n, err := f.env.pendingTickets(ctx); err == nil && n == 0 || !pause(ctx, pollEvery) {
+			break
+		}
 	}
 	return errors.Join(err, f.stop(ctx))
 }
 
-func (f *flooding) ticketsPending(ctx context.Context) bool {
-	pending, err := f.env.Target.Pending(ctx)
-	if err != nil {
-		return true
-	}
+// pendingTickets counts what is pending and belongs to no campaign.
+func (env *Env) pendingTickets(ctx context.Context) (n int, err error) {
+	pending, err := env.Target.Pending(ctx)
 	for what := range pending {
-		if !strings.HasPrefix(what, "campaign:") {
-			return true
-		}
+		n += btoi(!strings.HasPrefix(what, "campaign:"))
 	}
-	return false
+	return n, err
 }
 
 // Witness counts the campaign's emails at the mail server. The system's own count is no evidence.
@@ -288,7 +287,7 @@ func checkBacklog(c *checking) {
 // leastWaiting is the smallest number of campaign emails that waited for their
 // first claim at any moment of [from, to], by the log of their rows.
 func leastWaiting(e *verify.Evidence, from, to int64) int {
-	waiting, left := 0, []int64{}
+	waiting := 0
 	for _, key := range e.Keys {
 		m := e.Mails[key]
 		if m.Campaign == "" || len(m.Transitions) == 0 {
@@ -301,14 +300,11 @@ func leastWaiting(e *verify.Evidence, from, to int64) int {
 				break
 			}
 		}
-		if m.Transitions[0].At <= from && leaves > from {
+		if m.Transitions[0].At <= from && leaves > max(from, to) {
 			waiting++
-			if leaves <= to {
-				left = append(left, leaves)
-			}
 		}
 	}
-	return waiting - len(left) // none arrive after the hand-over
+	return waiting // none arrive after the hand-over
 }
 
 // checkMarketingRate also measures what became of the campaign.
