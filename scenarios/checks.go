@@ -144,6 +144,24 @@ func (c *checking) ticketLatency(from, to int64) ticketLatencies {
 	return l
 }
 
+// attemptsUnder returns, for each email that a fault affected, how many of its attempts count.
+func (c *checking) attemptsUnder(fault string, counts func(evidence.Attempt) bool) map[string]int {
+	attempts := map[string]int{}
+	for _, f := range c.Faults {
+		if f.Name == fault {
+			for _, key := range f.Keys {
+				attempts[key] = 0
+			}
+		}
+	}
+	for _, a := range c.Attempts {
+		if _, ok := attempts[a.Key]; ok && counts(a) {
+			attempts[a.Key]++
+		}
+	}
+	return attempts
+}
+
 // delayed reports that one of the run's faults that delay only some emails delays this one.
 func (c *checking) delayed(key string) bool {
 	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool { return f.Delays != nil && c.Mails[key].DelayedBy(&f) })

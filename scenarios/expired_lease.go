@@ -55,20 +55,7 @@ const faultPaused = "pause-while-held"
 // checkExpiredLease allows no duplicate. duplicates-explained would excuse one here, because
 // the worker was paused past its lease.
 func checkExpiredLease(c *checking) {
-	stored := map[string]int{} // key → copies
-	for _, f := range c.Faults {
-		if f.Name != faultPaused {
-			continue
-		}
-		for _, key := range f.Keys {
-			stored[key] = 0
-		}
-	}
-	for _, a := range c.Attempts {
-		if _, ok := stored[a.Key]; ok && a.Stored {
-			stored[a.Key]++
-		}
-	}
+	stored := c.attemptsUnder(faultPaused, func(a evidence.Attempt) bool { return a.Stored })
 	c.looked(len(stored))
 	if len(stored) < resumes {
 		c.find(verify.Invalid, "", fmt.Sprintf("%d emails of %d planned had a worker that was resumed", len(stored), resumes))

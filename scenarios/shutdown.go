@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
@@ -50,19 +51,7 @@ func (env *Env) impossible(names []string, why string) []faults.Fault {
 }
 
 func checkShutdown(c *checking) {
-	attempts := map[string]int{}
-	for _, f := range c.Faults {
-		if f.Name == faultDrained {
-			for _, key := range f.Keys {
-				attempts[key] = 0
-			}
-		}
-	}
-	for _, a := range c.Attempts {
-		if _, ok := attempts[a.Key]; ok {
-			attempts[a.Key]++
-		}
-	}
+	attempts := c.attemptsUnder(faultDrained, func(evidence.Attempt) bool { return true })
 	c.looked(len(attempts))
 	if len(attempts) == 0 {
 		c.find(verify.Invalid, "", "no email was being sent when its process got SIGTERM")
