@@ -180,12 +180,9 @@ func runRelayLock(ctx context.Context, s *experimentEnv) (string, error) {
 	if err := p.Kill(ctx); err != nil {
 		return "", err
 	}
-	second, err := await(ctx, s, "the second relay takes over", "booking", holderSQL, func(who string) bool { return who != first })
+	_, err = await(ctx, s, "the second relay takes over", "booking", holderSQL, func(who string) bool { return who != first })
 	if err = errors.Join(err, p.Restart(context.WithoutCancel(ctx))); err != nil {
 		return "", err
-	}
-	if second == first {
-		return "t, f; f after the first is gone", nil
 	}
 	return "t, f; t after the first is gone", nil
 }

@@ -162,11 +162,3 @@ func recipients(bookings []Booking) []string {
 	}
 	return all
 }
-
-// span is the time from the start of the phase to its last arrival.
-func span(bookings []Booking) time.Duration {
-	if len(bookings) == 0 {
-		return 0
-	}
-	return bookings[len(bookings)-1].At.D()
-}

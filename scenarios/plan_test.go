@@ -82,8 +82,8 @@ func TestPlanWithoutARateIsRefused(t *testing.T) {
 func TestRateOfAPlanIsTheOneAskedFor(t *testing.T) {
 	t.Parallel()
 	plan := mustPlan(t, 1, "lost-reply", Load{Bookings: 5000, PerSecond: 100})
-	require.InDelta(t, 50, span(plan.DuringFaults).Seconds(), 3)
-	require.Zero(t, span(plan.Baseline))
+	require.InDelta(t, 50, plan.DuringFaults[len(plan.DuringFaults)-1].At.D().Seconds(), 3)
+	require.Empty(t, plan.Baseline)
 }
 
 func TestFaultsAreDrawnFromTheSeed(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -299,15 +297,4 @@ func seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond
 
 func harnessError(err error) verify.Finding {
 	return verify.Finding{Invariant: "harness", Verdict: verify.HarnessError, Text: err.Error()}
-}
-
-func ensureDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("the variant's folder: %w", err)
-	}
-	return nil
-}
-
-func phaseRecord(t int64, name string) evidence.Record {
-	return evidence.Record{T: t, Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: name}}
 }

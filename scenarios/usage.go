@@ -40,15 +40,6 @@ func (m *usageMeter) end() {
 	}
 }
 
-func (m *usageMeter) result() map[string]evidence.Usage { return m.last }
-
-// percent of one core that all processes whose name begins with prefix used
-// since begin.
-func (m *usageMeter) percent(prefix string) float64 {
-	m.end()
-	return cpuPercent(m.last, prefix)
-}
-
 func cpuPercent(usage map[string]evidence.Usage, prefix string) float64 {
 	var cpu, wall float64
 	for name, u := range usage {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -90,8 +91,8 @@ func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
 }
 
 func (x *variantRun) open(ctx context.Context) error {
-	if err := ensureDir(x.dir); err != nil {
-		return err
+	if err := os.MkdirAll(x.dir, 0o755); err != nil {
+		return fmt.Errorf("the variant's folder: %w", err)
 	}
 	var err error
 	if x.plan, err = drawPlan(x.seed(), x.scenario.Name, x.scenario.Load); err != nil {
@@ -222,7 +223,7 @@ func (x *variantRun) enter(phase string) {
 	x.mu.Lock()
 	x.phase, x.pending = phase, nil
 	x.mu.Unlock()
-	x.record(phaseRecord(t, phase))
+	x.record(evidence.Record{T: t, Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: phase}})
 }
 
 // baseline shows that the undisturbed system works; if it does not, what
@@ -231,7 +232,8 @@ func (x *variantRun) baseline(ctx context.Context) error {
 	if x.scenario.MeasureCPU {
 		x.usage.begin(x.env.Target.Processes())
 		pause(ctx, idleStretch)
-		x.findings.measure(idleCPU, x.usage.percent(mailService), "%", "of one core, no traffic")
+		x.usage.end()
+		x.findings.measure(idleCPU, cpuPercent(x.usage.last, mailService), "%", "of one core, no traffic")
 		x.usage.last = nil
 	}
 	began := x.clock()
@@ -352,7 +354,7 @@ func (x *variantRun) save(ctx context.Context) error {
 	}
 	final, err := x.env.Target.Final(ctx)
 	errs = append(errs, err)
-	final.Usage = x.usage.result()
+	final.Usage = x.usage.last
 	// The ledger comes after the rest was read: a copy that arrived meanwhile
 	// must be in it.
 	records, err := x.env.Evidence(ctx)
@@ -387,10 +389,7 @@ func (x *variantRun) close(ctx context.Context) error {
 }
 
 func (x *variantRun) quiesceBound() time.Duration {
-	if x.scenario.Quiesce > 0 {
-		return x.scenario.Quiesce
-	}
-	return time.Minute
+	return cmp.Or(x.scenario.Quiesce, time.Minute)
 }
 
 func (x *variantRun) noteError(err error) {

@@ -68,16 +68,16 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 
 // clients makes the operations of a workload.
 type clients struct {
+	client
 	target targets.Target
-	clock  func() int64
-	record func(evidence.Record)
 	driver *loadgen.Driver
 
 	confirmed atomic.Int64
 }
 
 func newClients(t targets.Target, clock func() int64, record func(evidence.Record)) *clients {
-	return &clients{target: t, clock: clock, record: record, driver: &loadgen.Driver{Clock: clock}}
+	customer := client{clock: clock, record: record, calls: maxCalls, timeout: callTimeout}
+	return &clients{client: customer, target: t, driver: &loadgen.Driver{Clock: clock}}
 }
 
 // drive lets each customer confirm at the intended time, from the clock's reading at
@@ -164,10 +164,6 @@ func (c *clients) onTopic(ctx context.Context, b Booking, do func(context.Contex
 		}
 	}
 	return fmt.Errorf("the records of booking %s were not repeated", b.ID)
-}
-
-func (c *clients) operate(ctx context.Context, o evidence.Op, do func(context.Context, *evidence.Op)) error {
-	return client{clock: c.clock, record: c.record, calls: maxCalls, timeout: callTimeout}.operate(ctx, o, do)
 }
 
 // reporting is a target that tells customers what became of their email.
