@@ -320,7 +320,8 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	if s.Marketing > 0 {
 		all = append(all, newFlooding(env, s.Marketing, 0))
 	}
-	one := map[string]*sync.Mutex{} // by process: it dies and wakes once at a time
+	// By target: a process has one fault at a time, and the end of one stall would end another.
+	one := map[string]*sync.Mutex{"connections to Postgres": {}}
 	for _, p := range env.Target.Processes() {
 		one[p.Name()] = new(sync.Mutex)
 	}

@@ -2,19 +2,19 @@ package scenarios
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
 
@@ -81,13 +81,20 @@ var scheduledFaults = withProxyFaults(map[string]scheduledFault{
 	}},
 
 	"dead-replayed": {NeedsPipeline | NeedsSMTP | NeedsDead, func(in injection) faults.Outage {
-		return repeated(faults.Outage{Target: "operators", Inject: in.replayTwice})
+		return faults.Outage{Target: "operators", Inject: in.replayTwice}
 	}},
 	faultExpires: {NeedsPipeline, func(in injection) faults.Outage {
 		return faults.Outage{Target: "campaign", Inject: in.expiringCampaign}
 	}},
 	"rabbitmq-binding-removed": {NeedsPipeline, func(in injection) faults.Outage {
-		return repeated(faults.TopologyRemoved(in.cluster(), "", "notify.x", "notify.ticket.*"))
+		o := repeated(faults.TopologyRemoved(in.cluster(), "", "notify.x", "notify.ticket.*"))
+		// The system notices it with the next new email, so there must be one.
+		o.Restore = func(ctx context.Context) (string, error) {
+			next := Booking{ID: drawUUID(in.Rand(in.id)), Recipient: in.id + "@customers.test"}
+			newClients(in.Target, evidence.Now, in.Record).drive(ctx, evidence.Now(), []Booking{next}, nil)
+			return "", nil
+		}
+		return o
 	}},
 	"malformed-events": {NeedsPipeline, func(in injection) faults.Outage {
 		topic, records := in.Target.(inner), malformedRecords(in.Rand(in.id), bookingEvent())
@@ -172,26 +179,23 @@ func events(count int, put func(ctx context.Context, n int) (string, error)) fau
 }
 
 // replayTwice lets a slow operator replay the DEAD emails, while a fast one does the same again and again.
-func (in injection) replayTwice(ctx context.Context) (w faults.Witness, err error) {
-	var slow targets.ReplayReport
-	var failed error
-	target := in.Target.(replayer)
-	replaying, done := context.WithCancel(ctx)
-	var operator sync.WaitGroup
-	operator.Go(func() {
-		defer done()
-		slow, failed = target.ReplayDead(ctx, replayAttempts, 0.5)
-	})
-	for n := 0; n < 10 && err == nil && pause(replaying, 500*time.Millisecond); n++ {
-		var fast targets.ReplayReport
-		fast, err = target.ReplayDead(ctx, replayAttempts, 0)
-		w.Count += fast.Replayed
+// A call may fail, because another fault kills the process.
+func (in injection) replayTwice(ctx context.Context) (faults.Witness, error) {
+	var replayed atomic.Int64
+	replay := func(perSecond float64) {
+		report, _ := in.Target.(replayer).ReplayDead(ctx, replayAttempts, perSecond)
+		replayed.Add(int64(report.Replayed))
 	}
-	operator.Wait()
-	if w.Count += slow.Replayed; w.Count > 0 {
-		w.Text = fmt.Sprintf("%d replays", w.Count)
+	var slow sync.WaitGroup
+	slow.Go(func() { replay(0.5) })
+	for n := 0; n < 8 && pause(ctx, 500*time.Millisecond); n++ {
+		replay(0)
 	}
-	return w, errors.Join(err, failed)
+	slow.Wait()
+	if n := int(replayed.Load()); n > 0 {
+		return faults.Witness{Text: fmt.Sprintf("%d replays", n), Count: n}, nil
+	}
+	return faults.Witness{}, ctx.Err()
 }
 
 const faultExpires = "campaign-expires"
@@ -221,7 +225,7 @@ const eventsAreAlerted = "events-are-alerted"
 func checkEventsAreAlerted(c *checking) {
 	alerts := map[string]int{}
 	for _, a := range c.Final.Alerts {
-		alerts[a.Kind]++
+		alerts[a.Kind] += btoi(!strings.HasPrefix(a.Key, "campaign:"))
 	}
 	for _, f := range c.Faults {
 		if kind := map[string]string{"malformed-events": "event-parked", "old-events": "mail-expired"}[f.Name]; kind != "" {

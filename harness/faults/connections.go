@@ -11,7 +11,7 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-// AnswerLost loses answers of server to work that it has done. If no answer comes within wait,
+// AnswerLost loses answers of server to work that it has done. If too few answers come within wait,
 // the fault has no witness.
 func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait time.Duration) Outage {
 	return Outage{
@@ -21,11 +21,10 @@ func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait ti
 			defer cancel()
 			loss := p.LoseAnswers(order)
 			defer p.Cancel(loss)
-			err := unlessTimeout(loss.Await(ctx))
-			n, tags := loss.Lost()
-			if err != nil || n == 0 {
-				return Witness{}, err
+			if err := loss.Await(ctx); err != nil {
+				return Witness{}, unlessTimeout(err)
 			}
+			n, tags := loss.Lost()
 			return Witness{
 				Text: fmt.Sprintf("%d times the server had done the work and answered %s; the connection was cut before the client read it",
 					n, strings.Join(slices.Sorted(maps.Keys(tags)), ", ")),

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"net/mail"
+	"slices"
 
 	"mailproof/harness/evidence"
 )
@@ -28,7 +29,8 @@ var deadJustified = rule{
 
 func checkDeath(e *Evidence, m *Mail, r *report) {
 	for _, a := range m.Attempts {
-		if failedPermanently(a) {
+		// A rejection before a replay does not explain a second death.
+		if failedPermanently(a) && !slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return revives(&tr) && tr.At > a.From }) {
 			return
 		}
 	}

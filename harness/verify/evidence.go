@@ -38,8 +38,8 @@ type Evidence struct {
 // Mail is what is known of one dedupe key.
 type Mail struct {
 	Key string
-	// SendAfter is the earliest time that its campaign allows; zero: at once.
-	SendAfter time.Time
+	// SendAfter and ExpiresAt are the earliest and latest time that its campaign allows; zero: any.
+	SendAfter, ExpiresAt time.Time
 	// Campaign is the id of the campaign that asked for it, "" for an email of a
 	// booking.
 	Campaign    string
@@ -104,7 +104,7 @@ func (e *Evidence) addOps() []*evidence.Op {
 		for n, key := range c.Keys {
 			m := e.mail(key)
 			if m.Campaign == "" {
-				m.Campaign, m.SendAfter = c.ID, c.SendAfter
+				m.Campaign, m.SendAfter, m.ExpiresAt = c.ID, c.SendAfter, c.ExpiresAt
 				campaigns[c.ID] = append(campaigns[c.ID], key)
 			}
 			add(m, ofOne(o, key, c.Recipients[n]))

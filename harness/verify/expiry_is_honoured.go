@@ -20,8 +20,12 @@ var expiryIsHonoured = rule{
 	},
 }
 
-// checkNotExpired compares two times of the database's own clock.
+// checkNotExpired compares a claim with the expiry that was asked for, and with the one in the row.
 func checkNotExpired(m *Mail, tr *Transition, column string, r *report) {
+	if late := tr.CommitAt.Sub(m.ExpiresAt); tr.claim && !m.ExpiresAt.IsZero() && late > claimInProgress {
+		r.breach(m.Key, "claimed %s after its campaign had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
+		return
+	}
 	text := tr.New[column]
 	if text == "" || (tr.From != "" && !tr.claim) {
 		return // a row counts once, when it comes, and with each claim

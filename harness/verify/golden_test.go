@@ -1045,6 +1045,19 @@ func goldens() []golden {
 			w.pass(3 * time.Second)
 			m.claimed("notifyd-1.marketing-1").try().sent()
 		}},
+		{invariant: "expiry-is-honoured", name: "the row has forgotten the expiry", mode: resend, text: "after its campaign had expired", build: func(w *world) {
+			w.mail("b0").delivered()
+			m := w.campaign("spring", evidence.OpOK, "c1")[0]
+			w.records[len(w.records)-1].Op.Campaign.ExpiresAt = w.wall().Add(time.Second)
+			w.pass(3 * time.Second)
+			m.arrives().claimed("notifyd-1.marketing-1").try().sent()
+		}},
+		{invariant: "dead-justified", name: "given up too early after a replay", mode: hold, text: "DEAD after 2 of 3", build: one(func(m *mail) {
+			m.confirmed().claimed("notifyd-1.w1").try(refuse("550 no")).dead()
+			m.change(map[string]string{"status": "PENDING", "attempt_limit": "3"})
+			m.letters = 0
+			m.claimed("notifyd-1.w1").try(refuse("451 later")).dead()
+		})},
 		{invariant: "quiesced", name: "campaign that stands still", mode: resend, text: "stalled for", build: func(w *world) {
 			w.mail("b0").delivered()
 			w.campaign("spring", evidence.OpOK, "c1")[0].arrives().claimed("notifyd-1.marketing-1").try()

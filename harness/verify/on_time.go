@@ -138,7 +138,8 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 		return
 	}
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
-	if since := tr.At - w.lasted.Nanoseconds(); !e.afterOutage(since, tr.At) && !e.workerAffected(since, tr.At) {
+	since := tr.At - w.lasted.Nanoseconds()
+	if !e.afterOutage(since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}

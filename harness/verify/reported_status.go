@@ -15,7 +15,7 @@ const (
 
 var reportedStatusIsTrue = rule{
 	name:      "reported-status-is-true",
-	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12).",
+	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), or still failed after a replay.",
 	check: func(e *Evidence, r *report) {
 		if e.Final.Reported == nil {
 			r.skip("the reported status was not recorded")
@@ -73,7 +73,9 @@ func (m *Mail) mayBeReported() []string {
 		return []string{cancelled}
 	case dead, expired:
 		return []string{failed}
-	default:
-		return []string{pending}
 	}
+	if m.deaths() > 0 { // the events of A2-14 do not report a replay, only its result
+		return []string{pending, failed}
+	}
+	return []string{pending}
 }

@@ -75,7 +75,7 @@ func (e *Evidence) outlivedOwner(c claim) bool {
 	})
 }
 
-// limit returns the configured number of attempts, or the higher one that a replay or the
+// limit returns the configured number of attempts, or the last one that a replay or the
 // reconciler set. Otherwise it does not trust the row's limit.
 func (e *Evidence) limit(m *Mail) int {
 	limit := e.Meta.MaxAttempts
@@ -85,7 +85,7 @@ func (e *Evidence) limit(m *Mail) int {
 			continue
 		}
 		if n, ok := number(tr.New, e.Columns.Mails.Limit); ok {
-			limit = max(limit, int(n))
+			limit = int(n)
 		}
 	}
 	return limit

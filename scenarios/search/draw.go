@@ -49,12 +49,13 @@ func (p *Plan) Next() scenarios.Schedule {
 	s := rapid.Custom(func(t *rapid.T) (s scenarios.Schedule) {
 		// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
-		switch {
+		switch met = nil; {
 		case p.drawn < len(groups):
 			s, met = p.drawGroup(r, groups[p.drawn])
 		case p.drawn%5 == 4:
 			s, met = p.drawGroup(r, groups[1+r.IntN(len(groups)-1)])
-		default:
+		}
+		if p.drawn > 0 && len(met) == 0 { // also for a group that monolithd does not have
 			s, met = p.draw(t, r)
 		}
 		rate := float64(perSecond)
@@ -93,8 +94,8 @@ var groups = []group{
 	{"^answer-lost-", "at-most-once", 0},
 	{"^killed-|service-killed", "at-least-once", smallFlood},
 	{mailServerFaults, "at-most-once", 0},
-	{"-unreachable|mail-server-down", "at-least-once", 0},
-	{"paused", "at-least-once", 0},
+	{"-unreachable|-down|-paused", "at-least-once", 0},
+	{"^paused-", "at-least-once", 0},
 	{"-cut|-removed|stall|-stopped", "idempotent", 0},
 }
 
@@ -118,7 +119,7 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 		case g.faults == mailServerFaults:
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
 		case name == "paused-before-dot":
-			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // first, and past the lease
+			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // past the lease
 		}
 		s.Faults, met = append(s.Faults, f), append(met, at)
 	}

@@ -97,8 +97,9 @@ func (c *Cluster) Config() []string {
 }
 
 // Advanced is every node's advanced.config. Quorum queues report their length every second
-// instead of every five, because each run waits for these figures.
-const Advanced = "[{rabbit, [{quorum_tick_interval, 1000}]}].\n"
+// instead of every five, because each run waits for these figures. A retry that found no route is
+// routed again after 10 s instead of 3 min, because the retry delays of a run are short too.
+const Advanced = "[{rabbit, [{quorum_tick_interval, 1000}, {dead_letter_worker_publisher_confirm_timeout, 10000}]}].\n"
 
 // Formation returns the peer settings of the i-th node. The first node has no peers and forms the cluster.
 //
