@@ -31,7 +31,7 @@ func searchCommand(binary string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "search",
 		Short: "Look for failures that no scenario describes",
-		Long: `Draws schedules: customers who book, cancel and reopen, up to three faults that overlap, and
+		Long: `Draws schedules: customers who book, cancel and reopen, faults that overlap, and
 marketing. It runs them on real infrastructure and evaluates each by the checks of all scenarios. It
 prefers faults at moments that no earlier search has visited.
 
