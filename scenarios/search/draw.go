@@ -87,6 +87,7 @@ type group struct {
 const mailServerFaults = "^(reply|rejected|closes|dead)-"
 
 // groups begin with a run without faults. They hold every fault that can run beside other schedules.
+// Faults that hide each other belong to different groups: a new connection declares a removed binding again.
 var groups = []group{
 	{"^$", "at-most-once", smallFlood},
 	{mailServerFaults, "at-least-once", 0},
@@ -94,9 +95,10 @@ var groups = []group{
 	{"^answer-lost-", "at-most-once", 0},
 	{"^killed-|service-killed", "at-least-once", smallFlood},
 	{mailServerFaults, "at-most-once", 0},
-	{"-unreachable|-down|-paused", "at-least-once", 0},
+	{"^rabbitmq-(unreachable|connections)", "at-least-once", 0},
 	{"^paused-", "at-least-once", 0},
-	{"-cut|-removed|stall|-stopped", "idempotent", 0},
+	{"-down|-removed|^stalls-", "idempotent", 0},
+	{"^(kafka|postgres)-|service-(paused|stopped)", "at-least-once", 0},
 }
 
 // drawGroup switches the sweeper off, because it would hide a lost message.

@@ -50,7 +50,7 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	plan := Plan{Planned: full()}
 	delete(plan.Planned["mail-service-killed"], "FAILED")
 	require.Empty(t, plan.Next().Faults, "a search begins without faults")
-	for range groups {
+	for range groups[1:] {
 		plan.Next()
 	}
 	s := plan.Next()
