@@ -142,18 +142,12 @@ func (s *states) await(ctx context.Context, state string) error {
 	}
 }
 
-// otherDomain is that of one customer in three.
-const otherDomain = "@other.test"
-
 // DrawCustomers draws n customers. One in three changes the booking afterwards. Orders of monolithd
 // can only be cancelled.
 func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Booking, error) {
 	customers, err := drawBookings(r, n, perSecond, "guest")
 	drawAddresses(r, customers)
 	for i := range customers {
-		if i%3 == 0 {
-			customers[i].Recipient = strings.Replace(customers[i].Recipient, "@customers.test", otherDomain, 1)
-		}
 		if r.IntN(3) == 0 {
 			customers[i].Overtaken, customers[i].Then = drawChanges(r)
 		}
@@ -294,6 +288,9 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
+		if f.Name == faultDomain {
+			system.ReplyDeadline = 3 * slowDot
+		}
 		if check := checkOfFault[f.Name]; check != "" && !slices.Contains(scenario.Checks, check) {
 			scenario.Checks = append(scenario.Checks, check)
 		}

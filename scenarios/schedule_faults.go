@@ -75,10 +75,7 @@ var scheduledFaults = withProxyFaults(map[string]scheduledFault{
 	"closes-before-dot": mailRule(NeedsSMTP, script.Action{Kind: script.Drop, Stage: smtp.StageBody}),
 	faults.ThrottleName: mailRule(NeedsHTTP, script.Action{Kind: script.Rate, Stage: resendapi.StageRequest, Limit: 1, For: Duration(throttleWindow)}),
 
-	"one-domain-stalls": {NeedsPipeline | NeedsSMTP | NeedsAttempt | NeedsServers, func(in injection) faults.Outage {
-		rule := script.Rule{ID: in.id, Match: script.Match{Recipient: "*" + otherDomain}, Action: script.Action{Kind: script.Hang, Stage: smtp.StageRcpt}}
-		return (&faults.MailRules{Server: in.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(15 * time.Second)
-	}},
+	faultDomain: {NeedsPipeline | NeedsSMTP | NeedsAttempt | NeedsServers, injection.stallDomain},
 
 	"dead-replayed": {NeedsPipeline | NeedsSMTP | NeedsDead, func(in injection) faults.Outage {
 		return faults.Outage{Target: "operators", Inject: in.replayTwice}
@@ -90,8 +87,7 @@ var scheduledFaults = withProxyFaults(map[string]scheduledFault{
 		o := repeated(faults.TopologyRemoved(in.cluster(), "", "notify.x", "notify.ticket.*"))
 		// The system notices it with the next new email, so there must be one.
 		o.Restore = func(ctx context.Context) (string, error) {
-			next := Booking{ID: drawUUID(in.Rand(in.id)), Recipient: in.id + "@customers.test"}
-			newClients(in.Target, evidence.Now, in.Record).drive(ctx, evidence.Now(), []Booking{next}, nil)
+			in.confirm(ctx, 1, "customers.test")
 			return "", nil
 		}
 		return o
@@ -176,6 +172,31 @@ func events(count int, put func(ctx context.Context, n int) (string, error)) fau
 		}
 		return faults.Witness{Text: fmt.Sprintf("Kafka accepted %d events", count), Count: count}, nil
 	}})
+}
+
+// confirm lets n more customers of a domain book, 100 a second.
+func (in injection) confirm(ctx context.Context, n int, domain string) {
+	r, more := in.Rand(in.id), make([]Booking, n)
+	for i := range more {
+		more[i] = Booking{ID: drawUUID(r), Recipient: fmt.Sprintf("%s-%d@%s", in.id, i, domain), At: Duration(i) * Duration(10*time.Millisecond)}
+	}
+	newClients(in.Target, evidence.Now, in.Record).drive(ctx, evidence.Now(), more, nil)
+}
+
+const faultDomain = "one-domain-stalls"
+
+// stallDomain lets the mail server answer slowly for one domain, which has more emails than there are workers.
+func (in injection) stallDomain() faults.Outage {
+	rule := script.Rule{ID: in.id, Match: script.Match{Recipient: "*@stalled.test"}, Action: script.Action{Kind: script.Delay, Stage: smtp.StageDot, For: Duration(2 * slowDot)}}
+	o := (&faults.MailRules{Server: in.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(2 * slowDot)
+	stall := o.Inject
+	o.Inject = func(ctx context.Context) (faults.Witness, error) {
+		var booking sync.WaitGroup
+		defer booking.Wait()
+		booking.Go(func() { in.confirm(ctx, 40, "stalled.test") })
+		return stall(ctx)
+	}
+	return o
 }
 
 // replayTwice lets a slow operator replay the DEAD emails, while a fast one does the same again and again.

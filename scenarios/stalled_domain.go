@@ -42,7 +42,7 @@ func stalledDomain() Scenario {
 				}
 			}
 		},
-		FaultNames: []string{faultFlood, "marketing-rejected", "one-domain-stalls"},
+		FaultNames: []string{faultFlood, "marketing-rejected", faultDomain},
 		Expect:     40 * time.Second,
 	}
 	s.System.ReplyDeadline = 3 * slowDot
@@ -56,7 +56,7 @@ func stalledDomain() Scenario {
 				ID: "marketing-rejected", Match: script.Match{Client: "*.marketing-*", Message: script.From(2)},
 				Action: script.Action{Kind: script.Reply, Stage: smtp.StageMail, Code: 530},
 			}}},
-			&faults.MailRules{Title: "one-domain-stalls", Server: env.Mail, Only: []string{"*@stalled.test"}, Rules: []script.Rule{
+			&faults.MailRules{Title: faultDomain, Server: env.Mail, Only: []string{"*@stalled.test"}, Rules: []script.Rule{
 				{ID: "stalls-at-rcpt", Match: script.Match{Recipient: "rcpt*@stalled.test"}, Action: script.Action{Kind: script.Hang, Stage: smtp.StageRcpt}},
 				{ID: "slow-after-dot", Match: script.Match{Recipient: "dot*@stalled.test"}, Action: script.Action{Kind: script.Delay, Stage: smtp.StageDot, For: script.Duration(slowDot)}},
 			}},
