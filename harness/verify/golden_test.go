@@ -1058,6 +1058,12 @@ func goldens() []golden {
 			m.letters = 0
 			m.claimed("notifyd-1.w1").try(refuse("451 later")).dead()
 		})},
+		{invariant: "sent-is-true", name: "DEAD although it arrived, then replayed", mode: resend, text: "became DEAD when", build: one(func(m *mail) {
+			m.confirmed().claimed("notifyd-1.w1").try(lost250).unclear().claimed("notifyd-1.w1").try(refuse("550 no")).dead()
+			m.change(map[string]string{"status": "PENDING"})
+			m.letters = 0
+			m.claimed("notifyd-1.w1").try().sent()
+		})},
 		{invariant: "quiesced", name: "campaign that stands still", mode: resend, text: "stalled for", build: func(w *world) {
 			w.mail("b0").delivered()
 			w.campaign("spring", evidence.OpOK, "c1")[0].arrives().claimed("notifyd-1.marketing-1").try()

@@ -19,6 +19,13 @@ var sentIsTrue = rule{
 				if copies > 0 {
 					r.breach(m.Key, "the row says %s, and the customer has %d copies", m.State(), copies)
 				}
+				return
+			}
+			// A replay hides this from the final state, and sends a second copy.
+			for i := range m.Transitions {
+				if tr := &m.Transitions[i]; tr.To == stDead && tr.From != stDead && copies > 0 && m.Copies()[0].DotAt < tr.At {
+					r.breach(m.Key, "the row became DEAD when the customer had a copy (commit %d)", tr.Order)
+				}
 			}
 		})
 	},
