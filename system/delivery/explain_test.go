@@ -71,7 +71,8 @@ func TestNoStatementScansTheTable(t *testing.T) {
 			if rows < 500_000 { // the due rows of a small table are sorted
 				return waiting + leases
 			}
-			return 8 * batch // due, over, picked, and their emails
+			// Due, over, picked, and their emails. Expired leases come first, so those of the other lane are read too.
+			return 8*batch + leases
 		case "overdue":
 			return waiting + 2*batch // as many as are wanted
 		case "campaign_state":
