@@ -67,26 +67,36 @@ func TestOnlyOtherProgramsExcuseAMissedLimit(t *testing.T) {
 	require.Contains(t, why, "95 %", "the report must say that the run had no CPU time left")
 }
 
-// Thirty emails are due again after a second, and the database stands still.
-func TestRetriesThatWaitForTheDatabase(t *testing.T) {
+// Thirty emails are due again after a second, and a server stands still.
+func TestRetriesThatWaitForAServer(t *testing.T) {
 	t.Parallel()
-	for _, stall := range []time.Duration{5 * time.Second, 500 * time.Millisecond} {
+	for _, tc := range []struct {
+		server  string
+		stall   time.Duration
+		excused bool
+	}{
+		{"Postgres", 5 * time.Second, true},
+		{"RabbitMQ", 5 * time.Second, true},
+		{"Postgres", 500 * time.Millisecond, false}, // over before they are due
+		{"RabbitMQ", 500 * time.Millisecond, false},
+		{"Kafka", 5 * time.Second, false}, // a retry does not need it
+	} {
 		w := newWorld("at-most-once", "plain")
 		all := make([]*mail, 30)
 		for i := range all {
 			m := w.mail(simName(i)).confirmed().claimed("notifyd-1.w1").try(refuse("451 later"))
 			all[i] = m.settled("FAILED", map[string]string{"unsettled": "0", "next_attempt_at": m.pg(time.Second)})
 		}
-		w.pass(stall)
-		w.fault("postgres-stalled", "connections to Postgres", stall)
-		w.pass(5*time.Second - stall)
+		w.pass(tc.stall)
+		w.fault("stalled", "connections to "+tc.server, tc.stall)
+		w.pass(5*time.Second - tc.stall)
 		for _, m := range all {
 			m.claimed("notifyd-1.w1").try().sent()
 		}
-		if res := w.rest().evaluate(); stall > time.Second {
+		if res := w.rest().evaluate(); tc.excused {
 			requirePass(t, res)
 		} else {
-			require.Equal(t, []string{"on-time"}, foundBy(res), "the stall was over before they were due")
+			require.Equal(t, []string{"on-time"}, foundBy(res), "%+v", tc)
 		}
 	}
 }
