@@ -71,7 +71,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 			if rows < 500_000 { // the due rows of a small table are sorted
 				return waiting + leases
 			}
-			// Due, over, picked, and their emails. Expired leases come first, so those of the other lane are read too.
+			// Each step reads one batch. The search for expired leases reads those of tickets and of marketing.
 			return 8*batch + leases
 		case "overdue":
 			return waiting + 2*batch // as many as are wanted
