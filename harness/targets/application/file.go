@@ -29,6 +29,12 @@ import (
 type File struct {
 	// Dir is the folder of the file. All commands run there.
 	Dir string `yaml:"-"`
+	// Extra are variables for all processes and commands of a system, set by the caller of
+	// [Machine.Start]. They are taken as they are, and replace those of Env. Services and
+	// containers do not get them.
+	Extra map[string]string `yaml:"-"`
+	// WithinWritten says that Within is the user's own, and not the default.
+	WithinWritten bool `yaml:"-"`
 
 	// Compose names the compose files whose services are the application, as $COMPOSE_FILE does.
 	Compose   string             `yaml:"compose"`
@@ -36,13 +42,17 @@ type File struct {
 	Services  []string           `yaml:"services"`
 	Prepare   string             `yaml:"prepare"`
 	Processes map[string]Program `yaml:"processes"`
-	Workload  string             `yaml:"workload"`
-	Expect    string             `yaml:"expect"`
-	Pending   string             `yaml:"pending"`
-	SameEmail string             `yaml:"same-email"`
-	Quiet     time.Duration      `yaml:"quiet"`
-	Within    time.Duration      `yaml:"within"`
-	Allow     Allow              `yaml:"allow"`
+	// Order is the command for one customer, and Orders how many there are. A file has either
+	// Order or Workload.
+	Order     string        `yaml:"order"`
+	Orders    int           `yaml:"orders"`
+	Workload  string        `yaml:"workload"`
+	Expect    string        `yaml:"expect"`
+	Pending   string        `yaml:"pending"`
+	SameEmail string        `yaml:"same-email"`
+	Quiet     time.Duration `yaml:"quiet"`
+	Within    time.Duration `yaml:"within"`
+	Allow     Allow         `yaml:"allow"`
 }
 
 // Program is a process that is started again whenever it ends.
@@ -54,6 +64,8 @@ type Program struct {
 	Ready string `yaml:"ready"`
 	// Kill is false for a process that no fault may end.
 	Kill bool `yaml:"kill"`
+	// Single is true for a process of which two must never run at once. "kill: no" and ready imply it.
+	Single bool `yaml:"single"`
 
 	service string // of the compose file
 	once    bool   // it is not started again after exit status 0
@@ -67,17 +79,20 @@ func (p *Program) UnmarshalYAML(n *yaml.Node) error {
 	}
 	// Decoding a node accepts unknown fields, whatever the decoder of the file does.
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if name := n.Content[i]; !slices.Contains([]string{"run", "again", "ready", "kill"}, name.Value) {
-			return fmt.Errorf("line %d: a process has no field %q; it has run, again, ready and kill", name.Line, name.Value)
+		if name := n.Content[i]; !slices.Contains([]string{"run", "again", "ready", "kill", "single"}, name.Value) {
+			return fmt.Errorf("line %d: a process has no field %q; it has run, again, ready, kill and single", name.Line, name.Value)
 		}
 	}
 	type plain Program
-	return n.Decode((*plain)(p))
+	err := n.Decode((*plain)(p))
+	p.Single = p.Single || !p.Kill || p.Ready != ""
+	return err
 }
 
 // Allow is how many emails of a kind a run may have and still pass.
 type Allow struct {
 	Lost        Limit `yaml:"lost"`
+	Unexpected  Limit `yaml:"unexpected"`
 	Avoidable   Limit `yaml:"avoidable"`
 	Unavoidable Limit `yaml:"unavoidable"`
 }
@@ -113,9 +128,12 @@ const (
 
 var services = []string{Postgres, Redis, RabbitMQ, Kafka}
 
+// MostOrders limits [File.Orders].
+const MostOrders = 1000
+
 // Load reads a file and refuses what could never work.
 func Load(path string) (File, error) {
-	f := File{Quiet: 5 * time.Second, Within: time.Minute, Allow: Allow{Unavoidable: Any}}
+	f := File{Orders: 20, Quiet: 5 * time.Second, Within: time.Minute, Allow: Allow{Unavoidable: Any}}
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return f, fmt.Errorf("%w; \"mailproof init\" writes one", err)
@@ -128,6 +146,8 @@ func Load(path string) (File, error) {
 	if err := decoder.Decode(&f); err != nil && !errors.Is(err, io.EOF) {
 		return f, fmt.Errorf("%s: %s", path, unknownField.ReplaceAllString(err.Error(), "there is no field $1"))
 	}
+	var written struct{ Within *time.Duration }
+	f.WithinWritten = yaml.Unmarshal(data, &written) == nil && written.Within != nil
 	if f.Dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
 		return f, err
 	}
@@ -144,8 +164,14 @@ var unknownField = regexp.MustCompile(`field (\S+) not found in type \S+`)
 var processName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
 
 func (f *File) check() error {
-	if strings.TrimSpace(f.Workload) == "" {
-		return errors.New("workload is missing: the command that makes the application send some emails, such as \"./shop orders 30\"")
+	f.Order, f.Workload = strings.TrimSpace(f.Order), strings.TrimSpace(f.Workload)
+	switch {
+	case f.Order == "" && f.Workload == "":
+		return errors.New("order or workload is missing: order is the command that makes the application send an email to $EMAIL, such as \"./shop order $EMAIL\"")
+	case f.Order != "" && f.Workload != "":
+		return errors.New("order and workload do the same job: remove one of them")
+	case f.Orders < 1 || f.Orders > MostOrders:
+		return fmt.Errorf("orders is %d: it must be from 1 to %d", f.Orders, MostOrders)
 	}
 	if f.Compose != "" && len(f.Services)+len(f.Processes) > 0 {
 		return errors.New("compose describes the whole application: remove services and processes, or compose")

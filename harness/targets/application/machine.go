@@ -162,7 +162,12 @@ func redisAnswers(ctx context.Context, address string) bool {
 // environment is that of the caller, so that the application finds its tools, with the
 // variables on top.
 func environment(variables map[string]string) []string {
-	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
+	return withVariables(os.Environ(), variables)
+}
+
+// withVariables returns a copy of env in which the variables are set.
+func withVariables(env []string, variables map[string]string) []string {
+	env = slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
 		_, replaced := variables[name]
 		return replaced

@@ -142,6 +142,7 @@ func (s *System) setEnvironment(services map[string]string) error {
 	}
 	maps.Copy(s.settings, own)
 	maps.Copy(v, own)
+	maps.Copy(v, s.file.Extra)
 	s.env = environment(v)
 	return err
 }
@@ -153,7 +154,7 @@ func (s *System) startProcesses(ctx context.Context, copies int) error {
 		for i := range copies {
 			full := name
 			if i > 0 {
-				if program.Ready != "" || !program.Kill {
+				if program.Single || program.Ready != "" || !program.Kill {
 					break
 				}
 				full = name + "-" + strconv.Itoa(i+1)
@@ -205,6 +206,30 @@ func (s *System) Run(ctx context.Context, name, line string) error {
 		return fmt.Errorf("%s (%s): %v\n%s", name, line, p, p.LogTail())
 	}
 	return nil
+}
+
+// Ending is how a command ended.
+type Ending struct {
+	// Status is the exit status, or -1 after a signal.
+	Status int
+	// Said is how it ended, and the end of its log.
+	Said string
+}
+
+// RunWith runs a command to its end, with more variables. Its output is added to the log of name.
+// An exit status other than 0 is no error; when ctx ends, the command is killed and that is one.
+// Several can run at the same time.
+func (s *System) RunWith(ctx context.Context, name, line string, variables map[string]string) (Ending, error) {
+	c := s.shell(name, line)
+	c.Env = withVariables(c.Env, variables)
+	p, err := s.guardian.Launch(ctx, c)
+	if err != nil {
+		return Ending{Status: -1}, fmt.Errorf("%s: %w", name, err)
+	}
+	if err := p.Wait(ctx); err != nil {
+		return Ending{Status: -1, Said: p.LogTail()}, errors.Join(fmt.Errorf("%s (%s): %w", name, line, err), p.Kill(context.WithoutCancel(ctx)))
+	}
+	return Ending{Status: p.Exit().Status.ExitStatus(), Said: fmt.Sprintf("%v\n%s", p, p.LogTail())}, nil
 }
 
 // Output runs a command to its end and returns what it printed.
