@@ -21,6 +21,13 @@ type Application struct {
 	Expected int                `json:"expected"` // emails of a run without faults
 	Command  string             `json:"command"`
 	Faults   []ApplicationFault `json:"faults"`
+	// NoFault is set if the runs without a fault have a finding, or emails to list.
+	NoFault *ApplicationFault `json:"no_fault,omitempty"`
+	// NotTested completes "Not tested: …", such as "a kill of the sending process (web has kill: no)".
+	NotTested []string `json:"not_tested,omitempty"`
+	// Notes are sentences about the whole test, such as how its emails were told apart.
+	Notes []string `json:"notes,omitempty"`
+	Jobs  int      `json:"jobs,omitempty"` // most faults that ran at the same time
 }
 
 // ApplicationFault is the run of an application with one fault.
@@ -42,14 +49,70 @@ type ApplicationFault struct {
 	Advice      []string          `json:"advice,omitempty"`
 	Emails      []ApplicationMail `json:"emails,omitempty"` // lost or duplicated
 	Command     string            `json:"command"`
+
+	Unexpected   int `json:"unexpected"`    // arrived, although nobody should get them
+	OrdersFailed int `json:"orders_failed"` // their emails may arrive or not
+	// Others are emails of another kind, such as an error notice to an administrator. They are no finding.
+	Others []ApplicationMail `json:"others,omitempty"`
+	// Delayed emails arrived only after the application's clock was moved forward, the last of them
+	// after DelayedSeconds on that clock.
+	Delayed        int     `json:"delayed"`
+	DelayedSeconds float64 `json:"delayed_seconds,omitempty"`
+	// WaitedSeconds is how long missing emails were awaited after the fault had ended; if ClockMoved,
+	// on the application's clock.
+	WaitedSeconds float64 `json:"waited_seconds,omitempty"`
+	ClockMoved    bool    `json:"clock_moved,omitempty"`
+	// LongerCommand runs the fault again and waits longer for the missing emails.
+	LongerCommand string `json:"longer_command,omitempty"`
+	// Logs are files below the folder of the report.
+	Logs []string `json:"logs,omitempty"`
+	// Alone says why the fault was run again with no other beside it.
+	Alone string `json:"alone,omitempty"`
 }
 
-// ApplicationMail is an email that was lost or duplicated.
+// What happened to an [ApplicationMail].
+const (
+	MailNotArrived  = "not arrived"
+	MailUnexpected  = "unexpected"
+	MailAvoidable   = "duplicated, avoidable"
+	MailAgain       = "will be sent again"
+	MailDelayed     = "delayed"
+	MailUnavoidable = "duplicated, unavoidable"
+	MailOther       = "of another kind"
+)
+
+// ApplicationMail is an email that did not simply arrive once.
 type ApplicationMail struct {
 	Recipient string   `json:"recipient"`
 	Name      string   `json:"name"` // subject, or the value of the header that names it
-	What      string   `json:"what"` // not arrived, or duplicated
+	What      string   `json:"what"` // MailNotArrived …
 	Timeline  []string `json:"timeline"`
+	// Detail says what the evidence shows, such as "its order was cancelled".
+	Detail string `json:"detail,omitempty"`
+	// Moments are the lines of Timeline as data: see [ApplicationMail.SetMoments].
+	Moments []ApplicationMoment `json:"moments,omitempty"`
+}
+
+// ApplicationMoment is one step in the timeline of an email.
+type ApplicationMoment struct {
+	Seconds float64 `json:"seconds"` // since the first step
+	Kind    string  `json:"kind"`    // MomentStored …
+	Text    string  `json:"text"`
+}
+
+// Kinds of an [ApplicationMoment].
+const (
+	MomentStored    = "stored"     // an attempt that the mail server stored
+	MomentNotStored = "not-stored" // any other attempt
+	MomentEvent     = "event"      // of a process, an order or the clock
+)
+
+// SetMoments sets Moments and Timeline.
+func (m *ApplicationMail) SetMoments(moments []ApplicationMoment) {
+	m.Moments, m.Timeline = moments, nil
+	for _, at := range moments {
+		m.Timeline = append(m.Timeline, fmt.Sprintf("%+7.2f s  %s", at.Seconds, at.Text))
+	}
 }
 
 // Headline says in a sentence what the verdict means.

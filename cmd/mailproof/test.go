@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ type testFlags struct {
 	seed    uint64
 	network string
 	out     string
+	within  time.Duration
 }
 
 func testCommand(binary string) *cobra.Command {
@@ -72,6 +74,7 @@ error, 64 a mistake in the command line or in the file.`,
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
 	flags.Uint64Var(&f.seed, "seed", 0, "seed of what is drawn (default: a new one)")
 	flags.StringVar(&f.network, "network", "none", "none, or host: the application can reach everything that this machine can")
+	flags.DurationVar(&f.within, "within", 0, "how long a missing email is awaited, such as 10m (default: within of the file)")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "test"), "folder of the reports")
 	return cmd
 }
@@ -81,6 +84,10 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if err != nil {
 		return usage(err)
 	}
+	if f.within < 0 {
+		return usage(fmt.Errorf("--within %s is negative", f.within))
+	}
+	file.Within = cmp.Or(f.within, file.Within)
 	switch {
 	case file.Compose != "" && f.network == "none": // its containers have a network of their own
 	case file.Compose != "":
@@ -103,6 +110,9 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	}
 	again := func(fault string) string {
 		words := typed("--seed", f.seed, "--only", fault, "--network", strings.TrimPrefix(f.network, "none"))
+		if f.within > 0 {
+			words = append(words, "--within", f.within.String())
+		}
 		return strings.Join(append([]string{binary, "test", path}, words...), " ")
 	}
 	show := newTestScreen(out)
