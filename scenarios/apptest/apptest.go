@@ -24,7 +24,6 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/harness/targets/application"
-	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
@@ -50,8 +49,8 @@ func (e email) String() string { return fmt.Sprintf("%s %q", e.recipient, e.name
 
 type tester struct {
 	Config
-	machine *application.Machine
-	runs    int
+	machine  *application.Machine
+	settings Settings
 	// Learned from the runs without a fault.
 	expected  map[email]bool
 	transport string        // of the ledger's rows: smtp, resend
@@ -65,42 +64,40 @@ type tester struct {
 // ErrNotTestable is returned if the runs without a fault do not show what to expect.
 var ErrNotTestable = errors.New("the application cannot be tested yet")
 
-// Run runs the whole test. After an error, the result holds the faults that were evaluated.
-func Run(ctx context.Context, c Config) (result reports.Application, err error) {
-	began := time.Now()
-	defer func() { result.Seconds = time.Since(began).Seconds() }()
-	result = reports.Application{Seed: c.Seed, Verdict: verify.HarnessError}
-	chosen, err := choose(c.Only)
-	if err != nil {
-		return result, err
-	}
-	t := &tester{Config: c}
-	t.machine, err = application.Open(ctx, c.File, filepath.Join(c.Dir, "services"), func(service, state string) { c.Progress(service + " " + state) })
-	if err != nil {
-		return result, err
-	}
-	defer func() { err = errors.Join(err, t.machine.Close(context.WithoutCancel(ctx))) }()
-	c.Begin("no fault", "two runs, to learn which emails the application sends")
+// Learn runs the application twice without a fault, and saves what it has learned in c.Dir.
+func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
+	t := &tester{Config: c, machine: m, settings: settingsOf(c.File)}
 	if err := t.learn(ctx); err != nil {
-		return result, err
+		return Learned{}, err
 	}
-	result.Expected, result.Verdict = len(t.expected), verify.Pass
-	for _, f := range chosen {
-		c.Begin(f.Name, f.Text)
-		evaluated, err := t.try(ctx, f)
-		if ctx.Err() != nil {
-			result.Verdict = verify.Worse(result.Verdict, verify.Undecided)
-			return result, context.Cause(ctx)
-		}
-		if err != nil {
-			result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
-			return result, fmt.Errorf("fault %s: %w", f.Name, err)
-		}
-		result.Faults = append(result.Faults, evaluated)
-		result.Verdict = verify.Worse(result.Verdict, evaluated.Verdict)
-		c.Done(evaluated)
+	l := Learned{
+		Format: format, Seed: c.Seed, Settings: settingsOf(c.File), Transport: t.transport, Workload: t.workload, Scheduled: t.scheduled,
+		Middle: t.middle, Emails: listed(t.expected),
 	}
-	return result, nil
+	return l, save(filepath.Join(c.Dir, learnedFile), l)
+}
+
+// RunFault runs the application with one fault on a fresh system, and saves the record in the
+// fault's folder below c.Dir. Calls may overlap.
+func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault) (Record, error) {
+	t := l.tester()
+	t.Config, t.machine = c, m
+	r, err := t.run(ctx, &f)
+	if err != nil {
+		return Record{}, err
+	}
+	record := Record{
+		Format: format, Fault: f.Name, Text: f.Text, Witness: r.witness, Seconds: r.seconds, Command: c.Again(f.Name),
+		Expected: listed(r.expected), Rows: r.rows, Events: r.events, CutOff: r.cutOff, Pending: r.pending,
+		IfLost: f.lost, IfAvoidable: f.avoidable,
+	}
+	if r.skipped != nil {
+		record.Skipped = r.skipped.Error()
+	}
+	if r.workload != nil {
+		record.WorkloadFailed = r.workload.Error()
+	}
+	return record, save(filepath.Join(c.Dir, f.Name, recordFile), record)
 }
 
 // learn runs the application twice without a fault, and compares what it sent.
@@ -262,7 +259,7 @@ func (r *run) email(a ledger.Attempt) email {
 	if whole := (email{recipient: a.Recipient}); r.expected[whole] {
 		return whole
 	}
-	if r.tester.File.SameEmail != "" && a.Key != "" && a.Transport == "smtp" {
+	if r.tester.settings.SameEmail && a.Key != "" && a.Transport == "smtp" {
 		return email{a.Recipient, a.Key}
 	}
 	return email{a.Recipient, a.Subject}
@@ -271,9 +268,8 @@ func (r *run) email(a ledger.Attempt) email {
 // run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
 func (t *tester) run(ctx context.Context, f *Fault) (r *run, err error) {
 	began := time.Now()
-	t.runs++
 	copies := max(1, f.copies)
-	name := fmt.Sprintf("run_%d", t.runs)
+	name := "run_" + strings.ReplaceAll(f.Name, "-", "_")
 	system, err := t.machine.Start(ctx, t.File, name, filepath.Join(t.Dir, f.Name), t.Seed, copies)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,7 @@
 package apptest
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,24 +17,28 @@ import (
 // the duplicate that follows is unavoidable.
 const noting = time.Second
 
-// try runs the application with a fault, and evaluates what its customers received.
-func (t *tester) try(ctx context.Context, f Fault) (reports.ApplicationFault, error) {
-	r, err := t.run(ctx, &f)
-	if err != nil {
-		return reports.ApplicationFault{}, err
+// Judge says what the customers received in a run. It reads nothing but its arguments.
+func Judge(l Learned, record Record) reports.ApplicationFault {
+	t := l.tester()
+	r := &run{
+		tester: t, expected: set(record.Expected), rows: record.Rows, events: record.Events, cutOff: record.CutOff,
+		witness: record.Witness, pending: record.Pending,
+	}
+	if record.WorkloadFailed != "" {
+		r.workload = errors.New(record.WorkloadFailed)
 	}
 	result := reports.ApplicationFault{
-		Name: f.Name, Text: f.Text, Verdict: verify.Pass, Witness: r.witness, Expected: len(r.expected),
-		Seconds: r.seconds, Command: t.Again(f.Name),
+		Name: record.Fault, Text: record.Text, Verdict: verify.Pass, Witness: r.witness, Expected: len(r.expected),
+		Seconds: record.Seconds, Command: record.Command,
 	}
-	if r.skipped != nil {
-		result.Verdict, result.Reason = verify.SkippedRun, r.skipped.Error()
-		return result, nil
+	if record.Skipped != "" {
+		result.Verdict, result.Reason = verify.SkippedRun, record.Skipped
+		return result
 	}
 	r.evaluate(&result)
 	t.decide(&result, r)
 	if result.Lost > 0 {
-		result.Advice = append(result.Advice, f.lost)
+		result.Advice = append(result.Advice, record.IfLost)
 	}
 	if result.Late > 0 {
 		result.Advice = append(result.Advice, sendSooner)
@@ -43,17 +47,17 @@ func (t *tester) try(ctx context.Context, f Fault) (reports.ApplicationFault, er
 	case result.Avoidable > 0 && t.transport == "resend":
 		result.Advice = append(result.Advice, sameKey)
 	case result.Avoidable+result.Again > 0:
-		result.Advice = append(result.Advice, f.avoidable)
+		result.Advice = append(result.Advice, record.IfAvoidable)
 	}
 	if result.Unavoidable > 0 {
 		result.Advice = append(result.Advice, noDuplicates)
 	}
-	return result, nil
+	return result
 }
 
 // decide turns counts into a verdict. Reasons to doubt a loss are checked before the loss.
 func (t *tester) decide(result *reports.ApplicationFault, r *run) {
-	allow := t.File.Allow
+	allow := t.settings.Allow
 	switch {
 	case r.witness == "":
 		result.Verdict, result.Reason = verify.Invalid, "the fault had no effect: no email was being sent at that moment"
@@ -61,16 +65,16 @@ func (t *tester) decide(result *reports.ApplicationFault, r *run) {
 		result.Verdict, result.Reason = verify.Invalid, "expect printed nothing, so a lost email would not be noticed"
 	case allow.Avoidable.Exceeded(result.Avoidable), allow.Unavoidable.Exceeded(result.Unavoidable):
 		result.Verdict = verify.Fail
-	case t.File.Expect == "" && len(r.unexpected) > 0:
+	case !t.settings.Expect && len(r.unexpected) > 0:
 		result.Verdict = verify.Invalid
 		result.Reason = fmt.Sprintf(`emails arrived that the runs without a fault did not send, so others may be missing unnoticed: %s
 If they come late without a fault too, raise quiet (%s) or set pending. If not, set expect to a command that prints the emails of a run`,
-			some(r.unexpected), t.File.Quiet)
+			some(r.unexpected), t.settings.Quiet)
 	case result.Again > 0 && allow.Avoidable.Exceeded(result.Avoidable+result.Again):
 		result.Verdict = verify.Fail
 		result.Reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", result.Again)
 	case !allow.Lost.Exceeded(result.Lost + result.Late):
-	case r.workload != nil && (len(t.File.Processes) > 0 || t.File.Compose != ""):
+	case r.workload != nil && t.settings.Processes:
 		result.Verdict = verify.Invalid
 		result.Reason = fmt.Sprintf("the workload failed, so emails may be missing that were never ordered. Set kill: no for the process that it talks to, or let it try again. %v", r.workload)
 	case allow.Lost.Exceeded(result.Lost):
@@ -78,7 +82,7 @@ If they come late without a fault too, raise quiet (%s) or set pending. If not, 
 	default:
 		result.Verdict = verify.Undecided
 		result.Reason = fmt.Sprintf("%d emails had not arrived after %s, but the application still has to send them. Raise within to see whether they arrive",
-			result.Late, t.File.Within)
+			result.Late, t.settings.Within)
 	}
 	if r.cutOff > 0 {
 		result.Reason = strings.TrimPrefix(fmt.Sprintf("%s; the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost",
