@@ -44,8 +44,9 @@ func (c *Conn) received(n int) {
 	c.l.bodies += int64(n)
 	crowded := c.l.bodies > c.l.maxBodies
 	c.l.mu.Unlock()
-	if crowded {
-		c.l.closeLongest()
+	// Only a connection that holds a body makes room, and one may not be enough.
+	for crowded {
+		crowded = c.l.closeLongest(func(other *Conn) bool { return other.body > 0 && c.l.bodies > c.l.maxBodies })
 	}
 }
 

@@ -61,7 +61,7 @@ func (g *Listener) Accept() (net.Conn, error) {
 			return g.admit(c.(*net.TCPConn)), nil
 		case errors.Is(err, net.ErrClosed): // shut or closed meanwhile: look again
 		default: // most likely too many open files
-			g.closeLongest()
+			g.closeLongest(anyConn)
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
@@ -75,19 +75,21 @@ func (g *Listener) admit(nc *net.TCPConn) *Conn {
 	crowded := len(g.conns) > maxConns
 	g.mu.Unlock()
 	if crowded {
-		g.closeLongest()
+		g.closeLongest(anyConn)
 	}
 	return c
 }
 
-// closeLongest closes the connection whose client has kept the server waiting
-// longest, if there is one.
-func (g *Listener) closeLongest() {
+func anyConn(*Conn) bool { return true }
+
+// closeLongest closes, of the connections that may go, the one whose client has kept the
+// server waiting longest. It reports whether there was one. mayGo is called under g.mu.
+func (g *Listener) closeLongest(mayGo func(*Conn) bool) bool {
 	var longest *Conn
 	since := int64(math.MaxInt64)
 	g.mu.Lock()
 	for c := range g.conns {
-		if w := c.waiting.Load(); w != 0 && w < since {
+		if w := c.waiting.Load(); w != 0 && w < since && mayGo(c) {
 			longest, since = c, w
 		}
 	}
@@ -95,6 +97,7 @@ func (g *Listener) closeLongest() {
 	if longest != nil {
 		_ = longest.Close()
 	}
+	return longest != nil
 }
 
 // Shut closes the socket: the kernel refuses new connections.
