@@ -1,14 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -87,7 +84,9 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if f.within < 0 {
 		return usage(fmt.Errorf("--within %s is negative", f.within))
 	}
-	file.Within = cmp.Or(f.within, file.Within)
+	if f.within > 0 {
+		file.Within, file.WithinWritten = f.within, true
+	}
 	switch {
 	case file.Compose != "" && f.network == "none": // its containers have a network of their own
 	case file.Compose != "":
@@ -223,36 +222,4 @@ func (s *testScreen) explain(f reports.ApplicationFault) {
 
 func (s *testScreen) end(result reports.Application, page string) {
 	fmt.Fprintf(s.out, "\n%s  %s\nreport: %s\nrun it again: %s\n", s.screen.paint(result.Verdict), result.Headline(), page, result.Command)
-}
-
-func initCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "init [FOLDER]",
-		Short: "Write mailproof.yaml for the application in a folder",
-		Long: `Looks at the application's files for the names of its settings, its services and its
-processes, and writes mailproof.yaml beside them. If there is a compose file, and Docker
-answers, the test runs its containers. An existing file is not changed.`,
-		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			dir := "."
-			if len(args) > 0 {
-				dir = args[0]
-			}
-			compose := exec.CommandContext(cmd.Context(), "docker", "compose", "ls").Run() == nil
-			text, err := application.Draft(dir, compose)
-			if err != nil {
-				return usage(err)
-			}
-			path := filepath.Join(dir, "mailproof.yaml")
-			file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-			if err != nil {
-				return usage(err)
-			}
-			if _, err := file.WriteString(text); err != nil {
-				return errors.Join(err, file.Close())
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Add the workload to it, then run: mailproof test\n", path)
-			return file.Close()
-		},
-	}
 }

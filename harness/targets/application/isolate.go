@@ -25,7 +25,7 @@ func Isolated() bool { return os.Getenv(isolated) != "" }
 // machine's own mail server through a folder.
 func Isolate() (inside bool, code int, err error) {
 	if Isolated() {
-		return true, 0, errors.Join(loopbackUp(), unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+		return true, 0, furnish()
 	}
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Args[0] = os.Args[0] // the commands that are printed begin with it
@@ -38,7 +38,7 @@ func Isolate() (inside bool, code int, err error) {
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
 		cmd.SysProcAttr.AmbientCaps = []uintptr{
-			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN,
+			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN, unix.CAP_NET_BIND_SERVICE,
 			unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, // an overlay copies files with them
 		}
 	}
@@ -60,6 +60,11 @@ func Isolate() (inside bool, code int, err error) {
 		err = nil
 	}
 	return false, cmd.ProcessState.ExitCode(), err
+}
+
+// furnish makes the new namespaces usable.
+func furnish() error {
+	return errors.Join(loopbackUp(), unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 }
 
 // loopbackUp starts the loopback interface, which a new network has and does not use.

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"mailproof/harness/targets/application"
+)
+
+func initCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "init [FOLDER]",
+		Short: "Write mailproof.yaml for the application in a folder",
+		Long: `Looks at the application's files for the names of its settings, its services and its
+processes, and writes mailproof.yaml beside them. If there is a compose file, and Docker
+answers, the test runs its containers. An existing file is not changed.`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir := "."
+			if len(args) > 0 {
+				dir = args[0]
+			}
+			compose := exec.CommandContext(cmd.Context(), "docker", "compose", "ls").Run() == nil
+			text, err := application.Draft(dir, compose)
+			if err != nil {
+				return usage(err)
+			}
+			path := filepath.Join(dir, "mailproof.yaml")
+			file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+			if err != nil {
+				return usage(err)
+			}
+			if _, err := file.WriteString(text); err != nil {
+				return errors.Join(err, file.Close())
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Add the workload to it, then run: mailproof test\n", path)
+			return file.Close()
+		},
+	}
+}
