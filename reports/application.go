@@ -21,13 +21,13 @@ type Application struct {
 	Expected int                `json:"expected"` // emails of a run without faults
 	Command  string             `json:"command"`
 	Faults   []ApplicationFault `json:"faults"`
-	// NoFault is set if the runs without a fault have a finding, or emails to list.
-	NoFault *ApplicationFault `json:"no_fault,omitempty"`
 	// NotTested completes "Not tested: …", such as "a kill of the sending process (web has kill: no)".
 	NotTested []string `json:"not_tested,omitempty"`
 	// Notes are sentences about the whole test, such as how its emails were told apart.
 	Notes []string `json:"notes,omitempty"`
-	Jobs  int      `json:"jobs,omitempty"` // most faults that ran at the same time
+	// Summary is the headline, worded from the evidence.
+	Summary string `json:"summary,omitempty"`
+	Jobs    int    `json:"jobs,omitempty"` // most faults that ran at the same time
 }
 
 // ApplicationFault is the run of an application with one fault.
@@ -64,6 +64,12 @@ type ApplicationFault struct {
 	ClockMoved    bool    `json:"clock_moved,omitempty"`
 	// LongerCommand runs the fault again and waits longer for the missing emails.
 	LongerCommand string `json:"longer_command,omitempty"`
+	// NotApplicable is set for a skipped fault that cannot happen to this application.
+	NotApplicable bool `json:"not_applicable,omitempty"`
+	// Findings has a sentence for each, without counts or addresses: equal ones of several faults are shown once.
+	Findings []string `json:"findings,omitempty"`
+	// Notes are facts that are no failure.
+	Notes []string `json:"notes,omitempty"`
 	// Logs are files below the folder of the report.
 	Logs []string `json:"logs,omitempty"`
 	// Alone says why the fault was run again with no other beside it.
@@ -76,7 +82,7 @@ const (
 	MailUnexpected  = "unexpected"
 	MailAvoidable   = "duplicated, avoidable"
 	MailAgain       = "will be sent again"
-	MailDelayed     = "delayed"
+	MailDelayed     = "arrived late"
 	MailUnavoidable = "duplicated, unavoidable"
 	MailOther       = "of another kind"
 )
@@ -117,6 +123,9 @@ func (m *ApplicationMail) SetMoments(moments []ApplicationMoment) {
 
 // Headline says in a sentence what the verdict means.
 func (a Application) Headline() string {
+	if a.Summary != "" {
+		return a.Summary
+	}
 	switch a.Verdict {
 	case verify.Pass:
 		return "Every fault was survived: no email was lost, and none was duplicated without need."
