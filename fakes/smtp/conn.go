@@ -3,16 +3,14 @@ package smtp
 import (
 	"bufio"
 	"bytes"
-	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -48,6 +46,10 @@ type conn struct {
 	rw      net.Conn // the socket, or TLS over it
 	id      int64
 	crowded bool // one connection too many
+
+	tlsFirst  bool         // TLS begins with the first byte
+	handshake atomic.Int32 // a handshakeState
+	closedTLS atomic.Bool  // the client has ended its side of TLS
 
 	br      *bufio.Reader
 	lineBuf []byte // the rest of the command line that go-smtp has not read yet
@@ -170,6 +172,9 @@ func (c *conn) readLine() ([]byte, error) {
 		}
 	}
 	c.extendDeadline()
+	if c.verb == "" && !c.secured && c.beginsWithTLS() {
+		return nil, net.ErrClosed
+	}
 	for {
 		part, err := c.br.ReadSlice('\n')
 		if err == nil && long == nil {
@@ -423,6 +428,7 @@ func (c *conn) injectInBody(end bool) error {
 func (c *conn) command(line []byte) (pass bool, err error) {
 	verb, arg := split(line)
 	c.verb = verb
+	c.handshake.CompareAndSwap(handshakeDone, handshakeUsed)
 	if len(line) > maxLine && verb != "AUTH" {
 		return false, c.tooLong()
 	}
@@ -543,7 +549,7 @@ func (c *conn) bdat(arg string) (bool, error) {
 
 // startTLS takes the connection into TLS without go-smtp's knowledge.
 func (c *conn) startTLS() error {
-	if c.srv.opt.TLS == nil || c.secured {
+	if !c.offersTLS() {
 		_ = c.answer(reply{502, "5.5.1", "TLS is not available"})
 		return c.countError()
 	}
@@ -566,15 +572,8 @@ func (c *conn) startTLS() error {
 	}
 	// What was sent in clear behind STARTTLS must not count as said in TLS
 	// (CVE-2011-0411): it is dropped.
-	secure := tls.Server(c.tcp, c.srv.opt.TLS)
-	c.extendDeadline()
-	if err := secure.Handshake(); err != nil {
-		c.kill(false)
-		return fmt.Errorf("TLS handshake: %w", err)
-	}
-	c.rw, c.secured, c.needHello = secure, true, true
-	c.br.Reset(secure)
-	return nil
+	c.needHello = true
+	return c.secure()
 }
 
 func (c *conn) tx() *tx {
@@ -696,9 +695,8 @@ func (c *conn) hold(ev script.Event, s script.Fault) bool {
 	if tx != nil {
 		h.Attempt = tx.firstRow()
 	}
-	watch := func(ctx context.Context) bool { return socket.WatchPeer(ctx, c.tcp) }
 	c.waited, c.readDeadline = true, time.Time{} // the watch takes the deadline away
-	h, err := c.srv.holds.Wait(h, s.Action.For.Or(pauseTimeout), watch)
+	h, err := c.srv.holds.Wait(h, s.Action.For.Or(pauseTimeout), c.watchPeer)
 	if errors.Is(err, script.ErrClosed) {
 		c.kill(false)
 		return false
@@ -706,7 +704,7 @@ func (c *conn) hold(ev script.Event, s script.Fault) bool {
 	if tx == nil {
 		return true
 	}
-	if h.PeerGone || socket.PeerGone(c.tcp) {
+	if h.PeerGone || c.peerGone() {
 		tx.update(func(a *Attempt) { a.PeerGone = true })
 		if ev.Stage == StageDot && s.Action.OnRelease == script.DiscardOnRelease {
 			c.kill(false)
@@ -742,7 +740,7 @@ func (c *conn) kill(reset bool) {
 	c.dead = true
 	c.mu.Unlock()
 	// Finish the rows first, so a client that sees the close finds them finished.
-	c.endSession(socket.PeerGone(c.tcp))
+	c.endSession(c.peerGone())
 	if reset {
 		_ = c.tcp.SetLinger(0)
 	}
@@ -753,6 +751,7 @@ func (c *conn) kill(reset bool) {
 func (c *conn) Close() error {
 	if c.goneErr() == nil {
 		_ = c.flush() // the answer to QUIT, when more was sent behind it
+		c.endTLS()
 	}
 	c.kill(false)
 	if c.srv.leave(c) {

@@ -113,6 +113,11 @@ func (c *conn) Write(p []byte) (int, error) {
 // greet asks the rules of the connection before the greeting leaves.
 func (c *conn) greet(greeting []byte) error {
 	c.greeted = true
+	if c.tlsFirst {
+		if err := c.secure(); err != nil {
+			return err
+		}
+	}
 	if c.crowded {
 		c.closeAfter = true
 		return c.answer(reply{421, "4.7.0", "Too many connections, try again later"})
@@ -153,7 +158,7 @@ func (c *conn) send(whole []byte) error {
 	c.mods = nil
 	first := firstLine(whole)
 	if len(ends) > 0 {
-		gone := c.waited && socket.PeerGone(c.tcp)
+		gone := c.waited && c.peerGone()
 		for _, e := range ends {
 			e.before(first, willBeWhole(mods), gone)
 		}
@@ -324,7 +329,7 @@ func mismatched(whole []byte) []byte {
 // capabilities adds STARTTLS to the answer to EHLO, which go-smtp does not
 // know to be on offer.
 func (c *conn) capabilities(whole []byte) []byte {
-	if c.verb != "EHLO" || c.srv.opt.TLS == nil || c.secured || !bytes.HasPrefix(whole, []byte("250-")) {
+	if c.verb != "EHLO" || !c.offersTLS() || !bytes.HasPrefix(whole, []byte("250-")) {
 		return whole
 	}
 	first := bytes.IndexByte(whole, '\n') + 1

@@ -96,6 +96,8 @@ const (
 type Options struct {
 	// Addr to listen on; default "127.0.0.1:0".
 	Addr string
+	// More addresses to listen on. All share the rules and the ledger.
+	More []Port
 	// HTTPAddr of the control API and the page; "" means none.
 	HTTPAddr string
 	// Seed of every draw.
@@ -108,6 +110,8 @@ type Options struct {
 	// TLS makes the server offer STARTTLS; nil offers none. See
 	// [SelfSigned].
 	TLS *tls.Config
+	// NoSTARTTLS leaves TLS to the ports of More that begin with it.
+	NoSTARTTLS bool
 	// Users that AUTH accepts (PLAIN and LOGIN), name → password. nil accepts
 	// anybody.
 	Users map[string]string
@@ -156,21 +160,22 @@ func (o *Options) defaults() error {
 type Server struct {
 	*base.Fake
 
-	opt      Options
-	engine   *script.Engine
-	holds    *script.Holds
-	pauses   *script.Holds // delays: holds that nobody releases
-	ledger   *ledger.Ledger
-	mails    *mailStore
-	listener *socket.Listener
-	smtp     *gosmtp.Server
-	served   chan error
-	http     *control.Side // nil without a control API
+	opt    Options
+	engine *script.Engine
+	holds  *script.Holds
+	pauses *script.Holds // delays: holds that nobody releases
+	ledger *ledger.Ledger
+	mails  *mailStore
+	ports  []acceptor // that of Addr, then those of More
+	smtp   *gosmtp.Server
+	served chan error
+	http   *control.Side // nil without a control API
 
 	mu       sync.Mutex
 	closing  bool
 	nextConn int64
 	conns    map[*conn]struct{}
+	failed   []FailedHandshake
 }
 
 // Start listens and serves until Close.
@@ -185,7 +190,7 @@ func Start(opt Options) (*Server, error) {
 		pauses: script.NewHolds(),
 		ledger: ledger.New(),
 		mails:  newMailStore(opt.KeepBodies),
-		served: make(chan error, 1),
+		served: make(chan error, 1+len(opt.More)),
 		conns:  map[*conn]struct{}{},
 	}
 	if _, err := s.engine.AddAll(opt.Rules); err != nil {
@@ -205,12 +210,10 @@ func Start(opt Options) (*Server, error) {
 }
 
 func (s *Server) listen() error {
-	g, err := socket.Open(s.opt.Addr)
-	if err != nil {
+	if err := s.openPorts(); err != nil {
 		return err
 	}
-	s.listener = g
-	s.Fake = base.New(s.engine, s.holds, s.ledger, g)
+	s.Fake = base.New(s.engine, s.holds, s.ledger, s.ports[0].Listener)
 	srv := gosmtp.NewServer(gosmtp.BackendFunc(s.newSession))
 	srv.Domain = "fake.mailproof.test"
 	srv.ErrorLog = log.New(io.Discard, "", 0)
@@ -224,7 +227,9 @@ func (s *Server) listen() error {
 	srv.EnableDSN = true
 	srv.EnableBINARYMIME = true
 	s.smtp = srv
-	go func() { s.served <- srv.Serve(acceptor{g, s}) }()
+	for _, port := range s.ports {
+		go func() { s.served <- srv.Serve(port) }()
+	}
 	return nil
 }
 
@@ -260,7 +265,11 @@ func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	err := s.smtp.Shutdown(ctx)
-	return errors.Join(httpErr, err, s.listener.Close(), <-s.served)
+	err = errors.Join(httpErr, err, s.eachPort((*socket.Listener).Close))
+	for range s.ports {
+		err = errors.Join(err, <-s.served)
+	}
+	return err
 }
 
 func (s *Server) enter(c *conn) bool {

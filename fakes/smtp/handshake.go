@@ -1,0 +1,153 @@
+package smtp
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"mailproof/fakes/socket"
+)
+
+// FailedHandshake is a connection on which TLS did not come about. It has no row in the ledger.
+type FailedHandshake struct {
+	// Addr is the server's end of the connection.
+	Addr string
+	// STARTTLS is true if the client began with that command.
+	STARTTLS bool
+	Cause    string
+}
+
+// failedKept bounds the failed handshakes in memory.
+const failedKept = 1000
+
+// FailedHandshakes lists the first of them, then the handshakes that have not ended yet: a client
+// that speaks no TLS waits for a greeting, and the server waits for the client.
+func (s *Server) FailedHandshakes() []FailedHandshake {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := slices.Clone(s.failed)
+	for c := range s.conns {
+		if c.tlsFirst && c.handshake.Load() == handshakeBegun {
+			all = append(all, FailedHandshake{Addr: c.LocalAddr().String(), Cause: "the client has not finished it, and may wait for a greeting without TLS"})
+		}
+	}
+	return all
+}
+
+func (c *conn) failHandshake(cause string) {
+	c.handshake.Store(handshakeNone)
+	c.srv.mu.Lock()
+	defer c.srv.mu.Unlock()
+	if len(c.srv.failed) < failedKept {
+		c.srv.failed = append(c.srv.failed, FailedHandshake{c.LocalAddr().String(), c.verb == "STARTTLS", cause})
+	}
+}
+
+// The states of a connection's handshake.
+const (
+	handshakeNone int32 = iota
+	handshakeBegun
+	handshakeDone
+	handshakeUsed // a command came through TLS
+)
+
+func (c *conn) offersTLS() bool { return c.srv.opt.TLS != nil && !c.srv.opt.NoSTARTTLS && !c.secured }
+
+// secure takes the connection into TLS, or closes it.
+func (c *conn) secure() error {
+	secure := tls.Server(c.tcp, c.srv.opt.TLS)
+	c.extendDeadline()
+	c.handshake.Store(handshakeBegun)
+	if err := secure.Handshake(); err != nil {
+		if c.goneErr() == nil { // else the server is closing
+			c.failHandshake(handshakeCause(err))
+		}
+		c.kill(false)
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	c.handshake.Store(handshakeDone)
+	c.rw, c.secured = secure, true
+	c.br.Reset(tlsReader{c})
+	return nil
+}
+
+func handshakeCause(err error) string {
+	var plain tls.RecordHeaderError
+	switch {
+	case errors.As(err, &plain):
+		return "the client speaks no TLS"
+	case errors.Is(err, io.EOF):
+		return "the client closed the connection"
+	}
+	return err.Error()
+}
+
+// beginsWithTLS closes a connection whose first bytes are a TLS handshake, and no command.
+func (c *conn) beginsWithTLS() bool {
+	const handshakeRecord = 22 // RFC 8446 5.1
+	if first, err := c.br.Peek(1); err != nil || first[0] != handshakeRecord {
+		return false
+	}
+	c.failHandshake("the client began with TLS, but this port begins without it")
+	c.kill(false)
+	return true
+}
+
+// tlsReader notes the end of TLS, which comes before the end of the connection.
+type tlsReader struct{ c *conn }
+
+func (r tlsReader) Read(p []byte) (int, error) {
+	n, err := r.c.rw.Read(p)
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && r.c.goneErr() == nil {
+		r.c.closedTLS.Store(true)
+	}
+	return n, err
+}
+
+// endTLS ends TLS in order. A fault closes the connection without it, as a crash does.
+func (c *conn) endTLS() {
+	secure, ok := c.rw.(*tls.Conn)
+	if !ok {
+		return
+	}
+	// Node, Ruby and PHP check a certificate, or its names, only after the handshake.
+	if c.handshake.Load() == handshakeDone && c.closedTLS.Load() && len(c.record().Rules) == 0 {
+		c.failHandshake("the client closed the connection when it had seen the certificate")
+	}
+	_ = secure.CloseWrite()
+}
+
+// peerGone reports whether the client is known to have left. A TLS client sends a last message
+// before it closes, so there unread bytes must not hide the end.
+func (c *conn) peerGone() bool {
+	return socket.PeerGone(c.tcp) || c.handshake.Load() >= handshakeDone && (c.closedTLS.Load() || c.hungUp())
+}
+
+func (c *conn) hungUp() (gone bool) {
+	raw, err := c.tcp.SyscallConn()
+	return err == nil && raw.Control(func(fd uintptr) { gone = hungUp(fd) }) == nil && gone
+}
+
+// watchPeer returns true as soon as the client is known to have left, and false when ctx ends or it
+// cannot be known.
+func (c *conn) watchPeer(ctx context.Context) bool {
+	if gone := socket.WatchPeer(ctx, c.tcp); gone || !c.secured {
+		return gone
+	}
+	// Unread bytes have ended that watch.
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for !c.hungUp() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+	}
+	return true
+}
