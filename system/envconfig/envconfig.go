@@ -67,6 +67,9 @@ func problem[T any](prefix string, err error) error {
 	}
 }
 
+// Copy returns a copy of vars, or of the process's environment when vars is nil.
+func Copy(vars map[string]string) map[string]string { return maps.Clone(orProcess(vars)) }
+
 func orProcess(vars map[string]string) map[string]string {
 	if vars == nil {
 		return env.ToMap(os.Environ())
@@ -116,9 +119,9 @@ func Unknown[T any](prefix string, vars map[string]string) []string {
 	return out
 }
 
-// fields are those of a struct, with those of the structs that it embeds.
+// fields are the exported ones of a struct, with those of the structs that it embeds.
 func fields(t reflect.Type) []reflect.StructField {
-	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous })
+	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous || !f.IsExported() })
 }
 
 func variable[T any](prefix, field string) string {

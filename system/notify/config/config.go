@@ -18,6 +18,7 @@ import (
 	"net/mail"
 	"net/url"
 	"regexp"
+	"slices"
 	"time"
 
 	"mailproof/system/contract"
@@ -109,9 +110,11 @@ type Config struct {
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
-	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"webhooks of the email provider, with RESEND_WEBHOOK_SECRET; the only address that the internet must reach"`
+	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"webhooks of the email provider, with RESEND_WEBHOOK_SECRET; the only address that the internet must reach; while it is not set, HTTP_ADDR accepts them too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
+
+	earlier earlier
 }
 
 // Load reads the environment. The error names every variable that is missing,
@@ -119,12 +122,14 @@ type Config struct {
 func Load() (Config, error) { return load(nil) }
 
 func load(vars map[string]string) (Config, error) {
+	vars, old, conflicts := translate(vars)
 	c, problems := envconfig.Read[Config](Prefix, vars)
+	c.earlier = old
 	if len(problems) == 0 {
 		c = c.withDefaults()
 		problems = c.problems()
 	}
-	problems = append(problems, c.transportProblems()...)
+	problems = slices.Concat(problems, conflicts, c.transportProblems())
 	if len(problems) > 0 {
 		return c, fmt.Errorf("configuration (\"notifyd config\" explains every variable): %w", errors.Join(problems...))
 	}
@@ -305,8 +310,10 @@ func (c Config) checkPromises(bad report) {
 }
 
 // Warnings names combinations that break no guarantee and still do not work as
-// their descriptions say.
-func (c Config) Warnings() []string {
+// their descriptions say, and settings that have a newer name.
+func (c Config) Warnings() []string { return slices.Concat(c.earlier.notes, c.sweeperWarnings()) }
+
+func (c Config) sweeperWarnings() []string {
 	// The emails in a consumer's window are sent one after the other, or as many at
 	// a time as the lane allows.
 	marketing := (c.MarketingPrefetch + c.MarketingParallel - 1) / max(1, c.MarketingParallel)
@@ -349,4 +356,7 @@ func Describe(w io.Writer, c Config) error { return envconfig.Describe(w, Prefix
 
 // Unknown lists variables of the environment that start with [Prefix] and that
 // nobody reads: most likely a typing error.
-func Unknown() []string { return envconfig.Unknown[Config](Prefix, nil) }
+func Unknown() []string {
+	vars, _, _ := translate(nil) // Load reports the conflicts
+	return envconfig.Unknown[Config](Prefix, vars)
+}
