@@ -135,7 +135,7 @@ func parse(s string) (map[string]action, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", EnvVar, name, err)
 		}
-		out[name] = a
+		out[todaysName(name)] = a
 	}
 	return out, nil
 }

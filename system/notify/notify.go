@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -136,6 +137,7 @@ type service struct {
 	marketingPublisher *amqp.Publisher
 	bridgeConsumer     *kafka.Consumer
 	lanes              []*lane
+	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
 }
 
 // lane is the workers of one email type.
@@ -155,16 +157,17 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer s.close()
 	defer s.depth.Close()
 	defer s.sampler.close()
-	side, err := admin.Listen(ctx, admin.Config{
-		HTTP:     httpserver.Config{Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log},
-		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
-	})
-	if err != nil {
-		return fmt.Errorf(config.Prefix+"HTTP_ADDR: %w", err)
-	}
 	webhooks, webhookAddr, err := s.webhooks(ctx)
 	if err != nil {
 		return err
+	}
+	side, err := admin.Listen(ctx, admin.Config{
+		HTTP:     httpserver.Config{Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log},
+		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
+		Webhooks: s.sideWebhooks,
+	})
+	if err != nil {
+		return fmt.Errorf(config.Prefix+"HTTP_ADDR: %w", err)
 	}
 	log.Info("listening", "addr", side.Addr(), "webhook_addr", webhookAddr)
 
@@ -542,6 +545,9 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 	})
 	if err != nil {
 		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
+	}
+	if s.cfg.WebhooksAtHTTPAddr() {
+		s.sideWebhooks = l.Public(h) // both addresses share one limit
 	}
 	return func(ctx context.Context) error { return webhook.Serve(ctx, l, h) }, l.Addr(), nil
 }

@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -92,6 +93,9 @@ type Unknown struct {
 
 // List returns UNKNOWN emails, the longest unknown first.
 func (u Unknown) List(ctx context.Context, limit int) ([]delivery.Row, error) {
+	if limit < 1 {
+		return nil, fmt.Errorf("limit is %d, must be at least 1", limit)
+	}
 	return u.s.store.UnknownRows(ctx, delivery.After{}, limit)
 }
 

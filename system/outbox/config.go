@@ -141,8 +141,8 @@ func (c Config) validate() error {
 		errs = append(errs, fmt.Errorf("DeliveryTimeout %v must exceed ProduceTimeout %v",
 			c.DeliveryTimeout, c.ProduceTimeout))
 	}
-	if c.BatchSize < 1 || c.BatchSize > maxBatch {
-		errs = append(errs, fmt.Errorf("BatchSize %d is not within 1…%d", c.BatchSize, maxBatch))
+	if c.BatchSize < 1 || c.BatchSize > MaxBatch {
+		errs = append(errs, fmt.Errorf("BatchSize %d is not within 1…%d", c.BatchSize, MaxBatch))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("outbox relay: %w", err)
@@ -150,6 +150,6 @@ func (c Config) validate() error {
 	return nil
 }
 
-// maxBatch keeps a batch within the producer's buffer, so that producing never
+// MaxBatch keeps a batch within the producer's buffer, so that producing never
 // blocks.
-const maxBatch = 5000
+const MaxBatch = 5000

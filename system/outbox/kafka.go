@@ -26,7 +26,7 @@ func producerOpts(cfg *Config) []kgo.Opt {
 		// A missing topic is waited for: it may be about to be made. Its events
 		// are not at fault.
 		kgo.UnknownTopicRetries(-1),
-		kgo.MaxBufferedRecords(2 * maxBatch),
+		kgo.MaxBufferedRecords(2 * MaxBatch),
 	}
 	return append(opts, cfg.KafkaOpts...)
 }

@@ -358,7 +358,7 @@ func (l *leader) awaitAcks(ctx context.Context, b *batch) error {
 				return err
 			}
 			// With more records in its buffer, the producer could block.
-			if ctx.Err() == nil && time.Since(b.begun) > lateAfter && l.client.BufferedProduceRecords() <= maxBatch {
+			if ctx.Err() == nil && time.Since(b.begun) > lateAfter && l.client.BufferedProduceRecords() <= MaxBatch {
 				return nil
 			}
 		case <-stop:

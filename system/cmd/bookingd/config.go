@@ -13,6 +13,7 @@ import (
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
 	"mailproof/system/kafka"
+	"mailproof/system/outbox"
 )
 
 const prefix = "BOOKINGD_"
@@ -20,7 +21,7 @@ const prefix = "BOOKINGD_"
 // config of one bookingd process, from the environment alone. Durations are
 // written as Go writes them: 200ms, 10s, 1m.
 type config struct {
-	DatabaseURL      string        `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the bookings and the outbox, not through a pooler such as PgBouncer"`
+	DatabaseURL      string        `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the bookings and the outbox; through a pooler such as PgBouncer only with RELAY_DATABASE_URL"`
 	Pool             int32         `env:"POOL" envDefault:"16" doc:"maximum database connections, without the relay's"`
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one database statement"`
 	RequestTimeout   time.Duration `env:"REQUEST_TIMEOUT" envDefault:"10s" doc:"time limit of one request, also if the client disconnects"`
@@ -37,19 +38,26 @@ type config struct {
 	Relay        string   `env:"RELAY" envDefault:"on" doc:"on or off; of all processes that share a database and say on, one publishes events and the others wait"`
 	KafkaBrokers []string `env:"KAFKA_BROKERS" doc:"seed brokers, separated by commas; needed where the relay is on"`
 	kafka.Login
-	RelayPoll           time.Duration `env:"RELAY_POLL" envDefault:"500ms" doc:"how often an idle relay polls without a notification"`
-	RelayStandby        time.Duration `env:"RELAY_STANDBY" envDefault:"1s" doc:"how often a waiting relay tries to lead"`
-	RelaySessionTimeout time.Duration `env:"RELAY_SESSION_TIMEOUT" envDefault:"10s" doc:"a paused or disconnected relay loses its lock after this time"`
-	RelayMaxRejections  int           `env:"RELAY_MAX_REJECTIONS" envDefault:"10" doc:"an event that Kafka rejects this often is dead: skipped, with an alert; an unavailable Kafka does not count"`
-	MailEventsTopic     string        `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"topic on which the mail service reports the status of each email; off: every email stays pending"`
-	MailEventsGroup     string        `env:"MAIL_EVENTS_GROUP" envDefault:"booking" doc:"consumer group for MAIL_EVENTS_TOPIC"`
-	MailEventsSession   time.Duration `env:"MAIL_EVENTS_SESSION_TIMEOUT" envDefault:"45s" doc:"a process that does not answer for longer loses its partitions of MAIL_EVENTS_TOPIC"`
+	RelayDatabaseURL     string        `env:"RELAY_DATABASE_URL" secret:"url" doc:"the same database without a pooler, for the relay, whose lock needs a session of its own; empty: DATABASE_URL"`
+	RelayBatch           int           `env:"RELAY_BATCH" envDefault:"500" doc:"events that are read, published and marked together; at most 5000"`
+	RelayProduceTimeout  time.Duration `env:"RELAY_PRODUCE_TIMEOUT" envDefault:"10s" doc:"time that Kafka has for one request; well above its p99 (TRAP-2-10)"`
+	RelayDeliveryTimeout time.Duration `env:"RELAY_DELIVERY_TIMEOUT" envDefault:"30s" doc:"an event that Kafka has not acknowledged after this time is published again; above RELAY_PRODUCE_TIMEOUT"`
+	OutboxRetention      time.Duration `env:"OUTBOX_RETENTION" envDefault:"168h" doc:"how long published events stay in the outbox"`
+	RelayPoll            time.Duration `env:"RELAY_POLL" envDefault:"500ms" doc:"how often an idle relay polls without a notification"`
+	RelayStandby         time.Duration `env:"RELAY_STANDBY" envDefault:"1s" doc:"how often a waiting relay tries to lead"`
+	RelaySessionTimeout  time.Duration `env:"RELAY_SESSION_TIMEOUT" envDefault:"10s" doc:"a paused or disconnected relay loses its lock after this time"`
+	RelayMaxRejections   int           `env:"RELAY_MAX_REJECTIONS" envDefault:"10" doc:"an event that Kafka rejects this often is dead: skipped, with an alert; an unavailable Kafka does not count"`
+	MailEventsTopic      string        `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"topic on which the mail service reports the status of each email; off: every email stays pending"`
+	MailEventsGroup      string        `env:"MAIL_EVENTS_GROUP" envDefault:"booking" doc:"consumer group for MAIL_EVENTS_TOPIC"`
+	MailEventsSession    time.Duration `env:"MAIL_EVENTS_SESSION_TIMEOUT" envDefault:"45s" doc:"a process that does not answer for longer loses its partitions of MAIL_EVENTS_TOPIC"`
 }
 
 // load reads the environment, or vars if not nil. The error names every missing,
 // invalid or unknown variable.
 func load(vars map[string]string) (config, error) {
+	vars, conflicts := translate(vars)
 	c, problems := envconfig.Read[config](prefix, vars)
+	problems = append(problems, conflicts...)
 	for _, name := range envconfig.Unknown[config](prefix, vars) {
 		problems = append(problems, fmt.Errorf("%s: no such variable", name))
 	}
@@ -88,8 +96,10 @@ func (c config) problems(reported []error) []error {
 	for _, wrong := range envconfig.AboveZero(prefix, c) {
 		add(wrong)
 	}
-	if u, err := url.Parse(c.DatabaseURL); c.DatabaseURL != "" && (err != nil || !strings.HasPrefix(u.Scheme, "postgres")) {
-		bad("DATABASE_URL", "must be postgres://…") // not quoted: it holds a password
+	for _, v := range []struct{ name, url string }{{"DATABASE_URL", c.DatabaseURL}, {"RELAY_DATABASE_URL", c.RelayDatabaseURL}} {
+		if u, err := url.Parse(v.url); v.url != "" && (err != nil || !strings.HasPrefix(u.Scheme, "postgres")) {
+			bad(v.name, "must be postgres://…") // not quoted: it holds a password
+		}
 	}
 	if _, _, err := net.SplitHostPort(c.HTTPAddr); err != nil {
 		bad("HTTP_ADDR", "%q is not host:port", c.HTTPAddr)
@@ -108,6 +118,11 @@ func (c config) problems(reported []error) []error {
 		bad("RELAY", "is %q, must be on or off", c.Relay)
 	case c.Relay == "on" && len(c.KafkaBrokers) == 0:
 		bad("KAFKA_BROKERS", "must be set where the relay is on")
+	case c.Relay == "on" && c.RelayDeliveryTimeout <= c.RelayProduceTimeout:
+		bad("RELAY_DELIVERY_TIMEOUT", "is %s, must be above %sRELAY_PRODUCE_TIMEOUT = %s", c.RelayDeliveryTimeout, prefix, c.RelayProduceTimeout)
+	}
+	if c.Relay == "on" && c.RelayBatch > outbox.MaxBatch {
+		bad("RELAY_BATCH", "is %d, must be at most %d", c.RelayBatch, outbox.MaxBatch)
 	}
 	if c.MailEventsTopic == "" || c.MailEventsTopic == c.KafkaTopic {
 		bad("MAIL_EVENTS_TOPIC", "is %q, must be another topic than KAFKA_TOPIC, or off", c.MailEventsTopic)

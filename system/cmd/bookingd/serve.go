@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 
 	var relay *outbox.Relay
 	if cfg.Relay == "on" {
-		if relay, err = newRelay(cfg, log); err != nil {
+		if relay, err = outbox.NewRelay(relayConfig(cfg, log)); err != nil {
 			return err
 		}
 	}
@@ -87,13 +88,14 @@ func openPool(cfg config) (*pgxpool.Pool, error) {
 	return pgsession.Pool(context.Background(), cfg.DatabaseURL, "bookingd-"+cfg.Instance, cfg.Pool, cfg.StatementTimeout)
 }
 
-func newRelay(cfg config, log *slog.Logger) (*outbox.Relay, error) {
-	return outbox.NewRelay(outbox.Config{
-		DatabaseURL: cfg.DatabaseURL, Brokers: cfg.KafkaBrokers, KafkaOpts: cfg.KafkaOpts(), Instance: "bookingd-" + cfg.Instance,
+func relayConfig(cfg config, log *slog.Logger) outbox.Config {
+	return outbox.Config{
+		DatabaseURL: cmp.Or(cfg.RelayDatabaseURL, cfg.DatabaseURL), Brokers: cfg.KafkaBrokers, KafkaOpts: cfg.KafkaOpts(), Instance: "bookingd-" + cfg.Instance,
 		PollInterval: cfg.RelayPoll, StandbyInterval: cfg.RelayStandby,
 		SessionTimeout: cfg.RelaySessionTimeout, PingInterval: min(2*time.Second, cfg.RelaySessionTimeout/4),
-		MaxRejections: cfg.RelayMaxRejections, Drain: cfg.Drain, Log: log,
-	})
+		BatchSize: cfg.RelayBatch, ProduceTimeout: cfg.RelayProduceTimeout, DeliveryTimeout: cfg.RelayDeliveryTimeout,
+		MaxRejections: cfg.RelayMaxRejections, Drain: cfg.Drain, Retention: cfg.OutboxRetention, Log: log,
+	}
 }
 
 func registry(pool *pgxpool.Pool, relay *outbox.Relay) *prometheus.Registry {

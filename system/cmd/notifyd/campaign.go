@@ -67,6 +67,7 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&file, "file", "-", "file of JSON lines; - reads stdin")
 	f.TimeVar(&sendAfter, "send-after", time.Time{}, []string{time.RFC3339}, "do not send before this time, such as 2026-12-24T08:00:00Z")
 	f.TimeVar(&expiresAt, "expires-at", time.Time{}, []string{time.RFC3339}, "do not send from this time on: emails that still wait become EXPIRED")
+	mayBeEmpty(f, "send-after", "expires-at")
 	if err := cmd.MarkFlagRequired("template"); err != nil {
 		panic(err) // the flag is defined above
 	}

@@ -29,7 +29,7 @@ func dlqCommand(out io.Writer) *cobra.Command {
   notifyd dlq discard --key ticket:b1 --why "test booking"`,
 		Args: cobra.NoArgs, RunE: helpOnly,
 	}
-	root.AddCommand(listCommand(out), inspectCommand(out), replayCommand(out), discardCommand(out), syncCommand(out))
+	root.AddCommand(listCommand(out), inspectCommand(out), replayCommand(out), discardCommand(out), syncCommand(out), tidyCommand(out))
 	return root
 }
 

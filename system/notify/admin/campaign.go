@@ -66,13 +66,9 @@ func campaignRequest(r *http.Request) (campaign.Request, error) {
 	if err != nil || kind != jsonLines {
 		return req, errors.New("Content-Type must be " + jsonLines)
 	}
-	q := r.URL.Query()
-	for name := range q {
-		switch name {
-		case "template", "expires_at", "send_after":
-		default:
-			return req, fmt.Errorf("unknown parameter %q: use template, expires_at or send_after", name)
-		}
+	q, err := query(r, "template", "expires_at", "send_after")
+	if err != nil {
+		return req, err
 	}
 	req.Template = q.Get("template")
 	if req.ExpiresAt, err = optionalTime(q, "expires_at"); err != nil {

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
@@ -60,7 +63,10 @@ func operation[T any](
 }
 
 func fromQuery(r *http.Request) (req dlq.Request, err error) {
-	q := r.URL.Query()
+	q, err := query(r, "type", "reason", "older_than", "key", "booking", "limit")
+	if err != nil {
+		return req, fmt.Errorf("%w: %w", dlq.ErrInvalid, err)
+	}
 	req = dlq.Request{
 		Type: q.Get("type"), Reason: q.Get("reason"), OlderThan: q.Get("older_than"), Key: q.Get("key"), Booking: q.Get("booking"),
 	}
@@ -70,6 +76,24 @@ func fromQuery(r *http.Request) (req dlq.Request, err error) {
 		}
 	}
 	return req, nil
+}
+
+// query returns the parameters of a request. One that is unknown, malformed or repeated is an
+// error: without it, the answer would be to another question.
+func query(r *http.Request, known ...string) (url.Values, error) {
+	q, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, fmt.Errorf("query: %w", err)
+	}
+	for name, values := range q {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("unknown parameter %q: use %s", name, strings.Join(known, ", "))
+		}
+		if len(slices.Compact(values)) > 1 {
+			return nil, fmt.Errorf("parameter %s has several values, must have one", name)
+		}
+	}
+	return q, nil
 }
 
 func fromBody(r *http.Request) (req dlq.Request, err error) {

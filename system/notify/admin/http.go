@@ -34,7 +34,9 @@ type Config struct {
 	Checks    []Check
 	Operator  Operator
 	Campaigns Campaigns
-	Log       *slog.Logger
+	// Webhooks serves POST /webhooks/resend, which needs no token. nil: there is no such route.
+	Webhooks http.Handler
+	Log      *slog.Logger
 	// CheckTimeout limits all checks of one request together.
 	CheckTimeout time.Duration
 }
@@ -67,6 +69,9 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	mux.Handle("POST /campaigns/{id}/mails", s.http.Stream(http.HandlerFunc(s.sendCampaign)))
 	mux.Handle("/", s.http.Private(private))
+	if s.cfg.Webhooks != nil {
+		mux.Handle("POST /webhooks/resend", s.cfg.Webhooks)
+	}
 	s.dlqRoutes(private)
 	s.campaignRoutes(private)
 	return mux
@@ -87,5 +92,5 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 			status, parts[c.Name] = http.StatusServiceUnavailable, err.Error()
 		}
 	}
-	httpserver.JSON(w, status, parts)
+	httpserver.JSON(w, status, withOldNames(parts))
 }

@@ -60,3 +60,12 @@ func TestAnOldNameIsKnownAndNotListed(t *testing.T) {
 	require.NoError(t, Describe(&list, Config{}))
 	require.NotContains(t, list.String(), "SMTP_STARTTLS")
 }
+
+func TestWebhooksStayAtTheOldAddressUntilTheyHaveTheirOwn(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{"": true, "127.0.0.1:0": false, ":8081": false} {
+		cfg, err := load(with("WEBHOOK_ADDR", addr))
+		require.NoError(t, err)
+		require.Equal(t, want, cfg.WebhooksAtHTTPAddr(), addr)
+	}
+}

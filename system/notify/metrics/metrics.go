@@ -114,6 +114,7 @@ func New() *Set {
 	s.sampled[KafkaLag] = s.gauge(KafkaLag, "events that the bridge's group has not committed", "partition")
 	s.Registry.MustRegister(s.sendSeconds, s.holdSeconds, s.mailSeconds,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.registerOldNames()
 	return s
 }
 
