@@ -81,8 +81,11 @@ func (m *machineReading) since(before machineReading) evidence.Machine {
 		own += m.own[root] - before.own[root]
 	}
 	busy := max(0, m.busy-before.busy)
+	// Under a quota, other programs may work on more cores than the run can use.
+	cores := proctime.Cores()
+	others := max(0, busy-own).Seconds() * float64(cores) / float64(runtime.NumCPU())
 	return evidence.Machine{
-		Seconds: time.Duration(m.at - before.at).Seconds(), Cores: runtime.NumCPU(),
-		Own: own.Seconds(), Others: max(0, busy-own).Seconds(),
+		Seconds: time.Duration(m.at - before.at).Seconds(), Cores: cores,
+		Own: own.Seconds(), Others: others,
 	}
 }

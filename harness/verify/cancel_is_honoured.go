@@ -12,7 +12,7 @@ const cancelBound = 20 * time.Second
 
 var cancelIsHonoured = rule{
 	name:      "cancel-is-honoured",
-	statement: "No attempt begins after the mail service has committed a cancellation. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged. With n other variants in parallel, this limit is n+1 times as long.",
+	statement: "No attempt begins after the mail service has committed a cancellation. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
 	needs:     needsWAL,
 	rare:      true, // a schedule may have no cancellation
 	check: func(e *Evidence, r *report) {
@@ -92,24 +92,28 @@ func checkLateClaims(e *Evidence, m *Mail, r *report) {
 
 // checkOvertaken finds an email that was sent although the mail service read its cancellation first.
 func checkOvertaken(m *Mail, r *report) {
-	first := map[int32]*evidence.TopicRecord{} // of each partition
-	for _, rec := range m.Topic {
-		if f := first[rec.Partition]; f == nil || rec.Offset < f.Offset {
-			first[rec.Partition] = rec
-		}
-	}
-	if len(first) != 1 { // no order
+	if !m.Overtaken() {
 		return
-	}
-	for _, rec := range first {
-		if !cancelRecord(rec) {
-			return
-		}
 	}
 	r.looked(1)
 	if len(m.Attempts) > 0 {
 		r.breach(m.Key, "sent, although its cancellation stands before its confirmation on the topic")
 	}
+}
+
+// Overtaken reports whether the email's first record on the topic is its cancellation. Records in
+// different partitions have no order.
+func (m *Mail) Overtaken() bool {
+	var first *evidence.TopicRecord
+	for _, rec := range m.Topic {
+		if first != nil && rec.Partition != first.Partition {
+			return false
+		}
+		if first == nil || rec.Offset < first.Offset {
+			first = rec
+		}
+	}
+	return first != nil && cancelRecord(first)
 }
 
 // isTrue reads a boolean as Postgres prints it.

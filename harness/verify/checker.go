@@ -88,8 +88,10 @@ type rule struct {
 	needs           evidenceKind
 	// rare means that a good run may have nothing to evaluate, such as no DEAD email. For any other
 	// rule, that makes the run invalid.
-	rare  bool
-	check func(e *Evidence, r *report)
+	rare bool
+	// countsAttempts means that a timeout can break the rule: see [Evidence.AfterTimeouts].
+	countsAttempts bool
+	check          func(e *Evidence, r *report)
 }
 
 func (r rule) Name() string      { return r.name }
@@ -101,6 +103,9 @@ func (r rule) Check(e *Evidence) Outcome {
 	}
 	rep := &report{rule: r}
 	r.check(e, rep)
+	if r.countsAttempts {
+		e.AfterTimeouts(rep.out.Findings)
+	}
 	return rep.out
 }
 

@@ -35,7 +35,7 @@ var failuresHaveACause = rule{
 // behind slow ones, counts as a missed time limit.
 func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
 	const text = "%s, and nothing from outside made it fail"
-	if c.end-c.At+sameInstant >= e.sendLimit() || e.costNothing(c) {
+	if e.reachedLimit(c) || e.costNothing(c) {
 		r.missed(e, c.At, c.end, m.Key, text, e.describe(c))
 		return
 	}

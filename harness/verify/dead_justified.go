@@ -8,9 +8,10 @@ import (
 )
 
 var deadJustified = rule{
-	name:      "dead-justified",
-	statement: "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. The dead-letter queue holds the dead emails and nothing else.",
-	rare:      true,
+	name:           "dead-justified",
+	statement:      "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. The dead-letter queue holds the dead emails and nothing else.",
+	rare:           true,
+	countsAttempts: true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			// A cancellation leaves the dead letter of an email that had died where it is.

@@ -8,10 +8,31 @@ var enoughDelivered = rule{
 	check: func(e *Evidence, r *report) {
 		owed, delivered := e.owed()
 		r.looked(owed)
-		if due := e.due(); delivered < due {
-			r.breach("", "%d emails were confirmed and not cancelled, %d must be delivered, and %d were", owed, due, delivered)
+		const text = "%d emails were confirmed and not cancelled, %d must be delivered, and %d were"
+		due := e.due()
+		if delivered >= due {
+			return
 		}
+		if late := e.givenUpAfterTimeout(); delivered+len(late) >= due {
+			r.missed(e, late[0].At, late[0].end, "", text+"; attempts of %d others timed out", owed, due, delivered, len(late))
+			return
+		}
+		r.breach("", text, owed, due, delivered)
 	},
+}
+
+// givenUpAfterTimeout returns the claim that timed out, for each owed ticket that is DEAD or UNKNOWN
+// and not delivered. nothing-lost evaluates whether an operator sees it.
+func (e *Evidence) givenUpAfterTimeout() (late []claim) {
+	e.mails(func(m *Mail) {
+		if m.Campaign != "" || !m.Confirmed() || m.MayBeCancelled() || m.Delivered() || m.State() != dead && m.State() != unknown {
+			return
+		}
+		if c, ok := e.timedOut(m); ok {
+			late = append(late, c)
+		}
+	})
+	return late
 }
 
 // owed counts the confirmed emails of bookings that nobody cancelled, and those of

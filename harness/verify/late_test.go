@@ -13,8 +13,9 @@ import (
 // Three in thirty tickets wait 6 s.
 func TestTicketLimitBesideOtherVariants(t *testing.T) {
 	t.Parallel()
-	evaluate := func(during, afterwards int) verify.Result {
+	evaluate := func(format string, during, afterwards int) verify.Result {
 		w := newWorld("at-least-once", "plain")
+		w.meta.Params[verify.ParamFormat] = format
 		beside := func(n int) {
 			w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &evidence.Machine{Seconds: 1, Cores: 2, Own: 2, Beside: n}})
 		}
@@ -30,9 +31,10 @@ func TestTicketLimitBesideOtherVariants(t *testing.T) {
 		beside(afterwards)
 		return w.rest().evaluate()
 	}
-	requirePass(t, evaluate(1, 0))
-	require.Equal(t, verify.Fail, evaluate(0, 0).Verdict, "it ran alone")
-	require.Equal(t, verify.Fail, evaluate(0, 1).Verdict, "the other variant ran afterwards")
+	requirePass(t, evaluate("", 1, 0)) // a saved run of an earlier release keeps its verdict
+	require.Equal(t, verify.Invalid, evaluate("3", 1, 0).Verdict, "it must run again alone")
+	require.Equal(t, verify.Fail, evaluate("3", 0, 0).Verdict, "it ran alone")
+	require.Equal(t, verify.Fail, evaluate("3", 0, 1).Verdict, "the other variant ran afterwards")
 }
 
 // A limit that was missed between second 10 and 20, on two cores.

@@ -23,7 +23,7 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. With n other variants in parallel, each limit is n+1 times as long.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		var tickets []wait
@@ -60,16 +60,14 @@ type wait struct {
 	until  int64
 }
 
-// shared returns the limit for a wait. A variant that shared the machine with n others
-// of its run had 1/(n+1) of it, so its limit is n+1 times as long.
+// shared returns the limit for a wait. Before format 3 no variant was repeated alone. Instead,
+// the limit of one that shared the machine with n others was n+1 times as long.
 func (e *Evidence) shared(limit time.Duration, w wait) time.Duration {
-	from, most := w.until-w.lasted.Nanoseconds()-int64(lateBefore), 0
-	for _, m := range e.Machine {
-		if m.At >= from && m.At-int64(m.Seconds*1e9) <= w.until {
-			most = max(most, m.Beside)
-		}
+	if !e.Before3() {
+		return limit
 	}
-	return limit * time.Duration(1+most)
+	beside, _ := crowd(e.History, w.until-w.lasted.Nanoseconds(), w.until)
+	return limit * time.Duration(1+beside)
 }
 
 // quantile returns the wait that the share p of all does not exceed; ok is false

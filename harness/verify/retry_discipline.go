@@ -13,8 +13,9 @@ import (
 const retrySlack = 50 * time.Millisecond
 
 var retryDiscipline = rule{
-	name:      "retry-discipline",
-	statement: "After a temporary failure, an email waits for its retry delay. After a permanent failure, it gets no further attempt. No email gets more attempts than configured.",
+	name:           "retry-discipline",
+	statement:      "After a temporary failure, an email waits for its retry delay. After a permanent failure, it gets no further attempt. No email gets more attempts than configured.",
+	countsAttempts: true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			checkGaps(e, m, r)

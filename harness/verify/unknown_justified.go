@@ -7,9 +7,10 @@ import (
 )
 
 var unknownJustified = rule{
-	name:      "unknown-justified",
-	statement: "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
-	rare:      true,
+	name:           "unknown-justified",
+	statement:      "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
+	rare:           true,
+	countsAttempts: true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			if m.State() != unknown {

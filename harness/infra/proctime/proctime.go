@@ -3,6 +3,7 @@ package proctime
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -67,8 +68,8 @@ func Read() Table {
 }
 
 // Machine returns the time that all cores together have worked since the machine
-// was started, and the whole time that they could have. Waiting for a disk counts
-// as idle, and what a hypervisor gave to other machines as work.
+// was started, and the whole time that they could have. Only cores that this process may run on
+// count. Waiting for a disk counts as idle, and what a hypervisor gave to other machines as work.
 func Machine() (busy, all time.Duration) {
 	fs, err := procfs.NewDefaultFS()
 	if err != nil {
@@ -78,8 +79,23 @@ func Machine() (busy, all time.Duration) {
 	if err != nil {
 		return 0, 0
 	}
-	c := stat.CPUTotal // guest times are in user and nice already
-	worked := c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal
+	var worked, idle float64
+	allowed := allowedCores()
+	for core, c := range stat.CPU { // guest times are in user and nice already
+		if len(allowed) == 0 || slices.Contains(allowed, uint64(core)) {
+			worked, idle = worked+c.User+c.Nice+c.System+c.IRQ+c.SoftIRQ+c.Steal, idle+c.Idle+c.Iowait
+		}
+	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-	return seconds(worked), seconds(worked + c.Idle + c.Iowait)
+	return seconds(worked), seconds(worked + idle)
+}
+
+// allowedCores returns the numbers of the cores that this process may run on; none if that is unknown.
+func allowedCores() []uint64 {
+	self, err := procfs.Self()
+	if err != nil {
+		return nil
+	}
+	status, _ := self.NewStatus()
+	return status.CpusAllowedList
 }

@@ -1,0 +1,82 @@
+package verify_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+)
+
+// The machines on which a time limit can be missed, and the verdict for that.
+var machines = map[string]struct {
+	evidence.Machine
+	want verify.Verdict
+}{
+	"alone":                            {evidence.Machine{Cores: 2, Own: 0.5}, verify.Fail},
+	"alone, and it wastes the CPU":     {evidence.Machine{Cores: 2, Own: 2}, verify.Fail},
+	"beside others on a large machine": {evidence.Machine{Cores: 16, Own: 3, Beside: 3}, verify.Fail},
+	"beside others that fill it":       {evidence.Machine{Cores: 2, Own: 1.9, Beside: 2}, verify.Invalid},
+	"alone on one core":                {evidence.Machine{Cores: 1, Own: 0.9}, verify.Invalid},
+	"beside other programs":            {evidence.Machine{Cores: 2, Own: 0.5, Others: 1.5}, verify.Invalid},
+}
+
+// on adds one reading of the machine for the whole history so far. Own and Others are in cores.
+func (w *world) on(m evidence.Machine) *world {
+	m.Seconds = time.Duration(w.now - simStart).Seconds()
+	m.Own, m.Others = m.Own*m.Seconds, m.Others*m.Seconds
+	w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &m})
+	return w
+}
+
+func (m *mail) timesOut() *mail {
+	m.claimed("notifyd-1.w1").w.pass(m.w.meta.Lease)
+	return m
+}
+
+func TestTheMachineDecidesAboutATimeoutAndWhatFollowsFromIt(t *testing.T) {
+	t.Parallel()
+	for story, tell := range map[string]func(m *mail){
+		"delivered by the next attempt": func(m *mail) { m.timesOut().failed().claimed("notifyd-1.w1").try().sent() },
+		"UNKNOWN after its lease":       func(m *mail) { m.timesOut().unknown() },
+		"DEAD after its last attempt": func(m *mail) {
+			for range m.w.meta.MaxAttempts - 1 {
+				m.claimed("notifyd-1.w1").try(refuse("451 later")).failed()
+			}
+			m.timesOut().dead()
+		},
+	} {
+		for name, machine := range machines {
+			w := newWorld("at-most-once", "plain")
+			w.mail("b0").delivered()
+			tell(w.mail("b1").confirmed())
+			res := w.on(machine.Machine).rest().evaluate()
+			require.Equal(t, machine.want, res.Verdict, "%s, %s: %s", story, name, explain(res))
+			for _, f := range res.Findings {
+				require.True(t, f.Limit, "%s, %s: %s", story, name, f.Text)
+			}
+		}
+	}
+}
+
+func TestNoMachineExcusesALossOrADuplicate(t *testing.T) {
+	t.Parallel()
+	for check, tell := range map[string]func(m *mail){
+		"nothing-lost":         func(m *mail) { m.timesOut().failed().claimed("notifyd-1.w1").sent() },
+		"duplicates-explained": func(m *mail) { m.timesOut().failed().claimed("notifyd-1.w1").try().try().sent() },
+	} {
+		for name, machine := range machines {
+			w := newWorld("at-least-once", "plain")
+			w.mail("b0").delivered()
+			tell(w.mail("b1").confirmed())
+			res := w.on(machine.Machine).rest().evaluate()
+			failed := map[string]bool{}
+			for _, f := range res.Findings {
+				failed[f.Invariant] = failed[f.Invariant] || f.Verdict == verify.Fail && !f.Limit
+			}
+			require.True(t, failed[check], "%s, %s: %s", check, name, explain(res))
+		}
+	}
+}
