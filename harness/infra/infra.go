@@ -34,6 +34,8 @@ type Spec struct {
 	Postgres, RabbitMQ, Kafka bool
 	// RabbitNodes is the size of the cluster; 0 means 3.
 	RabbitNodes int
+	// PostgresEnv is added to the environment of Postgres, if it runs as a process.
+	PostgresEnv []string
 }
 
 // Stack is the running infrastructure. A server that Spec left out is nil.

@@ -40,7 +40,7 @@ func startPostgres(ctx context.Context, e *environment, choose *ports.Chooser) (
 		command: guardian.Command{
 			Path:       filepath.Join(e.paths.PostgresBin, "postgres"),
 			Args:       []string{"-D", data, "-c", "config_file=" + filepath.Join(home, "postgresql.conf")},
-			Env:        plainEnv(home),
+			Env:        plainEnv(home, e.pgEnv...),
 			Dir:        data,
 			Stdout:     log,
 			Stderr:     log,

@@ -97,7 +97,7 @@ func (p *Provider) start(ctx context.Context, g *guardian.Guardian, spec infra.S
 	if err := checkEntry(base); err != nil {
 		return nil, err
 	}
-	e := &environment{guardian: g, base: base, logs: spec.LogDir, paths: p.paths, progress: spec.Progress}
+	e := &environment{pgEnv: spec.PostgresEnv, guardian: g, base: base, logs: spec.LogDir, paths: p.paths, progress: spec.Progress}
 	s := &Stack{guardian: g}
 	starting, ctx := errgroup.WithContext(ctx)
 	if spec.Postgres {
@@ -130,6 +130,7 @@ type environment struct {
 	logs     string
 	paths    setup.Paths
 	progress func(server, state string)
+	pgEnv    []string
 }
 
 // dir makes the directory name below that of the run, for the caller alone.
