@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,7 @@ type testFlags struct {
 	network string
 	out     string
 	within  time.Duration
+	jobs    int
 }
 
 func testCommand(binary string) *cobra.Command {
@@ -39,7 +42,8 @@ func testCommand(binary string) *cobra.Command {
 		Short: "What do your customers receive when your application breaks?",
 		Long: `Starts your application as the file describes it, in any language, with a mail server
 that fails on purpose. Two runs without a fault show which emails it sends. Then each
-fault gets a fresh run, and one line says which emails were lost or duplicated.
+fault gets a fresh run, and one line says which emails were lost or duplicated. Faults run side
+by side, each with its own network and services.
 
 Services are new and empty. The application cannot reach the network: it runs in a
 network of its own, with nothing but loopback. What it changes in the folder of the file
@@ -61,6 +65,10 @@ error, 64 a mistake in the command line or in the file.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
+			if apptest.IsJob() {
+				f.serve(cmd.Context(), binary, path)
+				return nil
+			}
 			if !cmd.Flags().Changed("seed") {
 				f.seed = uint64(rand.Uint32())
 			}
@@ -71,59 +79,103 @@ error, 64 a mistake in the command line or in the file.`,
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
 	flags.Uint64Var(&f.seed, "seed", 0, "seed of what is drawn (default: a new one)")
 	flags.StringVar(&f.network, "network", "none", "none, or host: the application can reach everything that this machine can")
+	flags.IntVar(&f.jobs, "jobs", 0, "most faults at the same time (default: as many as memory and CPU allow)")
 	flags.DurationVar(&f.within, "within", 0, "how long a missing email is awaited, such as 10m (default: within of the file)")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "test"), "folder of the reports")
 	return cmd
 }
 
-func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) error {
-	file, err := application.Load(path)
-	if err != nil {
-		return usage(err)
+// check finds the mistakes of the command line.
+func (f testFlags) check(file application.File) error {
+	switch {
+	case f.within < 0:
+		return fmt.Errorf("--within %s is negative", f.within)
+	case f.jobs < 0:
+		return fmt.Errorf("--jobs %d is negative", f.jobs)
+	case f.network != "none" && f.network != "host":
+		return fmt.Errorf("--network %q is none of none, host", f.network)
+	case file.Compose != "" && f.network != "none":
+		return errors.New("--network is not for a compose file: its containers cannot leave their network")
 	}
-	if f.within < 0 {
-		return usage(fmt.Errorf("--within %s is negative", f.within))
+	var known []string
+	for _, fault := range apptest.Faults() {
+		known = append(known, fault.Name)
+	}
+	for _, name := range f.only {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("--only: fault %q is none of %s", name, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
+// config reads the file. It leaves out the folder, and where the results are shown.
+func (f testFlags) config(binary, path string) (apptest.Config, error) {
+	file, err := application.Load(path)
+	if err == nil {
+		err = f.check(file)
 	}
 	if f.within > 0 {
 		file.Within, file.WithinWritten = f.within, true
 	}
+	again := func(fault string) string {
+		words := typed("--seed", f.seed, "--only", cmp.Or(fault, strings.Join(f.only, ",")), "--network", strings.TrimPrefix(f.network, "none"))
+		if f.within > 0 {
+			words = append(words, "--within", f.within.String())
+		}
+		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
+	}
+	return apptest.Config{File: file, Seed: f.seed, Only: f.only, Again: again}, err
+}
+
+// shellWord quotes a path if a shell would not take it for one word.
+func shellWord(path string) string {
+	if !strings.ContainsAny(path, " \t\n\"'\\$`&|;<>()[]{}*?!#~") {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// serve is the life of a job that the test has started with the same command line.
+func (f testFlags) serve(ctx context.Context, binary, path string) {
+	apptest.ServeJob(ctx, func(dir string, seed uint64) (apptest.Config, error) {
+		f.seed = seed
+		c, err := f.config(binary, path)
+		c.Dir = dir
+		return c, err
+	})
+}
+
+// test runs the faults side by side, if each can have a network of its own.
+func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string)) (reports.Application, error) {
 	switch {
-	case file.Compose != "" && f.network == "none": // its containers have a network of their own
-	case file.Compose != "":
-		return usage(errors.New("--network is not for a compose file: its containers cannot leave their network"))
+	case c.File.Compose != "":
+		say("compose: one fault at a time, because the runs would share the project's ports and volumes")
 	case f.network == "host":
-	case f.network == "none":
-		inside, code, err := application.Isolate()
-		if err != nil {
-			return fmt.Errorf("%w; --network host runs the test without it, and the application can then reach real systems", err)
-		}
-		if !inside {
-			return finished(code)
-		}
+		say("--network host: one fault at a time; no port and no sendmail leads to the fake, and the application can reach real systems")
 	default:
-		return usage(fmt.Errorf("--network %q is none of none, host", f.network))
+		return apptest.RunJobs(ctx, c, apptest.Jobs{Most: f.jobs, Say: say})
+	}
+	return apptest.Run(ctx, c)
+}
+
+func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) error {
+	c, err := f.config(binary, path)
+	if err != nil {
+		return usage(err)
 	}
 	dir, err := newRunDir(f.out, f.seed)
 	if err != nil {
 		return err
 	}
-	again := func(fault string) string {
-		words := typed("--seed", f.seed, "--only", fault, "--network", strings.TrimPrefix(f.network, "none"))
-		if f.within > 0 {
-			words = append(words, "--within", f.within.String())
-		}
-		return strings.Join(append([]string{binary, "test", path}, words...), " ")
-	}
 	show := newTestScreen(out)
-	result, err := apptest.Run(ctx, apptest.Config{
-		File: file, Dir: dir, Seed: f.seed, Only: f.only, Again: again,
-		Begin: show.begin, Progress: show.progress, Done: show.done,
-	})
+	c.Dir, c.Begin, c.Progress, c.Done = dir, show.begin, show.progress, show.done
+	result, err := f.test(ctx, c, show.say)
 	show.clear()
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	result.File, result.Command = path, again("")
+	result.File, result.Command = path, c.Again("")
 	if len(result.Faults) == 0 {
 		if errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
@@ -154,6 +206,7 @@ type testScreen struct {
 	screen screen
 	began  time.Time
 	name   string
+	headed bool
 	live   bool // a line that is to be replaced
 }
 
@@ -163,10 +216,12 @@ func newTestScreen(out io.Writer) *testScreen {
 
 const testLine = "%-21s %-9s %8s %4s %4s %9s %11s %5s\n"
 
+func (s *testScreen) say(text string) {
+	s.clear()
+	fmt.Fprintln(s.out, visible.Text(text))
+}
+
 func (s *testScreen) begin(name, text string) {
-	if s.name == "no fault" {
-		fmt.Fprintf(s.out, "\n"+testLine, "fault", "verdict", "arrived", "lost", "late", "avoidable", "unavoidable", "time")
-	}
 	s.name = name
 	if name == "no fault" {
 		fmt.Fprintln(s.out, text)
@@ -192,6 +247,10 @@ func (s *testScreen) clear() {
 
 func (s *testScreen) done(f reports.ApplicationFault) {
 	s.clear()
+	if !s.headed {
+		fmt.Fprintf(s.out, "\n"+testLine, "fault", "verdict", "arrived", "lost", "late", "avoidable", "unavoidable", "time")
+		s.headed = true
+	}
 	// The colour codes of a verdict would break the column.
 	verdict := strings.Replace(fmt.Sprintf("%-9s", strings.ToUpper(string(f.Verdict))), strings.ToUpper(string(f.Verdict)), s.screen.paint(f.Verdict), 1)
 	fmt.Fprintf(s.out, testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected),

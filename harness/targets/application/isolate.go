@@ -20,28 +20,13 @@ func Isolated() bool { return os.Getenv(isolated) != "" }
 // Isolate runs this program again, with the same arguments, in a network namespace that has
 // nothing but loopback, and returns its exit code. In the second process it returns inside. That
 // process also has mounts of its own: see [System.protectFolder].
-//
-// What does not go through the network is not covered: a local sendmail hands emails to the
-// machine's own mail server through a folder.
 func Isolate() (inside bool, code int, err error) {
 	if Isolated() {
 		return true, 0, furnish()
 	}
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-	cmd.Args[0] = os.Args[0] // the commands that are printed begin with it
-	cmd.Env = append(os.Environ(), isolated+"=1")
+	cmd := IsolatedCopy()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGTERM}
-	if uid, gid := os.Getuid(), os.Getgid(); uid != 0 {
-		// Every user may make a network below a user namespace, where the kernel allows those.
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
-		cmd.SysProcAttr.AmbientCaps = []uintptr{
-			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN, unix.CAP_NET_BIND_SERVICE,
-			unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, // an overlay copies files with them
-		}
-	}
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	// Ctrl-C reaches both processes; the second one decides when the run ends.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
@@ -60,6 +45,25 @@ func Isolate() (inside bool, code int, err error) {
 		err = nil
 	}
 	return false, cmd.ProcessState.ExitCode(), err
+}
+
+// IsolatedCopy is the command that [Isolate] runs. That process must call [Isolate] too.
+func IsolatedCopy() *exec.Cmd {
+	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
+	cmd.Args[0] = os.Args[0] // the commands that are printed begin with it
+	cmd.Env = append(os.Environ(), isolated+"=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
+	if uid, gid := os.Getuid(), os.Getgid(); uid != 0 {
+		// Every user may make a network below a user namespace, where the kernel allows those.
+		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
+		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
+		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
+		cmd.SysProcAttr.AmbientCaps = []uintptr{
+			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN, unix.CAP_NET_BIND_SERVICE,
+			unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, // an overlay copies files with them
+		}
+	}
+	return cmd
 }
 
 // furnish makes the new namespaces usable.

@@ -1,0 +1,171 @@
+package apptest
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"mailproof/harness/targets/application"
+)
+
+// load is the use of the CPU between two readings, in cores.
+type load struct {
+	own  float64 // by this process and its descendants
+	free float64 // what they could have had besides
+}
+
+// hasRoom reports whether another run may begin. Runs that only wait never hold one back, however
+// busy other programs keep the machine.
+func (l load) hasRoom() bool { return l.own <= 1.5*l.free+0.15 }
+
+// crowded reports whether the test itself has left its runs no CPU.
+func (l load) crowded() bool { return l.free < 0.15 && l.own >= 0.5 }
+
+// meter reads what the test uses of the machine.
+type meter struct {
+	at        time.Time
+	cpu, idle float64 // seconds so far, of the test and of the machine
+	family    []procfs.Proc
+	memory    int // bytes
+}
+
+// read returns the load since the last reading.
+func (m *meter) read() load {
+	before := *m
+	*m = meter{at: time.Now(), idle: idleSeconds()}
+	for _, p := range family(os.Getpid()) {
+		const ticks = 100 // per second, in /proc
+		m.cpu += float64(p.stat.UTime+p.stat.STime+uint(p.stat.CUTime+p.stat.CSTime)) / ticks
+		m.memory += p.stat.ResidentMemory()
+		m.family = append(m.family, p.Proc)
+	}
+	seconds := m.at.Sub(before.at).Seconds()
+	own := max(0, m.cpu-before.cpu) / seconds
+	// GOMAXPROCS follows the CPU limit of a container, which /proc/stat does not show.
+	return load{own: own, free: max(0, min((m.idle-before.idle)/seconds, float64(runtime.GOMAXPROCS(0))-own))}
+}
+
+func idleSeconds() float64 {
+	fs, err := procfs.NewDefaultFS()
+	if err != nil {
+		return 0
+	}
+	stat, _ := fs.Stat() // without it no CPU seems free, and runs begin when the others wait
+	return stat.CPUTotal.Idle + stat.CPUTotal.Iowait
+}
+
+type member struct {
+	procfs.Proc
+	stat procfs.ProcStat
+}
+
+// family is a process and its descendants.
+func family(root int) (members []member) {
+	all, _ := procfs.AllProcs()
+	children := map[int][]member{}
+	for _, p := range all {
+		switch stat, err := p.Stat(); {
+		case err != nil: // it has ended
+		case p.PID == root:
+			members = append(members, member{p, stat})
+		default:
+			children[stat.PPID] = append(children[stat.PPID], member{p, stat})
+		}
+	}
+	for i := 0; i < len(members); i++ {
+		members = append(members, children[members[i].PID]...)
+	}
+	return members
+}
+
+// sharedFile is a file that a descendant has open to change it, and that all runs would share,
+// because it is in none of the folders. Logs and caches do not count.
+func (m *meter) sharedFile(folders []string) string {
+	for _, p := range m.family {
+		if p.PID == os.Getpid() {
+			continue
+		}
+		fds, _ := p.FileDescriptors()
+		for _, fd := range slices.DeleteFunc(fds, func(fd uintptr) bool { return fd <= 2 }) {
+			link := fmt.Sprintf("/proc/%d/fd/%d", p.PID, fd)
+			path, _ := os.Readlink(link)
+			if !couldBeShared(path, folders) || !opensForChange(p, fd) {
+				continue
+			}
+			// A folder that is mounted only for the run has other files than this process sees there.
+			its, err := os.Stat(link)
+			ours, missing := os.Stat(path)
+			if err == nil && missing == nil && its.Mode().IsRegular() && os.SameFile(its, ours) {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+func couldBeShared(path string, folders []string) bool {
+	lower := strings.ToLower(path)
+	return filepath.IsAbs(path) && !strings.Contains(lower, "cache") && !strings.HasSuffix(lower, ".log") &&
+		!slices.ContainsFunc(append([]string{"/proc", "/sys"}, folders...), func(f string) bool { return application.Inside(f, path) })
+}
+
+func opensForChange(p procfs.Proc, fd uintptr) bool {
+	info, err := p.FDInfo(fmt.Sprint(fd))
+	if err != nil {
+		return false
+	}
+	flags, err := strconv.ParseInt(info.Flags, 8, 64)
+	return err == nil && int(flags)&(os.O_WRONLY|os.O_RDWR) != 0
+}
+
+// cost is what the runs without a fault needed.
+type cost struct {
+	services float64 // CPU seconds to start them
+	seconds  float64 // of one run
+	memory   int     // bytes at most, with the services
+	shared   string  // see [meter.sharedFile]
+}
+
+// jobs is how many faults can run side by side with so many cores and bytes of free memory, and
+// why not all.
+func (c cost) jobs(faults, cores, memory int) (n int, why string) {
+	if c.shared != "" {
+		return 1, fmt.Sprintf("the application changes %s, which runs side by side would share", c.shared)
+	}
+	n = faults
+	const spare = 100 << 20 // for the copy of /tmp, which holds the services' files
+	if fit := int(0.6 * float64(memory) / float64(c.memory+spare)); fit < n {
+		n, why = fit, fmt.Sprintf("a run needs %d MB of memory", c.memory>>20)
+	}
+	// With n jobs a test takes n × services / cores + faults × run / n, which is least here.
+	const waiting = 10 // seconds that a fault adds to a run, roughly
+	if best := math.Sqrt(float64(faults) * (c.seconds + waiting) * float64(cores) / max(c.services, 0.01)); best < float64(n) {
+		n, why = int(best), fmt.Sprintf("the services of each need %.0f s of CPU to start", c.services)
+	}
+	return max(1, n), why
+}
+
+// freeMemory is what the machine has, or the container if that is less, in bytes.
+func freeMemory() int {
+	free := 0
+	if fs, err := procfs.NewDefaultFS(); err == nil {
+		if info, err := fs.Meminfo(); err == nil && info.MemAvailableBytes != nil {
+			free = int(*info.MemAvailableBytes)
+		}
+	}
+	for _, path := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		text, _ := os.ReadFile(path)
+		if limit, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			free = min(free, limit)
+		}
+	}
+	return free
+}
