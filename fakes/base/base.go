@@ -30,6 +30,12 @@ func New(e *script.Engine, h *script.Holds, l *ledger.Ledger, g *socket.Listener
 // Addr is the host and port that clients connect to.
 func (f *Fake) Addr() string { return f.listener.Addr().String() }
 
+// Seed is the number that all draws come from.
+func (f *Fake) Seed() uint64 { return f.engine.Seed() }
+
+// Decisions lists the latest decisions of the rules (10,000 at least) after the n-th.
+func (f *Fake) Decisions(n int64) []script.Decision { return f.engine.Decisions(n) }
+
 // AddRule appends a rule and returns its id. It applies from the next event on, also to attempts in progress.
 func (f *Fake) AddRule(r script.Rule) (string, error) { return f.engine.Add(r) }
 
@@ -73,7 +79,7 @@ func (f *Fake) LedgerSince(n int64) []ledger.Attempt { return slices.Collect(f.l
 // the channel is closed. A slow reader slows nobody and misses nothing.
 func (f *Fake) Subscribe(ctx context.Context) <-chan ledger.Attempt { return f.ledger.Subscribe(ctx) }
 
-// Verdict says what became of one key (see [ledger.Attempt.Identity]).
+// Verdict says what became of one key (see [ledger.Ledger.Of]).
 func (f *Fake) Verdict(key string) ledger.Verdict { return f.ledger.Verdict(key) }
 
 // Verdicts returns the verdicts of all keys whose emails were read whole at least once.

@@ -3,20 +3,15 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"mailproof/fakes/compare"
-	"mailproof/fakes/ledger"
-	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 )
 
@@ -28,7 +23,7 @@ type Verdict struct {
 
 func (v Verdict) Error() string { return v.Text }
 
-// ExitCode is 1 for a failed comparison and 3 for one with nothing to compare.
+// ExitCode is 1 for a failed comparison, 3 for one with nothing to compare, and 64 for a mistake in a flag or a file.
 func (v Verdict) ExitCode() int { return v.Code }
 
 // Commands returns new command trees.
@@ -39,13 +34,13 @@ func Commands() []*cobra.Command {
 		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	fake.AddCommand(smtpCommand(), resendCommand())
-	return []*cobra.Command{fake, compareCommand()}
+	return []*cobra.Command{fake, compareCommand(), judgeCommand()}
 }
 
 type smtpFlags struct {
+	fileFlags
 	opt   smtp.Options
 	mode  string
-	rules string
 	users []string
 	tls   bool
 }
@@ -56,7 +51,8 @@ func smtpCommand() *cobra.Command {
 		Use:   "smtp",
 		Short: "An SMTP server with scripted faults, a ledger and a page",
 		Long: `Runs until it is interrupted. Faults come from a rules file, from the control
-API (POST /rules) or from the page.`,
+API (POST /rules), from the page, or from the recipient's address:
+ann+fault-rcpt-451@example.com, ann+fault-stored-drop-x1@example.com.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c.Context(), c.OutOrStdout()) },
 	}
@@ -64,14 +60,17 @@ API (POST /rules) or from the page.`,
 	fl.StringVar(&f.opt.Addr, "smtp", "127.0.0.1:1025", "address for SMTP")
 	fl.StringVar(&f.opt.HTTPAddr, "http", "127.0.0.1:8025", "address of the page and the control API, empty for none")
 	fl.Uint64Var(&f.opt.Seed, "seed", 1, "seed of every draw")
-	fl.StringVar(&f.rules, "rules", "", "file with rules as JSON")
+	f.add(c)
+	fl.BoolVar(&f.opt.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")
 	fl.StringVar(&f.mode, "mode", string(smtp.Plain), "plain, dedup-key or dedup-message-id")
 	fl.StringVar(&f.opt.KeyHeader, "key-header", "X-Dedupe-Key", "header that carries the dedupe key")
+	fl.BoolVar(&f.opt.KeyFromMessageID, "key-from-message-id", false, "the key of an email without that header is its Message-ID")
 	fl.StringArrayVar(&f.users, "user", nil, "name:password that AUTH accepts, may be repeated; none accepts anybody")
 	fl.BoolVar(&f.tls, "tls", false, "offer STARTTLS with a self-signed certificate")
 	fl.Int64Var(&f.opt.MaxMessageBytes, "max-size", 32<<20, "largest email in bytes")
 	fl.IntVar(&f.opt.MaxConnections, "max-connections", 0, "refuse more connections than this with 421; 0 refuses none")
 	fl.IntVar(&f.opt.MaxRecipients, "max-recipients", 100, "recipients of one email")
+	fl.StringVar(&f.opt.BodyDir, "bodies", "", "folder that gets each stored email whole, as ID.eml")
 	fl.Int64Var(&f.opt.KeepBodies, "keep-bodies", 32<<20, "bytes of emails kept to look at")
 	return c
 }
@@ -79,10 +78,10 @@ API (POST /rules) or from the page.`,
 func (f *smtpFlags) options() (smtp.Options, error) {
 	opt := f.opt
 	opt.Mode = smtp.Mode(f.mode)
-	var err error
-	if opt.Rules, err = readRules(f.rules); err != nil {
+	if err := f.rules.read(); err != nil {
 		return opt, err
 	}
+	opt.Rules = f.rules.Rules
 	for _, u := range f.users {
 		name, pass, ok := strings.Cut(u, ":")
 		if !ok {
@@ -101,22 +100,6 @@ func (f *smtpFlags) options() (smtp.Options, error) {
 	return opt, err
 }
 
-// readRules reads a file of rules; "" means none.
-func readRules(name string) ([]script.Rule, error) {
-	if name == "" {
-		return nil, nil
-	}
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("rules: %w", err)
-	}
-	rules, err := script.ParseRules(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return rules, nil
-}
-
 func (f *smtpFlags) run(ctx context.Context, out io.Writer) error {
 	opt, err := f.options()
 	if err != nil {
@@ -124,15 +107,26 @@ func (f *smtpFlags) run(ctx context.Context, out io.Writer) error {
 	}
 	srv, err := smtp.Start(opt)
 	if err != nil {
-		return taken(err, "--smtp and --http choose other addresses")
+		return taken(f.rules.explain(err), "--smtp and --http choose other addresses")
 	}
-	fmt.Fprintf(out, "smtp    %s\n", srv.Addr())
-	if srv.URL() != "" {
-		fmt.Fprintf(out, "page    %s/\n", srv.URL())
-	}
-	fmt.Fprintf(out, "seed    %d, mode %s, %d rules\n", opt.Seed, opt.Mode, len(opt.Rules))
-	<-ctx.Done()
-	return srv.Close()
+	return runUntilDone(ctx, srv, f.ledger, func() {
+		fmt.Fprintf(out, "smtp    %s\n", srv.Addr())
+		if srv.URL() != "" {
+			fmt.Fprintf(out, "page    %s/\n", srv.URL())
+		}
+		fmt.Fprintf(out, "seed    %d, mode %s, %d rules\n", opt.Seed, opt.Mode, len(opt.Rules))
+	})
+}
+
+// fileFlags are the files of every fake.
+type fileFlags struct {
+	rules  rulesFile
+	ledger string
+}
+
+func (f *fileFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.rules.name, "rules", "", fmt.Sprintf("file with rules as JSON, at most %d MiB", maxRules>>20))
+	c.Flags().StringVar(&f.ledger, "ledger", "", "file to which each finished row is appended as a JSON line")
 }
 
 // taken adds what to do to the error of an address that is in use.
@@ -141,61 +135,4 @@ func taken(err error, do string) error {
 		return fmt.Errorf("%w; %s", err, do)
 	}
 	return err
-}
-
-func compareCommand() *cobra.Command {
-	var keys, rows string
-	c := &cobra.Command{
-		Use:   "compare",
-		Short: "Find lost, duplicate and unexpected emails of any application",
-		Long: `Compares a list of keys (or recipients), one a line, each of which should have
-arrived once, with the ledger of a fake server (GET /ledger?format=jsonl).
-Exit codes: 0 pass, 1 fail, 3 nothing to compare.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			report, err := compareFiles(keys, rows)
-			if errors.Is(err, compare.ErrNothing) {
-				return Verdict{3, err.Error()}
-			}
-			if err != nil {
-				return err
-			}
-			if err := report.Write(c.OutOrStdout()); err != nil {
-				return err
-			}
-			if !report.OK() {
-				return Verdict{1, "compare: not every email arrived exactly once"}
-			}
-			return nil
-		},
-	}
-	c.Flags().StringVar(&keys, "keys", "", "file with one key or recipient a line")
-	c.Flags().StringVar(&rows, "ledger", "", "ledger as JSON lines, - for standard input")
-	_ = c.MarkFlagRequired("keys")
-	_ = c.MarkFlagRequired("ledger")
-	return c
-}
-
-func compareFiles(keysFile, ledgerFile string) (compare.Report, error) {
-	f, err := os.Open(keysFile)
-	if err != nil {
-		return compare.Report{}, fmt.Errorf("keys: %w", err)
-	}
-	defer f.Close()
-	keys, err := compare.ReadKeys(f)
-	if err != nil {
-		return compare.Report{}, err
-	}
-	in := os.Stdin
-	if ledgerFile != "-" {
-		if in, err = os.Open(ledgerFile); err != nil {
-			return compare.Report{}, fmt.Errorf("ledger: %w", err)
-		}
-		defer in.Close()
-	}
-	rows, err := ledger.Decode(bufio.NewReader(in))
-	if err != nil {
-		return compare.Report{}, err
-	}
-	return compare.Ledger(keys, rows)
 }

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,8 +13,9 @@ import (
 )
 
 type resendFlags struct {
-	opt   resendapi.Options
-	rules string
+	fileFlags
+	opt  resendapi.Options
+	keys []string
 }
 
 func resendCommand() *cobra.Command {
@@ -22,7 +25,8 @@ func resendCommand() *cobra.Command {
 		Short: "Resend's HTTP API with its idempotency, scripted faults, a ledger and a page",
 		Long: `Runs until it is interrupted. Point an SDK at it: RESEND_BASE_URL, or its base
 URL option. Faults come from a rules file, from the control API
-(POST /_control/rules) or from the page.`,
+(POST /_control/rules), from the page, or from the recipient's address:
+ann+fault-stored-drop-x1@shop.test, ann+fault-request-503@shop.test.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c.Context(), c.OutOrStdout()) },
 	}
@@ -30,26 +34,72 @@ URL option. Faults come from a rules file, from the control API
 	fl.StringVar(&opt.Addr, "listen", "127.0.0.1:8026", "address of the API; the page and the control API are below /_control/")
 	fl.StringVar(&opt.ControlAddr, "control", "", "a second address for the page and the control API, which connection faults do not reach")
 	fl.Uint64Var(&opt.Seed, "seed", 1, "seed of every draw and of the ids")
-	fl.StringVar(&f.rules, "rules", "", "file with rules as JSON")
+	fl.BoolVar(&opt.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")
 	fl.IntVar(&opt.RateLimit, "rate-limit", 0, "emails (or batches) per second, 0 for no limit")
 	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks leave this machine")
 	fl.DurationVar(&opt.DeliverAfter, "deliver-after", 0, "how long after it was sent an email is delivered")
+	f.add(c)
+	f.addAccount(c)
+	f.addIdempotency(c)
 	return c
 }
 
-func (f *resendFlags) run(ctx context.Context, out io.Writer) error {
+// addAccount adds the flags about what the account may do.
+func (f *resendFlags) addAccount(c *cobra.Command) {
+	fl, opt := c.Flags(), &f.opt
+	fl.StringArrayVar(&f.keys, "api-key", nil, "API key that is known, or key:access with full, sending, inactive, suspended or no-scopes; may be repeated; none accepts any")
+	fl.StringArrayVar(&opt.Domains, "domain", nil, "verified domain of senders, may be repeated; none accepts any")
+	fl.StringVar(&opt.TestingAddress, "testing-address", "", "the only recipient of emails from resend.dev")
+	fl.IntVar(&opt.DailyQuota, "daily-quota", 0, "recipients a day, 0 for no limit")
+	fl.IntVar(&opt.MonthlyQuota, "monthly-quota", 0, "recipients a month, 0 for no limit")
+	fl.BoolVar(&opt.AllowNoUserAgent, "allow-no-user-agent", false, "accept requests without a User-Agent")
+	fl.BoolVar(&opt.AllowExampleDomains, "allow-example-domains", false, "accept emails to example.com and test.com")
+}
+
+// addIdempotency adds the flags about what Resend does not document.
+func (f *resendFlags) addIdempotency(c *cobra.Command) {
+	fl, opt := c.Flags(), &f.opt.Idempotency
+	fl.StringVar((*string)(&opt.Compare), "payload-compare", string(resendapi.CompareBytes), "what makes two payloads of one key the same: bytes or canonical")
+	fl.StringVar((*string)(&opt.Scope), "key-scope", string(resendapi.ScopeEndpoint), "what a key is unique within: endpoint or credential")
+	fl.DurationVar(&opt.Lifetime, "key-lifetime", 0, "how long a key lives (default 24h)")
+	fl.BoolVar(&opt.ValidationReservesKey, "validation-reserves-key", false, "a refused email keeps its key")
+	fl.BoolVar(&opt.CompareFirst, "compare-first", false, "another payload is a mismatch even while the first request runs")
+}
+
+func (f *resendFlags) options() (resendapi.Options, error) {
 	opt := f.opt
-	var err error
-	if opt.Rules, err = readRules(f.rules); err != nil {
+	if err := f.rules.read(); err != nil {
+		return opt, err
+	}
+	opt.Rules = f.rules.Rules
+	for _, k := range f.keys {
+		key, access, ok := strings.Cut(k, ":")
+		if !ok {
+			access = string(resendapi.FullAccess)
+		}
+		if key == "" {
+			return opt, mistake("--api-key", k, errors.New("want a key, or key:access"))
+		}
+		if opt.APIKeys == nil {
+			opt.APIKeys = map[string]resendapi.Access{}
+		}
+		opt.APIKeys[key] = resendapi.Access(access)
+	}
+	return opt, nil
+}
+
+func (f *resendFlags) run(ctx context.Context, out io.Writer) error {
+	opt, err := f.options()
+	if err != nil {
 		return err
 	}
 	srv, err := resendapi.Start(opt)
 	if err != nil {
-		return taken(err, "--listen and --control choose other addresses")
+		return taken(f.rules.explain(err), "--listen and --control choose other addresses")
 	}
-	fmt.Fprintf(out, "resend  %s\n", srv.URL)
-	fmt.Fprintf(out, "page    %s/\n", srv.ControlURL())
-	fmt.Fprintf(out, "seed    %d, %d rules\n", opt.Seed, len(opt.Rules))
-	<-ctx.Done()
-	return srv.Close()
+	return runUntilDone(ctx, srv, f.ledger, func() {
+		fmt.Fprintf(out, "resend  %s\n", srv.URL)
+		fmt.Fprintf(out, "page    %s/\n", srv.ControlURL())
+		fmt.Fprintf(out, "seed    %d, %d rules\n", opt.Seed, len(opt.Rules))
+	})
 }

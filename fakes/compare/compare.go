@@ -2,11 +2,10 @@
 // application: it compares a list of keys (or recipients), each of which should
 // have arrived once, with the ledger of a fake mail server.
 //
-// It imports nothing of this module but fakes/ledger and fakes/visible.
+// It imports nothing of this module but fakes/ledger, fakes/visible and fakes/internal/textfile.
 package compare
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -24,7 +23,17 @@ type By string
 const (
 	Key       By = "key"
 	Recipient By = "recipient"
+	// Auto is Key if the ledger knows any line as a key, else Recipient.
+	Auto By = "auto"
 )
+
+// Check returns an error for a value that is none of the three.
+func (by By) Check() error {
+	if by != Key && by != Recipient && by != Auto {
+		return errors.New("want key, recipient or auto")
+	}
+	return nil
+}
 
 // Mail is one expected or unexpected email and what became of it.
 type Mail struct {
@@ -53,55 +62,48 @@ type Report struct {
 	Avoidable int
 	// Unexpected arrived and was not on the list.
 	Unexpected []Mail
+	// Breaches counts the lost and duplicated emails for which a rule made the server break the protocol.
+	Breaches int
+	// Attempts in all; those whose sender read no reply; and those that came after their email had been accepted.
+	Attempts, Silent, Needless int
 }
 
 // ErrNothing is returned when there is nothing to compare: an empty list or an
 // empty ledger proves nothing.
 var ErrNothing = errors.New("nothing to compare")
 
-// ReadKeys reads one key a line; empty lines and lines that begin with # are
-// left out. A key that is listed twice is an error: it should arrive once.
-func ReadKeys(r io.Reader) ([]string, error) {
-	var keys []string
-	seen := map[string]int{}
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 1<<20)
-	for n := 1; lines.Scan(); n++ {
-		k := strings.TrimSpace(lines.Text())
-		if k == "" || strings.HasPrefix(k, "#") {
-			continue
-		}
-		if seen[k] > 0 {
-			return nil, fmt.Errorf("keys: %q stands on line %d and on line %d", k, seen[k], n)
-		}
-		seen[k] = n
-		keys = append(keys, k)
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("keys: %w", err)
-	}
-	return keys, nil
-}
-
 // Ledger compares what should have arrived once with what the ledger recorded.
 // The expected lines are keys if the ledger knows any of them as one, else recipients.
 func Ledger(expected []string, rows []ledger.Attempt) (Report, error) {
-	if len(expected) == 0 {
+	return LedgerBy(expected, rows, Auto)
+}
+
+// LedgerBy is [Ledger] for a caller who knows what the lines are. An email without a key may be
+// listed by its Message-ID. A line that is a mistake gives a *[ListError].
+func LedgerBy(expected []string, rows []ledger.Attempt, by By) (Report, error) {
+	switch err := by.Check(); {
+	case err != nil:
+		return Report{}, fmt.Errorf("compare by %q: %w", by, err)
+	case len(expected) == 0:
 		return Report{}, fmt.Errorf("%w: no keys", ErrNothing)
-	}
-	if len(rows) == 0 {
+	case len(rows) == 0:
 		return Report{}, fmt.Errorf("%w: the ledger is empty", ErrNothing)
 	}
-	r := Report{By: detect(expected, rows), Expected: len(expected)}
-	mails := group(rows, r.By)
-	wanted := map[string]bool{}
+	x := newIndex(expected)
+	if by == Auto {
+		by = x.detect(rows)
+	}
+	mails := x.group(rows, by)
+	if err := x.check(mails, rows, by); err != nil {
+		return Report{}, err
+	}
+	r := Report{By: by, Expected: len(expected)}
 	for _, name := range expected {
-		wanted[name] = true
-		r.place(fold(name, mails[name]))
+		r.place(fold(name, mails[name], by))
 	}
 	for name, attempts := range mails {
-		m := fold(name, attempts)
-		if !wanted[name] && m.Copies > 0 {
+		r.count(attempts)
+		if m := fold(name, attempts, by); !x.exact[name] && m.Copies > 0 {
 			m.Why = "arrived and was not expected"
 			r.Unexpected = append(r.Unexpected, m)
 		}
@@ -110,55 +112,39 @@ func Ledger(expected []string, rows []ledger.Attempt) (Report, error) {
 	return r, nil
 }
 
-func detect(expected []string, rows []ledger.Attempt) By {
-	known := map[string]bool{}
-	for _, a := range rows {
-		known[name(a, Key)] = true
-	}
-	for _, e := range expected {
-		if known[e] {
-			return Key
-		}
-	}
-	return Recipient
-}
-
-// name is what the row's email is called; "" when the attempt ended before its email could be named.
-func name(a ledger.Attempt, by By) string {
-	if by == Recipient {
-		return a.Recipient
-	}
-	if a.Key == "" && a.DotAt == 0 { // the email was not read
-		return ""
-	}
-	return a.Identity()
-}
-
-func group(rows []ledger.Attempt, by By) map[string][]ledger.Attempt {
-	mails := map[string][]ledger.Attempt{}
-	for _, a := range rows {
-		if n := name(a, by); n != "" {
-			mails[n] = append(mails[n], a)
-		}
-	}
-	for _, attempts := range mails {
-		sort.SliceStable(attempts, func(i, j int) bool { return attempts[i].ID < attempts[j].ID })
-	}
-	return mails
-}
-
-func fold(name string, attempts []ledger.Attempt) Mail {
+func fold(name string, attempts []ledger.Attempt, by By) Mail {
 	m := Mail{Name: name, Attempts: attempts}
-	perRecipient := map[string]int{}
+	copies := map[string]int{}
 	for _, a := range attempts {
+		to := a.Recipient
+		if by == Recipient {
+			to = name // in whatever spelling
+		}
 		if a.Stored {
-			perRecipient[a.Recipient]++
-			m.Copies = max(m.Copies, perRecipient[a.Recipient])
+			copies[to]++
+			m.Copies = max(m.Copies, copies[to])
 		}
 		m.Breach = m.Breach || a.Breach
 		m.Replies = append(m.Replies, shortReply(a))
 	}
 	return m
+}
+
+// count adds the attempts of one email to the totals.
+func (r *Report) count(attempts []ledger.Attempt) {
+	accepted := map[string]bool{}
+	for _, a := range attempts {
+		r.Attempts++
+		if accepted[a.Recipient] {
+			r.Needless++
+		}
+		switch {
+		case !replyReceived(a):
+			r.Silent++
+		case a.Code >= 200 && a.Code < 300:
+			accepted[a.Recipient] = true
+		}
+	}
 }
 
 // replyReceived reports whether the sender can have read the reply. A successful write is not
@@ -190,6 +176,9 @@ func (r *Report) place(m Mail) {
 	default:
 		m.Why = whyLost(m)
 		r.Lost = append(r.Lost, m)
+	}
+	if m.Breach {
+		r.Breaches++
 	}
 }
 
@@ -240,8 +229,11 @@ func (r Report) OK() bool {
 
 // Write prints the report for people: counts first, then each email that is
 // wrong.
-func (r Report) Write(w io.Writer) error {
-	p := &printer{w: w}
+func (r Report) Write(w io.Writer) error { return r.WriteAtMost(w, 0) }
+
+// WriteAtMost is [Report.Write] with at most limit emails of each kind; 0 means all.
+func (r Report) WriteAtMost(w io.Writer, limit int) error {
+	p := &printer{w: w, limit: limit}
 	p.f("%d expected by %s: %d once, %d lost, %d duplicated (%d avoidable), %d unexpected\n",
 		r.Expected, r.By, r.Once, len(r.Lost), len(r.Duplicated), r.Avoidable, len(r.Unexpected))
 	p.mails("lost", r.Lost)
@@ -256,8 +248,9 @@ func (r Report) Write(w io.Writer) error {
 }
 
 type printer struct {
-	w   io.Writer
-	err error
+	w     io.Writer
+	limit int
+	err   error
 }
 
 func (p *printer) f(format string, args ...any) {
@@ -267,13 +260,23 @@ func (p *printer) f(format string, args ...any) {
 }
 
 func (p *printer) mails(kind string, mails []Mail) {
-	for _, m := range mails {
-		p.f("%s  %s  copies %d, replies: %s\n    %s\n", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Replies, ", "), "nothing"), m.Why)
-		for _, a := range m.Attempts {
-			p.f("    attempt %d by %s to %s: %s, %s%s\n", a.ID, cmp.Or(a.Client, "?"), cmp.Or(a.Recipient, "?"),
-				keptOr(a), fullReply(a), fault(a))
+	for i, m := range mails {
+		if p.limit > 0 && i == p.limit {
+			p.f("  … and %d more %s\n", len(mails)-i, kind)
+			return
 		}
+		p.f("%s  %s  copies %d, replies: %s\n%s", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Replies, ", "), "nothing"), m.Timeline())
 	}
+}
+
+// Timeline is Why and one line for each attempt, indented.
+func (m Mail) Timeline() string {
+	lines := []string{m.Why}
+	for _, a := range m.Attempts {
+		lines = append(lines, fmt.Sprintf("attempt %d by %s to %s: %s, %s%s", a.ID, cmp.Or(a.Client, "?"), cmp.Or(a.Recipient, "?"),
+			keptOr(a), fullReply(a), fault(a)))
+	}
+	return "    " + strings.Join(lines, "\n    ") + "\n"
 }
 
 func keptOr(a ledger.Attempt) string {

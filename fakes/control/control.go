@@ -1,5 +1,5 @@
 // Package control is the HTTP side of a fake server, the same for every
-// protocol: ledger, verdicts, rules, holds, clock, and a page for
+// protocol: ledger, verdicts, rules, holds, clock, metrics, and a page for
 // people. It changes nothing by itself but what a request asks for.
 //
 // It is meant for loopback and test networks: there is no login. A browser is
@@ -20,6 +20,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -42,6 +43,10 @@ type API struct {
 	Engine *script.Engine
 	Holds  *script.Holds
 	Ledger *ledger.Ledger
+	// Now is the clock of the ledger's times; nil means [socket.Monotonic].
+	Now func() int64
+	// Stages that a row of this server can have reached; a filter for another one is refused. nil means all.
+	Stages []script.Stage
 	// Presets are rules that the page offers to begin with.
 	Presets []Preset
 	// Mail returns the kept beginning of a stored email by its row's ID.
@@ -76,6 +81,9 @@ func (h *handler) began() {
 // Handler serves the control API and the page. Mount it at "/", or below a
 // prefix by http.StripPrefix; all its links are relative.
 func Handler(api API) http.Handler {
+	if api.Now == nil {
+		api.Now = socket.Monotonic
+	}
 	h := &handler{API: api}
 	h.began()
 	mux := http.NewServeMux()
@@ -89,7 +97,7 @@ func Handler(api API) http.Handler {
 	return guard(mux)
 }
 
-// routes is the API, as docs/fakes-smtp.md describes it.
+// routes is the API, as docs/fakes-smtp.md and web/openapi.json describe it.
 func (h *handler) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /ledger":                     h.ledger,
@@ -97,6 +105,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /events":                     h.events,
 		"GET /verdict":                    h.verdict,
 		"GET /sessions":                   h.sessions,
+		"GET /decisions":                  h.decisions,
 		"GET /rules":                      h.rules,
 		"POST /rules":                     h.addRules,
 		"DELETE /rules":                   h.clearRules,
@@ -114,6 +123,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /quiet":                      h.quiet,
 		"GET /status":                     h.status,
 		"GET /healthz":                    h.health,
+		"GET /metrics":                    h.metrics,
 	}
 }
 
@@ -223,6 +233,12 @@ func (h *handler) window(r *http.Request, limit int64) (window, error) {
 	if win.filter, err = ledger.ParseFilter(q, "since", "limit", "tail", "format", "running"); err != nil {
 		return win, err
 	}
+	if s := script.Stage(win.filter.Stage); s != "" && h.Stages != nil && !slices.Contains(h.Stages, s) {
+		return win, fmt.Errorf("stage=%q is not a stage of this server: %v", s, h.Stages)
+	}
+	if f := q.Get("format"); f != "" && f != "json" && f != "jsonl" {
+		return win, fmt.Errorf("format=%q is not json or jsonl", f)
+	}
 	if win.since, err = number(q, "since", 0); err != nil {
 		return win, err
 	}
@@ -279,7 +295,7 @@ func (h *handler) ledger(w http.ResponseWriter, r *http.Request) {
 			running = append(running, a)
 		}
 	}
-	write(w, map[string]any{"rows": rows, "next": next, "running": running, "now": socket.Monotonic()})
+	write(w, map[string]any{"rows": rows, "next": next, "running": running, "now": h.Now()})
 }
 
 // ledgerLines streams finished rows, one JSON object per line. Attempts that still run come last,
@@ -370,22 +386,13 @@ func (h *handler) log(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (h *handler) verdict(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	if key := q.Get("key"); key != "" {
-		write(w, h.Ledger.Verdict(key))
+func (h *handler) decisions(w http.ResponseWriter, r *http.Request) {
+	since, err := number(r.URL.Query(), "since", 0)
+	if err != nil {
+		fail(w, http.StatusBadRequest, err)
 		return
 	}
-	all := h.Ledger.Verdicts()
-	counts := map[string]int{}
-	kept := []ledger.Verdict{}
-	for _, v := range all {
-		counts[v.Verdict]++
-		if only := q.Get("only"); only == "" || only == v.Verdict {
-			kept = append(kept, v)
-		}
-	}
-	write(w, map[string]any{"keys": len(all), "counts": counts, "verdicts": kept})
+	write(w, map[string]any{"seed": h.Engine.Seed(), "decisions": append([]script.Decision{}, h.Engine.Decisions(since)...)})
 }
 
 func (h *handler) sessions(w http.ResponseWriter, _ *http.Request) {
@@ -475,7 +482,7 @@ func (h *handler) reset(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) clock(w http.ResponseWriter, _ *http.Request) {
-	write(w, map[string]any{"since_start": h.Engine.Now().String(), "monotonic_ns": socket.Monotonic()})
+	write(w, map[string]any{"since_start": h.Engine.Now().String(), "monotonic_ns": h.Now()})
 }
 
 func (h *handler) moveClock(w http.ResponseWriter, r *http.Request) {
@@ -518,7 +525,7 @@ func (h *handler) listener(w http.ResponseWriter, r *http.Request) {
 func (h *handler) status(w http.ResponseWriter, _ *http.Request) {
 	write(w, map[string]any{
 		"name": h.Name, "facts": h.Facts, "seed": h.Engine.Seed(), "totals": h.Ledger.Totals(),
-		"presets": h.Presets, "now": socket.Monotonic(), "wall": time.Now(), "holds": len(h.Holds.List()), "rules": len(h.Engine.Rules()),
+		"presets": h.Presets, "now": h.Now(), "wall": time.Now(), "holds": len(h.Holds.List()), "rules": len(h.Engine.Rules()),
 	})
 }
 

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -21,17 +22,27 @@ type Filter struct {
 	Injected   *bool  // a fault was injected
 	Duplicated *bool  // a duplicate
 	Q          string // found anywhere in the row's texts, without regard to case
+	Finding    string // one of the row's findings
+
+	// Deprecated: Use Injected.
+	Struck *bool
+	// Deprecated: Use Duplicated.
+	Doubled *bool
 }
 
-// ParseFilter reads a filter from a query string. Unknown names are errors: a
+// stages are those that a row of any server can have reached.
+var stages = []string{"mail", "rcpt", "data", "headers", "body", "dot", "request", "reserved", "stored", "replied"}
+
+// ParseFilter reads a filter from a query string. Unknown names and values are errors: a
 // mistyped filter must not look like an empty ledger.
 func ParseFilter(q url.Values, also ...string) (Filter, error) {
 	var f Filter
 	texts := map[string]*string{
 		"key": &f.Key, "message_id": &f.MessageID, "recipient": &f.Recipient,
-		"client": &f.Client, "stage": &f.Stage, "q": &f.Q,
+		"client": &f.Client, "stage": &f.Stage, "q": &f.Q, "finding": &f.Finding,
 	}
 	bools := map[string]**bool{"stored": &f.Stored, "breach": &f.Breach, "injected": &f.Injected, "duplicated": &f.Duplicated}
+	f.addEarlierNames(bools)
 	for name, values := range q {
 		v := values[0]
 		switch {
@@ -53,7 +64,17 @@ func ParseFilter(q url.Values, also ...string) (Filter, error) {
 			return f, fmt.Errorf("unknown filter %q", name)
 		}
 	}
-	return f, nil
+	if !strings.Contains(f.Recipient, `"`) {
+		f.Recipient = strings.ReplaceAll(f.Recipient, " ", "+") // a query string turns the + of ann+shop@x into a space
+	}
+	return f, cmp.Or(oneOf("stage", f.Stage, stages), oneOf("finding", f.Finding, findings))
+}
+
+func oneOf(name, value string, known []string) error {
+	if value == "" || slices.Contains(known, value) {
+		return nil
+	}
+	return fmt.Errorf("%s=%q is not one of %s", name, value, strings.Join(known, ", "))
 }
 
 func (f Filter) Match(a Attempt) bool {
@@ -67,7 +88,9 @@ func (f Filter) Match(a Attempt) bool {
 		f.Stored != nil && *f.Stored != a.Stored,
 		f.Breach != nil && *f.Breach != a.Breach,
 		f.Injected != nil && *f.Injected != (a.Fault != ""),
-		f.Duplicated != nil && *f.Duplicated != (a.Copy > 1):
+		f.Duplicated != nil && *f.Duplicated != (a.Copy > 1),
+		f.Finding != "" && !slices.Contains(a.Findings, f.Finding),
+		!f.matchEarlierNames(a):
 		return false
 	}
 	return f.Q == "" || a.mentions(strings.ToLower(f.Q))

@@ -21,9 +21,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
-	"io"
 	"iter"
 	"slices"
 	"strconv"
@@ -80,10 +78,12 @@ type Attempt struct {
 	Rules []string `json:"rules,omitempty"`
 	// Breach: the script made the server break the protocol: it promised and
 	// discarded, or refused and kept.
-	Breach   bool   `json:"breach,omitempty"`
-	BodyHash string `json:"body_hash,omitempty"` // sha256 of the email as read, hex
-	Size     int64  `json:"size,omitempty"`      // bytes of it
-	Subject  string `json:"subject,omitempty"`
+	Breach bool `json:"breach,omitempty"`
+	// Findings name what the client did that a careful client does not do, such as a retry with another key.
+	Findings []string `json:"findings,omitempty"`
+	BodyHash string   `json:"body_hash,omitempty"` // sha256 of the email as read, hex
+	Size     int64    `json:"size,omitempty"`      // bytes of it
+	Subject  string   `json:"subject,omitempty"`
 }
 
 // maxValue bounds what one text may add to a row: a line's length by RFC 5322
@@ -111,7 +111,7 @@ type Ledger struct {
 	nextID   int64
 	running  map[int64]*Row
 	finished []*Attempt            // by Seq
-	byKey    map[string][]*Attempt // the finished ones, by [Attempt.Identity]
+	byKey    map[string][]*Attempt // the finished ones, by each of their names
 	copies   map[handover]int
 	deduped  map[handover]bool // stored under a dedupe key
 	changed  chan struct{}
@@ -135,7 +135,13 @@ type Totals struct {
 	Silent       int64 `json:"silent"`   // none
 	Injected     int64 `json:"injected"` // rows with an injected fault
 	Breaches     int64 `json:"breaches"`
+	Findings     int64 `json:"findings"` // rows with any
 	Sessions     int64 `json:"sessions"`
+
+	// Deprecated: Use Duplicated.
+	Doubled int64 `json:"doubled"`
+	// Deprecated: Use Injected.
+	Struck int64 `json:"struck"`
 }
 
 func New() *Ledger {
@@ -265,8 +271,9 @@ func (r *Row) Finish(now int64, f func(*Attempt)) {
 	r.a.ClosedWithoutStoring = !r.a.Stored && !r.a.Deduplicated
 	delete(l.running, r.a.ID)
 	l.finished = append(l.finished, &r.a)
-	key := r.a.Identity()
-	l.byKey[key] = append(l.byKey[key], &r.a)
+	for _, name := range r.a.names() {
+		l.byKey[name] = append(l.byKey[name], &r.a)
+	}
 	l.totals.count(r.a)
 	l.signal()
 }
@@ -295,6 +302,9 @@ func (t *Totals) count(a Attempt) {
 	if a.Breach {
 		t.Breaches++
 	}
+	if len(a.Findings) > 0 {
+		t.Findings++
+	}
 }
 
 func (l *Ledger) Totals() Totals {
@@ -302,7 +312,7 @@ func (l *Ledger) Totals() Totals {
 	defer l.mu.Unlock()
 	t := l.totals
 	t.Open, t.Sessions = int64(len(l.running)), l.sessions.n
-	return t
+	return t.withEarlierNames()
 }
 
 // Identity is the key by which duplicates are counted: the dedupe key, else the recipient with the
@@ -320,6 +330,15 @@ func (a Attempt) Identity() string {
 	return "#" + strconv.FormatInt(a.ID, 10)
 }
 
+// names are what the row's email can be asked for by: its identity, and without a key also its Message-ID.
+func (a Attempt) names() []string {
+	id := a.Identity()
+	if a.Key != "" || a.MessageID == "" || a.MessageID == id {
+		return []string{id}
+	}
+	return []string{id, a.MessageID}
+}
+
 // Snapshot returns all rows by ID, running ones included.
 func (l *Ledger) Snapshot() []Attempt {
 	l.mu.Lock()
@@ -335,11 +354,12 @@ func (l *Ledger) Running() []Attempt {
 	return byID(l.open(nil), nil)
 }
 
-// Of returns all rows of one key (see [Attempt.Identity]), by ID, running ones included.
+// Of returns all rows of one key (see [Attempt.Identity]), by ID, running ones included. An email without a key is
+// also found by its Message-ID.
 func (l *Ledger) Of(key string) []Attempt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return byID(l.open(func(a Attempt) bool { return a.Identity() == key }), l.byKey[key])
+	return byID(l.open(func(a Attempt) bool { return slices.Contains(a.names(), key) }), l.byKey[key])
 }
 
 // open returns the running rows that fit; nil takes all.
@@ -437,21 +457,4 @@ func (l *Ledger) Reset() {
 	}
 	l.clear()
 	l.signal()
-}
-
-// Decode reads rows from JSON lines, as the export writes them.
-func Decode(r io.Reader) ([]Attempt, error) {
-	var out []Attempt
-	dec := json.NewDecoder(r)
-	for {
-		var a Attempt
-		err := dec.Decode(&a)
-		if err == io.EOF {
-			return out, nil
-		}
-		if err != nil {
-			return out, fmt.Errorf("ledger row %d: %w", len(out)+1, err)
-		}
-		out = append(out, a)
-	}
 }

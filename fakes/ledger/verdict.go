@@ -15,6 +15,8 @@ type Verdict struct {
 	Silent       int `json:"silent"`
 	Breaches     int `json:"breaches"`
 	Running      int `json:"running"`
+	// Findings of all attempts, each once.
+	Findings []string `json:"findings,omitempty"`
 	// ProvenAbsent: all attempts ended and nothing was stored.
 	ProvenAbsent bool `json:"proven_absent"`
 	// Verdict in a word: once, duplicated, absent, unseen, running.
@@ -56,6 +58,7 @@ func (v *Verdict) add(a Attempt) {
 	if a.Breach {
 		v.Breaches++
 	}
+	v.Findings = union(v.Findings, a.Findings)
 	switch {
 	case a.ReplyWritten && a.Code >= 200 && a.Code < 300:
 		v.Accepted++

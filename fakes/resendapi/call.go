@@ -13,7 +13,6 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
-	"mailproof/fakes/socket"
 )
 
 // call is one request on its way through the stages.
@@ -26,6 +25,7 @@ type call struct {
 	client string
 
 	key        string // Idempotency-Key; "" for none
+	sent       digest // of the body, if there is a key
 	batch      bool
 	mails      []*mail
 	rows       []*ledger.Row // one for each recipient; the first exists from the start
@@ -48,6 +48,7 @@ type answer struct {
 	body   []byte
 	html   bool
 	retry  time.Duration // Retry-After; 0 for none
+	to     digest        // the body that it answered, if a key keeps it
 }
 
 func refusal(e *APIError) answer { return answer{status: e.Status, body: e.body()} }
@@ -63,7 +64,7 @@ type outcome struct {
 // at asks the rules of a stage and does what can be done at once. What changes
 // the reply is kept for it.
 func (c *call) at(stage Stage) outcome {
-	if c.s.engine.Quiet() {
+	if c.s.engine.QuietFor(c.recipients...) {
 		return outcome{}
 	}
 	return c.inject(stage, c.s.engine.Decide(c.event(stage)))
@@ -117,7 +118,7 @@ func (c *call) inject(stage Stage, faults []script.Fault) outcome {
 			c.kill(a.Kind == script.Reset)
 			return outcome{gone: true}
 		case script.Hang:
-			c.hang(a.For.Or(pauseTimeout))
+			c.hang(a.For.Or(c.s.opt.HangTimeout))
 			return outcome{gone: true}
 		case script.Reply:
 			c.reply(a, &out)
@@ -166,6 +167,9 @@ func (c *call) reply(a Action, out *outcome) {
 		}
 		x.body = e.body()
 	}
+	if x.status == http.StatusTooManyRequests {
+		x.retry = max(time.Second, x.retry)
+	}
 	out.answer = &x
 }
 
@@ -194,7 +198,7 @@ func (c *call) update(f func(*Attempt)) {
 func (c *call) hold(stage Stage, st script.Fault) (discard bool) {
 	h := Hold{
 		Rule: st.Rule, Stage: stage, Session: c.conn.id, Client: c.client, Peer: c.conn.RemoteAddr().String(),
-		Key: c.named, Since: socket.Monotonic(),
+		Key: c.named, Since: c.s.Now(),
 	}
 	if len(c.recipients) > 0 {
 		h.Recipient = c.recipients[0]
@@ -202,7 +206,7 @@ func (c *call) hold(stage Stage, st script.Fault) (discard bool) {
 	if len(c.rows) > 0 {
 		h.Attempt = c.rows[0].ID()
 	}
-	h, err := c.s.holds.Wait(h, st.Action.For.Or(pauseTimeout), c.watch)
+	h, err := c.s.holds.Wait(h, st.Action.For.Or(c.s.opt.HoldTimeout), c.watch)
 	if errors.Is(err, script.ErrClosed) {
 		c.kill(false)
 		return false
@@ -276,7 +280,7 @@ func (c *call) kill(reset bool) {
 }
 
 func (c *call) finish(f func(*Attempt)) {
-	now := socket.Monotonic()
+	now := c.s.Now()
 	for _, r := range c.rows {
 		r.Finish(now, f)
 	}
@@ -301,9 +305,6 @@ func (c *call) answer(x answer) {
 	c.over = true
 	c.free()
 	c.changeBody(&x)
-	if x.status == http.StatusTooManyRequests {
-		x.retry = max(time.Second, x.retry)
-	}
 	x.retry = (x.retry + time.Second - 1).Truncate(time.Second) // the header has whole seconds
 	_, torn := c.mod(script.Cut, script.Garbage)
 	c.report(c.rows, x, !torn)
@@ -387,7 +388,8 @@ func (c *call) write(x answer) bool {
 	if x.retry > 0 {
 		h.Set("Retry-After", strconv.Itoa(int(x.retry/time.Second)))
 	}
-	if a, ok := c.mod(script.Drip, script.Cut, script.Garbage); ok {
+	c.s.describeRate(h)
+	if a, ok := c.mod(script.Drip, script.Cut, script.Garbage, SlowHeaders); ok {
 		return c.writeRaw(a, x)
 	}
 	c.w.WriteHeader(x.status)
@@ -421,6 +423,12 @@ func (c *call) writeRaw(a Action, x answer) bool {
 		}
 		_, _ = c.conn.Write(raw[:n])
 		return false
+	case SlowHeaders:
+		if !c.drip(raw[:len(raw)-len(x.body)], a.For.Or(100*time.Millisecond)) {
+			return false
+		}
+		_, err := c.conn.Write(x.body)
+		return err == nil
 	}
 	return c.drip(raw, a.For.Or(100*time.Millisecond))
 }
@@ -456,10 +464,10 @@ var errClosedByFault = errors.New("closed inside the body")
 // readBody reads the whole body within its bounds; the rules of stage body
 // apply inside it.
 func (c *call) readBody() ([]byte, error) {
-	if c.r.ContentLength > maxBody {
-		return nil, &http.MaxBytesError{Limit: maxBody}
+	if c.r.ContentLength > c.s.opt.MaxBody {
+		return nil, &http.MaxBytesError{Limit: c.s.opt.MaxBody}
 	}
-	in := http.MaxBytesReader(c.w, c.r.Body, maxBody)
+	in := http.MaxBytesReader(c.w, c.r.Body, c.s.opt.MaxBody)
 	begin, err := c.injectInBody(in)
 	if err != nil {
 		return nil, err

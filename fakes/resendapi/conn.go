@@ -55,7 +55,7 @@ func (c *conn) Close() error {
 	if !was {
 		// Record the session first, so a client that sees the close finds it in the ledger.
 		c.srv.leave(c)
-		s.To = socket.Monotonic()
+		s.To = c.srv.Now()
 		c.srv.ledger.AddSession(s)
 	}
 	return c.Conn.Close()
@@ -100,7 +100,7 @@ func (a acceptor) run() {
 		if err != nil {
 			return
 		}
-		c := &conn{Conn: nc.(*socket.Conn), srv: a.s, from: socket.Monotonic()}
+		c := &conn{Conn: nc.(*socket.Conn), srv: a.s, from: a.s.Now()}
 		if !a.s.enter(c) {
 			_ = nc.Close()
 			continue

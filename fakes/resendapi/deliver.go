@@ -243,7 +243,7 @@ func (q *deliveryQueue) deliver(m *message) {
 func (q *deliveryQueue) ask(m *message) bool {
 	s := q.k.s
 	m.fault = ""
-	if s.engine.Quiet() {
+	if s.engine.QuietFor(m.to...) {
 		return true
 	}
 	subject := "webhook:" + m.id
@@ -343,7 +343,7 @@ func sign(secret, id, at string, body []byte) string {
 // errRemote keeps webhooks on this machine.
 var errRemote = errors.New("not sent: the address is not a loopback one, and Options.RemoteWebhooks is off")
 
-func newClient(remote bool) *http.Client {
+func newClient(remote bool, timeout time.Duration) *http.Client {
 	dialer := &net.Dialer{}
 	if !remote {
 		// After the name was resolved and before anything is sent: whatever the
@@ -357,7 +357,7 @@ func newClient(remote bool) *http.Client {
 		}
 	}
 	return &http.Client{
-		Timeout:   15 * time.Second,
+		Timeout:   timeout,
 		Transport: &http.Transport{DialContext: dialer.DialContext, MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse // a redirect is not 2xx: a failure

@@ -49,7 +49,7 @@ func (c *call) serveOther(path string) {
 		return
 	}
 	c.r.Body = http.MaxBytesReader(c.w, c.r.Body, maxOther)
-	v, e := c.find(path)
+	v, e := c.endpoint(path)
 	if e != nil {
 		c.answer(refusal(e))
 		return
@@ -57,20 +57,21 @@ func (c *call) serveOther(path string) {
 	c.answer(answer{status: http.StatusOK, body: marshal(v)})
 }
 
-// find calls the endpoint of a path and method, or says which of the two is
+// endpoint calls the endpoint of a path and method, or says which of the two is
 // wrong.
-func (c *call) find(path string) (any, *APIError) {
+func (c *call) endpoint(path string) (any, *APIError) {
 	id := ""
 	if parts := strings.Split(path, "/"); len(parts) > 2 && path != "/emails/batch" {
 		id, parts[2] = parts[2], "{id}"
 		path = strings.Join(parts, "/")
 	}
 	if f := endpoints[c.r.Method+" "+path]; f != nil {
-		if e := c.admit(); e != nil {
+		if e := c.admit(false); e != nil {
 			return nil, e
 		}
 		return f(c, id)
 	}
+	c.s.noteUnknown(c.r.Method, c.r.URL.Path)
 	for known := range endpoints {
 		if strings.HasSuffix(known, " "+path) {
 			return nil, must(405, "method_not_allowed")
@@ -93,6 +94,17 @@ func (c *call) read(v any) *APIError {
 
 // listed is an email as GET /emails lists it: without its contents.
 type listed struct {
+	Email
+	// These hide the fields of Email, and are never written.
+	Object *struct{} `json:"object,omitempty"`
+	HTML   *struct{} `json:"html,omitempty"`
+	Text   *struct{} `json:"text,omitempty"`
+	Tags   *struct{} `json:"tags,omitempty"`
+}
+
+// Email is an email as GET /emails/{id} gives it.
+type Email struct {
+	Object      string    `json:"object"`
 	ID          string    `json:"id"`
 	MessageID   string    `json:"message_id"`
 	To          addresses `json:"to"`
@@ -104,15 +116,9 @@ type listed struct {
 	ReplyTo     addresses `json:"reply_to"`
 	LastEvent   string    `json:"last_event"`
 	ScheduledAt *string   `json:"scheduled_at"`
-}
-
-// Email is an email as GET /emails/{id} gives it.
-type Email struct {
-	Object string `json:"object"`
-	listed
-	HTML *string `json:"html"`
-	Text *string `json:"text"`
-	Tags []tag   `json:"tags,omitempty"`
+	HTML        *string   `json:"html"`
+	Text        *string   `json:"text"`
+	Tags        []tag     `json:"tags,omitempty"`
 }
 
 // formatTime writes a time as the API does.
@@ -124,12 +130,13 @@ func (s *Server) describe(e email) (Email, *APIError) {
 	if err != nil {
 		return Email{}, must(500, "application_error").saying("%s", err)
 	}
-	x := Email{Object: "email", HTML: orNull(m.HTML), Text: orNull(m.Text), Tags: m.Tags, listed: listed{
+	x := Email{
+		Object: "email", HTML: orNull(m.HTML), Text: orNull(m.Text), Tags: m.Tags,
 		ID: e.id, MessageID: messageID(e.id), To: m.To, From: m.From,
 		CreatedAt: formatTime(s.started.Add(e.at)), Subject: m.Subject,
 		Bcc: append(addresses{}, m.Bcc...), Cc: append(addresses{}, m.Cc...), ReplyTo: append(addresses{}, m.ReplyTo...),
 		LastEvent: e.lastEvent(s.engine.Now()),
-	}}
+	}
 	if e.due != e.at {
 		x.ScheduledAt = orNull(formatTime(s.started.Add(e.due)))
 	}
@@ -234,7 +241,8 @@ func (c *call) listEmails(string) (any, *APIError) {
 		if err != nil {
 			return nil, err // a list that leaves it out would say that it does not exist
 		}
-		data = append(data, x.listed)
+		x.HTML, x.Text = nil, nil // 100 emails may be gigabytes
+		data = append(data, listed{Email: x})
 	}
 	return page[listed]{"list", more, data}, nil
 }

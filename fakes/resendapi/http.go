@@ -2,6 +2,7 @@ package resendapi
 
 import (
 	"bytes"
+	_ "embed" // the description of the API
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -16,14 +17,22 @@ import (
 	"mailproof/fakes/control"
 )
 
+//go:embed openapi.json
+var openAPI []byte
+
 // Control is the control API and the page as a handler, for a server of the
 // caller's own. The fake itself serves it below /_control/.
 func (s *Server) Control() http.Handler {
 	api := control.API{
-		Name: "resend", Facts: map[string]string{"address": s.URL},
-		Engine: s.engine, Holds: s.holds, Ledger: s.ledger,
+		Name: "resend", Facts: s.facts(),
+		Engine: s.engine, Holds: s.holds, Ledger: s.ledger, Now: s.Now,
+		Stages:  []Stage{StageHeaders, StageRequest, StageReserved, StageStored, StageReplied},
 		Presets: presets(), Mail: s.Mail, Forget: s.forget,
 		Extra: map[string]http.HandlerFunc{
+			"GET /resend.json": func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				_, _ = w.Write(openAPI)
+			},
 			"GET /deliveries": func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
 				_ = json.NewEncoder(w).Encode(map[string]any{"deliveries": s.Deliveries()})
@@ -42,9 +51,36 @@ func (s *Server) Control() http.Handler {
 	return control.Handler(api)
 }
 
+// facts are the settings that the page shows.
+func (s *Server) facts() map[string]string {
+	i := s.opt.Idempotency
+	lifetime := i.Lifetime.String()
+	if i.Lifetime%time.Hour == 0 {
+		lifetime = strings.TrimSuffix(lifetime, "0m0s")
+	}
+	f := map[string]string{
+		"address": s.URL, "keys live": lifetime, "payloads compared by": string(i.Compare), "keys scoped by": string(i.Scope),
+	}
+	for name, on := range map[string]bool{
+		"a refusal reserves the key": i.ValidationReservesKey, "payload before in-flight": i.CompareFirst,
+		"example domains": s.opt.AllowExampleDomains, "remote webhooks": s.opt.RemoteWebhooks,
+	} {
+		if on {
+			f[name] = "yes"
+		}
+	}
+	if s.opt.RateLimit > 0 {
+		f["rate limit"] = fmt.Sprintf("%d/s", s.opt.RateLimit)
+	}
+	return f
+}
+
 func (s *Server) forget() {
 	s.emails.reset()
 	s.keys.reset()
+	s.forgetUnknown()
+	s.quota.reset()
+	s.sightings.reset()
 	s.hooks.reset()
 }
 

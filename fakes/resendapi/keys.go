@@ -1,34 +1,40 @@
 package resendapi
 
 import (
-	"crypto/sha256"
 	"maps"
 	"sync"
 	"time"
 )
 
-// keyLifetime is how long an idempotency key lives after its reply.
-const keyLifetime = 24 * time.Hour
-
-// keys remembers idempotency keys. What Resend does not document is decided so:
-// payloads are compared byte by byte, a refused request leaves its key free, and
-// while a request runs, any other with its key gets 409.
+// keys remembers idempotency keys for their lifetime, and as long again to recognise a retry that comes too late.
 type keys struct {
-	mu    sync.Mutex
-	all   map[string]record // by endpoint and key
-	sweep int               // how many keys there may be before those that are over are removed
+	opt Idempotency
+	max int // of settled keys; 0 for no limit
+
+	mu      sync.Mutex
+	all     map[string]record // by scope and key
+	sweep   int               // how many keys there may be before old ones are removed
+	replies int64             // how many were settled
+	order   []string          // the keys of the latest max replies
 }
 
 // record is what is known of one key.
 type record struct {
-	payload [sha256.Size]byte
+	payload digest
 	running bool
 	reply   answer
+	number  int64         // of the reply, from 1
 	at      time.Duration // of the reply
 	expired bool          // by a rule, before its time
 }
 
-func (r record) over(now time.Duration) bool { return r.expired || now-r.at >= keyLifetime }
+func (r record) settled() bool { return r.number > 0 }
+
+func (k *keys) over(r record, now time.Duration) bool { return r.expired || now-r.at >= k.opt.Lifetime }
+
+func (k *keys) forgotten(r record, now time.Duration) bool {
+	return r.settled() && (now-r.at)/2 >= k.opt.Lifetime
+}
 
 // claim is what a request may do with its key.
 type claim uint8
@@ -42,21 +48,23 @@ const (
 
 // begin takes the key for a request, or says why not. old is what was known of
 // the key.
-func (k *keys) begin(key string, payload [sha256.Size]byte, now time.Duration) (c claim, old record) {
+func (k *keys) begin(key string, payload digest, now time.Duration) (c claim, old record) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.all) > k.sweep {
-		maps.DeleteFunc(k.all, func(_ string, r record) bool { return !r.running && now-r.at >= keyLifetime })
+		maps.DeleteFunc(k.all, func(_ string, r record) bool { return k.forgotten(r, now) })
 		k.sweep = 2*len(k.all) + 1000
 	}
-	old, seen := k.all[key]
-	switch {
-	case old.running:
+	if old = k.all[key]; k.forgotten(old, now) {
+		old = record{}
+	}
+	switch same := old.payload == payload; {
+	case old.running && (same || !k.opt.CompareFirst):
 		return concurrent, old
-	case !seen || old.over(now):
+	case !old.running && (!old.settled() || k.over(old, now)):
 		k.all[key] = record{payload: payload, running: true}
 		return claimed, old
-	case old.payload != payload:
+	case !same:
 		return conflicted, old
 	}
 	return replayed, old
@@ -66,9 +74,21 @@ func (k *keys) begin(key string, payload [sha256.Size]byte, now time.Duration) (
 func (k *keys) settle(key string, x answer, now time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if r, ok := k.all[key]; ok { // else forgotten meanwhile
-		r.running, r.reply, r.at = false, x, now
-		k.all[key] = r
+	r, ok := k.all[key]
+	if !ok { // forgotten meanwhile
+		return
+	}
+	k.replies++
+	r.running, r.reply, r.number, r.at = false, x, k.replies, now
+	k.all[key] = r
+	if k.max <= 0 {
+		return
+	}
+	if k.order = append(k.order, key); len(k.order) > k.max {
+		if oldest := k.order[0]; k.all[oldest].number == k.replies-int64(k.max) { // else it was used again since
+			delete(k.all, oldest)
+		}
+		k.order = k.order[1:]
 	}
 }
 
@@ -84,7 +104,7 @@ func (k *keys) expire(key string, now time.Duration) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r, ok := k.all[key]
-	if !ok || r.running || r.over(now) {
+	if !ok || r.running || k.over(r, now) {
 		return false
 	}
 	r.expired = true
@@ -96,4 +116,5 @@ func (k *keys) reset() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	clear(k.all)
+	k.order = nil
 }

@@ -2,6 +2,7 @@ package resendapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -221,7 +222,7 @@ func (s *Server) check(m *mail, batch bool) *APIError {
 	if err := missing(m); err != nil {
 		return err
 	}
-	if err := checkAddresses(m); err != nil {
+	if err := cmp.Or(checkAddresses(m, s.opt.AllowExampleDomains), s.opt.checkSender(m)); err != nil {
 		return err
 	}
 	if err := checkContents(m); err != nil {
@@ -258,7 +259,7 @@ func missing(m *mail) *APIError {
 	return nil
 }
 
-func checkAddresses(m *mail) *APIError {
+func checkAddresses(m *mail, allowExamples bool) *APIError {
 	if m.From != "" && !valid(m.From) {
 		return invalidAddress("from")
 	}
@@ -270,7 +271,7 @@ func checkAddresses(m *mail) *APIError {
 			if !valid(a) {
 				return invalidAddress(f.name)
 			}
-			if f.name != "reply_to" && slices.Contains(exampleDomains, domain(a)) {
+			if f.name != "reply_to" && !allowExamples && slices.Contains(exampleDomains, domain(a)) {
 				return must(422, "validation_error").saying("Invalid `%s` field. Please use our testing email address instead of domains like `example.com`.", f.name)
 			}
 		}
@@ -359,14 +360,15 @@ func (s *Server) parseSchedule(text string) (time.Duration, *APIError) {
 }
 
 var (
-	inPattern = regexp.MustCompile(`(?i)^in (\d{1,4}) (min|minute|hour|day|week)s?$`)
+	inPattern = regexp.MustCompile(`(?i)^in (\d{1,4}|an?|one) (s|sec|second|min|minute|h|hour|day|week)s?$`)
 	unit      = map[string]time.Duration{
-		"min": time.Minute, "minute": time.Minute, "hour": time.Hour, "day": 24 * time.Hour, "week": 7 * 24 * time.Hour,
+		"s": time.Second, "sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute,
+		"h": time.Hour, "hour": time.Hour, "day": 24 * time.Hour, "week": 7 * 24 * time.Hour,
 	}
 )
 
 func (s *Server) parseTime(text string) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02 15:04:05.999999999-07"} {
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999-07", time.DateOnly} {
 		if t, err := time.Parse(layout, text); err == nil {
 			return t, nil
 		}
@@ -376,5 +378,8 @@ func (s *Server) parseTime(text string) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("%q is neither ISO 8601 nor of the form \"in 3 days\"", text)
 	}
 	n, err := strconv.Atoi(m[1])
-	return s.wall().Add(time.Duration(n) * unit[strings.ToLower(m[2])]), err
+	if err != nil {
+		n = 1 // "in an hour"
+	}
+	return s.wall().Add(time.Duration(n) * unit[strings.ToLower(m[2])]), nil
 }

@@ -14,7 +14,6 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
-	"mailproof/fakes/socket"
 )
 
 // send is POST /emails and POST /emails/batch.
@@ -33,18 +32,33 @@ func (c *call) send() {
 		return
 	}
 	problem := c.received(body)
+	c.inspect()
 	if c.stop(c.at(StageRequest)) {
 		return
 	}
-	if e := cmp.Or(c.admit(), c.checkKey(), problem, c.checkMails()); e != nil {
+	if e := cmp.Or(c.admit(true), c.checkKey()); e != nil {
 		c.answer(refusal(e))
 		return
 	}
-	if c.key != "" && !c.claim(sha256.Sum256(body)) {
+	c.process(body, cmp.Or(problem, c.checkMails()))
+}
+
+// process takes the key, stores the emails and answers. problem is what is wrong with them, if anything is.
+func (c *call) process(body []byte, problem *APIError) {
+	if c.key != "" && (problem == nil || c.s.opt.Idempotency.ValidationReservesKey) && !c.claim(body) {
 		return
 	}
 	// From here on the key is in flight. Whatever ends the request without
 	// settling the key releases it, before the client can know.
+	if problem != nil {
+		c.settle(refusal(problem))
+		c.answer(refusal(problem))
+		return
+	}
+	if e := c.s.quota.take(c.w.Header(), c.mails, c.s.wall()); e != nil {
+		c.answer(refusal(e))
+		return
+	}
 	c.update(func(a *Attempt) { a.Stage = string(StageReserved) })
 	out := c.at(StageReserved)
 	if !c.stop(out) {
@@ -61,7 +75,7 @@ func (c *call) begin() {
 	}
 	peer, _, _ := net.SplitHostPort(c.conn.RemoteAddr().String())
 	c.rows = append(c.rows, c.s.ledger.Begin(Attempt{
-		Transport: "resend", Session: c.conn.id, Client: c.client, Peer: peer, Key: c.rowKey(0), From: socket.Monotonic(),
+		Transport: "resend", Session: c.conn.id, Client: c.client, Peer: peer, Key: c.rowKey(0), From: c.s.Now(),
 		Stage: string(StageHeaders),
 	}))
 }
@@ -91,7 +105,7 @@ func (c *call) unread(err error) {
 
 // received fills in the rows after the whole request was read. It returns an error for a malformed request.
 func (c *call) received(body []byte) (problem *APIError) {
-	now := socket.Monotonic()
+	now := c.s.Now()
 	first := c.rows[0]
 	first.Update(func(a *Attempt) {
 		a.Stage, a.DotAt, a.BodyHash, a.Size = string(StageRequest), now, hashOf(body), int64(len(body))
@@ -136,15 +150,11 @@ func hashOf(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// keyHeader is a header of the email itself, whose value is in the ledger as the
-// key when the request has none.
-const keyHeader = "X-Dedupe-Key"
-
 func (c *call) mailKey(n int, m *mail) string {
 	if c.key != "" {
 		return c.rowKey(n)
 	}
-	if v := m.header(keyHeader); len(v) > 0 {
+	if v := m.header(c.s.opt.KeyHeader); len(v) > 0 {
 		return ledger.Clip(v[0])
 	}
 	return ""
@@ -181,8 +191,13 @@ func (c *call) checkMails() *APIError {
 	return nil
 }
 
-// scope is what the key is unique within: the endpoint.
-func (c *call) scope() string { return c.r.URL.Path + " " + c.key }
+// scope is the key with what it is unique within.
+func (c *call) scope() string {
+	if c.s.opt.Idempotency.Scope == ScopeCredential {
+		return c.r.URL.Path + " " + hashOf([]byte(bearer(c.r))) + " " + c.key
+	}
+	return c.r.URL.Path + " " + c.key
+}
 
 // expireKey ends the key's lifetime before its time: the server breaks its
 // promise.
@@ -193,18 +208,26 @@ func (c *call) expireKey() {
 }
 
 // claim takes the key; false when the request was answered because of it.
-func (c *call) claim(payload [sha256.Size]byte) bool {
-	got, old := c.s.keys.begin(c.scope(), payload, c.s.engine.Now())
+func (c *call) claim(body []byte) bool {
+	c.sent = sha256.Sum256(body)
+	got, old := c.s.keys.begin(c.scope(), c.s.opt.Idempotency.Compare.payload(body, c.sent), c.s.engine.Now())
 	switch got {
 	case concurrent:
 		c.answer(refusal(must(409, "concurrent_idempotent_requests")))
 	case conflicted:
+		c.find(FindingChangedPayload)
 		c.answer(refusal(must(409, "invalid_idempotent_request")))
 	case replayed:
+		if old.reply.to != c.sent {
+			c.find(FindingChangedBytes)
+		}
 		c.again(old.reply)
 	case claimed:
 		c.inFlight = c.scope()
 		c.breach = c.breach || old.expired // a rule expired the key early
+		if old.settled() && !old.expired {
+			c.find(FindingLate)
+		}
 	}
 	return got == claimed
 }
@@ -214,7 +237,7 @@ func (c *call) again(x answer) {
 	var sent sentEmail
 	_ = json.Unmarshal(x.body, &sent) // the reply to a batch has no id of its own
 	for _, m := range c.mails {
-		if m.refused != nil {
+		if m.refused != nil || x.status >= 300 {
 			continue
 		}
 		for _, r := range m.rows {
@@ -244,6 +267,7 @@ func (c *call) settle(x answer) {
 	if c.inFlight == "" {
 		return
 	}
+	x.to = c.sent
 	c.s.keys.settle(c.inFlight, x, c.s.engine.Now())
 	c.inFlight = ""
 	if c.expireLater {
@@ -322,7 +346,7 @@ func (c *call) store(n int, m *mail, id string) error {
 		return err
 	}
 	for _, r := range m.rows {
-		r.Store("", socket.Monotonic())
+		r.Store("", c.s.Now())
 		r.Update(func(a *Attempt) { a.Stage = string(StageStored) })
 		c.s.emails.name(r.ID(), id)
 	}
@@ -334,7 +358,7 @@ func (c *call) store(n int, m *mail, id string) error {
 func (c *call) outcome(m *mail) deliveryOutcome {
 	o := deliveryOutcome{kind: Deliver, after: c.s.opt.DeliverAfter}
 	to := m.recipients()
-	if !c.s.engine.Quiet() {
+	if !c.s.engine.QuietFor(to...) {
 		ev := c.event(StageLifecycle)
 		ev.Recipients, ev.Sender = to, bare(m.From)
 		if faults := c.s.engine.Decide(ev); len(faults) > 0 {
@@ -350,25 +374,6 @@ func (c *call) outcome(m *mail) deliveryOutcome {
 		}
 	}
 	return o
-}
-
-// admit checks the User-Agent and the API key.
-func (c *call) admit() *APIError {
-	switch {
-	case c.client == "": // refused by the service in front of the API
-		return &APIError{http.StatusForbidden, "validation_error", "error code: 1010"}
-	case bearer(c.r) == "":
-		return must(401, "missing_api_key")
-	}
-	return nil
-}
-
-func bearer(r *http.Request) string {
-	kind, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(kind, "Bearer") {
-		return ""
-	}
-	return strings.TrimSpace(key)
 }
 
 // deliveryOutcome is what becomes of an email after it was sent.

@@ -44,15 +44,16 @@ import (
 
 // Aliases, so that a test needs only this package.
 type (
-	Rule    = script.Rule
-	Builder = script.Builder
-	Match   = script.Match
-	Action  = script.Action
-	Range   = script.Range
-	Stage   = script.Stage
-	Hold    = script.Hold
-	Attempt = ledger.Attempt
-	Verdict = ledger.Verdict
+	Rule     = script.Rule
+	Builder  = script.Builder
+	Match    = script.Match
+	Action   = script.Action
+	Range    = script.Range
+	Stage    = script.Stage
+	Hold     = script.Hold
+	Decision = script.Decision
+	Attempt  = ledger.Attempt
+	Verdict  = ledger.Verdict
 )
 
 // The actions of package script, under this package's name.
@@ -72,99 +73,70 @@ const (
 	Reorder           = script.Reorder
 )
 
-// Options of a server. The zero value accepts any API key on a free port of the
-// loopback interface, without a rate limit.
-type Options struct {
-	// Addr to listen on; default "127.0.0.1:0". The control API and the page
-	// are below /_control/.
-	Addr string
-	// ControlAddr serves them on an address of their own too, which rules of
-	// stage connect and a refused listener do not reach; "" means none.
-	ControlAddr string
-	// Seed of every draw, and of the ids.
-	Seed  uint64
-	Rules []Rule
-	// RateLimit in emails (or batches) per second, as a rule "rate-limit"; 0
-	// means none. Resend's own default is 2 (newer pages: 5).
-	RateLimit int
-	// DeliverAfter is how long after it was sent an email is delivered, or
-	// bounces; default 0.
-	DeliverAfter time.Duration
-	// RemoteWebhooks lets webhooks leave this machine.
-	RemoteWebhooks bool
-	// BodyTimeout bounds the transfer of one body; default 2 minutes.
-	BodyTimeout time.Duration
-}
-
-const (
-	maxBody      = 64 << 20         // of a request that sends; 413 above it
-	maxOther     = 1 << 20          // of any other request
-	pauseTimeout = 10 * time.Minute // of a hold or a hang whose rule names no bound
-)
-
-func (o *Options) defaults() {
-	o.Addr = cmp.Or(o.Addr, "127.0.0.1:0")
-	o.BodyTimeout = cmp.Or(o.BodyTimeout, 2*time.Minute)
-	if o.RateLimit > 0 {
-		limit := On(StageRequest, Rate).Limit(o.RateLimit).For(time.Second).ID("rate-limit")
-		o.Rules = append([]Rule{limit.Rule()}, o.Rules...)
-	}
-}
+// maxOther bounds the body of a request that sends nothing.
+const maxOther = 1 << 20
 
 type Server struct {
 	// URL of the API, without a slash at its end.
 	URL string
 	*base.Fake
 
-	opt      Options
-	started  time.Time
-	engine   *script.Engine
-	holds    *script.Holds
-	pauses   *script.Holds // delays: holds that nobody releases
-	ledger   *ledger.Ledger
-	random   *random
-	emails   *emailStore
-	keys     *keys
-	hooks    *hooks
-	listener *socket.Listener
-	http     *http.Server
-	control  *control.Side // nil without an address of its own
-	done     chan struct{} // closed by Close
-	served   chan error
-	running  sync.WaitGroup // requests and connections at stage connect
+	opt       Options
+	started   time.Time
+	engine    *script.Engine
+	holds     *script.Holds
+	pauses    *script.Holds // delays: holds that nobody releases
+	ledger    *ledger.Ledger
+	random    *random
+	emails    *emailStore
+	keys      *keys
+	quota     *quota
+	sightings *sightings
+	hooks     *hooks
+	listener  *socket.Listener
+	http      *http.Server
+	control   *control.Side // nil without an address of its own
+	done      chan struct{} // closed by Close
+	served    chan error
+	running   sync.WaitGroup // requests and connections at stage connect
 
 	mu       sync.Mutex
 	closing  bool
 	nextConn int64
 	conns    map[*conn]struct{}
+	unknown  []string // routes
 }
 
 // Start listens and serves until Close.
 func Start(opt Options) (*Server, error) {
-	opt.defaults()
+	if err := opt.defaults(); err != nil {
+		return nil, fmt.Errorf("fake resend: %w", err)
+	}
 	s := &Server{
-		opt:     opt,
-		started: time.Now(),
-		engine:  script.NewEngine(opt.Seed, vocabulary),
-		holds:   script.NewHolds(),
-		pauses:  script.NewHolds(),
-		ledger:  ledger.New(),
-		random:  newRandom(opt.Seed),
-		keys:    &keys{all: map[string]record{}},
-		done:    make(chan struct{}),
-		served:  make(chan error, 1),
-		conns:   map[*conn]struct{}{},
+		opt:       opt,
+		started:   time.Now(),
+		engine:    script.NewEngine(opt.Seed, vocabulary),
+		holds:     script.NewHolds(),
+		pauses:    script.NewHolds(),
+		ledger:    ledger.New(),
+		random:    newRandom(opt.Seed),
+		keys:      &keys{opt: opt.Idempotency, max: opt.MaxKeys, all: map[string]record{}},
+		quota:     &quota{daily: opt.DailyQuota, monthly: opt.MonthlyQuota},
+		sightings: &sightings{last: map[digest]sighting{}},
+		done:      make(chan struct{}),
+		served:    make(chan error, 1),
+		conns:     map[*conn]struct{}{},
 	}
 	s.hooks = newHooks(s)
-	s.engine.OnAdvance = s.hooks.wake
-	if _, err := s.engine.AddAll(opt.Rules); err != nil {
+	s.engine.OnAdvance, s.engine.Magic = s.hooks.wake, !opt.NoMagic
+	if err := s.addRules(); err != nil {
 		return nil, fmt.Errorf("fake resend: %w", err)
 	}
 	g, err := socket.Open(opt.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("fake resend: %w", err)
 	}
-	if s.emails, err = newEmailStore(); err != nil {
+	if s.emails, err = newEmailStore(opt.KeepMails); err != nil {
 		return nil, errors.Join(fmt.Errorf("fake resend: %w", err), g.Close())
 	}
 	s.listener, s.URL = g, "http://"+g.Addr().String()
@@ -180,10 +152,21 @@ func Start(opt Options) (*Server, error) {
 	return s, nil
 }
 
+func (s *Server) addRules() error {
+	if n := s.opt.RateLimit; n > 0 {
+		if _, err := s.engine.Add(On(StageRequest, Rate).Limit(n).For(time.Second).ID(rateRule).Rule()); err != nil {
+			return err
+		}
+	}
+	_, err := s.engine.AddAll(s.opt.Rules)
+	return err
+}
+
 func (s *Server) serve() {
 	a := acceptor{s.listener, s, make(chan *conn)}
 	ctx, stop := context.WithCancel(context.Background())
 	s.http = socket.HTTPServer(ctx, s.handler(), s.opt.BodyTimeout)
+	s.http.IdleTimeout = cmp.Or(s.opt.IdleTimeout, s.http.IdleTimeout)
 	go a.run()
 	go func() {
 		defer stop()
@@ -218,6 +201,9 @@ func (s *Server) ControlURL() string {
 	}
 	return s.URL + "/_control"
 }
+
+// Now is the time on the clock of the ledger.
+func (s *Server) Now() int64 { return s.opt.Clock() }
 
 // wall is the date on the movable clock.
 func (s *Server) wall() time.Time { return s.started.Add(s.engine.Now()) }
@@ -263,7 +249,7 @@ func (s *Server) begin() bool {
 func (s *Server) enter(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closing {
+	if s.closing || (s.opt.MaxConnections > 0 && len(s.conns) >= s.opt.MaxConnections) {
 		return false
 	}
 	s.nextConn++

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -55,34 +54,31 @@ type email struct {
 
 // emailStore keeps the stored emails, their contents in a temporary file.
 type emailStore struct {
-	mu    sync.Mutex
-	all   []*email // in the order of their arrival
-	byID  map[string]*email
-	byRow map[int64]*email // by the ID of a ledger row
-	file  *os.File
-	size  int64
+	mu       sync.Mutex
+	all      []*email // in the order of their arrival
+	byID     map[string]*email
+	byRow    map[int64]*email // by the ID of a ledger row
+	contents *contentsFile
 }
 
-func newEmailStore() (*emailStore, error) {
-	f, err := os.CreateTemp("", "fake-resend-*")
+// newEmailStore keeps at most limit bytes of contents; 0 means all.
+func newEmailStore(limit int64) (*emailStore, error) {
+	contents, err := newContentsFile(limit)
 	if err != nil {
-		return nil, fmt.Errorf("file for the contents of emails: %w", err)
+		return nil, err
 	}
-	if err := os.Remove(f.Name()); err != nil { // so that a crash leaves nothing
-		return nil, errors.Join(fmt.Errorf("file for the contents of emails: %w", err), f.Close())
-	}
-	return &emailStore{byID: map[string]*email{}, byRow: map[int64]*email{}, file: f}, nil
+	return &emailStore{byID: map[string]*email{}, byRow: map[int64]*email{}, contents: contents}, nil
 }
 
 func (s *emailStore) put(e email, m *mail) error {
 	contents := m.kept()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.from, e.size = s.size, len(contents)
-	if _, err := s.file.WriteAt(contents, s.size); err != nil {
+	from, err := s.contents.add(contents)
+	if err != nil {
 		return fmt.Errorf("storing email %s: %w", e.id, err)
 	}
-	s.size += int64(len(contents))
+	e.from, e.size = from, len(contents)
 	s.all = append(s.all, &e)
 	s.byID[e.id] = &e
 	return nil
@@ -150,9 +146,7 @@ func (s *emailStore) read(e email) ([]byte, error) {
 	if s.byID[e.id] == nil {
 		return nil, errors.New("forgotten by a reset")
 	}
-	b := make([]byte, e.size)
-	_, err := s.file.ReadAt(b, e.from)
-	return b, err
+	return s.contents.read(e.from, e.size)
 }
 
 func (s *emailStore) reset() {
@@ -161,12 +155,10 @@ func (s *emailStore) reset() {
 	clear(s.byID)
 	clear(s.byRow)
 	s.all = nil
-	if s.file.Truncate(0) == nil {
-		s.size = 0
-	}
+	s.contents.reset()
 }
 
-func (s *emailStore) close() error { return s.file.Close() }
+func (s *emailStore) close() error { return s.contents.close() }
 
 // paging is the part of a list that a request asks for.
 type paging struct {

@@ -36,6 +36,8 @@ const (
 
 // Actions of an HTTP API beside those of package script.
 const (
+	// SlowHeaders sends the head of the reply byte by byte, For apart, then the body at once.
+	SlowHeaders script.Kind = "alter-slow-headers"
 	// Empty sends the regular status with an empty body.
 	Empty script.Kind = "alter-empty"
 	// NoID sends {} in place of the body.
@@ -85,6 +87,7 @@ var vocabulary = script.Vocabulary{
 		script.Cut:               answered,
 		script.Garbage:           answered,
 		script.Rate:              {StageConnect, StageHeaders, StageRequest, StageOther},
+		SlowHeaders:              answered,
 		Empty:                    answered,
 		NoID:                     answered,
 		Truncate:                 answered,

@@ -48,7 +48,9 @@ func (h *webhook) wants(event string) bool {
 	return h.status == "enabled" && slices.Contains(h.events, event)
 }
 
-func newHooks(s *Server) *hooks { return &hooks{s: s, client: newClient(s.opt.RemoteWebhooks)} }
+func newHooks(s *Server) *hooks {
+	return &hooks{s: s, client: newClient(s.opt.RemoteWebhooks, s.opt.WebhookTimeout)}
+}
 
 const webhooksMax = 100
 

@@ -19,6 +19,7 @@ type Event struct {
 	Connection int64
 	Message    int // n-th email of its connection
 	Client     string
+	ClientIP   string
 	Sender     string
 	// Recipients of the email so far; at a recipient's own stage only that one.
 	Recipients  []string
@@ -45,14 +46,18 @@ type Engine struct {
 	start time.Time
 	// OnAdvance is called after the clock was moved. Set it before use.
 	OnAdvance func()
+	// Magic lets an address ask for a fault: see [ParseMagic]. Set it before use.
+	Magic bool
 
 	offset atomic.Int64 // how far the clock was moved, ns
 	active atomic.Int64 // number of rules; without any, Decide takes no lock
 
-	mu       sync.Mutex
-	rules    []*entry
-	nextID   int
-	attempts map[string]int // by subject
+	mu        sync.Mutex
+	rules     []*entry
+	nextID    int
+	attempts  map[string]int // by subject
+	greylist  greylist
+	decisions decisionLog
 }
 
 type entry struct {
@@ -65,7 +70,7 @@ type entry struct {
 func NewEngine(seed uint64, vocab Vocabulary) *Engine {
 	return &Engine{
 		seed: seed, vocab: vocab, start: time.Now(),
-		attempts: map[string]int{},
+		attempts: map[string]int{}, greylist: greylist{},
 	}
 }
 
@@ -77,7 +82,7 @@ func (e *Engine) Now() time.Duration {
 	return time.Since(e.start) + time.Duration(e.offset.Load())
 }
 
-// Advance moves the clock: time windows and rates see it, the
+// Advance moves the clock: time windows, greylisting and rates see it, the
 // ledger's times do not.
 func (e *Engine) Advance(d time.Duration) {
 	e.offset.Add(int64(d))
@@ -96,7 +101,17 @@ func (e *Engine) Add(r Rule) (string, error) {
 	return ids[0], nil
 }
 
-// AddAll adds all rules, or none when one of them is wrong.
+// RuleError says which rule of a list is wrong.
+type RuleError struct {
+	N   int // from 1
+	Err error
+}
+
+func (e *RuleError) Error() string { return fmt.Sprintf("rule %d: %v", e.N, e.Err) }
+
+func (e *RuleError) Unwrap() error { return e.Err }
+
+// AddAll adds all rules, or none when one of them is wrong; then the error is a *[RuleError].
 func (e *Engine) AddAll(rules []Rule) ([]string, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -109,14 +124,14 @@ func (e *Engine) AddAll(rules []Rule) ([]string, error) {
 	ids := make([]string, 0, len(rules))
 	for i, r := range rules {
 		if err := e.vocab.Validate(r); err != nil {
-			return nil, fmt.Errorf("rule %d: %w", i+1, err)
+			return nil, &RuleError{i + 1, err}
 		}
 		for r.ID == "" || (taken[r.ID] && rules[i].ID == "") {
 			next++
 			r.ID = "r" + strconv.Itoa(next)
 		}
 		if taken[r.ID] {
-			return nil, fmt.Errorf("rule %d: id %q is taken", i+1, r.ID)
+			return nil, &RuleError{i + 1, fmt.Errorf("id %q is taken", r.ID)}
 		}
 		taken[r.ID] = true
 		added = append(added, &entry{Rule: r})
@@ -145,11 +160,13 @@ func (e *Engine) Clear() {
 	e.active.Store(0)
 }
 
-// Forget resets the counts of attempts, faults and rates. Rule ids restart if there are no rules.
+// Forget resets the counts of attempts, faults and rates, the greylist and the decisions. Rule ids restart if there are no rules.
 func (e *Engine) Forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	clear(e.attempts)
+	clear(e.greylist)
+	e.decisions = decisionLog{}
 	for _, r := range e.rules {
 		r.injected, r.window = 0, nil
 	}
@@ -163,6 +180,11 @@ type State struct {
 	Rule
 	Injected  int  `json:"injected"`
 	Exhausted bool `json:"healed"`
+
+	// Deprecated: Use Injected.
+	Struck int `json:"struck"`
+	// Deprecated: Use Exhausted.
+	Healed bool `json:"-"`
 }
 
 // Rules lists the rules in their order.
@@ -171,7 +193,7 @@ func (e *Engine) Rules() []State {
 	defer e.mu.Unlock()
 	out := make([]State, 0, len(e.rules))
 	for _, r := range e.rules {
-		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted()})
+		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted()}.withEarlierNames())
 	}
 	return out
 }
@@ -191,15 +213,23 @@ func (e *Engine) CountAttempt(subject string) int {
 
 // Decide returns the faults for an event, in the order of the rules: those
 // that let it go on (hold, delay, changes of the answer) up to and including
-// the first that ends it.
+// the first that ends it. Rules come before what an address asks for.
 func (e *Engine) Decide(ev Event) []Fault {
-	if e.Quiet() {
+	if e.QuietFor(ev.Recipients...) {
 		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var out []Fault
 	now := e.Now()
+	out := e.decideRules(ev, now)
+	if !e.Magic || (len(out) > 0 && out[len(out)-1].Action.Kind.Ends()) {
+		return out
+	}
+	return append(out, e.decideMagic(ev, now)...)
+}
+
+func (e *Engine) decideRules(ev Event, now time.Duration) []Fault {
+	var out []Fault
 	for _, r := range e.rules {
 		if r.Action.Stage != ev.Stage || r.exhausted() || !r.Match.fits(ev, now) || !e.draw(r, ev, now) {
 			continue
@@ -216,24 +246,50 @@ func (e *Engine) Decide(ev Event) []Fault {
 	return out
 }
 
-// draw decides what the match leaves open: the probability and the rate.
+// draw decides what the match leaves open: the probability, the greylist and the rate. It logs the
+// decision.
 func (e *Engine) draw(r *entry, ev Event, now time.Duration) bool {
-	if p := r.Match.Probability; p != nil && Draw(e.seed, r.ID, ev.Stage, ev.Subject, ev.Nth) >= *p {
-		return false
+	d := Decision{T: int64(now), Rule: r.ID, Stage: ev.Stage, Subject: ev.Subject, Nth: ev.Nth, Struck: true, Action: r.Action.Name()}
+	if p := r.Match.Probability; p != nil {
+		v := Draw(e.seed, r.ID, ev.Stage, ev.Subject, ev.Nth)
+		d.Draw, d.Struck = &v, v < *p
 	}
-	return r.Action.Kind != Rate || r.exceeds(now)
+	switch {
+	case d.Struck && r.Action.Kind == Greylist:
+		d.Struck = e.greylist.refuses(r.Rule, ev, now)
+	case d.Struck && r.Action.Kind == Rate:
+		d.Struck = r.exceeds(now)
+	}
+	e.decisions.add(d)
+	return d.Struck
+}
+
+// Remaining returns how many more events the rule of kind Rate with this id lets through now; false
+// if there is no such rule.
+func (e *Engine) Remaining(id string) (int, bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, r := range e.rules {
+		if r.ID == id && r.Action.Kind == Rate {
+			r.slide(e.Now())
+			return r.Action.Limit - len(r.window), true
+		}
+	}
+	return 0, false
+}
+
+// slide forgets the events that have left a Rate's window.
+func (r *entry) slide(now time.Duration) {
+	for len(r.window) > 0 && r.window[0] <= now-r.Action.For.D() {
+		r.window = r.window[1:]
+	}
 }
 
 // exceeds counts one event of a Rate in its sliding window and reports whether
 // it is one too many. Refused events do not count: a client that keeps asking
 // is let in as soon as the window allows.
 func (r *entry) exceeds(now time.Duration) bool {
-	from := now - r.Action.For.D()
-	i := 0
-	for i < len(r.window) && r.window[i] <= from {
-		i++
-	}
-	r.window = r.window[i:]
+	r.slide(now)
 	if len(r.window) >= r.Action.Limit {
 		return true
 	}

@@ -6,6 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"mailproof/fakes/internal/textfile"
 )
 
 // ParseRules reads rules as JSON: one rule, a list of rules, or an object with
@@ -13,40 +18,187 @@ import (
 // otherwise match everything. The rules are not validated yet; adding them to
 // an engine does that.
 func ParseRules(data []byte) ([]Rule, error) {
-	data = bytes.TrimSpace(data)
-	if len(data) == 0 {
-		return nil, errors.New("no rules: the input is empty")
-	}
-	if data[0] == '[' {
-		var rules []Rule
-		return rules, strict(data, &rules)
-	}
-	var probe map[string]json.RawMessage
-	if err := json.Unmarshal(data, &probe); err != nil {
+	f, err := ParseFile(data)
+	if err != nil {
 		return nil, fmt.Errorf("rules: %w", err)
 	}
-	if _, ok := probe["rules"]; ok {
-		var file struct {
-			Rules []Rule `json:"rules"`
-		}
-		err := strict(data, &file)
-		return file.Rules, err
-	}
-	var r Rule
-	if err := strict(data, &r); err != nil {
-		return nil, err
-	}
-	return []Rule{r}, nil
+	return f.Rules, nil
 }
 
-func strict(data []byte, v any) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
-		return fmt.Errorf("rules: %w", err)
+// File is the rules of a text, and where each stands in it.
+type File struct {
+	Rules []Rule
+
+	text   []byte
+	places []map[string]int // for each rule: the offset of each field ("action.kind"), and of the rule ("")
+}
+
+// ParseFile is [ParseRules] for callers that want to name the line of a rule that an engine refuses.
+// Both accept UTF-16, comments, a comma after the last element, and numbers in quotes. Each error
+// names its line.
+func ParseFile(data []byte) (File, error) {
+	text, err := io.ReadAll(textfile.UTF8(bytes.NewReader(data)))
+	if err != nil {
+		return File{}, err
 	}
-	if _, err := dec.Token(); err != io.EOF {
-		return errors.New("rules: there is more behind the JSON value")
+	f := File{text: strictJSON(text)}
+	if len(bytes.TrimSpace(f.text)) == 0 {
+		return File{}, errors.New("no rules: the input is empty")
+	}
+	if at, cause := syntaxMistake(f.text); cause != "" {
+		return File{}, f.errorAt(at, "%s", cause)
+	}
+	raw := bytes.TrimLeft(f.text, " \t\r\n")
+	if err := f.readAll(value{raw: raw, at: len(f.text) - len(raw)}); err != nil {
+		return File{}, err
+	}
+	return f, nil
+}
+
+// Locate returns the error of an engine about one of the rules with its line; nil for any other error.
+func (f File) Locate(err error) error {
+	wrong, ok := errors.AsType[*RuleError](err)
+	if !ok || wrong.N > len(f.places) {
+		return nil
+	}
+	places := f.places[wrong.N-1]
+	field, _, _ := strings.Cut(wrong.Err.Error(), " ") // the errors of Validate begin with their field
+	at, ok := places[strings.TrimSuffix(field, ":")]
+	if !ok {
+		at = places[""]
+	}
+	return f.errorAt(at, "%w", wrong)
+}
+
+func (f File) errorAt(offset int, format string, args ...any) error {
+	return fmt.Errorf("line %d: %w", lineAt(f.text, offset), fmt.Errorf(format, args...))
+}
+
+func (f *File) readAll(top value) error {
+	if top.is('[') {
+		return f.readList(top)
+	}
+	members := top.members()
+	i := slices.IndexFunc(members, func(m value) bool { return strings.EqualFold(m.name, "rules") })
+	switch {
+	case i < 0:
+		return f.readRule(top)
+	case len(members) > 1:
+		other := members[max(0, 1-i)]
+		return f.errorAt(other.at, "%q must not stand beside \"rules\"", other.name)
+	case members[0].is('n'):
+		return nil
+	case !members[0].is('['):
+		return f.errorAt(members[0].at, "\"rules\" must be a list in [ ], not %s", members[0])
+	}
+	return f.readList(members[0])
+}
+
+func (f *File) readList(list value) error {
+	f.Rules = []Rule{}
+	for _, v := range list.members() {
+		if err := f.readRule(v); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+func (f *File) readRule(v value) error {
+	var r Rule
+	places := map[string]int{"": v.at}
+	if err := f.readObject(v, "", reflect.ValueOf(&r).Elem(), places); err != nil {
+		return err
+	}
+	r.Action.Kind = Kind(strings.ToLower(strings.TrimSpace(string(r.Action.Kind))))
+	r.Action.Stage = Stage(strings.ToLower(strings.TrimSpace(string(r.Action.Stage))))
+	f.Rules, f.places = append(f.Rules, r), append(f.places, places)
+	return nil
+}
+
+// readObject fills a Rule (path ""), its Match or its Action.
+func (f *File) readObject(v value, path string, into reflect.Value, places map[string]int) error {
+	what := "a rule"
+	if path != "" {
+		what = fmt.Sprintf("%q", path)
+	}
+	if !v.is('{') {
+		return f.errorAt(v.at, "%s must be an object in { }, not %s", what, v)
+	}
+	names := fieldNames(into.Type())
+	for _, m := range v.members() {
+		name := strings.ToLower(m.name)
+		i := slices.Index(names, name)
+		if i < 0 {
+			return f.errorAt(m.at, "unknown field %q in %s; %s", m.name, what, whereItBelongs(name, names))
+		}
+		name = strings.TrimPrefix(path+"."+name, ".")
+		if first, twice := places[name]; twice {
+			return f.errorAt(m.at, "%s stands twice in this rule, first on line %d", name, lineAt(f.text, first))
+		}
+		places[name] = m.at
+		if err := f.readField(m, name, into.Field(i), places); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *File) readField(v value, path string, into reflect.Value, places map[string]int) error {
+	if v.is('n') {
+		return nil
+	}
+	if path == "match" || path == "action" {
+		return f.readObject(v, path, into, places)
+	}
+	target := into.Addr().Interface()
+	var quoted string
+	switch {
+	case json.Unmarshal(v.raw, target) == nil:
+	case json.Unmarshal(v.raw, &quoted) == nil && json.Unmarshal([]byte(quoted), target) == nil: // "451"
+	case v.is('"') && json.Unmarshal(fmt.Appendf(nil, "[%s]", v.raw), target) == nil: // a list of one
+	default:
+		return f.errorAt(v.at, "%s must be %s, not %s", path, wanted(target), v)
+	}
+	return nil
+}
+
+// wanted says what a field takes.
+func wanted(target any) string {
+	switch target.(type) {
+	case *int, *int64:
+		return "a whole number"
+	case **float64:
+		return "a number from 0 to 1, such as 0.25"
+	case *Duration:
+		return `a duration with its unit, such as "1.5s" or "2m"`
+	case *Range:
+		return `a number from 1, or a range such as "1-3" or "2-"`
+	case *[]string:
+		return `a list of texts, such as ["AUTH"]`
+	case *map[string]string:
+		return `names with a pattern each, such as {"Subject": "Your ticket*"}`
+	}
+	return "one text in double quotes"
+}
+
+// fieldNames returns the JSON name of each field of a struct.
+func fieldNames(t reflect.Type) []string {
+	names := make([]string, t.NumField())
+	for i := range names {
+		names[i], _, _ = strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	}
+	return names
+}
+
+func whereItBelongs(name string, known []string) string {
+	switch {
+	case slices.Contains(fieldNames(reflect.TypeFor[Match]()), name):
+		return `it belongs in "match"`
+	case slices.Contains(fieldNames(reflect.TypeFor[Action]()), name):
+		return `it belongs in "action"`
+	case slices.Contains(fieldNames(reflect.TypeFor[Rule]()), name):
+		return "it belongs one level up, in the rule itself"
+	}
+	return "there are " + join(known)
 }

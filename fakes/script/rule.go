@@ -9,13 +9,14 @@
 //     how often that subject was tried. Goroutine scheduling has no effect, so the
 //     same seed, rules and input give the same decisions.
 //
-// It imports nothing of this module.
+// It imports nothing of this module but fakes/internal/textfile.
 package script
 
 import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"sort"
@@ -132,7 +133,7 @@ type Action struct {
 	// code follows from it when there is none.
 	Error string `json:"error,omitempty"`
 	// For is the length of a Delay, the step of a Drip, the bound of a Hang or
-	// a Hold, the window of a Rate; of a Reply over HTTP its
+	// a Hold, the window of a Rate or a Greylist; of a Reply over HTTP its
 	// Retry-After.
 	For Duration `json:"for,omitzero"`
 	// Bytes is how much of the body is read before a fault at stage body
@@ -294,7 +295,7 @@ func (v Vocabulary) Validate(r Rule) error {
 	}
 	stages, ok := v.Actions[a.Kind]
 	if !ok {
-		return fmt.Errorf("action.kind %q is not known", a.Kind)
+		return fmt.Errorf("action.kind %q is not known; there are %s", a.Kind, join(slices.Sorted(maps.Keys(v.Actions))))
 	}
 	if !slices.Contains(stages, a.Stage) {
 		return fmt.Errorf("action.kind %q is not possible at stage %q, only at %s", a.Kind, a.Stage, join(stages))
@@ -361,7 +362,7 @@ func (m Match) validate() error {
 
 func (a Action) validate() error {
 	switch a.Kind {
-	case Delay:
+	case Delay, Greylist:
 		if a.For == 0 {
 			return fmt.Errorf("action %q needs \"for\"", a.Kind)
 		}

@@ -1,6 +1,7 @@
 package smtp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +26,7 @@ func (s *Server) openPorts() error {
 		if err != nil {
 			return errors.Join(err, s.eachPort((*socket.Listener).Close))
 		}
+		g.WriteTimeout = cmp.Or(s.opt.WriteTimeout, g.WriteTimeout)
 		s.ports = append(s.ports, acceptor{g, s, port.TLS})
 	}
 	return nil

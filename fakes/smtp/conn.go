@@ -61,6 +61,7 @@ type conn struct {
 
 	bodyFaults []script.Fault // of stage body, not yet due
 	bodyAt     int64          // due once so many bytes were read
+	tarpit     time.Duration  // between two chunks of the body
 	lastChunk  bool
 
 	verb      string // the command that is being answered; "" is the greeting
@@ -94,7 +95,7 @@ var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 4096) 
 func newConn(s *Server, nc *socket.Conn) *conn {
 	br := readers.Get().(*bufio.Reader)
 	br.Reset(nc)
-	return &conn{srv: s, tcp: nc, rw: nc, br: br, since: socket.Monotonic()}
+	return &conn{srv: s, tcp: nc, rw: nc, br: br, since: s.Now()}
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.tcp.LocalAddr() }
@@ -346,6 +347,10 @@ func (c *conn) peekBody(limit int) ([]byte, error) {
 		c.farewell(reply{552, "5.3.4", "Message exceeds every bound, closing"})
 		return nil, errEndless
 	}
+	if c.tarpit > 0 && c.read > 0 && !c.wait(c.tarpit) {
+		c.kill(false)
+		return nil, net.ErrClosed
+	}
 	if err := c.awaitBody(); err != nil {
 		return nil, err
 	}
@@ -355,11 +360,17 @@ func (c *conn) peekBody(limit int) ([]byte, error) {
 	if err := c.injectInBody(false); err != nil {
 		return nil, err
 	}
+	if c.tarpit > 0 {
+		limit = min(limit, tarpitChunk)
+	}
 	if c.bodyFaults != nil {
 		limit = int(min(int64(limit), c.bodyAt-c.read))
 	}
 	return c.br.Peek(min(limit, c.br.Buffered()))
 }
+
+// tarpitChunk is how many bytes a tarpit reads between two waits.
+const tarpitChunk = 128
 
 // awaitBody waits for at least one byte of a body.
 func (c *conn) awaitBody() error {
@@ -396,12 +407,12 @@ func (c *conn) awaitBody() error {
 // their number of bytes has been read.
 func (c *conn) beginBody() {
 	tx := c.tx()
-	c.bodyFaults, c.bodyAt = nil, 0
+	c.bodyFaults, c.bodyAt, c.tarpit = nil, 0, 0
 	if tx == nil {
 		return
 	}
 	tx.update(func(a *Attempt) { a.Stage = string(StageBody) })
-	if c.srv.engine.Quiet() {
+	if c.srv.engine.QuietFor(tx.rcpts...) {
 		return
 	}
 	c.bodyFaults = c.srv.engine.Decide(c.txEvent(tx, StageBody))
@@ -624,7 +635,7 @@ func (c *conn) at(ev script.Event) outcome { return c.injectAll(ev, c.srv.engine
 
 // atTx is at for a stage of an email. It builds the event only if there are rules.
 func (c *conn) atTx(t *tx, stage Stage) outcome {
-	if c.srv.engine.Quiet() {
+	if c.srv.engine.QuietFor(t.rcpts...) {
 		return outcome{}
 	}
 	return c.at(c.txEvent(t, stage))
@@ -652,14 +663,16 @@ func (c *conn) injectAll(ev script.Event, faults []script.Fault) outcome {
 			c.kill(a.Kind == script.Reset)
 			return outcome{gone: true}
 		case script.Hang:
-			c.hang(a.For.Or(pauseTimeout))
+			c.hang(a.For.Or(c.srv.opt.HangTimeout))
 			return outcome{gone: true}
-		case script.Reply, script.Rate:
+		case script.Reply, script.Rate, script.Greylist:
 			r := scripted(a)
 			out.answer = &r
 			c.closeAfter = c.closeAfter || r.code == 421
 		case BreakTLS:
 			out.breakTLS = true
+		case Tarpit:
+			c.tarpit = a.For.D()
 		default:
 			c.mods = append(c.mods, a)
 		}
@@ -686,7 +699,7 @@ func (c *conn) note(ev script.Event, s script.Fault) {
 func (c *conn) hold(ev script.Event, s script.Fault) bool {
 	h := script.Hold{
 		Rule: s.Rule, Stage: ev.Stage, Session: c.id, Client: c.client, Peer: c.tcp.RemoteAddr().String(),
-		Key: ev.Key, MessageID: ev.MessageID, Since: socket.Monotonic(),
+		Key: ev.Key, MessageID: ev.MessageID, Since: c.srv.Now(),
 	}
 	if len(ev.Recipients) > 0 {
 		h.Recipient = ev.Recipients[0]
@@ -696,7 +709,7 @@ func (c *conn) hold(ev script.Event, s script.Fault) bool {
 		h.Attempt = tx.firstRow()
 	}
 	c.waited, c.readDeadline = true, time.Time{} // the watch takes the deadline away
-	h, err := c.srv.holds.Wait(h, s.Action.For.Or(pauseTimeout), c.watchPeer)
+	h, err := c.srv.holds.Wait(h, s.Action.For.Or(c.srv.opt.HoldTimeout), c.watchPeer)
 	if errors.Is(err, script.ErrClosed) {
 		c.kill(false)
 		return false
@@ -770,7 +783,7 @@ func (c *conn) record() ledger.Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := ledger.Session{
-		ID: c.id, Client: c.client, From: c.since, To: socket.Monotonic(),
+		ID: c.id, Client: c.client, From: c.since, To: c.srv.Now(),
 		Last: c.verb, Mails: c.mails, TLS: c.secured, PeerClosed: c.peerClosed,
 	}
 	for _, st := range c.faults {
@@ -793,9 +806,9 @@ func (c *conn) goneErr() error {
 func (c *conn) endSession(gone bool) {
 	ends := c.takePending()
 	for _, e := range ends { // decided, and never answered
-		e.row.Finish(socket.Monotonic(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
+		e.row.Finish(c.srv.Now(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
 	}
 	if tx := c.tx(); tx != nil {
-		tx.finish(socket.Monotonic(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
+		tx.finish(c.srv.Now(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
 	}
 }

@@ -2,6 +2,7 @@ package smtp
 
 import (
 	"net/http"
+	"time"
 
 	"mailproof/fakes/control"
 )
@@ -14,9 +15,14 @@ func (s *Server) Control() http.Handler {
 		Facts: map[string]string{
 			"address": s.Addr(), "mode": string(s.opt.Mode), "key header": s.opt.KeyHeader,
 		},
-		Engine: s.engine, Holds: s.holds, Ledger: s.ledger,
+		Engine: s.engine, Holds: s.holds, Ledger: s.ledger, Now: s.Now,
+		Stages:  []Stage{StageMail, StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied},
 		Presets: presets(),
-		Mail:    s.mails.get, Forget: s.mails.reset,
+		Mail:    s.Mail,
+		Forget: func() {
+			s.mails.reset()
+			s.files.reset()
+		},
 		Open: func(open bool) error {
 			if open {
 				return s.Listen()
@@ -34,6 +40,7 @@ func presets() []control.Preset {
 		{Name: "lose each email's first 250", Rule: On(StageStored, Drop).First(1).Rule()},
 		{Name: "lose half of the 250s", Rule: On(StageStored, Drop).Chance(0.5).Rule()},
 		{Name: "451 at RCPT", Rule: On(StageRcpt, Reply).Code(451).To("*").Rule()},
+		{Name: "greylist for a minute", Rule: On(StageRcpt, Greylist).For(time.Minute).Rule()},
 		{Name: "hold before the store", Rule: On(StageDot, HoldUntilReleased).Times(1).Rule()},
 		{Name: "answer 250 and discard", Rule: On(StageDot, Reply).Code(250).Times(1).Rule()},
 	}

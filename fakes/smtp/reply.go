@@ -12,7 +12,6 @@ import (
 	gosmtp "github.com/emersion/go-smtp"
 
 	"mailproof/fakes/script"
-	"mailproof/fakes/socket"
 )
 
 // reply is one answer of one line.
@@ -65,7 +64,11 @@ var usual = map[int]reply{
 // scripted is the answer that an action asks for.
 func scripted(a script.Action) reply {
 	code := a.Code
-	if code == 0 { // a Rate
+	switch {
+	case code != 0:
+	case a.Kind == script.Greylist:
+		code, a.Enhanced, a.Text = 451, cmp.Or(a.Enhanced, "4.7.1"), cmp.Or(a.Text, "Greylisted, try again later")
+	default: // a Rate
 		code, a.Enhanced, a.Text = 421, cmp.Or(a.Enhanced, "4.7.0"), cmp.Or(a.Text, "Rate limit exceeded, try again later")
 	}
 	r, ok := usual[code]
@@ -212,9 +215,9 @@ func (c *conn) takePending() []*rowEnd {
 // replied asks the rules of the stage after the final answer, then ends the
 // rows, then injects the faults: a row is ended before a hold that follows.
 func (c *conn) replied(ends []*rowEnd, written bool) {
-	now := socket.Monotonic()
+	now := c.srv.Now()
 	tx := ends[0].tx
-	if !written || !ends[0].final || c.srv.engine.Quiet() {
+	if !written || !ends[0].final || c.srv.engine.QuietFor(tx.rcpts...) {
 		for _, e := range ends {
 			e.after(now, written)
 		}
@@ -269,6 +272,8 @@ func (c *conn) deliver(whole []byte, mods []script.Action) (written bool, err er
 			drip = m.For.Or(100 * time.Millisecond)
 		case Mismatch:
 			whole = mismatched(whole)
+		case Disagree:
+			whole = disagreeing(whole)
 		case StripCaps:
 			whole = stripped(whole, m.Strip)
 		}
@@ -324,6 +329,20 @@ func mismatched(whole []byte) []byte {
 		other = "250-2.0.0 On second thought\r\n"
 	}
 	return append([]byte(other), whole...)
+}
+
+// disagreeing gives the enhanced code of the last line another class than its basic code.
+func disagreeing(whole []byte) []byte {
+	b := bytes.Clone(whole)
+	last := b[bytes.LastIndexByte(bytes.TrimRight(b, "\r\n"), '\n')+1:]
+	switch {
+	case len(last) < 6 || last[5] != '.':
+	case last[0] == '4' || last[0] == '2':
+		last[4] = '5'
+	default:
+		last[4] = '4'
+	}
+	return b
 }
 
 // capabilities adds STARTTLS to the answer to EHLO, which go-smtp does not

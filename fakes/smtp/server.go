@@ -51,14 +51,15 @@ import (
 
 // Aliases, so that a test needs only this package.
 type (
-	Rule    = script.Rule
-	Match   = script.Match
-	Action  = script.Action
-	Range   = script.Range
-	Stage   = script.Stage
-	Hold    = script.Hold
-	Attempt = ledger.Attempt
-	Verdict = ledger.Verdict
+	Rule     = script.Rule
+	Match    = script.Match
+	Action   = script.Action
+	Range    = script.Range
+	Stage    = script.Stage
+	Hold     = script.Hold
+	Decision = script.Decision
+	Attempt  = ledger.Attempt
+	Verdict  = ledger.Verdict
 )
 
 // The actions of package script, under this package's name.
@@ -74,6 +75,7 @@ const (
 	Drip              = script.Drip
 	Cut               = script.Cut
 	Garbage           = script.Garbage
+	Greylist          = script.Greylist
 	Rate              = script.Rate
 )
 
@@ -100,12 +102,21 @@ type Options struct {
 	More []Port
 	// HTTPAddr of the control API and the page; "" means none.
 	HTTPAddr string
+	// Domain in the greeting; default "fake.mailproof.test".
+	Domain string
 	// Seed of every draw.
 	Seed uint64
 	Mode Mode
 	// KeyHeader carries the dedupe key; default "X-Dedupe-Key".
 	KeyHeader string
-	Rules     []Rule
+	// KeyFromMessageID makes the Message-ID the key of an email without that header. By default
+	// such emails are told apart by recipient and subject.
+	KeyFromMessageID bool
+	Rules            []Rule
+	// NoMagic makes an address such as ann+fault-rcpt-451@x an ordinary one; see [script.ParseMagic].
+	NoMagic bool
+	// Clock gives the ledger's times in monotonic nanoseconds; default [socket.Monotonic].
+	Clock func() int64
 
 	// TLS makes the server offer STARTTLS; nil offers none. See
 	// [SelfSigned].
@@ -130,26 +141,39 @@ type Options struct {
 	IdleTimeout time.Duration
 	// MailTimeout bounds the transfer of one whole body; default 15 minutes.
 	MailTimeout time.Duration
+	// WriteTimeout bounds each write; default 30 seconds.
+	WriteTimeout time.Duration
+	// HoldTimeout and HangTimeout bound a hold and a hang whose rule names no bound; default 10 minutes.
+	HoldTimeout, HangTimeout time.Duration
 	// KeepBody is how many bytes of each email are kept for people to look at,
 	// at most; default 1 MiB. KeepBodies bounds all of them together; default
 	// 32 MiB. Hash and size are of the whole email whatever is kept.
 	KeepBody   int
 	KeepBodies int64
-}
+	// BodyDir, if set, gets each stored email whole, as ID.eml by the ID of its row. No file is
+	// replaced or removed; [Server.Close] returns the first error.
+	BodyDir string
 
-// pauseTimeout bounds a hold or a hang whose rule names no bound.
-const pauseTimeout = 10 * time.Minute
+	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
+	KeepRows int
+}
 
 func (o *Options) defaults() error {
 	o.Addr = cmp.Or(o.Addr, "127.0.0.1:0")
+	o.Domain = cmp.Or(o.Domain, "fake.mailproof.test")
 	o.Mode = cmp.Or(o.Mode, Plain)
 	o.KeyHeader = cmp.Or(o.KeyHeader, "X-Dedupe-Key")
 	o.MaxMessageBytes = cmp.Or(o.MaxMessageBytes, 32<<20)
 	o.MaxRecipients = cmp.Or(o.MaxRecipients, 100)
 	o.IdleTimeout = cmp.Or(o.IdleTimeout, 5*time.Minute)
 	o.MailTimeout = cmp.Or(o.MailTimeout, 15*time.Minute)
+	o.HoldTimeout = cmp.Or(o.HoldTimeout, 10*time.Minute)
+	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
 	o.KeepBody = cmp.Or(o.KeepBody, 1<<20)
 	o.KeepBodies = cmp.Or(o.KeepBodies, 32<<20)
+	if o.Clock == nil {
+		o.Clock = socket.Monotonic
+	}
 	switch o.Mode {
 	case Plain, DedupByKey, DedupByMessageID:
 		return nil
@@ -166,6 +190,7 @@ type Server struct {
 	pauses *script.Holds // delays: holds that nobody releases
 	ledger *ledger.Ledger
 	mails  *mailStore
+	files  *bodyDir
 	ports  []acceptor // that of Addr, then those of More
 	smtp   *gosmtp.Server
 	served chan error
@@ -183,6 +208,10 @@ func Start(opt Options) (*Server, error) {
 	if err := opt.defaults(); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
+	files, err := newBodyDir(opt.BodyDir)
+	if err != nil {
+		return nil, fmt.Errorf("fake smtp: %w", err)
+	}
 	s := &Server{
 		opt:    opt,
 		engine: script.NewEngine(opt.Seed, vocabulary),
@@ -190,9 +219,11 @@ func Start(opt Options) (*Server, error) {
 		pauses: script.NewHolds(),
 		ledger: ledger.New(),
 		mails:  newMailStore(opt.KeepBodies),
+		files:  files,
 		served: make(chan error, 1+len(opt.More)),
 		conns:  map[*conn]struct{}{},
 	}
+	s.engine.Magic = !opt.NoMagic
 	if _, err := s.engine.AddAll(opt.Rules); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
@@ -215,7 +246,7 @@ func (s *Server) listen() error {
 	}
 	s.Fake = base.New(s.engine, s.holds, s.ledger, s.ports[0].Listener)
 	srv := gosmtp.NewServer(gosmtp.BackendFunc(s.newSession))
-	srv.Domain = "fake.mailproof.test"
+	srv.Domain = s.opt.Domain
 	srv.ErrorLog = log.New(io.Discard, "", 0)
 	srv.AllowInsecureAuth = true
 	srv.MaxMessageBytes = s.opt.MaxMessageBytes
@@ -234,8 +265,17 @@ func (s *Server) listen() error {
 }
 
 // Mail returns the kept beginning of the email of a ledger row, by the row's
-// ID; false when it was never stored or has been dropped to stay in bounds.
-func (s *Server) Mail(id int64) ([]byte, bool) { return s.mails.get(id) }
+// ID; false when it was never stored or has been dropped to stay in bounds. One
+// that has left the memory is read whole from Options.BodyDir.
+func (s *Server) Mail(id int64) ([]byte, bool) {
+	if b, ok := s.mails.get(id); ok {
+		return b, true
+	}
+	return s.files.get(id)
+}
+
+// Now is the time on the clock of the ledger.
+func (s *Server) Now() int64 { return s.opt.Clock() }
 
 // closeTimeout bounds the wait for sessions at Close; they have nothing left
 // to wait for by then.
@@ -269,7 +309,7 @@ func (s *Server) Close() error {
 	for range s.ports {
 		err = errors.Join(err, <-s.served)
 	}
-	return err
+	return errors.Join(err, s.files.firstError())
 }
 
 func (s *Server) enter(c *conn) bool {

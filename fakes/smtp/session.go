@@ -19,7 +19,6 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
-	"mailproof/fakes/socket"
 )
 
 // session is what go-smtp calls for one connection.
@@ -52,6 +51,7 @@ type tx struct {
 	subject string // what attempts are counted by
 
 	dotAt     int64
+	spool     *spool
 	head      []byte // the kept beginning of the email
 	key       string
 	messageID string
@@ -204,7 +204,7 @@ func (t *tx) again() (first bool) {
 	if len(t.list()) > 0 {
 		return true
 	}
-	t.from = socket.Monotonic()
+	t.from = t.c.srv.Now()
 	for _, to := range t.rcpts {
 		t.newRow(to)
 	}
@@ -218,7 +218,7 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 		return reply{452, "4.3.1", full}.smtpError()
 	}
 	c.mails++
-	t := &tx{c: c, sender: from, from: socket.Monotonic()}
+	t := &tx{c: c, sender: from, from: s.c.srv.Now()}
 	t.newRow("")
 	c.mu.Lock()
 	old := s.tx
@@ -270,12 +270,13 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	if t.nth == 0 {
 		t.subject, t.nth = to, nth
 	}
-	if c.srv.engine.Quiet() {
+	if c.srv.engine.QuietFor(to) {
 		t.rcpts = append(t.rcpts, to)
 		return nil
 	}
 	ev := c.event(StageRcpt)
 	ev.Sender, ev.Recipients, ev.RecipientNo, ev.Subject, ev.Nth = t.sender, []string{to}, t.nRcpt, to, nth
+	ev.ClientIP = c.clientIP()
 	if err := s.refuse(t, []*row{r}, c.at(ev)); err != nil {
 		return err
 	}
@@ -289,6 +290,8 @@ func (s *session) Data(r io.Reader) error {
 	if t == nil {
 		return &gosmtp.SMTPError{Code: 503, EnhancedCode: gosmtp.EnhancedCode{5, 5, 1}, Message: "MAIL first"}
 	}
+	t.spool = s.c.srv.files.spool()
+	defer t.spool.close()
 	if _, chunked := r.(*io.PipeReader); !chunked { // BDAT runs in another goroutine
 		r = &dataBody{s.c, s.c.srv.opt.MaxMessageBytes}
 	}
@@ -296,7 +299,7 @@ func (s *session) Data(r io.Reader) error {
 	if err != nil {
 		return s.bodyFailed(t, err)
 	}
-	now := socket.Monotonic()
+	now := s.c.srv.Now()
 	t.dotAt = now
 	t.update(func(a *Attempt) {
 		a.Stage, a.DotAt = string(StageDot), now
@@ -342,7 +345,7 @@ func (s *session) store(t *tx) reply {
 	}
 	now := t.dotAt
 	if c.waited {
-		now = socket.Monotonic()
+		now = s.c.srv.Now()
 	}
 	kept := t.head
 	if len(kept) > c.srv.opt.KeepBody {
@@ -355,6 +358,7 @@ func (s *session) store(t *tx) reply {
 			continue
 		}
 		c.srv.mails.put(r.ID(), kept)
+		t.spool.keep(r.ID())
 		if first == 0 {
 			first = r.ID()
 		}
@@ -400,6 +404,7 @@ func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 	for {
 		n, err := r.Read(*b)
 		h.Write((*b)[:n])
+		t.spool.write((*b)[:n])
 		size += int64(n)
 		if room := max(s.c.srv.opt.KeepBody, headLimit) - len(t.head); room > 0 {
 			t.head = append(t.head, (*b)[:min(room, n)]...)
@@ -422,7 +427,7 @@ func (s *session) Reset() {
 	s.c.mu.Unlock()
 	s.c.began = time.Time{}
 	if t != nil {
-		t.finish(socket.Monotonic(), nil)
+		t.finish(s.c.srv.Now(), nil)
 	}
 }
 
@@ -481,6 +486,9 @@ func (t *tx) identity() string {
 func (t *tx) readHeaders(keyHeader string) {
 	found := headers(t.head, keyHeader, "Message-ID", "Subject")
 	t.key, t.messageID, t.title = ledger.Clip(found[0].first()), ledger.Clip(found[1].first()), ledger.Clip(found[2].first())
+	if t.key == "" && t.c.srv.opt.KeyFromMessageID {
+		t.key = t.messageID
+	}
 }
 
 func (t *tx) header(name string) []string { return headers(t.head, name)[0] }

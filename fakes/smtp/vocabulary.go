@@ -37,6 +37,11 @@ const (
 	BreakTLS script.Kind = "tls-fail"
 	// Mismatch answers in several lines whose codes differ.
 	Mismatch script.Kind = "alter-mismatch"
+	// Disagree answers with an enhanced code of another class than the basic
+	// one: "451 5.7.1". The basic one counts (RFC 5321 4.3.2).
+	Disagree script.Kind = "alter-disagree"
+	// Tarpit reads the body slowly: For between two chunks of 128 bytes.
+	Tarpit script.Kind = "alter-tarpit"
 )
 
 var vocabulary = script.Vocabulary{
@@ -58,6 +63,9 @@ var vocabulary = script.Vocabulary{
 		script.Garbage:           answered,
 		Mismatch:                 answered,
 		script.Rate:              {StageConnect, StageEHLO, StageMail, StageRcpt, StageData, StageDot},
+		Disagree:                 answered,
+		script.Greylist:          {StageRcpt},
+		Tarpit:                   {StageBody},
 		StripCaps:                {StageEHLO},
 		BreakTLS:                 {StageSTARTTLS},
 	},
@@ -87,6 +95,9 @@ var everywhere = append([]script.Stage{StageBody, StageReplied}, answered...)
 func checkAction(a script.Action) error {
 	if a.Kind == script.Reply {
 		return checkCode(a)
+	}
+	if a.Kind == Tarpit && a.For == 0 {
+		return fmt.Errorf("action %q needs \"for\"", a.Kind)
 	}
 	if a.Kind == StripCaps && len(a.Strip) == 0 {
 		return fmt.Errorf("action %q needs \"strip\"", a.Kind)

@@ -11,8 +11,6 @@ const (
 	maxConns = 4096
 	// maxBodies bounds the bytes of requests' bodies that a listener's connections have in memory.
 	maxBodies = 512 << 20
-	// writeTimeout bounds each write. The time of a whole reply has no bound, because faults delay replies on purpose.
-	writeTimeout = 30 * time.Second
 )
 
 // Conn is an accepted connection.
@@ -61,7 +59,8 @@ func (c *Conn) done() {
 // Write fails if the client does not take the bytes in time.
 func (c *Conn) Write(b []byte) (int, error) {
 	// A deadline that is good enough stays: moving it costs more than writing a short reply.
-	if t := time.Now().Add(writeTimeout); t.UnixNano()-c.deadline.Load() > int64(writeTimeout/16) {
+	timeout := c.l.WriteTimeout
+	if t := time.Now().Add(timeout); t.UnixNano()-c.deadline.Load() > int64(timeout/16) {
 		_ = c.SetWriteDeadline(t)
 		c.deadline.Store(t.UnixNano())
 	}

@@ -17,6 +17,10 @@ import (
 // Listener is a listening socket that can be shut and opened again on the same
 // port while a server waits in Accept. Its connections are of type *[Conn].
 type Listener struct {
+	// WriteTimeout bounds each write; default 30 seconds. The time of a whole reply has no bound, because faults delay
+	// replies on purpose. Set it before use.
+	WriteTimeout time.Duration
+
 	address net.Addr
 
 	mu     sync.Mutex
@@ -35,7 +39,9 @@ func Open(addr string) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Listener{address: l.Addr(), l: l, opened: make(chan struct{}), conns: map[*Conn]struct{}{}, maxBodies: maxBodies}, nil
+	return &Listener{
+		WriteTimeout: 30 * time.Second, address: l.Addr(), l: l, opened: make(chan struct{}), conns: map[*Conn]struct{}{}, maxBodies: maxBodies,
+	}, nil
 }
 
 // Addr is the host and port that was listened on first.

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"mailproof/fakes/compare"
+	"mailproof/fakes/internal/textfile"
+	"mailproof/fakes/ledger"
+)
+
+type compareFlags struct {
+	keys, ledger, by string
+	json             bool
+	limit            int
+}
+
+func compareCommand() *cobra.Command {
+	var f compareFlags
+	c := f.command(0, func(w io.Writer, r compare.Report) error {
+		if f.json {
+			return r.WriteJSON(w)
+		}
+		return r.WriteAtMost(w, f.limit)
+	})
+	c.Use = "compare"
+	c.Short = "Find lost, duplicate and unexpected emails of any application"
+	c.Long = `Compares a list of keys (or recipients), one a line, each of which should have
+arrived once, with the ledger of a fake server (GET /ledger?format=jsonl, or its --ledger).
+Exit codes: 0 pass, 1 fail, 3 nothing to compare, 64 a mistake in a flag or a file.`
+	return c
+}
+
+// command returns a command without a name, which prints its report with write.
+func (f *compareFlags) command(limit int, write func(io.Writer, compare.Report) error) *cobra.Command {
+	c := &cobra.Command{
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			report, err := f.compare(c.InOrStdin())
+			if err != nil {
+				return err
+			}
+			if err := write(c.OutOrStdout(), report); err != nil || report.OK() {
+				return err
+			}
+			return Verdict{1, c.Name() + ": not every email arrived exactly once"}
+		},
+	}
+	fl := c.Flags()
+	fl.StringVar(&f.keys, "keys", "", fmt.Sprintf("file with one key or recipient a line, at most %d MiB", maxList>>20))
+	fl.StringVar(&f.ledger, "ledger", "", fmt.Sprintf("ledger as JSON lines, - for standard input, at most %d MiB", maxLedger>>20))
+	fl.StringVar(&f.by, "by", string(compare.Auto), "what the lines are: key, recipient or auto")
+	fl.BoolVar(&f.json, "json", false, "print the whole report as JSON")
+	fl.IntVar(&f.limit, "limit", limit, "list at most so many emails of each kind, 0 for all")
+	_ = c.MarkFlagRequired("keys")
+	_ = c.MarkFlagRequired("ledger")
+	return c
+}
+
+func (f *compareFlags) compare(stdin io.Reader) (compare.Report, error) {
+	by := compare.By(f.by)
+	if err := by.Check(); err != nil {
+		return compare.Report{}, mistake("--by", f.by, err)
+	}
+	list, err := readFile("--keys", f.keys, maxList, compare.ReadList)
+	if err != nil {
+		return compare.Report{}, err
+	}
+	rows, err := f.readLedger(stdin)
+	if err != nil {
+		return compare.Report{}, err
+	}
+	report, err := compare.LedgerBy(list.Names, rows, by)
+	if wrong, ok := errors.AsType[*compare.ListError](err); ok {
+		return report, mistake("--keys", f.keys, fmt.Errorf("line %d: %w", list.Line[wrong.Name], err))
+	}
+	if errors.Is(err, compare.ErrNothing) {
+		return report, Verdict{3, err.Error()}
+	}
+	return report, err
+}
+
+func (f *compareFlags) readLedger(stdin io.Reader) ([]ledger.Attempt, error) {
+	decode := func(r io.Reader) ([]ledger.Attempt, error) { return ledger.Decode(textfile.UTF8(r)) }
+	if f.ledger != "-" {
+		return readFile("--ledger", f.ledger, maxLedger, decode)
+	}
+	rows, err := decode(textfile.Limit(stdin, maxLedger))
+	if err != nil {
+		return nil, mistake("--ledger", f.ledger, err)
+	}
+	return rows, nil
+}

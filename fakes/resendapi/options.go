@@ -1,0 +1,95 @@
+package resendapi
+
+import (
+	"cmp"
+	"time"
+
+	"mailproof/fakes/socket"
+)
+
+// Options of a server. The zero value accepts any API key and any sender on a
+// free port of the loopback interface, without a rate limit or a quota.
+type Options struct {
+	// Addr to listen on; default "127.0.0.1:0". The control API and the page
+	// are below /_control/.
+	Addr string
+	// ControlAddr serves them on an address of their own too, which rules of
+	// stage connect and a refused listener do not reach; "" means none.
+	ControlAddr string
+	// Seed of every draw, and of the ids.
+	Seed  uint64
+	Rules []Rule
+	// NoMagic makes an address such as ann+fault-request-503@x an ordinary one; see [script.ParseMagic].
+	NoMagic bool
+	// Clock gives the ledger's times in monotonic nanoseconds; default [socket.Monotonic].
+	Clock func() int64
+
+	// APIKeys that are known; nil accepts any.
+	APIKeys map[string]Access
+	// Domains that are verified; nil accepts any sender.
+	Domains []string
+	// TestingAddress is the only recipient of emails from resend.dev, besides
+	// Resend's test addresses; "" means any.
+	TestingAddress string
+	// AllowNoUserAgent accepts requests without a User-Agent; Resend refuses them with 403.
+	AllowNoUserAgent bool
+	// AllowExampleDomains accepts emails to example.com, test.com and the like; Resend refuses them with 422.
+	AllowExampleDomains bool
+	// RateLimit in emails (or batches) per second, as a rule "rate-limit"; 0
+	// means none. Resend's own default is 2 (newer pages: 5).
+	RateLimit int
+	// DailyQuota and MonthlyQuota count each recipient; 0 means none. Resend's free plan has 100 and 3,000.
+	DailyQuota, MonthlyQuota int
+	Idempotency              Idempotency
+	// KeyHeader is a header of the email itself, whose value is the key in the
+	// ledger when the request has no Idempotency-Key; default "X-Dedupe-Key".
+	KeyHeader string
+
+	// DeliverAfter is how long after it was sent an email is delivered, or
+	// bounces; default 0.
+	DeliverAfter time.Duration
+	// RemoteWebhooks lets webhooks leave this machine.
+	RemoteWebhooks bool
+	// WebhookTimeout bounds one delivery; default 15 seconds.
+	WebhookTimeout time.Duration
+
+	// MaxConnections at once, more are closed; 0 closes none. Whatever it is,
+	// the limit of [socket.Conn] holds too.
+	MaxConnections int
+	// MaxBody of a request that sends, in bytes (413 above it); default 64 MiB.
+	MaxBody int64
+	// BodyTimeout bounds the transfer of one body; default 2 minutes.
+	BodyTimeout time.Duration
+	// IdleTimeout of a kept connection; default 2 minutes.
+	IdleTimeout time.Duration
+	// HoldTimeout and HangTimeout bound a hold and a hang whose rule names no bound; default 10 minutes.
+	HoldTimeout, HangTimeout time.Duration
+	// KeepMails bounds the contents of emails on disk, in bytes, 32 MiB at least; 0 keeps all.
+	// Beyond it the oldest are dropped: reading them gets 500, never 404.
+	KeepMails int64
+	// MaxKeys bounds the idempotency keys that are remembered; 0 keeps all. Beyond it the oldest are forgotten.
+	MaxKeys int
+
+	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
+	KeepRows int
+}
+
+// maxBody is the default of Options.MaxBody.
+const maxBody = 64 << 20
+
+func (o *Options) defaults() error {
+	o.Addr = cmp.Or(o.Addr, "127.0.0.1:0")
+	o.KeyHeader = cmp.Or(o.KeyHeader, "X-Dedupe-Key")
+	o.WebhookTimeout = cmp.Or(o.WebhookTimeout, 15*time.Second)
+	o.MaxBody = cmp.Or(o.MaxBody, maxBody)
+	o.BodyTimeout = cmp.Or(o.BodyTimeout, 2*time.Minute)
+	o.HoldTimeout = cmp.Or(o.HoldTimeout, 10*time.Minute)
+	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
+	if o.KeepMails > 0 {
+		o.KeepMails = max(o.KeepMails, 32<<20)
+	}
+	if o.Clock == nil {
+		o.Clock = socket.Monotonic
+	}
+	return cmp.Or(o.Idempotency.defaults(), checkAPIKeys(o.APIKeys))
+}

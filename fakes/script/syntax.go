@@ -1,0 +1,149 @@
+package script
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// Both patterns match a text in quotes first, so that nothing inside one is changed.
+var (
+	comments      = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|(?://|#)[^\r\n]*|/\*(?s:.*?)\*/|\x{a0}|\x{feff}|\x1a`)
+	closingCommas = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|,\s*[\]}]`)
+)
+
+// strictJSON replaces by spaces what people write and JSON forbids: comments, a comma after the last
+// element, and the invisible characters of copied text. Everything else keeps its offset.
+func strictJSON(text []byte) []byte {
+	if json.Valid(text) {
+		return text
+	}
+	blank := func(match []byte) []byte {
+		match = bytes.Clone(match)
+		for i, c := range match {
+			if c != '\r' && c != '\n' {
+				match[i] = ' '
+			}
+		}
+		return match
+	}
+	text = comments.ReplaceAllFunc(text, func(match []byte) []byte {
+		if match[0] == '"' {
+			return match
+		}
+		return blank(match)
+	})
+	return closingCommas.ReplaceAllFunc(text, func(match []byte) []byte {
+		if match[0] == '"' {
+			return match
+		}
+		return append([]byte{' '}, match[1:]...)
+	})
+}
+
+// syntaxMistake returns the offset and the cause of the first mistake; "" if the text is JSON.
+func syntaxMistake(text []byte) (int, string) {
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if !ok {
+		return invalidUTF8(text)
+	}
+	if strings.Contains(syntax.Error(), "unexpected end") {
+		return len(bytes.TrimRight(text, " \t\r\n")), "the text ends too early: a closing } or ] is missing"
+	}
+	at := int(syntax.Offset) - 1
+	found, _ := utf8.DecodeRune(text[at:])
+	return at, causeOf(syntax.Error(), found)
+}
+
+// causeOf turns the complaint of encoding/json about a character into what the writer must change.
+func causeOf(complaint string, found rune) string {
+	says := func(part string) bool { return strings.Contains(complaint, part) }
+	switch {
+	case found == 0:
+		return "this is not a text file"
+	case says("exceeded max depth"):
+		return "too many brackets inside each other"
+	case says("in string literal") && found == '\t':
+		return `a tab inside quotes must be written \t`
+	case says("in string literal"):
+		return "a closing quote is missing"
+	case says("escape"):
+		return `a backslash inside quotes must be written \\`
+	case strings.ContainsRune("'`“”„‘’«»", found):
+		return fmt.Sprintf(`JSON needs straight double quotes ("), not %c`, found)
+	case says("after top-level value"):
+		return "nothing may follow after top-level brackets; several rules stand in one list, [{…}, {…}]"
+	case says("after object key:value pair"), says("after array element"):
+		return causeAfterValue(found)
+	case says("after object key"):
+		return "a colon is missing after a name"
+	case strings.ContainsRune(",]}:", found):
+		return fmt.Sprintf("a name or a value is missing before %c", found)
+	}
+	return "names and texts must stand in double quotes, and a number begins with a digit"
+}
+
+func causeAfterValue(found rune) string {
+	switch found {
+	case '"', '{', '[':
+		return "a comma is missing between two elements"
+	case ']', '}':
+		return fmt.Sprintf("this %c closes the other kind of bracket: one is missing or wrong before it", found)
+	}
+	return fmt.Sprintf(`%q cannot follow a value: elements are separated by commas, and a value such as "2s" or "1-3" needs double quotes`, found)
+}
+
+// invalidUTF8 finds bytes that encoding/json would replace without a word: such a pattern never matches.
+func invalidUTF8(text []byte) (int, string) {
+	for at := 0; at < len(text); {
+		r, size := utf8.DecodeRune(text[at:])
+		if r == utf8.RuneError && size == 1 {
+			return at, "this is not UTF-8: save the file as UTF-8"
+		}
+		at += size
+	}
+	return 0, ""
+}
+
+// lineAt counts from 1. Lines end with LF, CRLF or CR.
+func lineAt(text []byte, offset int) int {
+	before := text[:offset]
+	return 1 + bytes.Count(before, []byte("\n")) + bytes.Count(before, []byte("\r")) - bytes.Count(text[:min(offset+1, len(text))], []byte("\r\n"))
+}
+
+// value is valid JSON, and its offset in the whole text.
+type value struct {
+	name string // in its object
+	raw  []byte
+	at   int
+}
+
+// is reports whether the value begins with c: '{', '[', '"', or 'n' for null.
+func (v value) is(c byte) bool { return v.raw[0] == c }
+
+// String is the beginning of the value, for a message.
+func (v value) String() string {
+	return fmt.Sprintf("%.40s", strings.Join(strings.Fields(string(v.raw[:min(len(v.raw), 400)])), " "))
+}
+
+// members returns the elements of a list or an object, in their order.
+func (v value) members() []value {
+	var all []value
+	dec := json.NewDecoder(bytes.NewReader(v.raw))
+	_, _ = dec.Token() // the value is valid, so the decoder does not fail
+	for (v.is('{') || v.is('[')) && dec.More() {
+		var m value
+		if v.is('{') {
+			name, _ := dec.Token()
+			m.name, _ = name.(string)
+		}
+		_ = dec.Decode((*json.RawMessage)(&m.raw))
+		m.at = v.at + int(dec.InputOffset()) - len(m.raw)
+		all = append(all, m)
+	}
+	return all
+}
