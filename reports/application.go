@@ -1,9 +1,7 @@
 package reports
 
 import (
-	"bytes"
 	"fmt"
-	"html/template"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -146,6 +144,7 @@ func (a Application) WorstFirst() []ApplicationFault {
 
 // WriteApplication puts summary.json, junit.xml and index.html into the run's folder.
 func WriteApplication(dir string, a Application) error {
+	a = withLogs(dir, a)
 	for name, make := range map[string]func(Application) ([]byte, error){
 		"summary.json": func(a Application) ([]byte, error) { return indented(a) },
 		"junit.xml":    applicationJUnit,
@@ -160,18 +159,6 @@ func WriteApplication(dir string, a Application) error {
 		}
 	}
 	return nil
-}
-
-func applicationPage(a Application) ([]byte, error) {
-	t, err := template.New("application.html.tmpl").Funcs(template.FuncMap{"capital": capital}).ParseFS(templates, "application.html.tmpl", "style.html.tmpl")
-	if err != nil {
-		return nil, err
-	}
-	var b bytes.Buffer
-	if err := t.Execute(&b, a); err != nil {
-		return nil, err
-	}
-	return []byte(visible.Text(b.String())), nil
 }
 
 func applicationJUnit(a Application) ([]byte, error) {
@@ -191,21 +178,21 @@ func (f ApplicationFault) Said() string {
 	if f.Reason != "" {
 		return f.Reason
 	}
-	return fmt.Sprintf("%d of %d emails arrived, %d lost, %d late, %d unavoidable and %d avoidable duplicates",
+	said := fmt.Sprintf("%d of %d emails arrived, %d lost, %d late, %d unavoidable and %d avoidable duplicates",
 		f.Arrived, f.Expected, f.Lost, f.Late, f.Unavoidable, f.Avoidable)
+	if f.Unexpected > 0 {
+		said += fmt.Sprintf(", %d unexpected", f.Unexpected)
+	}
+	return said
 }
 
 func (f ApplicationFault) details() string {
-	var b strings.Builder
-	for _, line := range f.Advice {
-		fmt.Fprintln(&b, line)
+	lines := slices.Concat(f.Findings, f.Remarks(), f.Advice)
+	for _, g := range f.Groups() {
+		lines = append(lines, g.Lines()...)
 	}
-	for _, m := range f.Emails {
-		fmt.Fprintf(&b, "%s  %s: %s\n", m.What, m.Recipient, m.Name)
-		for _, line := range m.Timeline {
-			fmt.Fprintf(&b, "    %s\n", line)
-		}
+	if f.LongerCommand != "" {
+		lines = append(lines, "wait longer: "+f.LongerCommand)
 	}
-	fmt.Fprintf(&b, "run it again: %s\n", f.Command)
-	return b.String()
+	return strings.Join(append(lines, "run it again: "+f.Command), "\n") + "\n"
 }

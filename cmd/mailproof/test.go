@@ -182,8 +182,13 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		}
 		return err
 	}
+	if all := len(apptest.Faults()); len(f.only) > 0 {
+		if left := all - len(slices.Compact(slices.Sorted(slices.Values(f.only)))); left > 0 {
+			result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", left, all))
+		}
+	}
 	err = errors.Join(err, reports.WriteApplication(dir, result), linkLatest(dir))
-	show.end(result, filepath.Join(f.out, "latest", "index.html"))
+	show.end(result, filepath.Join(f.out, "latest"))
 	if err != nil {
 		return err
 	}
@@ -198,87 +203,4 @@ func finished(code int) error {
 		}
 	}
 	return fmt.Errorf("the test ended without a result (exit code %d)", code)
-}
-
-// testScreen prints a line per fault, and under it where the test is.
-type testScreen struct {
-	out    io.Writer
-	screen screen
-	began  time.Time
-	name   string
-	headed bool
-	live   bool // a line that is to be replaced
-}
-
-func newTestScreen(out io.Writer) *testScreen {
-	return &testScreen{out: out, screen: terminal(out), began: time.Now()}
-}
-
-const testLine = "%-21s %-9s %8s %4s %4s %9s %11s %5s\n"
-
-func (s *testScreen) say(text string) {
-	s.clear()
-	fmt.Fprintln(s.out, visible.Text(text))
-}
-
-func (s *testScreen) begin(name, text string) {
-	s.name = name
-	if name == "no fault" {
-		fmt.Fprintln(s.out, text)
-	}
-}
-
-func (s *testScreen) progress(text string) {
-	if !s.screen.live {
-		return
-	}
-	s.clear()
-	line := []rune(fmt.Sprintf("%s: %s, after %.0f s", s.name, visible.Text(text), time.Since(s.began).Seconds()))
-	fmt.Fprint(s.out, string(line[:min(len(line), s.screen.width-1)]))
-	s.live = true
-}
-
-func (s *testScreen) clear() {
-	if s.live {
-		fmt.Fprint(s.out, "\r\x1b[K")
-		s.live = false
-	}
-}
-
-func (s *testScreen) done(f reports.ApplicationFault) {
-	s.clear()
-	if !s.headed {
-		fmt.Fprintf(s.out, "\n"+testLine, "fault", "verdict", "arrived", "lost", "late", "avoidable", "unavoidable", "time")
-		s.headed = true
-	}
-	// The colour codes of a verdict would break the column.
-	verdict := strings.Replace(fmt.Sprintf("%-9s", strings.ToUpper(string(f.Verdict))), strings.ToUpper(string(f.Verdict)), s.screen.paint(f.Verdict), 1)
-	fmt.Fprintf(s.out, testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected),
-		fmt.Sprint(f.Lost), fmt.Sprint(f.Late), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds))
-	if f.Verdict != verify.Pass {
-		s.explain(f)
-	}
-}
-
-// mostShown limits the emails of each fault on the screen. The report has more.
-const mostShown = 1
-
-func (s *testScreen) explain(f reports.ApplicationFault) {
-	fmt.Fprintf(s.out, "  %s\n", visible.Text(f.Text))
-	if f.Reason != "" {
-		fmt.Fprintf(s.out, "  %s\n", visible.Text(f.Reason))
-	}
-	for _, m := range f.Emails[:min(mostShown, len(f.Emails))] {
-		fmt.Fprintf(s.out, "  %s: %q to %s\n", m.What, visible.Text(m.Name), visible.Text(m.Recipient))
-		for _, line := range m.Timeline {
-			fmt.Fprintf(s.out, "  %s\n", visible.Text(line))
-		}
-	}
-	for _, line := range f.Advice {
-		fmt.Fprintf(s.out, "  → %s\n", line)
-	}
-}
-
-func (s *testScreen) end(result reports.Application, page string) {
-	fmt.Fprintf(s.out, "\n%s  %s\nreport: %s\nrun it again: %s\n", s.screen.paint(result.Verdict), result.Headline(), page, result.Command)
 }

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/fakes/visible"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// testScreen prints a line for each fault as it ends, under it where the test is, and at the end
+// each finding once.
+type testScreen struct {
+	out     io.Writer
+	screen  screen
+	began   time.Time
+	name    string
+	headed  bool      // the table has its head
+	live    bool      // a line that is to be replaced
+	printed time.Time // the last line
+}
+
+func newTestScreen(out io.Writer) *testScreen {
+	return &testScreen{out: out, screen: terminal(out), began: time.Now(), printed: time.Now()}
+}
+
+const testLine = "%-21s %-9s %8s %4s %4s %10s %9s %11s %5s"
+
+// line prints text that is safe for a terminal.
+func (s *testScreen) line(text string) {
+	s.clear()
+	_, _ = fmt.Fprintln(s.out, text) // the report is in files too
+	s.printed = time.Now()
+}
+
+// indented prints text that may come from the application.
+func (s *testScreen) indented(by int, text string) {
+	for line := range strings.SplitSeq(visible.Text(text), "\n") {
+		s.line(strings.Repeat(" ", by) + line)
+	}
+}
+
+func (s *testScreen) say(text string) { s.indented(0, text) }
+
+func (s *testScreen) begin(name, text string) {
+	s.name = name
+	if name == "no fault" {
+		s.say(text)
+	}
+}
+
+// progress replaces its last line. Without a terminal it prints only after a minute of silence.
+func (s *testScreen) progress(text string) {
+	line := []rune(fmt.Sprintf("after %.0f s, %s: %s", time.Since(s.began).Seconds(), s.name, visible.Text(text)))
+	switch {
+	case s.screen.live:
+		s.clear()
+		_, _ = fmt.Fprint(s.out, string(line[:min(len(line), s.screen.width-1)]))
+		s.live = true
+	case time.Since(s.printed) > time.Minute:
+		s.line("  (" + string(line) + ")")
+	}
+}
+
+func (s *testScreen) clear() {
+	if s.live {
+		_, _ = fmt.Fprint(s.out, "\r\x1b[K")
+		s.live = false
+	}
+}
+
+func (s *testScreen) done(f reports.ApplicationFault) {
+	if !s.headed {
+		s.line("\n" + fmt.Sprintf(testLine, "fault", "verdict", "arrived", "lost", "late", "unexpected", "avoidable", "unavoidable", "time"))
+		s.headed = true
+	}
+	// The colour codes of a verdict would break the column.
+	verdict := s.screen.paint(f.Verdict) + strings.Repeat(" ", max(0, 9-len(f.Verdict)))
+	if f.Verdict == verify.SkippedRun {
+		s.line(fmt.Sprintf("%-21s %s %s", f.Name, verdict, visible.Text(f.Reason)))
+		return
+	}
+	s.line(fmt.Sprintf(testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected), fmt.Sprint(f.Lost), fmt.Sprint(f.Late),
+		fmt.Sprint(f.Unexpected), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds)))
+	for _, remark := range f.Remarks() {
+		s.indented(2, remark)
+	}
+}
+
+// end prints the findings, and last the verdict with what it does not cover. dir has the report.
+func (s *testScreen) end(result reports.Application, dir string) {
+	var advised []string
+	for i, found := range result.Distinct() {
+		s.line(fmt.Sprintf("\n%d. %s  %s", i+1, s.screen.paint(found.Verdict), visible.Text(found.Text)))
+		for _, f := range found.Faults {
+			s.indented(3, f.Name+": "+f.Counts())
+		}
+		s.explain(found.Example, found.Text)
+		for _, advice := range found.Example.Advice {
+			if !slices.Contains(advised, advice) {
+				advised = append(advised, advice)
+				s.indented(3, "→ "+advice)
+			}
+		}
+		if longer := found.Example.LongerCommand; longer != "" {
+			s.indented(3, "wait longer: "+longer)
+		}
+	}
+	s.line("")
+	for _, note := range result.Notes {
+		s.say(note)
+	}
+	s.say("report: " + filepath.Join(dir, "index.html"))
+	s.say("run it again: " + result.Command)
+	s.line(s.screen.paint(result.Verdict) + "  " + visible.Text(strings.TrimSpace(result.Headline()+" "+result.Untested())))
+}
+
+// explain shows one timeline of a fault. The report has all.
+func (s *testScreen) explain(f reports.ApplicationFault, finding string) {
+	s.indented(3, fmt.Sprintf("In %s, %s.", f.Name, f.Text))
+	if f.Reason != "" && !strings.EqualFold(f.Reason, finding) {
+		s.indented(3, f.Reason)
+	}
+	if groups := f.Groups(); len(groups) > 0 {
+		s.indented(3, strings.Join(groups[0].Lines(), "\n"))
+	}
+}
