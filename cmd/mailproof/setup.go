@@ -10,21 +10,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/harness/infra/setup"
+	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 )
 
 func setupCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "setup",
+		Use:   "setup [mailproof.yaml …]",
 		Short: "Look for Postgres, RabbitMQ, Java and Kafka's jars; install what is missing after asking",
 		Long: `Says what it would install, how large it is and what it will not touch, then
 asks. YES=1, CI=true or --yes answer yes. Nothing is installed when nothing is
-missing.`,
-		Example: "  mailproof setup\n  YES=1 mailproof setup",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return setup.Ensure(cmd.Context(), setup.Options{Yes: yes, Out: cmd.OutOrStdout()})
+missing. It also offers libfaketime, which is optional.
+
+With the file of an application, it looks only for the services of that file, which
+may also be MariaDB and Redis.`,
+		Example: "  mailproof setup\n  YES=1 mailproof setup\n  mailproof setup mailproof.yaml",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, files []string) error {
+			o := setup.Options{Yes: yes, Out: cmd.OutOrStdout()}
+			for _, path := range files {
+				file, err := application.Load(path)
+				if err != nil {
+					return usage(err)
+				}
+				o.Services = append(append([]string{}, o.Services...), file.Services...) // not nil
+			}
+			return setup.Ensure(cmd.Context(), o)
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "agree to everything")
@@ -52,8 +64,12 @@ func doctor(ctx context.Context, out io.Writer, binary string) error {
 			fmt.Fprintf(t, "ok\t%s\t%s\t%s\n", i.Name, i.Version, i.Path)
 			continue
 		}
-		missing++
-		fmt.Fprintf(t, "missing\t%s\t%s\t\n", i.Name, i.Why)
+		state := "absent"
+		if !i.Optional {
+			state = "missing"
+			missing++
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t\n", state, i.Name, i.Why)
 		for _, line := range i.Fix {
 			fmt.Fprintf(t, "\t\t%s\t\n", line)
 		}

@@ -22,10 +22,12 @@ const (
 
 // Item is one server or tool that a run uses.
 type Item struct {
-	Name    string
-	Found   bool
-	Version string // of what was found
-	Path    string
+	Name  string
+	Found bool
+	// Optional is true for what makes a run better, but is not needed.
+	Optional bool
+	Version  string // of what was found
+	Path     string
 	// Why says what is missing, Fix which commands would bring it.
 	Why string
 	Fix []string
@@ -35,7 +37,7 @@ const askTimeout = 10 * time.Second
 
 // Check says of each of them whether it is there. Maven is looked for only where
 // Kafka's jars are still to be fetched.
-func Check(ctx context.Context) []Item { return check(ctx, Locate()) }
+func Check(ctx context.Context) []Item { return append(check(ctx, Locate()), faketimeItem()) }
 
 func check(ctx context.Context, p Paths) []Item {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

@@ -23,10 +23,13 @@ type Options struct {
 	In io.Reader
 	// Out receives the plan and the progress; nil is standard output.
 	Out io.Writer
+	// Services are those of an application's file. If it is not nil, only they are looked for, in
+	// place of the servers of mailproof's own system.
+	Services []string
 }
 
 // Ensure looks for what a run needs, and installs what is missing after it was
-// agreed to. It says nothing when nothing is missing.
+// agreed to. It says nothing when nothing is missing. What is optional is offered, and may stay missing.
 func Ensure(ctx context.Context, o Options) error {
 	if o.In == nil {
 		o.In = os.Stdin
@@ -34,12 +37,27 @@ func Ensure(ctx context.Context, o Options) error {
 	if o.Out == nil {
 		o.Out = os.Stdout
 	}
-	items := Check(ctx)
-	m := thisMachine()
+	return thisMachine().ensure(ctx, o, o.items(ctx))
+}
+
+func (m *machine) ensure(ctx context.Context, o Options, items []Item) error {
 	p := m.plan(ctx, items)
 	if p.Empty() {
 		return nil
 	}
+	err := m.offer(ctx, o, p)
+	if err == nil || !p.optional() || ctx.Err() != nil {
+		return err
+	}
+	if !errors.Is(err, ErrMissing) {
+		_, _ = fmt.Fprintln(o.Out, err)
+	}
+	_, err = fmt.Fprintf(o.Out, "Going on without it. To install it later: %s\n", p.Missing[0].Fix[0])
+	return err
+}
+
+// offer shows the plan, and follows it if that is agreed to.
+func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
 	fmt.Fprintln(o.Out, p)
 	if p.Refused != "" {
 		return p.missing(p.Refused)
@@ -50,7 +68,10 @@ func Ensure(ctx context.Context, o Options) error {
 	case unasked:
 		return fmt.Errorf("%w; there is no terminal to ask, and neither YES=1 nor CI=true is set. By hand:\n%s", ErrMissing, p.commands())
 	}
-	return m.apply(ctx, p, o.Out)
+	if err := m.apply(ctx, p, o.Out); err != nil {
+		return err
+	}
+	return m.confirm(ctx, o)
 }
 
 // apply does what the plan says.
@@ -72,12 +93,12 @@ func (m *machine) apply(ctx context.Context, p Plan, out io.Writer) error {
 			return err
 		}
 	}
-	return m.confirm(ctx, out)
+	return nil
 }
 
 // confirm looks again: a package of an older system may be too old.
-func (m *machine) confirm(ctx context.Context, out io.Writer) error {
-	p := m.plan(ctx, Check(ctx))
+func (m *machine) confirm(ctx context.Context, o Options) error {
+	p, out := m.plan(ctx, o.items(ctx)), o.Out
 	if p.Empty() {
 		fmt.Fprintln(out, "Everything is there.")
 		return nil

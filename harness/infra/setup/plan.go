@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,10 +34,13 @@ type Plan struct {
 
 // packageOf is Debian's name for what holds a server.
 var packageOf = map[string]string{
-	Postgres: "postgresql",
-	RabbitMQ: "rabbitmq-server",
-	Java:     "default-jre-headless",
-	Maven:    "maven",
+	Postgres:    "postgresql",
+	RabbitMQ:    "rabbitmq-server",
+	Java:        "default-jre-headless",
+	Maven:       "maven",
+	Redis:       "redis-server",
+	MariaDB:     "mariadb-server-core", // the programs, without a service or a database
+	LibFaketime: "libfaketime",
 }
 
 // plan looks at the machine and changes nothing.
@@ -71,6 +75,11 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 
 func (p Plan) Empty() bool { return len(p.Missing) == 0 }
 
+// optional reports whether a run can do without all that is missing.
+func (p Plan) optional() bool {
+	return !slices.ContainsFunc(p.Missing, func(i Item) bool { return !i.Optional })
+}
+
 // byHand lists the commands that do what Ensure does.
 func (p Plan) byHand(debian bool) []string {
 	var c []string
@@ -93,6 +102,9 @@ func (p Plan) byHand(debian bool) []string {
 			"# and where systemd runs, so that they do not start at the next boot either",
 			"sudo systemctl disable postgresql rabbitmq-server epmd.socket",
 		)
+		if slices.Contains(p.Packages, packageOf[Redis]) {
+			c = append(c, "sudo systemctl disable redis-server")
+		}
 	}
 	if p.FetchJars {
 		c = append(c, "YES=1 "+again()+"   # fetches the jars of Kafka, needs no rights")

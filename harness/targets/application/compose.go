@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"mailproof/harness/targets/application/internal/trust"
 )
 
 // removal is a script that removes project $1 and folder $2 when its standard input ends. $3 is
@@ -57,7 +59,10 @@ func (s *System) writeProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if config, err = ownProject(config, s.project, s.settings); err != nil {
+	if config, err = ownProject(config, s.project, s.settings); err == nil {
+		config, err = trustingProject(config, s.certificates)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.file.Compose, err)
 	}
 	return os.WriteFile(filepath.Join(s.project, "compose.json"), config, 0o600)
@@ -118,6 +123,26 @@ func ownProject(config []byte, dir string, env map[string]string) ([]byte, error
 	return json.Marshal(project)
 }
 
+// trustingProject shows the certificates in dir to each container, and leads its programs there
+// unless it names others.
+func trustingProject(config []byte, dir string) ([]byte, error) {
+	var project object
+	if err := json.Unmarshal(config, &project); err != nil {
+		return nil, err
+	}
+	for _, s := range as[object](project["services"]) {
+		service := as[object](s)
+		service["volumes"] = append(as[[]any](service["volumes"]), object{"type": "bind", "source": dir, "target": dir, "read_only": true})
+		variables := as[object](service["environment"])
+		for _, name := range []string{"SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS"} {
+			if variables[name] == nil {
+				variables[name] = filepath.Join(dir, trust.Bundle)
+			}
+		}
+	}
+	return json.Marshal(project)
+}
+
 // protect lets a container see a file or a folder of this machine, but not change it: what the container
 // writes into the folder goes to dir.
 func protect(mount, volumes object, dir string) error {
@@ -144,6 +169,13 @@ func protect(mount, volumes object, dir string) error {
 		return nil
 	}
 	written, scratch := filepath.Join(dir, name), filepath.Join(dir, name+"-scratch")
+	if strings.ContainsAny(source, `,:\`) { // they divide the options
+		link := filepath.Join(dir, name+"-source")
+		if err := os.Symlink(source, link); err != nil {
+			return err
+		}
+		source = link
+	}
 	options := "lowerdir=" + source + ",upperdir=" + written + ",workdir=" + scratch
 	volumes[name] = object{"driver_opts": object{"type": "overlay", "device": "overlay", "o": options}}
 	// Containers may run as any user.

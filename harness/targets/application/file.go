@@ -10,10 +10,11 @@
 package application
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,6 +36,8 @@ type File struct {
 	Extra map[string]string `yaml:"-"`
 	// WithinWritten says that Within is the user's own, and not the default.
 	WithinWritten bool `yaml:"-"`
+	// Plain is learned from a run without a fault: see [System.Plainer].
+	Plain Plain `yaml:"-"`
 
 	// Compose names the compose files whose services are the application, as $COMPOSE_FILE does.
 	Compose   string             `yaml:"compose"`
@@ -53,6 +56,10 @@ type File struct {
 	Quiet     time.Duration `yaml:"quiet"`
 	Within    time.Duration `yaml:"within"`
 	Allow     Allow         `yaml:"allow"`
+	// SMTPPorts are the fixed ports of the mail server; nil means the usual ones.
+	SMTPPorts []int `yaml:"smtp-ports"`
+
+	lines map[string]int // of the fields, by names such as "processes.web.ready"
 }
 
 // Program is a process that is started again whenever it ends.
@@ -77,12 +84,6 @@ func (p *Program) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
 		return n.Decode(&p.Run)
 	}
-	// Decoding a node accepts unknown fields, whatever the decoder of the file does.
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		if name := n.Content[i]; !slices.Contains([]string{"run", "again", "ready", "kill", "single"}, name.Value) {
-			return fmt.Errorf("line %d: a process has no field %q; it has run, again, ready, kill and single", name.Line, name.Value)
-		}
-	}
 	type plain Program
 	err := n.Decode((*plain)(p))
 	p.Single = p.Single || !p.Kill || p.Ready != ""
@@ -106,13 +107,13 @@ func (l Limit) Exceeded(n int) bool { return l != Any && n > int(l) }
 
 // UnmarshalYAML reads a number, or "any".
 func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
-	if n.Value == "any" {
+	if strings.EqualFold(n.Value, "any") {
 		*l = Any
 		return nil
 	}
 	number, err := strconv.Atoi(n.Value)
 	if err != nil || number < 0 {
-		return fmt.Errorf("line %d: %q is neither a number nor any", n.Line, n.Value)
+		return fmt.Errorf("line %d: %q is neither a number nor any", n.Line, clip(n.Value))
 	}
 	*l = Limit(number)
 	return nil
@@ -121,82 +122,147 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 // The services that can be named.
 const (
 	Postgres = "postgres"
+	MySQL    = "mysql"
 	Redis    = "redis"
 	RabbitMQ = "rabbitmq"
 	Kafka    = "kafka"
 )
 
-var services = []string{Postgres, Redis, RabbitMQ, Kafka}
+var services = []string{Postgres, MySQL, Redis, RabbitMQ, Kafka}
 
-// MostOrders limits [File.Orders].
-const MostOrders = 1000
+// otherNames are what people also call the services.
+var otherNames = map[string]string{"postgresql": Postgres, "mariadb": MySQL, "valkey": Redis}
 
-// Load reads a file and refuses what could never work.
+const (
+	// MostOrders limits [File.Orders].
+	MostOrders = 1000
+	// Limits of other fields.
+	mostProcesses = 50
+	mostPorts     = 20
+)
+
+// Load reads a file, or mailproof.yaml in a folder, and refuses what could never work.
 func Load(path string) (File, error) {
 	f := File{Orders: 20, Quiet: 5 * time.Second, Within: time.Minute, Allow: Allow{Unavoidable: Any}}
-	data, err := os.ReadFile(path)
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		path = filepath.Join(path, "mailproof.yaml")
+	}
+	data, err := readSmall(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return f, fmt.Errorf("%w; \"mailproof init\" writes one", err)
 	}
 	if err != nil {
 		return f, err
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&f); err != nil && !errors.Is(err, io.EOF) {
-		return f, fmt.Errorf("%s: %s", path, unknownField.ReplaceAllString(err.Error(), "there is no field $1"))
-	}
-	var written struct{ Within *time.Duration }
-	f.WithinWritten = yaml.Unmarshal(data, &written) == nil && written.Within != nil
 	if f.Dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
 		return f, err
 	}
-	if err := f.check(); err != nil {
+	if f.lines, err = decode(data, &f); err == nil {
+		f.WithinWritten = f.lines["within"] > 0
+		err = cmp.Or(f.checkOrders(), f.checkServices(), f.checkProcesses(), f.checkEnv(), f.checkLimits())
+	}
+	if err != nil {
 		return f, fmt.Errorf("%s: %w", path, err)
 	}
 	return f, nil
 }
 
-// unknownField is how the YAML package reports one.
-var unknownField = regexp.MustCompile(`field (\S+) not found in type \S+`)
+// mistake is an error at the line of a field.
+func (f *File) mistake(field, format string, args ...any) error {
+	return at(f.lines[field], format, args...)
+}
 
-// processName keeps names usable in file names and on the command line.
-var processName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
+// processNames are in the order of the file.
+func (f File) processNames() []string {
+	names := slices.Sorted(maps.Keys(f.Processes))
+	slices.SortStableFunc(names, func(a, b string) int { return f.lines["processes."+a] - f.lines["processes."+b] })
+	return names
+}
 
-func (f *File) check() error {
+func (f *File) checkOrders() error {
 	f.Order, f.Workload = strings.TrimSpace(f.Order), strings.TrimSpace(f.Workload)
 	switch {
 	case f.Order == "" && f.Workload == "":
 		return errors.New("order or workload is missing: order is the command that makes the application send an email to $EMAIL, such as \"./shop order $EMAIL\"")
 	case f.Order != "" && f.Workload != "":
-		return errors.New("order and workload do the same job: remove one of them")
+		return f.mistake("workload", "order and workload do the same job: remove one of them")
 	case f.Orders < 1 || f.Orders > MostOrders:
-		return fmt.Errorf("orders is %d: it must be from 1 to %d", f.Orders, MostOrders)
+		return f.mistake("orders", "orders is %d: it must be from 1 to %d", f.Orders, MostOrders)
+	case f.Order == "" && f.lines["orders"] > 0:
+		return f.mistake("orders", "orders is how often order runs, but this file has workload")
 	}
+	return nil
+}
+
+func (f *File) checkServices() error {
 	if f.Compose != "" && len(f.Services)+len(f.Processes) > 0 {
-		return errors.New("compose describes the whole application: remove services and processes, or compose")
+		return f.mistake("compose", "compose describes the whole application: remove services and processes, or compose")
 	}
-	for _, s := range f.Services {
-		if !slices.Contains(services, s) {
-			return fmt.Errorf("service %q is none of %s", s, strings.Join(services, ", "))
-		}
-	}
-	for name, p := range f.Processes {
-		if !processName.MatchString(name) {
-			return fmt.Errorf("process %q: use letters, digits, - and _ in a name", name)
-		}
-		if strings.TrimSpace(p.Run) == "" {
-			return fmt.Errorf("process %s has no command: set run", name)
-		}
-		if p.Again <= 0 {
-			return fmt.Errorf("process %s: again must be longer than 0s", name)
-		}
-		if p.Ready != "" && !strings.HasPrefix(p.Ready, "http://") {
-			return fmt.Errorf("process %s: ready %q is no http:// URL", name, p.Ready)
+	for i, written := range f.Services {
+		name := strings.ToLower(written)
+		if f.Services[i] = cmp.Or(otherNames[name], name); !slices.Contains(services, f.Services[i]) {
+			return f.mistake("services", "service %q is none of %s. Start any other under processes", clip(written), strings.Join(services, ", "))
 		}
 	}
-	if f.Quiet <= 0 || f.Within <= f.Quiet {
-		return fmt.Errorf("quiet (%s) must be longer than 0s, and within (%s) longer than quiet", f.Quiet, f.Within)
+	return nil
+}
+
+// processName keeps names usable in file names and on the command line.
+var processName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
+
+func (f *File) checkProcesses() error {
+	if len(f.Processes) > mostProcesses {
+		return f.mistake("processes", "there are %d processes; the limit is %d", len(f.Processes), mostProcesses)
+	}
+	known := f.givenNames()
+	maps.Copy(known, f.Env)
+	for _, name := range f.processNames() {
+		p, field := f.Processes[name], "processes."+name
+		_, unset := expand(p.Ready, known)
+		switch {
+		case !processName.MatchString(name):
+			return f.mistake(field, "process %q: use letters, digits, - and _ in a name", clip(name))
+		case strings.TrimSpace(p.Run) == "":
+			return f.mistake(field, "process %s has no command: set run", name)
+		case p.Again <= 0:
+			return f.mistake(field+".again", "process %s: again must be longer than 0s", name)
+		case p.Ready != "" && !strings.HasPrefix(p.Ready, "http://"):
+			return f.mistake(field+".ready", "process %s: ready %q is no http:// URL", name, clip(p.Ready))
+		case unset != nil:
+			return f.mistake(field+".ready", "process %s: ready: %v", name, unset)
+		}
+	}
+	return nil
+}
+
+func (f *File) checkEnv() error {
+	known := f.givenNames()
+	for _, name := range slices.Sorted(maps.Keys(f.Env)) {
+		if name == "" || strings.Contains(name, "=") {
+			return f.mistake("env."+name, "env: %q is no name of a variable: write NAME: value", clip(name))
+		}
+		if _, err := expand(f.Env[name], known); err != nil {
+			return f.mistake("env."+name, "env: %s: %v", clip(name), err)
+		}
+	}
+	return nil
+}
+
+func (f *File) checkLimits() error {
+	if f.lines["quiet"] == 0 && f.Within <= f.Quiet {
+		f.Quiet = f.Within / 2
+	}
+	slices.Sort(f.SMTPPorts)
+	f.SMTPPorts = slices.Compact(f.SMTPPorts)
+	switch ports := f.SMTPPorts; {
+	case f.Within <= 0:
+		return f.mistake("within", "within must be longer than 0s")
+	case f.Quiet <= 0 || f.Within <= f.Quiet:
+		return f.mistake("quiet", "quiet (%s) must be longer than 0s, and within (%s) longer than quiet", f.Quiet, f.Within)
+	case len(ports) > mostPorts || len(ports) > 0 && (ports[0] < 1 || ports[len(ports)-1] > math.MaxUint16):
+		return f.mistake("smtp-ports", "smtp-ports takes up to %d ports from 1 to %d", mostPorts, math.MaxUint16)
+	case len(ports) > 0 && f.Compose != "":
+		return f.mistake("smtp-ports", "containers have no fixed ports of the mail server: give them $SMTP_HOST and $SMTP_PORT in env")
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,22 +19,28 @@ func (s *System) protectFolder() error {
 	if !Isolated() {
 		return nil
 	}
-	base, err := os.MkdirTemp("", "mailproof-folder-")
-	if err != nil {
+	if sharesMounts() {
+		return fmt.Errorf("$%s is set, but this process has no mounts of its own: remove that variable", isolated)
+	}
+	var err error
+	if s.scratch, err = os.MkdirTemp("", "mailproof-folder-"); err != nil {
 		return err
 	}
-	s.folder = filepath.Join(base, "seen")
-	options := fmt.Sprintf("lowerdir=%s,upperdir=%s/changes,workdir=%s/work", s.file.Dir, base, base)
+	if s.scratch, err = filepath.Abs(s.scratch); err != nil {
+		return err
+	}
+	s.folder = filepath.Join(s.scratch, "seen")
+	options := "lowerdir=%s,upperdir=%s,workdir=%s"
 	if os.Getuid() != 0 {
 		options += ",userxattr" // the kernel keeps the other attributes for root
 	}
 	// An overlay cannot keep its changes on every file system, but always in memory.
-	err = unix.Mount("tmpfs", base, "tmpfs", 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid()))
+	err = s.mount("tmpfs", s.scratch, "tmpfs", 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid()))
 	for _, name := range []string{"changes", "work", "seen"} {
-		err = errors.Join(err, os.Mkdir(filepath.Join(base, name), 0o777))
+		err = errors.Join(err, os.Mkdir(filepath.Join(s.scratch, name), 0o777))
 	}
 	if err == nil {
-		err = unix.Mount("overlay", s.folder, "overlay", 0, options)
+		err = s.overlay(s.folder, options, s.file.Dir, filepath.Join(s.scratch, "changes"), filepath.Join(s.scratch, "work"))
 	}
 	if err != nil {
 		return fmt.Errorf("protect the folder %s from changes: %w; --network host runs the test in the real folder, "+
@@ -41,10 +49,69 @@ func (s *System) protectFolder() error {
 	return nil
 }
 
-func (s *System) forgetFolder() error {
-	if s.folder == "" {
-		return nil
+// showScratch keeps the scratch folder visible to an application that lies above it, as in /tmp.
+func (s *System) showScratch() error {
+	if inside, ok := below(s.file.Dir, s.scratch); ok && s.scratch != "" {
+		return s.mount(s.scratch, filepath.Join(s.folder, inside), "", unix.MS_BIND|unix.MS_REC, "")
 	}
-	base := filepath.Dir(s.folder)
-	return errors.Join(unix.Unmount(s.folder, unix.MNT_DETACH), unix.Unmount(base, unix.MNT_DETACH), os.Remove(base))
+	return nil
+}
+
+// below returns path as it is called inside dir, and whether it is there.
+func below(dir, path string) (string, bool) {
+	dir, _ = filepath.EvalSymlinks(dir)
+	path, _ = filepath.EvalSymlinks(path)
+	inside, err := filepath.Rel(dir, path)
+	return inside, err == nil && path != "" && filepath.IsLocal(inside)
+}
+
+// sharesMounts reports whether this process is known to have the mounts of the machine.
+func sharesMounts() bool {
+	own, _ := os.Readlink("/proc/self/ns/mnt")
+	machine, err := os.Readlink("/proc/1/ns/mnt")
+	return err == nil && own == machine && os.Getpid() != 1
+}
+
+// overlay mounts one. Each %s of options stands for a folder, whose name may hold the commas and
+// colons that divide the options.
+func (s *System) overlay(target, options string, folders ...string) error {
+	var names []any
+	for _, folder := range folders {
+		fd, err := unix.Open(folder, unix.O_PATH|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return &os.PathError{Op: "open", Path: folder, Err: err}
+		}
+		defer func() { _ = unix.Close(fd) }()
+		names = append(names, descriptorPath(fd))
+	}
+	return s.mount("overlay", target, "overlay", 0, fmt.Sprintf(options, names...))
+}
+
+func descriptorPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+
+// mount mounts something until the system is closed.
+func (s *System) mount(source, target, kind string, flags uintptr, options string) error {
+	target, err := filepath.EvalSymlinks(target)
+	if err != nil {
+		return err
+	}
+	if err := unix.Mount(source, target, kind, flags, options); err != nil {
+		return &os.PathError{Op: "mount", Path: target, Err: err}
+	}
+	s.mounts = append(s.mounts, target)
+	return nil
+}
+
+// forgetFolders takes back all mounts, and removes the temporary files.
+func (s *System) forgetFolders() (err error) {
+	for _, target := range slices.Backward(s.mounts) {
+		if failed := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); failed != nil {
+			err = errors.Join(err, &os.PathError{Op: "unmount", Path: target, Err: failed})
+		}
+	}
+	s.mounts = nil
+	if s.scratch != "" {
+		err = errors.Join(err, os.Remove(s.scratch))
+	}
+	return errors.Join(err, os.RemoveAll(s.certificates))
 }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,28 +22,45 @@ import (
 
 // Machine starts the processes and the services of all systems of a file.
 type Machine struct {
-	guardian *guardian.Guardian
-	stack    infra.Stack     // nil if only Redis is needed, or nothing
-	redis    string          // path of redis-server, "" if it is not needed
-	senders  map[string]bool // services of the compose file that have sent an email
+	// Clock is that of Postgres, and of the processes that get its variables; nil if it cannot be moved.
+	Clock *Clock
+
+	guardian            *guardian.Guardian
+	stack               infra.Stack     // nil if neither Postgres, RabbitMQ nor Kafka is needed
+	redis               string          // path of redis-server, "" if it is not needed
+	mysql, mysqlInstall string          // the same for mariadbd and mariadb-install-db
+	senders             map[string]bool // services of the compose file that have sent an email
 }
 
 // Open starts the services that the file names. dir receives their logs.
-func Open(ctx context.Context, f File, dir string, progress func(service, state string)) (*Machine, error) {
-	m := &Machine{senders: map[string]bool{}}
+func Open(ctx context.Context, f File, dir string, progress func(service, state string)) (m *Machine, err error) {
+	m = &Machine{senders: map[string]bool{}}
 	if slices.Contains(f.Services, Redis) {
-		path, err := exec.LookPath("redis-server")
-		if err != nil {
-			return nil, errors.New("redis-server is not installed: on Debian, run \"apt-get install redis-server\"")
+		if m.redis, err = setup.RedisServer(); err != nil {
+			return nil, err
 		}
-		m.redis = path
 	}
+	if slices.Contains(f.Services, MySQL) {
+		if m.mysql, m.mysqlInstall, err = setup.MariaDBServer(); err != nil {
+			return nil, err
+		}
+	}
+	if f.Compose == "" {
+		if m.Clock, err = newClock(); err != nil {
+			return nil, err
+		}
+	}
+	defer func(clock *Clock) {
+		if err != nil {
+			err = errors.Join(err, clock.close())
+		}
+	}(m.Clock)
 	spec := infra.Spec{
-		LogDir: dir, Progress: progress, RabbitNodes: 1,
+		PostgresEnv: m.Clock.list(),
+		LogDir:      dir, Progress: progress, RabbitNodes: 1,
 		Postgres: slices.Contains(f.Services, Postgres), RabbitMQ: slices.Contains(f.Services, RabbitMQ),
 		Kafka: slices.Contains(f.Services, Kafka),
 	}
-	var err error
 	if spec.Postgres || spec.RabbitMQ || spec.Kafka {
 		if m.stack, err = processes.New(setup.Locate()).Start(ctx, spec); err != nil {
 			return nil, err
@@ -63,15 +78,15 @@ func Open(ctx context.Context, f File, dir string, progress func(service, state 
 // Close ends every process and removes the data.
 func (m *Machine) Close(ctx context.Context) error {
 	if m.stack != nil {
-		return m.stack.Stop(ctx)
+		return errors.Join(m.stack.Stop(ctx), m.Clock.close())
 	}
-	return m.guardian.Stop(ctx)
+	return errors.Join(m.guardian.Stop(ctx), m.Clock.close())
 }
 
 const partitions = 3 // of $KAFKA_TOPIC
 
 // services makes an empty one of each for a system, and returns the variables that lead there.
-func (m *Machine) services(ctx context.Context, name, dir string) (env map[string]string, end func(context.Context) error, err error) {
+func (m *Machine) services(ctx context.Context, f File, name, dir string) (env map[string]string, end func(context.Context) error, err error) {
 	env, end = map[string]string{}, func(context.Context) error { return nil }
 	if m.stack != nil && m.stack.Postgres() != nil {
 		if err := m.database(ctx, name, env); err != nil {
@@ -92,9 +107,17 @@ func (m *Machine) services(ctx context.Context, name, dir string) (env map[strin
 		env["KAFKA_BROKERS"], env["KAFKA_TOPIC"] = strings.Join(m.stack.Kafka().Brokers(), ","), name
 	}
 	if m.redis != "" {
-		if end, err = m.startRedis(ctx, dir, env); err != nil {
+		if end, err = m.startRedis(ctx, f, dir, env); err != nil {
 			return nil, nil, err
 		}
+	}
+	if m.mysql != "" {
+		endRedis := end
+		endMySQL, err := m.startMySQL(ctx, f, dir, env)
+		if err != nil {
+			return nil, endRedis, err
+		}
+		end = func(ctx context.Context) error { return errors.Join(endRedis(ctx), endMySQL(ctx)) }
 	}
 	return env, end, nil
 }
@@ -116,64 +139,61 @@ func (m *Machine) database(ctx context.Context, name string, env map[string]stri
 	return nil
 }
 
-const redisTimeout = 10 * time.Second
+// servicePort is the usual port of a service where the test has a network of its own, else a free one.
+func (f File) servicePort(usual int) (int, error) {
+	if Isolated() && f.Plain.PortInUse == "" && !slices.Contains(f.SMTPPorts, usual) {
+		return usual, nil
+	}
+	return new(ports.Chooser).Next()
+}
 
-func (m *Machine) startRedis(ctx context.Context, dir string, env map[string]string) (end func(context.Context) error, err error) {
-	port, err := new(ports.Chooser).Next()
+// serve starts a server, and returns when it answers.
+func (m *Machine) serve(ctx context.Context, c guardian.Command, address string, answers func(net.Conn) bool) (*guardian.Process, error) {
+	p, err := m.guardian.Launch(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	p, err := m.guardian.Launch(ctx, guardian.Command{
-		Path: m.redis, Dir: dir, Stdout: filepath.Join(dir, "redis.log"), Stderr: filepath.Join(dir, "redis.log"),
-		Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--protected-mode", "no"},
-	})
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, redisTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	address := infra.Loopback(port)
-	for !redisAnswers(ctx, address) {
+	for {
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {
+			ok := conn.SetDeadline(time.Now().Add(time.Second)) == nil && answers(conn)
+			if conn.Close() == nil && ok {
+				return p, nil
+			}
+		}
 		select {
 		case <-p.Done():
-			return nil, fmt.Errorf("redis-server has ended: %v\n%s", p, p.LogTail())
+			return nil, fmt.Errorf("%s has ended: %v\n%s", filepath.Base(c.Path), p, p.LogTail())
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("redis-server does not answer: %w\n%s", ctx.Err(), p.LogTail()), p.Kill(context.WithoutCancel(ctx)))
+			return nil, errors.Join(fmt.Errorf("%s does not answer: %w\n%s", filepath.Base(c.Path), ctx.Err(), p.LogTail()), p.Kill(context.WithoutCancel(ctx)))
 		case <-time.After(poll):
 		}
+	}
+}
+
+func (m *Machine) startRedis(ctx context.Context, f File, dir string, env map[string]string) (end func(context.Context) error, err error) {
+	const usualPort = 6379
+	port, err := f.servicePort(usualPort)
+	if err != nil {
+		return nil, err
+	}
+	address := infra.Loopback(port)
+	p, err := m.serve(ctx, guardian.Command{
+		Path: m.redis, Dir: dir, Stdout: filepath.Join(dir, "redis.log"), Stderr: filepath.Join(dir, "redis.log"),
+		Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--protected-mode", "no"},
+	}, address, redisAnswers)
+	if err != nil {
+		return nil, err
 	}
 	env["REDIS_URL"], env["REDIS_HOST"], env["REDIS_PORT"] = "redis://"+address+"/0", "127.0.0.1", strconv.Itoa(port)
 	return p.Kill, nil
 }
 
-func redisAnswers(ctx context.Context, address string) bool {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
+func redisAnswers(c net.Conn) bool {
 	if _, err := c.Write([]byte("PING\r\n")); err != nil {
 		return false
 	}
 	reply, err := bufio.NewReader(c).ReadString('\n')
 	return err == nil && strings.HasPrefix(reply, "+PONG")
-}
-
-// environment is that of the caller, so that the application finds its tools, with the
-// variables on top.
-func environment(variables map[string]string) []string {
-	return withVariables(os.Environ(), variables)
-}
-
-// withVariables returns a copy of env in which the variables are set.
-func withVariables(env []string, variables map[string]string) []string {
-	env = slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
-		name, _, _ := strings.Cut(kv, "=")
-		_, replaced := variables[name]
-		return replaced
-	})
-	for name, value := range variables {
-		env = append(env, name+"="+value)
-	}
-	return env
 }

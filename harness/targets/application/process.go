@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -41,7 +42,7 @@ type life interface {
 	PID() int
 }
 
-// add starts another process of the system, and returns when it is ready.
+// add starts another process of the system.
 func (s *System) add(ctx context.Context, name string, program Program, start func(context.Context) (life, error)) error {
 	p := &Process{Program: program, name: name, system: s, start: start, supervised: make(chan struct{})}
 	p.halted, p.halt = context.WithCancel(context.Background())
@@ -54,19 +55,32 @@ func (s *System) add(ctx context.Context, name string, program Program, start fu
 // Name as the file has it.
 func (p *Process) Name() string { return p.name }
 
-// begin starts the process, and returns when it is ready.
+// begin starts the process.
 func (p *Process) begin(ctx context.Context) error {
 	if err := p.launch(ctx); err != nil {
 		close(p.supervised)
 		return err
 	}
 	go p.supervise()
+	return nil
+}
+
+// mostEarlyEnds is how often a process may fail before it is ready, if there is no other that it may wait for.
+const mostEarlyEnds = 5
+
+// awaitReady returns when the process answers at its URL.
+func (p *Process) awaitReady(ctx context.Context) error {
 	if p.Ready == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for !answers(ctx, p.Ready) {
+		if ends := p.failures(); ends >= mostEarlyEnds && len(p.system.Processes()) == 1 {
+			return fmt.Errorf("process %s (%s) has ended with an error %d times, and never answered at %s\n%s", p.name, p.Run, ends, p.Ready, p.current().LogTail())
+		} else if ends > 0 && p.system.portInUse() != "" {
+			return fmt.Errorf("process %s (%s) cannot listen on its port\n%s", p.name, p.Run, p.current().LogTail())
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("process %s (%s) does not answer at %s: %w\n%s", p.name, p.Run, p.Ready, ctx.Err(), p.current().LogTail())
@@ -74,6 +88,16 @@ func (p *Process) begin(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// failures counts how often the process has ended with an error.
+func (p *Process) failures() (n int) {
+	for _, e := range p.system.Events() {
+		if e.Process == p.name && strings.HasPrefix(e.What, Ended) {
+			n++
+		}
+	}
+	return n
 }
 
 // direct follows no redirect: it may lead to a public address, which a test cannot reach.

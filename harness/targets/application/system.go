@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,16 +32,22 @@ type System struct {
 	SMTP   *smtp.Server
 	Resend *resendapi.Server
 
-	file     File
-	dir      string
-	machine  *Machine
-	guardian *guardian.Guardian
-	settings map[string]string // what a container has to know
-	env      []string
-	port     string
-	project  string // folder of the compose project, "" without one
-	services func(context.Context) error
-	folder   string // see protectFolder
+	file         File
+	dir          string
+	machine      *Machine
+	guardian     *guardian.Guardian
+	settings     map[string]string // what a container has to know
+	variables    map[string]string // that env has on top of the caller's
+	env          []string
+	port         string
+	project      string // folder of the compose project, "" without one
+	services     func(context.Context) error
+	scratch      string // in memory; "" without [Isolate]
+	folder       string // see protectFolder
+	mounts       []string
+	certificates string // folder of the files that trust names
+	trust        map[string]string
+	strays       *strays
 
 	mu        sync.Mutex
 	processes []*Process
@@ -63,7 +68,7 @@ func (m *Machine) Start(ctx context.Context, f File, name, dir string, seed uint
 		return nil, err
 	}
 	s = &System{file: f, dir: dir, machine: m, guardian: m.guardian}
-	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o777); err != nil {
+	if err := os.MkdirAll(s.runDir(), 0o777); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -74,23 +79,20 @@ func (m *Machine) Start(ctx context.Context, f File, name, dir string, seed uint
 	var services map[string]string
 	host := "127.0.0.1"
 	if f.Compose == "" {
-		services, s.services, err = m.services(ctx, name, dir)
+		services, s.services, err = m.services(ctx, f, name, dir)
 	} else {
 		services, host, err = s.openProject(ctx)
 	}
 	if err != nil {
 		return s, err
 	}
-	address := net.JoinHostPort(host, "0")
-	options := smtp.Options{Addr: address, Seed: seed, KeyHeader: f.SameEmail}
-	if s.SMTP, err = smtp.Start(options); err != nil {
+	if err := s.startMail(ctx, host, seed); err != nil {
 		return s, err
 	}
-	if s.Resend, err = resendapi.Start(resendapi.Options{Addr: address, Seed: seed}); err != nil {
-		return s, err
-	}
-	if err := s.protectFolder(); err != nil {
-		return s, err
+	for _, step := range []func() error{s.protectFolder, s.redirect, s.showScratch} {
+		if err := step(); err != nil {
+			return s, err
+		}
 	}
 	if err := s.setEnvironment(services); err != nil {
 		return s, err
@@ -114,43 +116,33 @@ func (s *System) setEnvironment(services map[string]string) error {
 		return err
 	}
 	s.port = strconv.Itoa(port)
-	host, smtpPort, err := net.SplitHostPort(s.SMTP.Addr())
-	if err != nil {
-		return err
-	}
-	s.settings = map[string]string{
-		"SMTP_HOST": host, "SMTP_PORT": smtpPort,
-		// The SDKs differ in which of the two they read; with the wrong one they send real emails.
-		"RESEND_API_URL": s.Resend.URL, "RESEND_BASE_URL": s.Resend.URL, "RESEND_API_KEY": "re_mailproof",
-	}
-	v := map[string]string{"PORT": s.port, "RUN_DIR": filepath.Join(s.dir, "data")}
+	s.strays = watchStrays(port)
+	s.settings = s.mailVariables()
+	v := map[string]string{"PORT": s.port, "RUN_DIR": s.runDir()}
 	maps.Copy(v, s.settings)
 	maps.Copy(v, services)
 	// Expand all of the file's variables first, so that they do not affect each other.
 	own := map[string]string{}
 	for name, value := range s.file.Env {
-		own[name] = os.Expand(value, func(variable string) string {
-			if known, ok := v[variable]; ok {
-				return known
-			}
-			outside, ok := os.LookupEnv(variable)
-			if !ok {
-				err = fmt.Errorf("env: %s refers to $%s, which is not set; known are $%s", name, variable, strings.Join(slices.Sorted(maps.Keys(v)), " $"))
-			}
-			return outside
-		})
+		if own[name], err = expand(value, v); err != nil {
+			return fmt.Errorf("env: %s: %w", name, err)
+		}
 	}
 	maps.Copy(s.settings, own)
 	maps.Copy(v, own)
+	s.addTrust(v)
 	maps.Copy(v, s.file.Extra)
-	s.env = environment(v)
-	return err
+	s.env, s.variables = environment(v), v
+	return nil
 }
 
+func (s *System) runDir() string { return filepath.Join(s.dir, "data") }
+
+// startProcesses starts all in the order of the file, and only then waits for them: one may need another.
 func (s *System) startProcesses(ctx context.Context, copies int) error {
-	for _, name := range slices.Sorted(maps.Keys(s.file.Processes)) {
+	for _, name := range s.file.processNames() {
 		program := s.file.Processes[name]
-		program.Ready = strings.NewReplacer("$PORT", s.port, "${PORT}", s.port).Replace(program.Ready)
+		program.Ready, _ = expand(program.Ready, s.variables) // Load has checked it
 		for i := range copies {
 			full := name
 			if i > 0 {
@@ -165,6 +157,11 @@ func (s *System) startProcesses(ctx context.Context, copies int) error {
 			if err := s.add(ctx, full, program, start); err != nil {
 				return err
 			}
+		}
+	}
+	for _, p := range s.Processes() {
+		if err := p.awaitReady(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -186,7 +183,7 @@ func (s *System) shell(name, line string) guardian.Command {
 	c := guardian.Command{Path: "/bin/sh", Args: []string{"-c", line}, Env: s.env, Dir: s.file.Dir, Stdout: log, Stderr: log}
 	if s.folder != "" {
 		c.Path = "/usr/bin/unshare"
-		c.Args = []string{"--mount", "/bin/sh", "-c", `mount --bind "$0" "$1" && cd "$1" && exec /bin/sh -c "$2"`, s.folder, s.file.Dir, line}
+		c.Args = []string{"--mount", "/bin/sh", "-c", `mount --rbind "$0" "$1" && cd "$1" && exec /bin/sh -c "$2"`, s.folder, s.file.Dir, line}
 	}
 	return c
 }
@@ -272,7 +269,8 @@ func (s *System) Close(ctx context.Context) error {
 	if s.services != nil {
 		errs = append(errs, s.services(ctx))
 	}
-	errs = append(errs, s.forgetFolder())
+	s.strays.close()
+	errs = append(errs, s.keepWritten(), s.forgetFolders())
 	if s.SMTP != nil {
 		errs = append(errs, s.SMTP.Close())
 	}

@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// Names of what only "mailproof test" uses, as printed.
+const (
+	Redis       = "Redis server"
+	MariaDB     = "MariaDB server"
+	LibFaketime = "libfaketime"
+)
+
+// RedisServer finds redis-server. The error says how to install it.
+func RedisServer() (path string, err error) {
+	i := redisItem()
+	return i.Path, i.absent()
+}
+
+// MariaDBServer finds mariadbd, and the program that makes its data folder. The error says how to
+// install them.
+func MariaDBServer() (server, install string, err error) {
+	i := mariaDBItem()
+	return i.Path, lookPath("mariadb-install-db"), i.absent()
+}
+
+func (i Item) absent() error {
+	if i.Found {
+		return nil
+	}
+	return fmt.Errorf("%s is not installed (%s): run \"%s mailproof.yaml\", or on Debian \"%s\"", i.Name, i.Why, again(), i.Fix[0])
+}
+
+func redisItem() Item { return programItem(Redis, "redis-server") }
+
+func mariaDBItem() Item { return programItem(MariaDB, "mariadbd", "mariadb-install-db") }
+
+// programItem is found if all its programs are. Its path is that of the first.
+func programItem(name string, programs ...string) Item {
+	for _, program := range programs {
+		if lookPath(program) == "" {
+			return Item{Name: name, Why: "no " + program, Fix: aptFix(packageOf[name])}
+		}
+	}
+	return Item{Name: name, Found: true, Path: lookPath(programs[0])}
+}
+
+func faketimeItem() Item {
+	i := Item{Name: LibFaketime, Optional: true}
+	if i.Path, i.Found = Faketime(); !i.Found {
+		i.Why = "optional: with it, \"mailproof test\" need not wait for an application's retries"
+		i.Fix = aptFix(packageOf[LibFaketime])
+	}
+	return i
+}
+
+// usedBy lists what each service of mailproof.yaml needs.
+var usedBy = map[string][]string{
+	"postgres": {Postgres}, "rabbitmq": {RabbitMQ}, "kafka": {Java, Maven, KafkaJars}, "redis": {Redis}, "mysql": {MariaDB},
+}
+
+// items is [Check], or what the services of the options need.
+func (o Options) items(ctx context.Context) []Item {
+	if o.Services == nil {
+		return Check(ctx)
+	}
+	return slices.DeleteFunc(append(Check(ctx), redisItem(), mariaDBItem()), func(i Item) bool {
+		return !i.Optional && !slices.ContainsFunc(o.Services, func(service string) bool { return slices.Contains(usedBy[service], i.Name) })
+	})
+}
