@@ -81,7 +81,7 @@ func brokerOutage() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		w := newWaiting(env)
 		all := []faults.Fault{faults.Throttle(env.Mail, throttleLimit, throttleWindow), w}
-		return append(all, env.sequence(faults.MajorityKilled(env.cluster(), w.meanwhile))...)
+		return append(all, env.sequence(env.outage(faultMajority, faults.Params{Until: w.meanwhile}))...)
 	}
 	return s
 }

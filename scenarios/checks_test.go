@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
 
@@ -33,8 +34,8 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 			used[name] = true
 		}
 	}
-	for _, name := range checkOfFault {
-		used[name] = true
+	for _, k := range faults.Catalogue() {
+		used[k.Check] = true
 	}
 	for _, c := range scenarioChecks() {
 		require.True(t, used[c.name], "no scenario has the check %s", c.name)

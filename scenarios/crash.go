@@ -240,6 +240,16 @@ func (s *crashCase) Name() string { return faultOf(s.point, s.act) }
 
 func (s *crashCase) Target() string { return s.point.Process }
 
+func (s *crashCase) Processes() []string { return []string{s.point.Process} }
+
+// Harm is not in the catalogue, because crash points are read from the source of the services.
+func (s *crashCase) Harm() evidence.Harm {
+	if s.act == actKill {
+		return evidence.Breaking(evidence.Killed).Excusing(evidence.OwnExit)
+	}
+	return evidence.Breaking(evidence.Paused)
+}
+
 func (s *crashCase) Available() error {
 	if s.run.target == nil {
 		return errors.New("the target has no crash points, or was built without them")

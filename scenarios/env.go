@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 
 	"mailproof/harness/evidence"
@@ -21,6 +22,9 @@ type EnvSpec struct {
 	Dir      string // the variant's folder: logs go here
 	Record   func(evidence.Record)
 }
+
+// Proxies stand between the system under test and its servers.
+type Proxies = faults.Proxies
 
 // Env is the running environment of one variant.
 type Env struct {
@@ -70,6 +74,24 @@ func (env *Env) Sender() targets.Process {
 		return env.Process("monolithd-1")
 	}
 	return env.Process("notifyd-1")
+}
+
+// Site is the system as the faults of the catalogue reach it.
+func (env *Env) Site() faults.Site {
+	return faults.Site{
+		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
+		Sender: env.Sender(), Front: env.Process("bookingd-1"),
+		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env},
+	}
+}
+
+// outage builds a fault of the catalogue. A run with any other name is invalid.
+func (env *Env) outage(name string, p faults.Params) faults.Outage {
+	k, _ := faults.Find(faults.BuiltIn, name)
+	if k.Make == nil {
+		return faults.Outage{Title: name, Unavailable: errors.New("the catalogue cannot build it")}
+	}
+	return k.Outage(env.Site(), p)
 }
 
 // Rand is the stream of random numbers for one purpose of this variant.

@@ -56,8 +56,10 @@ const experimentsName = "experiments"
 type experiment struct {
 	name string // lab-flag: LAB-FLAG of the requirements
 	what string // the set-up
-	want string // the outcome that must be seen, word for word
-	run  func(ctx context.Context, s *experimentEnv) (seen string, err error)
+	// breaks are the servers whose faults may delay other emails.
+	breaks []evidence.Server
+	want   string // the outcome that must be seen, word for word
+	run    func(ctx context.Context, s *experimentEnv) (seen string, err error)
 	// after returns the outcome once the system is idle; nil: run returns it.
 	after func(ctx context.Context, s *experimentEnv) (seen string, err error)
 }
@@ -147,6 +149,10 @@ func newExperimentRun(env *Env, x experiment) *experimentRun {
 func (t *experimentRun) Name() string   { return t.env.experiment.name }
 func (t *experimentRun) Target() string { return t.env.experiment.what }
 func (*experimentRun) Available() error { return nil }
+
+func (t *experimentRun) Harm() evidence.Harm {
+	return evidence.Breaking(evidence.Mixed, t.env.experiment.breaks...)
+}
 
 func (t *experimentRun) Inject(ctx context.Context) error {
 	t.Start(ctx, func(ctx context.Context) (err error) {

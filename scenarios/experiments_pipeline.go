@@ -15,7 +15,8 @@ import (
 func allExperiments() []experiment {
 	return []experiment{
 		{
-			name: "lab-s0", what: "the mail server stores the email and the 250 is lost; the system sends it again",
+			name: "lab-s0", breaks: []evidence.Server{evidence.MailServer},
+			what: "the mail server stores the email and the 250 is lost; the system sends it again",
 			want: "2 attempts, 1 Message-ID, SENT", run: runLostReply,
 		},
 		{
@@ -43,7 +44,8 @@ func allExperiments() []experiment {
 			want: "1 copy, SENT", run: runCancelWhileHeld(smtp.StageDot, false),
 		},
 		{
-			name: "lab-flag", what: "the cancellation comes while the email is sent, and the mail server rejects it temporarily",
+			name: "lab-flag", breaks: []evidence.Server{evidence.MailServer},
+			what: "the cancellation comes while the email is sent, and the mail server rejects it temporarily",
 			want: "0 copies, CANCELLED", run: runCancelWhileHeld(smtp.StageData, true),
 		},
 		{

@@ -14,10 +14,6 @@ import (
 )
 
 const (
-	// ticketQueue is the queue of the emails that every scenario sends.
-	ticketQueue = "q.notify.ticket"
-	// marketingQueue is empty unless a scenario has campaigns.
-	marketingQueue = "q.notify.marketing"
 	// recoveryBound is how long the system may take to be ready and deliver after a server is
 	// restored. A new AMQP channel was seen to wait 70 s for a silent leader.
 	recoveryBound = 90 * time.Second
@@ -27,7 +23,7 @@ const (
 )
 
 // infraScenario has what all scenarios with faults in the infrastructure share: tickets arrive
-// at a steady pace until the last fault is removed.
+// at a steady pace until the last fault is removed. The faults come in turn, from the catalogue.
 func infraScenario(name, title string, faultNames ...string) Scenario {
 	s := Scenario{
 		Name: name, Title: title,
@@ -42,12 +38,21 @@ func infraScenario(name, title string, faultNames ...string) Scenario {
 		Exclusive:  true,
 	}
 	s.System.WatchReadiness = true
+	s.Faults = func(env *Env) []faults.Fault { return env.inTurn(faultNames, usual) }
 	return s
 }
 
-func (env *Env) cluster() faults.Cluster {
-	return faults.Cluster{RabbitMQ: env.Stack.RabbitMQ(), Vhost: env.Vhost, Queue: ticketQueue}
+// inTurn injects faults of the catalogue as a [Env.sequence].
+func (env *Env) inTurn(names []string, p faults.Params) []faults.Fault {
+	outages := make([]faults.Outage, len(names))
+	for i, name := range names {
+		outages[i] = env.outage(name, p)
+	}
+	return env.sequence(outages...)
 }
+
+// usual is how strongly a scenario injects a fault. Of statements in a crowd, every third loses its answer.
+var usual = faults.Params{Lasts: outage, Every: 3, Wait: time.Minute}
 
 // sequence injects one fault after the other, each when the system has recovered.
 func (env *Env) sequence(outages ...faults.Outage) []faults.Fault {
@@ -67,11 +72,6 @@ func (env *Env) awaitRecovery(ctx context.Context) error {
 // infraChecks are those of a scenario that breaks the infrastructure.
 func infraChecks() []string {
 	return append(everyEmail(), "faults-under-load", "recovers-without-restart", "readiness-follows-outage")
-}
-
-// unreadyDuring says of a fault that a process must report that it is not ready.
-func unreadyDuring(fault string) bool {
-	return slices.Contains([]string{"rabbitmq-majority-killed", "kafka-killed", "postgres-killed", "postgres-stalled", "started-before-parts"}, fault)
 }
 
 func checkUnderLoad(c *checking) {
@@ -140,7 +140,7 @@ func undeliveredSince(e *verify.Evidence, from int64) (n int) {
 // affectsProcess reports whether a fault acted on the process, also one that could not be
 // removed in time: package verify makes such a run invalid.
 func affectsProcess(all []evidence.Fault, name string) bool {
-	return slices.ContainsFunc(all, func(f evidence.Fault) bool { return strings.Contains(f.Target, name) })
+	return slices.ContainsFunc(all, func(f evidence.Fault) bool { return f.ActsOn(name) })
 }
 
 func checkReadiness(c *checking) {
@@ -159,7 +159,7 @@ func checkReadiness(c *checking) {
 		}
 	}
 	for _, f := range injectedFaults(c.History) {
-		if !unreadyDuring(f.Name) {
+		if k, _ := faults.Find(faults.BuiltIn, f.Name); !k.Unready {
 			continue
 		}
 		seen := slices.ContainsFunc(c.Processes, func(p evidence.Process) bool {

@@ -107,7 +107,7 @@ func TestInfraFaultsAreEvaluated(t *testing.T) {
 func TestAFaultOfAProcessExplainsItsEnd(t *testing.T) {
 	t.Parallel()
 	h := infraRun()
-	h.Faults[0].Target = "notifyd-1"
+	h.Faults[0].Processes = []string{"notifyd-1"}
 	h.Processes = append(h.Processes,
 		evidence.Process{Name: "notifyd-1", Event: "exited", At: 20 * sec}, evidence.Process{Name: "notifyd-1", Event: "started", At: 21 * sec},
 		evidence.Process{Name: "notifyd-1", Event: "ready", At: 22 * sec})

@@ -20,8 +20,7 @@ func kafkaFaults() Scenario {
 		return env.sequence(
 			faults.ClockWrong("bookingd-1", env.Process("bookingd-1").Log(), behind),
 			faults.ClockWrong("notifyd-1", env.Process("notifyd-1").Log(), ahead),
-			faults.ServerKilled("kafka-killed", env.Stack.Kafka(), outage, faults.KafkaRefuses(env.Brokers)),
-			faults.StrangerInGroup(env.Brokers, env.Topic, env.Group, outage),
+			env.outage("kafka-killed", usual), env.outage("kafka-rebalance", usual),
 		)
 	}
 	return s

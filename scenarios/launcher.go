@@ -274,7 +274,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 	maps.Copy(env, spec.System.Env)
 	maps.Copy(env, l.env)
 	if spec.System.Proxies {
-		if c.proxies, err = startProxies(l.stack); err != nil {
+		if c.proxies, err = faults.StartProxies(l.stack); err != nil {
 			return nil, err
 		}
 	}
@@ -286,7 +286,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
 		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record,
-		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.addrOf,
+		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf,
 	}
 	if err := c.startServer(&cfg); err != nil {
 		return nil, err
@@ -506,7 +506,7 @@ func (c *variantInfra) close(ctx context.Context) error {
 	if c.target != nil {
 		errs = append(errs, c.target.Stop(ctx))
 	}
-	errs = append(errs, c.proxies.close())
+	errs = append(errs, c.proxies.Close())
 	if c.log != nil {
 		errs = append(errs, c.log.Close())
 	}

@@ -28,7 +28,7 @@ func mailServerDown() Scenario {
 			for _, d := range env.System.RetryDelays {
 				sum += d
 			}
-			down := faults.Sequence(evidence.Now, nil, faults.MailServerDown(env.Mail, sum+5*time.Second))
+			down := faults.Sequence(evidence.Now, nil, env.outage("mail-server-down", faults.Params{Lasts: sum + 5*time.Second}))
 			kill := faults.NewKillAtRandom(env.Sender(), drawGaps(env.Rand("kill"), 1, sum/2, sum), new(sync.Mutex))
 			return append(down, kill)
 		},

@@ -8,7 +8,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/faults/proxy"
 )
 
 // monolithPrefix begins the names of the scenarios that run on monolithd.
@@ -38,17 +37,6 @@ func lostOrderReply() Scenario {
 	s.Proves = []string{"A1-01", "C-02", "M6-10"}
 	s.Exclusive = false // the proxy is the variant's own
 	s.System.Proxies = true
-	s.Faults = func(env *Env) []faults.Fault {
-		lost := func(where string, spec proxy.Order) faults.Outage {
-			spec.Every = 3
-			return faults.AnswerLost("answer-lost-"+where, "Postgres", env.Proxies.Postgres, spec, time.Minute)
-		}
-		return env.sequence(
-			lost("order", proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),
-			lost("claim", proxy.Order{Statement: "commit", After: "-- claim_batch\n", Count: 10}),
-			lost("settle", proxy.Order{Statement: "-- accepted\n", Tag: "UPDATE 1", Count: 10}),
-		)
-	}
 	return s
 }
 

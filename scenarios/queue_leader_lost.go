@@ -33,7 +33,7 @@ func queueLeaderLost() Scenario {
 	s.System.Env = withoutSweeper()
 	s.Checks = append(s.Checks, "outlives-leader")
 	s.Faults = func(env *Env) []faults.Fault {
-		return env.sequence(faults.LeaderKilled(env.cluster(), env.carriedOn), faults.LeaderCutOff(env.cluster(), env.carriedOn))
+		return env.inTurn(s.FaultNames, faults.Params{Until: env.carriedOn})
 	}
 	return s
 }

@@ -1,34 +1,16 @@
 package scenarios
 
-import (
-	"time"
-
-	"mailproof/harness/faults"
-)
+import "time"
 
 // rabbitMQFaults injects the faults of RabbitMQ that queue-leader-lost does not. It deletes the
 // empty marketing queue, because without the sweeper the messages of a deleted queue are lost.
 func rabbitMQFaults() Scenario {
-	const majority = "rabbitmq-majority-killed"
 	s := infraScenario("rabbitmq-faults", "RabbitMQ loses a follower, then its majority, blocks publishers, moves a leader, ends consumers; a queue and a binding disappear",
-		"rabbitmq-follower-killed", majority, "rabbitmq-publishers-blocked", "rabbitmq-leader-moved", "rabbitmq-consumers-cancelled",
+		"rabbitmq-follower-killed", faultMajority, "rabbitmq-publishers-blocked", "rabbitmq-leader-moved", "rabbitmq-consumers-cancelled",
 		"rabbitmq-consumer-timeout", "rabbitmq-topology-removed")
 	s.System.Env = withoutSweeper()
 	// An email is held for as long as rabbitmqctl takes to time its consumer out.
 	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
 	s.Proves = []string{"M6-08", "A2-10", "A2-16"}
-	// A cancelled consumer returns within milliseconds, too soon for its readiness to show it.
-	s.Faults = func(env *Env) []faults.Fault {
-		c := env.cluster()
-		return env.sequence(
-			faults.FollowerKilled(c, outage),
-			faults.MajorityKilled(c, faults.For(outage)),
-			faults.PublishersBlocked(c, outage),
-			faults.LeaderMoved(c),
-			faults.ConsumersCancelled(c),
-			faults.ConsumersTimedOut(c, env.Mail),
-			faults.TopologyRemoved(c, marketingQueue, "notify.x", "notify.ticket.*"),
-		)
-	}
 	return s
 }

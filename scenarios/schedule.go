@@ -1,15 +1,14 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -159,19 +158,6 @@ func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Boo
 	return customers, err
 }
 
-func LoadSchedule(name string) (Schedule, error) { return loadSchedule(os.ReadFile, name) }
-
-func loadSchedule(read func(name string) ([]byte, error), name string) (s Schedule, err error) {
-	body, err := read(name)
-	if err != nil {
-		return s, fmt.Errorf("schedule: %w", err)
-	}
-	if err := json.Unmarshal(body, &s); err != nil {
-		return s, fmt.Errorf("schedule %s: %w", name, err)
-	}
-	return s, s.check()
-}
-
 // keptSchedules have each found a defect.
 //
 //go:embed testdata/schedules
@@ -181,9 +167,10 @@ var keptSchedules embed.FS
 func kept() (all []Scenario) {
 	files, err := fs.Glob(keptSchedules, "testdata/schedules/*.json")
 	for _, file := range files {
-		schedule, loading := loadSchedule(keptSchedules.ReadFile, file)
+		body, reading := keptSchedules.ReadFile(file)
+		schedule, loading := parseSchedule(file, body)
 		scenario, drawing := schedule.Scenario("schedule-" + strings.TrimSuffix(path.Base(file), ".json"))
-		all, err = append(all, scenario), errors.Join(err, loading, drawing)
+		all, err = append(all, scenario), errors.Join(err, reading, loading, drawing)
 	}
 	if err != nil {
 		panic(err) // a test reads every file
@@ -191,25 +178,35 @@ func kept() (all []Scenario) {
 	return all
 }
 
-func (s Schedule) check() error {
+// mostMarketing limits the campaign of a schedule: its recipients are held in memory.
+const mostMarketing = 1_000_000
+
+// problem returns why the schedule cannot be run, or nil.
+func (s Schedule) problem() error {
 	if _, ok := scheduledVariants()[s.Variant]; !ok {
-		return fmt.Errorf("schedule: no variant is called %q; there are %s", s.Variant, strings.Join(ScheduledVariants(), ", "))
+		return fmt.Errorf("no variant is called %q; there are %s", s.Variant, strings.Join(ScheduledVariants(), ", "))
 	}
 	if s.Monolith && s.Marketing > 0 {
-		return errors.New("schedule: monolithd takes no marketing")
+		return errors.New("monolithd takes no marketing")
 	}
 	if s.Monolith && s.HTTP() {
-		return errors.New("schedule: monolithd sends by SMTP only")
+		return errors.New("monolithd sends by SMTP only")
 	}
-	for _, f := range s.Faults {
+	if s.Marketing < 0 || s.Marketing > mostMarketing {
+		return fmt.Errorf("marketing is %d, and must be from 0 to %d", s.Marketing, mostMarketing)
+	}
+	for i, f := range s.Faults {
+		if f.Share < 0 || f.Share > 1 {
+			return fmt.Errorf("fault %d (%s): share is %g, and must be from 0 to 1", i+1, f.Name, f.Share)
+		}
 		if !s.Allows(f.Name) {
-			return fmt.Errorf("schedule: the mail server of variant %s does not have the fault %s", s.Variant, f.Name)
+			return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, f.Name)
 		}
 		if !slices.Contains(ScheduledFaults(s.Monolith), f.Name) {
-			return fmt.Errorf("schedule: no fault is called %q; there are %s", f.Name, strings.Join(ScheduledFaults(s.Monolith), ", "))
+			return fmt.Errorf("no fault is called %q; there are %s", f.Name, strings.Join(ScheduledFaults(s.Monolith), ", "))
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
-			return fmt.Errorf("schedule: no email is ever %q; there are %s", f.When, strings.Join(States(s.Monolith), ", "))
+			return fmt.Errorf("no email is ever %q; there are %s", f.When, strings.Join(States(s.Monolith), ", "))
 		}
 	}
 	return nil
@@ -221,14 +218,14 @@ func (s Schedule) HTTP() bool { return strings.HasSuffix(s.Variant, "-http") }
 // Allows reports whether the fault works with the schedule's kind of mail server.
 func (s Schedule) Allows(fault string) bool {
 	if s.HTTP() {
-		return !FaultNeeds(fault, NeedsSMTP)
+		return !FaultNeeds(fault, faults.NeedsSMTP)
 	}
-	return !FaultNeeds(fault, NeedsHTTP)
+	return !FaultNeeds(fault, faults.NeedsHTTP)
 }
 
 // Exclusive reports that a fault stops a server: see [Scenario.Exclusive].
 func (s Schedule) Exclusive() bool {
-	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, NeedsServers) })
+	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, faults.NeedsServers) })
 }
 
 func scheduledVariants() map[string]Variant {
@@ -244,8 +241,8 @@ func ScheduledVariants() []string { return slices.Sorted(maps.Keys(scheduledVari
 
 // Scenario returns the scenario that runs the schedule.
 func (s Schedule) Scenario(name string) (Scenario, error) {
-	if err := s.check(); err != nil {
-		return Scenario{}, err
+	if err := s.problem(); err != nil {
+		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
 	system := fast()
 	system.Proxies, system.MailServices = true, 2
@@ -289,9 +286,9 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
 		if f.Name == faultDomain {
-			system.ReplyDeadline = 3 * slowDot
+			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
-		if check := checkOfFault[f.Name]; check != "" && !slices.Contains(scenario.Checks, check) {
+		if check := scheduledKind(f.Name).Check; check != "" && !slices.Contains(scenario.Checks, check) {
 			scenario.Checks = append(scenario.Checks, check)
 		}
 	}
@@ -317,15 +314,14 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	if s.Marketing > 0 {
 		all = append(all, newFlooding(env, s.Marketing, 0))
 	}
-	// By target: a process has one fault at a time, and the end of one stall would end another.
-	one := map[string]*sync.Mutex{"connections to Postgres": {}}
-	for _, p := range env.Target.Processes() {
-		one[p.Name()] = new(sync.Mutex)
-	}
+	one := map[string]*sync.Mutex{}
 	for i, f := range s.Faults {
-		o := scheduledFaults[f.Name].outage(injection{env, fmt.Sprintf("%s-%d", f.Name, i+1), f.Lasts.D(), f.Share})
-		o.Title = f.Name
-		if lock, inject := one[o.Target], o.Inject; lock != nil {
+		o := env.outage(f.Name, faults.Params{
+			ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound,
+		})
+		if part := occupied(o); part != "" {
+			one[part] = cmp.Or(one[part], new(sync.Mutex))
+			lock, inject := one[part], o.Inject
 			o.Inject = func(ctx context.Context) (faults.Witness, error) {
 				lock.Lock()
 				defer lock.Unlock()
@@ -351,4 +347,16 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		all = append(all, faults.Sequence(evidence.Now, nil, o)...)
 	}
 	return all
+}
+
+// occupied names what has only one fault at a time, "" for nothing: a process, or the connections to
+// Postgres, because the end of one stall would end another.
+func occupied(o faults.Outage) string {
+	switch {
+	case len(o.Processes) > 0:
+		return o.Processes[0]
+	case o.Harm.Breaks(evidence.Postgres) && (o.Harm.Effect == evidence.Stalled || o.Harm.Effect == evidence.Cut):
+		return string(evidence.Postgres)
+	}
+	return ""
 }

@@ -22,17 +22,6 @@ func shutdown() Scenario {
 	// A session is held for as long as it takes to see that the process waits.
 	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
 	s.Checks = append(s.Checks, "shutdown-finishes-attempts")
-	s.Faults = func(env *Env) []faults.Fault {
-		notifyd, bookingd := env.stoppable("notifyd-1"), env.stoppable("bookingd-1")
-		if notifyd == nil || bookingd == nil {
-			return env.impossible(s.FaultNames, "the target's processes cannot be asked to end")
-		}
-		return env.sequence(
-			faults.Drained(env.Mail, notifyd, 3),
-			faults.StoppedAtOnce(env.Mail, notifyd),
-			faults.Ended("bookingd-terminated", bookingd),
-		)
-	}
 	return s
 }
 

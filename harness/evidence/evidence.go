@@ -211,6 +211,9 @@ type Fault struct {
 	// Delays are patterns (path.Match, lower case) of the recipients whose emails it
 	// delays: all others must be as fast as without it. Nil: it may delay every email.
 	Delays []string `json:"delays,omitempty"`
+	// Processes that it acts on, by their names or by that of their program.
+	Processes []string `json:"processes,omitempty"`
+	Harm
 }
 
 // Span is a stretch of time.

@@ -186,6 +186,7 @@ func (h *History) arrange() {
 		return cmp.Or(cmp.Compare(a.Database, b.Database), byTime(a.Order, b.Order))
 	})
 	h.fillIn()
+	h.typeFaults()
 	h.pairClocks()
 	for i := range h.Changes {
 		h.Changes[i].At = h.Monotonic(h.Changes[i].CommitAt)

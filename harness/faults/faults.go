@@ -1,22 +1,9 @@
 // Package faults injects failures into Postgres, RabbitMQ, Kafka, the mail server
-// and the processes of the tested system, and removes them again. A fault is a
-// value with five methods; a new one is one file, one line in this comment, and
-// an entry in Faults and FaultNames of the scenario that uses it. "make search" draws
-// only the faults of scheduledFaults in scenarios/schedule_faults.go.
+// and the processes of the tested system, and removes them again.
 //
-//	lose-250             lose250.go    the mail server stores the email, its 250 (an API's 200) is dropped, reset, never sent, or becomes a 502
-//	kill-while-held      killheld.go   SIGKILL of a process while the mail server holds its session at a chosen stage
-//	kill-at-random       killrandom.go SIGKILL of a process at seeded moments
-//	duplicate-records    duplicate.go  each record of the topic arrives again, byte for byte
-//	foreign-duplicate    foreign.go    each record arrives again from another producer, under another event id
-//	(named by inputs)    inputs.go     records, messages and requests that no client makes
-//	rewind               rewind.go     consumer groups are moved back to the beginning of the topic
-//	pause-while-held     pauseheld.go  SIGSTOP of a process while its 354 is withheld, until another has delivered its email
-//	refuse-rcpt          mailrules.go  every recipient is rejected temporarily (451 at RCPT)
-//	(named by MailRules) mailrules.go  the mail server rejects, stalls or disconnects some emails, each kind in its own way
-//	provider-throttles   mailrules.go  more than so many requests within a window are answered 429 with Retry-After
-//	mail-server-down     mailserver.go the mail server refuses connections
-//	(named by outage)    sequence.go   outages of servers and processes, one after the other (nodes.go, connections.go, clock.go, process.go, stopped.go)
+// Each fault is one [Kind] in the table of catalogue.go, with its server, its effect and what it may
+// excuse. A new fault is one entry there, and one file with the function that builds its [Outage].
+// docs/faults.md is generated from the table.
 //
 // Every fault has a witness: evidence, from outside the tested system, that it took
 // effect. A run that relied on a fault without one is invalid, not green.
@@ -68,6 +55,12 @@ type Targeted interface{ Target() string }
 // [evidence.Fault.Delays].
 type Selective interface{ Delays() []string }
 
+// Harmful is a fault that says what it does. Any other has the harm of the built-in [Kind] of its name.
+type Harmful interface{ Harm() evidence.Harm }
+
+// OnProcesses is a fault that acts on processes: see [evidence.Fault.Processes].
+type OnProcesses interface{ Processes() []string }
+
 // Spanned is a fault that reports its own start and end, in monotonic nanoseconds. A time that
 // has not come yet is zero.
 type Spanned interface{ Span() (from, to int64) }
@@ -103,7 +96,19 @@ func NewRun(f Fault, clock func() int64) *Run {
 	if s, ok := f.(Selective); ok {
 		r.record.Delays = s.Delays()
 	}
+	if p, ok := f.(OnProcesses); ok {
+		r.record.Processes = p.Processes()
+	}
+	r.record.Harm = harmOf(f)
 	return r
+}
+
+func harmOf(f Fault) evidence.Harm {
+	if h, ok := f.(Harmful); ok && h.Harm().Effect != "" {
+		return h.Harm()
+	}
+	k, _ := Find(BuiltIn, f.Name())
+	return k.Harm
 }
 
 // Inject injects the fault unless it is not available here. An error of the
@@ -204,6 +209,8 @@ type disabledFault struct{ Fault }
 
 func (disabledFault) Inject(context.Context) error { return nil }
 func (disabledFault) Remove(context.Context) error { return nil }
+
+func (u disabledFault) Harm() evidence.Harm { return harmOf(u.Fault) }
 
 func (u disabledFault) Target() string {
 	if t, ok := u.Fault.(Targeted); ok {

@@ -73,6 +73,9 @@ func NewKillWhileHeld(server MailServer, victim Process, kills []Kill, gap func(
 	return k
 }
 
+// Processes is the one that is killed.
+func (k *KillWhileHeld) Processes() []string { return []string{k.victim.Name()} }
+
 // Available unless the order of the kills cannot work.
 func (k *KillWhileHeld) Available() error {
 	if len(k.kills) == 0 || k.kills[0].onConnect() {

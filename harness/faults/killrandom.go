@@ -33,6 +33,9 @@ func NewKillAtRandom(victim Process, gaps []time.Duration, one *sync.Mutex) *Kil
 	return k
 }
 
+// Processes is the one that is killed.
+func (k *KillAtRandom) Processes() []string { return []string{k.victim.Name()} }
+
 func (k *KillAtRandom) kill(ctx context.Context) error {
 	k.one.Lock()
 	defer k.one.Unlock()

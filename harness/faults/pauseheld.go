@@ -73,6 +73,9 @@ func NewPauseWhileHeld(server WatchedMailServer, victim Pausable, pauses int, le
 	return p
 }
 
+// Processes is the one that is paused.
+func (p *PauseWhileHeld) Processes() []string { return []string{p.victim.Name()} }
+
 func (p *PauseWhileHeld) run(ctx context.Context) error {
 	late := 0
 	for made := 0; made < p.steps; {

@@ -12,7 +12,7 @@ import (
 // Killed is a process that gets SIGKILL and is started again.
 func Killed(p Process) Outage {
 	return Outage{
-		Title: "killed", Target: p.Name(),
+		Title: "killed", Target: p.Name(), Processes: []string{p.Name()},
 		Inject: func(ctx context.Context) (Witness, error) {
 			pid := p.PID()
 			if err := killAndRestart(ctx, p, func() error { return nil }); err != nil {
@@ -26,7 +26,7 @@ func Killed(p Process) Outage {
 // Paused pauses a process for lasts, as a long garbage collection would.
 func Paused(p Pausable, lasts time.Duration) Outage {
 	return Outage{
-		Title: "paused", Target: p.Name(), Cleanup: p.Resume,
+		Title: "paused", Target: p.Name(), Processes: []string{p.Name()}, Cleanup: p.Resume,
 		Inject: func(ctx context.Context) (Witness, error) {
 			if err := p.Pause(ctx); err != nil {
 				return Witness{}, err

@@ -5,12 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+
+	"mailproof/harness/evidence"
 )
 
 // Outage is one failure of a service, until the service works again.
 type Outage struct {
 	// Title and Target are the fault's name and target.
 	Title, Target string
+	// Harm is what it does; zero for that of the built-in [Kind] of its name.
+	Harm evidence.Harm
+	// Processes that it acts on.
+	Processes []string
 	// Only are the recipients whose emails it delays: see [MailRules.Only].
 	Only []string
 	// Unavailable is nil, or says why the outage cannot be injected here.
@@ -60,6 +66,10 @@ type step struct {
 func (s *step) Available() error { return s.outage.Unavailable }
 
 func (s *step) Delays() []string { return s.outage.Only }
+
+func (s *step) Harm() evidence.Harm { return s.outage.Harm }
+
+func (s *step) Processes() []string { return s.outage.Processes }
 
 // Span is when the outage began and when it was over; zero before that.
 func (s *step) Span() (from, to int64) { return s.from.Load(), s.to.Load() }

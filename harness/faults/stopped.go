@@ -43,7 +43,7 @@ const cleanEnd = "exit status 0"
 // must wait for the replies, record the outcomes, and exit.
 func Drained(server MailServer, p Stoppable, mails int) Outage {
 	return Outage{
-		Title: "terminated-while-sending", Target: p.Name(), Cleanup: revive(p),
+		Title: "terminated-while-sending", Target: p.Name(), Processes: []string{p.Name()}, Cleanup: revive(p),
 		Inject: func(ctx context.Context) (Witness, error) {
 			holds, release, err := terminateWhileSending(ctx, server, p, mails)
 			defer release()
@@ -77,7 +77,7 @@ func Drained(server MailServer, p Stoppable, mails int) Outage {
 // exit immediately and leave the email to the next worker.
 func StoppedAtOnce(server MailServer, p Stoppable) Outage {
 	return Outage{
-		Title: "terminated-twice", Target: p.Name(), Cleanup: revive(p),
+		Title: "terminated-twice", Target: p.Name(), Processes: []string{p.Name()}, Cleanup: revive(p),
 		Inject: func(ctx context.Context) (Witness, error) {
 			holds, release, err := terminateWhileSending(ctx, server, p, 1)
 			defer release()
@@ -107,7 +107,7 @@ func StoppedAtOnce(server MailServer, p Stoppable) Outage {
 // Ended sends SIGTERM to a process under load, and restarts it.
 func Ended(title string, p Stoppable) Outage {
 	return Outage{
-		Title: title, Target: p.Name(), Cleanup: revive(p),
+		Title: title, Target: p.Name(), Processes: []string{p.Name()}, Cleanup: revive(p),
 		Inject: func(ctx context.Context) (Witness, error) {
 			if err := p.Terminate(ctx); err != nil {
 				return Witness{}, err
@@ -208,7 +208,8 @@ func StartedBefore(stack infra.Stack, all []Stoppable, unready func() map[string
 		names[i] = p.Name()
 	}
 	return Outage{
-		Title: "started-before-parts", Target: "Postgres, RabbitMQ, Kafka, and the start of " + strings.Join(names, ", "), Cleanup: func(ctx context.Context) error {
+		Title: "started-before-parts", Target: "Postgres, RabbitMQ, Kafka, and the start of " + strings.Join(names, ", "), Processes: names,
+		Cleanup: func(ctx context.Context) error {
 			err := stack.Restore(ctx)
 			for _, p := range all {
 				err = errors.Join(err, revive(p)(ctx))

@@ -138,7 +138,7 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 			}
 		}
 	}
-	if f := e.faultOf(serverDatabase, overlaps(c.At-sameInstant, c.end+sameInstant)); f != nil {
+	if f := e.excusing(evidence.FailedWrite, overlaps(c.At-sameInstant, c.end+sameInstant)); f != nil {
 		return fmt.Sprintf("%s affected %s from %s to %s", f.Name, f.Target, e.ms(f.Start), e.ms(f.End))
 	}
 	if noAddress(m) {

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"slices"
 	"strings"
 
 	"mailproof/harness/evidence"
@@ -39,8 +38,7 @@ var noCrash = rule{
 // atCrashPoint reports a process that killed itself because a fault had ordered it
 // to do so.
 func (e *Evidence) atCrashPoint(p *evidence.Process) bool {
-	return p.Detail == "signal: killed" && slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool {
-		return f.Outcome == evidence.Installed && strings.HasPrefix(p.Name, f.Target) && f.Target != "" &&
-			f.Start <= p.At && p.At <= f.End+sameInstant
-	})
+	return p.Detail == "signal: killed" && e.excusing(evidence.OwnExit, func(f *evidence.Fault) bool {
+		return f.ActsOn(p.Name) && f.Start <= p.At && p.At <= f.End+sameInstant
+	}) != nil
 }

@@ -99,7 +99,7 @@ func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
 
 // brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
 // the email. Duplicate records and marketing emails are only load.
-func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...[]string) bool {
+func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Server) bool {
 	const restart = int64(5 * time.Second) // a process that was killed needs time to start
 	for _, l := range e.lives {
 		if l.interrupted(from-restart, to) {

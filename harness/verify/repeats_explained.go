@@ -78,5 +78,5 @@ func (e *Evidence) relays() []*life {
 func (e *Evidence) relayAffected(relays []*life, from, to int64) bool {
 	from -= publishTolerance.Nanoseconds()
 	return slices.ContainsFunc(relays, func(l *life) bool { return l.interrupted(from, to) }) ||
-		e.faultOf(serverDatabase, overlaps(from, to)) != nil || e.faultOf(serverTopic, overlaps(from, to)) != nil
+		e.excusing(evidence.RepeatedEvent, overlaps(from, to)) != nil
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"mailproof/harness/evidence"
 )
 
 var sweeperExplained = rule{
@@ -65,10 +67,8 @@ func (e *Evidence) messageLost(m *Mail, from, to int64) string {
 			return name
 		}
 	}
-	for _, server := range [][]string{serverDatabase, serverBroker} {
-		if f := e.faultOf(server, overlaps(from, to)); f != nil {
-			return f.Name
-		}
+	if f := e.excusing(evidence.LostMessage, overlaps(from, to)); f != nil {
+		return f.Name
 	}
 	if e.namedByFault(m) {
 		return "a fault that names it"

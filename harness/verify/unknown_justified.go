@@ -61,7 +61,7 @@ func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
 			return true, at
 		}
 	}
-	if f := e.faultOf(serverDatabase, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
+	if f := e.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
 		return true, f.Start
 	}
 	return false, 0
@@ -70,7 +70,7 @@ func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
 // outlivedOwner reports a claim that waited for the database while its process was killed. It
 // was committed afterwards, and led to no attempt.
 func (e *Evidence) outlivedOwner(c claim) bool {
-	f := e.databaseHeld(c.At-askedBefore, c.At)
+	f := e.excusing(evidence.LateWrite, overlaps(c.At-askedBefore, c.At))
 	return f != nil && len(c.attempts) == 0 && slices.ContainsFunc(e.senders, func(name string) bool {
 		return slices.ContainsFunc(e.lives[name].deaths, func(at int64) bool { return at >= f.Start-sameInstant && at <= c.At })
 	})

@@ -195,24 +195,24 @@ func (e *Evidence) leaseStart(m *Mail, a *evidence.Attempt) int64 {
 	return start
 }
 
-// databaseUnavailable returns a fault of the database that covers all of [from, to].
+// databaseUnavailable returns a fault that can make writes fail in all of [from, to].
 func (e *Evidence) databaseUnavailable(from, to int64) *evidence.Fault {
-	return e.faultOf(serverDatabase, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
-}
-
-// databaseHeld returns a fault in [from, to] during which statements did not reach the
-// database. One that only loses answers is none.
-func (e *Evidence) databaseHeld(from, to int64) *evidence.Fault {
-	return e.faultOf(serverDatabase, func(f *evidence.Fault) bool {
-		return overlaps(from, to)(f) && !strings.HasPrefix(f.Target, "answers of ")
-	})
+	return e.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
 }
 
 // faultOf returns an installed fault of the server for which applies is true.
-func (e *Evidence) faultOf(server []string, applies func(f *evidence.Fault) bool) *evidence.Fault {
+func (e *Evidence) faultOf(server evidence.Server, applies func(f *evidence.Fault) bool) *evidence.Fault {
+	return e.installed(func(f *evidence.Fault) bool { return f.Breaks(server) && applies(f) })
+}
+
+// excusing returns an installed fault that may excuse this, and for which applies is true.
+func (e *Evidence) excusing(what evidence.Excuse, applies func(f *evidence.Fault) bool) *evidence.Fault {
+	return e.installed(func(f *evidence.Fault) bool { return f.MayExcuse(what) && applies(f) })
+}
+
+func (e *Evidence) installed(applies func(f *evidence.Fault) bool) *evidence.Fault {
 	for i := range e.Faults {
-		f := &e.Faults[i]
-		if f.Outcome == evidence.Installed && affects(f, server) && applies(f) {
+		if f := &e.Faults[i]; f.Outcome == evidence.Installed && applies(f) {
 			return f
 		}
 	}
@@ -224,19 +224,13 @@ func overlaps(from, to int64) func(f *evidence.Fault) bool {
 	return func(f *evidence.Fault) bool { return f.Start <= to && f.End >= from }
 }
 
-// The servers that a fault can affect, by the words that name them in its target.
-var (
-	serverDatabase = []string{"postgres"}
-	serverBroker   = []string{"rabbitmq"}
-	serverTopic    = []string{"kafka"}
-	serverMail     = []string{"smtp server", "mail server", "mail api"}
+// The servers by their part in an email's way.
+const (
+	serverDatabase = evidence.Postgres
+	serverBroker   = evidence.RabbitMQ
+	serverTopic    = evidence.Kafka
+	serverMail     = evidence.MailServer
 )
-
-// affects reports whether the fault's target is this server.
-func affects(f *evidence.Fault, server []string) bool {
-	target := strings.ToLower(f.Target)
-	return slices.ContainsFunc(server, func(word string) bool { return strings.Contains(target, word) })
-}
 
 // namedByFault reports a fault that names the email itself.
 func (e *Evidence) namedByFault(m *Mail) bool {
@@ -351,9 +345,9 @@ func (e *Evidence) recordedBy(a *evidence.Attempt) int64 {
 				}
 			}
 		}
-		if f := e.databaseHeld(by-e.recordTime+1, by); f != nil {
+		if f := e.excusing(evidence.LateWrite, overlaps(by-e.recordTime+1, by)); f != nil {
 			by = f.End + e.recordTime
-			if f.Name == "postgres-killed" {
+			if f.MayExcuse(evidence.Reconnect) {
 				by += int64(reconnectPause)
 			}
 		}
@@ -394,5 +388,5 @@ func (e *Evidence) timeToRecord() int64 {
 // an attempt or recording it: of a process that sends, or of the database.
 func (e *Evidence) workerAffected(from, to int64) bool {
 	return slices.ContainsFunc(e.senders, func(name string) bool { return e.lives[name].interrupted(from, to) }) ||
-		e.faultOf(serverDatabase, overlaps(from, to)) != nil
+		e.excusing(evidence.FailedWrite, overlaps(from, to)) != nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/scenarios"
 )
 
@@ -40,7 +41,7 @@ func (c Coverage) add(h *evidence.History) {
 		}
 		// A fault of a process may first wait for a session, or for another fault.
 		if i := slices.IndexFunc(h.Processes, func(p evidence.Process) bool {
-			return p.Name == f.Target && p.At >= f.Start && p.At <= f.End && strings.Contains(f.Name, p.Event)
+			return f.ActsOn(p.Name) && p.At >= f.Start && p.At <= f.End && p.Event == eventOf[kind(f.Name).Effect]
 		}); i >= 0 {
 			began = h.Processes[i].At
 		}
@@ -64,7 +65,22 @@ func (c Coverage) add(h *evidence.History) {
 	}
 }
 
-func losesAnswer(fault string) bool { return strings.HasPrefix(fault, "answer-lost-") }
+// eventOf is the event of a process with which an effect begins.
+var eventOf = map[evidence.Effect]string{evidence.Killed: "killed", evidence.Paused: "paused"}
+
+// losesAnswer reports a fault that waits for an answer of a database or a broker, and loses it.
+func losesAnswer(fault string) bool {
+	k := kind(fault)
+	return k.Effect == evidence.AnswerLost && !k.Breaks(evidence.MailServer)
+}
+
+func needsAttempt(fault string) bool { return scenarios.FaultNeeds(fault, faults.NeedsAttempt) }
+
+// certain reports a fault that always has a witness.
+func certain(fault string) bool {
+	k, _ := faults.Find(faults.BuiltIn, fault)
+	return k.Certain
+}
 
 func (c Coverage) visit(fault, state string) {
 	if !meets(fault, state) {
@@ -82,13 +98,13 @@ type field struct{ fault, state string }
 // meets reports whether a fault can do anything to an email in a state: some are never sent again.
 // Only an SMTP server rejects emails here, which is the way to FAILED.
 func meets(fault, state string) bool {
-	if scenarios.FaultNeeds(fault, scenarios.NeedsDead) {
+	if scenarios.FaultNeeds(fault, faults.NeedsDead) {
 		return state == "DEAD"
 	}
-	if state == "FAILED" && scenarios.FaultNeeds(fault, scenarios.NeedsHTTP) {
+	if state == "FAILED" && scenarios.FaultNeeds(fault, faults.NeedsHTTP) {
 		return false
 	}
-	return !scenarios.FaultNeeds(fault, scenarios.NeedsAttempt) || !slices.Contains([]string{"SENT", "CANCELLED", "UNKNOWN", "DEAD"}, state)
+	return !needsAttempt(fault) || !slices.Contains([]string{"SENT", "CANCELLED", "UNKNOWN", "DEAD"}, state)
 }
 
 func fields(monolith bool) (all []field) {

@@ -7,13 +7,14 @@ package search
 
 import (
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/scenarios"
 )
 
@@ -76,29 +77,31 @@ func (p *Plan) Next() scenarios.Schedule {
 	return s
 }
 
-// group is a schedule with all faults of one kind. Each of them meets other emails, so one run
-// tries them all.
+// group is a schedule with all faults of one [faults.Group].
 type group struct {
-	faults    string // a regular expression for their names
+	faults    faults.Group // none for [faults.Alone]
 	variant   string
 	marketing int
 }
 
-const mailServerFaults = "^(reply|rejected|closes|dead)-"
-
 // groups begin with a run without faults. They hold every fault that can run beside other schedules.
-// Faults that hide each other belong to different groups: a new connection declares a removed binding again.
 var groups = []group{
-	{"^$", "at-most-once", smallFlood},
-	{mailServerFaults, "at-least-once", 0},
-	{"-events|campaign-|provider-", "idempotent-http", 0},
-	{"^answer-lost-", "at-most-once", 0},
-	{"^killed-|service-killed", "at-least-once", smallFlood},
-	{mailServerFaults, "at-most-once", 0},
-	{"^rabbitmq-(unreachable|connections)", "at-least-once", 0},
-	{"^paused-", "at-least-once", 0},
-	{"-down|-removed|^stalls-", "idempotent", 0},
-	{"^(kafka|postgres)-|service-(paused|stopped)", "at-least-once", 0},
+	{faults.Alone, "at-most-once", smallFlood},
+	{faults.GroupReplies, "at-least-once", 0},
+	{faults.GroupInputs, "idempotent-http", 0},
+	{faults.GroupAnswers, "at-most-once", 0},
+	{faults.GroupKills, "at-least-once", smallFlood},
+	{faults.GroupReplies, "at-most-once", 0},
+	{faults.GroupBroker, "at-least-once", 0},
+	{faults.GroupLease, "at-least-once", 0},
+	{faults.GroupOutages, "idempotent", 0},
+	{faults.GroupStalls, "at-least-once", 0},
+}
+
+// kind is zero for a name that no schedule can have.
+func kind(name string) faults.Kind {
+	k, _ := faults.Find(faults.InSchedules, name)
+	return k
 }
 
 // drawGroup switches the sweeper off, because it would hide a lost message.
@@ -107,20 +110,19 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 	if p.Monolith {
 		s = scenarios.Schedule{Variant: strings.TrimSuffix(g.variant, "-http"), Monolith: true}
 	}
-	s.OneSender = strings.Contains(g.faults, "killed") // so that each kill meets the bridge and the workers
-	chosen := regexp.MustCompile(g.faults)
+	s.OneSender = g.faults == faults.GroupKills // so that each kill meets the bridge and the workers
 	for _, name := range scenarios.ScheduledFaults(p.Monolith) {
-		if !chosen.MatchString(name) || scenarios.FaultNeeds(name, scenarios.NeedsServers) {
+		if g.faults == faults.Alone || kind(name).Group != g.faults {
 			continue
 		}
 		at := field{name, "PENDING"}
 		f := drawFaults(r, at, faultsWithin*2/3)[0]
 		switch {
-		case scenarios.FaultNeeds(name, scenarios.NeedsDead):
+		case scenarios.FaultNeeds(name, faults.NeedsDead):
 			at.state, f.When, f.After = "DEAD", "DEAD", scenarios.Duration(faultsWithin*2/3)
-		case g.faults == mailServerFaults:
+		case g.faults == faults.GroupReplies:
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
-		case name == "paused-before-dot":
+		case g.faults == faults.GroupLease:
 			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // past the lease
 		}
 		s.Faults, met = append(s.Faults, f), append(met, at)
@@ -135,9 +137,9 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field
 	if !p.Monolith {
 		variants, s.NoSweeper = append(variants, "idempotent-http"), rapid.Bool().Draw(t, "no sweeper")
 	}
-	faults := 1
+	n := 1
 	if p.drawn%3 == 2 || len(p.Planned.empty(p.Monolith)) == 0 {
-		faults = rapid.SampledFrom([]int{3, 2, 3, 2, 1}).Draw(t, "faults")
+		n = rapid.SampledFrom([]int{3, 2, 3, 2, 1}).Draw(t, "faults")
 		if !p.Monolith {
 			s.Marketing = []int{0, 0, 0, 0, 0, 0, smallFlood, smallFlood, smallFlood, fullFlood}[r.IntN(10)]
 		}
@@ -147,7 +149,7 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field
 		within = floodLasts
 	}
 	possible := fields(p.Monolith)
-	for range faults {
+	for range n {
 		wanted := p.Planned.wanted(possible)
 		f := wanted[r.IntN(len(wanted))]
 		met, variants = append(met, f), f.variants(variants)
@@ -175,13 +177,13 @@ func drawFaults(r *rand.Rand, f field, within time.Duration) (all []scenarios.Sc
 		return scenarios.Duration((from + time.Duration(r.Float64()*float64(to-from))).Round(time.Millisecond))
 	}
 	drawn := scenarios.Scheduled{Name: f.fault, When: f.state, After: between(500*time.Millisecond, within), Lasts: between(500*time.Millisecond, 5*time.Second)}
-	if strings.Contains(f.fault, "paused") {
+	if kind(f.fault).Effect == evidence.Paused {
 		drawn.Lasts = between(500*time.Millisecond, 14*time.Second) // often past the lease
 	}
-	if !scenarios.FaultNeeds(f.fault, scenarios.NeedsDuration) {
+	if !scenarios.FaultNeeds(f.fault, faults.NeedsDuration) {
 		drawn.Lasts = 0
 	}
-	if r.IntN(2) == 0 && scenarios.FaultNeeds(f.fault, scenarios.NeedsShare) {
+	if r.IntN(2) == 0 && scenarios.FaultNeeds(f.fault, faults.NeedsShare) {
 		drawn.Share = 0.3
 	}
 	if lead := leads[f.state]; lead != "" {

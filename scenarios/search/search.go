@@ -208,7 +208,7 @@ const assurance = "assurance"
 // properly, or marketing was not accepted.
 func broken(r *reports.Scenario) bool {
 	return slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool {
-		return f.Witness == "" && (f.Name == "flood" || strings.Contains(f.Name, "-service-"))
+		return f.Witness == "" && certain(f.Name)
 	})
 }
 

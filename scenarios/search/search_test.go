@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	catalogue "mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -101,7 +102,7 @@ func TestEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 			_, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
 			for _, name := range scenarios.ScheduledFaults(monolith) {
-				if n == len(groups)-1 && !scenarios.FaultNeeds(name, scenarios.NeedsServers) {
+				if n == len(groups)-1 && kind(name).Needs&catalogue.NeedsServers == 0 {
 					require.Contains(t, plan.Planned, name, "it is in no group")
 				}
 			}

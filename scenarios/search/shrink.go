@@ -172,7 +172,7 @@ func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		f.After, f.Share = 0, 0
-		if scenarios.FaultNeeds(f.Name, scenarios.NeedsAttempt) || losesAnswer(f.Name) {
+		if needsAttempt(f.Name) || losesAnswer(f.Name) {
 			f.When = "" // it waits for the email by itself
 		}
 	}

@@ -1,4 +1,4 @@
-package scenarios
+package faults
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
 )
@@ -14,11 +15,12 @@ import (
 // the servers. A proxy is nil if its server does not run.
 type Proxies struct{ Postgres, RabbitMQ, Kafka *proxy.Proxy }
 
-func startProxies(stack infra.Stack) (_ *Proxies, err error) {
+// StartProxies starts a proxy in front of each server of the stack.
+func StartProxies(stack infra.Stack) (_ *Proxies, err error) {
 	p := &Proxies{}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, p.close())
+			err = errors.Join(err, p.Close())
 		}
 	}()
 	if p.Postgres, err = proxyOf(proxy.Postgres, stack.Postgres().URL("postgres")); err != nil || stack.RabbitMQ() == nil {
@@ -43,9 +45,9 @@ func proxyOf(protocol proxy.Protocol, urls ...string) (*proxy.Proxy, error) {
 	return proxy.Start(protocol, nodes...)
 }
 
-// to returns the proxy in front of a server.
-func (p *Proxies) to(server string) *proxy.Proxy {
-	return map[string]*proxy.Proxy{"Postgres": p.Postgres, "RabbitMQ": p.RabbitMQ, "Kafka": p.Kafka}[server]
+// To returns the proxy in front of a server.
+func (p *Proxies) To(server evidence.Server) *proxy.Proxy {
+	return map[evidence.Server]*proxy.Proxy{evidence.Postgres: p.Postgres, evidence.RabbitMQ: p.RabbitMQ, evidence.Kafka: p.Kafka}[server]
 }
 
 func (p *Proxies) all() []*proxy.Proxy {
@@ -55,8 +57,8 @@ func (p *Proxies) all() []*proxy.Proxy {
 	return slices.DeleteFunc([]*proxy.Proxy{p.Postgres, p.RabbitMQ, p.Kafka}, func(one *proxy.Proxy) bool { return one == nil })
 }
 
-// addrOf returns the address at which the system reaches the server at host:port.
-func (p *Proxies) addrOf(server string) string {
+// AddrOf returns the address at which the system reaches the server at host:port.
+func (p *Proxies) AddrOf(server string) string {
 	for _, one := range p.all() {
 		if addr, ok := one.Addr(server); ok {
 			return addr
@@ -65,7 +67,8 @@ func (p *Proxies) addrOf(server string) string {
 	return server
 }
 
-func (p *Proxies) close() error {
+// Close ends the proxies. p may be nil.
+func (p *Proxies) Close() error {
 	var errs []error
 	for _, one := range p.all() {
 		errs = append(errs, one.Close())

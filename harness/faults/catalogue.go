@@ -1,0 +1,393 @@
+package faults
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/fakes/resendapi"
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+	ev "mailproof/harness/evidence"
+	"mailproof/harness/faults/proxy"
+)
+
+// Catalogue returns every fault. Scenarios, the search, "mailproof test", their help and
+// docs/faults.md take them from here.
+func Catalogue() []Kind { return slices.Clone(catalogue) }
+
+// Sets of needs that many faults share.
+const (
+	needsRule    = NeedsAttempt | NeedsDuration | NeedsShare
+	needsSession = NeedsSMTP | NeedsAttempt
+	needsOutage  = NeedsServers | NeedsDuration
+)
+
+// Released names keep their meaning. That is why three names have one entry for the notification
+// system and another for applications.
+var catalogue = []Kind{
+	// Processes of the notification system.
+	{
+		Name: "booking-service-killed", Text: "a booking service gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: NeedsPipeline, Group: GroupKills, Certain: true,
+		Make: func(s Site, _ Params) Outage { return Killed(s.Front) },
+	},
+	{
+		Name: "mail-service-killed", Text: "a mail service gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Group: GroupKills, Certain: true,
+		Make: func(s Site, _ Params) Outage { return Killed(s.Sender) },
+	},
+	{
+		Name: "killed-before-storing", Text: "a mail service is killed while it waits for the reply to DATA",
+		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageData),
+	},
+	{
+		Name: "killed-after-storing", Text: "a mail service is killed while it waits for the reply; the mail server has stored the email",
+		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageStored),
+	},
+	{
+		Name: "kill-while-held", Text: "a mail service is killed again and again, at each stage of an SMTP session",
+		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+	},
+	{
+		Name: "kill-at-random", Text: "a mail service is killed at drawn moments",
+		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+	},
+	{
+		Name: "mail-service-paused", Text: "a mail service is paused, as by a long garbage collection",
+		Harm: ev.Breaking(ev.Paused), Used: InSchedules, Needs: NeedsDuration, Group: GroupStalls, Certain: true,
+		Make: func(s Site, p Params) Outage { return Paused(s.Sender, p.Lasts) },
+	},
+	{
+		Name: "paused-before-dot", Text: "a mail service is paused while it waits for the reply to DATA",
+		Harm: ev.Breaking(ev.Paused), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupLease, Make: pausedBeforeDot,
+	},
+	{
+		Name: "pause-while-held", Text: "a mail service is paused before its final dot, until another one has delivered the email",
+		Harm: ev.Breaking(ev.Paused), Used: InScenarios,
+	},
+	{
+		Name: "mail-service-stopped", Text: "a mail service gets SIGTERM and is started again",
+		Harm: ev.Breaking(ev.Stopped), Used: InSchedules, Group: GroupStalls, Certain: true,
+		Make: func(s Site, _ Params) Outage { return stopping(s.Sender, ends) },
+	},
+	{
+		Name: "bookingd-terminated", Text: "a booking service gets SIGTERM and is started again",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage { return stopping(s.Front, ends) },
+	},
+	{
+		Name: "terminated-while-sending", Text: "a mail service gets SIGTERM while three emails wait for their reply",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage {
+			return stopping(s.Sender, func(p Stoppable) Outage { return Drained(s.Mail, p, 3) })
+		},
+	},
+	{
+		Name: "terminated-twice", Text: "a mail service gets a second SIGTERM while an email waits for its reply",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage {
+			return stopping(s.Sender, func(p Stoppable) Outage { return StoppedAtOnce(s.Mail, p) })
+		},
+	},
+	{
+		Name: "clock-wrong", Text: "the wall clock of a service is wrong by hours",
+		Harm: ev.Breaking(ev.Changed), Used: InScenarios,
+	},
+	{
+		Name: "started-before-parts", Text: "the services are started before Postgres, RabbitMQ and Kafka",
+		Harm: ev.Breaking(ev.Down, ev.Postgres, ev.RabbitMQ, ev.Kafka), Used: InScenarios, Unready: true,
+	},
+
+	// The mail server of the notification system.
+	{
+		Name: "mail-server-down", Text: "the mail server refuses connections, and closes those that were kept",
+		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupOutages,
+		Make: func(s Site, p Params) Outage { return MailServerDown(s.Mail, p.Lasts) },
+	},
+	{
+		Name: "reply-lost", Text: "the mail server stores emails, and closes the connection without a reply",
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InSchedules, Needs: needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageStored, script.Drop)),
+	},
+	{
+		Name: "lose-250", Text: "the mail server stores emails; the reply is dropped, reset, never sent, or becomes a 502",
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "lose-webhooks", Text: "many webhooks of the mail API are lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "reply-late", Text: "the mail server stores emails, and replies 1.5 s later",
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InSchedules, Needs: needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageStored, script.Delay).For(1500 * time.Millisecond)),
+	},
+	{
+		Name: "replies-late", Text: "the mail server accepts or rejects emails so late that a cancellation overtakes the reply",
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "one-domain-stalls", Text: "the mail server is slow for one domain, which has more emails than there are workers",
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: BuiltIn, Needs: NeedsPipeline | needsSession | NeedsServers, Make: domainStalls,
+	},
+	{
+		Name: "stalls-at-rcpt", Text: "the mail server never answers RCPT",
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOutages,
+		Make: ruled(script.On(smtp.StageRcpt, script.Hang)),
+	},
+	{
+		Name: "closes-before-dot", Text: "the mail server closes the connection in the middle of emails",
+		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageBody, script.Drop)),
+	},
+	{
+		Name: "smtp-session-ends", Text: "the mail server ends sessions around the final dot, each kind of email in its own way",
+		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "rejected-451", Text: "the mail server answers the final dot with 451",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(451)),
+	},
+	{
+		Name: "rejected-550", Text: "the mail server answers RCPT with 550",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageRcpt, script.Reply).Code(550)),
+	},
+	{
+		Name: "refuse-rcpt", Text: "the mail server answers every RCPT with 451",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "refusals", Text: "the mail server rejects some addresses for good and others temporarily, at several stages",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "marketing-rejected", Text: "the mail server rejects marketing, and accepts tickets",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: ThrottleName, Text: "the mail API answers what exceeds its limit with 429 and Retry-After",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | needsRule, Group: GroupInputs, Check: "throttle-is-honoured",
+		Make: ruled(script.On(resendapi.StageRequest, script.Rate).Limit(1).For(3 * time.Second)),
+	},
+
+	// Postgres.
+	{
+		Name: "postgres-killed", Text: "Postgres gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed, ev.Postgres), Used: BuiltIn, Needs: needsOutage, Unready: true,
+		Make: func(s Site, p Params) Outage {
+			return ServerKilled("", s.Stack.Postgres(), p.Lasts, PostgresRefuses(s.Stack.Postgres()))
+		},
+	},
+	{
+		Name: "postgres-stalled", Text: "nothing passes between the system and Postgres; then all of it does",
+		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: BuiltIn, Needs: NeedsDuration, Group: GroupStalls, Unready: true,
+		Make: stalls(ev.Postgres, false),
+	},
+	{
+		Name: "postgres-unreachable", Text: "nothing passes between the system and Postgres; then the connections end",
+		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupStalls, Make: stalls(ev.Postgres, true),
+	},
+	{
+		Name: "postgres-connections-cut", Text: "all connections to Postgres are reset, twice",
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Group: GroupStalls, Make: resets(ev.Postgres, 2, time.Second),
+	},
+	{
+		Name: "postgres-connections-reset", Text: "all connections to Postgres are reset, four times",
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InScenarios, Make: resets(ev.Postgres, 4, 500*time.Millisecond),
+	},
+	{
+		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO outbox", Count: 10}),
+	},
+	{
+		Name: "answer-lost-order", Text: "Postgres commits an order of monolithd, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: InScenarios,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),
+	},
+	{
+		Name: "answer-lost-relay-mark", Text: "Postgres marks an event as published, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "UPDATE outbox SET published_at", Count: 5}),
+	},
+	{
+		Name: "answer-lost-insert", Text: "Postgres inserts the row of an email, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "-- insert\n", Count: 5}),
+	},
+	{
+		Name: "answer-lost-claim", Text: "Postgres stores a worker's claim, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: byTarget(
+			loses(ev.Postgres, proxy.Order{Statement: "-- claim\n", Tag: "UPDATE 1", Count: 10}),
+			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_batch\n", Count: 10})),
+	},
+	{
+		Name: "answer-lost-settle", Text: "Postgres stores that an email was accepted, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: byTarget(
+			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "SELECT 1", Count: 10}),
+			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "UPDATE 1", Count: 10})),
+	},
+
+	// Kafka.
+	{
+		Name: "kafka-killed", Text: "Kafka gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline | needsOutage, Unready: true,
+		Make: func(s Site, p Params) Outage {
+			return ServerKilled("", s.Stack.Kafka(), p.Lasts, KafkaRefuses(s.Brokers))
+		},
+	},
+	{
+		Name: "kafka-unreachable", Text: "nothing passes between the system and Kafka; then the connections end",
+		Harm: ev.Breaking(ev.Stalled, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupStalls, Make: stalls(ev.Kafka, true),
+	},
+	{
+		Name: "kafka-connections-cut", Text: "all connections to Kafka are reset, twice",
+		Harm: ev.Breaking(ev.Cut, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline, Group: GroupStalls, Make: resets(ev.Kafka, 2, time.Second),
+	},
+	{
+		Name: "kafka-connections-reset", Text: "the same as kafka-connections-cut",
+		Harm: ev.Breaking(ev.Cut, ev.Kafka), Used: InScenarios, Make: resets(ev.Kafka, 2, time.Second),
+	},
+	{
+		Name: "answer-lost-produce", Text: "Kafka stores events, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.Kafka, proxy.Order{Statement: "Produce", Count: 5}),
+	},
+	{
+		Name: "answer-lost-offsets", Text: "Kafka stores the offsets of the bridge, and its answer is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.Kafka, proxy.Order{Statement: "OffsetCommit", Count: 5}),
+	},
+	{
+		Name: "kafka-rebalance", Text: "another consumer joins the group of the bridge, and leaves again",
+		Harm: ev.Breaking(ev.Changed, ev.Kafka), Used: InScenarios,
+		Make: func(s Site, p Params) Outage { return StrangerInGroup(s.Brokers, s.Topic, s.Group, p.Lasts) },
+	},
+
+	// RabbitMQ.
+	{
+		Name: "rabbitmq-leader-killed", Text: "the node that leads the ticket queue gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | needsOutage,
+		Make: func(s Site, p Params) Outage { return LeaderKilled(s.cluster(), p.meanwhile()) },
+	},
+	{
+		Name: "rabbitmq-follower-killed", Text: "a node that does not lead the ticket queue gets SIGKILL and is started again",
+		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, p Params) Outage { return FollowerKilled(s.cluster(), p.Lasts) },
+	},
+	{
+		Name: "rabbitmq-majority-killed", Text: "two of three nodes get SIGKILL and are started again",
+		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: InScenarios, Unready: true,
+		Make: func(s Site, p Params) Outage { return MajorityKilled(s.cluster(), p.meanwhile()) },
+	},
+	{
+		Name: "rabbitmq-leader-cut-off", Text: "the node that leads the ticket queue is isolated from its peers",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, p Params) Outage { return LeaderCutOff(s.cluster(), p.meanwhile()) },
+	},
+	{
+		Name: "rabbitmq-publishers-blocked", Text: "a memory alarm blocks all publishers",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, p Params) Outage { return PublishersBlocked(s.cluster(), p.Lasts) },
+	},
+	{
+		Name: "rabbitmq-unreachable", Text: "nothing passes between the system and RabbitMQ; then the connections end",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupBroker, Make: stalls(ev.RabbitMQ, true),
+	},
+	{
+		Name: "rabbitmq-connections-cut", Text: "all connections to RabbitMQ are reset, twice",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline, Group: GroupBroker, Make: resets(ev.RabbitMQ, 2, time.Second),
+	},
+	{
+		Name: "rabbitmq-connections-reset", Text: "the same as rabbitmq-connections-cut",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios, Make: resets(ev.RabbitMQ, 2, time.Second),
+	},
+	{
+		Name: "rabbitmq-consumers-cancelled", Text: "the broker cancels the consumers of the ticket queue",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage { return ConsumersCancelled(s.cluster()) },
+	},
+	{
+		Name: "rabbitmq-consumer-timeout", Text: "the broker closes the channel of a consumer whose email waits for its reply",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage { return ConsumersTimedOut(s.cluster(), s.Mail) },
+	},
+	{
+		Name: "answer-lost-confirm", Text: "RabbitMQ stores a message, and its confirm is lost",
+		Harm: ev.Breaking(ev.AnswerLost, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
+		Make: loses(ev.RabbitMQ, proxy.Order{Statement: proxy.Confirm, Count: 5}),
+	},
+	{
+		Name: "rabbitmq-leader-moved", Text: "another node takes the lead of the ticket queue",
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage { return LeaderMoved(s.cluster()) },
+	},
+	{
+		Name: "rabbitmq-binding-removed", Text: "the binding of the ticket queue is removed",
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline, Group: GroupOutages, Make: bindingRemoved,
+	},
+	{
+		Name: "rabbitmq-topology-removed", Text: "that binding is removed, and the empty marketing queue is deleted",
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage {
+			return TopologyRemoved(s.cluster(), marketingQueue, exchange, ticketBinding)
+		},
+	},
+
+	// What customers, operators and other producers do to the notification system.
+	{
+		Name: "malformed-events", Text: "the topic gets events that cannot be read",
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupInputs, Check: "events-are-alerted",
+		Make: func(s Site, p Params) Outage { return produced(s.Users.MalformedEvents(p.ID)) },
+	},
+	{
+		Name: "old-events", Text: "the topic gets events that are two days old",
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupInputs, Check: "events-are-alerted",
+		Make: func(s Site, _ Params) Outage { return produced(5, s.Users.OldEvent) },
+	},
+	{
+		Name: "duplicate-records", Text: "each event arrives again, byte for byte",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "foreign-duplicate", Text: "each event arrives again from another producer, under another event id",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "rewind", Text: "the consumer groups are moved back to the beginning of the topic",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "random-input", Text: "random events, messages and requests arrive from all sides",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "flood", Text: "a large campaign is submitted beside the tickets",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios, Certain: true,
+	},
+	{
+		Name: "campaign-expires", Text: "a campaign is larger than what can be sent before it expires",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline, Group: GroupInputs, Check: "expiry-is-honoured", Make: campaignExpires,
+	},
+	{
+		Name: "campaigns-wait", Text: "two campaigns wait during an outage, and one of them expires",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "two-callers", Text: "two callers submit the same campaign",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+	{
+		Name: "dead-replayed", Text: "a slow and a fast operator replay the DEAD emails",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsSMTP | NeedsDead, Group: GroupReplies,
+		Make: func(s Site, _ Params) Outage { return Outage{Target: "operators", Inject: s.Users.ReplayDead} },
+	},
+	{
+		Name: "dead-then-replayed", Text: "every email is rejected until it is DEAD; then four operators replay them",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+}

@@ -1,0 +1,91 @@
+package faults
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+)
+
+var update = flag.Bool("update", false, "write the tables of docs/faults.md")
+
+func TestEachFaultIsComplete(t *testing.T) {
+	t.Parallel()
+	for _, k := range Catalogue() {
+		require.NotEmpty(t, k.Text, k.Name)
+		require.NotEmpty(t, k.Effect, k.Name)
+		require.NotZero(t, k.Used, k.Name)
+		require.True(t, k.Make != nil || k.Used == InScenarios, "%s cannot be built", k.Name)
+		require.Equal(t, k.Used&InApplications != 0, k.Advice.Lost != "" && k.Advice.Avoidable != "", "advice of %s", k.Name)
+		together := k.Used&InSchedules != 0 && k.Needs&NeedsServers == 0
+		require.Equal(t, together, k.Group != Alone, "group of %s", k.Name)
+	}
+	for _, in := range []Use{BuiltIn, InApplications} {
+		seen := map[string]bool{}
+		for _, k := range Kinds(in) {
+			require.False(t, seen[k.Name], "%s has two entries", k.Name)
+			seen[k.Name] = true
+		}
+	}
+}
+
+func TestTheRecordHasTheHarmWhateverTheTargetSays(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]evidence.Excuse{
+		"kafka-killed":      {evidence.RepeatedEvent},
+		"answer-lost-claim": {evidence.FailedWrite, evidence.LostMessage, evidence.RepeatedEvent},
+		"postgres-killed":   {evidence.FailedWrite, evidence.LateWrite, evidence.Reconnect, evidence.LostMessage, evidence.RepeatedEvent},
+		"old-events":        nil,
+	} {
+		f := Sequence(evidence.Now, nil, Outage{Title: name, Target: "RabbitMQ, says this text"})[0]
+		for _, f := range []Fault{f, Disable(f)} {
+			record := NewRun(f, evidence.Now).Record()
+			record.Start, record.End, record.Outcome = 1, 2, evidence.Installed
+			h := evidence.FromRecords([]evidence.Record{{T: 2, Kind: evidence.KindFault, Fault: &record}})
+			require.Empty(t, h.Problems)
+			require.Equal(t, want, h.Faults[0].Excuses, name)
+			require.False(t, h.Faults[0].Breaks(evidence.RabbitMQ), name)
+		}
+	}
+}
+
+func TestDocsListEveryFault(t *testing.T) {
+	t.Parallel()
+	const page = "../../docs/faults.md"
+	old, err := os.ReadFile(page)
+	require.NoError(t, err)
+	text := string(old)
+	for mark, in := range map[string]Use{"applications": InApplications, "system": BuiltIn} {
+		generated := regexp.MustCompile(`(?s)<!-- ` + mark + `: .*?<!-- end -->`)
+		require.Regexp(t, generated, text)
+		text = generated.ReplaceAllLiteralString(text, "<!-- "+mark+": generated from harness/faults/catalogue.go -->\n"+table(in)+"<!-- end -->")
+	}
+	if *update {
+		require.NoError(t, os.WriteFile(page, []byte(text), 0o644))
+		return
+	}
+	require.Equal(t, text, string(old), "run: go test ./harness/faults -run Docs -update")
+}
+
+func table(in Use) string {
+	where := map[Use]string{InScenarios: "chaos", InSchedules: "search", BuiltIn: "chaos, search", InApplications: "test"}
+	rows := []string{"| fault | what happens | server | effect | may excuse | used by |\n|---|---|---|---|---|---|\n"}
+	for _, k := range Kinds(in) {
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", k.Name, k.Text, commas(k.Servers), k.Effect, commas(k.Excuses), where[k.Used]))
+	}
+	return strings.Join(rows, "")
+}
+
+func commas[S ~string](all []S) string {
+	words := make([]string, len(all))
+	for i, s := range all {
+		words[i] = string(s)
+	}
+	return strings.Join(words, ", ")
+}

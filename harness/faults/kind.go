@@ -1,0 +1,127 @@
+package faults
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// Kind is one fault of the [Catalogue].
+type Kind struct {
+	Name string
+	// Text says what happens, for help, docs and reports.
+	Text string
+	// Harm goes into the history: checks take their excuses from it.
+	evidence.Harm
+	Used  Use
+	Needs Needs
+	// Make builds the fault for a system that runs. It is nil if only a scenario can build it, from
+	// its own customers or campaigns.
+	Make func(Site, Params) Outage
+
+	// Group is the schedule in which the search first tries it.
+	Group Group
+	// Check is a check that must also hold in a schedule with this fault.
+	Check string
+	// Certain faults always have a witness. Without one, the tested system has failed.
+	Certain bool
+	// Unready says that a process must report that it is not ready meanwhile.
+	Unready bool
+
+	// Copies of each process of an application that may have copies; 0 means one.
+	Copies int
+	// Advice is what usually helps an application that fails.
+	Advice Advice
+}
+
+// Advice is what usually helps against lost emails, and against avoidable duplicates.
+type Advice struct{ Lost, Avoidable string }
+
+// Use is a set of places in which a fault is injected.
+type Use uint8
+
+const (
+	InScenarios    Use = 1 << iota // mailproof chaos
+	InSchedules                    // mailproof search, and schedule files
+	InApplications                 // mailproof test
+
+	// BuiltIn are the faults of the notification system. No two of them have the same name.
+	BuiltIn = InScenarios | InSchedules
+)
+
+// Needs is a set of things without which a fault of a schedule cannot work.
+type Needs uint16
+
+const (
+	NeedsPipeline Needs = 1 << iota // a booking service or a broker, which monolithd has not
+	NeedsSMTP
+	NeedsHTTP
+	NeedsAttempt  // it affects an email only while that is sent
+	NeedsServers  // it stops a server or measures times, so no other schedule may run meanwhile
+	NeedsDead     // it affects only emails that are DEAD
+	NeedsDuration // it uses [Params.Lasts]
+	NeedsShare    // it uses [Params.Share]
+)
+
+// Group is a set of faults that meet different emails and do not hide each other, so that one run
+// tries them all. A new connection, for example, would hide a removed binding.
+type Group uint8
+
+const (
+	Alone Group = iota
+	GroupReplies
+	GroupInputs
+	GroupAnswers
+	GroupKills
+	GroupBroker
+	GroupLease
+	GroupOutages
+	GroupStalls
+)
+
+// Params is how strongly a fault is injected. A fault ignores what it has no use for.
+type Params struct {
+	// ID names its rules and customers. No other fault of the run has it.
+	ID    string
+	Lasts time.Duration
+	// Until ends the loss of RabbitMQ's nodes when it returns, in place of Lasts. May be nil.
+	Until func(context.Context) error
+	// Share of the emails that a fault of the mail server affects; 0 means all.
+	Share float64
+	// Count of the answers that are lost, 0 for the fault's own number. Of those that fit, one in
+	// Every is lost.
+	Count, Every int
+	// Wait limits the wait for a session or an answer. After it, the fault has no witness.
+	Wait time.Duration
+}
+
+func (p Params) meanwhile() func(context.Context) error {
+	if p.Until != nil {
+		return p.Until
+	}
+	return For(p.Lasts)
+}
+
+// Outage builds the fault under its name and with its harm. Make must not be nil.
+func (k Kind) Outage(site Site, p Params) Outage {
+	o := k.Make(site, p)
+	o.Title, o.Harm = k.Name, k.Harm
+	return o
+}
+
+// Kinds returns the faults of the [Catalogue] that are used in one of these places.
+func Kinds(in Use) []Kind {
+	return slices.DeleteFunc(Catalogue(), func(k Kind) bool { return k.Used&in == 0 })
+}
+
+// Find returns the fault of this name in one of these places.
+func Find(in Use, name string) (Kind, bool) {
+	for i := range catalogue {
+		if k := &catalogue[i]; k.Used&in != 0 && k.Name == name {
+			return *k, true
+		}
+	}
+	return Kind{}, false
+}

@@ -1,0 +1,137 @@
+package faults
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults/proxy"
+)
+
+// maker is a [Kind.Make]. Those of this file serve the notification system.
+type maker = func(Site, Params) Outage
+
+func byTarget(pipeline, monolith maker) maker {
+	return func(s Site, p Params) Outage {
+		if s.Monolith {
+			return monolith(s, p)
+		}
+		return pipeline(s, p)
+	}
+}
+
+func killedAt(stage script.Stage) maker {
+	return func(s Site, p Params) Outage {
+		return AtStage(s.Mail, stage, p.Wait, s.Sender, func(held Pausable) Outage { return Killed(held) })
+	}
+}
+
+func pausedBeforeDot(s Site, p Params) Outage {
+	return AtStage(s.Mail, smtp.StageData, p.Wait, s.Sender, func(held Pausable) Outage { return Paused(held, p.Lasts) })
+}
+
+// stopping returns the outage of a process that can be asked to end.
+func stopping(p Process, outage func(Stoppable) Outage) Outage {
+	stoppable, ok := p.(Stoppable)
+	if !ok {
+		return Outage{Unavailable: errors.New("the target's processes cannot be asked to end")}
+	}
+	return outage(stoppable)
+}
+
+func ends(p Stoppable) Outage { return Ended("", p) }
+
+// ruled lets the mail server apply a rule to a share of the emails.
+func ruled(b script.Builder) maker {
+	return func(s Site, p Params) Outage {
+		rule := b.ID(p.ID)
+		if p.Share > 0 {
+			rule = rule.Chance(p.Share)
+		}
+		return (&MailRules{Server: s.Mail, Rules: []script.Rule{rule.Rule()}}).During(p.Lasts)
+	}
+}
+
+// DomainStall is how long one-domain-stalls lasts in a schedule, and how late its replies are. The
+// sender's limit for a reply must be longer.
+const DomainStall = 10 * time.Second
+
+func domainStalls(s Site, p Params) Outage {
+	const domain = "stalled.test"
+	rule := script.On(smtp.StageDot, script.Delay).For(DomainStall).To("*@" + domain).ID(p.ID).Rule()
+	o := (&MailRules{Server: s.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(DomainStall)
+	stall := o.Inject
+	o.Inject = func(ctx context.Context) (Witness, error) {
+		var booking sync.WaitGroup
+		defer booking.Wait()
+		booking.Go(func() { s.Users.Book(ctx, p.ID, 40, domain) })
+		return stall(ctx)
+	}
+	return o
+}
+
+func stalls(server evidence.Server, cut bool) maker {
+	return func(s Site, p Params) Outage { return Stalled(string(server), s.Proxies.To(server), p.Lasts, cut) }
+}
+
+func resets(server evidence.Server, rounds int, pause time.Duration) maker {
+	return func(s Site, _ Params) Outage {
+		return ConnectionsReset(string(server), s.Proxies.To(server), rounds, pause)
+	}
+}
+
+// loses loses the answers to a statement or request, given as it goes over the wire.
+func loses(server evidence.Server, usual proxy.Order) maker {
+	return func(s Site, p Params) Outage {
+		order := usual
+		order.Count, order.Every = cmp.Or(p.Count, usual.Count), p.Every
+		return AnswerLost("", string(server), s.Proxies.To(server), order, p.Wait)
+	}
+}
+
+func bindingRemoved(s Site, p Params) Outage {
+	o := repeated(TopologyRemoved(s.cluster(), "", exchange, ticketBinding))
+	// The system notices it with the next new email, so there must be one.
+	o.Restore = func(ctx context.Context) (string, error) {
+		s.Users.Book(ctx, p.ID, 1, "customers.test")
+		return "", nil
+	}
+	return o
+}
+
+func campaignExpires(s Site, p Params) Outage {
+	return Outage{Target: "campaign", Inject: func(ctx context.Context) (Witness, error) { return s.Users.ExpiringCampaign(ctx, p.ID) }}
+}
+
+// produced puts count events on the topic.
+func produced(count int, put func(ctx context.Context, n int) error) Outage {
+	n := 0
+	return repeated(Outage{Target: "inputs", Inject: func(ctx context.Context) (Witness, error) {
+		for ; n < count; n++ {
+			if err := put(ctx, n); err != nil {
+				return Witness{}, err
+			}
+		}
+		return Witness{Text: fmt.Sprintf("Kafka accepted %d events", count), Count: count}, nil
+	}})
+}
+
+// repeated injects a fault again until that works, because another fault may have stopped what it needs.
+func repeated(o Outage) Outage {
+	const pause = 200 * time.Millisecond
+	inject := o.Inject
+	o.Inject = func(ctx context.Context) (Witness, error) {
+		for {
+			if w, err := inject(ctx); err == nil || !sleep(ctx, pause) {
+				return w, err
+			}
+		}
+	}
+	return o
+}

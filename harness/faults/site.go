@@ -1,0 +1,50 @@
+package faults
+
+import (
+	"context"
+
+	"mailproof/harness/infra"
+)
+
+// Site is a tested system that runs, as faults reach it. What the system lacks is zero.
+type Site struct {
+	// Mail is the mail server that the system sends to.
+	Mail    WatchedMailServer
+	Stack   infra.Stack
+	Proxies *Proxies
+
+	// Monolith is set for monolithd, whose statements differ from those of the pipeline.
+	Monolith bool
+	// Sender is a process that sends emails, and Front one that takes bookings.
+	Sender, Front Pausable
+	Vhost         string   // of its queues
+	Brokers       []string // Kafka
+	Topic, Group  string   // the events, and the consumer group that reads them
+	Users         Users
+}
+
+// Users are the customers and operators of the notification system. id is [Params.ID].
+type Users interface {
+	// Book lets n more customers of a domain book.
+	Book(ctx context.Context, id string, n int, domain string)
+	// ReplayDead lets two operators replay the DEAD emails at the same time.
+	ReplayDead(ctx context.Context) (Witness, error)
+	// ExpiringCampaign submits more marketing than can be sent before it expires.
+	ExpiringCampaign(ctx context.Context, id string) (Witness, error)
+	// MalformedEvents returns how many such events there are, and a function that produces the n-th.
+	MalformedEvents(id string) (count int, put func(ctx context.Context, n int) error)
+	// OldEvent produces the n-th event that is too old for an email.
+	OldEvent(ctx context.Context, n int) error
+}
+
+// The topology of the notification system that faults break.
+const (
+	ticketQueue    = "q.notify.ticket"
+	marketingQueue = "q.notify.marketing"
+	exchange       = "notify.x"
+	ticketBinding  = "notify.ticket.*"
+)
+
+func (s Site) cluster() Cluster {
+	return Cluster{RabbitMQ: s.Stack.RabbitMQ(), Vhost: s.Vhost, Queue: ticketQueue}
+}

@@ -1,0 +1,66 @@
+package scenarios
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const smallSchedule = `{
+ "variant": "at-least-once",
+ "why": {"fault": "a note, which may say anything", "after": 1},
+ "customers": [{"id": "a", "recipient": "a@customers.test", "at": "0s"}],
+ "faults": [{"name": "reply-lost", "after": "1s", "lasts": "2s", "share": 0.5}]
+}`
+
+func scheduleFile(t *testing.T, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "schedule.json")
+	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+	return name
+}
+
+func TestAScheduleAsEditorsSaveIt(t *testing.T) {
+	t.Parallel()
+	plain, err := LoadSchedule(scheduleFile(t, smallSchedule))
+	require.NoError(t, err)
+	require.Len(t, plain.Faults, 1)
+	windows, err := LoadSchedule(scheduleFile(t, "\ufeff"+strings.ReplaceAll(smallSchedule, "\n", "\r\n")))
+	require.NoError(t, err)
+	require.Equal(t, plain, windows)
+}
+
+func TestAMistakeInAScheduleIsNamed(t *testing.T) {
+	t.Parallel()
+	with := func(old, mistake string) string { return strings.Replace(smallSchedule, old, mistake, 1) }
+	for want, text := range map[string]string{
+		"it is empty":                           " \n",
+		"save it as UTF-8":                      "\xff\xfe{\x00}\x00",
+		"line 1: a schedule is an object":       "[]",
+		"line 4: this is no JSON":               with(`"0s"}`, `"0s",}`),
+		"line 5: this is no JSON":               strings.TrimSuffix(smallSchedule, "}"),
+		"line 5: faults.share must be a number": with("0.5", `"half"`),
+		"line 5: lasts: duration":               with(`"2s"`, "2"),
+		`line 4: at: duration "-1s"`:            with(`"0s"`, `"-1s"`),
+		`line 5: no field is called "last"`:     with("lasts", "last"),
+		`no fault is called "reply"`:            with("reply-lost", "reply"),
+		"fault 1 (reply-lost): share is 50":     with("0.5", "50"),
+		"marketing is -1":                       with(`"why"`, `"marketing": -1, "why"`),
+	} {
+		name := scheduleFile(t, text)
+		_, err := LoadSchedule(name)
+		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, name)
+	}
+}
+
+func TestAHugeScheduleIsNotRead(t *testing.T) {
+	t.Parallel()
+	name := scheduleFile(t, smallSchedule)
+	require.NoError(t, os.Truncate(name, 64<<30))
+	_, err := LoadSchedule(name)
+	require.ErrorContains(t, err, "larger than the limit of 8 MiB")
+}

@@ -1,0 +1,71 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+)
+
+// users are the [faults.Users] of a run.
+type users struct{ *Env }
+
+// Book lets n more customers of a domain book, 100 a second.
+func (u users) Book(ctx context.Context, id string, n int, domain string) {
+	r, more := u.Rand(id), make([]Booking, n)
+	for i := range more {
+		more[i] = Booking{ID: drawUUID(r), Recipient: fmt.Sprintf("%s-%d@%s", id, i, domain), At: Duration(i) * Duration(10*time.Millisecond)}
+	}
+	newClients(u.Target, evidence.Now, u.Record).drive(ctx, evidence.Now(), more, nil)
+}
+
+func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {
+	topic, records := u.Target.(inner), malformedRecords(u.Rand(id), bookingEvent())
+	return len(records), func(ctx context.Context, n int) error {
+		return topic.ProduceRecord(ctx, topic.Topic(), fmt.Sprint(n), records[n])
+	}
+}
+
+func (u users) OldEvent(ctx context.Context, n int) error {
+	_, err := u.oldEvent(ctx, n)
+	return err
+}
+
+// ReplayDead lets a slow operator replay the DEAD emails, while a fast one does the same again and again.
+// A call may fail, because another fault kills the process.
+func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
+	var replayed atomic.Int64
+	replay := func(perSecond float64) {
+		report, _ := u.Target.(replayer).ReplayDead(ctx, replayAttempts, perSecond)
+		replayed.Add(int64(report.Replayed))
+	}
+	var slow sync.WaitGroup
+	slow.Go(func() { replay(0.5) })
+	for n := 0; n < 8 && pause(ctx, 500*time.Millisecond); n++ {
+		replay(0)
+	}
+	slow.Wait()
+	if n := int(replayed.Load()); n > 0 {
+		return faults.Witness{Text: fmt.Sprintf("%d replays", n), Count: n}, nil
+	}
+	return faults.Witness{}, ctx.Err()
+}
+
+// ExpiringCampaign submits more marketing than can be sent before it expires, with some readers in
+// two spellings. Then it stops another campaign, which must cancel none of these emails.
+func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness, error) {
+	m := newMarketing(u.Env, id, "late", 10*slowMarketing)
+	for _, to := range m.recipients[:10] {
+		m.add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
+	}
+	if _, err := m.handOver(ctx, time.Now().Add(2*time.Second)); err != nil {
+		return faults.Witness{}, err
+	}
+	w := faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted", len(m.keys)), Count: len(m.keys)}
+	return w, newMarketing(u.Env, "withdrawn-"+id, "", 0).stop(ctx)
+}
