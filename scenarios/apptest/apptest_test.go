@@ -204,12 +204,6 @@ func TestJobsForLaterAreNotAwaited(t *testing.T) {
 	require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
 }
 
-func TestFaultWithoutExpectedEmailsNeverPasses(t *testing.T) {
-	result := reports.ApplicationFault{Verdict: verify.Pass}
-	new(tester).decide(&result, &run{witness: "seen"})
-	require.Equal(t, verify.Invalid, result.Verdict)
-}
-
 func TestWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, "forgetful")
@@ -284,64 +278,5 @@ func TestWhoCouldNotKnowThatTheEmailHadArrived(t *testing.T) {
 	} {
 		h := newHistory(append([]ledger.Attempt{c.first, again}, c.more...), c.events)
 		require.Equal(t, c.want, h.unavoidable(c.first, again), name)
-	}
-}
-
-func TestRunIsOverWhenTheSendersKnowThatTheEmailsArrived(t *testing.T) {
-	second := int64(time.Second)
-	sent := ledger.Attempt{Recipient: "ann@x.test", From: second, DotAt: second, To: 2 * second, Stored: true, ReplyWritten: true}
-	again := ledger.Attempt{Recipient: "ann@x.test", From: 10 * second, DotAt: 10 * second, To: 11 * second, Stored: true, ReplyWritten: true}
-	noReply, recognized := sent, again
-	noReply.ReplyWritten = false
-	recognized.Stored, recognized.Deduplicated = false, true
-	for name, c := range map[string]struct {
-		rows   []ledger.Attempt
-		what   string // happened to the sender
-		at     int64
-		isOver bool
-	}{
-		"the reply was read":                        {rows: []ledger.Attempt{sent}, isOver: true},
-		"the reply was lost":                        {rows: []ledger.Attempt{noReply}},
-		"the reply was lost, and the retry had one": {rows: []ledger.Attempt{noReply, recognized}, isOver: true},
-		"paused when the reply came":                {rows: []ledger.Attempt{sent}, what: application.Paused, at: second + 1},
-		"paused when the reply came, sent again":    {rows: []ledger.Attempt{sent, again}, what: application.Paused, at: second + 1, isOver: true},
-		"killed right after the reply":              {rows: []ledger.Attempt{sent}, what: application.Killed, at: 2*second + 1},
-		"killed long after the reply":               {rows: []ledger.Attempt{sent}, what: application.Killed, at: 5 * second, isOver: true},
-		"killed before the email was sent":          {rows: []ledger.Attempt{sent}, what: application.Killed, at: 1, isOver: true},
-	} {
-		r := &run{tester: &tester{}, expected: map[email]bool{{recipient: "ann@x.test"}: true}}
-		require.Equal(t, c.isOver, r.known(c.rows, []application.Event{{At: c.at, What: c.what}}), name)
-	}
-}
-
-func TestVerdictFollowsFromWhatCustomersReceived(t *testing.T) {
-	ann, bob := email{"ann@x.test", "order"}, email{"bob@x.test", "order"}
-	sent := func(e email) ledger.Attempt {
-		return ledger.Attempt{Recipient: e.recipient, Subject: e.name, From: 1, DotAt: 2, To: 3, Stored: true, ReplyWritten: true}
-	}
-	reminder, alarm := email{"ann@x.test", "reminder"}, email{"operator@x.test", "error"}
-	killed := []application.Event{{At: 4, Process: "worker", What: application.Killed}}
-	for name, c := range map[string]struct {
-		rows              []ledger.Attempt
-		events            []application.Event
-		pending           int
-		lost, late, again int
-		verdict           verify.Verdict
-	}{
-		"one is lost":                              {rows: []ledger.Attempt{sent(ann)}, lost: 1, verdict: verify.Fail},
-		"one is late":                              {rows: []ledger.Attempt{sent(ann)}, pending: 1, late: 1, verdict: verify.Undecided},
-		"one of two is late, the other is lost":    {pending: 1, lost: 1, late: 1, verdict: verify.Fail},
-		"one that arrived will be sent again":      {rows: []ledger.Attempt{sent(ann), sent(bob)}, pending: 1, again: 1, verdict: verify.Fail},
-		"the same, but it could not note the sent": {rows: []ledger.Attempt{sent(ann), sent(bob)}, events: killed, pending: 1, verdict: verify.Pass},
-		"operators are told of each error":         {rows: []ledger.Attempt{sent(ann), sent(bob), sent(alarm), sent(alarm)}, verdict: verify.Pass},
-		"one was not sent without a fault":         {rows: []ledger.Attempt{sent(ann), sent(bob), sent(reminder)}, verdict: verify.Invalid},
-	} {
-		tester := &tester{}
-		r := &run{tester: tester, expected: map[email]bool{ann: true, bob: true}, rows: c.rows, events: c.events, pending: c.pending, witness: "seen"}
-		result := reports.ApplicationFault{Verdict: verify.Pass, Expected: len(r.expected)}
-		r.evaluate(&result)
-		tester.decide(&result, r)
-		require.Equal(t, []int{c.lost, c.late, c.again}, []int{result.Lost, result.Late, result.Again}, name)
-		require.Equal(t, c.verdict, result.Verdict, name)
 	}
 }

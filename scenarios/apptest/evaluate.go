@@ -1,293 +1,321 @@
 package apptest
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"mailproof/fakes/ledger"
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
-// noting is how long after a reply a sender may take to note it. If it is killed within that time,
-// the duplicate that follows is unavoidable.
-const noting = time.Second
-
 // Judge says what the customers received in a run. It reads nothing but its arguments.
-func Judge(l Learned, record Record) reports.ApplicationFault {
-	t := l.tester()
-	r := &run{
-		tester: t, expected: set(record.Expected), rows: record.Rows, events: record.Events, cutOff: record.CutOff,
-		witness: record.Witness, pending: record.Pending,
-	}
-	if record.WorkloadFailed != "" {
-		r.workload = errors.New(record.WorkloadFailed)
-	}
-	result := reports.ApplicationFault{
-		Name: record.Fault, Text: record.Text, Verdict: verify.Pass, Witness: r.witness, Expected: len(r.expected),
-		Seconds: record.Seconds, Command: record.Command,
-	}
-	if record.Skipped != "" {
-		result.Verdict, result.Reason = verify.SkippedRun, record.Skipped
-		return result
-	}
-	r.evaluate(&result)
-	t.decide(&result, r)
-	if result.Lost > 0 {
-		result.Advice = append(result.Advice, record.IfLost)
-	}
-	if result.Late > 0 {
-		result.Advice = append(result.Advice, sendSooner)
-	}
-	switch {
-	case result.Avoidable > 0 && t.transport == "resend":
-		result.Advice = append(result.Advice, sameKey)
-	case result.Avoidable+result.Again > 0:
-		result.Advice = append(result.Advice, record.IfAvoidable)
-	}
-	if result.Unavoidable > 0 {
-		result.Advice = append(result.Advice, noDuplicates)
-	}
-	return result
+func Judge(l Learned, record Record) reports.ApplicationFault { return modelOf(l).judge(&record) }
+
+// judgement is a result in the making.
+type judgement struct {
+	*tally
+	reports.ApplicationFault
+	ended   int64 // the fault
+	absent  int   // lost, or late and not there
+	overdue int   // arrived after a within that the user wrote
 }
 
-// decide turns counts into a verdict. Reasons to doubt a loss are checked before the loss.
-func (t *tester) decide(result *reports.ApplicationFault, r *run) {
-	allow := t.settings.Allow
-	switch {
-	case r.witness == "":
-		result.Verdict, result.Reason = verify.Invalid, "the fault had no effect: no email was being sent at that moment"
-	case len(r.expected) == 0:
-		result.Verdict, result.Reason = verify.Invalid, "expect printed nothing, so a lost email would not be noticed"
-	case allow.Avoidable.Exceeded(result.Avoidable), allow.Unavoidable.Exceeded(result.Unavoidable):
-		result.Verdict = verify.Fail
-	case !t.settings.Expect && len(r.unexpected) > 0:
-		result.Verdict = verify.Invalid
-		result.Reason = fmt.Sprintf(`emails arrived that the runs without a fault did not send, so others may be missing unnoticed: %s
-If they come late without a fault too, raise quiet (%s) or set pending. If not, set expect to a command that prints the emails of a run`,
-			some(r.unexpected), t.settings.Quiet)
-	case result.Again > 0 && allow.Avoidable.Exceeded(result.Avoidable+result.Again):
-		result.Verdict = verify.Fail
-		result.Reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", result.Again)
-	case !allow.Lost.Exceeded(result.Lost + result.Late):
-	case r.workload != nil && t.settings.Processes:
-		result.Verdict = verify.Invalid
-		result.Reason = fmt.Sprintf("the workload failed, so emails may be missing that were never ordered. Set kill: no for the process that it talks to, or let it try again. %v", r.workload)
-	case allow.Lost.Exceeded(result.Lost):
-		result.Verdict = verify.Fail
-	default:
-		result.Verdict = verify.Undecided
-		result.Reason = fmt.Sprintf("%d emails had not arrived after %s, but the application still has to send them. Raise within to see whether they arrive",
-			result.Late, t.settings.Within)
+func (m *model) judge(r *Record) reports.ApplicationFault {
+	j := &judgement{tally: m.count(r)}
+	j.ApplicationFault = reports.ApplicationFault{
+		Name: r.Fault, Text: r.Text, Verdict: verify.Pass, Witness: r.Witness, Seconds: r.Seconds, Command: r.Command,
 	}
-	if r.cutOff > 0 {
-		result.Reason = strings.TrimPrefix(fmt.Sprintf("%s; the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost",
-			result.Reason, r.cutOff.Round(time.Second)), "; ")
+	if r.Skipped != "" {
+		j.Verdict, j.Reason, j.NotApplicable = verify.SkippedRun, r.Skipped, r.Inapplicable
+		return j.ApplicationFault
 	}
-}
-
-// evaluate counts the expected emails and the duplicates.
-func (r *run) evaluate(result *reports.ApplicationFault) {
-	all := r.emails()
-	h := newHistory(r.rows, r.events)
-	customers, arrived := map[string]bool{}, map[email]bool{}
-	for e := range r.expected {
-		customers[e.recipient] = true
-		if all[e] == nil {
-			all[e] = []ledger.Attempt{} // never tried
-		}
+	j.ended, j.OrdersFailed = j.faultEnded(), r.ordersFailed()
+	j.countMissing()
+	j.countArrived()
+	j.countRest()
+	j.decide()
+	if j.Verdict == verify.Pass {
+		j.Findings = nil
 	}
-	for e, attempts := range all {
-		if !customers[e.recipient] {
-			continue // such as a report of each error, to the operators
-		}
-		stored := slices.DeleteFunc(slices.Clone(attempts), func(a ledger.Attempt) bool { return !a.Stored })
-		if len(stored) > 0 {
-			arrived[e] = true
-		}
-		avoidable := 0
-		for i := 1; i < len(stored); i++ {
-			if !h.unavoidable(stored[i-1], stored[i]) {
-				avoidable++
-			}
-		}
-		result.Avoidable += avoidable
-		result.Unavoidable += max(0, len(stored)-1) - avoidable
-		if what := problemOf(len(stored), avoidable); what != "" {
-			result.Emails = append(result.Emails, reports.ApplicationMail{
-				Recipient: e.recipient, Name: e.name, What: what, Timeline: h.timeline(attempts),
-			})
-		}
-	}
-	r.unexpected = missing(arrived, r.expected)
-	result.Arrived = len(arrived) - len(r.unexpected)
-	absent := result.Expected - result.Arrived
-	result.Late = min(absent, r.pending)
-	result.Lost = absent - result.Late
-	if absent == 0 && h.allKnown() {
-		result.Again = r.pending
-	}
-	// What is worst comes first; each kind by recipient.
-	slices.SortFunc(result.Emails, func(a, b reports.ApplicationMail) int {
-		if rank(a.What) != rank(b.What) {
-			return rank(a.What) - rank(b.What)
-		}
-		return strings.Compare(a.Recipient+a.Name, b.Recipient+b.Name)
+	slices.SortStableFunc(j.Emails, func(a, b reports.ApplicationMail) int {
+		return cmp.Compare(slices.Index(problems, a.What), slices.Index(problems, b.What))
 	})
-	result.Emails = result.Emails[:min(len(result.Emails), mostEmails)]
+	j.Emails, j.Others = j.Emails[:min(len(j.Emails), mostEmails)], j.Others[:min(len(j.Others), mostEmails)]
+	return j.ApplicationFault
 }
 
 // mostEmails limits the timelines per fault.
-const mostEmails = 20
+const mostEmails = 200
 
-// problemOf names what is wrong with an email, "" for nothing.
-func problemOf(copies, avoidable int) string {
-	switch {
-	case copies == 0:
-		return problems[0]
-	case avoidable > 0:
-		return problems[1]
-	case copies > 1:
-		return problems[2]
-	}
-	return ""
+// problems has the worst first.
+var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
+
+func (j *judgement) mail(what, recipient, name, detail string, attempts []row) reports.ApplicationMail {
+	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: detail}
+	m.SetMoments(j.timeline(recipient, attempts, what == reports.MailNotArrived))
+	return m
 }
 
-var problems = []string{"not arrived", "duplicated, avoidable", "duplicated, unavoidable"} // the worst first
-
-func rank(what string) int { return slices.Index(problems, what) }
-
-// history is the evidence of a run, from which follows what a sender could know.
-type history struct {
-	rows     []ledger.Attempt // by beginning
-	events   []application.Event
-	parallel int // most attempts at the same time
-}
-
-func newHistory(rows []ledger.Attempt, events []application.Event) *history {
-	h := &history{rows: slices.Clone(rows), events: events}
-	slices.SortFunc(h.rows, func(a, b ledger.Attempt) int { return int(a.From - b.From) })
-	for i, a := range h.rows {
-		open := 1
-		for _, earlier := range h.rows[:i] {
-			if earlier.To == 0 || earlier.To > a.From {
-				open++
-			}
+// found adds the sentences of a cause, each once.
+func (j *judgement) found(c cause) {
+	add := func(list []string, s string) []string {
+		if s == "" || slices.Contains(list, s) {
+			return list
 		}
-		h.parallel = max(h.parallel, open)
+		return append(list, s)
 	}
-	return h
+	j.Findings, j.Advice = add(j.Findings, c.finding), add(j.Advice, c.advice)
 }
 
-// unavoidable reports whether the sender could not know that the first attempt had stored the
-// email. Either the reply was lost, or the sender was killed before it could record it. A pause
-// that lasted until the second attempt counts too.
-func (h *history) unavoidable(first, second ledger.Attempt) bool {
-	if first.Transport == "resend" {
-		return false // with the same Idempotency-Key, there is no second copy
+func (j *judgement) note(format string, values ...any) {
+	j.Notes = append(j.Notes, fmt.Sprintf(format, values...))
+}
+
+func (j *judgement) countMissing() {
+	r, missing := j.record, j.missing()
+	if r.Silence != nil && len(missing) <= r.Silence.Emails {
+		if len(missing) > 0 {
+			j.note("%s still waited on the silent connection; the others arrived.", emails(len(missing)))
+		}
+		return
 	}
-	if !first.ReplyWritten && !first.PeerGone {
-		return true
+	j.absent, j.Expected = len(missing), len(missing)
+	if r.Silence == nil && len(r.Excused) == 0 {
+		j.Late = min(j.absent, max(0, j.pending(r)))
 	}
-	for i, e := range h.events {
-		if e.At < first.From || e.At > second.From {
+	j.Lost = j.absent - j.Late
+	for _, d := range missing {
+		c := j.whyMissing(d)
+		j.found(c)
+		j.Emails = append(j.Emails, j.mail(reports.MailNotArrived, d.promise.recipient, d.name(), c.detail, j.attempts(d)))
+	}
+}
+
+// name is the subject, as far as it is known.
+func (d delivery) name() string {
+	switch {
+	case d.email != nil:
+		return d.email.subject
+	case d.fixed:
+		return d.promise.subject
+	}
+	return strings.ReplaceAll(string(d.kind), anyWords, "…")
+}
+
+func (j *judgement) countArrived() {
+	for _, d := range j.deliveries {
+		if d.email == nil {
 			continue
 		}
-		switch e.What {
-		case application.Killed:
-			if first.To == 0 || e.At < first.To || (e.At-first.To < noting.Nanoseconds() && !h.movedOn(first, e.At)) {
-				return true
-			}
-		case application.Paused:
-			if second.From < h.resumed(i) {
+		if !d.optional {
+			j.Expected, j.Arrived = j.Expected+1, j.Arrived+1
+		}
+		what, detail := j.countDelay(d)
+		if copies, why := j.countCopies(d); copies == reports.MailAvoidable || what == "" {
+			what, detail = copies, why
+		}
+		if what != "" {
+			j.Emails = append(j.Emails, j.mail(what, d.promise.recipient, d.name(), detail, j.attempts(d)))
+		}
+	}
+	if j.Delayed > 0 {
+		j.note("%s arrived after about %s on the application's clock, which mailproof moved forward.", emails(j.Delayed), about(seconds(j.DelayedSeconds)))
+	}
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+// countDelay looks at an email that arrived only after within.
+func (j *judgement) countDelay(d delivery) (what, detail string) {
+	r, arrived := j.record, d.copies[0].From
+	if d.optional || r.Silence != nil {
+		return "", ""
+	}
+	took := r.passed(min(j.attempts(d)[0].From, j.ended), arrived)
+	overdue := j.WithinWritten && since(arrived, j.ended) > j.Within
+	if overdue {
+		j.overdue, j.Late = j.overdue+1, j.Late+1
+		j.found(cause{finding: "Emails arrive later than within allows.", advice: sendSooner})
+	}
+	if r.ahead(arrived) > r.ahead(j.ended) && r.passed(j.ended, arrived) > min(j.Within, realEnd) && r.mayFollow() {
+		j.Delayed, j.DelayedSeconds = j.Delayed+1, max(j.DelayedSeconds, took.Seconds())
+		return reports.MailDelayed, "after about " + about(took)
+	}
+	if overdue {
+		return reports.MailDelayed, "after " + about(since(arrived, min(j.attempts(d)[0].From, j.ended)))
+	}
+	return "", ""
+}
+
+// mayFollow is false if programs were seen, and none of them has the moved clock.
+func (r *Record) mayFollow() bool {
+	return len(r.Followers) == 0 || slices.Contains(slices.Collect(maps.Values(r.Followers)), true)
+}
+
+// clockMoved reports whether each program that was seen has followed the clock to the horizon.
+func (r *Record) clockMoved() bool {
+	follow := slices.Collect(maps.Values(r.Followers))
+	return r.ahead(r.Closed) >= horizon && len(follow) > 0 && !slices.Contains(follow, false)
+}
+
+func (j *judgement) countCopies(d delivery) (what, detail string) {
+	for i := 1; i < len(d.copies); i++ {
+		if j.history.unavoidable(d.copies[i-1], d.copies[i]) {
+			j.Unavoidable, what = j.Unavoidable+1, cmp.Or(what, reports.MailUnavoidable)
+			continue
+		}
+		c := j.whyAgain(d.copies[i-1], d.copies[i])
+		j.found(c)
+		j.Avoidable, what, detail = j.Avoidable+1, reports.MailAvoidable, c.detail
+	}
+	return what, detail
+}
+
+func (j *judgement) countRest() {
+	r := j.record
+	for _, e := range j.unexpected {
+		j.Unexpected++
+		j.found(j.whyUnexpected(e))
+		j.Emails = append(j.Emails, j.mail(reports.MailUnexpected, e.recipient, e.subject, e.why, e.copies))
+	}
+	for _, e := range slices.Concat(j.strangers, j.others) {
+		if !j.staff[e.recipient] { // their usual copies are no news
+			j.Others = append(j.Others, j.mail(reports.MailOther, e.recipient, e.subject, "", e.copies))
+		}
+	}
+	// Only if nothing else can be what pending counts.
+	othersWait := slices.ContainsFunc(r.Rows, func(a row) bool { return !a.Stored && !j.matters(a) })
+	if j.absent+j.Avoidable+j.OrdersFailed == 0 && j.history.allKnown() && r.Silence == nil && !othersWait && !strings.HasPrefix(r.Fault, noFault) {
+		j.ApplicationFault.Again = max(0, j.pending(r))
+	}
+	if j.Unavoidable > 0 {
+		j.found(cause{advice: noDuplicates})
+	}
+	if j.OrdersFailed > 0 && !strings.HasPrefix(r.Fault, noFault) {
+		j.note("%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.", j.OrdersFailed, len(r.Orders),
+			map[bool]string{false: "their emails may arrive or not", true: "expect decides about their emails"}[j.Expect])
+	}
+}
+
+// decide turns counts into a verdict. Reasons to doubt a loss are checked before the loss.
+func (j *judgement) decide() {
+	r, allow := j.record, j.Allow
+	hung := len(slices.DeleteFunc(slices.Clone(r.Orders), func(o Order) bool { return !o.Hung }))
+	switch again := j.ApplicationFault.Again; {
+	case r.Witness == "" && !strings.HasPrefix(r.Fault, noFault):
+		j.Verdict, j.Reason = verify.Invalid, "the fault had no effect: no email was being sent at that moment"
+	case allow.Unexpected.Exceeded(j.Unexpected), allow.Avoidable.Exceeded(j.Avoidable):
+		j.Verdict = verify.Fail
+	case allow.Unavoidable.Exceeded(j.Unavoidable):
+		j.Verdict = verify.Fail
+		j.found(cause{finding: "More emails arrive twice than allow permits, although their sender could not know."})
+	case len(j.deliveries) == 0 && j.OrdersFailed == 0:
+		j.Verdict, j.Reason = verify.Invalid, "expect printed nothing, so a lost email would not be noticed"
+	case again > 0 && allow.Avoidable.Exceeded(j.Avoidable+again):
+		j.Verdict = verify.Fail
+		j.Reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", again)
+		j.found(cause{finding: "The application still counts emails as pending that have arrived.", advice: r.IfAvoidable})
+	case allow.Lost.Exceeded(j.absent + j.overdue):
+		j.decideMissing()
+	case len(j.strangers) > 0:
+		j.Verdict = verify.Invalid
+		j.Reason = fmt.Sprintf(`%s arrived at recipients who got none without a fault, such as %s. Nothing says whether they were ordered.
+Write order instead of workload, or set expect to a command that prints the emails of a run. If they only come late, raise quiet (%s)`,
+			emails(len(j.strangers)), j.strangers[0].recipient, j.Quiet)
+	case hung > 1:
+		j.Verdict = verify.Undecided
+		j.Reason = fmt.Sprintf("%d orders had not ended long after the fault, and were killed: the application may hang", hung)
+		j.waitLonger()
+	}
+	if j.absent > 0 && j.Verdict != verify.Pass && j.Verdict != verify.Invalid {
+		j.sayHowLong()
+	}
+	if r.CutOff > 0 {
+		j.Reason = strings.TrimPrefix(fmt.Sprintf("%s; the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost",
+			j.Reason, r.CutOff.Round(time.Second)), "; ")
+	}
+}
+
+func (j *judgement) decideMissing() {
+	r := j.record
+	switch {
+	case r.WorkloadFailed != "" && j.Processes && !j.Expect:
+		j.Verdict, j.Findings, j.Advice = verify.Invalid, nil, []string{useOrder}
+		j.Reason = "the workload failed, so emails may be missing that were never ordered. " + r.WorkloadFailed
+	case r.Silence != nil && r.Silence.Lasted < r.Silence.Allowed:
+		j.Verdict = verify.Undecided
+	case j.Allow.Lost.Exceeded(j.Lost + j.overdue):
+		j.Verdict = verify.Fail
+		if j.Lost > 0 && j.Serves && !j.Order && !j.Expect {
+			j.found(cause{advice: useOrder})
+		}
+	default:
+		j.Verdict = verify.Undecided
+	}
+}
+
+// sayHowLong says what is known about the missing emails: not that they are lost.
+func (j *judgement) sayHowLong() {
+	r := j.record
+	j.WaitedSeconds, j.ClockMoved = j.Within.Seconds(), r.clockMoved()
+	said := fmt.Sprintf("%s not arrived within %s", emails(j.absent), about(j.Within))
+	switch {
+	case r.Silence != nil:
+		j.WaitedSeconds = r.Silence.Lasted.Seconds()
+		said = fmt.Sprintf("%s not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
+			emails(j.absent), about(r.Silence.Lasted), about(r.Silence.Allowed))
+	case j.ClockMoved:
+		j.WaitedSeconds = r.passed(j.ended, r.Closed).Seconds()
+		said += ", nor when the application's clock was moved forward by " + about(r.ahead(r.Closed))
+	}
+	if late := j.Late - j.overdue; late > 0 {
+		said += fmt.Sprintf("; pending says that the application still has to send %d", late)
+	}
+	j.Reason = strings.TrimPrefix(j.Reason+"; "+said, "; ")
+	if r.Silence == nil || r.Silence.Lasted < r.Silence.Allowed {
+		j.waitLonger()
+	}
+}
+
+func (j *judgement) waitLonger() {
+	if command, _, _ := strings.Cut(j.Command, " --within "); command != "" {
+		j.LongerCommand = fmt.Sprintf("%s --within %.0fm", command, max(10*time.Minute, 5*j.Within).Minutes())
+	}
+}
+
+func emails(n int) string {
+	if n == 1 {
+		return "1 email"
+	}
+	return fmt.Sprintf("%d emails", n)
+}
+
+// clockMayBeToBlame reports whether a step before the end of within may have decided the verdict. It
+// ends the lease of a worker that is only slow, and it hides whether an email that a timer in memory
+// sends would have been in time.
+func (t *tally) clockMayBeToBlame() bool {
+	r, ended := t.record, t.faultEnded()
+	first := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Ahead > t.delay })
+	if first < 0 || r.Steps[first].At == r.Swept || since(r.Steps[first].At, ended) >= t.Within {
+		return false
+	}
+	stepped := r.Steps[first].At
+	for _, d := range t.deliveries {
+		if d.email == nil || d.copies[0].From < stepped {
+			continue
+		}
+		if at := d.copies[0].From; t.WithinWritten && since(at, ended) <= t.Within && r.passed(ended, at) > t.Within {
+			return true
+		}
+		for i := 1; i < len(d.copies); i++ {
+			if !t.history.unavoidable(d.copies[i-1], d.copies[i]) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// interrupted reports whether a process was killed or paused before it could note the reply.
-func interrupted(a ledger.Attempt, events []application.Event) bool {
-	return slices.ContainsFunc(events, func(e application.Event) bool {
-		return (e.What == application.Killed || e.What == application.Paused) && e.At >= a.From && e.At <= a.To+noting.Nanoseconds()
-	})
-}
-
-// allKnown reports whether every sender could know the outcome of each email.
-func (h *history) allKnown() bool {
-	return !slices.ContainsFunc(h.rows, func(a ledger.Attempt) bool { return a.Stored && (!a.ReplyWritten || a.PeerGone) }) &&
-		!slices.ContainsFunc(h.events, func(e application.Event) bool { return e.What == application.Killed || e.What == application.Paused })
-}
-
-// movedOn reports whether the sender began the next email after an attempt, before it was killed:
-// then it had the time to note the reply.
-func (h *history) movedOn(a ledger.Attempt, killed int64) bool {
-	later := 0
-	for _, other := range h.rows {
-		if other.From >= a.To && other.From < killed {
-			later++
-		}
-	}
-	return later >= h.parallel
-}
-
-// resumed is when the process of a pause was continued.
-func (h *history) resumed(pause int) int64 {
-	for _, e := range h.events[pause:] {
-		if e.What == application.Resumed && e.Process == h.events[pause].Process {
-			return e.At
-		}
-	}
-	return 1<<63 - 1
-}
-
-// timeline lists the attempts of one email, and the events of processes meanwhile.
-func (h *history) timeline(attempts []ledger.Attempt) []string {
-	if len(attempts) == 0 {
-		return []string{"the application never tried to send it"}
-	}
-	type moment struct {
-		at   int64
-		text string
-	}
-	start, end := attempts[0].From, attempts[len(attempts)-1].To
-	var all []moment
-	for i, a := range attempts {
-		all = append(all, moment{a.From, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
-	}
-	for _, e := range h.events {
-		if e.At >= start && (end == 0 || e.At <= end) {
-			all = append(all, moment{e.At, strings.TrimSpace(e.Process + " " + e.What)})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b moment) int { return int(a.at - b.at) })
-	lines := make([]string, len(all))
-	for i, m := range all {
-		lines[i] = fmt.Sprintf("%+7.2f s  %s", time.Duration(m.at-start).Seconds(), m.text)
-	}
-	return lines
-}
-
-// describe says what became of an attempt, and what its sender could read.
-func describe(a ledger.Attempt) string {
-	outcome := "not stored"
-	if a.Stored {
-		outcome = "stored"
-	}
-	switch {
-	case a.To == 0:
-		return outcome + ", still open at the end"
-	case a.PeerGone:
-		return outcome + "; the sender was gone before the reply"
-	case a.ReplyWritten:
-		return fmt.Sprintf("%s, reply %q", outcome, a.Reply)
-	case a.Fault != "":
-		return outcome + "; mailproof closed the connection without a reply"
-	}
-	return outcome + "; the connection was closed before the email was complete"
 }

@@ -41,6 +41,8 @@ type Fault struct {
 	act func(ctx context.Context, t *trial) (witness string, err error)
 	// copies of each process that may be killed and serves no port.
 	copies int
+	// kills is true if it ends or pauses the process that sends.
+	kills bool
 	// What usually helps against lost emails, and against avoidable duplicates.
 	lost, avoidable string
 }
@@ -97,41 +99,41 @@ func Faults() []Fault {
 			avoidable: noteEach,
 		}, {
 			Name: "killed-after-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has stored the email",
-			smtp: stored, resend: resendStored, act: whileHeld(kill), lost: surviveKill,
+			smtp: stored, resend: resendStored, act: whileHeld(kill), kills: true, lost: surviveKill,
 			avoidable: noteAtOnce,
 		}, {
 			Name: "killed-before-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has not stored the email",
-			smtp: unstored, resend: resendUnstored, act: whileHeld(kill), lost: surviveKill,
+			smtp: unstored, resend: resendUnstored, act: whileHeld(kill), kills: true, lost: surviveKill,
 			avoidable: noteAtOnce,
 		}, {
 			Name: "killed-child", Text: "only the child process that sends is killed, as by the kernel when memory runs out; its parent goes on",
-			smtp: unstored, resend: resendUnstored, act: whileHeld(killChild),
+			smtp: unstored, resend: resendUnstored, act: whileHeld(killChild), kills: true,
 			lost:      "The parent took the job of its killed child for finished. Most job queues can give such a job to another worker (Celery: task_reject_on_worker_lost).",
 			avoidable: noteAtOnce,
 		}, {
 			Name: "killed-at-random", Text: "processes are killed at random moments while they send",
-			act: killAtRandom, lost: surviveKill, avoidable: noteAtOnce,
+			act: killAtRandom, kills: true, lost: surviveKill, avoidable: noteAtOnce,
 		}, {
 			Name: "worker-lost", Text: "there are two of each worker; the one that sends is killed and never comes back",
-			smtp: unstored, resend: resendUnstored, copies: 2, act: whileHeld(loseWorker),
+			smtp: unstored, resend: resendUnstored, copies: 2, act: whileHeld(loseWorker), kills: true,
 			lost:      "Nobody took over the email of the lost worker. Job queues need a time limit for each job (visibility timeout, lease) after which another worker gets it.",
 			avoidable: "Both workers sent the same email. A worker must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED.",
 		}, {
 			Name: "paused", Text: fmt.Sprintf("the process that sends is paused for %s, as on an overloaded machine", pause),
-			smtp: stored, resend: resendStored, act: whileHeld(pauseProcess), lost: keepAndRetry,
+			smtp: stored, resend: resendStored, act: whileHeld(pauseProcess), kills: true, lost: keepAndRetry,
 			avoidable: "The reply was there when the process continued, but it sent the email again. Read the reply before you look at the time limit.",
 		}, {
 			// The email is not complete: whoever gives up now loses it.
 			Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment",
-			smtp: always(held(smtp.StageData)), resend: always(held(resendapi.StageRequest)), act: whileHeld(terminate), lost: surviveKill,
+			smtp: always(held(smtp.StageData)), resend: always(held(resendapi.StageRequest)), act: whileHeld(terminate), kills: true, lost: surviveKill,
 			avoidable: "After SIGTERM, take no new emails, and finish those in progress. Most job queues have a setting for this (graceful or warm shutdown).",
 		},
 	}
 }
 
 const (
-	keepAndRetry = "The application gave up the email. Keep each email until a mail server has accepted it, and try again after an error."
-	surviveKill  = "The email existed only in the memory of the killed process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before."
+	keepAndRetry = "Keep each email until a mail server has accepted it, and try again after an error."
+	surviveKill  = "The email may have existed only in the memory of the process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before."
 	noteEach     = "One failure made the application send other emails again. Note the outcome of each email by itself, not of the whole batch."
 	noteAtOnce   = "Note each email as sent as soon as its reply was read, not at the end of the batch."
 	sendSooner   = "The application still has the emails, but sends them late. Look at the delays between its retries, and at the time after which the job queue gives the jobs of a dead worker to another one."
@@ -197,10 +199,9 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		bounded, cancel := context.WithTimeout(ctx, t.tester.workload+t.tester.File.Within)
 		defer cancel()
 		witness, err := f.act(bounded, t)
-		var skip skipped
 		switch {
-		case errors.As(err, &skip):
-			t.run.skipped, err = skip, nil
+		case errors.As(err, new(skipped)), errors.As(err, new(inapplicable)):
+			t.run.skipped, err = err, nil
 		case bounded.Err() != nil && ctx.Err() == nil: // nothing could be broken: there is no witness
 			err = nil
 		}
@@ -220,6 +221,11 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 type skipped string
 
 func (s skipped) Error() string { return string(s) }
+
+// inapplicable says why a fault cannot happen to this application. It takes no PASS away.
+type inapplicable string
+
+func (s inapplicable) Error() string { return string(s) }
 
 // whileHeld waits until the mail server holds a session, and does something to the process that it
 // belongs to. child is the PID of the child that holds it, 0 for the process itself.
@@ -249,14 +255,14 @@ func kill(ctx context.Context, p *application.Process, _ int, _ func()) error { 
 
 func killChild(ctx context.Context, p *application.Process, child int, _ func()) error {
 	if child == 0 {
-		return skipped(p.Name() + " has no child process that sends, or runs in a container")
+		return inapplicable(p.Name() + " has no child process that sends, or runs in a container")
 	}
 	return p.KillChild(ctx, child)
 }
 
 func loseWorker(ctx context.Context, p *application.Process, _ int, _ func()) error {
 	if p.Ready != "" {
-		return skipped("the email was sent by " + p.Name() + ", which serves a port, so there is only one")
+		return inapplicable("the email was sent by " + p.Name() + ", which serves a port, so there is only one")
 	}
 	return p.Halt(ctx)
 }
@@ -303,7 +309,7 @@ func killAtRandom(ctx context.Context, t *trial) (string, error) {
 	case len(victims) == 0:
 		return "", skipped("no process may be killed")
 	case n < 2:
-		return "", skipped("the workload sends a single email")
+		return "", inapplicable("the workload sends a single email")
 	}
 	draw := rand.New(rand.NewPCG(t.tester.Seed, 0))
 	moments := draw.Perm(n - 1)[:min(kills, n-1)]

@@ -1,16 +1,18 @@
 package apptest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"mailproof/fakes/ledger"
 	"mailproof/harness/targets/application"
-	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
@@ -18,85 +20,152 @@ const (
 	format      = 1 // of both files
 	learnedFile = "learned.json"
 	recordFile  = "record.json"
+	mostSaved   = 256 << 20 // bytes of each
 )
 
 // Settings are the parts of mailproof.yaml on which a verdict depends.
 type Settings struct {
-	Allow     application.Allow `json:"allow"`
-	Quiet     time.Duration     `json:"quiet"`
-	Within    time.Duration     `json:"within"`
-	Expect    bool              `json:"expect"`
-	SameEmail bool              `json:"same_email"`
-	Processes bool              `json:"processes"`
+	Allow  application.Allow `json:"allow"`
+	Quiet  time.Duration     `json:"quiet"`
+	Within time.Duration     `json:"within"`
+	// WithinWritten is false for the default: then an email may take as long as it wants.
+	WithinWritten bool `json:"within_written,omitempty"`
+	// Which fields the file has.
+	Order     bool `json:"order,omitempty"`
+	Expect    bool `json:"expect,omitempty"`
+	Pending   bool `json:"pending,omitempty"`
+	SameEmail bool `json:"same_email,omitempty"`
+	Processes bool `json:"processes,omitempty"` // or compose
+	Serves    bool `json:"serves,omitempty"`    // a process has ready
+	// Again is the longest pause before a process is started again.
+	Again time.Duration `json:"again,omitempty"`
 }
 
 func settingsOf(f application.File) Settings {
-	return Settings{
-		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, Expect: f.Expect != "", SameEmail: f.SameEmail != "",
+	s := Settings{
+		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten,
+		Order: f.Order != "", Expect: f.Expect != "", Pending: f.Pending != "", SameEmail: f.SameEmail != "",
 		Processes: len(f.Processes) > 0 || f.Compose != "",
 	}
+	for _, p := range f.Processes {
+		s.Again, s.Serves = max(s.Again, p.Again), s.Serves || p.Ready != ""
+	}
+	return s
 }
 
 // Learned is what the runs without a fault have shown.
 type Learned struct {
-	Format    int           `json:"format"`
-	Seed      uint64        `json:"seed"`
-	Settings  Settings      `json:"settings"`
-	Emails    [][2]string   `json:"emails"`
-	Transport string        `json:"transport"`
-	Workload  time.Duration `json:"workload"`
-	Scheduled int           `json:"scheduled"`
-	Middle    string        `json:"middle"`
+	Format   int      `json:"format"`
+	Seed     uint64   `json:"seed"`
+	Settings Settings `json:"settings"`
+	// Runs without a fault: two, or one that already has a finding.
+	Runs []Record `json:"runs"`
+	// Plain is what the application does not work with; each run leaves it out.
+	Plain application.Plain `json:"plain"`
+	// Clock is true if the processes get a clock that can be moved.
+	Clock bool     `json:"clock"`
+	Notes []string `json:"notes,omitempty"`
 }
 
-func (l Learned) tester() *tester {
-	return &tester{settings: l.Settings, expected: set(l.Emails), transport: l.Transport, workload: l.Workload, scheduled: l.Scheduled, middle: l.Middle}
-}
-
-// Record is what was observed in one run.
+// Record is what was observed in one run. Its instants are those of the ledger.
 type Record struct {
-	Format         int                 `json:"format"`
-	Fault          string              `json:"fault"`
-	Text           string              `json:"text"`
-	Command        string              `json:"command"`
-	Seconds        float64             `json:"seconds"`
-	Witness        string              `json:"witness"`
-	Skipped        string              `json:"skipped"`
-	Expected       [][2]string         `json:"expected"`
-	Rows           []ledger.Attempt    `json:"rows"`
-	Events         []application.Event `json:"events"`
-	CutOff         time.Duration       `json:"cut_off"`
-	WorkloadFailed string              `json:"workload_failed"`
-	Pending        int                 `json:"pending"`
-	IfLost         string              `json:"if_lost"`
-	IfAvoidable    string              `json:"if_avoidable"`
+	Format  int     `json:"format"`
+	Fault   string  `json:"fault"`
+	Text    string  `json:"text,omitempty"`
+	Command string  `json:"command,omitempty"`
+	Seconds float64 `json:"seconds"`
+
+	// Witness is the evidence that the fault took effect.
+	Witness string `json:"witness,omitempty"`
+	// Skipped says why the fault was not injected; if Inapplicable, it cannot happen to this application.
+	Skipped      string `json:"skipped,omitempty"`
+	Inapplicable bool   `json:"inapplicable,omitempty"`
+	// Kills is true for a fault that ends or pauses the sending process.
+	Kills bool `json:"kills,omitempty"`
+	// Copies is how many there were of each worker, 0 for one.
+	Copies int `json:"copies,omitempty"`
+	// Excused recipients are refused for good, so they need not get their emails.
+	Excused []string `json:"excused,omitempty"`
+	Silence *Silence `json:"silence,omitempty"`
+	// The fault's own advice, for what the evidence does not explain.
+	IfLost      string `json:"if_lost,omitempty"`
+	IfAvoidable string `json:"if_avoidable,omitempty"`
+
+	Orders []Order `json:"orders,omitempty"`
+	// WorkloadFailed is the error of the workload. CutOff is the time after which it was killed.
+	WorkloadFailed string        `json:"workload_failed,omitempty"`
+	CutOff         time.Duration `json:"cut_off,omitempty"`
+	// Listed is what expect printed last, nil before it was asked. Unlisted is what it printed only
+	// at another time: such an email may arrive or not.
+	Listed   []Line `json:"listed"`
+	Unlisted []Line `json:"unlisted,omitempty"`
+	// Pending is what pending printed last, nil if it was not asked.
+	Pending *int `json:"pending,omitempty"`
+
+	Rows []ledger.Attempt `json:"rows"`
+	// Contents of the stored rows, by their ID.
+	Contents map[int64]Content   `json:"contents,omitempty"`
+	Events   []application.Event `json:"events,omitempty"`
+	// Unconnected counts the connections that the application could not open.
+	Unconnected int `json:"unconnected,omitempty"`
+
+	Steps []Step `json:"steps,omitempty"`
+	// Followers says for each program of the application whether its clock follows the steps.
+	Followers map[string]bool `json:"followers,omitempty"`
+
+	// Began is when the first order was placed, Ordered when the last one had ended. Repaired is when
+	// the fault said that it had ended. Swept is when the clock was moved although nothing was awaited.
+	Began    int64 `json:"began"`
+	Ordered  int64 `json:"ordered"`
+	Repaired int64 `json:"repaired"`
+	Swept    int64 `json:"swept,omitempty"`
+	Closed   int64 `json:"closed"`
+
+	said []string // what was seen at the mail server, and what each process said last
 }
 
-func listed(emails map[email]bool) (out [][2]string) {
-	for _, e := range missing(emails, nil) {
-		out = append(out, [2]string{e.recipient, e.name})
-	}
-	return out
+// Silence is a connection that never got an answer, and that was still open when its fault ended.
+type Silence struct {
+	Emails  int           `json:"emails"` // so many may wait on the connection itself
+	Lasted  time.Duration `json:"lasted"`
+	Allowed time.Duration `json:"allowed"` // so long a sender may wait
 }
 
-func set(emails [][2]string) map[email]bool {
-	out := map[email]bool{}
-	for _, e := range emails {
-		out[email{e[0], e[1]}] = true
-	}
-	return out
+// Order is one run of the command order.
+type Order struct {
+	Email string `json:"email"`
+	From  int64  `json:"from"`
+	To    int64  `json:"to"` // 0 while it runs
+	// Failed says how it ended, "" for exit status 0: the promise.
+	Failed string `json:"failed,omitempty"`
+	Hung   bool   `json:"hung,omitempty"` // mailproof ended it
 }
 
-// Conclude judges a whole test. What is wrong without any fault comes first, as the fault
-// "no-fault".
-func Conclude(l Learned, records []Record) reports.Application {
-	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: len(l.Emails)}
-	for _, record := range records {
-		f := Judge(l, record)
-		result.Faults = append(result.Faults, f)
-		result.Verdict = verify.Worse(result.Verdict, f.Verdict)
+// Line is one that expect has printed.
+type Line struct {
+	Recipient string `json:"recipient"`
+	Name      string `json:"name,omitempty"` // the subject, or the value of same-email
+}
+
+// Step put the application's clock Ahead of the real one.
+type Step struct {
+	At    int64         `json:"at"`
+	Ahead time.Duration `json:"ahead"`
+}
+
+// ahead is the distance between the two clocks at an instant.
+func (r *Record) ahead(at int64) (d time.Duration) {
+	for _, s := range r.Steps {
+		if s.At <= at {
+			d = s.Ahead
+		}
 	}
-	return result
+	return d
+}
+
+// passed is the time between two instants on the application's clock.
+func (r *Record) passed(from, to int64) time.Duration {
+	return time.Duration(to-from) + r.ahead(to) - r.ahead(from)
 }
 
 // Check repeats the verdict of the test that was saved in dir. The error wraps [os.ErrNotExist]
@@ -106,37 +175,54 @@ func Check(dir string) (reports.Application, error) {
 	if err != nil {
 		return reports.Application{}, err
 	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return reports.Application{}, err
+	}
 	var records []Record
-	for _, f := range Faults() {
-		switch record, err := ReadRecord(dir, f.Name); {
-		case err == nil:
-			records = append(records, record)
-		case !errors.Is(err, os.ErrNotExist):
+	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() }) {
+		switch record, err := ReadRecord(dir, e.Name()); {
+		case errors.Is(err, os.ErrNotExist):
+		case err != nil:
 			return reports.Application{}, err
+		case record.Fault == e.Name(): // not a run that was put aside and repeated
+			records = append(records, record)
 		}
 	}
+	place := func(r Record) int { return slices.IndexFunc(Faults(), func(f Fault) bool { return f.Name == r.Fault }) }
+	slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(place(a), place(b)) })
 	return Conclude(l, records), nil
 }
 
 // ReadLearned reads what [Learn] has saved.
 func ReadLearned(dir string) (l Learned, err error) {
-	err = read(filepath.Join(dir, learnedFile), &l)
+	path := filepath.Join(dir, learnedFile)
+	if err = read(path, &l, &l.Format); err == nil && len(l.Runs) == 0 {
+		err = fmt.Errorf("%s holds no run without a fault", path)
+	}
 	return l, err
 }
 
 // ReadRecord reads what [RunFault] has saved.
 func ReadRecord(dir, fault string) (r Record, err error) {
-	err = read(filepath.Join(dir, fault, recordFile), &r)
+	err = read(filepath.Join(dir, fault, recordFile), &r, &r.Format)
 	return r, err
 }
 
-func read(path string, into any) error {
-	data, err := os.ReadFile(path)
+func read(path string, into any, version *int) error {
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(data, into); err != nil {
+	defer func() { _ = file.Close() }()
+	if info, err := file.Stat(); err == nil && info.Size() > mostSaved {
+		return fmt.Errorf("%s is larger than %d MiB", path, mostSaved>>20)
+	}
+	if err := json.NewDecoder(io.LimitReader(file, mostSaved)).Decode(into); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
+	}
+	if *version < 1 || *version > format {
+		return fmt.Errorf("%s has format %d; this mailproof reads up to format %d", path, *version, format)
 	}
 	return nil
 }
@@ -146,5 +232,8 @@ func save(path string, value any) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, data, 0o644)
+	if err := os.WriteFile(path+".next", data, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(path+".next", path)
 }

@@ -1,0 +1,194 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+const (
+	// turn is the least time for which an order may hold up the next one.
+	turn = 2 * time.Second
+	// breather follows an order that failed, so that a short outage does not use up all orders.
+	breather = 500 * time.Millisecond
+)
+
+var errCutOff = errors.New("cut off")
+
+// orderWhile places the orders, or runs the workload, and returns when that and the fault have ended.
+// Some time after the fault it ends them: they may wait for an email that is lost.
+func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
+	ordering, cut := context.WithCancelCause(ctx)
+	defer cut(nil)
+	limit := t.tester.workload + t.tester.File.Within
+	if t.tester.File.Order != "" {
+		limit += time.Duration(t.tester.File.Orders) * t.turn()
+	}
+	orders := make(chan error, 1)
+	t.update(func(r *Record) { r.Began = evidence.Now() })
+	go func() { orders <- t.place(ordering) }()
+	var err error
+	for orders != nil || fault != nil {
+		select {
+		case failed := <-fault:
+			fault, err = nil, cmp.Or(err, failed)
+			t.update(func(r *Record) { r.Repaired = evidence.Now() })
+			if failed != nil || t.run.skipped != nil {
+				cut(errCutOff)
+			} else if t.how != learning {
+				defer time.AfterFunc(limit, func() { cut(errCutOff) }).Stop()
+			}
+		case failed := <-orders:
+			orders, err = nil, cmp.Or(err, failed)
+			if context.Cause(ordering) == errCutOff && t.tester.File.Order == "" {
+				t.update(func(r *Record) { r.WorkloadFailed, r.CutOff = "", limit })
+			}
+			if err == nil && ordering.Err() == nil && t.tester.model.delay > 0 { // the fault waits for the emails
+				err = cmp.Or(t.readExpect(ctx), t.step(t.tester.model.delay))
+			}
+		}
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+func (t *trial) place(ctx context.Context) error {
+	defer t.update(func(r *Record) { r.Ordered = evidence.Now() })
+	if t.tester.File.Order != "" {
+		return t.placeOrders(ctx)
+	}
+	t.tester.Progress("workload runs")
+	if err := t.Run(ctx, "workload", t.tester.File.Workload); err != nil {
+		t.update(func(r *Record) { r.WorkloadFailed = err.Error() })
+	}
+	return nil
+}
+
+func (t *trial) turn() time.Duration { return max(turn, 3*t.tester.model.order) }
+
+// placeOrders places one after the other. One that takes unusually long goes on beside the next.
+func (t *trial) placeOrders(ctx context.Context) error {
+	var open sync.WaitGroup
+	defer open.Wait()
+	for n := 1; n <= t.tester.File.Orders && ctx.Err() == nil; n++ {
+		t.tester.Progress(fmt.Sprintf("order %d of %d", n, t.tester.File.Orders))
+		done := make(chan Order, 1)
+		open.Go(func() { done <- t.placeOrder(ctx, n) })
+		var slow <-chan time.Time
+		if t.how != learning {
+			slow = time.After(t.turn())
+		}
+		select {
+		case <-slow:
+		case o := <-done:
+			if o.Hung && t.how == learning && ctx.Err() == nil {
+				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.File.Within, o.Failed)
+			}
+			if o.Failed != "" {
+				t.awaitPorts(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+func (t *trial) placeOrder(ctx context.Context, n int) Order {
+	if t.how == learning {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.tester.File.Within)
+		defer cancel()
+	}
+	o, at := Order{Email: fmt.Sprintf("customer%d@example.com", n), From: evidence.Now()}, 0
+	t.update(func(r *Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
+	end, err := t.RunWith(ctx, "order", t.tester.File.Order, map[string]string{"EMAIL": o.Email, "N": strconv.Itoa(n)})
+	switch o.To = evidence.Now(); {
+	case err != nil:
+		o.Failed, o.Hung = strings.TrimSpace(err.Error()+"\n"+end.Said), ctx.Err() != nil
+	case end.Status != 0:
+		o.Failed = cmp.Or(end.Said, "failed")
+	}
+	t.update(func(r *Record) { r.Orders[at] = o })
+	return o
+}
+
+// awaitPorts gives a server that was killed the time to start again.
+func (t *trial) awaitPorts(ctx context.Context) {
+	wait(ctx, breather)
+	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within/2)
+	defer cancel()
+	for _, p := range t.Processes() {
+		at, err := url.Parse(p.Ready)
+		if err != nil || at.Host == "" || t.how == learning {
+			continue
+		}
+		for !listens(ctx, net.JoinHostPort(at.Hostname(), cmp.Or(at.Port(), "80"))) && wait(ctx, breather) {
+		}
+	}
+}
+
+func listens(ctx context.Context, address string) bool {
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	return err == nil && c.Close() == nil
+}
+
+// readExpect asks the application which emails it has to send. After the clock was moved, orders may
+// have expired, so the answer only adds emails that may arrive.
+func (t *trial) readExpect(ctx context.Context) error {
+	if t.tester.File.Expect == "" {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, t.tester.File.Within)
+	defer cancel()
+	out, err := t.Output(limited, t.tester.File.Expect)
+	first := t.snapshot().Listed == nil
+	for err != nil && first && t.how != learning && wait(limited, time.Second) { // the process that it asks may have been killed
+		out, err = t.Output(limited, t.tester.File.Expect)
+	}
+	switch {
+	case err == nil:
+		t.update(func(r *Record) { r.list(linesOf(out)) })
+	case first:
+		return fmt.Errorf("expect: %w", err)
+	}
+	return nil
+}
+
+func (r *Record) list(lines []Line) {
+	other := lines
+	if r.Listed == nil || len(r.Steps) == 0 && len(lines) > 0 {
+		r.Listed, other = lines, r.Listed
+	}
+	listed := map[Line]bool{}
+	for _, line := range r.Listed {
+		listed[line] = true
+	}
+	r.Unlisted = slices.DeleteFunc(slices.Concat(r.Unlisted, other), func(line Line) bool {
+		defer func() { listed[line] = true }()
+		return listed[line]
+	})
+}
+
+// linesOf reads a recipient on each line, and behind it what else names the email. Database clients
+// put a tab or a bar between the two.
+func linesOf(out string) []Line {
+	lines := []Line{}
+	for line := range strings.Lines(strings.TrimPrefix(out, "\ufeff")) {
+		recipient, name := strings.TrimSpace(line), ""
+		if at := strings.IndexAny(recipient, " \t|"); at >= 0 {
+			recipient, name = recipient[:at], strings.TrimPrefix(strings.TrimSpace(recipient[at:]), "|")
+		}
+		if strings.Contains(recipient, "@") { // not a heading, or a line that a framework logs
+			lines = append(lines, Line{strings.ToLower(strings.Trim(recipient, "<>")), strings.TrimSpace(name)})
+		}
+	}
+	return lines
+}
