@@ -92,7 +92,7 @@ func junitReport(s Summary) ([]byte, error) {
 			suites, seconds = append(suites, junitSuite{Name: sc.Name}), append(seconds, 0)
 		}
 		suites[i].add(junitCase{
-			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junitTime(sc.Seconds),
+			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junitTime(sc.Seconds), Out: visible.Text(sc.FirstRun()),
 		}, sc.Verdict, junitDetail(sc))
 		seconds[i] += sc.Seconds
 	}
@@ -103,6 +103,9 @@ func junitReport(s Summary) ([]byte, error) {
 	for i, suite := range suites {
 		suite.Time = junitTime(seconds[i])
 		all.include(suite)
+	}
+	if s.Search != nil {
+		all.include(searchSuite(s.Search))
 	}
 	return all.marshal()
 }

@@ -19,6 +19,7 @@ type page struct {
 	Headline  string
 	Passed    int
 	Confirmed int
+	Openings  []opening
 }
 
 func htmlReport(s Summary) ([]byte, error) {
@@ -30,13 +31,13 @@ func htmlReport(s Summary) ([]byte, error) {
 		"secs":     func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
 		"first":    firstFindings,
 		"more":     func(f []verify.Finding) int { return max(0, len(f)-maxFindings) },
-		"anchor":   func(s Scenario) string { return s.Name + "-" + s.Policy },
+		"anchor":   anchor,
 		"add":      func(a, b float64) float64 { return a + b },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	p := page{Summary: whole(s), Headline: headline(s)}
+	p := page{Summary: whole(s), Headline: headline(s), Openings: openings(s)}
 	for _, sc := range s.Scenarios {
 		if sc.Verdict == verify.Pass {
 			p.Passed++
@@ -61,7 +62,7 @@ func headline(s Summary) string {
 	case verify.SkippedRun:
 		return "Nothing failed, but not everything could be tested here."
 	case verify.Invalid:
-		return "This run proves nothing: it had too little traffic, or a fault without a witness."
+		return "This run proves nothing: it had too little traffic, a fault without a witness, or a machine too busy to decide."
 	case verify.Undecided:
 		return "The system was still busy at the time limit, so the run neither passed nor failed."
 	case verify.HarnessError:

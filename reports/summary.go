@@ -11,8 +11,13 @@ import (
 	"mailproof/harness/verify"
 )
 
+// Format of the runs that are saved today.
+const Format = 3
+
 // Summary is summary.json.
 type Summary struct {
+	// Format is 0 in runs of formats 1 and 2.
+	Format   int            `json:"format,omitempty"`
 	Verdict  verify.Verdict `json:"verdict"`
 	Seed     uint64         `json:"seed"`
 	Seconds  float64        `json:"seconds"`
@@ -29,6 +34,8 @@ type Summary struct {
 	// Gate is the decision on the acceptance criteria, nil for a run that was no gate.
 	Gate      *Gate      `json:"gate,omitempty"`
 	Scenarios []Scenario `json:"scenarios"`
+	// Search is nil for a run without one.
+	Search *Search `json:"search,omitempty"`
 }
 
 // Infrastructure names the servers of a run and their versions.
@@ -68,6 +75,14 @@ type Scenario struct {
 	Evidence string `json:"evidence_sha256,omitempty"`
 	// Runner is the SHA-256 of what the runner itself found and measured.
 	Runner string `json:"runner_sha256,omitempty"`
+	// Headline is one line with the figures that the table has no column for.
+	Headline string `json:"headline,omitempty"`
+	// Machine says why the machine could not decide about a time limit; "" if it could.
+	Machine string `json:"machine,omitempty"`
+	// Schedule is the file in Dir that the variant ran, "" if it ran none.
+	Schedule string `json:"schedule,omitempty"`
+	// First is the run beside other variants that had no verdict. This one then ran alone.
+	First *Scenario `json:"first,omitempty"`
 
 	chart chart // for the page, from the history
 }

@@ -14,15 +14,15 @@ import (
 // plainWidth is the width of the output without a terminal. A CI log shows it without wrapping.
 const plainWidth = 100
 
-// Table writes the closing table: the figures of each variant, then its faults.
+// Table writes the closing table: the faults of each variant, then its figures.
 // Colours are for terminals; no line is wider than width, 0 means there is no
 // terminal.
 func Table(w io.Writer, s Summary, colours bool, width int) {
 	if width <= 0 {
 		width = plainWidth
 	}
-	fmt.Fprintln(w, figures(s, colours, width))
 	faultLines(w, s, width)
+	fmt.Fprintln(w, figures(s, colours, width))
 }
 
 // figures returns the widest form of the table that fits.
@@ -91,13 +91,16 @@ func faultLines(w io.Writer, s Summary, width int) {
 			continue
 		}
 		if name != "" {
-			fmt.Fprintln(w, "\n"+name)
+			fmt.Fprintln(w, name)
 		}
 		name = s.variant(sc)
 		for _, line := range lines(words, width-column-2) {
 			fmt.Fprintf(w, "%-*s  %s\n", column, name, line)
 			name = ""
 		}
+	}
+	if name == "" {
+		fmt.Fprintln(w)
 	}
 }
 

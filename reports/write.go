@@ -102,6 +102,7 @@ func markdownReport(s Summary) ([]byte, error) {
 		fmt.Fprintf(&b, "No variant was run: %s\n", Markdown(oneLine(s.NotRun)))
 	}
 	fmt.Fprintf(&b, "Run it again: `%s`\n\n", s.Command)
+	markdownOpenings(&b, s)
 	if s.Gate != nil {
 		markdownGate(&b, s)
 	}
@@ -115,6 +116,9 @@ func markdownReport(s Summary) ([]byte, error) {
 	for _, sc := range s.Scenarios {
 		markdownScenario(&b, sc)
 	}
+	if s.Search != nil {
+		markdownSearch(&b, s.Search)
+	}
 	return []byte(visible.Text(b.String())), nil
 }
 
@@ -124,6 +128,9 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 		fmt.Fprintf(b, " Guarantee: %s", sc.Guarantee)
 	}
 	b.WriteString("\n\n")
+	if sc.First != nil {
+		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(sc.FirstRun()))
+	}
 	for _, f := range sc.Faults {
 		fmt.Fprintf(b, "- fault %s, %s: %s\n", f.Name, f.Outcome, Markdown(witness(f)))
 	}

@@ -19,14 +19,18 @@ type check struct {
 
 func scenarioChecks() []check {
 	return []check{
-		{"exact-attempts", "The mail server sees each email exactly as often as configured before the system gives it up (AC4).", checkExactAttempts},
+		{"exact-attempts", "The mail server sees each email exactly as often as configured before the system gives it up (AC4).", countingAttempts(checkExactAttempts)},
 		{noHotLoop, fmt.Sprintf("While the mail server rejects everything, the mail service uses less than %d %% of a core. Each message is delivered once per attempt (AC8).", maxCPU), checkHotLoop},
-		{deadAtOnce, "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).", checkPermanentErrors},
-		{stillTried, "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).", checkTemporaryErrors},
-		{"flood-is-accepted", fmt.Sprintf("%d marketing emails are submitted as one campaign, and every one is accepted.", floodMails), checkFloodAccepted},
+		{idleWhileRefused, fmt.Sprintf("While the mail server refuses connections, the mail service uses less than %d %% of a core (AC8).", maxCPU), checkIdleWhileRefused},
+		{deadAtOnce, "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).", countingAttempts(checkPermanentErrors)},
+		{stillTried, "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).", countingAttempts(checkTemporaryErrors)},
+		{"flood-is-accepted", fmt.Sprintf("More than %d marketing emails are submitted as one campaign, and every one is accepted.", floodMails), checkFloodAccepted},
 		{"ticket-latency", fmt.Sprintf("While %d marketing emails are submitted and sent, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation to SENT.", floodMails, ac6), checkTicketLatency},
+		{faultsMeetFlood, fmt.Sprintf("While the marketing emails wait, a kill hits the send of a ticket, a cancellation overtakes its confirmation, and no fault touches %d tickets.", floodSamples), checkFaultsMeetFlood},
+		{untouchedStayFast, fmt.Sprintf("While %d marketing emails wait, the p95 of the tickets that no fault touches is below %s.", floodMails, ac6), checkUntouchedStayFast},
+		{ticketsGoFirst, "No ticket waits until the marketing emails are gone, even if a fault touches it.", checkTicketsGoFirst},
 		{othersStayFast, fmt.Sprintf("While a fault delays the emails of some recipients only, the p95 of all other tickets is below %s (AC6).", ac6), checkOthersStayFast},
-		{"backlog-present", "While tickets are measured, marketing emails wait: in the queue at each reading, and in the rows at each moment.", checkBacklog},
+		{"backlog-present", fmt.Sprintf("While tickets are measured, at least %d marketing emails wait: in the queue at each reading, and in the rows at each moment.", floodMails), checkBacklog},
 		{"marketing-rate", fmt.Sprintf("Beside the tickets marketing emails are sent, at no more than the %d a second that their rate limit allows (M6-17).", marketingRate), checkMarketingRate},
 		{everyReader, "Each reader of the campaign has one row, even if listed twice or in another spelling. The email is SENT, or DEAD because the reader does not exist, or UNKNOWN because its worker was killed.", checkEveryReader},
 		{"calls-are-cut-off", "The mail service is killed while calls for the campaign are open.", checkCutOff},
@@ -44,10 +48,18 @@ func scenarioChecks() []check {
 		{"recovers-without-restart", "After each fault the system delivers again, and nobody has restarted its processes.", checkRecovery},
 		{"readiness-follows-outage", "A process reports that it is not ready while it cannot do its work, and that it is ready when it can.", checkReadiness},
 		{"outlives-leader", "The tickets' queue works without the node that led it: emails that are confirmed during the outage are delivered during the outage.", checkOutlivesLeader},
-		{"shutdown-finishes-attempts", "An email that is being sent when its process is asked to stop is finished, and not tried again.", checkShutdown},
+		{"shutdown-finishes-attempts", "An email that is being sent when its process is asked to stop is finished, and not tried again.", countingAttempts(checkShutdown)},
 		{"outage-backlog", fmt.Sprintf("When the broker is available again, at least %d tickets and as many marketing emails wait, and the mail API answers 429 to tickets.", minBacklog), checkPiledUp},
 		{"urgent-first", "When the last ticket of the backlog is delivered, more than half of the marketing that waited with it still waits (OB-11, CASE-2).", checkUrgentFirst},
 		{"expired-not-sent", "Marketing that expired before the broker was available again ends EXPIRED and is not sent (CASE-2).", checkExpiredNotSent},
+	}
+}
+
+// countingAttempts is a check that a timeout can break: see [verify.Evidence.AfterTimeouts].
+func countingAttempts(run func(c *checking)) func(c *checking) {
+	return func(c *checking) {
+		run(c)
+		c.AfterTimeouts(c.out.Findings)
 	}
 }
 
@@ -103,9 +115,12 @@ func (c *checking) find(v verify.Verdict, key, text string) {
 
 // missed reports a time limit that ran from from and was still missed at to: see
 // [verify.MissedLimit].
-func (c *checking) missed(from, to int64, text string) {
+func (c *checking) missed(from, to int64, text string) { c.missedFor("", from, to, text) }
+
+// missedFor is missed for one email.
+func (c *checking) missedFor(key string, from, to int64, text string) {
 	v, why := verify.MissedLimit(c.History, from, to)
-	c.find(v, "", text+why)
+	c.out.Findings = append(c.out.Findings, verify.Finding{Invariant: c.name, Verdict: v, Key: key, Text: text + why, Limit: true})
 }
 
 func (c *checking) measure(name string, value float64, unit, note string) {
@@ -124,9 +139,14 @@ func (c *checking) measureLatency(name string, l *loadgen.Latency) {
 // ticketLatency returns the latencies of the tickets whose confirmation was intended
 // in [from, to), without those that a fault delays.
 func (c *checking) ticketLatency(from, to int64) ticketLatencies {
+	return c.latencyOf(func(s loadgen.Sample) bool { return s.Intended >= from && s.Intended < to && !c.delayed(s.Key) })
+}
+
+// latencyOf returns the latencies of the tickets that count.
+func (c *checking) latencyOf(counts func(loadgen.Sample) bool) ticketLatencies {
 	l := ticketLatencies{accepted: new(loadgen.Latency), sent: new(loadgen.Latency), lateFrom: math.MaxInt64}
 	for _, s := range samplesOf(c.Evidence) {
-		if s.Kind != "ticket" || s.Intended < from || s.Intended >= to || c.delayed(s.Key) {
+		if s.Kind != "ticket" || !counts(s) {
 			continue
 		}
 		if s.Since(s.Sent) >= ac6 {

@@ -29,9 +29,12 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{rateIsLimited: true} // by schedules with marketing
 	for _, s := range All(Draw{}) {
-		require.Subset(t, CheckNames(), s.Checks, s.Name)
-		for _, name := range s.Checks {
-			used[name] = true
+		for _, v := range s.Variants {
+			checks := s.of(v, 1).Checks
+			require.Subset(t, CheckNames(), checks, s.Name)
+			for _, name := range checks {
+				used[name] = true
+			}
 		}
 	}
 	for _, k := range faults.Catalogue() {

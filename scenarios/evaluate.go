@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
@@ -31,7 +32,7 @@ func Evaluate(dir string) (reports.Scenario, error) {
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
-		Measured: found.Measured, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
+		Measured: found.Measured, Headline: found.headline, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
 	}
 	for _, f := range found.withVerdicts(e) {
 		result.Verdict = verify.Worse(result.Verdict, f.Verdict)
@@ -45,8 +46,14 @@ func Evaluate(dir string) (reports.Scenario, error) {
 	slices.SortStableFunc(result.Findings, func(a, b verify.Finding) int {
 		return cmp.Compare(severity(b.Verdict), severity(a.Verdict))
 	})
+	if v, why := verify.MissedLimit(h, h.Start, h.End); v != verify.Fail {
+		tooSlow(&result, why)
+	}
 	reports.FromHistory(h, &result)
 	result.Seconds = seconds(h.End - h.Start)
+	if exists(filepath.Join(dir, ScheduleFile)) {
+		result.Schedule = ScheduleFile
+	}
 	if h.Meta == nil {
 		return result, nil
 	}
@@ -54,6 +61,20 @@ func Evaluate(dir string) (reports.Scenario, error) {
 	result.Title = h.Meta.Params[paramTitle]
 	result.RetryDelays, result.MaxAttempts = h.Meta.RetryDelays, h.Meta.MaxAttempts
 	return result, nil
+}
+
+// tooSlow notes why the machine cannot decide a time limit. A system that was still busy at the
+// end has then shown nothing.
+func tooSlow(result *reports.Scenario, why string) {
+	if result.Machine = strings.TrimPrefix(why, "; "); result.Verdict != verify.Undecided {
+		return
+	}
+	result.Verdict = verify.Invalid
+	for i := range result.Findings {
+		if f := &result.Findings[i]; f.Verdict == verify.Undecided {
+			f.Verdict, f.Text, f.Limit = verify.Invalid, f.Text+why, true
+		}
+	}
 }
 
 // severity orders verdicts from the best to the worst.
@@ -86,7 +107,7 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 	if err != nil {
 		return err
 	}
-	sum.Scenarios, sum.Verdict = nil, verify.Pass
+	sum.Scenarios, sum.Verdict = nil, sum.Search.Worse(verify.Pass)
 	for _, old := range before {
 		sum.Scenarios = append(sum.Scenarios, evaluateVariantAgain(dir, old))
 	}
@@ -94,7 +115,7 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 	for _, s := range sum.Scenarios {
 		sum.Verdict = verify.Worse(sum.Verdict, s.Verdict)
 	}
-	if len(before) == 0 {
+	if len(before) == 0 && sum.Search == nil {
 		sum.Verdict = verify.Worse(sum.Verdict, verify.Invalid)
 	}
 	return nil
@@ -110,7 +131,7 @@ func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario
 	var unlisted []reports.Scenario
 	for _, e := range entries {
 		if !e.IsDir() || !exists(filepath.Join(dir, e.Name(), evidence.FileName)) ||
-			slices.ContainsFunc(listed, func(s reports.Scenario) bool { return s.Dir == e.Name() }) {
+			slices.ContainsFunc(listed, func(s reports.Scenario) bool { return s.Dir == e.Name() || s.First != nil && s.First.Dir == e.Name() }) {
 			continue
 		}
 		result := evaluateVariantAgain(dir, reports.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
@@ -125,6 +146,18 @@ func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario
 // runner's findings that has changed since the run is a harness error: lines can be removed so
 // that nothing contradicts itself.
 func evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
+	result := evaluateRunAgain(dir, old)
+	if old.First == nil {
+		return result
+	}
+	first := evaluateRunAgain(dir, *old.First)
+	if result.First = &first; first.Verdict != verify.Pass && !mayBeCrowded(first) {
+		result.Verdict, result.Findings = verify.Worse(result.Verdict, first.Verdict), slices.Concat(first.Findings, result.Findings)
+	}
+	return result
+}
+
+func evaluateRunAgain(dir string, old reports.Scenario) reports.Scenario {
 	variant := filepath.Join(dir, old.Dir)
 	if old.Dir == "" || !exists(filepath.Join(variant, evidence.FileName)) {
 		if old.Verdict != verify.HarnessError {

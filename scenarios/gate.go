@@ -18,7 +18,12 @@ import (
 type Criterion struct {
 	ID       string // AC1
 	Text     string // what must hold, one line
-	Scenario string // under each of its policies
+	Scenario string
+	// Variant is the one variant of it that counts; "" means each.
+	Variant string
+	// Also is a second scenario that must pass, and AlsoBy what By is for it. May be empty.
+	Also   string
+	AlsoBy []string
 	// By names the checks that decide it. Each must have looked at something in each
 	// variant. A finding of any other check fails the criterion too, unless that check
 	// decides another criterion of the same scenario.
@@ -82,7 +87,7 @@ func Criteria() []Criterion {
 		},
 		{
 			ID: "AC6", Text: "with 50k marketing emails queued, tickets CONFIRMED→sent p95 < 5 s",
-			Scenario: "marketing-flood", By: []string{"ticket-latency", "backlog-present", "flood-is-accepted", "marketing-rate", "nothing-lost"},
+			Scenario: floodName, Variant: atLeastOnce().Name(), By: []string{"ticket-latency", "backlog-present", "flood-is-accepted", "marketing-rate", "nothing-lost"},
 			Figure: func(r results) string {
 				return fmt.Sprintf("tickets p95 %s in the flood, %s alone (< 5 s); at least %.0f marketing emails waited",
 					milliseconds(r.measured("tickets in the flood, to SENT, p95")), milliseconds(r.measured("tickets alone, to SENT, p95")),
@@ -99,9 +104,26 @@ func Criteria() []Criterion {
 		{
 			ID: "AC8", Text: "no hot loop: with SMTP down the mail service uses < 30 % CPU and redeliveries follow the delays",
 			Scenario: "smtp-rejects-all", By: []string{noHotLoop, "retry-discipline", "nothing-lost"},
+			Also: refusedName, AlsoBy: []string{idleWhileRefused, "nothing-lost"},
 			RealDelays: true, Figure: results.idling,
 		},
 	}
+}
+
+// parts returns a criterion for each of its scenarios.
+func (c Criterion) parts() []Criterion {
+	if c.Also == "" {
+		return []Criterion{c}
+	}
+	return []Criterion{c, {Scenario: c.Also, By: c.AlsoBy}}
+}
+
+// names returns its scenarios or variants as the command line takes them.
+func (c Criterion) names() (names []string) {
+	for _, part := range c.parts() {
+		names = append(names, strings.TrimSuffix(part.Scenario+"/"+part.Variant, "/"))
+	}
+	return names
 }
 
 // ChooseCriteria returns those that ids names, in their order; no ids means all.
@@ -124,13 +146,19 @@ func ChooseCriteria(all []Criterion, ids []string) ([]Criterion, error) {
 func GateScenarios(all []Scenario, criteria []Criterion) []Scenario {
 	var chosen []Scenario
 	for _, c := range criteria {
-		named := func(s Scenario) bool { return s.Name == c.Scenario }
-		if i := slices.IndexFunc(all, named); i >= 0 && !slices.ContainsFunc(chosen, named) {
-			chosen = append(chosen, all[i])
+		for _, part := range c.parts() {
+			named := func(s Scenario) bool { return s.Name == part.Scenario }
+			if i := slices.IndexFunc(all, named); i >= 0 && !slices.ContainsFunc(chosen, named) {
+				s := all[i]
+				s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool { return !part.counts(v.Name()) })
+				chosen = append(chosen, s)
+			}
 		}
 	}
 	return chosen
 }
+
+func (c Criterion) counts(variant string) bool { return c.Variant == "" || c.Variant == variant }
 
 // Alias returns the scenario behind the name of a criterion, "ac5"; ok is false for any
 // other name.
@@ -157,8 +185,14 @@ func AsksForRealDelays(names []string) bool {
 func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string) string) reports.Gate {
 	g := reports.Gate{Verdict: verify.Pass}
 	for _, c := range criteria {
+		if sum.Format == 0 { // the gate of formats 1 and 2 had one scenario for each criterion
+			c.Also = ""
+		}
 		r := c.results(sum)
 		decided := c.decide(r)
+		for _, part := range c.parts()[1:] {
+			decided = both(decided, part.decide(part.results(sum)))
+		}
 		if sum.NotRun != "" && len(sum.Scenarios) == 0 {
 			decided = reports.Criterion{ID: c.ID, Text: c.Text, Verdict: sum.Verdict, Reason: "not evaluated: " + sum.NotRun}
 		}
@@ -175,6 +209,16 @@ func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string)
 	return g
 }
 
+// both adds the decision of a criterion's second scenario to that of its first.
+func both(first, second reports.Criterion) reports.Criterion {
+	if verify.Worse(first.Verdict, second.Verdict) != first.Verdict {
+		first.Verdict, first.Reason = second.Verdict, second.Reason
+	}
+	first.Variants, first.Evidence = append(first.Variants, second.Variants...), append(first.Evidence, second.Evidence...)
+	first.Findings, first.Seconds = append(first.Findings, second.Findings...), first.Seconds+second.Seconds
+	return first
+}
+
 // results are the variants of one run that decide a criterion.
 type results struct {
 	list    []reports.Scenario
@@ -186,7 +230,7 @@ func (c Criterion) results(sum reports.Summary) results {
 	var r results
 	there := map[string]bool{}
 	for _, s := range sum.Scenarios {
-		if s.Name != c.Scenario {
+		if s.Name != c.Scenario || !c.counts(s.Policy) {
 			r.others = append(r.others, s)
 			continue
 		}
@@ -195,7 +239,7 @@ func (c Criterion) results(sum reports.Summary) results {
 	}
 	for _, s := range GateScenarios(All(Draw{}), []Criterion{c}) {
 		for _, v := range s.Variants {
-			if !there[v.Name()] {
+			if s.Name == c.Scenario && !there[v.Name()] {
 				r.missing = append(r.missing, s.Name+"/"+v.Name())
 			}
 		}
@@ -243,7 +287,7 @@ func (c Criterion) decide(r results) reports.Criterion {
 			worsen(verify.Invalid, missing)
 		}
 	}
-	if len(r.list) > 0 && len(r.missing) == 0 {
+	if c.Figure != nil && len(r.list) > 0 && len(r.missing) == 0 {
 		out.Figure = c.Figure(r)
 	}
 	return out

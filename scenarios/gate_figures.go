@@ -79,8 +79,12 @@ func (r results) givenUp() string {
 }
 
 func (r results) idling() string {
-	return fmt.Sprintf("%s %.1f %% of a core with the server down, %.1f %% idle (< %d %%); %.3g deliveries per email",
-		mailService, r.measured(downCPU), r.measured(idleCPU), maxCPU, r.measured("deliveries per email"))
+	refused := ""
+	if i := slices.IndexFunc(r.others, func(s reports.Scenario) bool { return s.Name == refusedName }); i >= 0 {
+		refused = fmt.Sprintf(" %.1f %% while it refuses connections,", results{list: r.others[i:]}.measured(refusedCPU))
+	}
+	return fmt.Sprintf("%s %.1f %% of a core while the server rejects every email,%s %.1f %% idle (< %d %%); %.3g deliveries per email",
+		mailService, r.measured(downCPU), refused, r.measured(idleCPU), maxCPU, r.measured("deliveries per email"))
 }
 
 // mainQueues are the two main queues and the dead-letter queue as M6-03 and M6-04

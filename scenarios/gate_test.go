@@ -237,10 +237,34 @@ func TestEachCriterionNamesItsScenarioAndItsChecks(t *testing.T) {
 	for _, c := range Criteria() {
 		chosen, err := Select(All(Draw{}), []string{strings.ToLower(c.ID)})
 		require.NoError(t, err, c.ID)
-		require.Len(t, chosen, 1)
-		require.Equal(t, c.Scenario, chosen[0].Name)
-		require.Subset(t, chosen[0].Checks, c.By, c.ID)
+		require.Len(t, chosen, len(c.parts()))
+		for i, part := range c.parts() {
+			require.Equal(t, part.Scenario, chosen[i].Name)
+			require.Subset(t, chosen[i].Checks, part.By, c.ID)
+		}
 	}
 	require.True(t, AsksForRealDelays([]string{"duplicate-events", "ac4"}))
 	require.False(t, AsksForRealDelays([]string{"smtp-rejects-all", "ac3"}))
+}
+
+func TestAC8NeedsBothKindsOfOutage(t *testing.T) {
+	t.Parallel()
+	ac8, err := ChooseCriteria(Criteria(), []string{"AC8"})
+	require.NoError(t, err)
+	passed := func(name string, checks []string) reports.Scenario {
+		s := reports.Scenario{Name: name, Policy: "at-least-once", Verdict: verify.Pass, RetryDelays: realDelays()}
+		for _, check := range checks {
+			s.Invariants = append(s.Invariants, reports.Checked{Name: check, Looked: 1})
+		}
+		return s
+	}
+	decide := func(format int, all ...reports.Scenario) verify.Verdict {
+		return DecideGate(reports.Summary{Format: format, Scenarios: all}, ac8, func(string) string { return "" }).Verdict
+	}
+	rejects, refuses := passed(ac8[0].Scenario, ac8[0].By), passed(refusedName, ac8[0].AlsoBy)
+	require.Equal(t, verify.Pass, decide(reports.Format, rejects, refuses))
+	require.Equal(t, verify.Invalid, decide(reports.Format, rejects))
+	require.Equal(t, verify.Pass, decide(0, rejects), "the gate of an earlier release keeps its verdict")
+	refuses.Verdict, refuses.Findings = verify.Fail, []verify.Finding{{Invariant: idleWhileRefused, Verdict: verify.Fail}}
+	require.Equal(t, verify.Fail, decide(reports.Format, rejects, refuses))
 }

@@ -4,20 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"maps"
 	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
-	"mailproof/loadgen"
 )
 
 const (
+	floodName  = "marketing-flood"
 	faultFlood = "flood"
 
-	// floodMails is AC6's flood.
+	// floodMails must wait at every moment at which tickets are measured (AC6).
 	floodMails = 50_000
 	// floodAccepted is the expected time of the hand-over on two idle cores. It is only reported. A
 	// hand-over that takes longer than floodTooLate is a finding.
@@ -41,52 +40,60 @@ const (
 	marketingWorkers = 128
 	ticketRate       = 10
 	// slowSends of each lane may have connections beside these.
-	slowSends     = 4
-	marketingRate = 50
-	// floodWaits is how many marketing emails must wait at every moment at which
-	// tickets are measured: AC6 says 50,000. On a slow machine the hand-over takes
-	// floodTooLate, and 16,000 are sent or prefetched before the campaign is stopped.
-	floodWaits = 34_000
+	slowSends         = 4
+	marketingPrefetch = 10
+	marketingRate     = 50
+	// usualHandOver is how long marketing is expected to be sent before all of it is accepted. On a
+	// slower machine, up to moreCalls make up for what was sent meanwhile.
+	usualHandOver = 40 * time.Second
+	moreCalls     = 3
+	// waitedBefore3 is what had to wait in the queue in runs of formats 1 and 2.
+	waitedBefore3 = 34_000
 	// ticketsLeft is how long the last tickets may take before the campaign is
 	// stopped all the same.
-	ticketsLeft = 20 * time.Second
+	ticketsLeft = 30 * time.Second
 )
 
-// marketingFlood is T6.6: tickets alone, then while 50,000 marketing emails are submitted in one call, and
+// marketingFlood is T6.6: tickets alone, then while more than 50,000 marketing emails are submitted, and
 // beside them (AC6). Then the campaign is stopped, which must cancel the rest of it (C-14): to send them
-// all would take minutes and show nothing more.
+// all would take minutes and show nothing more. Its other variants run [drawFloodSchedule].
 func marketingFlood() Scenario {
 	s := Scenario{
-		Name:     "marketing-flood",
-		Title:    "tickets beside 50,000 marketing emails",
-		Proves:   []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
-		Variants: []Variant{atLeastOnce()},
-		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks: append(everyEmail(), "cancel-is-honoured", "stop-is-honoured",
-			"flood-is-accepted", "ticket-latency", "backlog-present", "marketing-rate"),
+		Name:       floodName,
+		Title:      "tickets beside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that overtake",
+		Proves:     []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
+		Variants:   append([]Variant{atLeastOnce()}, floodFaultVariants()...),
+		Drawn:      drawFloodSchedule,
+		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
+		Checks:     append(everyEmail(), "cancel-is-honoured", "stop-is-honoured", "ticket-latency", "marketing-rate"),
 		System:     fast(),
 		Load:       Load{Baseline: 110, Bookings: 6000, PerSecond: ticketRate, Cancels: 750, UntilFaultsEnd: true},
 		FaultNames: []string{faultFlood},
-		Quiesce:    2 * time.Minute,
-		Expect:     100 * time.Second,
-		Alone:      true,
+		Faults:     func(env *Env) []faults.Fault { return []faults.Fault{newFullFlood(env, floodMails, besideFlood)} },
 	}
 	s.System.SendDeadline, s.System.Lease = 5*time.Second, 15*time.Second
+	withFlood(&s)
+	return s
+}
+
+// withFlood gives a scenario the system and the checks for [newFullFlood].
+func withFlood(s *Scenario) {
+	s.Checks, s.waiting = append(s.Checks, "flood-is-accepted", "backlog-present"), floodMails
+	s.Quiesce, s.Expect, s.Alone = 2*time.Minute, 100*time.Second, true
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute
 	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+marketingWorkers+2*slowSends
-	s.System.Env = map[string]string{
+	env := map[string]string{}
+	maps.Copy(env, s.System.Env)
+	maps.Copy(env, map[string]string{
 		"NOTIFYD_TICKET_CONSUMERS":    fmt.Sprint(ticketWorkers),
 		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(marketingWorkers),
-		"NOTIFYD_MARKETING_PREFETCH":  "10",
+		"NOTIFYD_MARKETING_PREFETCH":  fmt.Sprint(marketingPrefetch),
 		"NOTIFYD_SLOW_SENDS":          fmt.Sprint(slowSends),
 		"NOTIFYD_MARKETING_RATE":      fmt.Sprint(marketingRate),
-	}
-	s.Faults = func(env *Env) []faults.Fault {
-		return []faults.Fault{newFlooding(env, floodMails, besideFlood)}
-	}
-	return s
+	})
+	s.System.Env = env
 }
 
 // flooding is the campaign, as a fault: it affects the tickets. It is over some time after the
@@ -95,7 +102,9 @@ type flooding struct {
 	*marketing
 	*faults.Task
 	beside   time.Duration
-	accepted int // emails, once the hand-over has ended
+	unsent   int  // emails that must be left when the hand-over ends; 0: any
+	first    bool // Inject returns when the hand-over has ended, so customers and faults come after it
+	accepted int  // emails, once the hand-over has ended
 }
 
 var _ faults.Background = (*flooding)(nil)
@@ -104,27 +113,58 @@ func newFlooding(env *Env, emails int, beside time.Duration) *flooding {
 	return &flooding{marketing: newMarketing(env, "flood", "reader", emails), Task: faults.NewTask(), beside: beside}
 }
 
+// newFullFlood submits so many emails that this many still wait in the queue when the campaign is stopped.
+func newFullFlood(env *Env, waiting int, beside time.Duration) *flooding {
+	sentIn := func(d time.Duration) int { return marketingRate * int(d.Seconds()) }
+	// Each worker holds its prefetch, and the rate limit saves up one email for each.
+	unsent := waiting + marketingWorkers*(marketingPrefetch+2) + sentIn(beside+ticketsLeft)
+	f := newFlooding(env, unsent+sentIn(usualHandOver), beside)
+	f.unsent = unsent
+	return f
+}
+
 func (*flooding) Name() string       { return faultFlood }
 func (*flooding) Target() string     { return "campaign" }
 func (f *flooding) Available() error { return f.available() }
 
 // Inject begins to hand the campaign over.
 func (f *flooding) Inject(ctx context.Context) error {
+	submitted := make(chan struct{})
 	f.Start(ctx, func(ctx context.Context) error {
-		// It must cancel no email of another campaign, and no ticket.
-		if err := newMarketing(f.env, "withdrawn", "", 0).stop(ctx); err != nil {
+		err := f.submit(ctx)
+		if close(submitted); err != nil {
 			return err
 		}
-		result, err := f.handOver(ctx, time.Time{})
-		if err != nil {
-			return err
-		}
-		f.accepted = result.New + result.Known
 		f.readDepths(ctx)
 		pause(ctx, f.beside)
 		return nil
 	})
+	if f.first {
+		select {
+		case <-submitted:
+		case <-ctx.Done():
+		}
+	}
 	return nil
+}
+
+func (f *flooding) submit(ctx context.Context) error {
+	// It must cancel no email of another campaign, and no ticket.
+	if err := newMarketing(f.env, "withdrawn", "", 0).stop(ctx); err != nil {
+		return err
+	}
+	for call, readers := 0, f.marketing; ; call++ {
+		result, err := readers.handOver(ctx, time.Time{})
+		if err != nil {
+			return err
+		}
+		f.accepted += result.New + result.Known
+		short := f.unsent - (f.accepted - f.env.Stored())
+		if f.unsent == 0 || short <= 0 || call == moreCalls {
+			return nil
+		}
+		readers = newMarketing(f.env, f.id, fmt.Sprintf("later%d-", call), short+short/2+5*marketingRate)
+	}
 }
 
 // Remove waits for the last tickets, and stops the campaign.
@@ -155,219 +195,4 @@ func (f *flooding) Witness(context.Context) (faults.Witness, error) {
 		return faults.Witness{}, nil
 	}
 	return faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted, %d reached the mail server", f.accepted, seen), Count: f.accepted}, nil
-}
-
-// ticketLatencies are the latencies of tickets over one stretch of a run.
-type ticketLatencies struct {
-	accepted, sent *loadgen.Latency
-	// lateFrom and lateTo span the tickets that took ac6 or longer, from the first
-	// confirmation to the last SENT.
-	lateFrom, lateTo int64
-}
-
-// floodOps returns the acknowledged call for the campaign and the acknowledged stop.
-func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
-	for i := range h.Ops {
-		switch o := &h.Ops[i]; {
-		case o.Outcome != evidence.OpOK:
-		case o.Name == "campaign":
-			asked = o
-		case o.Name == "stop":
-			stopped = o
-		}
-	}
-	return asked, stopped
-}
-
-// floodCalls returns how often the campaign was submitted, and when first.
-func floodCalls(h *evidence.History) (calls int, first int64) {
-	first = math.MaxInt64
-	for i := range h.Ops {
-		if o := &h.Ops[i]; o.Name == "campaign" {
-			calls++
-			first = min(first, o.Call)
-		}
-	}
-	return calls, first
-}
-
-// checkFloodAccepted measures the time from the first call on. checkBacklog finds a
-// campaign that is gone before the tickets are measured.
-func checkFloodAccepted(c *checking) {
-	asked, _ := floodOps(c.History)
-	c.looked(1)
-	if asked == nil {
-		c.find(verify.Invalid, "", "no campaign was acknowledged")
-		return
-	}
-	calls, first := floodCalls(c.History)
-	took := time.Duration(asked.Return - first)
-	c.measure("hand-over of the campaign", took.Seconds(), "s", fmt.Sprintf("%d emails, %d calls; %s is asked of a machine that does nothing else", len(asked.Campaign.Keys), calls, floodAccepted))
-	// A call that is repeated finds what the one before it had brought.
-	switch n := asked.Campaign.New + asked.Campaign.Known; {
-	case n != floodMails:
-		c.find(verify.Fail, "", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", floodMails, n))
-	case took > floodTooLate:
-		c.missed(first, asked.Return, fmt.Sprintf("the hand-over took %s, at most %s are allowed", loadgen.Text(took), floodTooLate))
-	}
-}
-
-// checkTicketLatency is AC6: CONFIRMED to SENT. A ticket that is never sent is lost, so
-// a busy machine does not excuse it.
-func checkTicketLatency(c *checking) {
-	asked, _ := floodOps(c.History)
-	from, _, ok := c.Phase("baseline")
-	if asked == nil || !ok {
-		return
-	}
-	_, first := floodCalls(c.History)
-	alone := c.ticketLatency(from, first)
-	for _, m := range []struct {
-		when  string
-		of    ticketLatencies
-		least int
-	}{
-		{"alone", alone, floodSamples},
-		{"during the hand-over", c.ticketLatency(first, asked.Return), handOverSamples},
-		{"in the flood", c.ticketLatency(asked.Return, math.MaxInt64), floodSamples},
-	} {
-		c.looked(m.of.sent.N())
-		c.measureLatency("tickets "+m.when+", to SENT", m.of.sent)
-		c.measureLatency("tickets "+m.when+", to accepted", m.of.accepted)
-		p95 := m.of.sent.Quantile(0.95)
-		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95)))
-		switch {
-		case m.of.sent.N() < m.least:
-			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))
-		case p95 == loadgen.Never:
-			c.find(verify.Fail, "", text)
-		case p95 >= ac6:
-			c.missed(m.of.lateFrom, m.of.lateTo, text)
-		}
-	}
-}
-
-// depthGap is the longest stretch without a reading of the queue.
-const depthGap = 5 * time.Second
-
-// checkBacklog wants marketing emails to wait during the whole measurement, by the broker and by the
-// rows. Otherwise the tickets would be alone again.
-func checkBacklog(c *checking) {
-	asked, stopped := floodOps(c.History)
-	if asked == nil || stopped == nil {
-		return
-	}
-	from, to := asked.Return, stopped.Call
-	least, readings, gap := math.MaxInt, 0, int64(0)
-	last := from
-	for _, d := range c.Depths {
-		if !strings.HasSuffix(d.Queue, ".marketing") || d.At < from || d.At > to {
-			continue
-		}
-		readings++
-		least, gap, last = min(least, d.Ready), max(gap, d.At-last), d.At
-	}
-	gap = max(gap, to-last)
-	c.looked(readings)
-	rows := leastWaiting(c.Evidence, from, to)
-	if readings > 0 {
-		c.measure("marketing queue, shortest", float64(least), "messages", fmt.Sprintf("%d readings", readings))
-	}
-	c.measure("marketing rows not yet claimed, fewest", float64(rows), "", "")
-	switch {
-	case readings == 0 || time.Duration(gap) > depthGap:
-		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue was not read for %s", time.Duration(gap).Round(time.Millisecond)))
-	case least < floodWaits:
-		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue held %d messages while tickets were measured, the minimum is %d: that is no flood of %d", least, floodWaits, floodMails))
-	case rows <= 0:
-		c.find(verify.Invalid, "", "every marketing email had been claimed while tickets were measured")
-	}
-}
-
-// leastWaiting is the smallest number of campaign emails that waited for their
-// first claim at any moment of [from, to], by the log of their rows.
-func leastWaiting(e *verify.Evidence, from, to int64) int {
-	waiting := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
-		if m.Campaign == "" || len(m.Transitions) == 0 {
-			continue
-		}
-		leaves := int64(math.MaxInt64)
-		for i := range m.Transitions {
-			if m.Transitions[i].To != "PENDING" {
-				leaves = m.Transitions[i].At
-				break
-			}
-		}
-		if m.Transitions[0].At <= from && leaves > max(from, to) {
-			waiting++
-		}
-	}
-	return waiting // none arrive after the hand-over
-}
-
-// checkMarketingRate also measures what became of the campaign.
-func checkMarketingRate(c *checking) {
-	asked, stopped := floodOps(c.History)
-	if asked == nil || stopped == nil {
-		return
-	}
-	states, late := map[string]int{}, 0
-	beside := 0
-	for _, key := range asked.Campaign.Keys {
-		m := c.Mails[key]
-		states[m.State()]++
-		for _, a := range m.Attempts {
-			if a.Stored && a.DotAt > stopped.Return {
-				late++
-			}
-			if a.Stored && a.DotAt > asked.Return && a.DotAt <= stopped.Call {
-				beside++
-			}
-		}
-	}
-	c.measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", marketingRate))
-	checkPace(c, asked.Return, stopped.Call, beside)
-	c.measure("marketing emails sent", float64(states["sent"]), "", "")
-	c.measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
-	c.measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
-	if at := lastSettledAt(c.Evidence, stopped.Return); at > 0 {
-		c.measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
-	}
-}
-
-// paceUnder is the share of its rate limit that marketing must reach to compete with the tickets.
-const paceUnder = 0.3
-
-// checkPace wants marketing to be sent beside the tickets, within its rate limit (M6-17). A lane that
-// hardly sends does not compete with the tickets.
-func checkPace(c *checking, from, to int64, sent int) {
-	seconds := float64(to-from) / 1e9
-	pace := float64(sent) / seconds
-	// After a busy time, the bucket is full and each worker is about to send an email. The
-	// bucket holds one for each worker.
-	most := marketingRate*seconds + 2*marketingWorkers
-	c.looked(sent)
-	switch {
-	case float64(sent) > most:
-		c.find(verify.Fail, "", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
-	case pace < paceUnder*marketingRate:
-		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured beside a lane that hardly sent", pace, marketingRate))
-	}
-}
-
-// lastSettledAt is when the last campaign email was settled, 0 if none was after from.
-func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
-	for _, m := range e.Mails {
-		if m.Campaign == "" {
-			continue
-		}
-		for i := range m.Transitions {
-			if t := m.Transitions[i].At; t > from {
-				at = max(at, t)
-			}
-		}
-	}
-	return at
 }

@@ -28,6 +28,7 @@ type floodRun struct {
 	drained       bool    // every marketing email is claimed before the stop
 	depths        []int   // readings, evenly over the flood; nil: some
 	others, own   float64 // cores that other programs and the run itself used, of two
+	waiting       string  // marketing emails that must wait; "": a run of an earlier release
 }
 
 const floodWall = int64(2_000_000_000) // seconds since 1970 at monotonic 0
@@ -36,6 +37,7 @@ func (f floodRun) history() *evidence.History {
 	b := floodBuilder{}
 	b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
 		Scenario: "marketing-flood", Policy: "at-least-once", Server: "plain", Wall: time.Unix(floodWall, 1), Lease: 8 * time.Second, MaxAttempts: 4,
+		Params: map[string]string{paramWaiting: f.waiting},
 	}})
 	b.phase(time.Second, "baseline")
 	n := f.idleN
@@ -188,7 +190,10 @@ func TestFloodIsEvaluatedByTicketsAndByItsBeingThere(t *testing.T) {
 		{"a lane without a bucket", func(f *floodRun) { f.beside = 15_000 }, verify.Fail, "marketing-rate: 500 marketing emails a second were sent, the rate limit is 50"},
 		{"queue not read", func(f *floodRun) { f.depths = []int{} }, verify.Invalid, "backlog-present: the marketing queue was not read for 30s"},
 		{"queue read too rarely", func(f *floodRun) { f.depths = []int{40_000, 40_000, 40_000} }, verify.Invalid, "backlog-present: the marketing queue was not read for 7.5s"},
-		{"every email claimed before", func(f *floodRun) { f.drained = true }, verify.Invalid, "backlog-present: every marketing email had been claimed"},
+		{"every email claimed before", func(f *floodRun) { f.drained = true }, verify.Invalid, "backlog-present: only 0 marketing emails had not been claimed"},
+		{"fewer wait than AC6 says", func(f *floodRun) { f.waiting, f.depths = "50000", append(slices.Repeat([]int{51_000}, 29), 49_999) }, verify.Invalid, "held 49999 messages while tickets were measured, the minimum is 50000"},
+		{"enough messages, too few emails", func(f *floodRun) { f.waiting = "4" }, verify.Invalid, "only 3 marketing emails had not been claimed"},
+		{"just enough wait", func(f *floodRun) { f.waiting = "3" }, verify.Pass, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

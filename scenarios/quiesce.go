@@ -53,6 +53,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 	start := x.clock()
 	moved, last, empty := start, "", 0
 	for {
+		asked := x.clock()
 		r := ask(ctx)
 		all := merged(r.pending, r.between)
 		x.showPending(all)
@@ -73,11 +74,19 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		case over && r.still >= x.stallAfter():
 			r.state = stalled
 			return r
-		case over || !pause(ctx, pollEvery):
+		case over || !pause(ctx, pollPause(len(all), time.Duration(now-asked))):
 			r.state = moving
 			return r
 		}
 	}
+}
+
+// pollPause keeps the questions from slowing a system that has much left: counting 50,000 rows takes its time.
+func pollPause(pending int, took time.Duration) time.Duration {
+	if pending == 0 {
+		return pollEvery
+	}
+	return min(max(pollEvery, 10*took), 4*pollEvery)
 }
 
 // mails returns what the emails wait for. A database that does not answer counts as not idle.

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,7 +22,8 @@ func Resume(dir string, chosen []Scenario) (reports.Summary, error) {
 		if _, ok := finished(earlier, p); ok {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(dir, variantFolder(p.scenario, p.variant))); err != nil {
+		folder := filepath.Join(dir, variantFolder(p.scenario, p.variant))
+		if err := errors.Join(os.RemoveAll(folder), os.RemoveAll(folder+firstRunSuffix)); err != nil {
 			return earlier, fmt.Errorf("the folder of an unfinished variant: %w", err)
 		}
 	}

@@ -1,24 +1,36 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"mailproof/harness/infra/proctime"
 )
 
 const (
-	// roomWatch is how long the machine is watched. A variant takes about as long until
-	// its services have started and its first customers have come.
-	roomWatch = 6 * time.Second
-	// roomShare of all cores' time must be free. Four variants on a slow machine left
-	// nothing free, and their sends took longer than their time limits.
+	// baseCost is the cores that a variant needs without customers, and emailCost those for each
+	// email a second, in its services and in the shared servers.
+	baseCost, emailCost = 0.25, 0.013
+	// usableShare of the cores is given to variants. The servers need the rest even when idle.
+	usableShare = 0.9
+
+	// roomWatch is how long the machine is watched, and roomShare of all cores' time must be free.
+	roomWatch = 1500 * time.Millisecond
 	roomShare = 0.2
 )
 
+// cost is how many cores a variant keeps busy under its load.
+func (s Scenario) cost() float64 { return cmp.Or(s.Cost, baseCost+emailCost*s.Load.PerSecond) }
+
+// MachineCores is the [Runner.Cores] of this machine.
+func MachineCores() float64 { return usableShare * float64(proctime.Cores()) }
+
 // MachineHasRoom watches the machine for a moment and reports whether it has time for
-// one more variant. On a slow or busy machine the variants therefore run one after
-// another.
+// one more variant. It notices what the variants' costs do not say: that the machine is slow,
+// or that other programs use it.
 func MachineHasRoom(ctx context.Context) bool {
 	busyBefore, allBefore := proctime.Machine()
 	if !pause(ctx, roomWatch) {
@@ -27,4 +39,40 @@ func MachineHasRoom(ctx context.Context) bool {
 	busy, all := proctime.Machine()
 	busy, all = busy-busyBefore, all-allBefore
 	return all > 0 && float64(all-busy) >= roomShare*float64(all)
+}
+
+// runTogether runs the variants in parallel, as far as their costs fit the machine. A variant's
+// cost counts from its start, before its load has built up, until it calls loadEnded.
+func (r *Runner) runTogether(ctx context.Context, places []place, run func(p place, loadEnded func())) {
+	type share struct {
+		cores    float64
+		variants int
+	}
+	// The longest first, so that none runs on when all others have ended.
+	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(b.scenario.Expect, a.scenario.Expect) })
+	var used share
+	freed := make(chan share, 2*len(places))
+	fits := func(p place) bool {
+		return used.variants == 0 || used.variants < r.Parallel && (r.Cores == 0 || used.cores+p.scenario.cost() <= r.Cores)
+	}
+	for len(places) > 0 || used.variants > 0 {
+		i := slices.IndexFunc(places, fits)
+		if i < 0 || len(freed) > 0 {
+			f := <-freed
+			used = share{used.cores - f.cores, used.variants - f.variants}
+			continue
+		}
+		if used.variants > 0 && r.Room != nil && ctx.Err() == nil && !r.Room(ctx) {
+			continue
+		}
+		p := places[i]
+		places = slices.Delete(places, i, i+1)
+		used = share{used.cores + p.scenario.cost(), used.variants + 1}
+		go func() {
+			loadEnded := sync.OnceFunc(func() { freed <- share{cores: p.scenario.cost()} })
+			run(p, loadEnded)
+			loadEnded()
+			freed <- share{variants: 1}
+		}()
+	}
 }

@@ -1,18 +1,15 @@
 package scenarios
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -20,7 +17,8 @@ import (
 
 // Runner runs the variants. A variantRun takes each one through its phases. Variants run in
 // parallel, with databases, queues and topics of their own, where that changes no verdict: see
-// [Scenario.Waits], [Scenario.Alone] and [Scenario.Exclusive].
+// [Scenario.Waits], [Scenario.Alone] and [Scenario.Exclusive]. One that has no verdict beside
+// others, for example because it missed a time limit, runs again alone. A failure never does.
 type Runner struct {
 	Launcher Launcher
 	// Dir is the run's folder; each variant gets one below it.
@@ -41,7 +39,9 @@ type Runner struct {
 	// Parallel is how many variants run at a time at most; 0 means one. Variants that
 	// mostly wait are not counted.
 	Parallel int
-	// Room reports whether the machine has time for one more variant. It takes some seconds. Nil means always.
+	// Cores is what the costs of these variants may add up to: see [Scenario.Cost]. 0 means any.
+	Cores float64
+	// Room reports whether the machine has time for one more variant. It takes a moment. Nil means always.
 	Room func(context.Context) bool
 	// Earlier is the summary to go on from. The variants that it has finished are not
 	// run again.
@@ -87,6 +87,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 	sum := func() reports.Summary {
 		s := summarize(r.Earlier, results)
 		s.Seed, s.RunID, s.Versions, s.Command = r.Seed, filepath.Base(r.Dir), r.Launcher.Versions(), r.Again()
+		s.Format = reports.Format
 		s.Seconds += seconds(r.Clock() - began)
 		return s
 	}
@@ -103,6 +104,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 		r.Watch.Done(result)
 		save()
 	}
+	var again []place // guarded by mu
 	var left []place
 	for _, p := range places {
 		if result, ok := finished(r.Earlier, p); ok {
@@ -113,21 +115,39 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 		}
 	}
 	save()
-	r.runAll(ctx, left, func(p place) (evaluate func()) {
+	var all company
+	run := func(p place, loadEnded func()) {
 		if ctx.Err() != nil {
-			return func() {}
+			return
 		}
 		r.Watch.Begin(p.i+1, len(places), p.scenario, p.variant)
-		result := r.runVariant(ctx, p.scenario, p.variant)
-		return func() { ended(p, result()) }
-	})
+		leave := all.enter()
+		result := r.runVariant(ctx, p.scenario, p.variant, loadEnded)
+		result.First = p.first
+		if selfTest := r.NoTraffic || len(r.DisabledFaults) > 0; leave() && !selfTest && mayBeCrowded(result) {
+			var err error
+			if result, err = r.setAside(result); err != nil {
+				result.Verdict, result.Findings = verify.HarnessError, append(result.Findings, harnessError(err))
+			} else {
+				p.first = result.First
+				mu.Lock()
+				again = append(again, p)
+				mu.Unlock()
+			}
+		}
+		ended(p, result)
+	}
+	r.runAll(ctx, left, run)
+	for _, p := range again {
+		run(p, func() {})
+	}
 	return sum(), context.Cause(ctx)
 }
 
 // summarize puts the results into a summary, in their order and with the worst verdict. A nil
 // result is a variant that was not started: the run is undecided.
 func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary {
-	sum.Verdict, sum.Left, sum.Scenarios = verify.Pass, 0, nil
+	sum.Verdict, sum.Left, sum.Scenarios = sum.Search.Worse(verify.Pass), 0, nil
 	for _, result := range results {
 		if result == nil {
 			sum.Verdict = verify.Worse(sum.Verdict, verify.Undecided)
@@ -148,44 +168,24 @@ func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary
 
 // runAll runs every variant. Those that mostly wait run during the whole time, and the others
 // in parallel, as far as the machine has room. Then come those that need the whole machine, and
-// last those with faults in the shared servers. One variant is evaluated while the next one
-// starts.
-func (r *Runner) runAll(ctx context.Context, places []place, run func(place) (evaluate func())) {
+// last those with faults in the shared servers.
+func (r *Runner) runAll(ctx context.Context, places []place, run func(p place, loadEnded func())) {
 	turns := map[turn][]place{}
 	for _, p := range places {
 		turns[p.turn()] = append(turns[p.turn()], p)
 	}
-	// The longest first, so that none runs on when all others have ended.
-	slices.SortStableFunc(turns[withOthers], func(a, b place) int { return cmp.Compare(b.scenario.Expect, a.scenario.Expect) })
 	var waiting sync.WaitGroup
 	for _, p := range turns[throughout] {
-		waiting.Go(func() { run(p)() })
+		waiting.Go(func() { run(p, func() {}) })
 	}
-	var others errgroup.Group
-	others.SetLimit(max(r.Parallel, 1))
-	var running atomic.Int32
-	for _, p := range turns[withOthers] {
-		for r.Room != nil && running.Load() > 0 && ctx.Err() == nil && !r.Room(ctx) {
-			continue // it takes its time
-		}
-		running.Add(1)
-		others.Go(func() error {
-			defer running.Add(-1)
-			run(p)()
-			return nil
-		})
-	}
-	_ = others.Wait() // no function returns an error
-	var evaluating sync.WaitGroup
+	r.runTogether(ctx, turns[withOthers], run)
 	for _, p := range turns[alone] {
-		evaluating.Wait()
-		evaluating.Go(run(p))
+		run(p, func() {})
 	}
 	waiting.Wait()
 	for _, p := range turns[exclusive] {
-		evaluating.Go(run(p))
+		run(p, func() {})
 	}
-	evaluating.Wait()
 }
 
 // turn says when a variant runs, in the order in which they come.
@@ -215,6 +215,7 @@ type place struct {
 	i        int
 	scenario Scenario
 	variant  Variant
+	first    *reports.Scenario // its run beside others, if it runs again alone
 }
 
 func placesOf(chosen []Scenario) (places []place) {
@@ -255,8 +256,10 @@ func (o *oneAtATime) Done(r reports.Scenario) {
 func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 	known := map[string]bool{}
 	for _, s := range chosen {
-		for _, name := range s.FaultNames {
-			known[name] = true
+		for _, v := range s.Variants {
+			for _, name := range s.of(v, r.Seed).FaultNames {
+				known[name] = true
+			}
 		}
 	}
 	for _, name := range r.DisabledFaults {
@@ -268,16 +271,15 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 	return nil
 }
 
-// runVariant runs one variant and returns the function that evaluates it. It never panics: an
-// error of the harness is the verdict harness-error.
-func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant) (evaluate func() reports.Scenario) {
+// runVariant runs and evaluates one variant. It never panics: an error of the harness is the
+// verdict harness-error.
+func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, loadEnded func()) reports.Scenario {
 	began := r.Clock()
 	x := &variantRun{
-		runner: r, scenario: s, variant: v, clock: r.Clock,
-		dir: filepath.Join(r.Dir, variantFolder(s, v)),
+		runner: r, scenario: s.of(v, r.Seed), variant: v, clock: r.Clock,
+		dir: filepath.Join(r.Dir, variantFolder(s, v)), loadEnded: loadEnded,
 	}
-	result := x.run(ctx)
-	return func() reports.Scenario { return r.name(x, began, result()) }
+	return r.name(x, began, x.run(ctx))
 }
 
 // name completes a variant's result with what the runner knows of it.
@@ -296,5 +298,5 @@ func (r *Runner) name(x *variantRun, began int64, result reports.Scenario) repor
 func seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond).Seconds() }
 
 func harnessError(err error) verify.Finding {
-	return verify.Finding{Invariant: "harness", Verdict: verify.HarnessError, Text: err.Error()}
+	return verify.Finding{Invariant: "harness", Verdict: verify.HarnessError, Text: err.Error(), Limit: errors.Is(err, context.DeadlineExceeded)}
 }

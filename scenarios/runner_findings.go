@@ -17,6 +17,7 @@ import (
 const (
 	paramTitle   = "title"
 	paramVariant = "cell" // the variant's name, where that is not the policy
+	paramWaiting = "marketing-waiting"
 )
 
 // runnerFile holds what only the runner can know, beside the history.
@@ -31,6 +32,8 @@ type runnerFindings struct {
 	// Missed are time limits that were missed while the system ran. Their verdict
 	// depends on the machine, so it is found once the history is whole.
 	Missed []missedLimit `json:"missed_limits,omitempty"`
+
+	headline string // see [reports.Scenario.Headline]; a check sets it
 }
 
 // missedLimit is a time limit that ran from From and was still missed at To.
@@ -54,7 +57,7 @@ func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
 	all := slices.Clone(o.Findings)
 	for _, m := range o.Missed {
 		v, why := verify.MissedLimit(e.History, m.From, m.To)
-		all = append(all, verify.Finding{Invariant: m.Invariant, Verdict: v, Key: m.Key, Text: m.Text + why})
+		all = append(all, verify.Finding{Invariant: m.Invariant, Verdict: v, Key: m.Key, Text: m.Text + why, Limit: true})
 	}
 	for i := range all[:min(len(all), verify.MaxTimelines)] {
 		if f := &all[i]; f.Key != "" && e.Meta != nil {

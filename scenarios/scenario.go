@@ -72,6 +72,8 @@ type Scenario struct {
 	Quiesce time.Duration
 	// Expect is how long a variant takes on two cores, for the time left.
 	Expect time.Duration
+	// Cost is how many cores a variant keeps busy under its load; 0: what its customers' rate suggests.
+	Cost float64
 	// Waits is for a variant that mostly waits: it runs beside all others, however
 	// many there are.
 	Waits bool
@@ -84,6 +86,12 @@ type Scenario struct {
 	// MeasureCPU samples the CPU time of the system's processes over an idle
 	// stretch and over the faults phase.
 	MeasureCPU bool
+	// Drawn returns the schedule that a variant runs in place of the load, faults and checks above,
+	// or nil. May be nil.
+	Drawn func(v Variant, seed uint64) *Schedule
+
+	schedule *Schedule // that Drawn returned
+	waiting  int       // marketing emails that must wait while tickets are measured
 }
 
 // Variant is one combination of policy and server.
@@ -246,6 +254,7 @@ func All(d Draw) []Scenario {
 		killMidSend(),
 		duplicateEvents(),
 		smtpRejectsAll(d),
+		smtpRefusesConnections(),
 		expiredLease(),
 		cancelRaces(),
 		permanentErrors(),
@@ -270,13 +279,20 @@ func All(d Draw) []Scenario {
 	}, onMonolith(), kept()), crashes(d)...)
 }
 
-// Short names what "make chaos" runs, at most eight minutes on two cores: T6.1 to
-// T6.8, and those that find defects which no other scenario finds.
+// Short names the scenarios of "make chaos": T6.1 to T6.8, and those that find defects which no
+// other scenario finds.
 func Short() []string {
 	return []string{
 		"duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "marketing-flood", "lost-reply", "dlq-replay",
 		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "lost-commit-reply",
 	}
+}
+
+// ShortOf is [Short] with the one variant of marketing-flood that the seed chooses.
+func ShortOf(seed uint64) []string {
+	names, variants := Short(), floodFaultVariants()
+	names[slices.Index(names, floodName)] = floodName + "/" + variants[seed%uint64(len(variants))].Name()
+	return names
 }
 
 // Select returns what names asks for, in the order of All: scenarios, variants
@@ -351,8 +367,8 @@ func withoutAliases(names []string) []string {
 		if today, ok := earlierNames[strings.ToLower(name)]; ok {
 			n = strings.TrimSuffix(today+"/"+policy, "/")
 		}
-		if from, ok := Alias(n); ok {
-			plain = append(plain, from)
+		if criteria, err := ChooseCriteria(Criteria(), []string{n}); err == nil {
+			plain = append(plain, criteria[0].names()...)
 			continue
 		}
 		plain = append(plain, n)

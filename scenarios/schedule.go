@@ -31,6 +31,9 @@ type Schedule struct {
 	Customers []Booking   `json:"customers"`
 	Marketing int         `json:"marketing,omitempty"` // emails of a campaign, submitted at the start
 	Faults    []Scheduled `json:"faults"`
+	// BehindMarketing is for 50,000 marketing emails or more. Customers and faults then begin when that
+	// many wait, and the run has the checks of marketing-flood.
+	BehindMarketing bool `json:"behind_marketing,omitempty"`
 }
 
 // Scheduled is a fault of [ScheduledFaults], and when it begins.
@@ -294,6 +297,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	}
 	scenario.System = system
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
+	s.behindMarketing(&scenario)
 	return scenario, nil
 }
 

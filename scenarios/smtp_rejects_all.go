@@ -76,13 +76,17 @@ const (
 	downCPU     = mailService + " CPU, server down"
 )
 
-// checkHotLoop holds the mail service to AC8's bound over the faults phase. When the
-// machine misses it without any traffic, the figure says nothing.
 func checkHotLoop(c *checking) {
 	checkDeliveries(c)
+	checkCPU(c, downCPU)
+}
+
+// checkCPU holds the mail service to AC8's bound over the faults phase. When the
+// machine misses it without any traffic, the figure says nothing.
+func checkCPU(c *checking, figure string) {
 	used := cpuPercent(c.Final.Usage, mailService)
 	c.looked(measuredProcesses(c.Final.Usage, mailService))
-	c.measure(downCPU, used, "%", fmt.Sprintf("of one core; AC8 allows %d %%", maxCPU))
+	c.measure(figure, used, "%", fmt.Sprintf("of one core; AC8 allows %d %%", maxCPU))
 	idle, ok := c.runner.measured(idleCPU)
 	switch {
 	case !ok || !measuredAll(c.History, mailService):
@@ -91,8 +95,8 @@ func checkHotLoop(c *checking) {
 		c.find(verify.Invalid, "", fmt.Sprintf(
 			"%s used %.1f %% of a core when idle, so this machine cannot decide", mailService, idle))
 	case used >= maxCPU:
-		c.find(verify.Fail, "", fmt.Sprintf(
-			"%s used %.1f %% of a core with the server down, %.1f %% when idle", mailService, used, idle))
+		from, to, _ := c.Phase("faults")
+		c.missed(from, to, fmt.Sprintf("%s used %.1f %% of a core with the server down, %.1f %% when idle", mailService, used, idle))
 	}
 }
 

@@ -43,6 +43,8 @@ type variantRun struct {
 	dir      string
 	plan     Plan
 	arrivals int // operations that the history must hold
+	// loadEnded is called when the customers and the faults are done.
+	loadEnded func()
 
 	journal  *evidence.Recorder
 	env      *Env
@@ -58,11 +60,10 @@ type variantRun struct {
 	pending map[string]string
 }
 
-// run takes the variant through its phases and saves the evidence. The returned function
-// evaluates it.
-func (x *variantRun) run(ctx context.Context) (evaluate func() reports.Scenario) {
+// run takes the variant through its phases, saves the evidence, and evaluates it.
+func (x *variantRun) run(ctx context.Context) reports.Scenario {
 	if err := x.open(ctx); err != nil {
-		return func() reports.Scenario { return x.broken(ctx, fmt.Errorf("start: %w", err)) }
+		return x.broken(ctx, fmt.Errorf("start: %w", err))
 	}
 	stopWatch := x.watch()
 	err := guard("phases", func() error { return x.phases(ctx) })
@@ -74,9 +75,9 @@ func (x *variantRun) run(ctx context.Context) (evaluate func() reports.Scenario)
 	x.noteError(guard("stop", func() error { return errors.Join(x.close(ctx), x.journal.Close()) }))
 	stopWatch()
 	if ctx.Err() != nil {
-		return x.interrupted
+		return x.interrupted()
 	}
-	return func() reports.Scenario { return x.evaluate(ctx) }
+	return x.evaluate(ctx)
 }
 
 func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
@@ -93,6 +94,9 @@ func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
 func (x *variantRun) open(ctx context.Context) error {
 	if err := os.MkdirAll(x.dir, 0o755); err != nil {
 		return fmt.Errorf("the variant's folder: %w", err)
+	}
+	if err := x.scenario.saveSchedule(x.dir); err != nil {
+		return err
 	}
 	var err error
 	if x.plan, err = drawPlan(x.seed(), x.scenario.Name, x.scenario.Load); err != nil {
@@ -174,6 +178,7 @@ func (x *variantRun) meta() *evidence.Meta {
 		MaxAttempts: s.System.MaxAttempts, RetryDelays: s.System.RetryDelays, Lease: s.System.Lease,
 		Wall: time.Now(), Minimums: minimums, Invariants: s.Checks,
 		Params: map[string]string{
+			verify.ParamFormat:          strconv.Itoa(reports.Format),
 			paramTitle:                  s.Title,
 			paramVariant:                x.variant.Name(),
 			evidence.ParamArrivals:      strconv.Itoa(x.arrivals),
@@ -183,6 +188,9 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),
 		},
+	}
+	if s.waiting > 0 {
+		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
 	}
 	if s.System.Monolith {
 		meta.Params[evidence.ParamSystem], meta.Params[evidence.ParamEvidence] = verify.Monolith, "wal,outbox"
@@ -323,19 +331,24 @@ func (x *variantRun) removeFaults(ctx context.Context) error {
 // undecided, and one that does nothing has failed. The check "quiesced" reports the emails, and
 // this function what topics and queues still hold.
 func (x *variantRun) quiesce(ctx context.Context) error {
+	x.loadEnded()
 	waited := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
 	if ctx.Err() != nil || waited.state == idle {
 		return ctx.Err()
 	}
 	_ = x.journal.Note("%s after %s: %s", waited.state, x.quiesceBound(), waited.describe())
-	verdict, how := verify.Fail, fmt.Sprintf("nothing has moved for %s", waited.still.Round(time.Second))
+	how, now := fmt.Sprintf("nothing has moved for %s", waited.still.Round(time.Second)), x.clock()
 	if waited.state == moving {
-		verdict, how = verify.Undecided, "the system was still working at the time limit"
+		how = "the system was still working at the time limit"
 	}
 	for _, where := range firstKeys(waited.between, maxStalled) {
-		x.findings.find(verdict, "comes-to-rest", "", fmt.Sprintf(
-			"with all faults removed every record is consumed and every queue empties within %s; %s, and %s: %s",
-			x.quiesceBound(), how, where, waited.between[where]))
+		text := fmt.Sprintf("with all faults removed every record is consumed and every queue empties within %s; %s, and %s: %s",
+			x.quiesceBound(), how, where, waited.between[where])
+		if waited.state == moving {
+			x.findings.find(verify.Undecided, "comes-to-rest", "", text)
+		} else {
+			x.findings.miss(missedLimit{From: now - int64(waited.still), To: now, Invariant: "comes-to-rest", Text: text})
+		}
 	}
 	return nil
 }

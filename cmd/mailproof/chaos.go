@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
@@ -35,9 +34,15 @@ type chaosFlags struct {
 	provider   string
 	overlay    string
 	env        []string
+	search     time.Duration
+	// then runs after the scenarios, on the same servers. May be nil.
+	then afterScenarios
 	// command that runs it again, or some variants of it; nil: the chaos command.
 	command func(variants ...string) string
 }
+
+// afterScenarios may add to the summary of the run in dir.
+type afterScenarios func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error
 
 func chaosCommand(binary string) *cobra.Command {
 	var f chaosFlags
@@ -48,11 +53,14 @@ func chaosCommand(binary string) *cobra.Command {
 server that fails on purpose, saves the evidence, and evaluates it. The report is
 runs/latest/index.html.
 
-Without --scenario it runs the most important scenarios, in at most eight minutes on
-two cores; --all runs every scenario. A scenario runs once under each of its policies:
-these are its variants. Several variants run in parallel. --resume continues an
-interrupted run: it keeps the finished variants and runs the others with the same seed.`,
+Without --scenario it runs the most important scenarios; --all runs every scenario. A
+scenario runs once under each of its policies: these are its variants. Several variants
+run in parallel. One that has no verdict beside others, for example because it missed a
+time limit, runs again alone. --search adds a search on the same servers to the run.
+--resume continues an interrupted run: it keeps the finished variants and runs the others
+with the same seed.`,
 		Example: `  mailproof chaos                               the most important scenarios
+  mailproof chaos --search 2m                   the same, then a search: this is "make chaos"
   mailproof chaos --all                         every scenario
   mailproof chaos --resume runs/latest          resume an interrupted run
   mailproof chaos --scenario kill-mid-send      one scenario, under each of its policies
@@ -98,9 +106,15 @@ Tests of the harness itself. Each must end as invalid:
 	flags.StringArrayVar(&f.disabled, "disable-fault", nil, "self-test: run without this fault; the run must be invalid")
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
 	flags.StringVar(&f.provider, "provider", provider.Auto, "processes, containers (by a Docker engine), or auto: containers only where the servers are missing")
-	flags.StringVar(&f.overlay, "overlay", "", "build the system under test with this \"go build -overlay\" file (a planted defect)")
-	flags.StringArrayVar(&f.env, "env", nil, "NAME=value for the processes of the system under test, such as NOTIFYD_SWEEPER=off")
+	flags.DurationVar(&f.search, "search", 0, "after the scenarios, search for this long, as \"mailproof search\" does")
+	systemFlags(cmd, &f.overlay, &f.env)
 	return cmd
+}
+
+// systemFlags change the system under test.
+func systemFlags(cmd *cobra.Command, overlay *string, env *[]string) {
+	cmd.Flags().StringVar(overlay, "overlay", "", "build the system under test with this \"go build -overlay\" file (a planted defect)")
+	cmd.Flags().StringArrayVar(env, "env", nil, "NAME=value for the processes of the system under test, such as NOTIFYD_SWEEPER=off")
 }
 
 // resume runs what an interrupted run has left, with its arguments.
@@ -116,7 +130,7 @@ func resume(cmd *cobra.Command, binary string, f *chaosFlags) error {
 	switch {
 	case err != nil:
 		return usage(fmt.Errorf("--resume: %w", err))
-	case sum.Left == 0 || len(sum.Args) == 0:
+	case sum.Left == 0 && !searchLeft(sum) || len(sum.Args) == 0:
 		return usage(fmt.Errorf("--resume: every variant of the run in %s is finished", dir))
 	}
 	if err := cmd.ParseFlags(sum.Args); err != nil {
@@ -138,18 +152,25 @@ func (f chaosFlags) args(variants ...string) []string {
 	if len(variants) == 0 {
 		variants = f.scenarios
 	} else {
-		f.all = false
+		f.all, f.search = false, 0
+	}
+	search := ""
+	if f.search > 0 {
+		search = f.search.String()
 	}
 	if f.provider == provider.Auto {
 		f.provider = ""
 	}
 	return typed("--all", f.all, "--scenario", variants, "--real-delays", f.realDelays, "--disable-fault", f.disabled,
-		"--no-traffic", f.noTraffic, "--provider", f.provider, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
+		"--no-traffic", f.noTraffic, "--provider", f.provider, "--overlay", f.overlay, "--env", f.env, "--search", search, "--seed", f.seed)
 }
 
 func (f chaosFlags) validate() error {
 	if f.all && len(f.scenarios) > 0 {
 		return errors.New("--all runs every scenario; leave out --scenario")
+	}
+	if f.search < 0 {
+		return fmt.Errorf("--search %s is negative", f.search)
 	}
 	if err := provider.Known(f.provider); err != nil {
 		return fmt.Errorf("--provider: %w", err)
@@ -173,15 +194,18 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 	}
 	names := f.scenarios
 	if len(names) == 0 && !f.all {
-		names = scenarios.Short()
+		names = scenarios.ShortOf(f.seed)
 	}
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{RealDelays: f.realDelays}), names)
 	if err != nil {
 		return usage(err)
 	}
 	// Check before anything starts, so that a typing error does not cost a minute.
-	if err := (&scenarios.Runner{DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
+	if err := (&scenarios.Runner{Seed: f.seed, DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
 		return usage(fmt.Errorf("--disable-fault: %w", err))
+	}
+	if f.search > 0 {
+		f.then = f.searchAfter(binary)
 	}
 	_, err = runScenarios(ctx, binary, f, chosen, out)
 	return err
@@ -207,6 +231,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		return "", err
 	}
 	show := newProgress(out, chosen)
+	show.after = f.search
 	show.start(f.seed, dir, f.again(binary))
 	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
@@ -227,13 +252,19 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	if f.command == nil {
 		soFar.Args = f.args()
 	}
+	if f.search > 0 && soFar.Search == nil {
+		soFar.Search = &reports.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
+	}
 	runner := scenarios.Runner{
 		Launcher: infra, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
-		Parallel: variantsAtOnce, Room: scenarios.MachineHasRoom, Earlier: soFar,
+		Parallel: variantsAtOnce, Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
 		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
 	sum, err := runner.Run(ctx, chosen)
+	if err == nil && f.then != nil {
+		err = f.then(ctx, infra, dir, &sum, show)
+	}
 	show.end()
 	return dir, errors.Join(report(dir, sum), err)
 }
@@ -276,72 +307,6 @@ func stopInfra(ctx context.Context, infra *scenarios.InfraLauncher) error {
 	defer cancel()
 	return infra.Stop(ctx)
 }
-
-// report writes the files and the closing lines. The last line of a run that is
-// not green is the command that runs it again.
-func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary) error {
-	if err := save(dir, sum); err != nil {
-		return err
-	}
-	printSummary(out, filepath.Join(filepath.Dir(dir), "latest"), sum)
-	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
-		return nil
-	}
-	if sum.Left > 0 && f.command == nil {
-		fmt.Fprintf(out, "%d variants are left; resume the run: %s\n", sum.Left, resumeCommand(binary, dir))
-		return verdictError{sum.Verdict}
-	}
-	var variants []string
-	for _, sc := range sum.Scenarios {
-		if sc.Verdict != verify.Pass {
-			variants = append(variants, sc.Name+"/"+sc.Policy)
-		}
-	}
-	fmt.Fprintf(out, "run it again: %s\n", f.again(binary, variants...))
-	return verdictError{sum.Verdict}
-}
-
-func resumeCommand(binary, dir string) string { return binary + " chaos --resume " + dir }
-
-// save writes every report of the run and points runs/latest at it.
-func save(dir string, sum reports.Summary) error {
-	return errors.Join(reports.Write(dir, sum), linkLatest(dir))
-}
-
-// printSummary prints the table, the first findings and where everything is.
-func printSummary(out io.Writer, dir string, sum reports.Summary) {
-	t := terminal(out)
-	if len(sum.Scenarios) > 0 {
-		fmt.Fprintln(out)
-		reports.Table(out, sum, t.colours, t.width)
-	}
-	for _, sc := range sum.Scenarios {
-		for _, fault := range sc.Faults {
-			if strings.HasPrefix(fault.Name, "lab-") && fault.Witness != "" {
-				fmt.Fprintln(out, t.fit(visible.Text(fault.Name+"  "+fault.Witness)))
-			}
-			if fault.Witness == "" && fault.Reason != "" {
-				fmt.Fprintln(out, t.fit(visible.Text(fmt.Sprintf("%s/%s fault %s: %s", sc.Name, sc.Policy, fault.Name, fault.Reason))))
-			}
-		}
-		for i, finding := range sc.Findings {
-			if i == maxFindingLines {
-				fmt.Fprintf(out, "  … and %d more findings in %s/%s\n", len(sc.Findings)-i, sc.Name, sc.Policy)
-				break
-			}
-			fmt.Fprintln(out, t.fit(visible.Text(fmt.Sprintf("%s %s/%s %s: %s", finding.Verdict, sc.Name, sc.Policy,
-				strings.TrimSpace(finding.Invariant+" "+finding.Key), finding.Text))))
-		}
-	}
-	fmt.Fprintln(out, "\n"+t.fit(fmt.Sprintf("%s  seed %d, %.0f s, %s", t.paint(sum.Verdict), sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions))))
-	if sum.NotRun != "" {
-		fmt.Fprintln(out, t.fit(visible.Text("no variant was run: "+sum.NotRun)))
-	}
-	fmt.Fprintf(out, "report: %s\n", filepath.Join(dir, "index.html"))
-}
-
-// maxFindingLines of one variant are printed; the report has them all.
-const maxFindingLines = 5
 
 // newRunDir makes the run's folder, named by time and seed. Git ignores the folder of all runs
 // if this makes it.

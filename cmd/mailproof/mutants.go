@@ -131,7 +131,8 @@ func listMutants(out io.Writer, all []mutants.Mutant) {
 }
 
 // defectsAtOnce defects run in parallel, because a run mostly waits. Defects whose scenarios
-// break the shared servers run alone, after all others.
+// break the shared servers or measure the speed run alone, after all others. So does a defect whose
+// first run had no verdict.
 const defectsAtOnce = 2
 
 // plantAll runs each defect's scenario on one set of servers and writes the
@@ -148,7 +149,7 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		switch {
 		case err != nil:
 			return err
-		case s.Exclusive && f.search == 0:
+		case (s.Exclusive || s.Alone) && f.search == 0:
 			exclusive = append(exclusive, i)
 		default:
 			others = append(others, i)
@@ -167,6 +168,11 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		running.Go(func() error { return p.run(ctx, chosen[i], i) })
 	}
 	err := running.Wait()
+	for _, i := range others {
+		if k := p.results[i]; k != nil && len(others) > 1 && f.search == 0 && (k.verdict == verify.Invalid || k.verdict == verify.Undecided) {
+			exclusive = append(exclusive, i)
+		}
+	}
 	for _, i := range exclusive {
 		err = errors.Join(err, p.run(ctx, chosen[i], i))
 	}
@@ -334,7 +340,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 func (p *planter) searchFor(ctx context.Context, on scenarios.Launcher, dir string, monolith bool, out io.Writer) (reports.Summary, error) {
 	s := search.New(on)
 	s.Monolith = monolith
-	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, p.flags.seed, schedulesAtOnce, search.Coverage{}, filepath.Join(dir, "coverage.json")
+	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, p.flags.seed, schedulesAtOnce(), search.Coverage{}, filepath.Join(dir, "coverage.json")
 	sum := reports.Summary{RunID: filepath.Base(dir), Seed: p.flags.seed, Versions: on.Versions(), Verdict: verify.Undecided}
 	s.Progress = func(so search.Progress) { sum.Verdict = so.Verdict() }
 	began := time.Now()

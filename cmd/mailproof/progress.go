@@ -13,6 +13,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
 
+	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -85,6 +86,7 @@ func trimmedLines(s string) string {
 type progress struct {
 	out    io.Writer
 	screen screen
+	after  time.Duration // how long the run goes on after its variants
 
 	mu       sync.Mutex
 	began    time.Time
@@ -146,8 +148,12 @@ func (p *progress) Begin(i, n int, s scenarios.Scenario, c scenarios.Variant) {
 	if r == nil {
 		return
 	}
-	r.place, r.began = fmt.Sprintf("[%d/%d] %s", i, n, r.place), time.Now()
-	p.lineLocked("%s: %s", r.place, s.Title)
+	what := s.Title
+	if !r.began.IsZero() {
+		what = "again, alone"
+	}
+	r.place, r.began, r.ended = fmt.Sprintf("[%d/%d] %s %s", i, n, s.Name, c.Name()), time.Now(), false
+	p.lineLocked("%s: %s", r.place, what)
 }
 
 // Status comes a few times per second.
@@ -210,7 +216,8 @@ func (p *progress) left() time.Duration {
 			shared, longest = shared+rest, max(longest, rest)
 		}
 	}
-	return max(max(shared/variantsAtOnce, longest)+alone, waits, 5*time.Second)
+	atOnce := min(variantsAtOnce, max(1, 1.3*scenarios.MachineCores()))
+	return max(max(time.Duration(float64(shared)/atOnce), longest)+alone, waits, 5*time.Second) + p.after
 }
 
 func (c *variantProgress) left() time.Duration {
@@ -230,6 +237,10 @@ func (p *progress) Done(r reports.Scenario) {
 	place := r.Name + " " + r.Policy
 	if c := p.find(variantID(r.Name, r.Policy)); c != nil {
 		place, c.ended = c.place, true
+	}
+	if r.First != nil && r.Dir == "" {
+		p.lineLocked("%s  will run again alone: %s", place, visible.Text(r.FirstRun()))
+		return
 	}
 	c := r.Counts
 	p.lineLocked("%s  %s in %.0f s: %d confirmed, %d delivered, %d duplicates, %d lost, %d unknown, %d dead",

@@ -6,24 +6,34 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/visible"
+	"mailproof/harness/evidence"
+	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
+	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
 
-// schedulesAtOnce schedules run in parallel, because a run mostly waits.
-const schedulesAtOnce = 3
+// schedulesAtOnce is how many schedules run in parallel. A run mostly waits, and needs 0.6 cores on average.
+func schedulesAtOnce() int { return min(3, max(1, int(scenarios.MachineCores()/0.59))) }
+
+// shrinkFor is the default of --shrink.
+const shrinkFor = 5 * time.Minute
 
 type searchFlags struct {
 	length, shrink time.Duration
 	seed           uint64
 	schedule, out  string
 	target         string
+	overlay        string
+	env            []string
+	shrinkSchedule bool // --shrink was given
 }
 
 func searchCommand(binary string) *cobra.Command {
@@ -36,69 +46,124 @@ marketing. It runs them on real infrastructure and evaluates each by the checks 
 prefers faults at moments that no earlier search has visited.
 
 A schedule that fails is made smaller: with fewer faults and customers, as long as the same check fails.
-The result is a schedule.json and the command that repeats it.`,
+The result is a schedule.json and the command that repeats it. The report, runs/search/latest/index.html,
+shows which faults were tried, and at which moments.`,
 		Example: `  mailproof search                                 ten minutes
   mailproof search --for 2h --seed 7
   mailproof search --target monolith
   mailproof search --schedule runs/search/latest/found/schedule.json
-                                                   run one schedule again`,
+                                                   run one schedule again
+  mailproof search --schedule runs/latest/marketing-flood-at-most-once/schedule.json --shrink 20m
+                                                   run it again, and make it smaller if it fails`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.target != "pipeline" && f.target != "monolith" {
 				return usage(fmt.Errorf("--target %q is none of pipeline, monolith", f.target))
+			}
+			if err := (chaosFlags{provider: provider.Auto, overlay: f.overlay, env: f.env}).validate(); err != nil {
+				return usage(err)
+			}
+			if f.schedule != "" {
+				f.shrinkSchedule = cmd.Flags().Changed("shrink")
+				return runSchedule(cmd.Context(), binary, f, cmd.OutOrStdout())
 			}
 			return runSearch(cmd.Context(), binary, f, cmd.OutOrStdout())
 		},
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&f.length, "for", 10*time.Minute, "how long to search")
-	flags.DurationVar(&f.shrink, "shrink", 5*time.Minute, "how long to make a schedule smaller that fails")
+	flags.DurationVar(&f.shrink, "shrink", shrinkFor, "how long to make a schedule smaller that fails")
 	seedFlag(cmd, &f.seed, "seed of the first schedule (default: a new one)")
-	flags.StringVar(&f.schedule, "schedule", "", "run the schedule in this file once, and evaluate it")
+	flags.StringVar(&f.schedule, "schedule", "", "run the schedule in this file once, and evaluate it; with --shrink, also make it smaller if it fails")
+	systemFlags(cmd, &f.overlay, &f.env)
 	flags.StringVar(&f.target, "target", "pipeline", "pipeline, or monolith: monolithd, which needs Postgres alone")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "search"), "folder of all searches")
 	return cmd
 }
 
+// scheduleCommand runs a schedule on the same system.
+func (f searchFlags) scheduleCommand(binary, schedule string) string {
+	return strings.Join(append([]string{binary, "search"}, typed("--schedule", schedule, "--overlay", f.overlay, "--env", f.env)...), " ")
+}
+
+// runSchedule runs the schedule of a file.
+func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Writer) error {
+	schedule, err := scenarios.LoadSchedule(f.schedule)
+	if err != nil {
+		return usage(err)
+	}
+	scenario, err := schedule.Scenario("schedule")
+	if err != nil {
+		return usage(err)
+	}
+	run := chaosFlags{
+		seed: schedule.Seed, out: "runs", overlay: f.overlay, env: f.env,
+		command: func(...string) string { return f.scheduleCommand(binary, f.schedule) },
+	}
+	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error {
+		if !f.shrinkSchedule || sum.Verdict != verify.Fail {
+			return nil
+		}
+		s, result := search.New(on), sum.Scenarios[0]
+		s.Dir, s.Parallel = dir, schedulesAtOnce()
+		found := &search.Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}
+		story, err := shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
+		show.line("%srun the smallest again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
+		return err
+	}
+	_, err = runScenarios(ctx, binary, run, []scenarios.Scenario{scenario}, out)
+	return err
+}
+
+// runSearch is a run without scenarios.
 func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer) (err error) {
-	if f.schedule != "" {
-		schedule, err := scenarios.LoadSchedule(f.schedule)
-		if err != nil {
-			return usage(err)
-		}
-		scenario, err := schedule.Scenario("schedule")
-		if err != nil {
-			return usage(err)
-		}
-		run := chaosFlags{seed: schedule.Seed, out: "runs", command: func(...string) string { return binary + " search --schedule " + f.schedule }}
-		_, err = runScenarios(ctx, binary, run, []scenarios.Scenario{scenario}, out)
-		return err
-	}
-	monolith := f.target == "monolith"
-	visited := filepath.Join(f.out, "coverage-"+f.target+".json")
-	coverage, err := search.LoadCoverage(visited)
+	began := evidence.Now()
+	coverage, err := search.LoadCoverage(f.coverageFile())
 	if err != nil {
 		return err
 	}
-	dir, err := newRunDir(f.out, f.seed)
+	dir, err := f.folder()
 	if err != nil {
-		return err
-	}
-	if err := linkLatest(dir); err != nil {
 		return err
 	}
 	show := newProgress(out, nil)
+	defer show.end()
 	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
-	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: monolith})
+	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
+		LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == "monolith", Overlay: f.overlay, Env: f.env,
+	})
 	if err != nil {
-		show.end()
 		return err
 	}
 	defer func() { err = errors.Join(err, stopInfra(ctx, infra)) }()
+	result, err := f.search(ctx, binary, infra, dir, coverage, show)
+	show.end()
+	again := typed("--for", f.length.String(), "--target", f.target, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
+	sum := reports.Summary{
+		Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
+		Seconds: time.Duration(evidence.Now() - began).Seconds(), Command: binary + " search " + strings.Join(again, " "),
+	}
+	return errors.Join(report(out, chaosFlags{}, binary, dir, sum), err)
+}
+
+func (f searchFlags) coverageFile() string { return filepath.Join(f.out, "coverage-"+f.target+".json") }
+
+// folder makes the folder of a search.
+func (f searchFlags) folder() (string, error) {
+	dir, err := newRunDir(f.out, f.seed)
+	if err != nil {
+		return "", err
+	}
+	return dir, linkLatest(dir)
+}
+
+// search searches on servers that run already. The result is whole also after an error.
+func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Launcher, dir string, coverage search.Coverage, show *progress) (*reports.Search, error) {
+	began := time.Now()
+	s := search.New(on)
+	s.Monolith = f.target == "monolith"
+	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce(), coverage, f.coverageFile()
 	var last search.Progress
-	s := search.New(infra)
-	s.Monolith = monolith
-	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce, coverage, visited
 	s.Progress = func(p search.Progress) {
 		if p.Last != last.Last {
 			show.line("undecided %s", visible.Text(p.Last))
@@ -107,30 +172,51 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 		show.line("%d schedules, %d emails, %d faults; %d of %d moments visited", p.Schedules, p.Emails, p.Faults, p.Visited, p.Of)
 	}
 	found, err := s.Run(ctx, f.length)
-	var timeline string
-	if found != nil {
+	result := s.Report()
+	switch {
+	case found != nil:
 		show.line("%s fails: %s", found.Check(), found.Schedule)
 		var shrinking error
-		timeline, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
-		err = errors.Join(err, shrinking)
+		result.Story, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
+		result.Command, err = f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)), errors.Join(err, shrinking)
+	case ctx.Err() != nil:
+		result.Verdict, result.Reason, result.Left = verify.Worse(result.Verdict, verify.Undecided), "it was interrupted", true
+	case err != nil:
+		result.Verdict, result.Reason = verify.HarnessError, err.Error()
 	}
-	show.end()
-	fmt.Fprintf(out, "\n%s\n", coverage.Table(monolith))
-	fmt.Fprintf(out, "%d schedules with %d emails and %d faults; in %d a fault met no email, %d could not be decided for another reason\n",
-		last.Schedules, last.Emails, last.Faults, last.Idle, last.Undecided)
-	if found != nil {
-		fmt.Fprintf(out, "%srun it again: %s search --schedule %s\n", timeline, binary, filepath.Join(dir, "found", search.FileName))
+	result.Seconds = time.Since(began).Seconds()
+	return &result, errors.Join(err, context.Cause(ctx))
+}
+
+// searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.
+func (f chaosFlags) searchAfter(binary string) afterScenarios {
+	return func(ctx context.Context, on scenarios.Launcher, runDir string, sum *reports.Summary, show *progress) error {
+		if !sum.Search.Left { // a resumed run has it
+			return nil
+		}
+		s := searchFlags{
+			length: f.search, shrink: shrinkFor, seed: f.seed, out: filepath.Join(filepath.Dir(runDir), "search"),
+			target: "pipeline", overlay: f.overlay, env: f.env,
+		}
+		if on.Versions().RabbitMQ == "" {
+			s.target = "monolith"
+		}
+		coverage, loading := search.LoadCoverage(s.coverageFile())
+		dir, making := s.folder()
+		err := errors.Join(loading, making)
+		if err != nil {
+			sum.Search = &reports.Search{Verdict: verify.HarnessError, Reason: err.Error()}
+		} else {
+			show.line("search for %s, folder %s", f.search, dir)
+			sum.Search, err = s.search(ctx, binary, on, dir, coverage, show)
+			sum.Search.Dir = filepath.Join("..", "search", filepath.Base(dir))
+		}
+		sum.Verdict, sum.Seconds = sum.Search.Verdict, sum.Seconds+sum.Search.Seconds
+		for _, sc := range sum.Scenarios {
+			sum.Verdict = verify.Worse(sum.Verdict, sc.Verdict)
+		}
+		return err
 	}
-	switch {
-	case err != nil || ctx.Err() != nil:
-		return errors.Join(err, context.Cause(ctx))
-	case found != nil:
-		return verdictError{verify.Fail}
-	case last.Verdict() != verify.Pass:
-		return verdictError{last.Verdict()}
-	}
-	fmt.Fprintln(out, "PASS")
-	return nil
 }
 
 // shrink makes the schedule smaller, saves it in the folder "found", and returns its timeline.

@@ -43,6 +43,8 @@ type Search struct {
 	progress  Progress
 	undecided []string // folders that are kept
 	found     *Found
+	tried     map[string]bool // faults that took effect
+	repeated  []reports.Repeated
 }
 
 // keptUndecided is how many runs that could not be decided keep their evidence, the latest ones.
@@ -112,9 +114,9 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 		}
 		running.Go(func() error {
 			dir := filepath.Join(s.Dir, fmt.Sprintf("%04d", n))
-			decided, err := s.one(ctx, schedule, dir, end)
-			if !decided && err == nil {
-				_, err = s.one(ctx, schedule, dir+"-again", time.Time{})
+			first, err := s.one(ctx, schedule, dir, end, nil)
+			if first != nil && err == nil {
+				_, err = s.one(ctx, schedule, dir+"-again", end, first)
 			}
 			return err
 		})
@@ -128,12 +130,13 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 
 // alone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
 // not beside other schedules too.
-func alone(s scenarios.Schedule) bool { return s.Marketing == fullFlood || s.Exclusive() }
+func alone(s scenarios.Schedule) bool { return s.Marketing >= fullFlood || s.Exclusive() }
 
-// one runs a schedule unless end has passed, and records the result. The caller repeats an
-// undecided schedule with a zero end. Then it runs alone, and undecided counts as a failure.
-func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, end time.Time) (decided bool, err error) {
-	again := end.IsZero()
+// one runs a schedule unless end has passed, and records the result. If that has no verdict, it returns
+// why, and the caller passes this as first to repeat the schedule. Then it runs alone, also after end,
+// and undecided counts as a failure.
+func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, end time.Time, first *verify.Finding) (undecided *verify.Finding, err error) {
+	again := first != nil
 	if again || alone(schedule) {
 		s.machine.Lock()
 		defer s.machine.Unlock()
@@ -142,14 +145,14 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		defer s.machine.RUnlock()
 	}
 	if ctx.Err() != nil || !again && time.Now().After(end) {
-		return true, nil
+		return nil, nil
 	}
 	result, err := s.execute(ctx, schedule, dir)
 	switch {
 	case err != nil:
-		return true, err
+		return nil, err
 	case ctx.Err() != nil:
-		return true, os.RemoveAll(dir) // cut short
+		return nil, os.RemoveAll(dir) // cut short
 	}
 	evidenceDir := filepath.Join(dir, result.Dir)
 	s.mu.Lock()
@@ -158,7 +161,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 	if h, err := evidence.Load(filepath.Join(evidenceDir, evidence.FileName)); err == nil {
 		s.Coverage.add(h)
 		if err := writeJSON(s.CoverageFile, s.Coverage); err != nil {
-			return true, err
+			return nil, err
 		}
 	}
 	p := &s.progress
@@ -167,7 +170,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		p.Emails += result.Counts.Campaign.Confirmed
 	}
 	p.Visited, p.Of = s.Coverage.Visited(s.Monolith)
-	decided = true
+	s.noteTried(result.Faults)
 	switch {
 	case failure(&result, "", again):
 		err = errFound
@@ -181,7 +184,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		p.Idle++
 		err = os.RemoveAll(dir)
 	default:
-		decided = false
+		undecided = &result.Findings[0]
 		p.Undecided++
 		p.Last = fmt.Sprintf("%s: %s: %s", dir, result.Verdict, result.Findings[0].Text)
 		if s.undecided = append(s.undecided, dir); len(s.undecided) > keptUndecided {
@@ -195,10 +198,13 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 			err = errors.New(p.Last)
 		}
 	}
+	if again {
+		s.repeated = append(s.repeated, reports.Repeated{Schedule: strings.TrimSuffix(filepath.Base(dir), "-again"), First: *first, Alone: result.Verdict})
+	}
 	if s.Progress != nil {
 		s.Progress(*p)
 	}
-	return decided, err
+	return undecided, err
 }
 
 // assurance is the check that a run can prove something.
@@ -222,7 +228,9 @@ func idle(r *reports.Scenario) bool {
 
 // failure reports whether the run fails this check ("" for any), and moves that finding to the
 // front. With strict, a system that does not become idle fails too, and so does a broken fault.
+// Both are missed time limits, so the machine must have been able to decide.
 func failure(r *reports.Scenario, check string, strict bool) bool {
+	strict = strict && r.Machine == ""
 	at := slices.IndexFunc(r.Findings, func(f verify.Finding) bool {
 		return (check == "" || f.Invariant == check) &&
 			(f.Verdict == verify.Fail || strict && (f.Verdict == verify.Undecided || f.Invariant == assurance && broken(r)))
@@ -231,6 +239,7 @@ func failure(r *reports.Scenario, check string, strict bool) bool {
 		return false
 	}
 	r.Findings[0], r.Findings[at] = r.Findings[at], r.Findings[0]
+	r.Findings[0].Limit = r.Findings[0].Limit || r.Findings[0].Verdict != verify.Fail
 	r.Verdict, r.Findings[0].Verdict = verify.Fail, verify.Fail
 	return true
 }
@@ -264,7 +273,7 @@ func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule
 }
 
 // FileName of a schedule, beside its evidence.
-const FileName = "schedule.json"
+const FileName = scenarios.ScheduleFile
 
 // silent watches nothing: many schedules run at a time.
 type silent struct{}

@@ -50,7 +50,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 	}
 	runs := repeats
 	if seconds := f.Result.Seconds; seconds > 0 {
-		runs = min(runs, s.atOnce(f.Schedule)*int(time.Until(end).Seconds()/seconds))
+		runs = min(runs, s.atOnce(f, f.Schedule)*int(time.Until(end).Seconds()/seconds))
 	}
 	last, err := s.vote(ctx, f, f.Schedule, runs, runs, filepath.Join(s.Dir, "repeated"))
 	if last.Runs > 0 {
@@ -59,9 +59,9 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 	return f, err
 }
 
-// atOnce is how many runs of a schedule are made at a time.
-func (s *Search) atOnce(schedule scenarios.Schedule) int {
-	if alone(schedule) {
+// atOnce is how many runs of a schedule are made at a time. Only a run alone can fail by a time limit.
+func (s *Search) atOnce(f *Found, schedule scenarios.Schedule) int {
+	if alone(schedule) || f.Result.Findings[0].Limit {
 		return 1
 	}
 	return max(s.Parallel, 1)
@@ -73,7 +73,7 @@ func (s *Search) vote(ctx context.Context, f *Found, schedule scenarios.Schedule
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var running errgroup.Group
-	running.SetLimit(s.atOnce(schedule))
+	running.SetLimit(s.atOnce(f, schedule))
 	var mu sync.Mutex // guards found
 	found := &Found{Schedule: schedule}
 	for i := range n {

@@ -1,0 +1,90 @@
+package reports
+
+import (
+	"fmt"
+	"strings"
+
+	"mailproof/fakes/visible"
+	"mailproof/harness/verify"
+)
+
+// Search is what a search did. Only schedules that failed or had no verdict keep their evidence.
+type Search struct {
+	Verdict verify.Verdict `json:"verdict"`
+	// Reason says why it neither passed nor found a failure.
+	Reason string `json:"reason,omitempty"`
+	// Left says that it has not run to its end.
+	Left    bool    `json:"left,omitempty"`
+	Seconds float64 `json:"seconds"`
+	Dir     string  `json:"dir,omitempty"` // from the run's folder
+	// Schedules that were run. Of these, Idle had a fault that met no email, and Undecided could not be
+	// decided for another reason.
+	Schedules int `json:"schedules"`
+	Idle      int `json:"idle"`
+	Undecided int `json:"undecided"`
+	Emails    int `json:"emails"`
+	Faults    int `json:"faults"`
+	// Tried are the kinds of fault that took effect in this search, NotTried all others.
+	Tried    []string `json:"tried"`
+	NotTried []string `json:"not_tried"`
+	// Coverage is the table of faults and states, with what earlier searches have visited.
+	Coverage string `json:"coverage,omitempty"`
+	// Repeated are the schedules that ran again alone.
+	Repeated []Repeated `json:"repeated,omitempty"`
+	// Story tells of the schedule that failed, and Command runs it again.
+	Story   string `json:"story,omitempty"`
+	Command string `json:"command,omitempty"`
+}
+
+// Repeated is a schedule that had no verdict at first.
+type Repeated struct {
+	Schedule string         `json:"schedule"`
+	First    verify.Finding `json:"first"`
+	Alone    verify.Verdict `json:"alone"`
+}
+
+// Worse returns the verdict of a run whose scenarios have the verdict v. s may be nil.
+func (s *Search) Worse(v verify.Verdict) verify.Verdict {
+	if s == nil {
+		return v
+	}
+	return verify.Worse(v, s.Verdict)
+}
+
+// Line says what the search did, without its verdict.
+func (s *Search) Line() string {
+	if s.Schedules == 0 {
+		return oneLine(s.Reason)
+	}
+	words := []string{
+		fmt.Sprintf("%d schedules with %d emails and %d faults", s.Schedules, s.Emails, s.Faults),
+		fmt.Sprintf("%d of %d kinds of fault were tried", len(s.Tried), len(s.Tried)+len(s.NotTried)),
+	}
+	if n := len(s.Repeated); n > 0 {
+		words = append(words, fmt.Sprintf("%d ran again alone", n))
+	}
+	if s.Reason != "" {
+		words = append(words, oneLine(s.Reason))
+	}
+	return strings.Join(words, "; ")
+}
+
+func markdownSearch(b *strings.Builder, s *Search) {
+	fmt.Fprintf(b, "\n## Search: %s\n\n%s.\n\n", s.Verdict, Markdown(capital(s.Line())))
+	if len(s.NotTried) > 0 {
+		fmt.Fprintf(b, "- not tried: %s\n", strings.Join(s.NotTried, ", "))
+	}
+	for _, r := range s.Repeated {
+		fmt.Fprintf(b, "- schedule %s: **%s** alone; at first %s, %s: %s\n", r.Schedule, r.Alone, r.First.Verdict, r.First.Invariant, Markdown(oneLine(r.First.Text)))
+	}
+	if s.Story != "" {
+		fmt.Fprintf(b, "\nThe schedule that fails:\n\n    %s\n\nRun it again: `%s`\n", strings.ReplaceAll(strings.TrimSpace(s.Story), "\n", "\n    "), s.Command)
+	}
+}
+
+func searchSuite(s *Search) junitSuite {
+	suite := junitSuite{Name: "search", junitCounts: junitCounts{Time: junitTime(s.Seconds)}}
+	detail := &junitFault{Message: visible.Text(string(s.Verdict) + ": " + s.Line()), Text: visible.Text(s.Story + s.Command)}
+	suite.add(junitCase{Name: "search", Class: "mailproof.search", Time: suite.Time, Out: visible.Text(s.Line())}, s.Verdict, detail)
+	return suite
+}

@@ -1,0 +1,238 @@
+package scenarios
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+	"mailproof/loadgen"
+)
+
+// ticketLatencies are the latencies of tickets over one stretch of a run.
+type ticketLatencies struct {
+	accepted, sent *loadgen.Latency
+	// lateFrom and lateTo span the tickets that took ac6 or longer, from the first
+	// confirmation to the last SENT.
+	lateFrom, lateTo int64
+}
+
+// floodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.
+func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
+	for i := range h.Ops {
+		switch o := &h.Ops[i]; {
+		case o.Outcome != evidence.OpOK:
+		case o.Name == "campaign" && asked == nil:
+			asked = o
+		case o.Name == "campaign":
+			before, more := asked.Campaign, o.Campaign
+			asked = &evidence.Op{Call: asked.Call, Return: o.Return, Campaign: &evidence.Campaign{
+				Keys: slices.Concat(before.Keys, more.Keys), New: before.New + more.New, Known: before.Known + more.Known,
+			}}
+		case o.Name == "stop":
+			stopped = o
+		}
+	}
+	return asked, stopped
+}
+
+// floodCalls returns how often the campaign was submitted, and when first.
+func floodCalls(h *evidence.History) (calls int, first int64) {
+	first = math.MaxInt64
+	for i := range h.Ops {
+		if o := &h.Ops[i]; o.Name == "campaign" {
+			calls++
+			first = min(first, o.Call)
+		}
+	}
+	return calls, first
+}
+
+// checkFloodAccepted measures the time from the first call on. checkBacklog finds a
+// campaign that is gone before the tickets are measured.
+func checkFloodAccepted(c *checking) {
+	asked, _ := floodOps(c.History)
+	c.looked(1)
+	if asked == nil {
+		c.find(verify.Invalid, "", "no campaign was acknowledged")
+		return
+	}
+	calls, first := floodCalls(c.History)
+	took := time.Duration(asked.Return - first)
+	c.measure("hand-over of the campaign", took.Seconds(), "s", fmt.Sprintf("%d emails, %d calls; %s is asked of a machine that does nothing else", len(asked.Campaign.Keys), calls, floodAccepted))
+	// A call that is repeated finds what the one before it had brought.
+	switch n, submitted := asked.Campaign.New+asked.Campaign.Known, max(len(asked.Campaign.Keys), floodMails); {
+	case n != submitted:
+		c.find(verify.Fail, "", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", submitted, n))
+	case took > floodTooLate:
+		c.missed(first, asked.Return, fmt.Sprintf("the hand-over took %s, at most %s are allowed", loadgen.Text(took), floodTooLate))
+	}
+}
+
+// checkTicketLatency is AC6: CONFIRMED to SENT. A ticket that is never sent is lost, so
+// a busy machine does not excuse it.
+func checkTicketLatency(c *checking) {
+	asked, _ := floodOps(c.History)
+	from, _, ok := c.Phase("baseline")
+	if asked == nil || !ok {
+		return
+	}
+	_, first := floodCalls(c.History)
+	alone := c.ticketLatency(from, first)
+	for _, m := range []struct {
+		when  string
+		of    ticketLatencies
+		least int
+	}{
+		{"alone", alone, floodSamples},
+		{"during the hand-over", c.ticketLatency(first, asked.Return), handOverSamples},
+		{"in the flood", c.ticketLatency(asked.Return, math.MaxInt64), floodSamples},
+	} {
+		c.looked(m.of.sent.N())
+		c.measureLatency("tickets "+m.when+", to SENT", m.of.sent)
+		c.measureLatency("tickets "+m.when+", to accepted", m.of.accepted)
+		p95 := m.of.sent.Quantile(0.95)
+		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95)))
+		switch {
+		case m.of.sent.N() < m.least:
+			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))
+		case p95 == loadgen.Never:
+			c.find(verify.Fail, "", text)
+		case p95 >= ac6:
+			c.missed(m.of.lateFrom, m.of.lateTo, text)
+		}
+	}
+}
+
+// depthGap is the longest stretch without a reading of the queue.
+const depthGap = 5 * time.Second
+
+// checkBacklog wants marketing emails to wait during the whole measurement, by the broker and by the
+// rows. Otherwise the tickets would be alone again.
+func checkBacklog(c *checking) {
+	asked, stopped := floodOps(c.History)
+	if asked == nil || stopped == nil {
+		return
+	}
+	from, to := asked.Return, stopped.Call
+	least, readings, gap := math.MaxInt, 0, int64(0)
+	last := from
+	for _, d := range c.Depths {
+		if !strings.HasSuffix(d.Queue, ".marketing") || d.At < from || d.At > to {
+			continue
+		}
+		readings++
+		least, gap, last = min(least, d.Ready), max(gap, d.At-last), d.At
+	}
+	gap = max(gap, to-last)
+	c.looked(readings)
+	rows := leastWaiting(c.Evidence, from, to)
+	needMessages, needRows := waitedBefore3, 1
+	if n, err := strconv.Atoi(c.Meta.Params[paramWaiting]); err == nil {
+		needMessages, needRows = n, n
+	}
+	if readings > 0 {
+		c.measure("marketing queue, shortest", float64(least), "messages", fmt.Sprintf("%d readings", readings))
+	}
+	c.measure("marketing rows not yet claimed, fewest", float64(rows), "", "")
+	switch {
+	case readings == 0 || time.Duration(gap) > depthGap:
+		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue was not read for %s", time.Duration(gap).Round(time.Millisecond)))
+	case least < needMessages:
+		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue held %d messages while tickets were measured, the minimum is %d", least, needMessages))
+	case rows < needRows:
+		c.find(verify.Invalid, "", fmt.Sprintf("only %d marketing emails had not been claimed while tickets were measured, the minimum is %d", rows, needRows))
+	}
+}
+
+// leastWaiting is the smallest number of campaign emails that waited for their
+// first claim at any moment of [from, to], by the log of their rows.
+func leastWaiting(e *verify.Evidence, from, to int64) int {
+	waiting := 0
+	for _, key := range e.Keys {
+		m := e.Mails[key]
+		if m.Campaign == "" || len(m.Transitions) == 0 {
+			continue
+		}
+		leaves := int64(math.MaxInt64)
+		for i := range m.Transitions {
+			if m.Transitions[i].To != "PENDING" {
+				leaves = m.Transitions[i].At
+				break
+			}
+		}
+		if m.Transitions[0].At <= from && leaves > max(from, to) {
+			waiting++
+		}
+	}
+	return waiting // none arrive after the hand-over
+}
+
+// checkMarketingRate also measures what became of the campaign.
+func checkMarketingRate(c *checking) {
+	asked, stopped := floodOps(c.History)
+	if asked == nil || stopped == nil {
+		return
+	}
+	states, late := map[string]int{}, 0
+	beside := 0
+	for _, key := range asked.Campaign.Keys {
+		m := c.Mails[key]
+		states[m.State()]++
+		for _, a := range m.Attempts {
+			if a.Stored && a.DotAt > stopped.Return {
+				late++
+			}
+			if a.Stored && a.DotAt > asked.Return && a.DotAt <= stopped.Call {
+				beside++
+			}
+		}
+	}
+	c.measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", marketingRate))
+	checkPace(c, asked.Return, stopped.Call, beside)
+	c.measure("marketing emails sent", float64(states["sent"]), "", "")
+	c.measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
+	c.measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
+	if at := lastSettledAt(c.Evidence, stopped.Return); at > 0 {
+		c.measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
+	}
+}
+
+// paceUnder is the share of its rate limit that marketing must reach to compete with the tickets.
+const paceUnder = 0.3
+
+// checkPace wants marketing to be sent beside the tickets, within its rate limit (M6-17). A lane that
+// hardly sends does not compete with the tickets.
+func checkPace(c *checking, from, to int64, sent int) {
+	seconds := float64(to-from) / 1e9
+	pace := float64(sent) / seconds
+	// After a busy time, the bucket is full and each worker is about to send an email. The
+	// bucket holds one for each worker.
+	most := marketingRate*seconds + 2*marketingWorkers
+	c.looked(sent)
+	switch {
+	case float64(sent) > most:
+		c.find(verify.Fail, "", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
+	case pace < paceUnder*marketingRate:
+		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured beside a lane that hardly sent", pace, marketingRate))
+	}
+}
+
+// lastSettledAt is when the last campaign email was settled, 0 if none was after from.
+func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
+	for _, m := range e.Mails {
+		if m.Campaign == "" {
+			continue
+		}
+		for i := range m.Transitions {
+			if t := m.Transitions[i].At; t > from {
+				at = max(at, t)
+			}
+		}
+	}
+	return at
+}

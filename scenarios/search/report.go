@@ -1,0 +1,44 @@
+package search
+
+import (
+	"mailproof/harness/verify"
+	"mailproof/reports"
+	"mailproof/scenarios"
+)
+
+// noteTried needs s.mu.
+func (s *Search) noteTried(faults []reports.FaultResult) {
+	if s.tried == nil {
+		s.tried = map[string]bool{}
+	}
+	for _, f := range faults {
+		s.tried[f.Name] = s.tried[f.Name] || f.Witness != ""
+	}
+}
+
+// Report returns what the search has done so far.
+func (s *Search) Report() reports.Search {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.progress
+	r := reports.Search{
+		Verdict: p.Verdict(), Schedules: p.Schedules, Idle: p.Idle, Undecided: p.Undecided, Emails: p.Emails, Faults: p.Faults,
+		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated,
+	}
+	for _, name := range scenarios.ScheduledFaults(s.Monolith) {
+		if s.tried[name] {
+			r.Tried = append(r.Tried, name)
+		} else {
+			r.NotTried = append(r.NotTried, name)
+		}
+	}
+	switch {
+	case s.found != nil:
+		r.Verdict = verify.Fail
+	case p.twice != "":
+		r.Reason = "no verdict alone either: " + p.Last
+	case r.Verdict != verify.Pass:
+		r.Reason = "no schedule with a fault was decided"
+	}
+	return r
+}

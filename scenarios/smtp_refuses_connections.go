@@ -1,0 +1,39 @@
+package scenarios
+
+import (
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+)
+
+const (
+	refusedName      = "smtp-refuses-connections"
+	idleWhileRefused = "idle-while-refused"
+	refusedCPU       = mailService + " CPU, connections refused"
+)
+
+// smtpRefusesConnections is the other half of AC8. A refused connection fails at once and costs no
+// attempt, so no retry delay keeps a worker from trying again and again.
+func smtpRefusesConnections() Scenario {
+	// It outlasts the customers, so the faults phase, in which the CPU is measured, is the outage.
+	const outage = 20 * time.Second
+	return Scenario{
+		Name:       refusedName,
+		Title:      "the mail server refuses connections, and the mail service waits without using the CPU",
+		Proves:     []string{"AC8", "M6-10"},
+		Variants:   []Variant{atLeastOnce()},
+		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
+		Checks:     append(everyEmail(), idleWhileRefused),
+		System:     fast(),
+		Load:       Load{Baseline: 30, Bookings: 300, PerSecond: 20},
+		Expect:     40 * time.Second,
+		MeasureCPU: true,
+		FaultNames: []string{"mail-server-down"},
+		Faults: func(env *Env) []faults.Fault {
+			return faults.Sequence(evidence.Now, nil, faults.MailServerDown(env.Mail, outage))
+		},
+	}
+}
+
+func checkIdleWhileRefused(c *checking) { checkCPU(c, refusedCPU) }
