@@ -40,6 +40,7 @@ func judgeText(r compare.Report, limit int) string {
 				return
 			}
 			line("%s  %s  copies %d, told %s", kind, m.Name, m.Copies, cmp.Or(strings.Join(m.Replies, ", "), "nothing"))
+			m.Why = judgeWords(m.Why)
 			b.WriteString(m.Timeline())
 		}
 	}
@@ -57,6 +58,8 @@ func judgeText(r compare.Report, limit int) string {
 	return b.String() + "fail\n"
 }
 
+var judgeWords = strings.NewReplacer("stored email", "stored mail", "an attempt that", "a try that", "rejected permanently", "refused for good").Replace
+
 type judgeMail struct {
 	Name   string   `json:"name"`
 	Copies int      `json:"copies"`
@@ -70,7 +73,7 @@ func writeJudgeJSON(w io.Writer, r compare.Report) error {
 	list := func(mails []compare.Mail) []judgeMail {
 		out := []judgeMail{}
 		for _, m := range mails {
-			out = append(out, judgeMail{m.Name, m.Copies, len(m.Attempts), append([]string{}, m.Replies...), m.Breach, m.Why})
+			out = append(out, judgeMail{m.Name, m.Copies, len(m.Attempts), append([]string{}, m.Replies...), m.Breach, judgeWords(m.Why)})
 		}
 		return out
 	}

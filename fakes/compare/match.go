@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"sync"
 
 	"mailproof/fakes/ledger"
 )
@@ -101,22 +100,25 @@ func (x index) group(rows []ledger.Attempt, by By) map[string][]ledger.Attempt {
 // check returns a *[ListError] for the first line without attempts that is a mistake in the list.
 func (x index) check(mails map[string][]ledger.Attempt, rows []ledger.Attempt, by By) error {
 	addresses := by == Recipient && slices.ContainsFunc(x.names, func(name string) bool { return strings.Contains(name, "@") })
-	reached := sync.OnceValue(func() map[string]bool { return reachedWithoutKey(rows) })
+	var keys, reached map[string]bool
 	for i, name := range x.names {
 		if len(mails[name]) > 0 {
 			continue
+		}
+		if keys == nil { // most lists never need them
+			keys, reached = known(rows)
 		}
 		switch n := normal(name); {
 		case i == 0 && isTitle(name):
 			return &ListError{name, "looks like the title of a column: remove the line, or put # before it"}
 		case by == Recipient && len(x.normal[n]) > 1 && addresses:
 			return &ListError{name, "stands in the list twice, in different spellings; each should arrive once"}
+		case !x.exact[firstColumn(name)] && firstColumn(name) != name && keys[firstColumn(name)]:
+			return &ListError{name, "has more than a key: the list needs one key a line, and nothing else"}
 		case addresses && !isAddress(n):
 			return &ListError{name, "is not one address: the list needs one recipient a line, and nothing else"}
-		case by == Key && reached()[n]:
+		case by == Key && reached[n]:
 			return &ListError{name, "is a recipient, but the list is read as keys: it must hold only one of the two kinds"}
-		case by == Key && len(mails[firstColumn(name)]) > 0 && !x.exact[firstColumn(name)]:
-			return &ListError{name, "has more than a key: the list needs one key a line, and nothing else"}
 		}
 	}
 	return nil
@@ -129,13 +131,16 @@ func firstColumn(line string) string {
 	return line
 }
 
-// reachedWithoutKey returns the recipients of the stored emails that have no key.
-func reachedWithoutKey(rows []ledger.Attempt) map[string]bool {
-	reached := map[string]bool{}
+// known returns the keys of the rows, and the recipients of the stored emails that have no key.
+func known(rows []ledger.Attempt) (keys, reached map[string]bool) {
+	keys, reached = map[string]bool{}, map[string]bool{}
 	for _, a := range rows {
-		if a.Stored && a.Key == "" {
+		switch {
+		case a.Key != "":
+			keys[a.Key] = true
+		case a.Stored:
 			reached[normal(a.Recipient)] = true
 		}
 	}
-	return reached
+	return keys, reached
 }
