@@ -45,6 +45,7 @@ func drawFloodSchedule(v Variant, seed uint64) *Schedule {
 		// rapid prefers small numbers, but times must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), seed))
 		s := Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: floodMails, BehindMarketing: true}
+		s.NoSweeper = rapid.Bool().Draw(t, "no sweeper") // it would hide a ticket whose message waits behind marketing
 		var err error
 		if s.Customers, err = DrawCustomers(r, floodCustomers, floodCustomerRate, false); err != nil {
 			t.Fatal(err)

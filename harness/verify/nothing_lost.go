@@ -57,6 +57,9 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 		left := e.unfinished(m)
 		return left.stalled, left.why // one that still moves is quiesced's
 	}
+	if state := m.State(); (state == dead || state == unknown) && e.stillWorking() {
+		return false, "" // its alert may wait in a queue; quiesced keeps the run from passing
+	}
 	switch m.State() {
 	case dead:
 		if m.DeadLetters == 0 {
@@ -82,6 +85,11 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 	default:
 		return true, "its state is " + m.State()
 	}
+}
+
+// stillWorking reports that the system was working off a backlog at the time limit.
+func (e *Evidence) stillWorking() bool {
+	return e.Final != nil && len(e.Final.Pending) > 0 && e.drainedSince(e.bound()-e.stallAfter())
 }
 
 // cancelledUnasked reports an email that became CANCELLED before the first cancel of

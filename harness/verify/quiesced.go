@@ -37,11 +37,7 @@ type unfinished struct {
 
 // unfinished says whether an email that is pending at the time limit has stalled.
 func (e *Evidence) unfinished(m *Mail) unfinished {
-	// The time limit is the start of the phase "evaluate", because reading the final state takes a while.
-	bound, _, ok := e.Phase("evaluate")
-	if !ok {
-		bound = e.Final.At
-	}
+	bound := e.bound()
 	why := e.Final.Pending[m.Key]
 	if why == "" {
 		why = "its row is " + m.State()
@@ -55,6 +51,14 @@ func (e *Evidence) unfinished(m *Mail) unfinished {
 	default:
 		return unfinished{true, fmt.Sprintf("stalled for %d ms at the time limit: %s", (bound-last)/1e6, why)}
 	}
+}
+
+// bound is the time limit. It is the start of the phase "evaluate", because reading the final state takes a while.
+func (e *Evidence) bound() int64 {
+	if at, _, ok := e.Phase("evaluate"); ok {
+		return at
+	}
+	return e.Final.At
 }
 
 // stallAfter is how long an email may show no progress. It is well above the lease and the

@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -78,5 +79,19 @@ func TestNoMachineExcusesALossOrADuplicate(t *testing.T) {
 			}
 			require.True(t, failed[check], "%s, %s: %s", check, name, explain(res))
 		}
+	}
+}
+
+func TestAnAlertMayWaitBehindABacklogThatIsWorkedOff(t *testing.T) {
+	t.Parallel()
+	for still, want := range map[time.Duration]verify.Verdict{0: verify.Undecided, time.Hour: verify.Fail} {
+		w := newWorld("at-most-once", "plain")
+		m := w.mail("b0").confirmed().claimed("notifyd-1.w1").try(lostBeforeStored).unknown()
+		m.alerts = nil
+		w.final.Pending = map[string]string{w.mail("b1").confirmed().key: "PENDING"}
+		w.mail("b2").delivered()
+		res := w.pass(still).rest().evaluate()
+		require.Equal(t, want, res.Verdict, explain(res))
+		require.Equal(t, want == verify.Fail, slices.ContainsFunc(res.Findings, func(f verify.Finding) bool { return f.Key == m.key }), explain(res))
 	}
 }

@@ -1,0 +1,45 @@
+package reports
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+)
+
+func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) {
+	t.Parallel()
+	first := Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Verdict: verify.Invalid, Text: "late beside others"}}}
+	sum := Summary{
+		Verdict: verify.Fail,
+		Scenarios: []Scenario{
+			{Name: "green", Verdict: verify.Pass, First: &first},
+			{Name: "red", Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Text: "a ticket is gone"}}},
+		},
+		Search: &Search{Verdict: verify.Fail, Schedules: 4, Tried: []string{"a", "b"}, NotTried: []string{"c"}, Story: "one customer\n<script>x</script>\n"},
+	}
+	dir := t.TempDir()
+	require.NoError(t, Write(dir, sum))
+	for _, name := range []string{"index.html", "summary.md", "junit.xml"} {
+		body, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		text := string(body)
+		require.Contains(t, text, "late beside others", name)
+		require.Contains(t, text, "2 of 3 kinds of fault", name)
+		if name != "junit.xml" {
+			require.Less(t, strings.Index(text, "a ticket is gone"), strings.Index(text, "green"), name)
+			require.Less(t, strings.Index(text, "one customer"), strings.Index(text, "green"), name)
+		}
+		if name != "summary.md" { // which has it in a code block
+			require.NotContains(t, text, "<script>", name)
+		}
+	}
+	saved, err := Read(dir)
+	require.NoError(t, err)
+	require.Equal(t, sum.Search, saved.Search)
+	require.Equal(t, first.Findings, saved.Scenarios[0].First.Findings)
+}
