@@ -26,7 +26,7 @@ const (
 	untouchedStayFast = "untouched-stay-fast"
 	ticketsGoFirst    = "tickets-go-first"
 
-	floodCustomers, floodCustomerRate = 400, 14
+	floodCustomers, floodCustomerRate = 400, 12
 	// floodFaultsWithin ends a lease before the last customers come.
 	floodFaultsWithin = 18 * time.Second
 	// catchUp is how long a process that is ready again may work on what came meanwhile.
@@ -35,6 +35,10 @@ const (
 
 // floodFaultVariants are those under which no ticket may arrive twice.
 func floodFaultVariants() []Variant { return []Variant{idempotentHTTP(), atMostOnce()} }
+
+func floodKills() []string {
+	return []string{"mail-service-killed", "killed-after-storing", "killed-before-storing"}
+}
 
 // drawFloodSchedule returns nil for the variant that has no fault beside the flood.
 func drawFloodSchedule(v Variant, seed uint64) *Schedule {
@@ -62,7 +66,7 @@ func drawFloodSchedule(v Variant, seed uint64) *Schedule {
 // drawFloodFaults gives each kill a part of the time, so that it meets a process that sends.
 func drawFloodFaults(t *rapid.T, r *rand.Rand, s Schedule) (all []Scheduled) {
 	between := func(from, to time.Duration) Duration { return Duration(drawGap(r, from, to)().Round(time.Millisecond)) }
-	kinds := slices.DeleteFunc([]string{"mail-service-killed", "killed-after-storing", "killed-before-storing"}, func(name string) bool { return !s.Allows(name) })
+	kinds := slices.DeleteFunc(floodKills(), func(name string) bool { return !s.Allows(name) })
 	kills := rapid.IntRange(2, 3).Draw(t, "kills")
 	part := floodFaultsWithin / time.Duration(kills)
 	// Replies are late around the first kill, so it hits the send of a ticket for certain.
@@ -123,9 +127,12 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 	withFlood(scenario)
 	scenario.Checks = append(scenario.Checks, faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
 	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
-	if scenario.Variants[0].Deduplicating {
-		scenario.Undelivered = nil
+	// Under at-most-once a kill may stop the emails that the workers had claimed, and no others.
+	kills := 0
+	for _, f := range s.Faults {
+		kills += btoi(slices.Contains(floodKills(), f.Name))
 	}
+	scenario.Undelivered = func(v Variant, _ Plan) int { return btoi(!v.Deduplicating) * kills * (ticketWorkers + slowSends) }
 	var lasts time.Duration
 	for _, c := range s.Customers {
 		lasts = max(lasts, c.At.D())

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"encoding/json"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -231,6 +232,37 @@ func TestWhatIsUndecidedRunsAgainAlone(t *testing.T) {
 }
 
 // Without faults the check fails in one of three runs.
+func TestOnlyAMachineThatCanDecideFailsASystemThatIsStillBusy(t *testing.T) {
+	t.Parallel()
+	for machine, want := range map[string]bool{"": true, "the run could use only one core": false} {
+		result := found(verify.Undecided, "quiesced")
+		result.Machine = machine
+		require.Equal(t, want, failure(&result, "", true))
+		require.Equal(t, want, (&Search{Parallel: 3}).atOnce(&Found{Result: result}, scenarios.Schedule{}) == 1, "it is made smaller by runs alone")
+	}
+}
+
+func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
+	t.Parallel()
+	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
+	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
+	s.execute = func(_ context.Context, _ scenarios.Schedule, dir string) (reports.Scenario, error) {
+		if time.Sleep(time.Minute); filepath.Base(dir) == "0002" {
+			return found(verify.Invalid, "on-time"), nil
+		}
+		return reports.Scenario{Verdict: verify.Pass, Faults: []reports.FaultResult{{Name: "reply-lost", Witness: "seen"}, {Name: "reply-late"}}}, nil
+	}
+	synctest.Test(t, func(t *testing.T) {
+		_, err := s.Run(t.Context(), 90*time.Second)
+		require.NoError(t, err)
+	})
+	r := s.Report()
+	require.Equal(t, verify.Pass, r.Verdict)
+	require.Equal(t, []string{"reply-lost"}, r.Tried)
+	require.Len(t, r.NotTried, len(scenarios.ScheduledFaults(false))-1)
+	require.Equal(t, []reports.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
+}
+
 func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	t.Parallel()
 	flaky := 0
