@@ -203,6 +203,11 @@ func (t *trial) snapshot() *Record {
 			r.Rows = append(r.Rows, a)
 		}
 	}
+	for _, s := range t.SMTP.Sessions() {
+		if strings.EqualFold(s.Last, "QUIT") {
+			r.Quit = append(r.Quit, s.ID)
+		}
+	}
 	r.Contents, r.Followers, r.Orders = maps.Clone(r.Contents), maps.Clone(r.Followers), slices.Clone(r.Orders)
 	return &r
 }

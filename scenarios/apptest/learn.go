@@ -42,19 +42,20 @@ func (s *study) study(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.Runs = []Record{*first}; len(modelOf(s.Learned).count(first).missing()) > 0 {
+	s.Runs = []Record{*first}
+	m := modelOf(s.Learned)
+	if len(m.count(first.unswept()).missing()) > 0 {
 		return nil // a second run would only wait as long again
 	}
 	second, err := s.run(ctx, 2)
 	if err != nil {
 		return err
 	}
-	if stored(second.unswept()) > stored(first) { // the first run may have ended too early
-		s.Runs = []Record{*second}
-		if first, err = s.run(ctx, 3); err != nil {
+	if m.fewer(first.unswept(), second.unswept()) { // the first run may have ended too early
+		first, s.Runs = second, []Record{*second}
+		if second, err = s.run(ctx, 3); err != nil {
 			return err
 		}
-		first, second = second, first
 	}
 	s.Runs = []Record{*first, *second}
 	return nil

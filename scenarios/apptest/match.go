@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"mailproof/fakes/ledger"
+	"mailproof/harness/targets/application"
 )
 
+// row is one attempt to hand over an email to one recipient.
 type row = ledger.Attempt
 
 // email is one email to one recipient, with all its copies.
@@ -111,7 +113,7 @@ func (t *tally) missing() []delivery {
 
 // reminder reports whether moving the clock causes such an attempt without any fault too.
 func (t *tally) reminder(a row) bool {
-	return t.record.ahead(a.From) > t.delay && fitsAny(t.later, shape(a.Subject))
+	return t.record.ahead(a.From) > t.delay && fitsAny(t.reminders, shape(a.Subject))
 }
 
 // unpromised sorts the emails of a recipient to whom none was promised.
@@ -119,8 +121,8 @@ func (t *tally) unpromised(recipient string) {
 	_, ordered := t.promises[recipient]
 	for _, e := range t.emails[recipient] {
 		switch {
-		case t.reminder(e.copies[0]):
-		case t.staff[recipient], !fitsAny(t.kinds, e.shape), t.Order && !ordered:
+		case fitsAny(t.later, e.shape) && (t.tomorrow[recipient] && !t.Expect || t.record.ahead(e.copies[0].From) > t.delay):
+		case t.staff[recipient], !fitsAny(t.kinds, e.shape), !ordered && (t.Order || role.MatchString(recipient) || t.accompanied && len(e.with) > 0):
 			t.others = append(t.others, e)
 		case !t.Expect:
 			t.strangers = append(t.strangers, e)
@@ -238,11 +240,15 @@ func (t *tally) rewritten(d delivery, e *email) bool {
 	switch id := e.copies[0].MessageID; {
 	case id != "" && id == d.copies[0].MessageID && d.email.shape == e.shape:
 		return true
-	case fitsAny(t.merged, e.shape), len(t.usual) == 0:
+	case fitsAny(t.merged, e.shape), fitsAny(t.lone, e.shape), len(t.usual) == 0:
 		return false
+	case d.fixed && d.promise.mark != "" && d.promise.subject != d.email.subject && d.promise.subject != e.subject && d.email.subject != e.subject:
+		return false // two parts of a digest that is usually one
 	case d.named && d.email.subject != e.subject:
 		return false
-	case d.email.shape != e.shape && (!d.kind.telling() || !d.kind.fits(e.shape)):
+	case d.email.shape == e.shape:
+	case slices.ContainsFunc(t.varying, func(k kind) bool { return k.telling() && k.fits(e.shape) && k.fits(d.email.shape) }):
+	case !d.kind.fits(e.shape), !d.kind.telling() && strings.Count(d.email.shape, " ") != strings.Count(e.shape, " "):
 		return false
 	}
 	return d.form == "" || d.form == e.content.Shape
@@ -282,17 +288,18 @@ func (t *tally) meantFor(e *email) string {
 }
 
 // stillOwns reports whether a subject or text is that of its usual customer in this run too. It is
-// not if ids have shifted: then that customer has got another one, or has no order.
+// not if ids have shifted, or if one was given again after a rollback.
 func (t *tally) stillOwns(owner string, e *email) bool {
-	alike := slices.DeleteFunc(slices.Clone(t.emails[owner]), func(o *email) bool { return o.shape != e.shape })
-	if slices.ContainsFunc(alike, func(o *email) bool { return o.subject == e.subject && o.mark == e.mark }) {
-		return true
+	alike := func(recipient string) []*email {
+		return slices.DeleteFunc(slices.Clone(t.emails[recipient]), func(o *email) bool { return o.shape != e.shape })
 	}
-	shifted := t.record.WorkloadFailed != "" || slices.ContainsFunc(t.record.Orders, func(o Order) bool { return o.Failed != "" })
-	hasOwn := slices.ContainsFunc(t.emails[e.recipient], func(o *email) bool {
-		return o.shape == e.shape && cmp.Or(t.owner[o.subject], t.owner[o.mark]) == e.recipient && t.history.answered(o.copies[0])
-	})
-	return len(alike) == 0 && hasOwn && !shifted && slices.ContainsFunc(t.promises[owner], required)
+	shifted := t.record.WorkloadFailed != "" || t.record.ordersFailed() > 0 || t.history.ever(application.Killed, application.Terminated)
+	hasOwn := slices.ContainsFunc(alike(e.recipient), func(o *email) bool { return cmp.Or(t.owner[o.subject], t.owner[o.mark]) == e.recipient })
+	theirs := alike(owner)
+	if i := slices.IndexFunc(theirs, func(o *email) bool { return o.subject == e.subject && o.mark == e.mark }); i >= 0 {
+		return hasOwn || !shifted && t.history.answered(theirs[i].copies[0])
+	}
+	return len(theirs) == 0 && hasOwn && !shifted && t.history.answered(t.emails[e.recipient][0].copies[0]) && slices.ContainsFunc(t.promises[owner], required)
 }
 
 // firstTried is the ID of the first attempt to a recipient.

@@ -21,8 +21,14 @@ type model struct {
 	cancelled map[string]bool
 	// kinds are those of the customers' emails; varying those whose subject differs from run to run.
 	kinds, varying []kind
-	// merged kinds come in changing numbers, as digests do. later ones come when the clock is moved.
-	merged, later []kind
+	// merged kinds come in changing numbers, as digests do. lone ones go to a single recipient among many.
+	merged, lone []kind
+	// later kinds come when the clock is moved. Of these, reminders go to customers who had an email
+	// before; the recipients of the others are tomorrow's.
+	later, reminders []kind
+	tomorrow         map[string]bool
+	// accompanied is true if emails of customers also go to somebody else.
+	accompanied bool
 	// owner is the only customer who gets a subject or a text.
 	owner map[string]string
 	// What customers do without a fault: share an email, get one whose headers or text name only another
@@ -59,7 +65,7 @@ func anyEmail(recipient string) promise { return promise{recipient: recipient, k
 func modelOf(l Learned) *model {
 	m := &model{
 		Settings: l.Settings, usual: map[string][]promise{}, typical: 1,
-		staff: map[string]bool{}, cancelled: map[string]bool{}, owner: map[string]string{},
+		staff: map[string]bool{}, cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}
 	if len(l.Runs) == 0 {
 		return m
@@ -76,17 +82,41 @@ func modelOf(l Learned) *model {
 	}
 	m.findPromises(runs)
 	m.findKinds()
+	m.findOwners()
 	m.findLater(&l.Runs[len(l.Runs)-1])
 	return m
 }
 
-// unswept is the run up to the moment when nothing was awaited any more.
+// unswept is a run without a fault, but without what moving the clock has caused by the way.
 func (r Record) unswept() *Record {
-	if r.Swept > 0 {
-		r.Rows = slices.DeleteFunc(slices.Clone(r.Rows), func(a row) bool { return a.From > r.Swept })
-		r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s Step) bool { return s.At >= r.Swept })
-	}
+	r.Rows, _ = r.split()
+	r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s Step) bool { return r.Swept > 0 && s.At >= r.Swept })
 	return &r
+}
+
+// split separates the awaited attempts of a run without a fault from reminders. If the clock was moved
+// for some missing emails, those are awaited that expect names, or that others had got before.
+func (r *Record) split() (awaited, later []row) {
+	before, kinds := map[string][]string{}, []kind(nil)
+	for _, a := range r.Rows {
+		if a.Stored && r.ahead(a.From) == 0 {
+			before[recipientOf(a)], kinds = append(before[recipientOf(a)], a.Subject), append(kinds, kind(shape(a.Subject)))
+		}
+	}
+	kinds = append(kinds, families(before)...)
+	for _, a := range r.Rows {
+		own := shape(a.Subject)
+		switch {
+		case r.Swept > 0 && a.From > r.Swept:
+			later = append(later, a)
+		case r.ahead(a.From) == 0, len(before) < several && before[recipientOf(a)] == nil, slices.Contains(r.Listed, Line{recipientOf(a), a.Subject}),
+			fitsAny(kinds, own) && !slices.ContainsFunc(before[recipientOf(a)], func(s string) bool { return shape(s) == own }):
+			awaited = append(awaited, a)
+		default:
+			later = append(later, a)
+		}
+	}
+	return awaited, later
 }
 
 // measure notes the times of a run.
@@ -109,67 +139,6 @@ func (m *model) measure(r *Record) {
 	if r.ahead(stored[0].From) == 0 {
 		m.latency = max(m.latency, time.Duration(stored[0].From-ordered))
 	}
-}
-
-// findStaff looks for those who get a copy of many customers' emails, or many emails of kinds that
-// nobody else gets. With order or expect the customers are known, so it need not be right about them.
-func (m *model) findStaff(runs [2]map[string][]*email) {
-	for _, run := range runs {
-		var counts []int
-		readers := map[string]map[string]bool{} // of each shape
-		for recipient, emails := range run {
-			counts = append(counts, copies(emails))
-			for _, e := range emails {
-				if readers[e.shape] == nil {
-					readers[e.shape] = map[string]bool{}
-				}
-				readers[e.shape][recipient] = true
-			}
-		}
-		slices.Sort(counts)
-		for recipient, emails := range run {
-			n := copies(emails)
-			often := len(run) > several && n >= several*counts[len(counts)/2]
-			ownKinds := !slices.ContainsFunc(emails, func(e *email) bool { return len(readers[e.shape]) > max(1, len(run)/several) })
-			changing := len(run) > several && n != copies(runs[0][recipient]) && n+copies(runs[0][recipient]) > several
-			if ridesAlong(recipient, run) || often && (ownKinds || copiesOthers(recipient, run)) || changing && ownKinds {
-				m.staff[recipient] = true
-			}
-		}
-	}
-}
-
-func copies(emails []*email) (n int) {
-	for _, e := range emails {
-		n += len(e.copies)
-	}
-	return n
-}
-
-// ridesAlong reports whether each email of a recipient also went to somebody who gets fewer.
-func ridesAlong(recipient string, run map[string][]*email) bool {
-	n := copies(run[recipient])
-	for _, e := range run[recipient] {
-		if !slices.ContainsFunc(e.with, func(other string) bool { return 2*copies(run[other]) <= n }) {
-			return false
-		}
-	}
-	return true
-}
-
-// copiesOthers reports whether a recipient gets, by itself, a copy of an email of most others.
-func copiesOthers(recipient string, run map[string][]*email) bool {
-	own := map[[2]string]bool{}
-	for _, e := range run[recipient] {
-		own[[2]string{e.subject, e.content.Text}] = true
-	}
-	n := 0
-	for other, emails := range run {
-		if other != recipient && slices.ContainsFunc(emails, func(e *email) bool { return own[[2]string{e.subject, e.content.Text}] }) {
-			n++
-		}
-	}
-	return 2*n > len(run) && copies(run[recipient]) >= n
 }
 
 // keepCustomers removes from a run what was promised to nobody, and notes what is usual in the rest.
@@ -199,6 +168,7 @@ func (m *model) keepCustomers(r *Record, run map[string][]*email) {
 		subjects := map[string]bool{}
 		for _, e := range run[recipient] {
 			m.share = m.share || slices.ContainsFunc(e.with, customer)
+			m.accompanied = m.accompanied || slices.ContainsFunc(e.with, func(other string) bool { return !customer(other) })
 			m.toOthers = m.toOthers || onlyAnother(e.content.To, recipient, customer) != ""
 			m.nameOthers = m.nameOthers || onlyAnother(e.content.Named, recipient, customer) != ""
 			m.repeats = m.repeats || subjects[e.subject] || len(e.copies) > 1
@@ -261,6 +231,9 @@ func (m *model) addSingle(run int, e *email, stranger bool) {
 	case !stranger && has(m.usual[e.recipient]):
 		m.merged = append(m.merged, p.kind)
 		return
+	case !m.Order && !m.Expect && stranger && others == 0 && len(m.usual)-len(m.uneven[0])-len(m.uneven[1]) >= several:
+		m.staff[e.recipient] = true // such as a warning at the start
+		return
 	case (m.Order || m.Expect) && !stranger && 2*others < len(m.usual):
 		p.optional = true // few customers get it, and not always
 	}
@@ -308,26 +281,14 @@ func promiseOf(a, b *email) promise {
 // findKinds generalises over the customers.
 func (m *model) findKinds() {
 	subjects := map[string][]string{}
-	claim := func(what, recipient string) {
-		if owner, taken := m.owner[what]; taken && owner != recipient {
-			recipient = ""
-		}
-		m.owner[what] = recipient
-	}
 	for recipient, promises := range m.usual {
 		for _, p := range promises {
-			subjects[recipient] = append(subjects[recipient], p.subject)
+			subjects[recipient], m.kinds = append(subjects[recipient], p.subject), append(m.kinds, kind(shape(p.subject)))
 			if p.kind.telling() {
 				m.kinds = append(m.kinds, p.kind)
 			}
-			m.kinds = append(m.kinds, kind(shape(p.subject)))
-			if p.fixed {
-				claim(p.subject, recipient)
-			} else {
+			if !p.fixed {
 				m.varying = append(m.varying, p.kind)
-			}
-			if p.mark != "" {
-				claim(p.mark, recipient)
 			}
 		}
 	}
@@ -335,17 +296,44 @@ func (m *model) findKinds() {
 	m.varying = slices.Compact(slices.Sorted(slices.Values(m.varying)))
 }
 
+// findOwners looks for subjects and texts that belong to one customer. If those of others change from
+// run to run, two runs have agreed by chance.
+func (m *model) findOwners() {
+	all, drawn := slices.Concat(slices.Collect(maps.Values(m.usual))...), map[kind]bool{}
+	for _, p := range all {
+		drawn[p.kind] = drawn[p.kind] || p.mark == ""
+	}
+	claim := func(what, recipient string) {
+		if owner, taken := m.owner[what]; taken && owner != recipient {
+			recipient = ""
+		}
+		m.owner[what] = recipient
+	}
+	for _, p := range all {
+		if fitsAny(m.varying, shape(p.subject)) {
+			continue
+		}
+		if claim(p.subject, p.recipient); !drawn[p.kind] {
+			claim(p.mark, p.recipient)
+		}
+	}
+}
+
 // findLater notes what moving the clock causes without any fault.
 func (m *model) findLater(r *Record) {
 	subjects := map[string][]string{}
-	for _, a := range r.Rows {
-		if r.Swept > 0 && a.From > r.Swept && a.Stored {
-			subjects[a.Recipient] = append(subjects[a.Recipient], a.Subject)
-			m.later = append(m.later, kind(shape(a.Subject)))
-			m.later = append(m.later, slices.DeleteFunc(slices.Clone(m.varying), func(k kind) bool { return !k.fits(shape(a.Subject)) })...)
+	_, later := r.split()
+	for _, a := range slices.DeleteFunc(later, func(a row) bool { return !a.Stored }) {
+		recipient, own := recipientOf(a), shape(a.Subject)
+		kinds := append(slices.DeleteFunc(slices.Clone(m.varying), func(k kind) bool { return !k.fits(own) }), kind(own))
+		if m.later = append(m.later, kinds...); m.usual[recipient] == nil {
+			m.tomorrow[recipient] = true
+			continue
 		}
+		subjects[recipient], m.reminders = append(subjects[recipient], a.Subject), append(m.reminders, kinds...)
 	}
-	m.later = slices.Compact(slices.Sorted(slices.Values(append(m.later, families(subjects)...))))
+	m.reminders = slices.Compact(slices.Sorted(slices.Values(append(m.reminders, families(subjects)...))))
+	m.later = slices.Compact(slices.Sorted(slices.Values(append(m.later, m.reminders...))))
 }
 
 // promised returns the emails that each recipient of a run must or may get. A customer who must get

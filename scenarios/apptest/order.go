@@ -53,12 +53,20 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 			if context.Cause(ordering) == errCutOff && t.tester.File.Order == "" {
 				t.update(func(r *Record) { r.WorkloadFailed, r.CutOff = "", limit })
 			}
-			if err == nil && ordering.Err() == nil && t.tester.model.delay > 0 { // the fault waits for the emails
-				err = cmp.Or(t.readExpect(ctx), t.step(t.tester.model.delay))
+			if err == nil && t.tester.model.delay > 0 {
+				err = t.makeDue(ordering)
 			}
 		}
 	}
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+// makeDue moves the clock for an application that sends nothing before that: the fault waits for its emails.
+func (t *trial) makeDue(ctx context.Context) error {
+	if !wait(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.usual[recipientOf(a)] != nil }) {
+		return nil
+	}
+	return cmp.Or(t.readExpect(ctx), t.step(t.tester.model.delay))
 }
 
 func (t *trial) place(ctx context.Context) error {

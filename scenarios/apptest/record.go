@@ -106,6 +106,8 @@ type Record struct {
 	// Contents of the stored rows, by their ID.
 	Contents map[int64]Content   `json:"contents,omitempty"`
 	Events   []application.Event `json:"events,omitempty"`
+	// Quit lists the sessions that their sender has ended with QUIT.
+	Quit []int64 `json:"quit,omitempty"`
 	// Unconnected counts the connections that the application could not open.
 	Unconnected int `json:"unconnected,omitempty"`
 

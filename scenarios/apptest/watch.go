@@ -104,7 +104,9 @@ func (t *trial) lookAtPrograms() {
 
 // step moves the application's clock.
 func (t *trial) step(ahead time.Duration) error {
-	t.lookAtPrograms()
+	if len(t.snapshot().Followers) == 0 { // a cron job may not have run at the last look
+		t.lookAtPrograms()
+	}
 	ahead = ahead.Truncate(time.Second)
 	t.update(func(r *Record) { r.Steps = append(r.Steps, Step{evidence.Now(), ahead}) })
 	t.tester.Progress("clock moved forward by " + about(ahead))
@@ -138,8 +140,10 @@ func (t *trial) view() view {
 		return t.tester.model.count(r).view()
 	}
 	// Without a fault, only order and expect promise something. Besides, a run must have what the one before had.
-	v := modelOf(Learned{Settings: t.tester.model.Settings}).count(r).view()
-	v.missing = v.missing || stored(r) == 0
+	blank := modelOf(Learned{Settings: t.tester.model.Settings})
+	v := blank.count(r).view()
+	r = r.unswept()
+	v.missing = stored(r) == 0 || len(blank.count(r).missing()) > 0
 	if runs := t.tester.learned.Runs; len(runs) > 0 {
 		v.fewer, v.pending = t.tester.model.fewer(r, runs[0].unswept()), t.tester.model.pending(r)
 	}
@@ -148,10 +152,17 @@ func (t *trial) view() view {
 
 // fewer reports whether the customers have got fewer emails in a run than in an earlier one.
 func (m *model) fewer(r, earlier *Record) bool {
-	count := func(r *Record) int {
-		return len(slices.DeleteFunc(slices.Clone(r.Rows), func(a row) bool { return !a.Stored || m.staff[recipientOf(a)] }))
+	return m.distinct(r) < m.distinct(earlier) && r.ordersFailed() <= earlier.ordersFailed() && len(r.Listed) >= len(earlier.Listed)
+}
+
+// distinct counts the emails of a run, without duplicates and without those of the staff.
+func (m *model) distinct(r *Record) (n int) {
+	for recipient, emails := range m.emailsOf(r) {
+		if !m.staff[recipient] && (!m.Order || slices.ContainsFunc(r.Orders, func(o Order) bool { return o.Email == recipient })) {
+			n += len(emails)
+		}
 	}
-	return count(r) < count(earlier) && r.ordersFailed() <= earlier.ordersFailed() && len(r.Listed) >= len(earlier.Listed)
+	return n
 }
 
 // pending counts the emails that the application says it still has to send; -1 if it was not asked.
@@ -226,8 +237,15 @@ func (t *tally) doubt(d delivery) unsure {
 	switch last := known[len(known)-1]; {
 	case !t.history.answered(last) && !d.optional:
 		return unanswered
+	case t.history.happened(last.From, last.To, application.Paused) && !t.wentOn(last):
+		return unanswered // its time limit may have ended during the pause
 	case t.history.happened(last.From, last.To+noting.Nanoseconds(), application.Killed, application.Paused, application.Terminated):
 		return interrupted
 	}
 	return sure
+}
+
+// wentOn reports whether the sender of an attempt has used its connection afterwards.
+func (t *tally) wentOn(a row) bool {
+	return slices.Contains(t.record.Quit, a.Session) || slices.ContainsFunc(t.record.Rows, func(b row) bool { return b.Session == a.Session && b.From >= a.To })
 }

@@ -145,12 +145,11 @@ func (c *Clock) Followers(s *System) map[string]bool {
 	if c == nil {
 		return found
 	}
-	all, _ := procfs.AllProcs() // without the list, no program is known to follow
 	self, _ := os.Executable()
-	for _, p := range all {
+	for _, p := range s.programs() {
 		exe, err := p.Executable()
 		name := filepath.Base(exe)
-		if err != nil || exe == "" || exe == self || slices.Contains(helpers, name) || s.ancestor(p.PID) == nil {
+		if err != nil || exe == "" || exe == self || name == "sendmail" || found[name] || slices.Contains(helpers, name) {
 			continue
 		}
 		loaded, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
@@ -158,7 +157,29 @@ func (c *Clock) Followers(s *System) map[string]bool {
 			continue
 		}
 		_, notGo := buildinfo.ReadFile(fmt.Sprintf("/proc/%d/exe", p.PID))
-		found[name] = found[name] || notGo != nil && bytes.Contains(loaded, []byte(c.library()))
+		found[name] = notGo != nil && bytes.Contains(loaded, []byte(c.library()))
+	}
+	return found
+}
+
+// programs lists the running processes and their descendants, as far as /proc tells.
+func (s *System) programs() (found []procfs.Proc) {
+	all, _ := procfs.AllProcs()
+	children, own := map[int][]procfs.Proc{}, map[int]bool{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil && life.Running() {
+			own[life.PID()] = true
+		}
+	}
+	for _, p := range all {
+		if own[p.PID] {
+			found = append(found, p)
+		} else if stat, err := p.Stat(); err == nil {
+			children[stat.PPID] = append(children[stat.PPID], p)
+		}
+	}
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i].PID]...)
 	}
 	return found
 }
