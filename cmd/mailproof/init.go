@@ -32,13 +32,16 @@ answers, the test runs its containers. An existing file is not changed.`,
 			}
 			path := filepath.Join(dir, "mailproof.yaml")
 			file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+			if errors.Is(err, os.ErrExist) {
+				err = fmt.Errorf("%s exists, and is not changed: remove it to get a new one", path)
+			}
 			if err != nil {
 				return usage(err)
 			}
 			if _, err := file.WriteString(text); err != nil {
 				return errors.Join(err, file.Close())
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Add the workload to it, then run: mailproof test\n", path)
+			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Check it, add the command for \"order\", then run: mailproof test\n", path)
 			return file.Close()
 		},
 	}

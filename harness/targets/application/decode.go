@@ -2,7 +2,6 @@ package application
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"reflect"
 	"regexp"
@@ -169,7 +168,7 @@ func (t *tidier) mapping(n *yaml.Node, kind reflect.Type, path string) (*yaml.No
 		if path == "" && strings.HasPrefix(key.Value, "x-") {
 			continue // a place for anchors, as in a compose file
 		}
-		member, err := memberOf(kind, key)
+		member, err := memberOf(kind, key, path)
 		if err != nil {
 			return nil, err
 		}
@@ -245,7 +244,7 @@ func (t *tidier) pairs(n *yaml.Node, path string) (all [][2]*yaml.Node, err erro
 }
 
 // memberOf is the type of what a map or a struct has under a name.
-func memberOf(kind reflect.Type, key *yaml.Node) (reflect.Type, error) {
+func memberOf(kind reflect.Type, key *yaml.Node, path string) (reflect.Type, error) {
 	if kind.Kind() == reflect.Map {
 		return kind.Elem(), nil
 	}
@@ -259,9 +258,11 @@ func memberOf(kind reflect.Type, key *yaml.Node) (reflect.Type, error) {
 			names = append(names, name)
 		}
 	}
-	text := fmt.Sprintf("there is no field %s here; there are %s", clip(key.Value), strings.Join(names, ", "))
 	if name, _, ok := strings.Cut(key.Value, ":"); ok && slices.Contains(names, name) {
-		text = fmt.Sprintf("write a space behind %q", name+":")
+		return nil, at(key.Line, "write a space behind %q", name+":")
 	}
-	return nil, at(key.Line, "%s", text)
+	if path != "" {
+		return nil, at(key.Line, "%s has no field %q; it has %s", clip(path), clip(key.Value), strings.Join(names, ", "))
+	}
+	return nil, at(key.Line, "there is no field %s; there are %s", clip(key.Value), strings.Join(names, ", "))
 }

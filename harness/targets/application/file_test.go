@@ -65,13 +65,13 @@ func TestDraftFindsSettingsServicesAndProcesses(t *testing.T) {
 	require.NoError(t, err)
 	_, err = Load(write(t, "mailproof.yaml", text))
 	require.ErrorContains(t, err, "workload is missing", "only the application's author knows it")
-	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\nworkload:\n", "\nworkload: ./orders 20\n", 1)))
+	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST", "EMAIL_PORT": "$SMTP_PORT", "DATABASE_URL": "$POSTGRES_URL"}, f.Env)
 	require.Equal(t, []string{Postgres, Redis}, f.Services)
-	require.Equal(t, "python manage.py migrate", f.Prepare)
+	require.Regexp(t, "^python3? manage.py migrate$", f.Prepare)
 	require.Equal(t, "celery worker", f.Processes["worker"].Run)
-	require.False(t, f.Processes["web"].Kill)
+	require.True(t, f.Processes["web"].Kill)
 }
 
 func TestDraftSkipsWhatItMayNotRead(t *testing.T) {
@@ -128,7 +128,7 @@ func TestDraftLeavesResendsSettingsAlone(t *testing.T) {
 	for _, compose := range []bool{false, true} {
 		text, err := Draft(dir, compose)
 		require.NoError(t, err)
-		f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\nworkload:\n", "\nworkload: ./orders 20\n", 1)))
+		f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 		require.NoError(t, err)
 		require.Empty(t, f.Env)
 	}
@@ -145,7 +145,7 @@ func TestDraftForComposeFileHasOnlyTheMailSettings(t *testing.T) {
 	}
 	text, err := Draft(dir, true)
 	require.NoError(t, err)
-	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\nworkload:\n", "\nworkload: ./orders 20\n", 1)))
+	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 	require.NoError(t, err)
 	require.Equal(t, "compose.yaml:compose.override.yaml", f.Compose)
 	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST"}, f.Env)

@@ -44,7 +44,7 @@ func (s *System) startMail(ctx context.Context, host string, seed uint64) error 
 	free := net.JoinHostPort(host, "0")
 	options := smtp.Options{
 		Addr: free, More: []smtp.Port{{Addr: free, TLS: true}}, Seed: seed, KeyHeader: s.file.SameEmail,
-		TLS: authority.Server(), NoSTARTTLS: s.file.Plain.Distrust != "",
+		NoMagic: true, TLS: authority.Server(), NoSTARTTLS: s.file.Plain.Distrust != "",
 	}
 	for _, port := range s.file.fixedPorts() {
 		// All addresses of this network are loopback: 127.0.0.1, ::1, and that of the machine's name.
@@ -53,7 +53,7 @@ func (s *System) startMail(ctx context.Context, host string, seed uint64) error 
 	if s.SMTP, err = smtp.Start(options); err != nil {
 		return err
 	}
-	if s.Resend, err = resendapi.Start(resendapi.Options{Addr: free, Seed: seed}); err != nil {
+	if s.Resend, err = resendapi.Start(resendapi.Options{Addr: free, Seed: seed, NoMagic: true}); err != nil {
 		return err
 	}
 	if s.certificates, err = s.guardian.TempDir(ctx, "mailproof-trust-"); err != nil {

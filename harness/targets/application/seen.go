@@ -141,6 +141,9 @@ func (s *System) seenAtFakes() []string {
 			times[fmt.Sprintf("An email was begun, and given up at the stage %q", a.Stage)]++
 		}
 	}
+	for _, route := range s.Resend.UnknownRoutes() {
+		times[fmt.Sprintf("The application asked $RESEND_BASE_URL for %q, which Resend's API does not have", route)]++
+	}
 	return counted(times)
 }
 

@@ -1,0 +1,3 @@
+# "mailproof setup" with this file installs the services that the tests of this package start.
+services: [mysql, redis]
+order: "true"
