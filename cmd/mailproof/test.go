@@ -152,7 +152,7 @@ func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string))
 	case c.File.Compose != "":
 		say("compose: one fault at a time, because the runs would share the project's ports and volumes")
 	case f.network == "host":
-		say("--network host: one fault at a time; no port and no sendmail leads to the fake, and the application can reach real systems")
+		say("--network host: one fault at a time; sendmail and the fixed ports are not redirected, and the application can reach real systems")
 	default:
 		return apptest.RunJobs(ctx, c, apptest.Jobs{Most: f.jobs, Say: say})
 	}

@@ -36,7 +36,7 @@ func Run(ctx context.Context, c Config) (reports.Application, error) {
 // RunJobs is [Run] with faults side by side. Each job is a copy of this program with the same
 // arguments, and has a network and services of its own: see [IsJob].
 func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, error) {
-	t := &schedule{Config: c, Jobs: jobs}
+	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
 	t.newRunner = func(services string, beside bool) (runner, error) {
 		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
 	}
@@ -48,9 +48,9 @@ type schedule struct {
 	Config
 	Jobs
 	newRunner func(services string, beside bool) (runner, error)
+	load      func() load // since the last call
 
 	first   runner // has the runs that nothing may disturb
-	meter   meter
 	learned Learned
 	records map[string]Record
 	alone   map[string]string // why a fault was repeated
@@ -100,8 +100,9 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err error) {
 	opened, done := make(chan struct{}), make(chan outcome, 1)
 	open := sync.OnceFunc(func() { close(opened) })
-	s.meter.read()
-	cpu, began := s.meter.cpu, time.Now()
+	var used meter
+	used.read()
+	cpu, began := used.cpu, time.Now()
 	go func() {
 		done <- s.first.do(ctx, task{}, func(text string) {
 			if text == servicesStarted {
@@ -118,12 +119,12 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 	for opening := opened; ; {
 		select {
 		case <-opening:
-			s.meter.read()
-			needed.services, began, opening = s.meter.cpu-cpu, time.Now(), nil
+			used.read()
+			needed.services, began, opening = used.cpu-cpu, time.Now(), nil
 		case <-ticks:
-			s.meter.read()
-			needed.memory = max(needed.memory, s.meter.memory)
-			needed.shared = cmp.Or(needed.shared, s.meter.sharedFile(separate))
+			used.read()
+			needed.memory = max(needed.memory, used.memory)
+			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
 			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2
 			return needed, o.err

@@ -33,12 +33,12 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) err
 	pool := runners{start: s.newRunner}
 	waiting, running, ended := slowFirst(faults), map[string]*attempt{}, make(chan *attempt)
 	ticks := time.Tick(tick)
-	s.meter.read()
+	s.load()
 	s.Begin("faults", "")
 	for len(running) > 0 || len(waiting) > 0 && ctx.Err() == nil {
 		select {
 		case <-ticks:
-			now := s.meter.read()
+			now := s.load()
 			count(running, now)
 			if len(waiting) > 0 && ctx.Err() == nil && (len(running) == 0 || len(running) < jobs && now.hasRoom()) {
 				a := &attempt{fault: waiting[0]}

@@ -18,7 +18,7 @@ import (
 
 // load is the use of the CPU between two readings, in cores.
 type load struct {
-	own  float64 // by this process and its descendants
+	own  float64 // by the descendants of this process
 	free float64 // what they could have had besides
 }
 
@@ -42,10 +42,13 @@ func (m *meter) read() load {
 	before := *m
 	*m = meter{at: time.Now(), idle: idleSeconds()}
 	for _, p := range family(os.Getpid()) {
-		const ticks = 100 // per second, in /proc
-		m.cpu += float64(p.stat.UTime+p.stat.STime+uint(p.stat.CUTime+p.stat.CSTime)) / ticks
-		m.memory += p.stat.ResidentMemory()
-		m.family = append(m.family, p.Proc)
+		const ticks = 100                                     // per second, in /proc
+		m.cpu += float64(p.stat.CUTime+p.stat.CSTime) / ticks // of children that have ended
+		if p.PID != os.Getpid() {
+			m.cpu += p.stat.CPUTime()
+			m.memory += p.stat.ResidentMemory()
+			m.family = append(m.family, p.Proc)
+		}
 	}
 	seconds := m.at.Sub(before.at).Seconds()
 	own := max(0, m.cpu-before.cpu) / seconds
@@ -90,9 +93,6 @@ func family(root int) (members []member) {
 // because it is in none of the folders. Logs and caches do not count.
 func (m *meter) sharedFile(folders []string) string {
 	for _, p := range m.family {
-		if p.PID == os.Getpid() {
-			continue
-		}
 		fds, _ := p.FileDescriptors()
 		for _, fd := range slices.DeleteFunc(fds, func(fd uintptr) bool { return fd <= 2 }) {
 			link := fmt.Sprintf("/proc/%d/fd/%d", p.PID, fd)

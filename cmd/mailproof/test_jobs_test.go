@@ -1,0 +1,89 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/infra/guardian"
+)
+
+// stuckShop sends one email without a fault. With a fault, its workload says where it runs and never ends.
+const stuckShop = `quiet: 100ms
+within: 1h
+workload: |
+  case $RUN_DIR in */no-fault*) printf 'Subject: Order\n\nThanks\n' | sendmail -f shop@example.com a@example.com; exit;; esac
+  touch %q/$$
+  echo $$ $(readlink /proc/self/ns/net) > $RUN_DIR/new && mv $RUN_DIR/new $RUN_DIR/where
+  exec sleep 3600
+`
+
+func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
+	t.Parallel()
+	for signal, code := range map[syscall.Signal]int{syscall.SIGINT: 2, syscall.SIGTERM: 2, syscall.SIGKILL: -1} {
+		t.Run(signal.String(), func(t *testing.T) {
+			t.Parallel()
+			dir, elsewhere := t.TempDir(), t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "mailproof.yaml"), fmt.Appendf(nil, stuckShop, elsewhere), 0o600))
+			self, err := os.Executable()
+			require.NoError(t, err)
+			cmd := exec.CommandContext(t.Context(), self, "test", "--only", "reply-lost,disconnected", "--jobs", "2")
+			var said strings.Builder // Wait returns when the jobs, which write there too, have ended
+			cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), asMailproof+"=1"), &said, &said
+			require.NoError(t, cmd.Start())
+			ended := make(chan error, 1)
+			go func() { ended <- cmd.Wait() }()
+
+			var files []string
+			for len(files) < 2 {
+				select {
+				case err := <-ended:
+					t.Fatalf("ended before both faults ran: %v\n%s", err, &said)
+				case <-time.After(20 * time.Millisecond):
+					files, _ = filepath.Glob(filepath.Join(dir, "runs/test/*/*/data/where"))
+				}
+			}
+			require.NoError(t, cmd.Process.Signal(signal))
+			<-ended
+			require.Equal(t, code, cmd.ProcessState.ExitCode(), said.String())
+
+			networks := map[string]bool{}
+			for _, file := range files {
+				where, err := os.ReadFile(file)
+				require.NoError(t, err)
+				word, network, _ := strings.Cut(string(where), " ")
+				pid, err := strconv.Atoi(word)
+				require.NoError(t, err)
+				require.True(t, guardian.Ended(pid), "a process is left")
+				networks[network] = true
+			}
+			require.Len(t, networks, 2)
+			left, err := os.ReadDir(elsewhere)
+			require.NoError(t, err)
+			require.Empty(t, left, "each job has temporary folders of its own")
+		})
+	}
+}
+
+func TestMistakesInTheFlagsOfTestStartNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "mailproof.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("workload: exit 1\n"), 0o600))
+	for _, flag := range []string{"--jobs=-1", "--within=-1s", "--only=nothing", "--network=all"} {
+		root := rootCommand("mailproof")
+		var said strings.Builder
+		err := execute(t.Context(), root, []string{"test", file, "--out", filepath.Join(dir, "runs"), flag})
+		require.Equal(t, exitUsage, exitCode(err, &said), flag)
+		require.Contains(t, said.String(), strings.Split(flag, "=")[0])
+		require.NoDirExists(t, filepath.Join(dir, "runs"))
+	}
+}

@@ -1,0 +1,178 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// pretended runners need a minute for each fault, and count what happens to them.
+type pretended struct {
+	started, closed, running atomic.Int32
+	failing                  string // a fault that has an error beside others
+}
+
+type pretendedRunner struct {
+	*pretended
+	beside bool
+}
+
+func (r pretendedRunner) do(ctx context.Context, t task, _ func(string)) outcome {
+	r.running.Add(1)
+	defer r.running.Add(-1)
+	if !wait(ctx, time.Minute) {
+		return outcome{err: ctx.Err()}
+	}
+	if r.beside && t.Fault == r.failing {
+		return outcome{err: errors.New("address already in use")}
+	}
+	return outcome{Record: Record{Fault: t.Fault, Skipped: "pretended"}}
+}
+
+func (r pretendedRunner) close() error {
+	r.closed.Add(1)
+	return nil
+}
+
+func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
+	return &schedule{
+		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}},
+		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
+		records: map[string]Record{}, alone: map[string]string{},
+		newRunner: func(_ string, beside bool) (runner, error) {
+			p.started.Add(1)
+			return pretendedRunner{p, beside}, nil
+		},
+	}
+}
+
+func quietMachine() load { return load{free: 2} }
+
+func TestRunsBeginWhenThereIsRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		jobs, most int
+		each       float64 // cores that a run uses
+		others     float64 // cores that other programs use
+	}{
+		"waiting runs, all at once":          {jobs: 6, most: 6},
+		"no more than jobs":                  {jobs: 3, most: 3},
+		"busy runs, one for each core":       {jobs: 6, most: 2, each: 1},
+		"waiting runs on a busy machine":     {jobs: 6, most: 6, others: 2},
+		"busy runs on a busy machine, alone": {jobs: 6, most: 1, each: 1, others: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var p pretended
+				s := p.schedule(t, func() load {
+					own := c.each * float64(p.running.Load())
+					return load{own: own, free: max(0, 2-own-c.others)}
+				})
+				require.NoError(t, s.runFaults(t.Context(), Faults()[:6], c.jobs))
+				require.Len(t, s.records, 6)
+				require.Equal(t, c.most, s.most)
+				require.EqualValues(t, c.most, p.started.Load(), "services are used again")
+				require.Equal(t, p.started.Load(), p.closed.Load())
+			})
+		})
+	}
+}
+
+func TestAFaultWithAnErrorBesideOthersRunsAgainAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := Faults()[:3]
+		p := pretended{failing: faults[0].Name}
+		s := p.schedule(t, quietMachine)
+		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, p.failing), 0o755))
+		require.NoError(t, s.runFaults(t.Context(), faults, 3))
+		result := s.conclude(faults)
+		require.Equal(t, p.failing, result.Faults[0].Name, "the order is the usual one")
+		require.Contains(t, result.Faults[0].Alone, "address already in use")
+		require.Empty(t, result.Faults[1].Alone)
+		require.DirExists(t, filepath.Join(s.Dir, p.failing+".beside"))
+	})
+}
+
+func TestAnInterruptionBeginsNothingAndEndsEachJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pretended
+		s := p.schedule(t, quietMachine)
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+		require.NoError(t, s.runFaults(ctx, Faults(), 2))
+		require.Len(t, s.records, 2)
+		require.EqualValues(t, 2, p.closed.Load())
+		require.NotEmpty(t, s.conclude(Faults()).NotTested)
+	})
+}
+
+func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
+	type result = reports.ApplicationFault
+	for name, c := range map[string]struct {
+		result  result
+		doubted bool
+	}{
+		"pass":                       {result{Verdict: verify.Pass}, false},
+		"a fault without effect":     {result{Verdict: verify.Invalid}, true},
+		"late":                       {result{Verdict: verify.Undecided, Late: 1}, true},
+		"not arrived in real time":   {result{Verdict: verify.Fail, Lost: 1}, true},
+		"lost, with the clock moved": {result{Verdict: verify.Fail, Lost: 1, ClockMoved: true}, false},
+		"a duplicate":                {result{Verdict: verify.Fail, Lost: 1, Avoidable: 1}, false},
+		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
+		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
+	} {
+		require.Equal(t, c.doubted, doubt(c.result, 0.5) != "", name)
+		require.Empty(t, doubt(c.result, 0), name)
+	}
+}
+
+func TestJobsFollowTheCostOfARun(t *testing.T) {
+	const megabyte = 1 << 20
+	for name, c := range map[string]struct {
+		cost cost
+		jobs int
+	}{
+		"light":            {cost{services: 0.02, seconds: 3, memory: 50 * megabyte}, 20},
+		"much memory":      {cost{seconds: 3, memory: 1400 * megabyte}, 3},
+		"more than is had": {cost{seconds: 3, memory: 9000 * megabyte}, 1},
+		"slow services":    {cost{services: 40, seconds: 10, memory: 500 * megabyte}, 4},
+		"a shared file":    {cost{shared: "/srv/shop.db"}, 1},
+	} {
+		jobs, why := c.cost.jobs(20, 2, 8000*megabyte)
+		require.Equal(t, c.jobs, jobs, name)
+		require.Equal(t, jobs < 20, why != "", name)
+	}
+}
+
+func TestAFileThatAProcessChangesOutsideItsFoldersIsFound(t *testing.T) {
+	dir := realPath(t.TempDir())
+	cmd := exec.Command("cat")
+	for _, name := range []string{"shop.log", "settings", "shop.db"} {
+		mode := map[bool]int{true: os.O_RDONLY, false: os.O_RDWR}[name == "settings"]
+		file, err := os.OpenFile(filepath.Join(dir, name), mode|os.O_CREATE, 0o600)
+		require.NoError(t, err)
+		defer func() { _ = file.Close() }()
+		cmd.ExtraFiles = append(cmd.ExtraFiles, file)
+	}
+	input, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	var m meter
+	m.read()
+	m.family = slices.DeleteFunc(m.family, func(p procfs.Proc) bool { return p.PID != cmd.Process.Pid }) // those of other tests
+	require.Equal(t, filepath.Join(dir, "shop.db"), m.sharedFile(nil))
+	require.Empty(t, m.sharedFile([]string{dir}))
+	require.NoError(t, errors.Join(input.Close(), cmd.Wait()))
+}
