@@ -125,7 +125,7 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 		}
 		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 	}
-	return apptest.Config{File: file, Seed: f.seed, Only: f.only, Again: again}, err
+	return apptest.Config{File: file, Seed: f.seed, Only: f.only, Within: f.within, Again: again}, err
 }
 
 // shellWord quotes a path if a shell would not take it for one word.

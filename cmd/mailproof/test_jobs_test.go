@@ -22,9 +22,20 @@ within: 1h
 workload: |
   case $RUN_DIR in */no-fault*) printf 'Subject: Order\n\nThanks\n' | sendmail -f shop@example.com a@example.com; exit;; esac
   touch %q/$$
-  echo $$ $(readlink /proc/self/ns/net) > $RUN_DIR/new && mv $RUN_DIR/new $RUN_DIR/where
+  echo $$ $(readlink /proc/self/ns/net)
   exec sleep 3600
 `
+
+// stuckWorkloads returns what each has said.
+func stuckWorkloads(dir string) (places []string) {
+	logs, _ := filepath.Glob(filepath.Join(dir, "runs/test/*/*/workload.log"))
+	for _, log := range logs {
+		if text, _ := os.ReadFile(log); strings.Contains(string(text), "net:") {
+			places = append(places, string(text))
+		}
+	}
+	return places
+}
 
 func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 	t.Parallel()
@@ -42,13 +53,13 @@ func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() { ended <- cmd.Wait() }()
 
-			var files []string
-			for len(files) < 2 {
+			var places []string
+			for len(places) < 2 {
 				select {
 				case err := <-ended:
 					t.Fatalf("ended before both faults ran: %v\n%s", err, &said)
 				case <-time.After(20 * time.Millisecond):
-					files, _ = filepath.Glob(filepath.Join(dir, "runs/test/*/*/data/where"))
+					places = stuckWorkloads(dir)
 				}
 			}
 			require.NoError(t, cmd.Process.Signal(signal))
@@ -56,10 +67,8 @@ func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 			require.Equal(t, code, cmd.ProcessState.ExitCode(), said.String())
 
 			networks := map[string]bool{}
-			for _, file := range files {
-				where, err := os.ReadFile(file)
-				require.NoError(t, err)
-				word, network, _ := strings.Cut(string(where), " ")
+			for _, place := range places {
+				word, network, _ := strings.Cut(place, " ")
 				pid, err := strconv.Atoi(word)
 				require.NoError(t, err)
 				require.True(t, guardian.Ended(pid), "a process is left")
