@@ -11,16 +11,17 @@ BIN   := bin
 # The race detector needs a C compiler; a machine with only Go runs without it,
 # and the first line of "make test" says so.
 RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
-PKGS  ?= ./...
-# Packages that start brokers share the machine's cores: two at a time.
-TESTFLAGS ?= -p 2 -timeout 20m
+# The packages that wait longest start first, so that the others are built and run meanwhile.
+PKGS  ?= ./harness/infra/processes ./system/delivery ./scenarios/apptest ./system/cmd/notifyd ./...
+# Tests wait for servers much of their time, so more run than there are cores. "make lint" runs go vet.
+TESTFLAGS ?= -p 4 -timeout 20m -vet=off
 
 # Servers in containers need no packages on this machine. Some tests always need them.
 SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: help deps build test lint fmt chaos chaos-all gate bench mutants crash-table fuzz search engines plans clients sdks clean
+.PHONY: help deps build test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -40,8 +41,7 @@ build: ## build the binaries into bin/
 # What only prints asks for nothing to be installed.
 chaos: build ## run the most important failure scenarios, then search for two minutes; the report is runs/latest/index.html
 	@$(if $(filter --list --help -h,$(ARGS)),true,$(SETUP))
-	@$(BIN)/mailproof chaos $(CHAOS_ARGS)
-	@$(if $(SCENARIO)$(ARGS),true,$(BIN)/mailproof search --for 2m $(if $(SEED),--seed $(SEED)))
+	@$(BIN)/mailproof chaos $(CHAOS_ARGS) $(if $(SCENARIO)$(ARGS),,--search 2m)
 
 chaos-all: build ## run every failure scenario; an interrupted run can be resumed
 	@$(SETUP)
@@ -50,7 +50,8 @@ chaos-all: build ## run every failure scenario; an interrupted run can be resume
 test: build ## run unit and integration tests on real servers
 	@$(BIN)/mailproof setup
 	@$(if $(RACE),,echo "no C compiler here: the tests run without the race detector";) true
-	$(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
+	@# Without this setting, each process that has the race detector sleeps for a second when it ends.
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each
 	@$(SETUP)
@@ -64,8 +65,12 @@ fuzz: build ## make random input from all sides beside ordinary customers (FOR=1
 	@$(SETUP)
 	@$(BIN)/mailproof fuzz $(if $(FOR),--for $(FOR)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-lint: ## gofumpt, go vet, staticcheck, and what the repository must not hold
+lint: ## formatting, linters, and that nothing of a release is gone (ONLY="api names": these steps)
 	@GO="$(GO)" bash .ci/lint.sh
+
+names: ## add new commands, flags, variables, routes and metrics to .ci/names.txt
+	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./released
+	@$(BIN)/ci/released add
 
 fmt: ## format the code
 	$(GO) tool gofumpt -l -w $$(git ls-files '*.go')
@@ -85,9 +90,17 @@ plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes docs/st
 		-run TestNoStatementScansTheTable ./system/delivery ./system/outbox ./system/booking
 	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl > docs/statement-plans.md
 
+growth: ## dead rows and sizes of the tables under a steady load, 8 minutes (ARGS="-rate 200 -for 8m")
+	$(GO) test -run '^$$' -bench Growth -benchtime 1x -timeout 0 ./system/delivery/internal/growth -args $(or $(ARGS),-rate 200 -for 8m -every 30s)
+
 bench: build ## measure the system beside its baselines; writes docs/benchmarks/m06-notification.md
 	@$(BIN)/mailproof setup
 	@$(BIN)/mailproof bench $(if $(SEED),--seed $(SEED)) $(ARGS)
+
+# Deprecated: use make bench ARGS="--quick --out FILE".
+bench-quick: build
+	@$(BIN)/mailproof setup
+	@$(BIN)/mailproof bench --quick --out runs/bench/m06-notification.md $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 crash-table: build ## kill and pause a process at each crash point; writes docs/crash-table.md
 	@$(SETUP)

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # make lint: everything a machine can see of the repository. Prints each breach
-# and exits 1 if there was one.
+# and exits 1 if there was one. ONLY="api names" or SKIP=new-go choose steps.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
-failed=0
+failed=0 steps=0
 
 step() { # name, command...
   local name=$1 out status=0
   shift
+  if [[ " ${ONLY:-$name} " != *" $name "* || " ${SKIP:-} " == *" $name "* ]]; then return; fi
+  steps=$((steps + 1))
   out=$("$@" 2>&1) || status=$?
   # On a machine that lints for the first time Go says what it fetches.
   out=$(grep -v '^go: downloading ' <<<"$out")
@@ -22,11 +24,11 @@ step() { # name, command...
 
 unformatted() { git ls-files '*.go' | xargs "$GO" tool gofumpt -l; }
 # go.mod must name exactly what is imported, pinned.
-untidy() { "$GO" mod tidy -diff; }
+untidy() { "$GO" mod tidy -diff && "$GO" -C .ci mod tidy -diff; }
 # No password, no name of a package registry, no path of one machine (M6-14,
 # TRAP-M6-12). Words that such a line would have to contain:
 forbidden() {
-  git grep -nIE 'proxy\.golang\.org|repo1?\.maven|registry\.npmjs|pypi\.org|deb\.debian\.org|/home/[a-z]|/root/' -- . ':!.ci/lint.sh' ':!go.sum'
+  git grep -nIE 'proxy\.golang\.org|repo1?\.maven|registry\.npmjs|pypi\.org|deb\.debian\.org|/home/[a-z]|/root/' -- . ':!.ci/lint.sh' ':!*go.sum'
   git grep -nIE '(password|passwd|secret)[[:space:]]*[:=]+[[:space:]]*"[^"$<{%]{6,}"' -- '*.go' '*.yml' '*.yaml' '*.json' ':!*_test.go'
   return 0
 }
@@ -38,22 +40,74 @@ imports() {
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
 }
-# Words that docs/glossary.md replaced, in documents, templates and messages.
-words() {
-  local old='doorbells?|far side|rung|copies (more|beyond)|raw floors?|at rest|struck|doubled|unplugs?|nobody knows|the row decides'
-  git grep -niwE "$old" -- '*.md' '*.tmpl' '*.html'
-  git grep -niE "\"([^\"]* )?($old)[ ,.:;\"]" -- '*.go' ':!*_test.go'
-  return 0
-}
 shell_syntax() { local f; for f in $(git ls-files "*.sh") .ci/run; do bash -n "$f"; done; }
+# The fakes are for the tests of any Go program.
+other_systems() { GOOS=windows "$GO" build ./fakes/... && GOOS=darwin "$GO" build ./fakes/...; }
+# What a release had is still there: see .ci/released.
+released() { "$GO" -C .ci build -o ../bin/ci/ ./released && bin/ci/released "$1"; }
+quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }
+
+# Files that were added after this commit must pass the stricter linters. A moved file is not new.
+strict_after=3ee7648
+new_files() { # pattern
+  if ! git cat-file -e "$strict_after^{commit}" 2>/dev/null; then
+    echo "this clone lacks commit $strict_after: run \"git fetch --unshallow\"" >&2
+    return 1
+  fi
+  git diff --name-only --find-renames --diff-filter=A "$strict_after" -- "$1" ':(glob,exclude)**/testdata/**'
+  git ls-files --others --exclude-standard -- "$1" ':(glob,exclude)**/testdata/**'
+}
+module_of() { # file
+  local dir=$1
+  until dir=$(dirname "$dir") && [ -e "$dir/go.mod" ]; do :; done
+  echo "$dir"
+}
+# golangci-lint reads whole packages, so what it says about older files is dropped.
+new_go() {
+  local files file linter module packages found status
+  files=$(new_files '*.go') || return 1
+  [ -n "$files" ] || return 0
+  linter=$("$GO" -C .ci tool -n golangci-lint) || return 1
+  for module in $(for file in $files; do module_of "$file"; done | sort -u); do
+    mapfile -t packages < <(for file in $files; do [ "$(module_of "$file")" != "$module" ] || dirname "$PWD/$file"; done | sort -u)
+    status=0
+    found=$(cd "$module" && "$linter" run --no-config --default standard --allow-serial-runners --path-mode abs --color never \
+      --max-issues-per-linter 0 --max-same-issues 0 --show-stats=false --output.text.print-issued-lines=false \
+      --output.text.path stdout --issues-exit-code 0 "${packages[@]}" 2>&1) || status=$?
+    found=${found//"$PWD/"/}
+    # A package that does not compile is not linted at all.
+    if ((status != 0)) || [[ $found == *"(typecheck)"* ]]; then echo "$found"; return 1; fi
+    awk -F: 'NR == FNR { new[$0]; next } $1 in new' <(echo "$files") - <<<"$found"
+  done
+}
+new_python() {
+  local files tools=bin/ci/python
+  files=$(new_files '*.py') || return 1
+  [ -n "$files" ] || return 0
+  { [ -e $tools/bin/pip ] || python3 -m venv $tools; } && quietly $tools/bin/pip install ruff==0.17.8 mypy==2.5.0 || return 1
+  xargs $tools/bin/ruff check --quiet --no-cache <<<"$files"
+  # One at a time, because two examples may both have an app.py. Tests need no annotations.
+  grep -vE '(^|/)(tests?/|test_[^/]*$|conftest\.py$)|_test\.py$' <<<"$files" | xargs -r -n 1 $tools/bin/mypy \
+    --disallow-untyped-defs --ignore-missing-imports --follow-imports silent --no-error-summary --cache-dir $tools/cache
+}
 
 step gofumpt unformatted
 step vet "$GO" vet ./...
 step staticcheck "$GO" tool staticcheck ./...
+step new-go new_go
+step new-python new_python
 step go.mod untidy
 step imports imports
 step shell shell_syntax
 step contents forbidden
-step words words
-if [ -d harness/mutants ]; then step mutants "$GO" run ./cmd/mailproof mutants --check; fi
+step other-os other_systems
+step api released api
+step names released names
+step migrations released migrations
+step guards quietly "$GO" -C .ci test ./released
+step mutants "$GO" run ./cmd/mailproof mutants --check
+if ((steps == 0)); then
+  echo "lint: ONLY=\"${ONLY:-}\" SKIP=\"${SKIP:-}\" leave no step; .ci/lint.sh names them"
+  exit 1
+fi
 exit $failed

@@ -35,12 +35,17 @@ jobs:
           apt-get update -q
           apt-get install -q -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
       - uses: actions/checkout@v4.2.2
+        with:
+          # make lint compares the code with the releases in the history.
+          fetch-depth: 0
       - uses: actions/setup-go@v5.5.0
         with:
           go-version-file: go.mod
       # git refuses a work tree that another user owns, as it is in a container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make lint
+      # MariaDB and Redis, for the tests of "mailproof test".
+      - run: make build && bin/mailproof setup harness/targets/application/testdata/services.yaml
       - run: make test
 
   gate:

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/types"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+// conflictsFile lists the differences from an earlier release that the last release has too,
+// and that cannot be undone without breaking the last release.
+const conflictsFile = ".ci/api-conflicts.txt"
+
+// checkAPI lists the changes that break a Go program written against a release.
+func checkAPI(root string, all []release) (breaches []string, err error) {
+	now, err := publicPackages(root, "./...")
+	if err != nil {
+		return nil, err
+	}
+	conflicts, err := os.ReadFile(filepath.Join(root, conflictsFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for i, r := range all {
+		dir, err := sourceOf(root, r.commit)
+		if err != nil {
+			return nil, err
+		}
+		then, err := publicPackages(dir, r.packages...)
+		if err != nil {
+			return nil, err
+		}
+		for _, change := range incompatible(then, now) {
+			line := fmt.Sprintf("since %s: %s", r.commit, change)
+			if i == len(all)-1 || !slices.Contains(strings.Split(string(conflicts), "\n"), line) {
+				breaches = append(breaches, line)
+			}
+		}
+	}
+	return breaches, nil
+}
+
+// load compiles packages, and fails if one does not compile.
+func load(dir string, mode packages.LoadMode, patterns ...string) ([]*packages.Package, error) {
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode | packages.NeedName | packages.NeedTypes}, patterns...)
+	for _, p := range loaded {
+		for _, e := range p.Errors {
+			err = errors.Join(err, e)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the packages in %s: %w", dir, err)
+	}
+	return loaded, nil
+}
+
+// publicPackages returns the packages that another module can import.
+func publicPackages(dir string, patterns ...string) (*apidiff.Module, error) {
+	loaded, err := load(dir, packages.NeedModule, patterns...)
+	if err != nil {
+		return nil, err
+	}
+	m := &apidiff.Module{}
+	for _, p := range loaded {
+		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+			m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
+		}
+	}
+	return m, nil
+}
+
+func incompatible(then, now *apidiff.Module) (changes []string) {
+	for _, old := range then.Packages {
+		i := slices.IndexFunc(now.Packages, func(p *types.Package) bool { return p.Path() == old.Path() })
+		if i < 0 {
+			changes = append(changes, old.Path()+": removed")
+			continue
+		}
+		for _, c := range apidiff.Changes(old, now.Packages[i]).Changes {
+			if !c.Compatible {
+				changes = append(changes, old.Path()+": "+c.Message)
+			}
+		}
+		for _, member := range lostMembers(then, old, now.Packages[i]) {
+			changes = append(changes, old.Path()+": "+member)
+		}
+	}
+	slices.Sort(changes)
+	return slices.Compact(changes)
+}
