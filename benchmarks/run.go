@@ -21,6 +21,8 @@ type Config struct {
 	Only  []string
 	Quick bool
 	Seed  uint64
+	// Repeats of each measurement, at most [MaxRepeats]; 0 is the number that belongs to the size.
+	Repeats int
 	// From are folders of chaos runs whose evidence shows recovery.
 	From []string
 	// Command that repeats the run, and Revision of the program, for the document.
@@ -60,6 +62,16 @@ var (
 		sectionBound: 150 * time.Second, runBound: 4 * time.Minute,
 	}
 )
+
+// MaxRepeats is the limit of [Config.Repeats].
+const MaxRepeats = 100
+
+// repeated returns the size with n repeats of each measurement, and with the time for them.
+func (s size) repeated(n int) size {
+	longer := time.Duration(max(1, (n+s.repeats-1)/s.repeats))
+	s.hopRepeats, s.repeats, s.sectionBound, s.runBound = n, n, longer*s.sectionBound, longer*s.runBound
+	return s
+}
 
 type runner struct {
 	cfg     Config
@@ -116,6 +128,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	r := &runner{cfg: cfg, size: fullSize}
 	if cfg.Quick {
 		r.size = quickSize
+	}
+	if cfg.Repeats > 0 {
+		r.size = r.size.repeated(cfg.Repeats)
 	}
 	machine, err := inspectMachine(ctx)
 	if err != nil {

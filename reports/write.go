@@ -33,7 +33,7 @@ func Write(dir string, s Summary) error {
 			return fmt.Errorf("report %s: %w", f.name, err)
 		}
 	}
-	return nil
+	return writeGateFiles(dir, s)
 }
 
 // replaceFile writes beside the target and renames, so that a reader never sees

@@ -19,7 +19,10 @@ import (
 // Evaluate evaluates the evidence in a variant's folder by the checks that its history
 // names, and adds what the runner itself found. It needs no running system, so it gives
 // the same answer a year later.
-func Evaluate(dir string) (reports.Scenario, error) {
+func Evaluate(dir string) (reports.Scenario, error) { return evaluateFolder(dir, false) }
+
+// evaluateFolder is [Evaluate]. justRun also saves the files that are made from the evidence.
+func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 	h, loadErr := evidence.Load(filepath.Join(dir, evidence.FileName))
 	found, foundErr := loadRunnerFindings(dir)
 	history, historyErr := fingerprint(filepath.Join(dir, evidence.FileName))
@@ -28,6 +31,11 @@ func Evaluate(dir string) (reports.Scenario, error) {
 		return reports.Scenario{}, err
 	}
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
+	if justRun && h.Meta != nil && h.Final != nil {
+		if err := saveSamples(dir, e); err != nil {
+			return reports.Scenario{}, err
+		}
+	}
 	checked := e.Evaluate(checkers(&found)...)
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
@@ -90,6 +98,9 @@ func EvaluateAgain(dir string) (reports.Summary, error) {
 	if err != nil {
 		return sum, err
 	}
+	if sum.OfFirstRelease() {
+		return evaluateFirstRelease(dir, sum)
+	}
 	if sum.NotRun == "" || len(sum.Scenarios) > 0 { // else nothing was run, and nothing passed
 		if err := evaluateAll(dir, &sum); err != nil {
 			return sum, err
@@ -108,8 +119,14 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 		return err
 	}
 	sum.Scenarios, sum.Verdict = nil, sum.Search.Worse(verify.Pass)
-	for _, old := range before {
-		sum.Scenarios = append(sum.Scenarios, evaluateVariantAgain(dir, old))
+	if sum.Left > 0 { // the variants that were running have folders and no result
+		sum.Verdict, unlisted = verify.Worse(sum.Verdict, verify.Undecided), nil
+	}
+	for _, result := range before {
+		if !wasInterrupted(result) {
+			result = evaluateVariantAgain(dir, result)
+		}
+		sum.Scenarios = append(sum.Scenarios, result)
 	}
 	sum.Scenarios = append(sum.Scenarios, unlisted...)
 	for _, s := range sum.Scenarios {

@@ -84,7 +84,7 @@ func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
 	if err := x.findings.save(x.dir); err != nil {
 		return x.broken(ctx, err)
 	}
-	result, err := Evaluate(x.dir)
+	result, err := evaluateFolder(x.dir, true)
 	if err != nil {
 		return x.broken(ctx, fmt.Errorf("evaluate: %w", err))
 	}

@@ -126,7 +126,7 @@ func resume(cmd *cobra.Command, binary string, f *chaosFlags) error {
 	if err != nil {
 		return usage(fmt.Errorf("--resume: %w", err))
 	}
-	sum, err := reports.Read(dir)
+	sum, err := readRun(dir)
 	switch {
 	case err != nil:
 		return usage(fmt.Errorf("--resume: %w", err))
@@ -226,7 +226,7 @@ func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []sce
 // infrastructure is stopped.
 func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum reports.Summary) error) (dir string, err error) {
 	began := evidence.Now()
-	dir, soFar, err := f.folder(chosen)
+	dir, soFar, err := f.folder(binary)
 	if err != nil {
 		return "", err
 	}
@@ -248,6 +248,12 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		return "", errors.Join(report(dir, sum), err)
 	}
 	defer func() { err = errors.Join(err, stopInfra(ctx, infra)) }()
+	if f.resume != "" { // only now, because it removes what the unfinished variants left
+		if soFar, err = scenarios.Resume(dir, chosen); err != nil {
+			show.end()
+			return "", err
+		}
+	}
 	soFar.System = infra.System()
 	if f.command == nil {
 		soFar.Args = f.args()
@@ -271,10 +277,10 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 
 // folder returns the run's folder, a new one or that of the run to resume, and what
 // the run has shown so far.
-func (f chaosFlags) folder(chosen []scenarios.Scenario) (string, reports.Summary, error) {
+func (f chaosFlags) folder(binary string) (string, reports.Summary, error) {
 	if f.resume != "" {
-		soFar, err := scenarios.Resume(f.resume, chosen)
-		return f.resume, soFar, err
+		soFar, err := resumable(f.resume)
+		return f.resume, soFar, f.notResumed(binary, err)
 	}
 	dir, err := newRunDir(f.out, f.seed)
 	return dir, reports.Summary{}, err

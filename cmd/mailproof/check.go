@@ -5,22 +5,28 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
+	"mailproof/scenarios/apptest"
 )
 
 func checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check RUN",
 		Short: "Evaluate a finished run again from its saved evidence",
-		Long: `Reads the evidence in a run's folder, evaluates it, and writes the reports again. If the
-run was a gate, its criteria are decided again. It starts nothing.`,
-		Example: "  mailproof check runs/latest",
+		Long: `Reads the evidence in the folder of a run of chaos, gate or test, evaluates it, and writes
+the reports again. The criteria of a gate are decided again. It starts nothing.
+
+If evidence is missing, changed or unreadable, it says why, ends with exit code 4, and
+leaves every file as it is.`,
+		Example: "  mailproof check runs/latest\n  mailproof check runs/test/latest",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("check: name one folder of a run, such as runs/latest")
@@ -28,24 +34,98 @@ run was a gate, its criteria are decided again. It starts nothing.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sum, err := scenarios.EvaluateAgain(args[0])
+			saved, err := readRun(args[0])
+			if errors.Is(err, errRunOfTest) {
+				return checkTest(cmd.OutOrStdout(), args[0])
+			}
 			if err != nil {
 				return err
 			}
-			if err := unlessReadOnly(cmd.OutOrStdout(), reports.Write(args[0], sum)); err != nil {
-				return err
-			}
-			if sum.Gate != nil {
-				return decision(cmd.OutOrStdout(), args[0], sum)
-			}
-			printSummary(cmd.OutOrStdout(), args[0], sum)
-			if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
-				return nil
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "run it again: %s\n", sum.Command)
-			return verdictError{sum.Verdict}
+			return checkRun(cmd.OutOrStdout(), args[0], saved)
 		},
 	}
+}
+
+func checkRun(out io.Writer, dir string, saved reports.Summary) error {
+	sum, err := scenarios.EvaluateAgain(dir)
+	if err != nil {
+		return err
+	}
+	switch lost := lostEvidence(saved, sum); {
+	case lost != nil:
+		printSummary(out, dir, sum)
+		return lost
+	case saved.OfFirstRelease():
+		_, _ = fmt.Fprintln(out, "the first release saved this run: its files stay as they are, and the checks of single scenarios are quoted from its summary")
+	default:
+		if err := unlessReadOnly(out, reports.Write(dir, sum)); err != nil {
+			return err
+		}
+	}
+	for i, then := range saved.Scenarios {
+		if now := sum.Scenarios[i]; now.Verdict != then.Verdict {
+			_, _ = fmt.Fprintln(out, visible.Text(fmt.Sprintf("%s/%s was saved as %s; today's checks say %s", then.Name, then.Policy, then.Verdict, now.Verdict)))
+		}
+	}
+	if sum.Gate != nil {
+		return decision(out, dir, sum)
+	}
+	printSummary(out, dir, sum)
+	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
+		return nil
+	}
+	_, _ = fmt.Fprintf(out, "run it again: %s\n", sum.Command)
+	return verdictError{sum.Verdict}
+}
+
+// checkTest evaluates a run of "mailproof test" again.
+func checkTest(out io.Writer, dir string) error {
+	var result reports.Application
+	if err := readSummary(dir, &result); err != nil {
+		return err
+	}
+	show := newTestScreen(out)
+	again, err := apptest.Check(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && !hasRecords(dir):
+		show.say("nothing was evaluated again: the folder holds no records, as after a test by an earlier release. This is its saved result.")
+	case err != nil:
+		return fmt.Errorf("%w; the files in the folder stay as they were", err)
+	default:
+		if result, err = withSavedDetails(again, result); err != nil {
+			return err
+		}
+		if err := unlessReadOnly(out, reports.WriteApplication(dir, result)); err != nil {
+			return err
+		}
+	}
+	for _, f := range result.Faults {
+		show.done(f)
+	}
+	show.end(result, dir)
+	return finished(result.Verdict.ExitCode())
+}
+
+// withSavedDetails adds to a result what the records do not hold. A fault without a record is an
+// error, because it may have been the one that failed.
+func withSavedDetails(again, saved reports.Application) (reports.Application, error) {
+	again.File, again.Command, again.Seconds, again.Jobs = saved.File, saved.Command, saved.Seconds, saved.Jobs
+	ofFaults := verify.SkippedRun
+	for _, then := range saved.Faults {
+		ofFaults = verify.Worse(ofFaults, then.Verdict)
+		i := slices.IndexFunc(again.Faults, func(f reports.ApplicationFault) bool { return f.Name == then.Name })
+		if i < 0 {
+			return again, fmt.Errorf("the record of the fault %q (%s) is missing; the files in the folder stay as they were", then.Name, then.Verdict)
+		}
+		again.Faults[i].Logs, again.Faults[i].Alone = then.Logs, then.Alone
+	}
+	if verify.Worse(ofFaults, saved.Verdict) != ofFaults { // the test ended early
+		again.Verdict, again.Summary = verify.Worse(again.Verdict, saved.Verdict), saved.Summary
+	}
+	if again.Verdict == saved.Verdict {
+		again.NotTested = saved.NotTested
+	}
+	return again, nil
 }
 
 // unlessReadOnly prints the error of a read-only folder and returns nil. So evidence can be

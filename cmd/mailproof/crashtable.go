@@ -19,7 +19,7 @@ type crashTableFlags struct {
 	points, policies, acts []string
 	seed                   uint64
 	out, write             string
-	from                   []string
+	from, notes            []string
 	resume, noRun          bool
 	list                   bool
 }
@@ -56,6 +56,7 @@ taken over. Writes the table as Markdown.
 	flags.BoolVar(&f.resume, "resume", false, "run only cells that did not pass in --from")
 	flags.BoolVar(&f.noRun, "no-run", false, "run nothing")
 	flags.BoolVar(&f.list, "list", false, "list the crash points and stop")
+	noteFlag(flags, &f.notes)
 	return cmd
 }
 
@@ -79,6 +80,16 @@ func crashTable(ctx context.Context, binary string, f crashTableFlags, out io.Wr
 			return usage(fmt.Errorf("--point %s: there is no such crash point; --list names them", p))
 		}
 	}
+	for _, policy := range f.policies {
+		if err := knownPolicy(policy); err != nil {
+			return usage(fmt.Errorf("--policy: %w", err))
+		}
+	}
+	for _, act := range f.acts {
+		if act != "kill" && act != "pause" {
+			return usage(fmt.Errorf("--act %q is neither kill nor pause", act))
+		}
+	}
 	if f.write != "" {
 		if err := writable(f.write); err != nil {
 			return usage(fmt.Errorf("--write: %w", err))
@@ -86,6 +97,9 @@ func crashTable(ctx context.Context, binary string, f crashTableFlags, out io.Wr
 	}
 	table := scenarios.CrashTable{}
 	for _, dir := range f.from {
+		if _, err := readRun(dir); err != nil {
+			return err
+		}
 		if err := table.Add(dir); err != nil {
 			return err
 		}
@@ -105,10 +119,10 @@ func crashTable(ctx context.Context, binary string, f crashTableFlags, out io.Wr
 		}
 	}
 	if f.write == "" {
-		_, err := io.WriteString(out, table.Markdown())
+		_, err := io.WriteString(out, withNotes(table.Markdown(), f.notes))
 		return errors.Join(err, verdict)
 	}
-	if err := os.WriteFile(f.write, []byte(table.Markdown()), 0o644); err != nil {
+	if err := os.WriteFile(f.write, []byte(withNotes(table.Markdown(), f.notes)), 0o644); err != nil {
 		return fmt.Errorf("the crash table: %w", err)
 	}
 	fmt.Fprintf(out, "crash table: %s\n", f.write)

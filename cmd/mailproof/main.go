@@ -116,6 +116,7 @@ stopped immediately by a second Ctrl-C.`,
 		mutantsCommand(binary), testCommand(binary), initCommand(), upCommand(), versionCommand(),
 	)
 	root.AddCommand(cli.Commands()...)
+	acceptOldNames(root)
 	return root
 }
 

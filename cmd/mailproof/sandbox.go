@@ -35,12 +35,14 @@ type sandbox struct {
 var sandboxDelays = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
 // check rejects a configuration that would otherwise fail only after the infrastructure has started.
-func (c sandbox) check() error {
-	switch c.Policy {
+func (c sandbox) check() error { return knownPolicy(c.Policy) }
+
+func knownPolicy(policy string) error {
+	switch policy {
 	case "at-least-once", "at-most-once", "idempotent":
 		return nil
 	}
-	return fmt.Errorf("policy %q is none of idempotent, at-least-once, at-most-once", c.Policy)
+	return fmt.Errorf("policy %q is none of idempotent, at-least-once, at-most-once", policy)
 }
 
 // run starts everything, prints how to use it, and stops it when ctx ends.

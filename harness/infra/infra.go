@@ -64,6 +64,8 @@ type Versions struct {
 	RabbitMQ string `json:"rabbitmq"`
 	Kafka    string `json:"kafka"`
 	Provider string `json:"provider"`
+	// KafkaKind is "apache", or "kfake" in a run of the first release that used its stand-in.
+	KafkaKind string `json:"kafka_kind,omitempty"`
 }
 
 // Node is one server process that faults act on.

@@ -55,7 +55,7 @@ func (s *Servers) VersionsOf(provider string) infra.Versions {
 		v.RabbitMQ = s.Cluster.Version()
 	}
 	if s.Broker != nil {
-		v.Kafka = s.Broker.Version()
+		v.Kafka, v.KafkaKind = s.Broker.Version(), "apache"
 	}
 	return v
 }

@@ -1,0 +1,124 @@
+package scenarios
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// evaluateFirstRelease evaluates a run of the first release again. Its histories name only the
+// checks of package verify. Each scenario had further checks in its code, which depend on that
+// release's faults and sizes: what they found is quoted from the summary.
+func evaluateFirstRelease(dir string, saved reports.Summary) (sum reports.Summary, err error) {
+	sum = saved
+	if err := evaluateAll(dir, &sum); err != nil {
+		return sum, err
+	}
+	for i, then := range saved.Scenarios {
+		stayUndecided(&sum.Scenarios[i], then)
+		quoteOwnChecks(&sum.Scenarios[i], then)
+	}
+	sum.Verdict = verify.Pass
+	for _, s := range sum.Scenarios {
+		sum.Verdict = verify.Worse(sum.Verdict, s.Verdict)
+	}
+	if sum.Gate, err = reports.ReadFirstGate(dir); sum.Gate != nil {
+		for i, then := range saved.Scenarios {
+			if now := sum.Scenarios[i]; now.Verdict != then.Verdict {
+				reopenCriteria(sum.Gate, now)
+			}
+		}
+	}
+	return sum, err
+}
+
+// stayUndecided keeps the verdict of a variant whose emails still waited at the end. Today they
+// count as lost unless the machine was too slow, and the first release did not record the machine.
+func stayUndecided(now *reports.Scenario, then reports.Scenario) {
+	if then.Verdict != verify.Undecided || now.Verdict != verify.Fail {
+		return
+	}
+	now.Verdict, now.Counts = verify.Undecided, then.Counts
+	for i, f := range now.Findings {
+		if f.Verdict == verify.Fail && (f.Invariant == "nothing-lost" || f.Invariant == "quiesced") {
+			now.Findings[i].Verdict = verify.Undecided
+		}
+		now.Verdict = verify.Worse(now.Verdict, now.Findings[i].Verdict)
+	}
+}
+
+// quoteOwnChecks adds to now what only the scenario's own checks had found and measured.
+func quoteOwnChecks(now *reports.Scenario, then reports.Scenario) {
+	general := func(name string) bool { return slices.Contains(verify.Names(), evidence.NameToday(name)) }
+	for _, c := range then.Invariants {
+		if !general(c.Name) && !slices.Contains(now.Invariants, c) {
+			now.Invariants = append(now.Invariants, c)
+		}
+	}
+	for _, f := range then.Findings {
+		found := slices.ContainsFunc(now.Findings, func(g verify.Finding) bool { return g.Key == f.Key && g.Text == f.Text })
+		if !general(f.Invariant) && !found {
+			now.Findings, now.Verdict = append(now.Findings, f), verify.Worse(now.Verdict, f.Verdict)
+		}
+	}
+	now.Measured = then.Measured
+}
+
+// reopenCriteria gives the new verdict of a variant to the criteria that it decided, if it is worse.
+func reopenCriteria(g *reports.Gate, now reports.Scenario) {
+	name := now.Name + "/" + now.Policy
+	for i := range g.Criteria {
+		if c := &g.Criteria[i]; slices.Contains(c.Variants, name) && verify.Worse(c.Verdict, now.Verdict) != c.Verdict {
+			c.Verdict, c.Findings, c.Reason = now.Verdict, now.Findings, fmt.Sprintf("evaluated again, %s is %s", name, now.Verdict)
+			g.Verdict = verify.Worse(g.Verdict, c.Verdict)
+		}
+	}
+}
+
+// CrashPointToday returns a text with today's names for the crash points of the first release.
+func CrashPointToday(text string) string {
+	return strings.ReplaceAll(text, ".after-ring", ".after-publish")
+}
+
+// saveSamples writes samples.ndjson.gz: one line with the times of each acknowledged email.
+//
+// Deprecated: history.jsonl has the same times.
+func saveSamples(dir string, e *verify.Evidence) error {
+	type line struct {
+		Kind     string `json:"kind"`
+		Key      string `json:"key"`
+		Intended int64  `json:"intended"`
+		Accepted int64  `json:"accepted,omitempty"`
+		Sent     int64  `json:"sent,omitempty"`
+	}
+	samples := samplesOf(e)
+	if len(samples) == 0 {
+		return nil
+	}
+	var file bytes.Buffer
+	packed, err := gzip.NewWriterLevel(&file, gzip.BestSpeed)
+	if err != nil {
+		return err
+	}
+	lines := json.NewEncoder(packed)
+	for _, s := range samples {
+		err = errors.Join(err, lines.Encode(line{s.Kind, s.Key, s.Intended, s.Accepted, s.Sent}))
+	}
+	if err = errors.Join(err, packed.Close()); err == nil {
+		err = os.WriteFile(filepath.Join(dir, "samples.ndjson.gz"), file.Bytes(), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("the samples of latency: %w", err)
+	}
+	return nil
+}
