@@ -37,7 +37,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	s := &service{
 		pool: pool, store: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
 		cfg: config.Config{
-			WebhookAddr: "127.0.0.1:0", StatementTimeout: 5 * time.Second,
+			WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour,
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
 		},
 	}
@@ -48,7 +48,6 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	go func() { ended <- run(ctx) }()
 
 	body := `{"type":"email.delivered","data":{"email_id":"1","tags":{"` + mail.ResendTagKey + `":"` + mail.ResendTag("marketing:1") + `"}}}`
-	began := time.Now()
 	refused := make(chan bool, hooks)
 	for range hooks {
 		go func() {
@@ -56,16 +55,18 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 			if err == nil {
 				_ = resp.Body.Close()
 			}
-			refused <- err == nil && resp.StatusCode == http.StatusServiceUnavailable && time.Since(began) < s.cfg.StatementTimeout
+			refused <- err == nil && resp.StatusCode == http.StatusServiceUnavailable
 		}()
 	}
-	early := 0
-	for range hooks {
-		if <-refused {
-			early++
+	for range hooks - poolSize/2 {
+		select {
+		case ok := <-refused:
+			require.True(t, ok)
+		case <-time.After(time.Minute):
+			require.FailNow(t, "the webhooks took more than half of the connections")
 		}
 	}
-	require.GreaterOrEqual(t, early, hooks-poolSize/2, "webhooks that took no connection")
+	require.NoError(t, database.Close()) // ends the others
 	stop()
 	require.NoError(t, <-ended)
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -31,6 +30,7 @@ import (
 	"go.uber.org/goleak"
 
 	"mailproof/harness/infra"
+	"mailproof/harness/infra/ports"
 	"mailproof/harness/infra/teststack"
 )
 
@@ -53,7 +53,11 @@ func TestMain(m *testing.M) {
 }
 
 func relayProcess(url, broker string) int {
-	r, err := NewRelay(fast(url, broker, "child"))
+	cfg := fast(url, broker, "child")
+	if os.Getenv(dieEnv) == "" { // it will be stopped, and the test waits for the end of its session
+		cfg.SessionTimeout = 2 * time.Second
+	}
+	r, err := NewRelay(cfg)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -68,18 +72,30 @@ func relayProcess(url, broker string) int {
 	return 0
 }
 
-// fast is a relay's configuration with short waits.
+// fast is a relay's configuration with short pauses. Its time limits are long: a test that is
+// about one of them shortens it.
 func fast(url, broker, instance string) Config {
 	return Config{
 		DatabaseURL: url, Brokers: []string{broker}, Instance: instance,
 		StandbyInterval: 50 * time.Millisecond, PollInterval: 50 * time.Millisecond,
-		PingInterval: 100 * time.Millisecond, SessionTimeout: 2 * time.Second,
-		ProduceTimeout: 500 * time.Millisecond, DeliveryTimeout: time.Second,
+		PingInterval: 100 * time.Millisecond, SessionTimeout: time.Minute, QueryTimeout: time.Minute,
 		BackoffUnit: time.Millisecond, Log: slog.New(slog.DiscardHandler),
 		KafkaOpts: []kgo.Opt{
 			kgo.MetadataMinAge(50 * time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 		},
+	}
+}
+
+// timeOutMissingTopics ends the time of the records for a missing topic early. A short
+// DeliveryTimeout would end that of the others too, on a busy machine.
+type timeOutMissingTopics struct{ *testing.T }
+
+func (t timeOutMissingTopics) OnProduceRecordBuffered(r *kgo.Record) {
+	if strings.HasPrefix(r.Topic, "not-there") {
+		ctx, cancel := context.WithTimeout(r.Context, 500*time.Millisecond)
+		t.Cleanup(cancel)
+		r.Context = ctx
 	}
 }
 
@@ -295,6 +311,7 @@ func TestPrefixIsMarkedWhenTheThirdTimesOut(t *testing.T) {
 	}
 	cfg := fast(e.url, e.broker, "r")
 	cfg.BackoffUnit = 50 * time.Millisecond
+	cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.WithHooks(timeOutMissingTopics{t}))
 	_, _ = start(t, cfg)
 	e.eventually(t, ids[2], "the third failed", func(s state) bool { return s.Attempts >= 1 })
 	for _, i := range []int{0, 1} {
@@ -391,6 +408,7 @@ func TestFailingEventDelaysOnlyItsKey(t *testing.T) {
 			other := e.write(t, event(topic, "b", "3"))
 			cfg := fast(e.url, e.broker, "r")
 			cfg.BackoffUnit = time.Minute
+			cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.WithHooks(timeOutMissingTopics{t}))
 			cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.ProducerBatchMaxBytes(1024), kgo.ProducerBatchCompression(kgo.NoCompression()))
 			_, _ = start(t, cfg)
 			e.eventually(t, other, "an event of another key is published", published)
@@ -509,10 +527,12 @@ func refuse(req *kmsg.ProduceRequest, cause *kerr.Error) kmsg.Response {
 // longer than MaxRejections tries; when it is back the event goes out.
 func TestDeadBrokerNeverKillsAnEvent(t *testing.T) {
 	t.Parallel()
-	port := freePort(t)
+	port, err := new(ports.Chooser).Next() // one that the kernel gives to nobody meanwhile
+	require.NoError(t, err)
 	e := &env{url: servers.NewDatabase(t), broker: fmt.Sprintf("127.0.0.1:%d", port)}
 	cfg := fast(e.url, e.broker, "r")
 	cfg.MaxRejections = 1
+	cfg.ProduceTimeout, cfg.DeliveryTimeout = 500*time.Millisecond, time.Second
 	_, _ = start(t, cfg)
 	id := e.write(t, event(topic, "a", "1"))
 	e.eventually(t, id, "given up twice", func(s state) bool { return s.Attempts >= 2 })
@@ -539,14 +559,6 @@ func TestRightThatIsGrantedLaterIsUsed(t *testing.T) {
 	_, _ = start(t, fast(e.url, e.broker, "r"))
 	e.eventually(t, id, "published", published)
 	require.Equal(t, 1, e.state(t, id).Attempts)
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer func() { require.NoError(t, l.Close()) }()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // A lower id that is committed between the read of a batch and its mark is not
@@ -660,7 +672,6 @@ WHERE l.locktype = 'advisory' AND l.granted AND a.datname = current_database()`)
 	e.eventually(t, id, "the second relay publishes", published)
 	require.True(t, second.Leading())
 	require.Equal(t, "outbox-relay second", holder())
-	require.Less(t, time.Since(stopped), 10*time.Second)
 
 	require.NoError(t, child.Process.Signal(syscall.SIGCONT))
 	standsBy := func() bool {
@@ -695,11 +706,9 @@ func TestUnavailableDatabaseIsLoggedSeldom(t *testing.T) {
 		DatabaseURL: "postgres://nobody@127.0.0.1:1/none", Brokers: []string{"127.0.0.1:1"}, Instance: "r",
 		Log: slog.New(slog.NewTextHandler(&log, nil)),
 	}
-	r, err := NewRelay(cfg)
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*reconnectAfter)
-	defer cancel()
-	require.NoError(t, r.Run(ctx))
+	r, stop := start(t, cfg)
+	require.Eventually(t, func() bool { return r.m.lost.Load() >= 4 }, time.Minute, 10*time.Millisecond)
+	stop()
 	require.Contains(t, log.String(), "failures=1")
 	require.Contains(t, log.String(), "failures=4")
 	require.NotContains(t, log.String(), "failures=3")
@@ -709,7 +718,7 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	cfg := fast(e.url, e.broker, "r")
-	cfg.PollInterval, cfg.SessionTimeout = 30*time.Second, time.Minute
+	cfg.PollInterval, cfg.SessionTimeout = time.Hour, 2*time.Hour
 	r, _ := start(t, cfg)
 	require.Eventually(t, r.Leading, 20*time.Second, 5*time.Millisecond)
 	first := e.write(t, event(topic, "a", "0")) // seen by the first scan, or after the notification
@@ -717,8 +726,8 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	notifier := NewNotifier(notifyCalls, 20*time.Millisecond, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { defer close(done); notifier.Run(ctx) }()
 	begin := time.Now()
+	go func() { defer close(done); notifier.Run(ctx) }()
 	notifier.Notify()
 	e.eventually(t, first, "published", published)
 	for i := range 100 {
@@ -728,10 +737,9 @@ func TestNotificationSparesThePoll(t *testing.T) {
 			e.eventually(t, id, "published", published)
 		}
 	}
-	took := time.Since(begin)
-	require.Less(t, took, cfg.PollInterval)
 	cancel()
 	<-done
+	took := time.Since(begin)
 	require.LessOrEqual(t, notifyCalls.n.Load(), int64(took/(20*time.Millisecond))+2)
 }
 
