@@ -16,6 +16,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery/rowmodel"
+	"mailproof/system/pgsession"
 )
 
 // The differential test makes the search be about the SQL: every state of a
@@ -42,7 +43,15 @@ type diffEvent struct {
 
 func TestStatementsAgreeWithTheModel(t *testing.T) {
 	t.Parallel()
-	pool := newDatabase(t)
+	// Each session plans each statement anew for each event, so: few sessions, and one plan each.
+	sessions, err := pgxpool.ParseConfig(servers.NewDatabase(t))
+	require.NoError(t, err)
+	sessions.MaxConns = 2
+	sessions.ConnConfig.RuntimeParams["plan_cache_mode"] = "force_generic_plan"
+	pgsession.PreferIndexes(sessions.ConnConfig.RuntimeParams)
+	pool, err := pgxpool.NewWithConfig(t.Context(), sessions)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
 	begin, compared := time.Now(), 0
 	withOutbox(t, pool)
 	for i, policy := range []Policy{AtMostOnce, AtLeastOnce, Idempotent} {
@@ -59,21 +68,21 @@ func TestStatementsAgreeWithTheModel(t *testing.T) {
 				states = append(states, state)
 			}
 		}
+		before := fillTable(t, pool, s, states)
 		for _, e := range diffEvents() {
 			t.Run(string(policy)+"/"+e.name, func(t *testing.T) {
-				compared += compare(t, pool, s, m, e, states)
+				restoreTable(t, pool, s)
+				compared += compare(t, s, m, e, states, before)
 			})
 		}
 	}
 	t.Logf("%d pairs of state and statement compared in %s", compared, time.Since(begin).Round(time.Millisecond))
 }
 
-func compare(t *testing.T, pool *pgxpool.Pool, s *Store, m rowmodel.Model, e diffEvent, states []rowmodel.Row) int {
+// compare needs the table to hold before, which are the rows of states.
+func compare(t *testing.T, s *Store, m rowmodel.Model, e diffEvent, states []rowmodel.Row, before []Row) int {
 	t.Helper()
-	ctx := t.Context()
-	before := fillTable(t, pool, s, states)
-
-	applied, err := e.runAll(ctx, s, before)
+	applied, err := e.runAll(t.Context(), s, before)
 	require.NoError(t, err)
 
 	after := diffRows(t, s)
@@ -178,12 +187,21 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	return append(out, sms, stopped, later)
 }
 
+const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails`
+
+// restoreTable brings back what fillTable made last.
+func restoreTable(t *testing.T, pool *pgxpool.Pool, s *Store) {
+	t.Helper()
+	_, err := pool.Exec(t.Context(), emptyTables+`; INSERT INTO notifications TABLE filled`)
+	require.NoError(t, err)
+	require.NoError(t, s.StopCampaign(t.Context(), "stopped"))
+}
+
 func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row) []Row {
 	t.Helper()
 	ctx := t.Context()
-	_, err := pool.Exec(ctx, `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails`)
+	_, err := pool.Exec(ctx, emptyTables+`; DROP TABLE IF EXISTS filled`)
 	require.NoError(t, err)
-	require.NoError(t, s.StopCampaign(ctx, "stopped"))
 
 	now := time.Now()
 	past, future := now.Add(-time.Second), now.Add(time.Hour)
@@ -210,6 +228,8 @@ func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row
 		"expires_at", "dlq_published_at", "sent_at", "send_after",
 		"created_at", "changed_at", "version", "first_claimed_at",
 	}, pgx.CopyFromRows(values))
+	require.NoError(t, err)
+	_, err = pool.Exec(ctx, `CREATE TABLE filled AS TABLE notifications`)
 	require.NoError(t, err)
 
 	byID := diffRows(t, s)
