@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // maxRow bounds one row of a file, so that a wrong file cannot fill the memory.
@@ -50,7 +51,7 @@ func decodeRow(dec *json.Decoder) (Attempt, error) {
 	case errors.As(err, &syntax):
 		return Attempt{}, errors.New("it is not JSON; " + howToExport)
 	case errors.As(err, &wrong) && wrong.Field != "":
-		return Attempt{}, fmt.Errorf("%s must not be a JSON %s; %s", wrong.Field, wrong.Value, howToExport)
+		return Attempt{}, fmt.Errorf("%s must not be a JSON %s; %s", strings.TrimPrefix(wrong.Field, "Attempt."), wrong.Value, howToExport)
 	case err != nil && wrong == nil:
 		return Attempt{}, err
 	case wrong != nil, row.Stored == nil && (row.ID == 0 || row.Key+row.Recipient == ""):

@@ -2,6 +2,7 @@ package script
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -110,10 +111,18 @@ func (f *File) readRule(v value) error {
 	if err := f.readObject(v, "", reflect.ValueOf(&r).Elem(), places); err != nil {
 		return err
 	}
+	f.Rules, f.places = append(f.Rules, tidy(r)), append(f.places, places)
+	return nil
+}
+
+// tidy removes the capitals and spaces with which a rule would be refused, or would never match.
+func tidy(r Rule) Rule {
 	r.Action.Kind = Kind(strings.ToLower(strings.TrimSpace(string(r.Action.Kind))))
 	r.Action.Stage = Stage(strings.ToLower(strings.TrimSpace(string(r.Action.Stage))))
-	f.Rules, f.places = append(f.Rules, r), append(f.places, places)
-	return nil
+	for _, pattern := range []*string{&r.Match.Recipient, &r.Match.Sender, &r.Match.Client, &r.Match.Key, &r.Match.MessageID} {
+		*pattern = cmp.Or(strings.TrimSpace(*pattern), *pattern) // an empty one would match everything
+	}
+	return r
 }
 
 // readObject fills a Rule (path ""), its Match or its Action.
@@ -154,8 +163,8 @@ func (f *File) readField(v value, path string, into reflect.Value, places map[st
 	target := into.Addr().Interface()
 	var quoted string
 	switch {
-	case json.Unmarshal(v.raw, target) == nil:
-	case json.Unmarshal(v.raw, &quoted) == nil && json.Unmarshal([]byte(quoted), target) == nil: // "451"
+	case json.Unmarshal(bytes.TrimSuffix(v.raw, []byte(".0")), target) == nil: // also 451.0
+	case json.Unmarshal(v.raw, &quoted) == nil && quoted != "null" && json.Unmarshal([]byte(quoted), target) == nil: // "451"
 	case v.is('"') && json.Unmarshal(fmt.Appendf(nil, "[%s]", v.raw), target) == nil: // a list of one
 	default:
 		return f.errorAt(v.at, "%s must be %s, not %s", path, wanted(target), v)

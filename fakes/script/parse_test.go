@@ -22,15 +22,17 @@ func TestRulesAsPeopleSaveThem(t *testing.T) {
 		return s
 	}
 	for name, text := range map[string]string{
-		"plain":                  twoRules,
-		"byte-order mark":        "\ufeff" + twoRules,
-		"UTF-16 of PowerShell":   utf16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16 without a mark":  utf16(unicode.BigEndian, unicode.IgnoreBOM),
-		"comments, and CR":       strings.ReplaceAll("# \"mine\n/* two\nlines */"+strings.ReplaceAll(twoRules, "\n", " // it's\n"), "\n", "\r"),
-		"commas after the last":  strings.NewReplacer("451}", "451,}", "\n]", ", // end\n]").Replace(twoRules),
-		"a number in quotes":     strings.Replace(twoRules, "451", `"451"`, 1),
-		"capitals":               strings.NewReplacer(`"kind": "drop"`, `"Kind": "DROP"`).Replace(twoRules),
-		"copied from a web page": strings.ReplaceAll(twoRules, "  ", "\u00a0\u00a0"),
+		"plain":                   twoRules,
+		"byte-order mark":         "\ufeff" + twoRules,
+		"UTF-16 of PowerShell":    utf16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16 without a mark":   utf16(unicode.BigEndian, unicode.IgnoreBOM),
+		"comments, and CR":        strings.ReplaceAll("# \"mine\n/* two\nlines */"+strings.ReplaceAll(twoRules, "\n", " // it's\n"), "\n", "\r"),
+		"commas after the last":   strings.NewReplacer("451}", "451,}", "\n]", ", // end\n]").Replace(twoRules),
+		"a number in quotes":      strings.Replace(twoRules, "451", `"451"`, 1),
+		"a number with a point":   strings.Replace(twoRules, "451", "451.0", 1),
+		"spaces around a pattern": strings.Replace(twoRules, "]*", "]* ", 1),
+		"capitals":                strings.NewReplacer(`"kind": "drop"`, `"Kind": "DROP"`).Replace(twoRules),
+		"copied from a web page":  strings.ReplaceAll(twoRules, "  ", "\u00a0\u00a0"),
 	} {
 		got, err := ParseRules([]byte(text))
 		require.NoError(t, err, name)
