@@ -178,7 +178,7 @@ func (f ApplicationFault) Said() string {
 	if f.Reason != "" {
 		return f.Reason
 	}
-	said := fmt.Sprintf("%d of %d emails arrived, %d lost, %d late, %d unavoidable and %d avoidable duplicates",
+	said := fmt.Sprintf("%d of %d emails arrived, %d missing, %d late, %d unavoidable and %d avoidable duplicates",
 		f.Arrived, f.Expected, f.Lost, f.Late, f.Unavoidable, f.Avoidable)
 	if f.Unexpected > 0 {
 		said += fmt.Sprintf(", %d unexpected", f.Unexpected)

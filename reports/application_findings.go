@@ -130,10 +130,7 @@ func (f ApplicationFault) Groups() []ApplicationMailGroup {
 	var groups []ApplicationMailGroup
 	index := map[string]int{}
 	for _, m := range f.Emails {
-		key := m.What + "\n" + shape(m.Detail)
-		for _, step := range m.Steps() {
-			key += "\n" + shape(step.Text)
-		}
+		key := m.pattern()
 		if i, ok := index[key]; ok {
 			groups[i].Like = append(groups[i].Like, m)
 			continue
@@ -141,6 +138,21 @@ func (f ApplicationFault) Groups() []ApplicationMailGroup {
 		index[key], groups = len(groups), append(groups, ApplicationMailGroup{ApplicationMail: m})
 	}
 	return groups
+}
+
+// pattern is the same for the emails of a group. Whether an event came just before or after an
+// attempt is often chance, so only the attempts keep their order.
+func (m ApplicationMail) pattern() string {
+	var attempts, events []string
+	for _, step := range m.Steps() {
+		if step.Kind == MomentEvent {
+			events = append(events, shape(step.Text))
+		} else if n := len(attempts); n == 0 || step.Kind == MomentStored || attempts[n-1] != shape(step.Text) {
+			attempts = append(attempts, shape(step.Text))
+		}
+	}
+	slices.Sort(events)
+	return strings.Join(slices.Concat([]string{m.What, shape(m.Detail)}, attempts, slices.Compact(events)), "\n")
 }
 
 // particular matches a reply code, which stays, or else a word with a digit or an @.

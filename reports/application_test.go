@@ -37,6 +37,14 @@ func TestEqualTimelinesAreOneGroup(t *testing.T) {
 	require.LessOrEqual(t, len(marks(groups[0].Moments)), 101)
 }
 
+func TestThePlaceOfAnEventDoesNotSplitAGroup(t *testing.T) {
+	order, attempt := ApplicationMoment{0, MomentEvent, "the order succeeded"}, ApplicationMoment{0, MomentNotStored, "rejected"}
+	f := ApplicationFault{Emails: []ApplicationMail{
+		{Moments: []ApplicationMoment{order, attempt}}, {Moments: []ApplicationMoment{attempt, order, attempt}}, {Moments: []ApplicationMoment{attempt}},
+	}}
+	require.Len(t, f.Groups(), 2)
+}
+
 func TestEachStoredCopyIsAStep(t *testing.T) {
 	m := ApplicationMail{Moments: []ApplicationMoment{{0, MomentStored, "attempt 1: stored"}, {1, MomentStored, "attempt 2: stored"}}}
 	require.Len(t, m.Steps(), 2)

@@ -29,7 +29,7 @@ func newTestScreen(out io.Writer) *testScreen {
 	return &testScreen{out: out, screen: terminal(out), began: time.Now(), printed: time.Now()}
 }
 
-const testLine = "%-21s %-9s %8s %4s %4s %10s %9s %11s %5s"
+const testLine = "%-21s %-9s %8s %7s %4s %10s %9s %11s %5s"
 
 // line prints text that is safe for a terminal.
 func (s *testScreen) line(text string) {
@@ -76,7 +76,7 @@ func (s *testScreen) clear() {
 
 func (s *testScreen) done(f reports.ApplicationFault) {
 	if !s.headed {
-		s.line("\n" + fmt.Sprintf(testLine, "fault", "verdict", "arrived", "lost", "late", "unexpected", "avoidable", "unavoidable", "time"))
+		s.line("\n" + fmt.Sprintf(testLine, "fault", "verdict", "arrived", "missing", "late", "unexpected", "avoidable", "unavoidable", "time"))
 		s.headed = true
 	}
 	// The colour codes of a verdict would break the column.

@@ -3,7 +3,8 @@
 //
 //	enginetable runs/engines/1 runs/engines/2
 //
-// Where the runs differ, a field shows the smallest and the greatest number.
+// Where the runs differ, a field shows the smallest and the greatest number. "enginetable --faults"
+// prints the faults that the table covers, for --only.
 package main
 
 import (
@@ -38,7 +39,18 @@ var columns = []struct {
 	{"SIGTERM, as in a deployment", []string{"stopped"}},
 }
 
+// soon is after how many seconds on the application's clock an email counts as late.
+const soon = 120
+
 func run(folders []string) error {
+	if slices.Equal(folders, []string{"--faults"}) {
+		var all []string
+		for _, c := range columns {
+			all = append(all, c.faults...)
+		}
+		fmt.Println(strings.Join(all, ","))
+		return nil
+	}
 	results := map[string][]reports.Application{}
 	for _, folder := range folders {
 		files, err := filepath.Glob(filepath.Join(folder, "*", "latest", "summary.json"))
@@ -92,6 +104,9 @@ func cell(runs []reports.Application, faults []string) string {
 				return unknown
 			}
 			evaluated = true
+			if f.DelayedSeconds > soon {
+				f.Late += f.Delayed
+			}
 			worst.Lost, worst.Late = max(worst.Lost, f.Lost), max(worst.Late, f.Late)
 			worst.Avoidable, worst.Again = max(worst.Avoidable, f.Avoidable), max(worst.Again, f.Again)
 		}
