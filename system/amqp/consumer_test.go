@@ -361,7 +361,7 @@ func TestDialTriesEachNode(t *testing.T) {
 	gone, down := newProxy(t, b.url)
 	gone.Refuse(true)
 	for range 5 { // whichever comes first
-		d, err := newDialer(Config{URLs: []string{down, b.url}, Heartbeat: time.Second}.withDefaults())
+		d, err := newDialer(Config{URLs: []string{down, b.url}}.withDefaults())
 		require.NoError(t, err)
 		l, err := d.dial(t.Context())
 		require.NoError(t, err)

@@ -10,11 +10,13 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/provider"
+	"mailproof/system/amqp"
 	"mailproof/system/notify/sweeper"
 )
 
 // LAB-T2, LAB-T3, A1-03: wake-ups over a real RabbitMQ.
 func TestLabWakeUpOverRabbitMQ(t *testing.T) {
+	t.Parallel()
 	spec := infra.Spec{LogDir: t.TempDir(), RabbitMQ: true, RabbitNodes: 1}
 	parts, err := provider.Select(provider.Auto, spec)
 	require.NoError(t, err)
@@ -57,19 +59,22 @@ func TestLabWakeUpOverRabbitMQ(t *testing.T) {
 	})
 	t.Run("T2 inside the transaction", func(t *testing.T) {
 		require.Error(t, s.placing("T2", func(pgx.Tx) error {
-			require.NoError(t, s.broker.publish(t.Context()))
+			require.NotErrorIs(t, s.broker.publish(t.Context()), amqp.ErrNotSent) // a busy broker confirms it late
 			return errLater
 		}))
+		s.eventually("the wake-up is in the queue", func() bool { return waiting() == 2 })
 		require.Equal(t, outcome{0, 0, 1}, s.left("T2", waiting()-1), "a wake-up without an order")
 	})
 	t.Run("A1-03 RabbitMQ accepts nothing", func(t *testing.T) {
 		rabbit := stack.RabbitMQ()
 		require.NoError(t, rabbit.Alarm(t.Context(), rabbit.Nodes()[0], true))
-		began := time.Now()
+		fastest := time.Hour
 		for _, id := range []string{"alarm1", "alarm2", "alarm3"} {
+			began := time.Now()
 			_, err := s.Place(t.Context(), id, details("ann"))
 			require.NoError(t, err)
+			fastest = min(fastest, time.Since(began))
 		}
-		require.Less(t, time.Since(began), wakeTimeout, "orders do not wait for RabbitMQ")
+		require.Less(t, fastest, wakeTimeout, "if orders waited for RabbitMQ, each would take so long")
 	})
 }

@@ -132,23 +132,23 @@ func silent(t *testing.T) (url string) {
 // LAB-D, TRAP-1-7: the transaction waits for a broker that does not answer, and keeps its locks.
 func TestLabSilentBrokerInsideTheTransaction(t *testing.T) {
 	t.Parallel()
-	const patience = 2 * time.Second
+	const patience = 500 * time.Millisecond
 	s := newShop(t, nil)
 	publisher := amqp.NewPublisher(amqp.Config{URLs: []string{silent(t)}, Name: "lab"})
 	running, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- publisher.Run(running) }()
-	idle := make(chan time.Duration, 1)
-	go func() { idle <- s.idleInTransaction(patience) }()
+	var held time.Duration
 	err := s.placing("D", func(pgx.Tx) error {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		return publisher.Publish(ctx, []amqp.Message{{RoutingKey: wakeQueue}})[0]
+		err := publisher.Publish(ctx, []amqp.Message{{RoutingKey: wakeQueue}})[0]
+		held = s.idleInTransaction()
+		return err
 	})
 	require.Error(t, err)
-	held := <-idle
 	t.Logf("idle in transaction for %s", held.Round(100*time.Millisecond))
-	require.Greater(t, held, patience/2)
+	require.GreaterOrEqual(t, held, patience)
 	var limit string
 	require.NoError(t, s.pool.QueryRow(t.Context(), `SHOW idle_in_transaction_session_timeout`).Scan(&limit))
 	require.Equal(t, "5s", limit, "Postgres ends what waits for longer")
@@ -157,14 +157,10 @@ func TestLabSilentBrokerInsideTheTransaction(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-// idleInTransaction returns the longest time for which a session was seen idle in a transaction.
-func (s *shop) idleInTransaction(watch time.Duration) (longest time.Duration) {
-	for end := time.Now().Add(watch); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		seconds := one[float64](s, `SELECT coalesce(max(extract(epoch FROM clock_timestamp() - state_change)), 0)::float8
-			FROM pg_stat_activity WHERE datname = current_database() AND state = 'idle in transaction'`)
-		longest = max(longest, time.Duration(seconds*float64(time.Second)))
-	}
-	return longest
+// idleInTransaction returns the longest time for which a session has been idle in a transaction.
+func (s *shop) idleInTransaction() time.Duration {
+	return one[time.Duration](s, `SELECT coalesce(max(clock_timestamp() - state_change), '0')
+		FROM pg_stat_activity WHERE datname = current_database() AND state = 'idle in transaction'`)
 }
 
 // LAB-T4, LAB-E, TRAP-1-1: with a dead broker after the commit, the order is kept, the error is only

@@ -354,6 +354,9 @@ func TestManyRowsThatRejectUpdatesStopNobody(t *testing.T) {
 		}))
 	}
 	s.run()
+	for i := range 40 { // one by one: how long all of them take depends on the machine
+		s.eventually("another row is put aside", func() bool { return strings.Count(s.log.String(), `"kind":"message-failed"`) > i })
+	}
 	s.awaitEmail("good", "sent")
 }
 
