@@ -103,7 +103,7 @@ func crashCellsOf(h *evidence.History, findings []verify.Finding) []CrashCell {
 	var cells []CrashCell
 	owner := map[string]int{} // email → its cell
 	for _, f := range h.Faults {
-		p, ok := points[f.Name]
+		p, ok := points[CrashPointToday(f.Name)]
 		if !ok {
 			continue
 		}

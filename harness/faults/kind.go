@@ -95,6 +95,8 @@ type Params struct {
 	Count, Every int
 	// Wait limits the wait for a session or an answer. After it, the fault has no witness.
 	Wait time.Duration
+	// Patience shortens the wait behind a silent connection; 0 does not.
+	Patience time.Duration
 }
 
 func (p Params) meanwhile() func(context.Context) error {

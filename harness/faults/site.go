@@ -21,6 +21,9 @@ type Site struct {
 	Brokers       []string // Kafka
 	Topic, Group  string   // the events, and the consumer group that reads them
 	Users         Users
+
+	// Application is set, and nothing else, for the faults of [InApplications].
+	Application *Application
 }
 
 // Users are the customers and operators of the notification system. id is [Params.ID].

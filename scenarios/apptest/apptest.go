@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/reports"
 )
@@ -59,13 +60,9 @@ type tester struct {
 	learned Learned
 	model   *model
 	// For the faults.
-	expected  []promise     // of a run without a fault
-	usual     []row         // the customers' stored attempts of such a run, by time
+	usual     []row         // the customers' stored attempts of a run without a fault, by time
 	transport string        // of the ledger's rows: smtp, resend
 	workload  time.Duration // the longest
-	// middle is the recipient in the middle of a run, "" for any. A fault at that email may also
-	// affect the emails before it.
-	middle string
 }
 
 func newTester(c Config, machine *application.Machine, l Learned) *tester {
@@ -80,15 +77,10 @@ func newTester(c Config, machine *application.Machine, l Learned) *tester {
 	}
 	for _, d := range m.count(l.Runs[0].unswept()).deliveries {
 		if d.email != nil && !d.optional {
-			t.expected, t.usual = append(t.expected, d.promise), append(t.usual, d.copies[0])
+			t.usual = append(t.usual, d.copies[0])
 		}
 	}
-	if slices.SortFunc(t.usual, byTime); len(t.usual) > 0 {
-		middle := t.usual[len(t.usual)/2].Recipient
-		if slices.ContainsFunc(l.Runs[len(l.Runs)-1].Rows, func(a row) bool { return a.Recipient == middle }) {
-			t.middle = middle
-		}
-	}
+	slices.SortFunc(t.usual, byTime)
 	return t
 }
 
@@ -129,13 +121,13 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 	if err := t.machine.Clock.Set(0); err != nil {
 		return nil, err
 	}
-	system, err := t.machine.Start(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.copies))
+	system, err := t.machine.Start(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
 	if err != nil {
 		return nil, t.unlessPlainer(system, how, err)
 	}
 	defer func() { err = errors.Join(err, system.Close(context.WithoutCancel(ctx))) }()
 	live := &trial{System: system, tester: t, how: how, record: Record{
-		Format: format, Fault: f.Name, Text: f.Text, Kills: f.kills, Copies: f.copies, IfLost: f.lost, IfAvoidable: f.avoidable,
+		Format: format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
 		Contents: map[int64]Content{}, Followers: map[string]bool{},
 	}}
 	unconnected := system.FailedConnections()
@@ -149,7 +141,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 	}
 	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
 	if why := live.run.skipped; why != nil {
-		r.Skipped, r.Inapplicable = why.Error(), errors.As(why, new(inapplicable))
+		r.Skipped, r.Inapplicable = why.Error(), errors.As(why, new(faults.Inapplicable))
 	}
 	return r, nil
 }
@@ -165,11 +157,11 @@ type trial struct {
 	record Record
 }
 
-// effect is what a fault tells about itself. It sets excused before the first order, and the rest
-// before it reports its end; witness also when it is removed.
+// effect is what a fault tells about itself. It sets all of it before it reports its end;
+// witness also when it is removed.
 type effect struct {
 	witness string
-	skipped error // why it was not injected: [skipped] or [inapplicable]
+	skipped error // why it was not injected: [faults.Skipped] or [faults.Inapplicable]
 	excused []string
 	silence *Silence
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"mailproof/fakes/ledger"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/reports"
 )
@@ -127,11 +128,7 @@ type Record struct {
 }
 
 // Silence is a connection that never got an answer, and that was still open when its fault ended.
-type Silence struct {
-	Emails  int           `json:"emails"` // so many may wait on the connection itself
-	Lasted  time.Duration `json:"lasted"`
-	Allowed time.Duration `json:"allowed"` // so long a sender may wait
-}
+type Silence = faults.Silence
 
 // Order is one run of the command order.
 type Order struct {

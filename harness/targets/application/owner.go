@@ -1,6 +1,7 @@
 package application
 
 import (
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -20,28 +21,57 @@ func (s *System) Owner(address string) (p *Process, child int) {
 			return p, 0
 		}
 	}
-	inode := socketAt(address)
-	if inode == "" {
-		return nil, 0
-	}
-	all, err := procfs.AllProcs()
-	if err != nil {
-		return nil, 0
-	}
-	for _, holder := range all {
-		targets, err := holder.FileDescriptorTargets()
-		if err != nil || !slices.Contains(targets, "socket:["+inode+"]") {
-			continue
-		}
-		switch p := s.ancestor(holder.PID); {
-		case p == nil:
-		case p.current().PID() == holder.PID:
-			return p, 0
-		default:
-			return p, holder.PID
+	// The kernel's list of sockets can leave one out while others come and go.
+	for range 3 {
+		if inode := socketAt(address); inode != "" {
+			return s.holder("socket:[" + inode + "]")
 		}
 	}
 	return nil, 0
+}
+
+// holder is [System.Owner] for an open file.
+func (s *System) holder(file string) (p *Process, child int) {
+	of := map[int]*Process{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil {
+			of[life.PID()] = p
+		}
+	}
+	for root, family := range families(slices.Collect(maps.Keys(of))...) {
+		for _, member := range family {
+			proc, _ := procfs.NewProc(member.PID)
+			if open, err := proc.FileDescriptorTargets(); err != nil || !slices.Contains(open, file) {
+				continue
+			}
+			if member.PID == root {
+				return of[root], 0
+			}
+			return of[root], member.PID
+		}
+	}
+	return nil, 0
+}
+
+// families returns for each root that runs the process itself, and then all that descend from it.
+func families(roots ...int) map[int][]procfs.ProcStat {
+	all, _ := procfs.AllProcs() // without the list, no process is found
+	children, found := map[int][]procfs.ProcStat{}, map[int][]procfs.ProcStat{}
+	for _, p := range all {
+		if stat, err := p.Stat(); err == nil {
+			children[stat.PPID] = append(children[stat.PPID], stat)
+			if slices.Contains(roots, stat.PID) {
+				found[stat.PID] = []procfs.ProcStat{stat}
+			}
+		}
+	}
+	for root, family := range found {
+		for i := 0; i < len(family) && i < len(all); i++ {
+			family = append(family, children[family[i].PID]...)
+		}
+		found[root] = family
+	}
+	return found
 }
 
 // socketAt is the inode of the TCP socket that is bound to an address, "" if there is none.

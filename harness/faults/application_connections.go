@@ -1,0 +1,76 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"mailproof/fakes/resendapi"
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+)
+
+const refusedFor = 8 * time.Second
+
+// idleClosed closes a connection after a reply. Only a second email shows that a connection is kept;
+// after the first, the close would meet the QUIT of a client that keeps none. It is done three times,
+// because the email may have been the last of its batch.
+func idleClosed(s Site, p Params) Outage {
+	rule := s.Application.over(script.On(smtp.StageReplied, script.Drop), script.On(resendapi.StageReplied, script.Drop)).Times(3).Rule()
+	rule.Match.Message = script.From(2)
+	var later func() Witness
+	o := arm(s, p, []script.Rule{rule}, func(ctx context.Context, r *armed) (Witness, error) {
+		later = r.witness
+		err := r.until(ctx, r.Wait, func() bool { return r.applied() || r.stored() >= len(r.Usual) && r.Missing() == 0 })
+		if err == nil && !r.applied() {
+			err = Inapplicable("the application keeps no connection: each email had one of its own")
+		}
+		return Witness{}, err
+	})
+	o.Later = func() Witness { return later() }
+	return o
+}
+
+// refused lets connections in again, some time after the first one was refused. Connections that the
+// application has kept are closed when it uses them.
+func refused(s Site, p Params) Outage {
+	a := s.Application
+	rules := after(0, a.over(script.On(smtp.StageMail, script.Drop), script.On(resendapi.StageHeaders, script.Drop)))
+	// The kernel counts refused connections, but not by port. If others fail too, only the mail server
+	// can tell when the first email comes, so it listens until then.
+	if a.FailsToConnect {
+		rules = append(rules, a.over(script.On(smtp.StageConnect, script.Reset), script.On(resendapi.StageConnect, script.Reset)).Rule())
+	}
+	count := func() int { return 0 }
+	o := arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+		err := r.until(ctx, r.Wait, func() bool { return r.applied() || !a.FailsToConnect && count() > 0 })
+		if err == nil && a.FailsToConnect {
+			count, err = a.countRefusals(), r.server().Refuse()
+		}
+		for end := time.Now().Add(refusedFor); err == nil && time.Now().Before(end); count() {
+			err = For(5 * glance)(ctx)
+		}
+		n := count() + r.witness().Count
+		r.remove()
+		return Witness{Text: fmt.Sprintf("%d connections were refused or closed", n), Count: n}, errors.Join(err, r.server().Listen())
+	})
+	if add := o.Prepare; !a.FailsToConnect {
+		o.Prepare = func(ctx context.Context) error {
+			count = a.countRefusals()
+			return errors.Join(add(ctx), a.server().Refuse())
+		}
+	}
+	return o
+}
+
+// countRefusals returns a function that counts the refused connections from now on. It must be called
+// often, because the kernel begins at 0 when a container starts again.
+func (a *Application) countRefusals() func() int {
+	last, sum := a.FailedConnections(), 0
+	return func() int {
+		now := a.FailedConnections()
+		sum, last = sum+max(0, now-last), now
+		return sum
+	}
+}

@@ -1,0 +1,180 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/fakes/resendapi"
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+	"mailproof/harness/targets/application"
+)
+
+const (
+	pausedFor = 15 * time.Second
+	// terminated is how long the reply takes after the SIGTERM that comes while it is awaited.
+	terminated  = 500 * time.Millisecond
+	randomKills = 3
+
+	notAProcess = Skipped("the email was not sent by one of the processes, but by the workload or by a program that was started elsewhere")
+)
+
+// moment is where the mail server holds a session, for SMTP and for the API.
+type moment struct {
+	smtp, http script.Stage
+	discard    bool // the email, if its sender is gone afterwards
+}
+
+var (
+	afterStoring  = moment{smtp: smtp.StageStored, http: resendapi.StageStored}
+	beforeStoring = moment{smtp: smtp.StageDot, http: resendapi.StageReserved, discard: true}
+	// incomplete is a moment at which whoever gives up loses the email.
+	incomplete = moment{smtp: smtp.StageData, http: resendapi.StageRequest}
+)
+
+func (a *Application) hold(m moment) script.Builder {
+	b := a.over(script.On(m.smtp, script.HoldUntilReleased), script.On(m.http, script.HoldUntilReleased))
+	if m.discard {
+		return b.Discard()
+	}
+	return b
+}
+
+// sender is the process whose session the mail server holds.
+type sender struct {
+	*application.Process
+	child   int // the PID of its child that has the connection, 0 for the process itself
+	release func()
+}
+
+// whileHeld holds the email in the middle of the run, and does something to the process that sends it.
+func whileHeld(m moment, do func(context.Context, sender) error) maker {
+	return func(s Site, p Params) Outage {
+		return arm(s, p, s.Application.inTheMiddle(s.Application.hold(m)), func(ctx context.Context, r *armed) (Witness, error) {
+			hold, err := r.nextHold(ctx, r.Wait, map[int64]bool{})
+			if err != nil {
+				return Witness{}, err
+			}
+			from := sender{release: func() { r.server().Release(hold.ID) }}
+			defer from.release()
+			switch from.Process, from.child = r.Owner(hold.Peer); {
+			case from.Process == nil:
+				return Witness{}, notAProcess
+			case !from.Program.Kill && !r.Compose:
+				return Witness{}, Skipped("the email was sent by " + from.Name() + ", which has kill: no")
+			}
+			if err := do(ctx, from); err != nil && !errors.Is(err, os.ErrProcessDone) {
+				return Witness{}, err
+			}
+			return Witness{Text: fmt.Sprintf("%s sent the email to %s at that moment", from.Name(), hold.Recipient), Count: 1}, nil
+		})
+	}
+}
+
+func killSender(ctx context.Context, s sender) error { return s.Kill(ctx) }
+
+func killChild(ctx context.Context, s sender) error {
+	if s.child == 0 {
+		return Inapplicable(s.Name() + " has no child process that sends, or runs in a container")
+	}
+	return s.KillChild(ctx, s.child)
+}
+
+func loseWorker(ctx context.Context, s sender) error {
+	if err := onlyOne(s.Process); err != nil {
+		return err
+	}
+	return s.Halt(ctx)
+}
+
+// onlyOne says why there is never a second copy of the process that sends, or returns nil.
+func onlyOne(p *application.Process) error {
+	switch {
+	case p.Ready != "":
+		return Inapplicable("the email was sent by " + p.Name() + ", which serves a port, so there is only one")
+	case p.Single:
+		return Inapplicable("the email was sent by " + p.Name() + ", which has single: yes or kill: no, so there is only one")
+	}
+	return nil
+}
+
+func pauseSender(ctx context.Context, s sender) error {
+	if err := s.Pause(ctx); err != nil {
+		return err
+	}
+	s.release()
+	sleep(ctx, pausedFor)
+	return s.Resume(context.WithoutCancel(ctx))
+}
+
+func terminateSender(ctx context.Context, s sender) error {
+	replying := time.AfterFunc(terminated, s.release)
+	defer replying.Stop()
+	return s.Terminate(ctx)
+}
+
+// killedAtRandom holds drawn emails after their end; the mail server discards every other one. At
+// each, the sender is killed. Every other process that may be killed is killed at one of them. So the
+// seed decides when, but not whom.
+func killedAtRandom(s Site, p Params) Outage {
+	a := s.Application
+	victims := slices.DeleteFunc(a.Processes(), func(p *application.Process) bool { return !p.Program.Kill })
+	switch {
+	case len(victims) == 0:
+		return Outage{Unavailable: Skipped("no process may be killed")}
+	case len(a.Usual) < 2:
+		return Outage{Unavailable: Inapplicable("the workload sends a single email")}
+	}
+	before := []int{0} // how many messages come before each kill
+	if n := len(a.Usual); a.singly() {
+		before = rand.New(rand.NewPCG(a.Seed, 0)).Perm(n - 1)[:min(randomKills, n-1)]
+		slices.Sort(before)
+		for i := range before {
+			before[i]++
+		}
+	}
+	var rules []script.Rule
+	for i, passed := 0, 0; i < len(before); i++ {
+		at := beforeStoring
+		at.discard = i%2 == 0
+		rules, passed = append(rules, after(before[i]-passed, a.hold(at).First(1).Times(1))...), before[i]+1
+	}
+	return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) { return r.killInTurn(ctx, victims, len(before)) })
+}
+
+func (r *armed) killInTurn(ctx context.Context, victims []*application.Process, moments int) (Witness, error) {
+	defer r.holdNoMore(ctx, 0)
+	var killed []string
+	seen, idle := map[int64]bool{}, r.Wait
+	for i := range moments {
+		hold, err := r.nextHold(ctx, idle, seen)
+		if errors.Is(err, ErrNoMoment) && i > 0 {
+			break // no more emails to kill for
+		} else if err != nil {
+			return Witness{}, err
+		}
+		from, _ := r.Owner(hold.Peer)
+		for j, p := range victims {
+			if p != from && j%moments != i {
+				continue
+			}
+			if err := p.Kill(ctx); err == nil {
+				killed = append(killed, fmt.Sprintf("%s was killed after %d emails", p.Name(), r.stored()))
+			} else if !errors.Is(err, os.ErrProcessDone) { // such as a cron job between two runs
+				return Witness{}, err
+			}
+			idle = min(r.Wait, p.Again+2*r.Quiet)
+		}
+		r.server().Release(hold.ID)
+	}
+	if len(killed) == 0 {
+		return Witness{}, Skipped("no process that may be killed ran while emails were sent")
+	}
+	return Witness{Text: strings.Join(killed, ", "), Count: len(killed)}, nil
+}

@@ -1,0 +1,79 @@
+package faults
+
+import (
+	"context"
+	"time"
+
+	"mailproof/fakes/resendapi"
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+)
+
+const (
+	// slowReply is longer than many clients wait, and much shorter than the ten minutes that they
+	// should (RFC 5321 4.5.3.2.6).
+	slowReply  = 20 * time.Second
+	limitedFor = 3 * time.Second
+	// someOf is the number of messages from which a fault affects a third of them instead of all.
+	someOf = 10
+)
+
+// first applies a rule to the first n attempts of a run.
+func first(n int, smtp, http script.Builder) maker {
+	return func(s Site, p Params) Outage {
+		return arm(s, p, after(0, s.Application.over(smtp, http).Times(n)), nil)
+	}
+}
+
+// aThird applies a rule to the first attempt of every third message. They are counted, not drawn, so
+// each seed has the same.
+func aThird(smtp, http script.Builder) maker {
+	return func(s Site, p Params) Outage {
+		b, n := s.Application.over(smtp, http).First(1), s.Application.sends()
+		if n < someOf {
+			return arm(s, p, after(0, b.Times(n)), nil)
+		}
+		rules := after(0, b.Times(1))
+		for range (n - 1) / 3 {
+			rules = append(rules, after(2, b.Times(1))...)
+		}
+		return arm(s, p, rules, nil)
+	}
+}
+
+func greylisted(s Site, p Params) Outage {
+	a := s.Application
+	if !a.HTTP {
+		return arm(s, p, after(0, script.On(smtp.StageRcpt, script.Reply).Code(451).First(1)), nil)
+	}
+	// The API counts attempts by their key, and a client may take a new key for each attempt.
+	b := script.On(resendapi.StageRequest, script.Reply).Code(503).First(1)
+	if !a.SameCustomers || !a.singly() {
+		return arm(s, p, after(0, b.Times(a.sends())), nil)
+	}
+	var rules []script.Rule
+	for _, address := range a.customers() {
+		rules = append(rules, b.To(literal(address)).Times(1).Rule())
+	}
+	return arm(s, p, rules, nil)
+}
+
+// rateLimited reaches the limit after half of the emails, however fast they come. It ends in real
+// time, because the application's clock may be moved afterwards.
+func rateLimited(s Site, p Params) Outage {
+	a, before := s.Application, 0
+	if a.singly() {
+		before = len(a.Usual) / 2
+	}
+	limit := a.over(
+		script.On(smtp.StageMail, script.Reply).Code(450).Text("too many emails, slow down"),
+		script.On(resendapi.StageRequest, script.Reply).Code(429).Error("rate_limit_exceeded").For(limitedFor))
+	return arm(s, p, after(before, limit), func(ctx context.Context, r *armed) (Witness, error) {
+		defer r.remove()
+		if err := r.until(ctx, r.Wait, r.applied); err != nil {
+			return Witness{}, err
+		}
+		err := For(limitedFor)(ctx)
+		return r.witness(), err
+	})
+}
