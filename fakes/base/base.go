@@ -33,6 +33,14 @@ func (f *Fake) Addr() string { return f.listener.Addr().String() }
 // Seed is the number that all draws come from.
 func (f *Fake) Seed() uint64 { return f.engine.Seed() }
 
+// Now is the time on the clock of the ledger, in monotonic nanoseconds.
+func (f *Fake) Now() int64 {
+	if f.ledger.Clock != nil {
+		return f.ledger.Clock()
+	}
+	return socket.Monotonic()
+}
+
 // Decisions lists the latest decisions of the rules (10,000 at least) after the n-th.
 func (f *Fake) Decisions(n int64) []script.Decision { return f.engine.Decisions(n) }
 

@@ -106,6 +106,8 @@ func (a Attempt) Open() bool { return a.Seq == 0 }
 type Ledger struct {
 	// Max is the number of rows at which the ledger is full. Set it before use.
 	Max int
+	// Clock is the server's source of the times in the rows, if it has one of its own. Set it before use.
+	Clock func() int64
 
 	mu       sync.Mutex
 	nextID   int64

@@ -247,6 +247,7 @@ func (q *deliveryQueue) ask(m *message) bool {
 		return true
 	}
 	subject := "webhook:" + m.id
+	now := s.engine.Now() // before the rule counts: whoever sees the count may move the clock past the delay
 	faults := s.engine.Decide(script.Event{
 		Stage: StageWebhook, Sender: m.from, Recipients: m.to, Key: m.key, Subject: subject, Nth: s.engine.CountAttempt(subject),
 		Header: func(name string) []string {
@@ -256,7 +257,6 @@ func (q *deliveryQueue) ask(m *message) bool {
 			return nil
 		},
 	})
-	now := s.engine.Now()
 	for _, st := range faults {
 		a := st.Action
 		m.fault = joined(m.fault, a.Name())

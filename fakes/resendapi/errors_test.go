@@ -71,6 +71,7 @@ func TestErrorTable(t *testing.T) {
 			c := start(t, x.opt)
 			if x.opt.RateLimit > 0 {
 				c.ok(c.send("", "first@x.test"))
+				c.srv.Advance(-time.Hour) // its second does not end, however slow the machine is
 			}
 			before := c.srv.Totals().Stored
 			method, path, body := x.method, x.path, x.body

@@ -3,8 +3,6 @@ package resendapi
 import (
 	"cmp"
 	"time"
-
-	"mailproof/fakes/socket"
 )
 
 // Options of a server. The zero value accepts any API key and any sender on a
@@ -87,9 +85,6 @@ func (o *Options) defaults() error {
 	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
 	if o.KeepMails > 0 {
 		o.KeepMails = max(o.KeepMails, 32<<20)
-	}
-	if o.Clock == nil {
-		o.Clock = socket.Monotonic
 	}
 	return cmp.Or(o.Idempotency.defaults(), checkAPIKeys(o.APIKeys))
 }

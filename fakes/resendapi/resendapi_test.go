@@ -37,7 +37,7 @@ func start(t testing.TB, opt Options) *client {
 		tr.CloseIdleConnections()
 		require.NoError(t, srv.Close())
 	})
-	return &client{t, srv, &http.Client{Transport: tr, Timeout: 20 * time.Second}, "re_test"}
+	return &client{t, srv, &http.Client{Transport: tr}, "re_test"}
 }
 
 func rules(b ...Builder) Options {

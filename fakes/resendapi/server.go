@@ -129,6 +129,7 @@ func Start(opt Options) (*Server, error) {
 	}
 	s.hooks = newHooks(s)
 	s.engine.OnAdvance, s.engine.Magic = s.hooks.wake, !opt.NoMagic
+	s.ledger.Clock = opt.Clock
 	if err := s.addRules(); err != nil {
 		return nil, fmt.Errorf("fake resend: %w", err)
 	}
@@ -201,9 +202,6 @@ func (s *Server) ControlURL() string {
 	}
 	return s.URL + "/_control"
 }
-
-// Now is the time on the clock of the ledger.
-func (s *Server) Now() int64 { return s.opt.Clock() }
 
 // wall is the date on the movable clock.
 func (s *Server) wall() time.Time { return s.started.Add(s.engine.Now()) }

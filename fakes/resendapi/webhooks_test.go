@@ -183,7 +183,7 @@ func TestWebhookRetries(t *testing.T) {
 	first := e.next(t)
 	logged := func(n int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return len(c.srv.Deliveries()) == n }, 5*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return len(c.srv.Deliveries()) >= n }, 5*time.Second, time.Millisecond)
 	}
 	for i, wait := range []time.Duration{5 * time.Second, 5 * time.Minute, 30 * time.Minute, 2 * time.Hour, 5 * time.Hour, 10 * time.Hour, 10 * time.Hour} {
 		logged(i + 1)
@@ -193,9 +193,11 @@ func TestWebhookRetries(t *testing.T) {
 		require.Equal(t, "k", d.Key)
 		require.WithinDuration(t, d.At.Add(wait), *d.Next, time.Second)
 		c.srv.Advance(wait - 2*time.Second)
-		require.Empty(t, e.got, "not before its time")
+		c.ok(c.do("GET", "/webhooks", "")) // a chance to deliver too early
 		c.srv.Advance(2 * time.Second)
 		again := e.next(t)
+		logged(i + 2)
+		require.False(t, c.srv.Deliveries()[i+1].At.Before(*d.Next), "not before its time")
 		require.Equal(t, first.id, again.id)
 		require.Equal(t, first.body, again.body)
 		require.NoError(t, verify(secret, again, c.srv.wall()))

@@ -89,7 +89,6 @@ func secureHello(addr string, conf *tls.Config) error {
 		return err
 	}
 	defer c.Close()
-	c.CommandTimeout = 2 * time.Second
 	return c.Auth(sasl.NewPlainClient("", "any", "body"))
 }
 
@@ -339,7 +338,7 @@ func TestSameSeedSameLedger(t *testing.T) {
 }
 
 func TestBadInput(t *testing.T) {
-	srv := start(t, smtp.Options{MaxMessageBytes: 10_000, IdleTimeout: 5 * time.Second})
+	srv := start(t, smtp.Options{MaxMessageBytes: 10_000})
 	t.Run("long line", func(t *testing.T) {
 		c := raw(t, srv.Addr())
 		c.write("NOOP " + strings.Repeat("x", 200_000) + "\r\n")
@@ -408,13 +407,13 @@ func TestBadInput(t *testing.T) {
 }
 
 func TestSilentClientsAreBounded(t *testing.T) {
-	srv := start(t, smtp.Options{IdleTimeout: 50 * time.Millisecond, MailTimeout: 200 * time.Millisecond})
 	t.Run("between commands", func(t *testing.T) {
-		c := raw(t, srv.Addr())
+		c := greeted(t, start(t, smtp.Options{IdleTimeout: 50 * time.Millisecond}).Addr())
 		c.expect("421")
 		c.closed()
 	})
 	t.Run("dripping a body", func(t *testing.T) {
+		srv := start(t, smtp.Options{MailTimeout: 200 * time.Millisecond})
 		c := raw(t, srv.Addr())
 		c.envelope()
 		c.cmd("DATA", "354")

@@ -171,9 +171,6 @@ func (o *Options) defaults() error {
 	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
 	o.KeepBody = cmp.Or(o.KeepBody, 1<<20)
 	o.KeepBodies = cmp.Or(o.KeepBodies, 32<<20)
-	if o.Clock == nil {
-		o.Clock = socket.Monotonic
-	}
 	switch o.Mode {
 	case Plain, DedupByKey, DedupByMessageID:
 		return nil
@@ -223,7 +220,7 @@ func Start(opt Options) (*Server, error) {
 		served: make(chan error, 1+len(opt.More)),
 		conns:  map[*conn]struct{}{},
 	}
-	s.engine.Magic = !opt.NoMagic
+	s.engine.Magic, s.ledger.Clock = !opt.NoMagic, opt.Clock
 	if _, err := s.engine.AddAll(opt.Rules); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
@@ -273,9 +270,6 @@ func (s *Server) Mail(id int64) ([]byte, bool) {
 	}
 	return s.files.get(id)
 }
-
-// Now is the time on the clock of the ledger.
-func (s *Server) Now() int64 { return s.opt.Clock() }
 
 // closeTimeout bounds the wait for sessions at Close; they have nothing left
 // to wait for by then.

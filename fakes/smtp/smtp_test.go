@@ -39,15 +39,36 @@ func mail(key string) string {
 // failed, if it did.
 func send(t *testing.T, addr, key string, rcpts ...string) (stage string, err error) {
 	t.Helper()
-	if len(rcpts) == 0 {
-		rcpts = []string{"bob@example.com"}
-	}
-	c, err := gosmtp.Dial(addr)
+	nc, err := net.Dial("tcp", addr)
 	if err != nil {
 		return "dial", err
 	}
+	return sendOver(nc, key, rcpts...)
+}
+
+// sendAndGiveUp is send for a reply that never comes. Once the first rule has injected, the client
+// ends its side, so the server closes after all that it has sent.
+func sendAndGiveUp(t *testing.T, srv *smtp.Server, key string) (stage string, err error) {
+	t.Helper()
+	nc, err := net.Dial("tcp", srv.Addr())
+	require.NoError(t, err)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		stage, err = sendOver(nc, key)
+	}()
+	require.Eventually(t, func() bool { return srv.Rules()[0].Injected > 0 }, time.Minute, time.Millisecond)
+	_ = nc.(*net.TCPConn).CloseWrite()
+	<-done
+	return stage, err
+}
+
+func sendOver(nc net.Conn, key string, rcpts ...string) (stage string, err error) {
+	if len(rcpts) == 0 {
+		rcpts = []string{"bob@example.com"}
+	}
+	c := gosmtp.NewClient(nc)
 	defer c.Close()
-	c.CommandTimeout, c.SubmissionTimeout = 2*time.Second, 2*time.Second
 	if err := c.Hello("worker-1"); err != nil {
 		return "hello", err
 	}
@@ -180,7 +201,13 @@ func TestFaults(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t, smtp.Options{Rules: []smtp.Rule{tc.rule.ID("x").Rule()}})
-			stage, err := send(t, srv.Addr(), "k1")
+			var stage string
+			var err error
+			if tc.rule.Rule().Action.Kind == smtp.Swallow {
+				stage, err = sendAndGiveUp(t, srv, "k1")
+			} else {
+				stage, err = send(t, srv.Addr(), "k1")
+			}
 			if tc.name == "connect reset" && stage == "dial" {
 				stage = "hello" // the reset may already hit connect(2)
 			}
@@ -419,13 +446,20 @@ type rawClient struct {
 
 func raw(t *testing.T, addr string) *rawClient {
 	t.Helper()
+	c := greeted(t, addr)
+	c.cmd("EHLO raw", "250")
+	return c
+}
+
+// greeted has read the greeting and sent nothing.
+func greeted(t *testing.T, addr string) *rawClient {
+	t.Helper()
 	nc, err := net.Dial("tcp", addr)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
 	require.NoError(t, nc.SetDeadline(time.Now().Add(10*time.Second)))
 	c := &rawClient{t, nc, bufio.NewReader(nc)}
 	c.expect("220")
-	c.cmd("EHLO raw", "250")
 	return c
 }
 
