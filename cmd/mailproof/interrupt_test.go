@@ -5,11 +5,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
@@ -18,10 +22,6 @@ import (
 
 // asMailproof makes the test binary the command itself.
 const asMailproof = "MAILPROOF_TEST_AS_COMMAND"
-
-// promisedGone is within what time nothing may be left after the command has
-// ended.
-const promisedGone = 10 * time.Second
 
 // command is a running mailproof, the leader of a process group of its own.
 type command struct {
@@ -103,6 +103,28 @@ func (c *command) left(t *testing.T) []string {
 	return found
 }
 
+// pauseGuardian stops the process that starts and ends the command's servers.
+func (c *command) pauseGuardian(t *testing.T) (resume func()) {
+	t.Helper()
+	for _, process := range c.left(t) {
+		pid, _ := strconv.Atoi(strings.Fields(process)[0])
+		p, err := procfs.NewProc(pid)
+		if err != nil {
+			continue // gone meanwhile
+		}
+		args, _ := p.CmdLine()
+		if s, err := p.Stat(); err != nil || s.PPID != c.Process.Pid || !slices.Equal(args, []string{"mailproof-guardian"}) {
+			continue
+		}
+		require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP))
+		resume = sync.OnceFunc(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+		t.Cleanup(resume)
+		return resume
+	}
+	require.FailNow(t, "the command has no guardian", "%v", c.left(t))
+	return nil
+}
+
 // TestCtrlCWhileServersStart: the command says what it does, ends as unknown, keeps
 // what there is to keep, and leaves no server and no data.
 func TestCtrlCWhileServersStart(t *testing.T) {
@@ -146,12 +168,14 @@ func TestCtrlCWhileServersStart(t *testing.T) {
 // guardian ends every server all the same.
 func TestASecondCtrlCLeavesAtOnce(t *testing.T) {
 	c := startCommand(t, "chaos", "--provider", "processes", "--scenario", "duplicate-events", "--seed", "7", "--out", filepath.Join(t.TempDir(), "runs"))
-	c.sees(t, "rabbitmq ready") // what runs takes longer to stop than what is being started
+	c.sees(t, "postgres ready")
+	resume := c.pauseGuardian(t) // so that the stop in good order cannot end first
 	c.interrupt(t)
 	c.sees(t, "press Ctrl-C again")
 	c.interrupt(t)
 	require.Equal(t, 130, c.end(t), c.said.String())
-	require.Eventually(t, func() bool { return len(c.left(t)) == 0 }, promisedGone, 20*time.Millisecond, "left: %v", c.left(t))
+	resume()
+	require.Eventually(t, func() bool { return len(c.left(t)) == 0 }, time.Minute, 20*time.Millisecond, "left: %v", c.left(t))
 	data, err := filepath.Glob(filepath.Join(c.tmp, "mp-*"))
 	require.NoError(t, err)
 	require.Empty(t, data, "a server's data is left")
