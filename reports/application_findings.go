@@ -73,6 +73,7 @@ func (f ApplicationFault) Counts() string {
 	add(f.Unexpected, "unexpected email", "unexpected emails")
 	add(f.Avoidable, "avoidable duplicate", "avoidable duplicates")
 	add(f.Again, "will be sent again", "will be sent again")
+	add(f.OrdersFailed, "order that failed", "orders that failed")
 	add(f.Delayed, "arrived late", "arrived late")
 	add(f.Unavoidable, "unavoidable duplicate", "unavoidable duplicates")
 	return cmp.Or(strings.Join(words, ", "), fmt.Sprintf("%d of %d arrived", f.Arrived, f.Expected))
@@ -81,9 +82,6 @@ func (f ApplicationFault) Counts() string {
 // Remarks are the facts about a run that are no finding.
 func (f ApplicationFault) Remarks() []string {
 	remarks := slices.Clone(f.Notes)
-	if f.OrdersFailed > 0 {
-		remarks = append(remarks, fmt.Sprintf("orders that failed: %d", f.OrdersFailed))
-	}
 	if len(f.Others) > 0 {
 		remarks = append(remarks, fmt.Sprintf("emails of another kind: %d, such as %q to %s", len(f.Others), f.Others[0].Name, f.Others[0].Recipient))
 	}
