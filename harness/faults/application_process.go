@@ -114,9 +114,7 @@ func pauseSender(ctx context.Context, s sender) error {
 }
 
 func terminateSender(ctx context.Context, s sender) error {
-	replying := time.AfterFunc(terminated, s.release)
-	defer replying.Stop()
-	return s.Terminate(ctx)
+	return s.TerminateAnd(ctx, func() { time.AfterFunc(terminated, s.release) })
 }
 
 // killedAtRandom holds drawn emails after their end; the mail server discards every other one. At

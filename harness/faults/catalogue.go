@@ -31,62 +31,80 @@ var catalogue = []Kind{
 		Name: "reply-lost", Text: "the mail server stores one email, but its reply is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach},
 		Make: first(1, script.On(smtp.StageStored, script.Drop), script.On(resendapi.StageStored, script.Drop)),
-	}, {
+	},
+	{
 		Name: "replies-lost", Text: "the mail server stores a third of all emails, but their replies are lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach},
 		Make: aThird(script.On(smtp.StageStored, script.Drop), script.On(resendapi.StageStored, script.Drop)),
-	}, {
+	},
+	{
 		Name: "rejected-once", Text: "the mail server rejects each recipient once with 451, as greylisting does (Resend: 503)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, onlyTheRejected}, Make: greylisted,
-	}, {
+	},
+	{
 		Name: "rejected-after-dot", Text: "the mail server reads a third of all emails to their end, and rejects each once with 451 (Resend: 500)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{readTheReply, NoteEach},
 		Make: aThird(script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500)),
-	}, {
+	},
+	{
 		Name: "bad-address", Text: "the mail server always rejects one address with 550 (Resend: 422); the other emails must arrive",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer).Excusing(ev.RejectedAddress), Used: InApplications, Advice: Advice{goOn, NoteEach}, Make: badAddress,
-	}, {
+	},
+	{
 		Name: "rate-limited", Text: fmt.Sprintf("after half of the emails, the mail server is at its rate limit for %s: 450 (Resend: 429 with Retry-After)", limitedFor),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{slowDown, NoteEach}, Make: rateLimited,
-	}, {
+	},
+	{
 		Name: "disconnected", Text: "the mail server answers three emails with 421 and closes the connection",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnect, onlyTheUnanswered},
 		Make: first(3, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
-	}, {
+	},
+	{
 		Name: "idle-closed", Text: "the mail server closes connections that the application keeps, between two emails",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnectKept, onlyTheUnanswered}, Make: idleClosed,
-	}, {
+	},
+	{
 		Name: "slow-reply", Text: fmt.Sprintf("the mail server stores one email, and replies %s later", slowReply),
 		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, waitForReply},
 		Make: first(1, script.On(smtp.StageStored, script.Delay).For(slowReply), script.On(resendapi.StageStored, script.Delay).For(slowReply)),
-	}, {
+	},
+	{
 		Name: "silent-connection", Text: "the mail server accepts one connection and never answers; the other emails must arrive",
 		Harm: ev.Breaking(ev.Stalled, ev.MailServer).Excusing(ev.WaitingEmail), Used: InApplications, Advice: Advice{limitTheWait, NoteEach}, Make: silentConnection,
-	}, {
+	},
+	{
 		Name: "refused", Text: fmt.Sprintf("the mail server refuses connections for %s", refusedFor),
 		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: InApplications, Advice: Advice{retryForHours, NoteEach}, Make: refused,
-	}, {
+	},
+	{
 		Name: "killed-after-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has stored the email",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: whileHeld(afterStoring, killSender),
-	}, {
+	},
+	{
 		Name: "killed-before-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has not stored the email",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: whileHeld(beforeStoring, killSender),
-	}, {
+	},
+	{
 		Name: "killed-child", Text: "only the child process that sends is killed, as by the kernel when memory runs out; its parent goes on",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{requeueChild, NoteAtOnce}, Make: whileHeld(beforeStoring, killChild),
-	}, {
+	},
+	{
 		Name: "killed-at-random", Text: "processes are killed at random moments while they send",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: killedAtRandom,
-	}, {
+	},
+	{
 		Name: "worker-lost", Text: "there are two of each worker; the one that sends is killed and never comes back",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{takeOver, claimFirst}, Copies: 2, Make: whileHeld(beforeStoring, loseWorker),
-	}, {
+	},
+	{
 		Name: "overlap", Text: "another copy of the cron job or worker starts while one is in the middle of an email",
 		Harm: ev.Breaking(ev.Overlap), Used: InApplications, Advice: Advice{claimFirst, claimFirst}, Copies: 2, Make: overlap,
-	}, {
+	},
+	{
 		Name: "paused", Text: fmt.Sprintf("the process that sends is paused for %s, as on an overloaded machine", pausedFor),
 		Harm: ev.Breaking(ev.Paused), Used: InApplications, Advice: Advice{keepAndRetry, readFirst}, Make: whileHeld(afterStoring, pauseSender),
-	}, {
+	},
+	{
 		Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment",
 		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{SurviveKill, finishFirst}, Make: whileHeld(incomplete, terminateSender),
 	},

@@ -105,3 +105,13 @@ func TestAFaultThatCannotHappenIsNotApplicable(t *testing.T) {
 		require.True(t, f.NotApplicable, "%+v", f)
 	}
 }
+
+func TestASenderThatHasLostItsParentIsStillFound(t *testing.T) {
+	t.Parallel()
+	f := tryTwin(t, "", func(file *application.File) {
+		worker := file.Processes["worker"]
+		worker.Run = "(" + worker.Run + " &); sleep 1000"
+		file.Processes["worker"] = worker
+	}, "killed-after-storing")[0]
+	require.Equal(t, 1, f.Unavoidable, "%+v", f)
+}

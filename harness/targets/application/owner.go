@@ -53,27 +53,6 @@ func (s *System) holder(file string) (p *Process, child int) {
 	return nil, 0
 }
 
-// families returns for each root that runs the process itself, and then all that descend from it.
-func families(roots ...int) map[int][]procfs.ProcStat {
-	all, _ := procfs.AllProcs() // without the list, no process is found
-	children, found := map[int][]procfs.ProcStat{}, map[int][]procfs.ProcStat{}
-	for _, p := range all {
-		if stat, err := p.Stat(); err == nil {
-			children[stat.PPID] = append(children[stat.PPID], stat)
-			if slices.Contains(roots, stat.PID) {
-				found[stat.PID] = []procfs.ProcStat{stat}
-			}
-		}
-	}
-	for root, family := range found {
-		for i := 0; i < len(family) && i < len(all); i++ {
-			family = append(family, children[family[i].PID]...)
-		}
-		found[root] = family
-	}
-	return found
-}
-
 // socketAt is the inode of the TCP socket that is bound to an address, "" if there is none.
 func socketAt(address string) string {
 	host, port, err := net.SplitHostPort(address)

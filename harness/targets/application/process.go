@@ -178,7 +178,7 @@ func (p *Process) Kill(ctx context.Context) error {
 		return os.ErrProcessDone
 	}
 	defer p.system.Note(p.name, Killed) // it may send until it is gone
-	return life.Kill(ctx)
+	return killAll(ctx, life, relatives(life))
 }
 
 // KillChild ends only the process that [System.Owner] found below this one, as the kernel does when
@@ -201,24 +201,33 @@ func (p *Process) Halt(ctx context.Context) error {
 // Pause stops the process and all its children from running.
 func (p *Process) Pause(ctx context.Context) error {
 	p.system.Note(p.name, Paused)
-	return p.current().Pause(ctx)
+	life := p.current()
+	defer signalAll(relatives(life), syscall.SIGSTOP)
+	return life.Pause(ctx)
 }
 
 // Resume lets them run again.
 func (p *Process) Resume(ctx context.Context) error {
 	defer p.system.Note(p.name, Resumed)
-	return p.current().Resume(ctx)
+	life := p.current()
+	defer signalAll(relatives(life), syscall.SIGCONT)
+	return life.Resume(ctx)
 }
 
 // Terminate does what "docker stop" does: the process gets SIGTERM and ten seconds. When it has
 // ended, its children are killed.
-func (p *Process) Terminate(ctx context.Context) error {
+func (p *Process) Terminate(ctx context.Context) error { return p.TerminateAnd(ctx, func() {}) }
+
+// TerminateAnd is Terminate, and calls now at the moment of the signal.
+func (p *Process) TerminateAnd(ctx context.Context, now func()) error {
 	life := p.current()
+	left := relatives(life)
 	p.system.Note(p.name, Terminated)
+	now()
 	if err := life.End(ctx, syscall.SIGTERM, 10*time.Second); err != nil {
 		return err
 	}
-	return life.Kill(ctx)
+	return killAll(ctx, life, left)
 }
 
 // stop ends the process. It is not started again.
@@ -226,7 +235,7 @@ func (p *Process) stop(ctx context.Context) error {
 	p.halt()
 	for {
 		if life := p.current(); life != nil {
-			if err := life.Kill(ctx); err != nil {
+			if err := killAll(ctx, life, relatives(life)); err != nil {
 				return err
 			}
 		}
