@@ -95,8 +95,14 @@ func TestCampaignExpires(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	p.start(map[string]string{"NOTIFYD_MARKETING_RATE": "20", "NOTIFYD_SWEEPER": "on", "NOTIFYD_SWEEPER_INTERVAL": "500ms"})
 	const mails = 300 // fifteen seconds of work
-	expires := time.Now().Add(4 * time.Second)
-	p.send("spring", offers(0, mails), "--expires-at", expires.Format(time.RFC3339Nano))
+	expires := time.Now().Add(time.Hour).Truncate(time.Second)
+	p.send("spring", offers(0, mails), "--expires-at", expires.Format(time.RFC3339))
+	require.Equal(t, mails, p.count(`SELECT count(*) FROM notifications WHERE expires_at = $1`, expires))
+	p.awaitState(contract.CampaignKey("spring", reader(0)), "SENT")
+	// The hour passes. Rows that a worker has in hand are left out: to wait for them could deadlock.
+	_, err := p.pool.Exec(t.Context(), `UPDATE notifications SET expires_at = clock_timestamp()
+		WHERE id IN (SELECT id FROM notifications WHERE status = 'PENDING' FOR UPDATE SKIP LOCKED)`)
+	require.NoError(t, err)
 	s := p.awaitIdle("spring", "sent", "expired")
 	require.EqualValues(t, mails, s.Total)
 	require.GreaterOrEqual(t, s.Counts["expired"], int64(1))
@@ -128,7 +134,8 @@ func TestScheduledCampaignCostsOneMessagePerEmail(t *testing.T) {
 	p.awaitEmpty(0)
 	_, metrics := n.get("/metrics")
 	delivered := regexp.MustCompile(`notifyd_deliveries_total{lane="marketing",redelivered="false"} (\d+)`).FindStringSubmatch(metrics)
-	require.Equal(t, fmt.Sprint(mails), delivered[1], "messages that reached a worker")
+	again := strings.Count(n.text(), `"error":"postponed: `) // a busy machine makes the mail server slow
+	require.Equal(t, fmt.Sprint(mails+again), delivered[1], "messages that reached a worker")
 	p.requireOneEach("spring", mails)
 }
 

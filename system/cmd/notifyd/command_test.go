@@ -16,7 +16,7 @@ func run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
 	cmd := command(&out)
-	cmd.SetArgs(args)
+	cmd.SetArgs(append([]string{}, args...)) // with nil it would read the arguments of the test binary
 	err := cmd.ExecuteContext(t.Context())
 	return out.String(), err
 }

@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -37,7 +39,10 @@ var servers = teststack.Shared{Spec: infra.Spec{RabbitNodes: 1}, Migrate: func(c
 	return notify.Migrate(ctx, config.Config{DatabaseURL: url, Pool: 4}, slog.New(slog.DiscardHandler))
 }}
 
-func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // they wait far more than they compute
+	os.Exit(servers.Run(m))
+}
 
 // binaries by their build tag; "" is the release build.
 var binaries = map[string]*struct {
@@ -55,7 +60,7 @@ func binary(t *testing.T, tag string) string {
 		return b.path
 	}
 	path := filepath.Join(servers.Dir(t), "notifyd-"+tag)
-	args := append(append([]string{"build"}, raceFlags()...), "-tags", tag, "-o", path, ".")
+	args := append(append([]string{"build", "-ldflags=-w"}, raceFlags()...), "-tags", tag, "-o", path, ".")
 	build := exec.CommandContext(t.Context(), "go", args...)
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -133,15 +138,19 @@ func newPlaceOn(t *testing.T, database string, opt smtp.Options) *place {
 			"NOTIFYD_KAFKA_SESSION_TIMEOUT": "6s",
 			"NOTIFYD_SMTP_ADDR":             server.Addr(),
 			"NOTIFYD_RETRY_DELAYS":          "200ms,400ms,800ms",
-			"NOTIFYD_SEND_DEADLINE":         "2s",
-			"NOTIFYD_DOT_TIMEOUT":           "2s",
-			"NOTIFYD_LEASE":                 "4s",
-			"NOTIFYD_LEASE_MARGIN":          "1s",
 			// Off: no test here needs the net, and none may be saved by it.
 			"NOTIFYD_SWEEPER":      "off",
 			"NOTIFYD_DLQ_INTERVAL": "1h",
 		},
 	}
+}
+
+// shortLimits is for tests that wait for the end of a send or a lease. The others keep the
+// defaults, which a busy machine does not reach.
+func (p *place) shortLimits() {
+	maps.Copy(p.env, map[string]string{
+		"NOTIFYD_SEND_DEADLINE": "2s", "NOTIFYD_DOT_TIMEOUT": "2s", "NOTIFYD_LEASE": "4s", "NOTIFYD_LEASE_MARGIN": "1s",
+	})
 }
 
 // process is one running notifyd.

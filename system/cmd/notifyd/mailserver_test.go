@@ -32,7 +32,7 @@ func TestShutdownRecordsWhatIsKnown(t *testing.T) {
 func TestShutdownOfAPausedLane(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{Rules: []smtp.Rule{smtp.On(smtp.StageConnect, smtp.Reply).Code(554).Rule()}})
-	n := p.start(map[string]string{"NOTIFYD_DRAIN_TIMEOUT": "50s"})
+	n := p.start(map[string]string{"NOTIFYD_DRAIN_TIMEOUT": "1h"})
 	for i := range 20 {
 		p.produce(p.confirmed(fmt.Sprint("b", i)))
 	}
@@ -40,10 +40,8 @@ func TestShutdownOfAPausedLane(t *testing.T) {
 		n := p.count("SELECT count(*) FROM alerts WHERE kind = 'sender-rejected'")
 		return n > 0, fmt.Sprint(n)
 	})
-	began := time.Now()
 	require.NoError(t, n.cmd.Process.Signal(syscall.SIGTERM))
-	require.NoError(t, n.awaitExit())
-	require.Less(t, time.Since(began), 25*time.Second, "it did not wait for the end of the drain time")
+	require.NoError(t, n.awaitExit(), "it does not wait for the end of the drain time")
 }
 
 // A process that has no file left for a connection sends nothing, and this costs no email an

@@ -18,6 +18,7 @@ func TestUnknownMailsAreReconciled(t *testing.T) {
 		smtp.On(smtp.StageDot, smtp.Drop).To("closed*@*").First(1).Rule(),
 		smtp.On(smtp.StageDot, smtp.HoldUntilReleased).To("held@*").First(1).Rule(),
 	}})
+	p.shortLimits()
 	p.env["NOTIFYD_TICKET_POLICY"] = "at-most-once"
 	p.env["NOTIFYD_PROVIDER_LOG_URL"] = p.mail.URL() + "/log"
 	p.env["NOTIFYD_RECONCILER"] = "off"
