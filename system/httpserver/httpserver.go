@@ -164,16 +164,30 @@ func (s *Server) Stream(h http.Handler) http.Handler {
 	}))
 }
 
-func (s *Server) process(w http.ResponseWriter, r *http.Request, h http.Handler) {
-	wait, cancel := context.WithTimeout(r.Context(), waitTimeout)
+// takePlace waits for one of the places of the handlers.
+func (s *Server) takePlace(ctx context.Context) bool {
+	// A free place first: if the process stands still past waitTimeout, the select below chooses at random.
+	select {
+	case s.requests <- struct{}{}:
+		return true
+	default:
+	}
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	select {
 	case s.requests <- struct{}{}:
-		defer func() { <-s.requests }()
-	case <-wait.Done():
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s *Server) process(w http.ResponseWriter, r *http.Request, h http.Handler) {
+	if !s.takePlace(r.Context()) {
 		s.cfg.Refuse(w, http.StatusServiceUnavailable, "too many requests at once; nothing was done; repeat the request")
 		return
 	}
+	defer func() { <-s.requests }()
 	connOf(r).works()
 	defer connOf(r).waits()
 	h.ServeHTTP(w, r)

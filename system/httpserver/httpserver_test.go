@@ -186,6 +186,17 @@ func TestRequestsWaitForABusyHandler(t *testing.T) {
 	require.Equal(t, 200, status)
 }
 
+func TestFreePlaceIsTakenAlsoWhenTheWaitIsOver(t *testing.T) {
+	t.Parallel()
+	s := &Server{requests: make(chan struct{}, 100)}
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range cap(s.requests) {
+		require.True(t, s.takePlace(over))
+	}
+	require.False(t, s.takePlace(over))
+}
+
 // The time limit of a request is for its arrival.
 func TestHandlerTakesItsTime(t *testing.T) {
 	t.Parallel()
