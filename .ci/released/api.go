@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -77,21 +79,66 @@ func publicPackages(dir string, patterns ...string) (*apidiff.Module, error) {
 }
 
 func incompatible(then, now *apidiff.Module) (changes []string) {
+	moved := movedTypes(then, now)
 	for _, old := range then.Packages {
-		i := slices.IndexFunc(now.Packages, func(p *types.Package) bool { return p.Path() == old.Path() })
-		if i < 0 {
+		today := packageOf(now, old.Path())
+		if today == nil {
 			changes = append(changes, old.Path()+": removed")
 			continue
 		}
-		for _, c := range apidiff.Changes(old, now.Packages[i]).Changes {
-			if !c.Compatible {
+		for _, c := range apidiff.Changes(old, today).Changes {
+			if !c.Compatible && !onlyMoved(c.Message, old.Path(), moved) {
 				changes = append(changes, old.Path()+": "+c.Message)
 			}
 		}
-		for _, member := range lostMembers(then, old, now.Packages[i]) {
+		for _, member := range lostMembers(then, moved, old, today) {
 			changes = append(changes, old.Path()+": "+member)
 		}
 	}
 	slices.Sort(changes)
 	return slices.Compact(changes)
+}
+
+func packageOf(m *apidiff.Module, path string) *types.Package {
+	if i := slices.IndexFunc(m.Packages, func(p *types.Package) bool { return p.Path() == path }); i >= 0 {
+		return m.Packages[i]
+	}
+	return nil
+}
+
+// movedTypes returns the types that are now an alias for a type of another package: by its old
+// full name, the new one. That breaks no program, but apidiff reports it.
+func movedTypes(then, now *apidiff.Module) map[string]string {
+	moved := map[string]string{}
+	for _, old := range then.Packages {
+		today := packageOf(now, old.Path())
+		for _, name := range old.Scope().Names() {
+			was, ok := old.Scope().Lookup(name).(*types.TypeName)
+			if !ok || was.IsAlias() || today == nil {
+				continue
+			}
+			if is, ok := today.Scope().Lookup(name).(*types.TypeName); ok {
+				if to, ok := types.Unalias(is.Type()).(*types.Named); ok && to.Obj().Pkg() != today {
+					moved[was.Type().String()] = to.String()
+				}
+			}
+		}
+	}
+	return moved
+}
+
+var (
+	changedType = regexp.MustCompile(`: changed from (.*) to (.*)$`)
+	typeName    = regexp.MustCompile(`[\w/.-]*\w`)
+)
+
+// onlyMoved reports whether a message of apidiff about a package shows nothing but moved types.
+func onlyMoved(message, pkg string, moved map[string]string) bool {
+	m, found := changedType.FindStringSubmatch(message), false
+	today := func(name string) string {
+		to := cmp.Or(moved[name], moved[pkg+"."+name])
+		found = found || to != ""
+		return cmp.Or(to, name)
+	}
+	return m != nil && typeName.ReplaceAllStringFunc(m[1], today) == typeName.ReplaceAllStringFunc(m[2], today) && found
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"slices"
@@ -10,9 +11,10 @@ import (
 )
 
 // lostMembers finds what apidiff does not look at: the fields and methods of the module's types
-// that a package hands out, by an alias or in a signature, from a package that is not compared.
-func lostMembers(then *apidiff.Module, old, now *types.Package) []string {
-	w := memberWalk{module: then, seen: map[*types.Named]bool{}}
+// that a package hands out, by an alias or in a signature, from a package that is not compared,
+// and those of moved types.
+func lostMembers(then *apidiff.Module, moved map[string]string, old, now *types.Package) []string {
+	w := memberWalk{module: then, moved: moved, seen: map[*types.Named]bool{}}
 	for _, name := range old.Scope().Names() {
 		if a, b := old.Scope().Lookup(name), now.Scope().Lookup(name); a.Exported() && b != nil {
 			w.compare(a.Type(), b.Type())
@@ -23,6 +25,7 @@ func lostMembers(then *apidiff.Module, old, now *types.Package) []string {
 
 type memberWalk struct {
 	module *apidiff.Module
+	moved  map[string]string
 	seen   map[*types.Named]bool
 	lost   []string
 }
@@ -57,7 +60,7 @@ func (w *memberWalk) compareMembers(old *types.Named, now types.Type) {
 		return
 	}
 	w.seen[old] = true
-	compared := slices.Contains(w.module.Packages, pkg)
+	compared := slices.Contains(w.module.Packages, pkg) && w.moved[old.String()] == ""
 	for _, member := range membersOf(old) {
 		name := pkg.Name() + "." + old.Obj().Name() + "." + member.Name()
 		today, _, _ := types.LookupFieldOrMethod(now, true, nil, member.Name())
@@ -68,8 +71,8 @@ func (w *memberWalk) compareMembers(old *types.Named, now types.Type) {
 		case compared:
 		case today == nil:
 			w.lost = append(w.lost, name+": removed")
-		case shape(member.Type()) != shape(today.Type()):
-			w.lost = append(w.lost, fmt.Sprintf("%s: changed from %s to %s", name, shape(member.Type()), shape(today.Type())))
+		case w.shape(member.Type()) != w.shape(today.Type()):
+			w.lost = append(w.lost, fmt.Sprintf("%s: changed from %s to %s", name, w.shape(member.Type()), w.shape(today.Type())))
 		}
 	}
 }
@@ -92,16 +95,16 @@ func membersOf(t *types.Named) (members []types.Object) {
 	return slices.DeleteFunc(members, func(o types.Object) bool { return !o.Exported() })
 }
 
-// shape writes a type without the names of parameters.
-func shape(t types.Type) string {
+// shape writes a type without the names of parameters, and with today's names of moved types.
+func (w *memberWalk) shape(t types.Type) string {
 	sig, ok := t.(*types.Signature)
 	if !ok {
-		return types.TypeString(types.Unalias(t), (*types.Package).Name)
+		return typeName.ReplaceAllStringFunc(types.Unalias(t).String(), func(name string) string { return cmp.Or(w.moved[name], name) })
 	}
 	list := func(vars *types.Tuple) string {
 		var all []string
 		for v := range vars.Variables() {
-			all = append(all, shape(v.Type()))
+			all = append(all, w.shape(v.Type()))
 		}
 		return "(" + strings.Join(all, ", ") + ")"
 	}

@@ -81,6 +81,7 @@ func (r repository) finds(texts ...string) func([]string, error) {
 
 func TestARemovedNameCannotBeHidden(t *testing.T) {
 	r := newRepository(t)
+	r.commit()
 	r.finds("make target bench", "make target build", "shop route POST /orders/cancel", "shop route POST /orders/pay", "shop variable COLOUR")(checkNames(r.root))
 	r.finds()(addNames(r.root, ""))
 	r.commit()
@@ -111,6 +112,17 @@ func TestRemovedGoNamesAreFound(t *testing.T) {
 	r.write("mail/more.go", "package mail\nfunc Added() {}\n")
 	now, err := publicPackages(r.root, "./...")
 	r.finds("Send: removed", "Totals.Doubled: removed")(incompatible(then, now), err)
+}
+
+func TestATypeMayMoveIfItKeepsItsMembers(t *testing.T) {
+	r := newRepository(t)
+	r.write("mail/queue.go", "package mail\ntype Queue struct{ Name, Lane string }\nfunc Open(*Queue) {}\n")
+	then, err := publicPackages(r.root, "./...")
+	r.must(err)
+	r.write("queue/queue.go", "package queue\ntype Queue struct{ Name string }\n")
+	r.write("mail/queue.go", "package mail\nimport \"shop/queue\"\ntype Queue = queue.Queue\nfunc Open(*queue.Queue) {}\n")
+	now, err := publicPackages(r.root, "./...")
+	r.finds("Queue.Lane: removed")(incompatible(then, now), err)
 }
 
 func TestOnlyNewMigrationsMayChange(t *testing.T) {

@@ -142,8 +142,9 @@ func joined(firsts []string, between string, seconds []string) (all []string) {
 var (
 	routePattern  = regexp.MustCompile(`^[A-Z]+ /\S*$`)
 	metricOptions = regexp.MustCompile(`/prometheus\.\w*Opts$`)
+	metricKind    = regexp.MustCompile(`^(counter|gauge)$`)
 	// noSetting are variables of the system and of Go, and those by which mailproof knows its own children.
-	noSetting = regexp.MustCompile(`^(HOME|PATH|TERM|TMPDIR|USER|GO[A-Z]+|MAILPROOF_(GUARDIAN|ISOLATED|JOB))$`)
+	noSetting = regexp.MustCompile(`^(HOME|PATH|TERM|TMPDIR|USER|GO[A-Z]+|MAILPROOF_(GUARDIAN|ISOLATED|JOB|SENDMAIL\w*))$`)
 )
 
 // names returns the program's routes and metrics, and the variables that it reads directly.
@@ -181,8 +182,12 @@ func (s *source) namesInCall(call *ast.CallExpr) []string {
 	return nil
 }
 
-// namesInLiteral reads the options of a metric, or a table of routes.
+// namesInLiteral reads the options of a metric, a table of routes, or a row {name, kind, …} in a
+// table of metrics.
 func (s *source) namesInLiteral(literal *ast.CompositeLit) (names []string) {
+	if row := literal.Elts; len(row) > 2 && slices.ContainsFunc(s.texts(row[1], 0), metricKind.MatchString) {
+		return joined([]string{"metric"}, " ", s.texts(row[0], 0))
+	}
 	fields := map[string][]string{}
 	for _, element := range literal.Elts {
 		if pair, ok := element.(*ast.KeyValueExpr); ok {
