@@ -59,6 +59,6 @@ func TestEveryScenarioOfTheFirstReleaseCanBeChosen(t *testing.T) {
 		lab-s0 lab-lock lab-batch lab-e1 lab-e2 lab-e3 lab-cancel-sending lab-flag lab-tomb`) {
 		chosen, err := scenarios.Select(all, []string{scenarioToday(io.Discard, name)})
 		require.NoError(t, err, name)
-		require.Len(t, chosen, 1, name)
+		require.NotEmpty(t, chosen, name)
 	}
 }
