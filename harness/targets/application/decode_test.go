@@ -71,6 +71,7 @@ func TestMistakeHasItsLineAndCause(t *testing.T) {
 		"prepare: “x”\n":                                    "line 2: prepare is \"“x”\", but must be in plain quotes",
 		"prepare: caf\xe9\n":                                "line 2: this is not text in UTF-8",
 		"processes:\n\u00a0\u00a0a: x\n":                    "line 3: this line has a space that is no plain one",
+		"env:\n  A:\u00a0b\n  C: d\n":                       "line 3: this line has a space that is no plain one",
 		"processes: [a]\n":                                  "line 2: processes takes lines",
 		"within: soon\n":                                    "line 2: within is \"soon\", but must be a time",
 		"within: 999999999999 days\n":                       "line 2: within is",

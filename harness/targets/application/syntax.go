@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 	"unicode"
@@ -111,7 +112,11 @@ func documentsOf(text string) (documents []*yaml.Node, err error) {
 	}
 }
 
-var parserPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+var (
+	parserPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+	// oddSpace stands in the indentation, or behind the colon of a name.
+	oddSpace = regexp.MustCompile(`^ *([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`)
+)
 
 // explain names the line and the cause of an error of the parser. The parser's own line is often
 // that of the block around the mistake, so this looks for the shortest text with the same error.
@@ -124,6 +129,9 @@ func explain(lines []string, err error) error {
 	for i > 0 && strings.TrimSpace(lines[i]) == "" {
 		i--
 	}
+	if earlier := slices.IndexFunc(lines[:i], oddSpace.MatchString); earlier >= 0 {
+		i = earlier // the parser notices it only at the next name
+	}
 	line := strings.TrimRight(lines[i], "\n")
 	return at(i+1, "%s\n  %s", cause(line, said), clip(line))
 }
@@ -131,7 +139,8 @@ func explain(lines []string, err error) error {
 // causes explain what the parser says about a line. The first that fits both is right.
 var causes = []struct{ line, said, text string }{
 	{`^ *\t`, ``, "a tab indents this line: use spaces"},
-	{`[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`, ``, "this line has a space that is no plain one, as from a web page: type it again"},
+	{"^```", ``, "this line belongs to Markdown: remove it, and the last one"},
+	{oddSpace.String(), ``, "this line has a space that is no plain one, as from a web page: type it again"},
 	{``, `unknown escape|expected hexdecimal`, `a backslash inside "…" begins an escape: use '…', or write \\`},
 	{``, `unexpected end of stream|unexpected document indicator`, "a quote is not closed"},
 	{``, `unknown anchor|expected alphabetic`, "a value that begins with * or & needs quotes"},

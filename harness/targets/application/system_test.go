@@ -82,6 +82,33 @@ func TestEveryWayToSendLeadsToTheFake(t *testing.T) {
 	require.False(t, plainer)
 }
 
+func TestMailServerOfTheMachineGetsNothing(t *testing.T) {
+	if !isolate(t) {
+		return
+	}
+	// Only in these mounts, the machine has a mail server whose sendmail is a link, as that of Exim is.
+	machine, programs := new(System), t.TempDir()
+	defer func() { require.NoError(t, machine.forgetFolders()) }()
+	require.NoError(t, os.WriteFile(filepath.Join(programs, "exim4"), []byte("#!/bin/sh\necho \"$*\" | tee /var/spool/exim4/email\n"), 0o755))
+	require.NoError(t, os.Symlink("exim4", filepath.Join(programs, "sendmail")))
+	require.NoError(t, machine.mount(programs, "/usr/sbin", "", syscall.MS_BIND, ""))
+	require.NoError(t, machine.mount("tmpfs", "/var/spool", "tmpfs", 0, ""))
+	require.NoError(t, os.Mkdir("/var/spool/exim4", 0o777))
+
+	s, end, err := startIn(t, loadIn(t, "", nil))
+	require.NoError(t, err)
+	said, err := s.Output(t.Context(), `set -e; /usr/sbin/sendmail a@shop.test; sendmail -C /etc/passwd b@shop.test
+		/usr/sbin/exim4 direct; sendmail -C . own`)
+	require.NoError(t, err)
+	require.Equal(t, "direct\n-C . own", said, "a mail server under test still runs")
+	require.EqualValues(t, 2, s.SMTP.Totals().Stored)
+	end()
+	require.NoFileExists(t, "/var/spool/exim4/email")
+	link, err := os.Readlink(usualSendmail)
+	require.NoError(t, err)
+	require.Equal(t, "exim4", link)
+}
+
 func TestClientWithItsOwnStoreIsNotOfferedSTARTTLSAgain(t *testing.T) {
 	const send = "python3 send.py own-store $SMTP_HOST $SMTP_PORT ann@shop.test"
 	s, end, err := startIn(t, loadIn(t, "", nil))
@@ -125,9 +152,7 @@ func TestLogsAreKeptAndWhatWasSeenIsNamed(t *testing.T) {
 		python3 send.py plain 127.0.0.1 2525 ann@shop.test; true`))
 	_, plainer := s.Plainer()
 	require.False(t, plainer, "the log said that before the test")
-	if s.strays.resets != nil || os.Getuid() == 0 { // a kernel may keep raw sockets for root
-		require.Eventually(t, func() bool { return strings.Contains(strings.Join(s.Seen(), "\n"), "smtp-ports: [2525]") }, readyTimeout, poll)
-	}
+	require.Eventually(t, func() bool { return strings.Contains(strings.Join(s.Seen(), "\n"), "smtp-ports: [2525]") }, readyTimeout, poll)
 	end()
 	for name, want := range (texts{"written/log/development.txt": "abc$def1\n", "data/app.log": "no MAIL_FROM\n"}) {
 		kept, err := os.ReadFile(filepath.Join(s.dir, name))
@@ -191,7 +216,7 @@ func TestSetUpsWorkForAUserWhoIsNotRoot(t *testing.T) {
 	dir := folderWith(t, t.TempDir(), texts{"testdata/send.py": string(send)})
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "test"), self, 0o755))
-	test := exec.CommandContext(t.Context(), "./test", "-test.run=TestEveryWayToSend|TestLogsAreKept|TestServicesAnswer")
+	test := exec.CommandContext(t.Context(), "./test", "-test.run=TestEveryWayToSend|TestMailServerOf|TestLogsAreKept|TestServicesAnswer")
 	test.Dir, test.Env = dir, []string{"PATH=/usr/local/bin:/usr/bin:/bin"}
 	test.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	out, err := test.CombinedOutput()
