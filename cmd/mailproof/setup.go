@@ -29,14 +29,18 @@ may also be MariaDB and Redis.`,
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			o := setup.Options{Yes: yes, Out: cmd.OutOrStdout()}
+			if len(files) == 0 {
+				return setup.Ensure(cmd.Context(), o)
+			}
+			var services []string
 			for _, path := range files {
 				file, err := application.Load(path)
 				if err != nil {
 					return usage(err)
 				}
-				o.Services = append(append([]string{}, o.Services...), file.Services...) // not nil
+				services = append(services, file.Services...)
 			}
-			return setup.Ensure(cmd.Context(), o)
+			return setup.EnsureServices(cmd.Context(), o, services)
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "agree to everything")

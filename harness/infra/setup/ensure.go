@@ -23,29 +23,28 @@ type Options struct {
 	In io.Reader
 	// Out receives the plan and the progress; nil is standard output.
 	Out io.Writer
-	// Services are those of an application's file. If it is not nil, only they are looked for, in
-	// place of the servers of mailproof's own system.
-	Services []string
 }
 
 // Ensure looks for what a run needs, and installs what is missing after it was
 // agreed to. It says nothing when nothing is missing. What is optional is offered, and may stay missing.
-func Ensure(ctx context.Context, o Options) error {
+func Ensure(ctx context.Context, o Options) error { return thisMachine().ensure(ctx, o, Check) }
+
+// ensure installs what look does not find.
+func (m *machine) ensure(ctx context.Context, o Options, look func(context.Context) []Item) error {
 	if o.In == nil {
 		o.In = os.Stdin
 	}
 	if o.Out == nil {
 		o.Out = os.Stdout
 	}
-	return thisMachine().ensure(ctx, o, o.items(ctx))
-}
-
-func (m *machine) ensure(ctx context.Context, o Options, items []Item) error {
-	p := m.plan(ctx, items)
+	p := m.plan(ctx, look(ctx))
 	if p.Empty() {
 		return nil
 	}
 	err := m.offer(ctx, o, p)
+	if err == nil {
+		err = m.confirm(ctx, o.Out, look(ctx))
+	}
 	if err == nil || !p.optional() || ctx.Err() != nil {
 		return err
 	}
@@ -68,10 +67,7 @@ func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
 	case unasked:
 		return fmt.Errorf("%w; there is no terminal to ask, and neither YES=1 nor CI=true is set. By hand:\n%s", ErrMissing, p.commands())
 	}
-	if err := m.apply(ctx, p, o.Out); err != nil {
-		return err
-	}
-	return m.confirm(ctx, o)
+	return m.apply(ctx, p, o.Out)
 }
 
 // apply does what the plan says.
@@ -97,8 +93,8 @@ func (m *machine) apply(ctx context.Context, p Plan, out io.Writer) error {
 }
 
 // confirm looks again: a package of an older system may be too old.
-func (m *machine) confirm(ctx context.Context, o Options) error {
-	p, out := m.plan(ctx, o.items(ctx)), o.Out
+func (m *machine) confirm(ctx context.Context, out io.Writer, items []Item) error {
+	p := m.plan(ctx, items)
 	if p.Empty() {
 		fmt.Fprintln(out, "Everything is there.")
 		return nil

@@ -61,12 +61,14 @@ var usedBy = map[string][]string{
 	"postgres": {Postgres}, "rabbitmq": {RabbitMQ}, "kafka": {Java, Maven, KafkaJars}, "redis": {Redis}, "mysql": {MariaDB},
 }
 
-// items is [Check], or what the services of the options need.
-func (o Options) items(ctx context.Context) []Item {
-	if o.Services == nil {
-		return Check(ctx)
-	}
+// EnsureServices is [Ensure] for the services of an application's file, in place of the servers of
+// mailproof's own system.
+func EnsureServices(ctx context.Context, o Options, services []string) error {
+	return thisMachine().ensure(ctx, o, func(ctx context.Context) []Item { return checkServices(ctx, services) })
+}
+
+func checkServices(ctx context.Context, services []string) []Item {
 	return slices.DeleteFunc(append(Check(ctx), redisItem(), mariaDBItem()), func(i Item) bool {
-		return !i.Optional && !slices.ContainsFunc(o.Services, func(service string) bool { return slices.Contains(usedBy[service], i.Name) })
+		return !i.Optional && !slices.ContainsFunc(services, func(service string) bool { return slices.Contains(usedBy[service], i.Name) })
 	})
 }

@@ -36,7 +36,7 @@ func (s *System) protectFolder() error {
 	}
 	// An overlay cannot keep its changes on every file system, but always in memory.
 	err = s.mount("tmpfs", s.scratch, "tmpfs", 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid()))
-	for _, name := range []string{"changes", "work", "seen"} {
+	for _, name := range []string{"changes", "work", "seen", "data"} {
 		err = errors.Join(err, os.Mkdir(filepath.Join(s.scratch, name), 0o777))
 	}
 	if err == nil {

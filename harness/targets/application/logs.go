@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,58 +20,42 @@ const (
 
 var logName = regexp.MustCompile(`(?i)(^|/)logs?/|(^|[/._-])(mail)?log(\.\w+)?$|\.(out|err)$`)
 
-// keepWritten saves what would end with the overlay: the application's logs go to the folder
-// "written", and the files of $RUN_DIR to their real place.
-func (s *System) keepWritten() error {
+// keepWritten saves what would end with the scratch folder: the logs in the application's folder go
+// to "written", and the files of $RUN_DIR to "data". Logs come first.
+func (s *System) keepWritten() (err error) {
 	if s.scratch == "" {
 		return nil
 	}
+	room := int64(mostKeptTotal)
 	changes := filepath.Join(s.scratch, "changes")
-	data, covered := below(s.file.Dir, s.runDir())
-	logs := map[string]string{}
-	others := map[string]string{}
-	_ = filepath.WalkDir(changes, func(path string, entry fs.DirEntry, err error) error {
-		name, _ := filepath.Rel(changes, path)
-		inData, isData := strings.CutPrefix(name, data+"/")
-		switch isData = isData && covered; {
-		case err != nil || !entry.Type().IsRegular(): // what cannot be read, a link, or the mark of a removed file
-		case isData && logName.MatchString(inData):
-			logs[name] = filepath.Join(s.runDir(), inData)
-		case isData:
-			others[name] = filepath.Join(s.runDir(), inData)
-		case logName.MatchString(name) && !strings.HasSuffix(name, ".pyc"):
-			logs[name] = filepath.Join(s.dir, "written", name)
+	paths := slices.Concat(logsIn(changes), logsIn(s.runDir()), filesIn(s.runDir(), false))
+	for _, path := range paths[:min(len(paths), mostKeptFiles)] {
+		name, inFolder := strings.CutPrefix(path, changes+"/")
+		earlier, to := filepath.Join(s.file.Dir, name), filepath.Join(s.dir, "written", name)
+		if !inFolder {
+			name = strings.TrimPrefix(path, s.runDir()+"/")
+			earlier, to = "", filepath.Join(s.keptData(), name)
 		}
-		return nil
-	})
-	var err error
-	files, room := 0, int64(mostKeptTotal)
-	for i, group := range []map[string]string{logs, others} {
-		for _, name := range slices.Sorted(maps.Keys(group)) {
-			if files++; files > mostKeptFiles || room <= 0 {
-				return err
-			}
-			earlier := filepath.Join(s.file.Dir, name)
-			if strings.HasPrefix(name, data+"/") {
-				earlier = ""
-			}
-			n, failed := keep(filepath.Join(changes, name), earlier, group[name], i == 0)
-			room, err = room-n, errors.Join(err, failed)
+		n, failed := keep(path, earlier, to, isLog(name))
+		if room, err = room-n, errors.Join(err, failed); room <= 0 {
+			break
 		}
 	}
 	return err
 }
 
+func isLog(name string) bool { return logName.MatchString(name) && !strings.HasSuffix(name, ".pyc") }
+
 // keep copies a file. Of a log it copies only the end, and only what was added to the earlier
 // one; another file that is too large is left out.
-func keep(from, earlier, to string, isLog bool) (int64, error) {
+func keep(from, earlier, to string, log bool) (int64, error) {
 	in, err := os.Open(from)
 	if err != nil {
 		return 0, nil // it is gone, or belongs to another user
 	}
 	defer func() { _ = in.Close() }()
 	info, err := in.Stat()
-	if err != nil || !isLog && info.Size() > mostKeptBytes {
+	if err != nil || !log && info.Size() > mostKeptBytes {
 		return 0, err
 	}
 	start := max(0, info.Size()-mostKeptBytes, added(in, earlier))
@@ -116,9 +99,12 @@ func tail(path string, n int64) (text string, size int64) {
 }
 
 // logsIn lists the logs below a folder.
-func logsIn(dir string) (paths []string) {
+func logsIn(dir string) []string { return filesIn(dir, true) }
+
+// filesIn lists the logs below a folder, or the other files. It leaves out links and what cannot be read.
+func filesIn(dir string, logs bool) (paths []string) {
 	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if name, _ := filepath.Rel(dir, path); err == nil && entry.Type().IsRegular() && logName.MatchString(name) {
+		if name, _ := filepath.Rel(dir, path); err == nil && entry.Type().IsRegular() && isLog(name) == logs {
 			paths = append(paths, path)
 		}
 		if len(paths) == mostKeptFiles {

@@ -69,7 +69,7 @@ func (s *System) portInUse() string {
 	const searched = 16 << 10
 	logs := logsIn(s.dir)
 	changes := filepath.Join(s.scratch, "changes")
-	for _, path := range append(logs, logsIn(changes)...) {
+	for _, path := range slices.Concat(logs, logsIn(s.runDir()), logsIn(changes)) {
 		text, size := tail(path, searched)
 		if name, ok := strings.CutPrefix(path, changes+"/"); ok { // not what it said before the test
 			if f, err := os.Open(path); err == nil {
@@ -106,7 +106,7 @@ func (s *System) Seen() []string {
 		seen = append(seen, "With --network host, sendmail and the ports 25, 465, 587 and 1025 do not lead to the fake.")
 	}
 	_ = s.keepWritten() // Close reports it
-	logs := slices.Concat(logsIn(filepath.Join(s.dir, "written")), logsIn(s.runDir()))
+	logs := slices.Concat(logsIn(filepath.Join(s.dir, "written")), logsIn(s.keptData()))
 	for _, path := range logs[:min(len(logs), 5)] {
 		if text, _ := tail(path, 4<<10); strings.TrimSpace(text) != "" {
 			lines := strings.Split(strings.TrimSpace(text), "\n")

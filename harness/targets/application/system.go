@@ -1,6 +1,7 @@
 package application
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,7 @@ func (m *Machine) Start(ctx context.Context, f File, name, dir string, seed uint
 		return nil, err
 	}
 	s = &System{file: f, dir: dir, machine: m, guardian: m.guardian}
-	if err := os.MkdirAll(s.runDir(), 0o777); err != nil {
+	if err := os.MkdirAll(s.keptData(), 0o777); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -136,7 +137,11 @@ func (s *System) setEnvironment(services map[string]string) error {
 	return nil
 }
 
-func (s *System) runDir() string { return filepath.Join(s.dir, "data") }
+// runDir is $RUN_DIR. Where it can, it has a short path: that of a socket may have 107 bytes.
+func (s *System) runDir() string { return filepath.Join(cmp.Or(s.scratch, s.dir), "data") }
+
+// keptData has the files of $RUN_DIR after the run.
+func (s *System) keptData() string { return filepath.Join(s.dir, "data") }
 
 // startProcesses starts all in the order of the file, and only then waits for them: one may need another.
 func (s *System) startProcesses(ctx context.Context, copies int) error {

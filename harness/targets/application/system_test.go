@@ -150,6 +150,7 @@ func TestLogsAreKeptAndWhatWasSeenIsNamed(t *testing.T) {
 	require.NoError(t, s.Run(t.Context(), "order", `echo "$KEY" >> log/development.txt; echo no MAIL_FROM > "$RUN_DIR/app.log"; echo x > shop.db
 		python3 -c "import os, urllib.request; urllib.request.urlopen(os.environ['RESEND_BASE_URL'] + '/v3/mail/send', b'{}')"
 		python3 send.py plain 127.0.0.1 2525 ann@shop.test; true`))
+	require.NoError(t, s.Run(t.Context(), "order", `python3 -c "import socket; socket.socket(socket.AF_UNIX).bind('$RUN_DIR/' + 'x' * 30)"`), "room for the name of a socket")
 	_, plainer := s.Plainer()
 	require.False(t, plainer, "the log said that before the test")
 	require.Eventually(t, func() bool { return strings.Contains(strings.Join(s.Seen(), "\n"), "smtp-ports: [2525]") }, readyTimeout, poll)
