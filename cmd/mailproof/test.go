@@ -182,10 +182,9 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		}
 		return err
 	}
-	if all := len(apptest.Faults()); len(f.only) > 0 {
-		if left := all - len(slices.Compact(slices.Sorted(slices.Values(f.only)))); left > 0 {
-			result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", left, all))
-		}
+	all, chosen := len(apptest.Faults()), len(slices.Compact(slices.Sorted(slices.Values(f.only))))
+	if 0 < chosen && chosen < all && result.Jobs > 0 {
+		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
 	}
 	err = errors.Join(err, reports.WriteApplication(dir, result), linkLatest(dir))
 	show.end(result, filepath.Join(f.out, "latest"))

@@ -82,6 +82,7 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		s.Done(finding)
 	}
 	if result.Verdict != verify.Pass { // what is wrong without a fault would be blamed on each fault
+		result.NotTested = append(result.NotTested, "any fault (first mend what is wrong without one)")
 		return result, nil
 	}
 	s.records, s.alone, s.most = map[string]Record{}, map[string]string{}, 1

@@ -20,10 +20,10 @@ import (
 
 // attempt is the run of a fault beside others.
 type attempt struct {
-	fault          Fault
-	runner         runner
-	outcome        outcome
-	ticks, crowded int // readings of the load during the run
+	fault   Fault
+	runner  runner
+	outcome outcome
+	crowded []bool // at each tick of the run
 }
 
 // sideBySide begins the next fault whenever the CPU has room, with at most so many at a time. A
@@ -60,10 +60,7 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) err
 
 func count(running map[string]*attempt, now load) {
 	for _, a := range running {
-		a.ticks++
-		if len(running) > 1 && now.crowded() {
-			a.crowded++
-		}
+		a.crowded = append(a.crowded, len(running) > 1 && now.crowded())
 	}
 }
 
@@ -89,7 +86,7 @@ func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended c
 func (s *schedule) settle(a *attempt) error {
 	why := "it could not be run beside the others"
 	if a.outcome.err == nil {
-		why = doubt(Judge(s.learned, a.outcome.Record), float64(a.crowded)/float64(max(1, a.ticks)))
+		why = doubt(Judge(s.learned, a.outcome.Record), a.crowded, s.File.Within)
 	} else {
 		why += ": " + strings.SplitN(a.outcome.err.Error(), "\n", 2)[0]
 	}
@@ -105,20 +102,29 @@ func (s *schedule) settle(a *attempt) error {
 	return nil
 }
 
-// doubt says why the other runs may have caused a result, "" if they cannot have. crowded is the
-// part of the run in which they left no CPU. That can make emails late, and a fault miss its moment.
-// A duplicate, an unexpected email and one that did not come with the clock moved forward are facts,
-// which a second run could hide.
-func doubt(f reports.ApplicationFault, crowded float64) string {
+// doubt says why the other runs may have caused a result, "" if they cannot have. By leaving no CPU
+// they can make a fault miss its moment, and emails miss the end of the wait. A duplicate, an
+// unexpected email and one that did not come with the clock moved forward are facts, which a second
+// run could hide.
+func doubt(f reports.ApplicationFault, crowded []bool, within time.Duration) string {
+	part, least := "the run", 0.2
 	switch {
-	case crowded < 0.2, f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
+	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
 		return ""
 	case f.Avoidable+f.Again+f.Unexpected > 0, f.Lost > 0 && f.ClockMoved:
 		return ""
+	case f.Verdict == verify.Invalid:
 	case f.Verdict == verify.Fail && f.Lost+f.Late+f.Delayed == 0: // more unavoidable duplicates than allowed
 		return ""
+	default:
+		part, least, crowded = "the wait", 0.5, crowded[max(0, len(crowded)-int(within/tick)):]
 	}
-	return fmt.Sprintf("beside the others it ended with %s, while the CPU was fully used for %.0f %% of the run", strings.ToUpper(string(f.Verdict)), 100*crowded)
+	busy := slices.DeleteFunc(slices.Clone(crowded), func(is bool) bool { return !is })
+	share := float64(len(busy)) / float64(max(1, len(crowded)))
+	if share < least {
+		return ""
+	}
+	return fmt.Sprintf("beside the others it ended with %s, while the CPU was fully used for %.0f %% of %s", strings.ToUpper(string(f.Verdict)), 100*share, part)
 }
 
 // runners keeps those that have finished a fault for the next one, because services are slow to start.

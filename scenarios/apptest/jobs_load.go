@@ -113,7 +113,9 @@ func (m *meter) sharedFile(folders []string) string {
 
 func couldBeShared(path string, folders []string) bool {
 	lower := strings.ToLower(path)
-	return filepath.IsAbs(path) && !strings.Contains(lower, "cache") && !strings.HasSuffix(lower, ".log") &&
+	temporary := strings.TrimPrefix(path, realPath(os.TempDir()))
+	ours := strings.HasPrefix(temporary, "/mp-") || strings.HasPrefix(temporary, "/mailproof-") // the files of the services
+	return filepath.IsAbs(path) && !ours && !strings.Contains(lower, "cache") && !strings.HasSuffix(lower, ".log") &&
 		!slices.ContainsFunc(append([]string{"/proc", "/sys"}, folders...), func(f string) bool { return application.Inside(f, path) })
 }
 

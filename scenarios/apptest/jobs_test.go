@@ -134,8 +134,10 @@ func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
 		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
 		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
 	} {
-		require.Equal(t, c.doubted, doubt(c.result, 0.5) != "", name)
-		require.Empty(t, doubt(c.result, 0), name)
+		busy, calm := slices.Repeat([]bool{true}, 10), make([]bool, 10)
+		require.Equal(t, c.doubted, doubt(c.result, slices.Concat(calm, busy), 10*tick) != "", name)
+		require.Empty(t, doubt(c.result, calm, 10*tick), name)
+		require.Equal(t, c.result.Verdict == verify.Invalid, doubt(c.result, slices.Concat(busy, calm), 10*tick) != "", "%s, after a calm wait", name)
 	}
 }
 
