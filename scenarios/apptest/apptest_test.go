@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/smtp"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/harness/infra/guardian"
+	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -33,7 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	_ = flag.Set("test.parallel", "4") // they wait far more than they compute
+	_ = flag.Set("test.parallel", "8") // they wait far more than they compute
 	os.Exit(m.Run())
 }
 
@@ -129,8 +131,10 @@ func config(t *testing.T, file application.File, faults ...string) Config {
 // tryFile tests an application that sends twelve emails.
 func tryFile(t *testing.T, file application.File, faults ...string) map[string]reports.ApplicationFault {
 	t.Helper()
-	result, err := Run(t.Context(), config(t, file, faults...))
+	c := config(t, file, faults...)
+	result, err := Run(t.Context(), c)
 	require.NoError(t, err)
+	requireChecked(t, c.Dir, result)
 	require.Equal(t, 12, result.Expected)
 	out := map[string]reports.ApplicationFault{}
 	for _, f := range result.Faults {
@@ -141,24 +145,60 @@ func tryFile(t *testing.T, file application.File, faults ...string) map[string]r
 
 func TestCarefulApplicationPasses(t *testing.T) {
 	t.Parallel()
-	for name, f := range try(t, "careful", "reply-lost", "replies-lost", "rejected-once", "killed-after-storing", "killed-before-storing", "killed-at-random", "worker-lost", "stopped") {
-		if name == "worker-lost" { // two workers without a lock send each order twice
-			continue
-		}
+	for _, f := range try(t, "careful", "replies-lost", "killed-after-storing", "killed-at-random", "stopped") {
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
 		require.Equal(t, 12, f.Arrived)
 		require.NotEmpty(t, f.Witness)
 	}
 }
 
-func TestEmailThatIsForgottenBeforeItIsSentIsLost(t *testing.T) {
+func TestExpectAndPendingMayFailWhileAFaultLasts(t *testing.T) {
 	t.Parallel()
-	faults := try(t, "forgetful", "killed-before-storing", "rejected-once")
-	lost := faults["killed-before-storing"]
-	require.Equal(t, verify.Fail, lost.Verdict)
-	require.Equal(t, 1, lost.Lost)
-	require.Equal(t, "not arrived", lost.Emails[0].What)
-	require.Equal(t, verify.Pass, faults["rejected-once"].Verdict, "the order is kept after an error")
+	file := fileOf(t, "careful")
+	once := `case $RUN_DIR in */rejected-once/*) mkdir %s && exit 1; esac; %s`
+	file.Expect, file.Pending = fmt.Sprintf(once, "expect", "seq -f customer%03g@example.com 0 11"), fmt.Sprintf(once, "pending", "echo 0")
+	require.Equal(t, verify.Pass, tryFile(t, file, "rejected-once")["rejected-once"].Verdict)
+	require.DirExists(t, filepath.Join(file.Dir, "expect"))
+	require.DirExists(t, filepath.Join(file.Dir, "pending"))
+}
+
+func TestOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
+	t.Parallel()
+	file := fileOf(t, "careful")
+	file.Workload, file.Orders = "", 12
+	file.Order = `case $RUN_DIR.$N in */reply-lost/*.3) exec sleep 1h;; */reply-lost/*.5) exit 22;; */reply-lost/*.7) exit 0; esac
+		[ $EMAIL = customer$N@example.com ] && touch $RUN_DIR/$N.order`
+	file.Within = 3 * time.Second
+	f := tryFile(t, file, "reply-lost")["reply-lost"]
+	require.Equal(t, "fail lost=1 unavoidable=1 failed=2", counts(f))
+	require.Equal(t, "customer7@example.com", f.Emails[0].Recipient)
+}
+
+func TestRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
+	t.Parallel()
+	_, err := exec.LookPath("python3")
+	if _, ok := setup.Faketime(); !ok || err != nil {
+		t.Skip("needs python3 and libfaketime")
+	}
+	file, err := application.Load(caseFile("backoff-5min"))
+	require.NoError(t, err)
+	file.Quiet = time.Second
+	result, err := Run(t.Context(), config(t, file, "rejected-once"))
+	require.NoError(t, err)
+	require.Equal(t, "pass delayed=20", counts(result.Faults[0]))
+}
+
+func TestApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T) {
+	t.Parallel()
+	if _, ok := setup.Faketime(); !ok {
+		t.Skip("needs libfaketime")
+	}
+	file := fileOf(t, "careful")
+	file.Prepare = `[ -z "$FAKETIME_TIMESTAMP_FILE" ]`
+	result, err := Run(t.Context(), config(t, file, "reply-lost"))
+	require.NoError(t, err)
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.Contains(t, result.Notes[0], "did not work with libfaketime")
 }
 
 func TestEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
@@ -181,29 +221,6 @@ func TestExpectThatPrintsNothingIsAnError(t *testing.T) {
 	require.ErrorContains(t, err, "expect printed nothing")
 }
 
-func TestExpectMayFailWhileAFaultLasts(t *testing.T) {
-	t.Parallel()
-	file := fileOf(t, "careful")
-	file.Expect = "echo >> asked; [ $(wc -l < asked) != 3 ] && seq -f customer%03g@example.com 0 11" // the third run has the fault
-	require.Equal(t, verify.Pass, tryFile(t, file, "rejected-once")["rejected-once"].Verdict)
-}
-
-func TestPendingMayFailWhileAFaultLasts(t *testing.T) {
-	t.Parallel()
-	file := fileOf(t, "careful")
-	file.Prepare = "echo >> runs"
-	file.Pending = "if [ $(wc -l < runs) = 3 ] && mkdir failed; then exit 1; fi; echo 0" // the third run has the fault
-	require.Equal(t, verify.Pass, tryFile(t, file, "rejected-once")["rejected-once"].Verdict)
-}
-
-func TestJobsForLaterAreNotAwaited(t *testing.T) {
-	t.Parallel()
-	file := fileOf(t, "hasty")
-	file.Pending = "echo 5"
-	f := tryFile(t, file, "rejected-once")["rejected-once"]
-	require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-}
-
 func TestWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, "forgetful")
@@ -211,6 +228,7 @@ func TestWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
 	f := tryFile(t, file, "killed-before-storing")["killed-before-storing"]
 	require.Equal(t, verify.Fail, f.Verdict)
 	require.Equal(t, 1, f.Lost)
+	require.False(t, f.ClockMoved, "it is a Go program")
 	require.Contains(t, f.Reason, "the workload had not ended")
 }
 

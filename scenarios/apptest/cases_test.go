@@ -1,0 +1,199 @@
+package apptest
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// With these flags the cases are run, which takes minutes and needs Python, curl, Postgres and libfaketime:
+//
+//	go test ./scenarios/apptest -run TestCases -timeout 1h -mailproof $PWD/bin/mailproof -update
+var (
+	binary = flag.String("mailproof", "", "run the cases with this binary, instead of reading their saved records")
+	update = flag.Bool("update", false, "save the records of the cases that were run")
+)
+
+// cases are the applications in testdata/cases, each with its right result.
+var cases = []struct {
+	file  string // without .yaml; a folder means its mailproof.yaml
+	fixed bool   // with FIXED=1
+	racy  bool   // the result must hold for five seeds
+	// faults has "name: pattern" for each, where the pattern matches all of [counts].
+	faults  []string
+	verdict verify.Verdict
+	says    string // somewhere in the result
+}{
+	{file: "control", verdict: verify.Pass, faults: []string{
+		"reply-lost: pass unavoidable=1", "rejected-once: pass", "killed-child: skipped", "worker-lost: pass", "paused: pass", "stopped: pass",
+	}},
+	{file: "control", racy: true, verdict: verify.Pass, faults: []string{`killed-at-random: pass( unavoidable=\d)?`}},
+	{file: "control/short-within", verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
+	{file: "backoff-5min", verdict: verify.Pass, says: "after about 5 min", faults: []string{
+		"reply-lost: pass unavoidable=1", "rejected-once: pass delayed=20", "killed-before-storing: pass delayed=1",
+	}},
+	{file: "backoff-5min/within-2m", verdict: verify.Fail, says: "later than within", faults: []string{"rejected-once: fail late=20 delayed=20"}},
+	{file: "pending-queue-length", verdict: verify.Pass, faults: []string{`rejected-once: pass( delayed=\d+)?`}},
+	{file: "never-tried", verdict: verify.Fail, says: "refused before they named a recipient", faults: []string{"disconnected: fail lost=3", `refused: fail lost=\d+`}},
+	{file: "cancelled-order", verdict: verify.Fail, says: "cancelled", faults: []string{"no-fault: fail unexpected=5"}},
+	{file: "code-in-subject", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "code-in-subject/advised-expect", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "code-in-subject/advised-to", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "same-subject", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "same-subject/advised", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "random-recipients/works", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "recipients-not-cleared", verdict: verify.Fail, says: "emails of other customers", faults: []string{
+		"reply-lost: fail unexpected=1 unavoidable=1", `refused: fail unexpected=\d+`,
+	}},
+	{file: "recipients-not-cleared/expect", verdict: verify.Fail, says: "emails of other customers", faults: []string{`refused: fail unexpected=\d+`}},
+	{file: "recipients-not-cleared", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1", "refused: pass"}},
+	{file: "rollback-after-send", verdict: verify.Fail, says: "had the 250 and did not record it", faults: []string{"slow-reply: fail avoidable=1", "paused: fail avoidable=1"}},
+	{file: "rollback-after-send", fixed: true, verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
+	{file: "thread-in-web", verdict: verify.SkippedRun, says: "write order instead of workload", faults: []string{"reply-lost: pass unavoidable=1", "stopped: skipped"}},
+	{file: "thread-in-web/order", racy: true, verdict: verify.Fail, says: "SIGTERM", faults: []string{`stopped: fail lost=\d+( failed=\d+)?`}},
+	{file: "sync-500", verdict: verify.Fail, says: "Write order instead of workload", faults: []string{"rejected-once: invalid lost=20", "disconnected: fail lost=3"}},
+	{file: "sync-500/order", verdict: verify.Pass, says: "3 of 20 orders failed", faults: []string{
+		"rejected-once: pass failed=20", "disconnected: pass failed=3", `killed-after-storing: pass failed=\d+`,
+	}},
+	{file: "sync-500/order-expect", verdict: verify.Fail, says: "rolled back", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
+	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`slow-reply: fail avoidable=\d+`}},
+	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+}
+
+// saved is all that a verdict needs.
+type saved struct {
+	Learned Learned
+	Records []Record
+}
+
+func TestCases(t *testing.T) {
+	for _, c := range cases {
+		want, only := map[string]string{}, []string(nil)
+		for _, line := range c.faults {
+			fault, pattern, _ := strings.Cut(line, ": ")
+			want[fault], only = pattern, append(only, strings.Replace(fault, noFault, "reply-lost", 1))
+		}
+		for seed := 1; seed == 1 || c.racy && seed <= 5; seed++ {
+			name := strings.ReplaceAll(c.file, "/", ".") + map[bool]string{true: ".fixed"}[c.fixed]
+			if c.racy {
+				name += fmt.Sprintf(".%s.%d", only[0], seed)
+			}
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				path := filepath.Join("testdata", "records", name+".json.gz")
+				var s saved
+				if *binary == "" {
+					s = readCase(t, path)
+				} else {
+					s = runCase(t, c.file, c.fixed, seed, only)
+				}
+				if *update {
+					saveCase(t, path, s)
+				}
+				result := Conclude(s.Learned, s.Records)
+				require.Len(t, result.Faults, len(want), "%+v", result)
+				for _, f := range result.Faults {
+					require.Regexp(t, "^"+want[f.Name]+"$", counts(f), "%s: %s", f.Name, f.Said())
+				}
+				require.Equal(t, c.verdict, result.Verdict)
+				require.Contains(t, fmt.Sprint(result), c.says)
+			})
+		}
+	}
+}
+
+func readCase(t *testing.T, path string) (s saved) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	require.NoError(t, err)
+	require.NoError(t, json.NewDecoder(r).Decode(&s))
+	return s
+}
+
+func saveCase(t *testing.T, path string, s saved) {
+	t.Helper()
+	var data bytes.Buffer
+	w := gzip.NewWriter(&data)
+	require.NoError(t, json.NewEncoder(w).Encode(s))
+	require.NoError(t, w.Close())
+	require.NoError(t, os.WriteFile(path, data.Bytes(), 0o644))
+}
+
+func caseFile(file string) string {
+	dir, name, _ := strings.Cut(file, "/")
+	return filepath.Join("testdata", "cases", dir, cmp.Or(name, "mailproof")+".yaml")
+}
+
+// runCase requires that the records lead to the exit code of the command.
+func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s saved) {
+	t.Helper()
+	out := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), *binary, "test", caseFile(file), "--out", out,
+		"--seed", fmt.Sprint(seed), "--only", strings.Join(only, ","), "--jobs", fmt.Sprint(len(only)))
+	cmd.Args[0], cmd.Env = "mailproof", append(os.Environ(), "FIXED="+map[bool]string{true: "1"}[fixed])
+	said, _ := cmd.CombinedOutput() // the exit code is compared below
+	t.Logf("%s", said)
+	dir := filepath.Join(out, "latest")
+	result, err := Check(dir)
+	require.NoError(t, err)
+	require.Equal(t, result.Verdict.ExitCode(), cmd.ProcessState.ExitCode())
+	s.Learned, err = ReadLearned(dir)
+	require.NoError(t, err)
+	for _, f := range result.Faults {
+		if f.Name != noFault {
+			r, err := ReadRecord(dir, f.Name)
+			require.NoError(t, err)
+			s.Records = append(s.Records, r)
+		}
+	}
+	for _, r := range append(s.Records, s.Learned.Runs...) { // without the names of this machine
+		for i := range r.Rows {
+			r.Rows[i].Client = ""
+		}
+		for i, o := range r.Orders {
+			r.Orders[i].Failed = map[bool]string{true: "failed"}[o.Failed != ""]
+		}
+	}
+	for i, r := range s.Records {
+		s.Records[i].WorkloadFailed = map[bool]string{true: "failed"}[r.WorkloadFailed != ""]
+	}
+	return s
+}
+
+func TestDamagedRecordsAreRefused(t *testing.T) {
+	dir := t.TempDir()
+	_, err := Check(dir)
+	require.ErrorIs(t, err, os.ErrNotExist)
+	for text, want := range map[string]string{
+		`{"format": 1, "runs": [{`: "unexpected EOF", `{"format": 2}`: "has format 2", `{"format": 1}`: "no run without a fault",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, learnedFile), []byte(text), 0o600))
+		_, err = Check(dir)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+// requireChecked requires that the saved records give the same result.
+func requireChecked(t *testing.T, dir string, result reports.Application) {
+	t.Helper()
+	again, err := Check(dir)
+	require.NoError(t, err)
+	require.Equal(t, result.Verdict, again.Verdict)
+	require.Equal(t, result.Faults, again.Faults)
+}
