@@ -139,6 +139,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 	for _, p := range system.Processes() {
 		r.said = append(r.said, p.Said())
 	}
+	r.Slept = len(r.Steps) > 0 && system.Wakeups() == live.wakeups && !newHistory(nil, r.Events).happened(r.Steps[len(r.Steps)-1].At, r.Closed, started)
 	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
 	if why := live.run.skipped; why != nil {
 		r.Skipped, r.Inapplicable = why.Error(), errors.As(why, new(faults.Inapplicable))
@@ -149,9 +150,10 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 // trial is a run that is in progress.
 type trial struct {
 	*application.System
-	tester *tester
-	how    manner
-	run    effect
+	tester  *tester
+	how     manner
+	run     effect
+	wakeups uint64 // at the last step
 
 	mu     sync.Mutex
 	record Record

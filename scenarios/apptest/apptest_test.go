@@ -94,7 +94,7 @@ func shop(kind string, args []string) error {
 
 func confirm(order string) error {
 	name := strings.TrimSuffix(filepath.Base(order), ".order")
-	to := "customer" + name + "@example.com"
+	to := "customer" + name + "@mail.example.com"
 	text := fmt.Sprintf("To: %s\r\nSubject: Order %s\r\n\r\nThank you.\r\n", to, name)
 	if err := smtp.SendMail(os.Getenv("SMTP_HOST")+":"+os.Getenv("SMTP_PORT"), nil, "shop@example.com", []string{to}, []byte(text)); err != nil {
 		return err
@@ -156,7 +156,7 @@ func TestExpectAndPendingMayFailWhileAFaultLasts(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, "careful")
 	once := `case $RUN_DIR in */rejected-once/*) mkdir %s && exit 1; esac; %s`
-	file.Expect, file.Pending = fmt.Sprintf(once, "expect", "seq -f customer%03g@example.com 0 11"), fmt.Sprintf(once, "pending", "echo 0")
+	file.Expect, file.Pending = fmt.Sprintf(once, "expect", "seq -f customer%03g@mail.example.com 0 11"), fmt.Sprintf(once, "pending", "echo 0")
 	require.Equal(t, verify.Pass, tryFile(t, file, "rejected-once")["rejected-once"].Verdict)
 	require.DirExists(t, filepath.Join(file.Dir, "expect"))
 	require.DirExists(t, filepath.Join(file.Dir, "pending"))
@@ -167,11 +167,11 @@ func TestOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
 	file := fileOf(t, "careful")
 	file.Workload, file.Orders = "", 12
 	file.Order = `case $RUN_DIR.$N in */reply-lost/*.3) exec sleep 1h;; */reply-lost/*.5) exit 22;; */reply-lost/*.7) exit 0; esac
-		[ $EMAIL = customer$N@example.com ] && touch $RUN_DIR/$N.order`
+		[ $EMAIL = customer$N@mail.example.com ] && touch $RUN_DIR/$N.order`
 	file.Within = 3 * time.Second
 	f := tryFile(t, file, "reply-lost")["reply-lost"]
 	require.Equal(t, "fail lost=1 unavoidable=1 failed=2", counts(f))
-	require.Equal(t, "customer7@example.com", f.Emails[0].Recipient)
+	require.Equal(t, "customer7@mail.example.com", f.Emails[0].Recipient)
 }
 
 func TestRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {

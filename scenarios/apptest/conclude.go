@@ -76,10 +76,12 @@ func (m *model) summary(faults []reports.ApplicationFault) string {
 		}
 	}
 	add("get emails that they should not get", func(f reports.ApplicationFault) bool { return m.Allow.Unexpected.Exceeded(f.Unexpected) })
-	add("lose emails", func(f reports.ApplicationFault) bool { return f.ClockMoved && m.Allow.Lost.Exceeded(f.Lost) })
-	if !slices.Contains(shown, "lose emails") {
-		add("do not get emails within "+about(m.Within), func(f reports.ApplicationFault) bool { return m.Allow.Lost.Exceeded(f.Lost + f.Late) })
+	// Not "lose": a timer in memory may still send them.
+	missing := "do not get emails within " + about(m.Within)
+	if slices.ContainsFunc(faults, func(f reports.ApplicationFault) bool { return f.ClockMoved && f.Lost > 0 }) {
+		missing += " (nor a day later by its clock)"
 	}
+	add(missing, func(f reports.ApplicationFault) bool { return m.Allow.Lost.Exceeded(f.Lost + f.Late) })
 	add("get emails twice without need", func(f reports.ApplicationFault) bool { return m.Allow.Avoidable.Exceeded(f.Avoidable + f.Again) })
 	add("get more emails twice than allow permits", func(f reports.ApplicationFault) bool { return m.Allow.Unavoidable.Exceeded(f.Unavoidable) })
 	if len(shown) == 0 {
@@ -141,5 +143,5 @@ func (l Learned) clockNote() string {
 	if slices.Sort(deaf); len(deaf) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("The clock of %s cannot be moved (a Go or static program, or one without LD_PRELOAD), so a retry after minutes looks like a lost email.", some(slices.Compact(deaf)))
+	return fmt.Sprintf("The clock of %s cannot be moved (a Go or static program, or its parent does not pass on LD_PRELOAD and FAKETIME_*), so a retry after minutes looks like a lost email.", some(slices.Compact(deaf)))
 }

@@ -156,10 +156,10 @@ func (r *Record) mayFollow() bool {
 	return len(r.Followers) == 0 || slices.Contains(slices.Collect(maps.Values(r.Followers)), true)
 }
 
-// clockMoved reports whether each program that was seen has followed the clock to the horizon.
+// clockMoved reports whether each program that was seen has the moved clock, and one has been awake at the horizon.
 func (r *Record) clockMoved() bool {
 	follow := slices.Collect(maps.Values(r.Followers))
-	return r.ahead(r.Closed) >= horizon && len(follow) > 0 && !slices.Contains(follow, false)
+	return r.ahead(r.Closed) >= horizon && len(follow) > 0 && !slices.Contains(follow, false) && !r.Slept
 }
 
 func (j *judgement) countCopies(d delivery) (what, detail string) {
@@ -262,15 +262,20 @@ func (j *judgement) decideMissing() {
 func (j *judgement) sayHowLong() {
 	r := j.record
 	j.WaitedSeconds, j.ClockMoved = j.Within.Seconds(), r.clockMoved()
-	said := fmt.Sprintf("%s not arrived within %s", emails(j.absent), about(j.Within))
+	said := fmt.Sprintf("%s: not arrived within %s", emails(j.absent), about(j.Within))
 	switch {
 	case r.Silence != nil:
 		j.WaitedSeconds = r.Silence.Lasted.Seconds()
-		said = fmt.Sprintf("%s not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
+		said = fmt.Sprintf("%s had not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
 			emails(j.absent), about(r.Silence.Lasted), about(r.Silence.Allowed))
 	case j.ClockMoved:
 		j.WaitedSeconds = r.passed(j.ended, r.Closed).Seconds()
 		said += ", nor when the application's clock was moved forward by " + about(r.ahead(r.Closed))
+	case r.Slept:
+		said += "; the application slept, and did not look at its moved clock"
+	}
+	if !j.ClockMoved && j.Late == j.overdue && r.Silence == nil {
+		j.Advice = slices.Insert(j.Advice, 0, "The application may only send them later: wait longer to see. The following is for emails that do not arrive then either.")
 	}
 	if late := j.Late - j.overdue; late > 0 {
 		said += fmt.Sprintf("; pending says that the application still has to send %d", late)

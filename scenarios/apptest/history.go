@@ -16,6 +16,9 @@ import (
 // the duplicate that follows is unavoidable.
 const noting = 2 * time.Second
 
+// started is the event of each start of a process.
+const started = "started"
+
 // history is the evidence of a run, from which follows what a sender could know.
 type history struct {
 	rows     []row            // by beginning
@@ -153,12 +156,12 @@ func (t *tally) timeline(recipient string, attempts []row, missing bool) []repor
 	}
 	for _, e := range t.history.events {
 		// A cron job starts all the time.
-		if e.At >= start && e.At <= end && len(all) < 2*mostAttempts && (e.What != "started" || t.restart(e)) {
+		if e.At >= start && e.At <= end && len(all) < 2*mostAttempts && (e.What != started || t.restart(e)) {
 			all = append(all, moment{e.At, reports.MomentEvent, strings.TrimSpace(e.Process + " " + e.What)})
 		}
 	}
 	steps := slices.DeleteFunc(slices.Clone(t.record.Steps), func(s Step) bool { return s.At < start || s.At > end })
-	if len(steps) > 0 {
+	if len(steps) > 0 && (!missing || t.record.clockMoved()) {
 		last := steps[len(steps)-1]
 		all = append(all, moment{last.At, reports.MomentEvent, "the application's clock had been moved forward by " + about(last.Ahead-t.record.ahead(start))})
 	}

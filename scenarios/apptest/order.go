@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	// customerAddress is reserved for examples. Resend refuses example.com itself, and some validators .test.
+	customerAddress = "customer%d@mail.example.com"
 	// turn is the least time for which an order may hold up the next one.
 	turn = 2 * time.Second
 	// breather follows an order that failed, so that a short outage does not use up all orders.
@@ -115,7 +117,7 @@ func (t *trial) placeOrder(ctx context.Context, n int) Order {
 		ctx, cancel = context.WithTimeout(ctx, t.tester.File.Within)
 		defer cancel()
 	}
-	o, at := Order{Email: fmt.Sprintf("customer%d@example.com", n), From: evidence.Now()}, 0
+	o, at := Order{Email: fmt.Sprintf(customerAddress, n), From: evidence.Now()}, 0
 	t.update(func(r *Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
 	end, err := t.RunWith(ctx, "order", t.tester.File.Order, map[string]string{"EMAIL": o.Email, "N": strconv.Itoa(n)})
 	switch o.To = evidence.Now(); {

@@ -115,6 +115,8 @@ type Record struct {
 	Steps []Step `json:"steps,omitempty"`
 	// Followers says for each program of the application whether its clock follows the steps.
 	Followers map[string]bool `json:"followers,omitempty"`
+	// Slept is true if no program has woken up after the last step.
+	Slept bool `json:"slept,omitempty"`
 
 	// Began is when the first order was placed, Ordered when the last one had ended. Repaired is when
 	// the fault said that it had ended. Swept is when the clock was moved although nothing was awaited.

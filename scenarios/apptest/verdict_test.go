@@ -519,17 +519,22 @@ func TestMissingIsNotLost(t *testing.T) {
 	}.judge(t, Settings{WithinWritten: true})
 }
 
-func TestLostIsSaidOnlyIfTheClockHasMoved(t *testing.T) {
-	for follows, want := range map[bool]string{true: "lose emails", false: "do not get emails within 60 s"} {
+func TestClockCountsAsMovedOnlyWithEvidence(t *testing.T) {
+	for name, c := range map[string]struct{ follows, slept, want bool }{
+		"it was awake with the moved clock": {follows: true, want: true},
+		"it slept through the steps":        {follows: true, slept: true},
+		"one program is written in Go":      {},
+	} {
 		l, r := tell(1, Settings{}, func(s *story) {
 			s.confirmAll(3)
 			s.nextDay()
-			s.Followers = map[string]bool{"python3": true, "worker": follows}
+			s.Followers, s.Slept = map[string]bool{"python3": true, "worker": c.follows}, c.slept
 		})
 		result := Conclude(l, []Record{r})
-		require.Contains(t, result.Summary, want)
-		require.Equal(t, follows, result.Faults[0].ClockMoved)
-		require.Equal(t, "mailproof test --within 10m", result.Faults[0].LongerCommand)
+		require.Equal(t, verify.Fail, result.Verdict, name)
+		require.Equal(t, c.want, result.Faults[0].ClockMoved, name)
+		require.Equal(t, c.want, strings.Contains(result.Summary, "a day later"), name)
+		require.Equal(t, "mailproof test --within 10m", result.Faults[0].LongerCommand, name)
 	}
 }
 

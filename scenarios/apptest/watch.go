@@ -107,7 +107,7 @@ func (t *trial) step(ahead time.Duration) error {
 	if len(t.snapshot().Followers) == 0 { // a cron job may not have run at the last look
 		t.lookAtPrograms()
 	}
-	ahead = ahead.Truncate(time.Second)
+	ahead, t.wakeups = ahead.Truncate(time.Second), t.Wakeups()
 	t.update(func(r *Record) { r.Steps = append(r.Steps, Step{evidence.Now(), ahead}) })
 	t.tester.Progress("clock moved forward by " + about(ahead))
 	return t.tester.machine.Clock.Set(ahead)

@@ -162,6 +162,20 @@ func (c *Clock) Followers(s *System) map[string]bool {
 	return found
 }
 
+// Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
+// that sleeps has not looked at its clock.
+func (s *System) Wakeups() (n uint64) {
+	for _, p := range s.programs() {
+		threads, _ := procfs.AllThreads(p.PID) // none, if it has ended
+		for _, thread := range threads {
+			if status, err := thread.NewStatus(); err == nil {
+				n += uint64(thread.PID) + status.TotalCtxtSwitches()
+			}
+		}
+	}
+	return n
+}
+
 // programs lists the running processes and their descendants, as far as /proc tells.
 func (s *System) programs() (found []procfs.Proc) {
 	all, _ := procfs.AllProcs()
