@@ -4,6 +4,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 seeds=("${@:-1}")
+export FAULTS
+FAULTS=$(go run ./reports/enginetable --faults)
 for seed in "${seeds[@]}"; do
 	out=runs/engines/$seed
 	mkdir -p "$out"
@@ -15,7 +17,7 @@ for seed in "${seeds[@]}"; do
 		export "$2"
 		name=$3${CAREFUL:+-careful}
 		echo "$name begins"
-		bin/mailproof test "examples/$3/mailproof.yaml" --seed "$0" --out "$1/$name" > "$1/$name.log" 2>&1
+		bin/mailproof test "examples/$3/mailproof.yaml" --seed "$0" --jobs 1 --only "$FAULTS" --out "$1/$name" > "$1/$name.log" 2>&1
 		echo "$name ended with exit code $?: $1/$name.log"' "$seed" "$out"
 done
 table=$(go run ./reports/enginetable "${seeds[@]/#/runs/engines/}")

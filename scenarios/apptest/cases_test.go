@@ -39,6 +39,7 @@ var cases = []struct {
 }{
 	{file: "control", verdict: verify.Pass, faults: []string{
 		"reply-lost: pass unavoidable=1", "rejected-once: pass", "killed-child: skipped", "worker-lost: pass", "paused: pass", "stopped: pass",
+		"bad-address: pass", "rate-limited: pass", "silent-connection: pass", "overlap: pass",
 	}},
 	{file: "control", racy: true, verdict: verify.Pass, faults: []string{`killed-at-random: pass( unavoidable=\d)?`}},
 	{file: "control/short-within", verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
@@ -70,6 +71,12 @@ var cases = []struct {
 	}},
 	{file: "sync-500/order-expect", verdict: verify.Fail, says: "rolled back", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
 	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`slow-reply: fail avoidable=\d+`}},
+	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`overlap: fail avoidable=\d+`}},
+	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
+	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
+	{file: "one-bad-address", verdict: verify.Fail, says: "refused for good holds up", faults: []string{`bad-address: fail lost=\d+`}},
+	{file: "no-timeout", verdict: verify.Fail, says: "never answers", faults: []string{`silent-connection: fail lost=\d+`}},
+	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }

@@ -123,7 +123,7 @@ func (j *judgement) countArrived() {
 		}
 	}
 	if j.Delayed > 0 {
-		j.note("%s arrived after about %s on the application's clock, which mailproof moved forward.", emails(j.Delayed), about(seconds(j.DelayedSeconds)))
+		j.note("%s arrived after about %s on the application's clock, which mailproof moved forward in steps; in real time it may be sooner.", emails(j.Delayed), about(seconds(j.DelayedSeconds)))
 	}
 }
 
@@ -274,8 +274,8 @@ func (j *judgement) sayHowLong() {
 	case r.Slept:
 		said += "; the application slept, and did not look at its moved clock"
 	}
-	if !j.ClockMoved && j.Late == j.overdue && r.Silence == nil {
-		j.Advice = slices.Insert(j.Advice, 0, "The application may only send them later: wait longer to see. The following is for emails that do not arrive then either.")
+	if (!j.ClockMoved || j.pending(r) != 0) && j.Late == j.overdue && r.Silence == nil {
+		j.Advice = slices.Insert(j.Advice, 0, "A timer of the application may still send them: wait longer to see. If they do not arrive then either:")
 	}
 	if late := j.Late - j.overdue; late > 0 {
 		said += fmt.Sprintf("; pending says that the application still has to send %d", late)
