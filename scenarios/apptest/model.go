@@ -402,7 +402,7 @@ func (m *model) addListed(all map[string][]promise, lines []Line, optional bool)
 				own = []promise{{recipient: line.Recipient, subject: line.Name, kind: kind(shape(line.Name)), fixed: true, optional: optional}}
 			}
 			for i := range own {
-				own[i].named = true
+				own[i].named, own[i].fixed = true, true
 			}
 		}
 		if m.repeats && len(own) == 1 && n > 1 {

@@ -289,6 +289,37 @@ func TestEmailsAreToldApartWithoutSettings(t *testing.T) {
 	all.judge(t, Settings{})
 }
 
+func TestExpectSaysWhatDiffersFromRunToRun(t *testing.T) {
+	all := plots{}
+	for name, draw := range map[string]func(s *story, n int) (Line, string){
+		"recipients":              func(s *story, n int) (Line, string) { return Line{s.code() + "@x.test", ""}, fmt.Sprint("Order ", n) },
+		"recipients, and subject": func(s *story, n int) (Line, string) { return Line{s.code() + "@x.test", fmt.Sprint("Order ", n)}, "" },
+		"codes":                   func(s *story, n int) (Line, string) { return Line{customer(n), ""}, "Code " + s.code() },
+		"codes, and subject":      func(s *story, n int) (Line, string) { return Line{customer(n), "Code " + s.code()}, "" },
+	} {
+		for want, copies := range map[string]int{"fail lost=1": 0, "pass": 1, "fail avoidable=1": 2, "fail unexpected=1": -1} {
+			c := all[name+"/"+want]
+			c.want, c.plot = want, func(s *story) {
+				s.each(func(n int) {
+					line, subject := draw(s, n)
+					times := 1
+					if s.broken() && n == 3 {
+						times = copies
+					}
+					if times >= 0 {
+						s.Listed = append(s.Listed, line)
+					}
+					for range max(times, -times) {
+						s.send(line.Recipient, subject+line.Name, fmt.Sprint("Hello ", n))
+					}
+				})
+			}
+			all[name+"/"+want] = c
+		}
+	}
+	all.judge(t, Settings{})
+}
+
 func TestEmailsOfAnotherKindAreNoFinding(t *testing.T) {
 	plots{
 		"a notice of each error": {"pass others=1", func(s *story) {
