@@ -52,6 +52,9 @@ type PipelineConfig struct {
 	Binaries Binaries
 	BinDir   string
 	Overlay  string
+	// Release is one of [Releases]: its programs run at the start, in an environment that was
+	// written for them, until [Pipeline.Upgrade]. "": Binaries run.
+	Release string
 
 	// Policy of tickets whose outcome is unknown: idempotent, at-least-once, at-most-once.
 	Policy      string
@@ -190,7 +193,7 @@ func StartPipeline(ctx context.Context, cfg PipelineConfig) (*Pipeline, error) {
 		if err := p.makeOwn(ctx); err != nil {
 			return err
 		}
-		if err := p.makePrograms(); err != nil {
+		if err := p.makePrograms(ctx); err != nil {
 			return err
 		}
 		return p.migrate(ctx)
@@ -303,10 +306,14 @@ func (p *Pipeline) createDatabase(ctx context.Context, service string) error {
 	return err
 }
 
-func (p *Pipeline) makePrograms() error {
+func (p *Pipeline) makePrograms(ctx context.Context) error {
+	first, err := p.cfg.firstBinaries(ctx)
+	if err != nil {
+		return err
+	}
 	var errs []error
 	for i := range p.cfg.BookingdCount {
-		errs = append(errs, p.add("bookingd", i+1, p.cfg.Binaries.Bookingd, []string{"serve"}, p.bookingdEnv()))
+		errs = append(errs, p.add("bookingd", i+1, first.Bookingd, []string{"serve"}, p.bookingdEnv()))
 	}
 	var booking []func() string
 	for _, prog := range p.programs {
@@ -314,7 +321,7 @@ func (p *Pipeline) makePrograms() error {
 	}
 	p.bookings = newClient(booking)
 	for i := range p.cfg.NotifydCount {
-		errs = append(errs, p.add("notifyd", i+1, p.cfg.Binaries.Notifyd, []string{"run"}, p.notifydEnv()))
+		errs = append(errs, p.add("notifyd", i+1, first.Notifyd, []string{"run"}, p.notifydEnv()))
 	}
 	return errors.Join(errs...)
 }
@@ -333,6 +340,9 @@ func (p *Pipeline) add(kind string, n int, path string, args []string, env map[s
 	}
 	if shift, ok := p.cfg.Clocks[name]; ok {
 		env[clockVariable] = strconv.Itoa(int(shift.Seconds()))
+	}
+	if p.cfg.Release == firstRelease {
+		asInFirstRelease(env, kind)
 	}
 	p.override(env, prefix)
 	path, err := filepath.Abs(path)
@@ -471,16 +481,24 @@ func setDuration(env map[string]string, name string, d time.Duration) {
 func (p *Pipeline) migrate(ctx context.Context) error {
 	done := map[string]bool{}
 	for _, prog := range p.programs {
-		command := prog.command
-		if done[command.Path] {
+		if done[prog.command.Path] {
 			continue
 		}
-		done[command.Path] = true
-		command.Args = []string{"migrate"}
-		command.Env = slices.DeleteFunc(slices.Clone(command.Env), func(kv string) bool { return strings.HasPrefix(kv, "FAILPOINTS=") })
-		if _, err := prog.guardian.Run(ctx, p.cfg.LogDir, command); err != nil {
-			return fmt.Errorf("pipeline: %w", err)
+		done[prog.command.Path] = true
+		if err := p.migrateWith(ctx, prog, prog.command.Path); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// migrateWith runs the command migrate of the program at path, in the environment of prog.
+func (p *Pipeline) migrateWith(ctx context.Context, prog *program, path string) error {
+	command := prog.command
+	command.Path, command.Args = path, []string{"migrate"}
+	command.Env = slices.DeleteFunc(slices.Clone(command.Env), func(kv string) bool { return strings.HasPrefix(kv, "FAILPOINTS=") })
+	if _, err := prog.guardian.Run(ctx, p.cfg.LogDir, command); err != nil {
+		return fmt.Errorf("pipeline: %w", err)
 	}
 	return nil
 }
