@@ -177,7 +177,7 @@ func evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
 func evaluateRunAgain(dir string, old reports.Scenario) reports.Scenario {
 	variant := filepath.Join(dir, old.Dir)
 	if old.Dir == "" || !exists(filepath.Join(variant, evidence.FileName)) {
-		if old.Verdict != verify.HarnessError {
+		if old.Verdict != verify.HarnessError && !wasSkipped(old, variant) {
 			noEvidence(&old, "the evidence is gone: %s is missing, so the earlier verdict does not count", filepath.Join(variant, evidence.FileName))
 		}
 		return old

@@ -285,7 +285,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
-		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record,
+		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record, Release: spec.Variant.Release,
 		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf,
 	}
 	if err := c.startServer(&cfg); err != nil {

@@ -279,6 +279,9 @@ func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, loadEnde
 		runner: r, scenario: s.of(v, r.Seed), variant: v, clock: r.Clock,
 		dir: filepath.Join(r.Dir, variantFolder(s, v)), loadEnded: loadEnded,
 	}
+	if why := x.unavailable(ctx); why != nil {
+		return r.name(x, began, skipped(why))
+	}
 	return r.name(x, began, x.run(ctx))
 }
 

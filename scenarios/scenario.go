@@ -21,6 +21,7 @@
 package scenarios
 
 import (
+	"context"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
@@ -66,6 +67,8 @@ type Scenario struct {
 	FaultsOf func(v Variant) []string
 	// FaultTimeout bounds the faults phase beyond its workload; 0 means 3 min.
 	FaultTimeout time.Duration
+	// Unavailable returns why a variant cannot run here; it is then skipped. May be nil.
+	Unavailable func(ctx context.Context, v Variant) error
 	// OnDemand leaves the scenario out of a run that names none.
 	OnDemand bool
 	// Quiesce bounds the wait for the system to become idle; 0 means 60 s.
@@ -101,13 +104,19 @@ type Variant struct {
 	Deduplicating bool
 	// HTTP says that emails go to an API over HTTP, not to an SMTP server.
 	HTTP bool
+	// Release is the commit of an earlier release whose services run at the start; "": today's.
+	Release string
 }
 
 func (v Variant) Name() string {
+	name := v.Policy
 	if v.HTTP {
-		return v.Policy + "-http"
+		name += "-http"
 	}
-	return v.Policy
+	if v.Release != "" {
+		name += "-from-" + v.Release
+	}
+	return name
 }
 
 // Server is the word for the kind of server in evidence and reports.
@@ -275,6 +284,7 @@ func All(d Draw) []Scenario {
 		malformedEvents(),
 		brokerOutage(),
 		offsetReset(),
+		upgrade(),
 		RandomInput(0),
 	}, onMonolith(), kept()), crashes(d)...)
 }

@@ -182,6 +182,36 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Down, ev.Postgres, ev.RabbitMQ, ev.Kafka), Used: InScenarios, Unready: true,
 	},
 
+	// An upgrade of the notification system.
+	{
+		Name: "emails-in-every-state", Text: "the mail server delays some emails, rejects others, and loses some replies",
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "migrated-under-load", Text: "the tables are migrated while an earlier release runs",
+		Harm: ev.Breaking(ev.Changed), Used: InScenarios,
+	},
+	{
+		Name: "notifyd-replaced", Text: "a mail service of an earlier release gets SIGTERM, and today's is started",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+	},
+	{
+		Name: "bookingd-replaced", Text: "a booking service of an earlier release gets SIGTERM, and today's is started",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+	},
+	{
+		Name: "last-bookingd-replaced", Text: "the last booking service of an earlier release gets SIGTERM, and today's is started",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+	},
+	{
+		Name: "killed-and-replaced", Text: "the last mail service of an earlier release is killed while it waits for replies, and today's is started",
+		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+	},
+	{
+		Name: "old-dead-letter-replayed", Text: "an operator replays an email that died under an earlier release",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+	},
+
 	// The mail server of the notification system.
 	{
 		Name: "mail-server-down", Text: "the mail server refuses connections, and closes those that were kept",

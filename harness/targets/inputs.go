@@ -82,14 +82,19 @@ func drawOf(booking, purpose string) int {
 	return int(h.Sum32() >> 1)
 }
 
+// mistakeOf returns the mistake of a booking's customer, if this one makes any.
+func mistakeOf(booking string) (m mistake, made bool) {
+	n := drawOf(booking, "mistake")
+	return mistakes()[n/oneIn%len(mistakes())], n%oneIn == 0
+}
+
 // Mistake makes the request that must be refused, if this customer makes one. The outcome is ok when
 // the answer says what is wrong.
 func (p *Pipeline) Mistake(ctx context.Context, booking string) (made bool, outcome evidence.OpOutcome, why error) {
-	n := drawOf(booking, "mistake")
-	if n%oneIn != 0 {
+	m, made := mistakeOf(booking)
+	if !made {
 		return false, "", nil
 	}
-	m := mistakes()[n/oneIn%len(mistakes())]
 	request := requestOf(booking, "guest@customers.test")
 	request[m.field] = m.value
 	a := p.bookings.post(ctx, "/bookings", request)

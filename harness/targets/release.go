@@ -69,7 +69,7 @@ func buildCommit(ctx context.Context, root, commit, dir string) error {
 		return err
 	}
 	built := filepath.Join(source, "built")
-	if err := runIn(ctx, source, "go", BuildConfig{}.args(built)...); err != nil {
+	if err := runIn(ctx, source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", built+"/", "./system/cmd/bookingd", "./system/cmd/notifyd"); err != nil {
 		return err
 	}
 	if err := os.Rename(built, dir); !errors.Is(err, os.ErrExist) { // else another run was faster

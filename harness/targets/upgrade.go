@@ -21,9 +21,21 @@ func asInFirstRelease(env map[string]string, kind string) {
 		return
 	}
 	policies := map[string]string{"": "resend", "at-least-once": "resend", "at-most-once": "hold", "idempotent": "same-key"}
+	if env["NOTIFYD_TRANSPORT"] == "resend" {
+		policies["idempotent"] = "resend" // its default, also over Resend
+	}
 	env["NOTIFYD_TICKET_POLICY"], env["NOTIFYD_MARKETING_POLICY"] = policies[env["NOTIFYD_TICKET_POLICY"]], "hold"
 	env["NOTIFYD_SMTP_STARTTLS"] = "false"
 	delete(env, "NOTIFYD_DOT_TIMEOUT")
+}
+
+// MeetsOldDefect reports whether the customer of a booking enters what the first release gets
+// wrong: it accepts a name that is not UTF-8, and drops joining characters from emails.
+func MeetsOldDefect(booking string) bool {
+	if m, made := mistakeOf(booking); made && m.named == "UTF-8" {
+		return true
+	}
+	return strings.ContainsAny(requestOf(booking, "")["name"].(string), "\u200c\u200d")
 }
 
 // firstBinaries returns the programs that run at the start.

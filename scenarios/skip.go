@@ -1,0 +1,30 @@
+package scenarios
+
+import (
+	"context"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// unavailable returns why the variant cannot run here, or nil.
+func (x *variantRun) unavailable(ctx context.Context) error {
+	if x.scenario.Unavailable == nil {
+		return nil
+	}
+	if why := x.scenario.Unavailable(ctx, x.variant); ctx.Err() == nil {
+		return why
+	}
+	return nil // the run reports the interrupt
+}
+
+func skipped(why error) reports.Scenario {
+	return reports.Scenario{Verdict: verify.SkippedRun, Findings: []verify.Finding{{
+		Invariant: "harness", Verdict: verify.SkippedRun, Text: why.Error(),
+	}}}
+}
+
+// wasSkipped reports whether a variant was never started, so that it has no folder.
+func wasSkipped(result reports.Scenario, folder string) bool {
+	return result.Verdict == verify.SkippedRun && !exists(folder)
+}

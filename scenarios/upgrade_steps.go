@@ -1,0 +1,236 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/infra"
+	"mailproof/harness/targets"
+)
+
+const (
+	faultMigrated          = "migrated-under-load"
+	faultKilledAndReplaced = "killed-and-replaced"
+	faultOldDeadLetter     = "old-dead-letter-replayed"
+
+	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
+	stepBound = time.Minute
+	// pendingFor is how long the scheduled campaign waits: beyond the time that an email needs to use
+	// up its attempts, and beyond the replacement of the mail services.
+	pendingFor = 30 * time.Second
+	// sentAfterStep is how many emails each mail service delivers before the next step.
+	sentAfterStep = 15
+	// heldAtKill is how many emails the last old mail service leaves SENDING, at least.
+	heldAtKill = 3
+)
+
+// upgradable is a target that was started with the programs of an earlier release.
+type upgradable interface {
+	States(ctx context.Context) (map[string]string, error)
+	Migrate(ctx context.Context) error
+	Upgrade(process string) error
+	ReplayOne(ctx context.Context, process, key string, attempts int) (targets.ReplayReport, error)
+}
+
+type upgrading struct {
+	*Env
+	target upgradable
+}
+
+// upgradeSteps alternates between the services, so that each of today's works with an old one.
+func upgradeSteps(env *Env, target upgradable) []faults.Outage {
+	u := upgrading{env, target}
+	steps := []faults.Outage{
+		u.migrated(),
+		u.replaced(faults.Ended("notifyd-replaced", env.stoppable("notifyd-1"))),
+		u.replaced(faults.Ended("bookingd-replaced", env.stoppable("bookingd-1"))),
+		u.replaced(u.killedWhileSending("notifyd-2")),
+		u.replaced(faults.Ended("last-bookingd-replaced", env.stoppable("bookingd-2"))),
+	}
+	for i := range steps {
+		steps[i].Restore = u.bothSend
+	}
+	return append(steps, u.replayed())
+}
+
+// bothSend waits until each mail service, old or new, has delivered further emails.
+func (u upgrading) bothSend(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepBound)
+	defer cancel()
+	since := evidence.Now()
+	err := infra.Until(ctx, pollEvery, func() (bool, error) {
+		stored := map[string]int{}
+		for _, a := range u.Mail.Ledger() {
+			if process, _, _ := strings.Cut(a.Client, "."); a.Stored && a.From > since {
+				stored[process]++
+			}
+		}
+		if min(stored["notifyd-1"], stored["notifyd-2"]) < sentAfterStep {
+			return false, fmt.Errorf("each mail service must deliver %d emails after the step, and they delivered %v", sentAfterStep, stored)
+		}
+		return true, nil
+	})
+	return fmt.Sprintf("; then each mail service delivered %d emails or more", sentAfterStep), err
+}
+
+// migrated migrates the tables as soon as the old release has emails in every state at one moment.
+func (u upgrading) migrated() faults.Outage {
+	var counts string
+	return faults.Outage{
+		Title: faultMigrated, Target: "tables of both services",
+		Prepare: func(ctx context.Context) error {
+			_, pending := u.campaign("scheduled", time.Now().Add(pendingFor)).handOver(ctx, time.Time{})
+			_, expired := u.campaign("expired", time.Time{}).handOver(ctx, time.Now())
+			if err := errors.Join(pending, expired); err != nil {
+				return err
+			}
+			return u.awaitStates(ctx, func(states map[string]string) (err error) {
+				counts, err = countEveryState(states)
+				return err
+			})
+		},
+		Inject: func(ctx context.Context) (faults.Witness, error) {
+			text := fmt.Sprintf("today's programs migrated the tables while release %s ran, with these emails: %s", u.Variant.Release, counts)
+			return faults.Witness{Text: text, Count: 1}, u.target.Migrate(ctx)
+		},
+	}
+}
+
+func (u upgrading) campaign(name string, sendAfter time.Time) *marketing {
+	m := newMarketing(u.Env, name, name, 10)
+	m.sendAfter = sendAfter
+	return m
+}
+
+// countEveryState returns the number of emails in each state, or an error if a state has none.
+func countEveryState(states map[string]string) (string, error) {
+	counts := map[string]int{}
+	for state := range maps.Values(states) {
+		counts[strings.ToUpper(state)]++
+	}
+	var all []string
+	for _, state := range []string{"PENDING", "SENDING", "SENT", "FAILED", "UNKNOWN", "DEAD", "CANCELLED", "EXPIRED"} {
+		if counts[state] == 0 {
+			return "", fmt.Errorf("no email is %s", state)
+		}
+		all = append(all, fmt.Sprint(counts[state], " ", state))
+	}
+	return strings.Join(all, ", "), nil
+}
+
+// awaitStates reads the state of each email until missing returns nil.
+func (u upgrading) awaitStates(ctx context.Context, missing func(states map[string]string) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepBound)
+	defer cancel()
+	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
+		states, err := u.target.States(ctx)
+		if err == nil {
+			err = missing(states)
+		}
+		return err == nil, err
+	})
+}
+
+// replaced lets an outage that restarts its target start today's program. The kernel is the witness.
+func (u upgrading) replaced(o faults.Outage) faults.Outage {
+	restart, p := o.Inject, u.Process(o.Target)
+	o.Inject = func(ctx context.Context) (faults.Witness, error) {
+		before, err := executable(p)
+		if err = errors.Join(err, u.target.Upgrade(o.Target)); err != nil {
+			return faults.Witness{}, err
+		}
+		w, err := restart(ctx)
+		if err != nil {
+			return w, err
+		}
+		after, err := executable(p)
+		if err == nil && after == before {
+			err = fmt.Errorf("%s runs the same program as before", o.Target)
+		}
+		w.Text += fmt.Sprintf("; the SHA-256 of its program was %.8s and is %.8s", before, after)
+		return w, err
+	}
+	return o
+}
+
+func executable(p targets.Process) (sha256 string, err error) {
+	path, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID()))
+	if err != nil {
+		return "", fmt.Errorf("the program of %s: %w", p.Name(), err)
+	}
+	return fingerprint(path)
+}
+
+// killedWhileSending kills a mail service that waits for the 250 of some emails, and starts it again.
+func (u upgrading) killedWhileSending(process string) faults.Outage {
+	var keys []string
+	p := u.Process(process)
+	return faults.Outage{
+		Title: faultKilledAndReplaced, Target: process, Processes: []string{process}, Cleanup: p.Restart,
+		Inject: func(ctx context.Context) (_ faults.Witness, err error) {
+			if keys, err = u.killWhileHeld(ctx, p); err != nil {
+				return faults.Witness{}, err
+			}
+			text := fmt.Sprintf("%s got SIGKILL and left at least %d emails SENDING, which the mail server had stored", process, len(keys))
+			return faults.Witness{Text: text, Count: len(keys), Keys: keys}, p.Restart(ctx)
+		},
+	}
+}
+
+func (u upgrading) killWhileHeld(ctx context.Context, p targets.Process) (keys []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepBound)
+	defer cancel()
+	rule, err := u.Mail.AddRule(script.Rule{
+		Match:  script.Match{Client: p.Name() + ".*", Recipient: "guest*"},
+		Action: script.Action{Kind: script.HoldUntilReleased, Stage: smtp.StageStored, For: Duration(stepBound)}, Count: heldAtKill,
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer u.Mail.RemoveRule(rule)
+	for len(keys) < heldAtKill {
+		hold, err := u.Mail.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule && !slices.Contains(keys, h.Key) })
+		if err != nil {
+			return nil, fmt.Errorf("%d of %d sessions of %s were held: %w", len(keys), heldAtKill, p.Name(), err)
+		}
+		defer u.Mail.Release(hold.ID)
+		keys = append(keys, hold.Key)
+	}
+	if err := p.Kill(ctx); err != nil {
+		return nil, err
+	}
+	states, err := u.target.States(ctx)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return states[key] != "sending" })
+	if err == nil && len(keys) == 0 {
+		err = fmt.Errorf("%s had given its held emails up before it was killed", p.Name())
+	}
+	return keys, err
+}
+
+// replayed asks today's mail service to replay the email that died under the old one.
+func (u upgrading) replayed() faults.Outage {
+	return faults.Outage{
+		Title: faultOldDeadLetter, Target: "dead-letter queue",
+		Inject: func(ctx context.Context) (faults.Witness, error) {
+			b := u.Plan.DuringFaults[0]
+			o := evidence.Op{Name: "replay", Booking: b.ID, Key: u.Target.Key(b.ID, 1), Recipient: b.Recipient}
+			replayed := 0
+			err := u.customer().operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
+				report, err := u.target.ReplayOne(ctx, "notifyd-1", o.Key, replayAttempts)
+				o.Outcome, replayed = outcomeOf(err), replayed+report.Replayed
+			})
+			text := fmt.Sprintf("%d email that died under release %s was replayed", replayed, u.Variant.Release)
+			return faults.Witness{Text: text, Count: replayed, Keys: []string{o.Key}}, err
+		},
+	}
+}

@@ -1,0 +1,48 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/targets"
+	"mailproof/harness/verify"
+)
+
+func TestAnUpgradeNeedsAnEmailInEveryState(t *testing.T) {
+	t.Parallel()
+	all := map[string]string{}
+	for _, state := range []string{"pending", "sending", "sent", "failed", "unknown", "dead", "cancelled", "expired"} {
+		all["ticket:"+state] = state
+	}
+	_, err := countEveryState(all)
+	require.NoError(t, err)
+	for key, state := range all {
+		others := maps.Clone(all)
+		delete(others, key)
+		_, err := countEveryState(others)
+		require.Error(t, err, state)
+	}
+}
+
+func TestEachReleaseIsUpgraded(t *testing.T) {
+	t.Parallel()
+	for _, release := range targets.Releases() {
+		chosen, err := Select(All(Draw{}), []string{"upgrade/at-most-once-from-" + release})
+		require.NoError(t, err)
+		require.Equal(t, []Variant{{Policy: "at-most-once", Release: release}}, chosen[0].Variants)
+	}
+	require.ErrorContains(t, upgrade().Unavailable(t.Context(), Variant{Release: "0000000"}), "0000000")
+}
+
+func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {
+	s, dir := named("old", 20), t.TempDir()
+	s.Unavailable = func(context.Context, Variant) error { return errors.New("no history") }
+	sum, _ := runAll(t, dir, nil, s)
+	require.Equal(t, verify.SkippedRun, sum.Verdict)
+	require.Equal(t, "no history", sum.Scenarios[0].Findings[0].Text)
+	require.Equal(t, verify.SkippedRun, evaluateVariantAgain(dir, sum.Scenarios[0]).Verdict)
+}
