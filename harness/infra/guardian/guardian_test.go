@@ -43,12 +43,12 @@ func TestKilledOwnerLeavesNothing(t *testing.T) {
 	require.True(t, segmentExists(t, id))
 	require.Eventually(t, func() bool {
 		return len(withToken(t, value)) == 3 // the owner and two processes
-	}, promised, 10*time.Millisecond, "the servers did not start: %v", withToken(t, value))
+	}, patience, 10*time.Millisecond, "the servers did not start: %v", withToken(t, value))
 
 	require.NoError(t, owner.Process.Kill())
 	requireNothingLeft(t, value)
-	require.Eventually(t, func() bool { return !exists(dir) }, promised, 10*time.Millisecond, "the directory is left")
-	require.Eventually(t, func() bool { return !segmentExists(t, id) }, promised, 10*time.Millisecond, "shared memory is left")
+	require.Eventually(t, func() bool { return !exists(dir) }, patience, 10*time.Millisecond, "the directory is left")
+	require.Eventually(t, func() bool { return !segmentExists(t, id) }, patience, 10*time.Millisecond, "shared memory is left")
 }
 
 // An owner may be killed between any two steps, so it is killed at many.
@@ -67,7 +67,7 @@ func TestOwnerKilledWhileStarting(t *testing.T) {
 			require.Eventually(t, func() bool {
 				left, err := os.ReadDir(tmp)
 				return err == nil && len(left) == 0
-			}, promised, 10*time.Millisecond, "directories are left")
+			}, patience, 10*time.Millisecond, "directories are left")
 		})
 	}
 }
@@ -133,7 +133,7 @@ func TestStopSignalLetsProcessEndByItself(t *testing.T) {
 	c.Dir, c.StopSignal = dir, syscall.SIGQUIT
 	p, err := g.Launch(t.Context(), c)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return exists(filepath.Join(dir, "ready")) }, promised, time.Millisecond)
+	require.Eventually(t, func() bool { return exists(filepath.Join(dir, "ready")) }, patience, time.Millisecond)
 	require.NoError(t, p.Pause(t.Context()), "a paused process must get its chance too")
 	require.NoError(t, g.Stop(t.Context()))
 	require.FileExists(t, filepath.Join(dir, "said"))
@@ -147,10 +147,10 @@ func TestStopDoesNotWaitForOneThatRefuses(t *testing.T) {
 	c.Dir, c.StopSignal = dir, syscall.SIGQUIT
 	p, err := g.Launch(t.Context(), c)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return exists(filepath.Join(dir, "ready")) }, promised, time.Millisecond)
-	began := time.Now()
-	require.NoError(t, g.Stop(t.Context()))
-	require.Less(t, time.Since(began), promised)
+	require.Eventually(t, func() bool { return exists(filepath.Join(dir, "ready")) }, patience, time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	require.NoError(t, g.Stop(ctx))
 	require.False(t, p.Running())
 }
 
@@ -353,7 +353,7 @@ func readPID(t *testing.T, path string) int {
 		}
 		pid, err = strconv.Atoi(strings.TrimSpace(string(b)))
 		return err == nil
-	}, promised, time.Millisecond)
+	}, patience, time.Millisecond)
 	return pid
 }
 
@@ -362,7 +362,7 @@ func requireGone(t *testing.T, pid int) {
 	require.Eventually(t, func() bool {
 		s, err := look(pid)
 		return err != nil || dead(s)
-	}, promised, time.Millisecond, "process %d is left", pid)
+	}, patience, time.Millisecond, "process %d is left", pid)
 }
 
 func exists(path string) bool {

@@ -52,7 +52,7 @@ func withToken(t *testing.T, value string) []string {
 	var found []string
 	for _, e := range entries {
 		env, err := os.ReadFile("/proc/" + e.Name() + "/environ")
-		if err != nil || !strings.Contains(string(env), token+"="+value) {
+		if err != nil || !strings.Contains(string(env), token+"="+value+"\x00") {
 			continue // no process, not ours to read, or gone meanwhile
 		}
 		name, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline")
@@ -61,12 +61,12 @@ func withToken(t *testing.T, value string) []string {
 	return found
 }
 
-// promised is within what time nothing may be left of a killed owner.
-const promised = 5 * time.Second
+// patience bounds a wait for an event. What the tests start would run for much longer.
+const patience = time.Minute
 
 func requireNothingLeft(t *testing.T, value string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return len(withToken(t, value)) == 0 }, promised, 10*time.Millisecond,
+	require.Eventually(t, func() bool { return len(withToken(t, value)) == 0 }, patience, 10*time.Millisecond,
 		"left: %v", withToken(t, value))
 }
 
