@@ -12,6 +12,7 @@ import (
 var project = map[string]string{
 	"go.mod":   "module shop\n\ngo 1.26\n",
 	"Makefile": "GO := go\nbuild:\nbench: build\n",
+	namesFile:  "",
 	"cmd/shop/main.go": `package main
 import ("net/http"; "os")
 func route(mux *http.ServeMux, pattern string) { mux.Handle(pattern, nil) }

@@ -101,6 +101,7 @@ func prepare(ctx context.Context, url, reset string, o options) error {
 		if _, err := pool.Exec(ctx, sql); err != nil {
 			return err
 		}
+		pool.Reset() // a connection reports its rows when it ends; after ANALYZE they would count twice
 	}
 	return nil
 }
