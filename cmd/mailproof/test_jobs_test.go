@@ -63,7 +63,7 @@ func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 				}
 			}
 			require.NoError(t, cmd.Process.Signal(signal))
-			<-ended
+			require.Error(t, <-ended)
 			require.Equal(t, code, cmd.ProcessState.ExitCode(), said.String())
 
 			networks := map[string]bool{}
