@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -118,7 +119,7 @@ var systems atomic.Int64
 // run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
 func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err error) {
 	began := time.Now()
-	if err := t.machine.Clock.Set(0); err != nil {
+	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
 		return nil, err
 	}
 	system, err := t.machine.Start(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
@@ -145,6 +146,18 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 		r.Skipped, r.Inapplicable = why.Error(), errors.As(why, new(faults.Inapplicable))
 	}
 	return r, nil
+}
+
+// putAside keeps the folder of a run that is repeated, so that the next one begins with an empty $RUN_DIR.
+func putAside(dir string) error {
+	for n := 1; ; n++ {
+		switch err := os.Rename(dir, fmt.Sprintf("%s.%d", dir, n)); {
+		case errors.Is(err, os.ErrNotExist):
+			return nil
+		case !errors.Is(err, os.ErrExist):
+			return err
+		}
+	}
 }
 
 // trial is a run that is in progress.

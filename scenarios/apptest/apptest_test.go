@@ -194,7 +194,10 @@ func TestApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T)
 		t.Skip("needs libfaketime")
 	}
 	file := fileOf(t, "careful")
-	file.Prepare = `[ -z "$FAKETIME_TIMESTAMP_FILE" ]`
+	file.Prepare = `[ -z "$FAKETIME_TIMESTAMP_FILE" ] && mkdir $RUN_DIR/new`
+	file.Processes["cache"] = application.Program{
+		Run: `[ -z "$FAKETIME_TIMESTAMP_FILE" ] || echo "libfaketime: Cannot recover from unexpected recursive calls"; exec sleep 1h`, Again: time.Second,
+	}
 	result, err := Run(t.Context(), config(t, file, "reply-lost"))
 	require.NoError(t, err)
 	require.Equal(t, verify.Pass, result.Verdict)

@@ -1,13 +1,17 @@
 package apptest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
@@ -63,11 +67,11 @@ func (s *study) study(ctx context.Context) error {
 
 // first makes the first run. It leaves out what the application turns out not to work with.
 func (s *study) first(ctx context.Context) (*Record, error) {
-	r, err := s.run(ctx, 1)
+	r, err := s.runUnlessClash(ctx)
 	for range 2 {
 		if plainer := new(needsPlainer); errors.As(err, plainer) {
 			s.Plain = plainer.Plain
-			r, err = s.run(ctx, 1)
+			r, err = s.runUnlessClash(ctx)
 		}
 	}
 	if s.Plain.String() != s.Config.File.Plain.String() {
@@ -80,6 +84,45 @@ func (s *study) first(ctx context.Context) (*Record, error) {
 	s.Clock = false
 	s.Notes = append(s.Notes, "The application did not work with libfaketime, so its clock is not moved.")
 	return s.run(ctx, 1)
+}
+
+var errClash = errors.New("libfaketime clashes with another library")
+
+// runUnlessClash makes a first run, and ends it if libfaketime reports a clash. A program with
+// jemalloc, such as redis-cli, then hangs for ever.
+func (s *study) runUnlessClash(ctx context.Context) (*Record, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	dir := filepath.Join(s.Config.Dir, noFault+"-1")
+	go func() {
+		for wait(ctx, time.Second) {
+			if clashIn(dir) {
+				cancel(errClash)
+			}
+		}
+	}()
+	r, err := s.run(ctx, 1)
+	if err == nil && clashIn(dir) {
+		err = errClash
+	}
+	return r, err
+}
+
+// clashIn reads the beginning of each log in a folder.
+func clashIn(dir string) bool {
+	entries, _ := os.ReadDir(dir) // the run may not have begun
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		if filepath.Ext(e.Name()) != ".log" {
+			return false
+		}
+		log, err := os.Open(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return false
+		}
+		defer func() { _ = log.Close() }()
+		text, _ := io.ReadAll(io.LimitReader(log, 1<<20))
+		return bytes.Contains(text, []byte("libfaketime: Cannot recover"))
+	})
 }
 
 // needsPlainer ends a first run that must be repeated with less.

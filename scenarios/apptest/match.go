@@ -238,7 +238,7 @@ func (t *tally) surplus(own []delivery, e *email) {
 // rewritten reports whether e is the email of a delivery once more.
 func (t *tally) rewritten(d delivery, e *email) bool {
 	switch id := e.copies[0].MessageID; {
-	case id != "" && id == d.copies[0].MessageID && d.email.shape == e.shape:
+	case id != "" && id == d.copies[0].MessageID && d.shape == e.shape:
 		return true
 	case fitsAny(t.merged, e.shape), fitsAny(t.lone, e.shape), len(t.usual) == 0:
 		return false
@@ -246,9 +246,9 @@ func (t *tally) rewritten(d delivery, e *email) bool {
 		return false // two parts of a digest that is usually one
 	case d.named && d.email.subject != e.subject:
 		return false
-	case d.email.shape == e.shape:
-	case slices.ContainsFunc(t.varying, func(k kind) bool { return k.telling() && k.fits(e.shape) && k.fits(d.email.shape) }):
-	case !d.kind.fits(e.shape), !d.kind.telling() && strings.Count(d.email.shape, " ") != strings.Count(e.shape, " "):
+	case d.shape == e.shape:
+	case slices.ContainsFunc(t.varying, func(k kind) bool { return k.telling() && k.fits(e.shape) && k.fits(d.shape) }):
+	case !d.kind.fits(e.shape), !d.kind.telling() && strings.Count(d.shape, " ") != strings.Count(e.shape, " "):
 		return false
 	}
 	return d.form == "" || d.form == e.content.Shape

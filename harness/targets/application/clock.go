@@ -145,11 +145,13 @@ func (c *Clock) Followers(s *System) map[string]bool {
 	if c == nil {
 		return found
 	}
-	self, _ := os.Executable()
 	for _, p := range s.programs() {
 		exe, err := p.Executable()
 		name := filepath.Base(exe)
-		if err != nil || exe == "" || exe == self || name == "sendmail" || found[name] || slices.Contains(helpers, name) {
+		if err != nil || exe == "" || found[name] || slices.Contains(helpers, name) {
+			continue
+		}
+		if args, _ := p.CmdLine(); len(args) > 0 && filepath.Base(args[0]) == "sendmail" { // usually mailproof's own
 			continue
 		}
 		loaded, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))

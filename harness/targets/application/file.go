@@ -30,7 +30,7 @@ import (
 type File struct {
 	// Dir is the folder of the file. All commands run there.
 	Dir string `yaml:"-"`
-	// Extra are variables for all processes and commands of a system, set by the caller of
+	// Extra are variables for the processes of a system, not its commands, set by the caller of
 	// [Machine.Start]. They are taken as they are, and replace those of Env. Services and
 	// containers do not get them.
 	Extra map[string]string `yaml:"-"`

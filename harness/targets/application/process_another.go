@@ -20,7 +20,7 @@ func (s *System) OneMoreOfEach(ctx context.Context) (started func() bool, err er
 		}
 		name := p.name + "-extra"
 		start := func(ctx context.Context) (life, error) {
-			return s.guardian.Launch(ctx, s.shell(name, withoutShell(p.Run)))
+			return s.guardian.Launch(ctx, s.program(name, p.Run))
 		}
 		if err := s.add(ctx, name, p.Program, start); err != nil {
 			return nil, err

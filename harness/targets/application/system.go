@@ -132,7 +132,6 @@ func (s *System) setEnvironment(services map[string]string) error {
 	maps.Copy(s.settings, own)
 	maps.Copy(v, own)
 	s.addTrust(v)
-	maps.Copy(v, s.file.Extra)
 	s.env, s.variables = environment(v), v
 	return nil
 }
@@ -157,7 +156,7 @@ func (s *System) startProcesses(ctx context.Context, copies int) error {
 				full = name + "-" + strconv.Itoa(i+1)
 			}
 			start := func(ctx context.Context) (life, error) {
-				return s.guardian.Launch(ctx, s.shell(full, withoutShell(program.Run)))
+				return s.guardian.Launch(ctx, s.program(full, program.Run))
 			}
 			if err := s.add(ctx, full, program, start); err != nil {
 				return err
@@ -180,6 +179,13 @@ func withoutShell(line string) string {
 		return line
 	}
 	return "exec " + line
+}
+
+// program returns the command that starts a process.
+func (s *System) program(name, line string) guardian.Command {
+	c := s.shell(name, withoutShell(line))
+	c.Env = withVariables(c.Env, s.file.Extra)
+	return c
 }
 
 // shell returns the command that runs a line of the file.
