@@ -79,7 +79,6 @@ const (
 	MailNotArrived  = "not arrived"
 	MailUnexpected  = "unexpected"
 	MailAvoidable   = "duplicated, avoidable"
-	MailAgain       = "will be sent again"
 	MailDelayed     = "arrived late"
 	MailUnavoidable = "duplicated, unavoidable"
 	MailOther       = "of another kind"
@@ -137,9 +136,8 @@ func (a Application) Headline() string {
 
 // WorstFirst lists the faults that did not pass before the others.
 func (a Application) WorstFirst() []ApplicationFault {
-	passed := func(f ApplicationFault) bool { return f.Verdict == verify.Pass }
-	return append(slices.DeleteFunc(slices.Clone(a.Faults), passed),
-		slices.DeleteFunc(slices.Clone(a.Faults), func(f ApplicationFault) bool { return !passed(f) })...)
+	rank := map[verify.Verdict]int{verify.SkippedRun: 1, verify.Pass: 2}
+	return slices.SortedStableFunc(slices.Values(a.Faults), func(a, b ApplicationFault) int { return rank[a.Verdict] - rank[b.Verdict] })
 }
 
 // WriteApplication puts summary.json, junit.xml and index.html into the run's folder.

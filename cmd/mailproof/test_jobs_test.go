@@ -20,7 +20,7 @@ import (
 const stuckShop = `quiet: 100ms
 within: 1h
 workload: |
-  case $RUN_DIR in */no-fault*) printf 'Subject: Order\n\nThanks\n' | sendmail -f shop@example.com a@example.com; exit;; esac
+  case $(readlink /proc/$$/fd/1) in */no-fault*) printf 'Subject: Order\n\nThanks\n' | sendmail -f shop@example.com a@example.com; exit;; esac
   touch %q/$$
   echo $$ $(readlink /proc/self/ns/net)
   exec sleep 3600
