@@ -67,6 +67,10 @@ func stop(t testing.TB, c *wal.Collector) {
 
 func TestCollector(t *testing.T) {
 	pg := servers.Stack(t).Postgres()
+	admin, err := pgx.Connect(t.Context(), pg.URL("postgres"))
+	require.NoError(t, err)
+	exec(t, admin, "DROP DATABASE IF EXISTS shop WITH (FORCE)") // of the run before, with -count
+	require.NoError(t, admin.Close(t.Context()))
 	require.NoError(t, pg.CreateDatabase(t.Context(), "shop"))
 
 	t.Run("values of every kind", func(t *testing.T) { testValues(t, pg) })
