@@ -15,6 +15,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/loadgen"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -27,6 +28,8 @@ type Search struct {
 	Monolith bool
 	// Parallel is how many schedules run at a time.
 	Parallel int
+	// Apart is the least time between their starts, so that their customers do not all come at once.
+	Apart time.Duration
 	// Coverage is what earlier searches have visited. The search adds to it, and writes it to
 	// CoverageFile after each schedule.
 	Coverage     Coverage
@@ -45,6 +48,7 @@ type Search struct {
 	found     *Found
 	tried     map[string]bool // faults that took effect
 	repeated  []reports.Repeated
+	nextStart time.Time
 }
 
 // keptUndecided is how many runs that could not be decided keep their evidence, the latest ones.
@@ -89,7 +93,7 @@ func (f *Found) Check() string { return f.Result.Findings[0].Invariant }
 
 // New returns a search on the servers of a launcher.
 func New(on scenarios.Launcher) *Search {
-	return &Search{execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
+	return &Search{Apart: customers / perSecond * time.Second / 2, execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
 		return run(ctx, on, schedule, dir)
 	}}
 }
@@ -143,6 +147,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 	} else {
 		s.machine.RLock()
 		defer s.machine.RUnlock()
+		s.awaitTurn(ctx)
 	}
 	if ctx.Err() != nil || !again && time.Now().After(end) {
 		return nil, nil
@@ -205,6 +210,14 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		s.Progress(*p)
 	}
 	return undecided, err
+}
+
+func (s *Search) awaitTurn(ctx context.Context) {
+	s.mu.Lock()
+	wait := max(0, time.Until(s.nextStart))
+	s.nextStart = time.Now().Add(wait + s.Apart)
+	s.mu.Unlock()
+	loadgen.Wait(ctx, wait)
 }
 
 // assurance is the check that a run can prove something.
