@@ -53,7 +53,7 @@ type API struct {
 	Mail func(id int64) ([]byte, bool)
 	// Forget empties what the server itself keeps (emails).
 	Forget func()
-	// Extra are further routes, by their patterns ("GET /deliveries").
+	// Extra are further routes, by their patterns ("GET /deliveries"). [Strict] checks their queries.
 	Extra map[string]http.HandlerFunc
 	// Open lets new connections in, or refuses them; nil if the server cannot.
 	Open func(open bool) error
@@ -88,12 +88,15 @@ func Handler(api API) http.Handler {
 	h.began()
 	mux := http.NewServeMux()
 	for pattern, f := range h.routes() {
+		if strings.HasPrefix(pattern, "GET ") {
+			f = Strict(f, parameters[pattern]...)
+		}
 		mux.HandleFunc(pattern, f)
 	}
 	for pattern, f := range h.Extra {
 		mux.HandleFunc(pattern, f)
 	}
-	mux.Handle("GET /", h.page())
+	mux.Handle("GET /", Strict(h.page().ServeHTTP, parameters["GET /"]...))
 	return guard(mux)
 }
 
@@ -230,7 +233,7 @@ func (h *handler) window(r *http.Request, limit int64) (window, error) {
 	q := r.URL.Query()
 	var win window
 	var err error
-	if win.filter, err = ledger.ParseFilter(q, "since", "limit", "tail", "format", "running"); err != nil {
+	if win.filter, err = ledger.ParseFilter(q, windowNames...); err != nil {
 		return win, err
 	}
 	if s := script.Stage(win.filter.Stage); s != "" && h.Stages != nil && !slices.Contains(h.Stages, s) {

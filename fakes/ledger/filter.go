@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -33,16 +34,28 @@ type Filter struct {
 // stages are those that a row of any server can have reached.
 var stages = []string{"mail", "rcpt", "data", "headers", "body", "dot", "request", "reserved", "stored", "replied"}
 
+// fields returns the fields of f under their names in a query string.
+func (f *Filter) fields() (texts map[string]*string, bools map[string]**bool) {
+	texts = map[string]*string{
+		"key": &f.Key, "message_id": &f.MessageID, "recipient": &f.Recipient,
+		"client": &f.Client, "stage": &f.Stage, "q": &f.Q, "finding": &f.Finding,
+	}
+	bools = map[string]**bool{"stored": &f.Stored, "breach": &f.Breach, "injected": &f.Injected, "duplicated": &f.Duplicated}
+	f.addEarlierNames(bools)
+	return texts, bools
+}
+
+// FilterNames returns the names that [ParseFilter] knows.
+func FilterNames() []string {
+	texts, bools := new(Filter).fields()
+	return slices.Concat(slices.Sorted(maps.Keys(texts)), []string{"session"}, slices.Sorted(maps.Keys(bools)))
+}
+
 // ParseFilter reads a filter from a query string. Unknown names and values are errors: a
 // mistyped filter must not look like an empty ledger.
 func ParseFilter(q url.Values, also ...string) (Filter, error) {
 	var f Filter
-	texts := map[string]*string{
-		"key": &f.Key, "message_id": &f.MessageID, "recipient": &f.Recipient,
-		"client": &f.Client, "stage": &f.Stage, "q": &f.Q, "finding": &f.Finding,
-	}
-	bools := map[string]**bool{"stored": &f.Stored, "breach": &f.Breach, "injected": &f.Injected, "duplicated": &f.Duplicated}
-	f.addEarlierNames(bools)
+	texts, bools := f.fields()
 	for name, values := range q {
 		v := values[0]
 		switch {
@@ -67,7 +80,7 @@ func ParseFilter(q url.Values, also ...string) (Filter, error) {
 	if !strings.Contains(f.Recipient, `"`) {
 		f.Recipient = strings.ReplaceAll(f.Recipient, " ", "+") // a query string turns the + of ann+shop@x into a space
 	}
-	return f, cmp.Or(oneOf("stage", f.Stage, stages), oneOf("finding", f.Finding, findings))
+	return f, cmp.Or(oneOf("stage", f.Stage, stages), oneOf("finding", f.Finding, findings), f.checkEarlierNames())
 }
 
 func oneOf(name, value string, known []string) error {

@@ -29,14 +29,14 @@ func (s *Server) Control() http.Handler {
 		Stages:  []Stage{StageHeaders, StageRequest, StageReserved, StageStored, StageReplied},
 		Presets: presets(), Mail: s.Mail, Forget: s.forget,
 		Extra: map[string]http.HandlerFunc{
-			"GET /resend.json": func(w http.ResponseWriter, _ *http.Request) {
+			"GET /resend.json": control.Strict(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
 				_, _ = w.Write(openAPI)
-			},
-			"GET /deliveries": func(w http.ResponseWriter, _ *http.Request) {
+			}),
+			"GET /deliveries": control.Strict(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
 				_ = json.NewEncoder(w).Encode(map[string]any{"deliveries": s.Deliveries()})
-			},
+			}),
 		},
 	}
 	if s.opt.ControlAddr != "" {

@@ -1,0 +1,64 @@
+package control
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"mailproof/fakes/ledger"
+)
+
+// windowNames are the parameters of a list of rows, beside its filters.
+var windowNames = []string{"since", "limit", "tail", "format", "running"}
+
+// parameters of the GET routes. A route that is not here has none.
+var parameters = map[string][]string{
+	"GET /":          {"live", "row"},
+	"GET /ledger":    append(ledger.FilterNames(), windowNames...),
+	"GET /log":       append(ledger.FilterNames(), windowNames...),
+	"GET /events":    {"since"},
+	"GET /decisions": {"since"},
+	"GET /verdict":   {"key", "only"},
+	"GET /quiet":     {"for", "within"},
+}
+
+// Strict answers 400 to a query that next would not understand: one that cannot be parsed, has
+// another parameter than those named, or gives one two values. Otherwise the caller would get the
+// answer to another question. Names that begin with _ only defeat caches, and are removed.
+func Strict(next http.HandlerFunc, names ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		q, err := parseQuery(r.URL.RawQuery, names)
+		if err != nil {
+			fail(w, http.StatusBadRequest, err)
+			return
+		}
+		r = r.Clone(r.Context())
+		r.URL.RawQuery = q.Encode()
+		next(w, r)
+	}
+}
+
+func parseQuery(raw string, names []string) (url.Values, error) {
+	q, err := url.ParseQuery(raw)
+	if err != nil {
+		return nil, fmt.Errorf("the query cannot be read: %w; in a value, write %% as %%25 and ; as %%3B", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(q)) {
+		switch values := slices.Compact(q[name]); {
+		case strings.HasPrefix(name, "_"):
+			delete(q, name)
+		case len(names) == 0:
+			return nil, fmt.Errorf("unknown filter %q: this route has no parameters", name)
+		case !slices.Contains(names, name):
+			return nil, fmt.Errorf("unknown filter %q: this route has %s", name, strings.Join(names, ", "))
+		case len(values) > 1:
+			return nil, fmt.Errorf("%s is given twice, as %q and as %q", name, values[0], values[1])
+		default:
+			q[name] = values
+		}
+	}
+	return q, nil
+}
