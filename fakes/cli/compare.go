@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/compare"
 	"mailproof/fakes/internal/textfile"
 	"mailproof/fakes/ledger"
+	"mailproof/fakes/visible"
 )
 
 type compareFlags struct {
@@ -26,11 +28,18 @@ func compareCommand() *cobra.Command {
 		}
 		return r.WriteAtMost(w, f.limit)
 	})
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if f.limit < 0 {
+			return mistake("--limit", strconv.Itoa(f.limit), errors.New("want a number of emails, or 0 for all"))
+		}
+		return nil
+	}
 	c.Use = "compare"
 	c.Short = "Find lost, duplicate and unexpected emails of any application"
 	c.Long = `Compares a list of keys (or recipients), one a line, each of which should have
 arrived once, with the ledger of a fake server (GET /ledger?format=jsonl, or its --ledger).
-Exit codes: 0 pass, 1 fail, 3 nothing to compare, 64 a mistake in a flag or a file.`
+Exit codes: 0 pass, 1 fail, 2 an attempt still runs, 3 nothing to compare,
+64 a mistake in a flag or a file.`
 	return c
 }
 
@@ -45,6 +54,9 @@ func (f *compareFlags) command(limit int, write func(io.Writer, compare.Report) 
 			}
 			if err := write(c.OutOrStdout(), report); err != nil || report.OK() {
 				return err
+			}
+			if !report.Failed() {
+				return Verdict{2, visible.Text(report.Conclusion())}
 			}
 			return Verdict{1, c.Name() + ": not every email arrived exactly once"}
 		},

@@ -14,7 +14,7 @@ import (
 )
 
 // judgeCommand is compare under its earlier name, with the words and fields that scripts of that
-// time read.
+// time read. A negative --limit means all.
 //
 // Deprecated: Use compareCommand.
 func judgeCommand() *cobra.Command {
@@ -52,10 +52,7 @@ func judgeText(r compare.Report, limit int) string {
 	list("lost", r.Lost)
 	list("doubled", r.Duplicated)
 	list("unexpected", r.Unexpected)
-	if r.OK() {
-		return b.String() + "pass: each arrived exactly once\n"
-	}
-	return b.String() + "fail\n"
+	return b.String() + r.Conclusion() + "\n"
 }
 
 var judgeWords = strings.NewReplacer("stored email", "stored mail", "an attempt that", "a try that", "rejected permanently", "refused for good").Replace
@@ -77,10 +74,14 @@ func writeJudgeJSON(w io.Writer, r compare.Report) error {
 		}
 		return out
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(map[string]any{
+	report := map[string]any{
 		"by": r.By, "expected": r.Expected, "once": r.Once, "lost": list(r.Lost), "doubled": list(r.Duplicated), "unexpected": list(r.Unexpected),
 		"provider_breaches": r.Breaches, "tries": r.Attempts, "silent": r.Silent, "needless": r.Needless,
-	})
+	}
+	if len(r.Running) > 0 {
+		report["running"] = len(r.Running)
+	}
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(report)
 }

@@ -66,6 +66,8 @@ type Report struct {
 	Breaches int
 	// Attempts in all; those whose sender read no reply; and those that came after their email had been accepted.
 	Attempts, Silent, Needless int
+	// Running attempts still wait for their reply. Each may yet store an email or make its sender try again.
+	Running []ledger.Attempt
 }
 
 // ErrNothing is returned when there is nothing to compare: an empty list or an
@@ -98,6 +100,11 @@ func LedgerBy(expected []string, rows []ledger.Attempt, by By) (Report, error) {
 		return Report{}, err
 	}
 	r := Report{By: by, Expected: len(expected)}
+	for _, a := range rows {
+		if runs(a) {
+			r.Running = append(r.Running, a)
+		}
+	}
 	for _, name := range expected {
 		r.place(fold(name, mails[name], by))
 	}
@@ -110,6 +117,12 @@ func LedgerBy(expected []string, rows []ledger.Attempt, by By) (Report, error) {
 	}
 	sort.Slice(r.Unexpected, func(i, j int) bool { return r.Unexpected[i].Name < r.Unexpected[j].Name })
 	return r, nil
+}
+
+// runs reports whether the outcome of an attempt is still open. A row without a start and a stage
+// was not written by a fake, so its missing seq says nothing.
+func runs(a ledger.Attempt) bool {
+	return a.Open() && !replyReceived(a) && (a.From != 0 || a.Stage != "")
 }
 
 func fold(name string, attempts []ledger.Attempt, by By) Mail {
@@ -222,9 +235,26 @@ func whyDuplicated(m Mail) (why string, avoidable bool) {
 }
 
 // OK reports whether every expected email arrived exactly once and nothing else
-// did.
-func (r Report) OK() bool {
-	return len(r.Lost) == 0 && len(r.Duplicated) == 0 && len(r.Unexpected) == 0
+// did, and no attempt still runs.
+func (r Report) OK() bool { return !r.Failed() && len(r.Running) == 0 }
+
+// Failed reports whether an email is lost, duplicated or unexpected.
+func (r Report) Failed() bool { return len(r.Lost)+len(r.Duplicated)+len(r.Unexpected) > 0 }
+
+// Conclusion is the last line of the report: pass, fail, or undecided with its cause.
+func (r Report) Conclusion() string {
+	switch {
+	case r.Failed():
+		return "fail"
+	case r.OK():
+		return "pass: each arrived exactly once"
+	}
+	a, more := r.Running[0], ""
+	if len(r.Running) > 1 {
+		more = fmt.Sprintf(", and so do %d more", len(r.Running)-1)
+	}
+	return fmt.Sprintf("undecided: attempt %d to %s still runs at stage %s%s; release what is held, wait for GET /quiet, and export the ledger again",
+		a.ID, cmp.Or(a.Recipient, "?"), a.Stage, more)
 }
 
 // Write prints the report for people: counts first, then each email that is
@@ -239,11 +269,7 @@ func (r Report) WriteAtMost(w io.Writer, limit int) error {
 	p.mails("lost", r.Lost)
 	p.mails("duplicated", r.Duplicated)
 	p.mails("unexpected", r.Unexpected)
-	if r.OK() {
-		p.f("pass: each arrived exactly once\n")
-	} else {
-		p.f("fail\n")
-	}
+	p.f("%s\n", r.Conclusion())
 	return p.err
 }
 

@@ -39,5 +39,6 @@ func (r Report) WriteJSON(w io.Writer) error {
 		Attempts   int        `json:"attempts"`
 		Silent     int        `json:"silent"`
 		Needless   int        `json:"needless"`
-	}{r.By, r.Expected, r.Once, list(r.Lost), list(r.Duplicated), list(r.Unexpected), r.Avoidable, r.Breaches, r.Attempts, r.Silent, r.Needless})
+		Running    int        `json:"running,omitempty"`
+	}{r.By, r.Expected, r.Once, list(r.Lost), list(r.Duplicated), list(r.Unexpected), r.Avoidable, r.Breaches, r.Attempts, r.Silent, r.Needless, len(r.Running)})
 }
