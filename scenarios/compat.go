@@ -32,13 +32,7 @@ func evaluateFirstRelease(dir string, saved reports.Summary) (sum reports.Summar
 	for _, s := range sum.Scenarios {
 		sum.Verdict = verify.Worse(sum.Verdict, s.Verdict)
 	}
-	if sum.Gate, err = reports.ReadFirstGate(dir); sum.Gate != nil {
-		for i, then := range saved.Scenarios {
-			if now := sum.Scenarios[i]; now.Verdict != then.Verdict {
-				reopenCriteria(sum.Gate, now)
-			}
-		}
-	}
+	sum.Gate, err = firstGate(dir, sum)
 	return sum, err
 }
 
@@ -72,17 +66,6 @@ func quoteOwnChecks(now *reports.Scenario, then reports.Scenario) {
 		}
 	}
 	now.Measured = then.Measured
-}
-
-// reopenCriteria gives the new verdict of a variant to the criteria that it decided, if it is worse.
-func reopenCriteria(g *reports.Gate, now reports.Scenario) {
-	name := now.Name + "/" + now.Policy
-	for i := range g.Criteria {
-		if c := &g.Criteria[i]; slices.Contains(c.Variants, name) && verify.Worse(c.Verdict, now.Verdict) != c.Verdict {
-			c.Verdict, c.Findings, c.Reason = now.Verdict, now.Findings, fmt.Sprintf("evaluated again, %s is %s", name, now.Verdict)
-			g.Verdict = verify.Worse(g.Verdict, c.Verdict)
-		}
-	}
 }
 
 // CrashPointToday returns a text with today's names for the crash points of the first release.

@@ -51,14 +51,15 @@ func checkRun(out io.Writer, dir string, saved reports.Summary) error {
 	if err != nil {
 		return err
 	}
+	files := notWritten
 	switch lost := lostEvidence(saved, sum); {
 	case lost != nil:
-		printSummary(out, dir, sum)
+		printSummary(out, sum, "no report was written")
 		return lost
 	case saved.OfFirstRelease():
-		_, _ = fmt.Fprintln(out, "the first release saved this run: its files stay as they are, and the checks of single scenarios are quoted from its summary")
+		_, _ = fmt.Fprintln(out, "the first release saved this run: the checks of single scenarios are quoted from its summary")
 	default:
-		if err := unlessReadOnly(out, reports.Write(dir, sum)); err != nil {
+		if files, err = written(out, dir, reports.Write(dir, sum)); err != nil {
 			return err
 		}
 	}
@@ -70,7 +71,7 @@ func checkRun(out io.Writer, dir string, saved reports.Summary) error {
 	if sum.Gate != nil {
 		return decision(out, dir, sum)
 	}
-	printSummary(out, dir, sum)
+	printSummary(out, sum, files)
 	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
 		return nil
 	}
@@ -126,6 +127,16 @@ func withSavedDetails(again, saved reports.Application) (reports.Application, er
 		again.NotTested = saved.NotTested
 	}
 	return again, nil
+}
+
+const notWritten = "no report was written: the files in the folder stay as they were"
+
+// written returns the line about the files, after writing the reports has ended with err.
+func written(out io.Writer, dir string, err error) (string, error) {
+	if err != nil {
+		return notWritten, unlessReadOnly(out, err)
+	}
+	return reportLine(dir), nil
 }
 
 // unlessReadOnly prints the error of a read-only folder and returns nil. So evidence can be

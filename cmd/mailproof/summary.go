@@ -18,7 +18,7 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary
 	if err := save(dir, sum); err != nil {
 		return err
 	}
-	printSummary(out, filepath.Join(filepath.Dir(dir), "latest"), sum)
+	printSummary(out, sum, reportLine(filepath.Join(filepath.Dir(dir), "latest")))
 	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
 		return nil
 	}
@@ -66,8 +66,11 @@ func save(dir string, sum reports.Summary) error {
 	return errors.Join(reports.Write(dir, sum), linkLatest(dir))
 }
 
-// printSummary prints the table, the first findings, the search, the verdict, and where everything is.
-func printSummary(out io.Writer, dir string, sum reports.Summary) {
+// reportLine says where the report of a run is.
+func reportLine(dir string) string { return "report: " + filepath.Join(dir, "index.html") }
+
+// printSummary prints the table, the first findings, the search, the verdict, and a line about the files.
+func printSummary(out io.Writer, sum reports.Summary, files string) {
 	t := terminal(out)
 	say := func(line string) { _, _ = fmt.Fprintln(out, line) }
 	if len(sum.Scenarios) > 0 {
@@ -86,7 +89,7 @@ func printSummary(out io.Writer, dir string, sum reports.Summary) {
 	if sum.NotRun != "" {
 		say(t.fit(visible.Text("no variant was run: " + sum.NotRun)))
 	}
-	say("report: " + filepath.Join(dir, "index.html"))
+	say(files)
 }
 
 // maxFindingLines of one variant are printed; the report has them all.
