@@ -88,15 +88,15 @@ func Handler(api API) http.Handler {
 	h.began()
 	mux := http.NewServeMux()
 	for pattern, f := range h.routes() {
-		if strings.HasPrefix(pattern, "GET ") {
-			f = Strict(f, parameters[pattern]...)
+		if path, ok := strings.CutPrefix(pattern, "GET "); ok {
+			f = Strict(f, parameters[path]...)
 		}
 		mux.HandleFunc(pattern, f)
 	}
 	for pattern, f := range h.Extra {
 		mux.HandleFunc(pattern, f)
 	}
-	mux.Handle("GET /", Strict(h.page().ServeHTTP, parameters["GET /"]...))
+	mux.Handle("GET /", Strict(h.page().ServeHTTP, parameters["/"]...))
 	return guard(mux)
 }
 

@@ -14,15 +14,15 @@ import (
 // windowNames are the parameters of a list of rows, beside its filters.
 var windowNames = []string{"since", "limit", "tail", "format", "running"}
 
-// parameters of the GET routes. A route that is not here has none.
+// parameters of the GET routes, by path. A route that is not here has none.
 var parameters = map[string][]string{
-	"GET /":          {"live", "row"},
-	"GET /ledger":    append(ledger.FilterNames(), windowNames...),
-	"GET /log":       append(ledger.FilterNames(), windowNames...),
-	"GET /events":    {"since"},
-	"GET /decisions": {"since"},
-	"GET /verdict":   {"key", "only"},
-	"GET /quiet":     {"for", "within"},
+	"/":          {"live", "row"},
+	"/ledger":    append(ledger.FilterNames(), windowNames...),
+	"/log":       append(ledger.FilterNames(), windowNames...),
+	"/events":    {"since"},
+	"/decisions": {"since"},
+	"/verdict":   {"key", "only"},
+	"/quiet":     {"for", "within"},
 }
 
 // Strict answers 400 to a query that next would not understand: one that cannot be parsed, has
