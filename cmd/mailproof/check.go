@@ -69,7 +69,7 @@ func checkRun(out io.Writer, dir string, saved reports.Summary) error {
 		}
 	}
 	if sum.Gate != nil {
-		return decision(out, dir, sum)
+		return decision(out, dir, sum, files)
 	}
 	printSummary(out, sum, files)
 	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
@@ -85,7 +85,7 @@ func checkTest(out io.Writer, dir string) error {
 	if err := readSummary(dir, &result); err != nil {
 		return err
 	}
-	show := newTestScreen(out)
+	show, files := newTestScreen(out), notWritten
 	again, err := apptest.Check(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && !hasRecords(dir):
@@ -96,14 +96,14 @@ func checkTest(out io.Writer, dir string) error {
 		if result, err = withSavedDetails(again, result); err != nil {
 			return err
 		}
-		if err := unlessReadOnly(out, reports.WriteApplication(dir, result)); err != nil {
+		if files, err = written(out, dir, reports.WriteApplication(dir, result)); err != nil {
 			return err
 		}
 	}
 	for _, f := range result.Faults {
 		show.done(f)
 	}
-	show.end(result, dir)
+	show.end(result, files)
 	return finished(result.Verdict.ExitCode())
 }
 

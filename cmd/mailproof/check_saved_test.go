@@ -61,7 +61,7 @@ func TestCheckNamesOnlyAReportThatItWrote(t *testing.T) {
 	histories, err := filepath.Glob(filepath.Join(damaged, "*", "history.jsonl"))
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(histories[0], 100))
-	for _, dir := range []string{damaged, savedRun(t, "c153e2a-chaos")} {
+	for _, dir := range []string{damaged, savedRun(t, "c153e2a-chaos"), savedRun(t, "c153e2a-gate"), savedRun(t, "3ee7648-test")} {
 		_, out := exitOf(t, "check", dir)
 		require.NotContains(t, out, "index.html")
 		require.Contains(t, out, "stay as they were")

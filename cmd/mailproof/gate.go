@@ -109,12 +109,13 @@ func settleGate(out io.Writer, dir string, sum reports.Summary) error {
 	if err := save(dir, sum); err != nil {
 		return err
 	}
-	return errors.Join(reports.AppendJobSummary(sum), decision(out, filepath.Join(filepath.Dir(dir), "latest"), sum))
+	latest := filepath.Join(filepath.Dir(dir), "latest")
+	return errors.Join(reports.AppendJobSummary(sum), decision(out, latest, sum, reportLine(latest)))
 }
 
 // decision prints the gate's lines. The last line of one that is not green is
 // the command that runs the red criteria again.
-func decision(out io.Writer, dir string, sum reports.Summary) error {
+func decision(out io.Writer, dir string, sum reports.Summary, files string) error {
 	g := *sum.Gate
 	t := terminal(out)
 	fmt.Fprintln(out)
@@ -123,8 +124,8 @@ func decision(out io.Writer, dir string, sum reports.Summary) error {
 	if len(g.Only) > 0 {
 		only = ", the others were not decided"
 	}
-	fmt.Fprintf(out, "\n%s  %d of %d criteria passed%s; seed %d, %.0f s, %s\nreport: %s\n",
-		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions), filepath.Join(dir, "index.html"))
+	fmt.Fprintf(out, "\n%s  %d of %d criteria passed%s; seed %d, %.0f s, %s\n%s\n",
+		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions), files)
 	red := g.Red()
 	if len(red) == 0 {
 		return nil

@@ -187,7 +187,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
 	}
 	err = errors.Join(err, reports.WriteApplication(dir, result), linkLatest(dir))
-	show.end(result, filepath.Join(f.out, "latest"))
+	show.end(result, reportLine(filepath.Join(f.out, "latest")))
 	if err != nil {
 		return err
 	}

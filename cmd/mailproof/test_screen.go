@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -93,7 +92,7 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 }
 
 // end prints the findings, and last the verdict with what it does not cover. dir has the report.
-func (s *testScreen) end(result reports.Application, dir string) {
+func (s *testScreen) end(result reports.Application, files string) {
 	var advised []string
 	for i, found := range result.Distinct() {
 		s.line(fmt.Sprintf("\n%d. %s  %s", i+1, s.screen.paint(found.Verdict), visible.Text(found.Text)))
@@ -115,7 +114,7 @@ func (s *testScreen) end(result reports.Application, dir string) {
 	for _, note := range result.Notes {
 		s.say(note)
 	}
-	s.say("report: " + filepath.Join(dir, "index.html"))
+	s.say(files)
 	s.say("run it again: " + result.Command)
 	s.line(s.screen.paint(result.Verdict) + "  " + visible.Text(strings.TrimSpace(result.Headline()+" "+result.Untested())))
 }

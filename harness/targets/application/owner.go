@@ -75,28 +75,6 @@ func socketAt(address string) string {
 	return ""
 }
 
-// ancestor is the process of the file that pid belongs to.
-func (s *System) ancestor(pid int) *Process {
-	all := s.Processes()
-	for pid > 1 {
-		for _, p := range all {
-			if life := p.current(); life != nil && life.PID() == pid {
-				return p
-			}
-		}
-		at, err := procfs.NewProc(pid)
-		if err != nil {
-			return nil
-		}
-		stat, err := at.Stat()
-		if err != nil {
-			return nil
-		}
-		pid = stat.PPID
-	}
-	return nil
-}
-
 // FailedConnections counts the connections that the application could not open, as the kernel does
 // for each network.
 func (s *System) FailedConnections() int {
