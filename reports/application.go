@@ -66,6 +66,8 @@ type ApplicationFault struct {
 	NotApplicable bool `json:"not_applicable,omitempty"`
 	// Findings has a sentence for each, without counts or addresses: equal ones of several faults are shown once.
 	Findings []string `json:"findings,omitempty"`
+	// Causes has the emails and the advice of each finding. They are not saved: Emails and Advice have those of all.
+	Causes []ApplicationCause `json:"-"`
 	// Notes are facts that are no failure.
 	Notes []string `json:"notes,omitempty"`
 	// Logs are files below the folder of the report.

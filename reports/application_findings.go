@@ -15,8 +15,58 @@ type ApplicationFinding struct {
 	Text    string
 	Verdict verify.Verdict // the worst of the faults
 	Faults  []ApplicationFault
-	// Example is the fault that shows it with the fewest other findings.
+	// Example is the fault that shows it with the fewest other findings. It has only the emails and the
+	// advice of this finding.
 	Example ApplicationFault
+}
+
+// ApplicationCause is the part of a run that shows one finding.
+type ApplicationCause struct {
+	Finding string
+	Advice  []string
+	Emails  []ApplicationMail
+}
+
+// Missing reports whether its emails have not arrived.
+func (c ApplicationCause) Missing() bool {
+	return len(c.Emails) > 0 && c.Emails[0].What == MailNotArrived
+}
+
+// about leaves out what belongs to the other findings of a run.
+func (f ApplicationFault) about(finding string) ApplicationFault {
+	i := slices.IndexFunc(f.Causes, func(c ApplicationCause) bool { return c.Finding == finding })
+	if i < 0 {
+		return f
+	}
+	c := f.Causes[i]
+	f.Emails, f.Advice = c.Emails, c.Advice
+	switch {
+	case !c.Missing() && slices.ContainsFunc(f.Causes, ApplicationCause.Missing):
+		f.Reason, f.LongerCommand = "", ""
+	case c.Missing() && len(c.Emails) < f.absent() && f.Reason != "":
+		f.Reason += fmt.Sprintf("; this finding is about %d of the %d", len(c.Emails), f.absent())
+	}
+	return f
+}
+
+// absent counts the emails that have not arrived. Late also counts those that arrived after within.
+func (f ApplicationFault) absent() int { return min(f.Lost+f.Late, f.Expected-f.Arrived) }
+
+// Rest counts the emails that the first timeline of the example does not stand for, "" if there are none.
+func (found ApplicationFinding) Rest() string {
+	groups, all := found.Example.Groups(), len(found.Example.Emails)
+	if len(groups) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("and %d more with another timeline, %d in all", all-1-len(groups[0].Like), all)
+}
+
+// Circumstances is the sentence that says what was broken.
+func (f ApplicationFault) Circumstances() string {
+	if f.Name == "no-fault" {
+		return "No fault was injected."
+	}
+	return fmt.Sprintf("In %s, %s.", f.Name, f.Text)
 }
 
 // Distinct lists each finding once, failures first.
@@ -26,12 +76,12 @@ func (a Application) Distinct() []ApplicationFinding {
 		for _, text := range f.findings() {
 			i := slices.IndexFunc(all, func(known ApplicationFinding) bool { return known.Text == text })
 			if i < 0 {
-				i, all = len(all), append(all, ApplicationFinding{Text: text, Verdict: f.Verdict, Example: f})
+				i, all = len(all), append(all, ApplicationFinding{Text: text, Verdict: f.Verdict, Example: f.about(text)})
 			}
 			found := &all[i]
 			found.Faults, found.Verdict = append(found.Faults, f), verify.Worse(found.Verdict, f.Verdict)
 			if len(f.findings()) < len(found.Example.findings()) {
-				found.Example = f
+				found.Example = f.about(text)
 			}
 		}
 	}
@@ -69,12 +119,12 @@ func (f ApplicationFault) Counts() string {
 		}
 	}
 	absent := fmt.Sprintf("of %d not arrived", f.Expected)
-	add(f.Lost+f.Late, absent, absent)
+	add(f.absent(), absent, absent)
 	add(f.Unexpected, "unexpected email", "unexpected emails")
 	add(f.Avoidable, "avoidable duplicate", "avoidable duplicates")
 	add(f.Again, "will be sent again", "will be sent again")
 	add(f.OrdersFailed, "order that failed", "orders that failed")
-	add(f.Delayed, "arrived late", "arrived late")
+	add(max(f.Delayed, f.Lost+f.Late-f.absent()), "arrived late", "arrived late")
 	add(f.Unavoidable, "unavoidable duplicate", "unavoidable duplicates")
 	return cmp.Or(strings.Join(words, ", "), fmt.Sprintf("%d of %d arrived", f.Arrived, f.Expected))
 }

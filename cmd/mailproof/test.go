@@ -51,6 +51,13 @@ is thrown away after each run. --network host turns both off. Then the applicati
 send real emails and change real data.
 The containers of a compose file always run in a network of their own.
 
+The file needs only order. docs/your-own-system.md explains all fields.
+  env: {EMAIL_HOST: $SMTP_HOST, EMAIL_PORT: $SMTP_PORT}   # how it finds the mail server
+  services: [postgres]                                    # new and empty for each fault
+  prepare: ./shop migrate                                 # runs once before the processes
+  processes: {worker: ./shop worker}                      # started again when they end
+  order: ./shop order $N $EMAIL                           # what one customer does
+
 Faults:
 ` + known.String() + `
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid, 4 harness

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -93,18 +92,14 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 
 // end prints the findings, and last the verdict with what it does not cover. dir has the report.
 func (s *testScreen) end(result reports.Application, files string) {
-	var advised []string
 	for i, found := range result.Distinct() {
 		s.line(fmt.Sprintf("\n%d. %s  %s", i+1, s.screen.paint(found.Verdict), visible.Text(found.Text)))
 		for _, f := range found.Faults {
 			s.indented(3, f.Name+": "+f.Counts())
 		}
-		s.explain(found.Example, found.Text)
+		s.explain(found)
 		for _, advice := range found.Example.Advice {
-			if !slices.Contains(advised, advice) {
-				advised = append(advised, advice)
-				s.indented(3, "→ "+advice)
-			}
+			s.indented(3, "→ "+advice)
 		}
 		if longer := found.Example.LongerCommand; longer != "" {
 			s.indented(3, "wait longer: "+longer)
@@ -119,13 +114,17 @@ func (s *testScreen) end(result reports.Application, files string) {
 	s.line(s.screen.paint(result.Verdict) + "  " + visible.Text(strings.TrimSpace(result.Headline()+" "+result.Untested())))
 }
 
-// explain shows one timeline of a fault. The report has all.
-func (s *testScreen) explain(f reports.ApplicationFault, finding string) {
-	s.indented(3, fmt.Sprintf("In %s, %s.", f.Name, f.Text))
-	if f.Reason != "" && !strings.EqualFold(f.Reason, finding) {
+// explain shows one timeline of a finding. The report has all.
+func (s *testScreen) explain(found reports.ApplicationFinding) {
+	f := found.Example
+	s.indented(3, f.Circumstances())
+	if f.Reason != "" && !strings.EqualFold(f.Reason, found.Text) {
 		s.indented(3, f.Reason)
 	}
 	if groups := f.Groups(); len(groups) > 0 {
 		s.indented(3, strings.Join(groups[0].Lines(), "\n"))
+	}
+	if rest := found.Rest(); rest != "" {
+		s.indented(3, rest)
 	}
 }

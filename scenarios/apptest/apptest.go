@@ -143,7 +143,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *Record, err 
 	r.Slept = len(r.Steps) > 0 && system.Wakeups() == live.wakeups && !newHistory(nil, r.Events).happened(r.Steps[len(r.Steps)-1].At, r.Closed, started)
 	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
 	if why := live.run.skipped; why != nil {
-		r.Skipped, r.Inapplicable = why.Error(), errors.As(why, new(faults.Inapplicable))
+		r.Skipped, r.Inapplicable = whySkipped(why.Error(), t.File), errors.As(why, new(faults.Inapplicable))
 	}
 	return r, nil
 }

@@ -49,9 +49,13 @@ func (j *judgement) whyMissing(d delivery) cause {
 			"Emails do not arrive after the mail server has refused or closed connections.", retryClosed,
 		}
 	case strings.HasPrefix(r.Fault, noFault):
+		otherwise := "set expect to a command that prints those who should"
+		if j.Expect {
+			otherwise = "leave it out in expect"
+		}
 		return cause{
 			"no attempt reached the mail server", "Emails that were promised do not arrive, without any fault.",
-			"Look for this recipient in the application's log. If it should get no email, let order fail for it, or leave it out in expect.",
+			"Look for this recipient in the application's log. If it should get no email, " + otherwise + ".",
 		}
 	}
 	return cause{"no attempt for it reached the mail server", "After the fault, emails do not arrive for which no attempt was seen.", r.IfLost}
@@ -89,6 +93,15 @@ func (j *judgement) whyMissingAfter(attempts []row) cause {
 		c = cause{
 			fmt.Sprintf("rejected with %d after the final dot; %s", last.Code, then), "Emails do not arrive after a rejection that follows the final dot.",
 			"Read the reply to the end of the email: only 250 means that it was accepted. After a 4xx, try again later.",
+		}
+	case last.Transport == "smtp" && slices.ContainsFunc(j.history.rows, func(a row) bool {
+		return a.Stored && a.Session == last.Session && last.From < a.DotAt && last.To >= a.From
+	}):
+		c = cause{
+			fmt.Sprintf("rejected with %d, while another recipient of the email was accepted; %s", last.Code, then),
+			"Emails do not arrive after one of their recipients was rejected temporarily.",
+			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones. " +
+				"Read that result, and try again later for those recipients.",
 		}
 	case last.Transport == "smtp":
 		c = cause{fmt.Sprintf("rejected with %d; %s", last.Code, then), "Emails do not arrive after a temporary rejection.", retryRejected}

@@ -36,10 +36,11 @@ func (m *model) judge(r *Record) reports.ApplicationFault {
 	j.ended, j.OrdersFailed = j.faultEnded(), r.ordersFailed()
 	j.countMissing()
 	j.countArrived()
+	j.countTexts()
 	j.countRest()
 	j.decide()
 	if j.Verdict == verify.Pass {
-		j.Findings = nil
+		j.Findings, j.Causes = nil, nil
 	}
 	slices.SortStableFunc(j.Emails, func(a, b reports.ApplicationMail) int {
 		return cmp.Compare(slices.Index(problems, a.What), slices.Index(problems, b.What))
@@ -60,8 +61,8 @@ func (j *judgement) mail(what, recipient, name, detail string, attempts []row) r
 	return m
 }
 
-// found adds the sentences of a cause, each once.
-func (j *judgement) found(c cause) {
+// found adds the sentences of a cause, each once, and the emails that show it.
+func (j *judgement) found(c cause, shown ...reports.ApplicationMail) {
 	add := func(list []string, s string) []string {
 		if s == "" || slices.Contains(list, s) {
 			return list
@@ -69,6 +70,29 @@ func (j *judgement) found(c cause) {
 		return append(list, s)
 	}
 	j.Findings, j.Advice = add(j.Findings, c.finding), add(j.Advice, c.advice)
+	if c.finding == "" {
+		return
+	}
+	i := slices.Index(j.Findings, c.finding)
+	if i == len(j.Causes) {
+		j.Causes = append(j.Causes, reports.ApplicationCause{Finding: c.finding})
+	}
+	j.Causes[i].Advice, j.Causes[i].Emails = add(j.Causes[i].Advice, c.advice), append(j.Causes[i].Emails, shown...)
+}
+
+func (j *judgement) foundUnexpected(c cause, m reports.ApplicationMail) {
+	j.found(c, m)
+	j.Unexpected, j.Emails = j.Unexpected+1, append(j.Emails, m)
+}
+
+// adviseOnMissing adds advice that holds for all missing emails, whatever their cause.
+func (j *judgement) adviseOnMissing(advice string) {
+	j.Advice = append(j.Advice, advice)
+	for i, c := range j.Causes {
+		if c.Missing() {
+			j.Causes[i].Advice = append(c.Advice, advice)
+		}
+	}
 }
 
 func (j *judgement) note(format string, values ...any) {
@@ -90,8 +114,9 @@ func (j *judgement) countMissing() {
 	j.Lost = j.absent - j.Late
 	for _, d := range missing {
 		c := j.whyMissing(d)
-		j.found(c)
-		j.Emails = append(j.Emails, j.mail(reports.MailNotArrived, d.promise.recipient, d.name(), c.detail, j.attempts(d)))
+		m := j.mail(reports.MailNotArrived, d.promise.recipient, d.name(), c.detail, j.attempts(d))
+		j.found(c, m)
+		j.Emails = append(j.Emails, m)
 	}
 }
 
@@ -102,6 +127,8 @@ func (d delivery) name() string {
 		return d.email.subject
 	case d.fixed:
 		return d.promise.subject
+	case !d.kind.telling():
+		return ""
 	}
 	return strings.ReplaceAll(string(d.kind), anyWords, "…")
 }
@@ -114,7 +141,12 @@ func (j *judgement) countArrived() {
 		if !d.optional {
 			j.Expected, j.Arrived = j.Expected+1, j.Arrived+1
 		}
+		overdue := j.overdue
 		what, detail := j.countDelay(d)
+		if j.overdue > overdue {
+			j.found(cause{finding: "Emails arrive later than within allows.", advice: sendSooner},
+				j.mail(what, d.promise.recipient, d.name(), detail, j.attempts(d)))
+		}
 		if copies, why := j.countCopies(d); copies == reports.MailAvoidable || what == "" {
 			what, detail = copies, why
 		}
@@ -139,7 +171,6 @@ func (j *judgement) countDelay(d delivery) (what, detail string) {
 	overdue := j.WithinWritten && since(arrived, j.ended) > j.Within
 	if overdue {
 		j.overdue, j.Late = j.overdue+1, j.Late+1
-		j.found(cause{finding: "Emails arrive later than within allows.", advice: sendSooner})
 	}
 	if r.ahead(arrived) > r.ahead(j.ended) && r.passed(j.ended, arrived) > min(j.Within, realEnd) && r.mayFollow() {
 		j.Delayed, j.DelayedSeconds = j.Delayed+1, max(j.DelayedSeconds, took.Seconds())
@@ -163,13 +194,17 @@ func (r *Record) clockMoved() bool {
 }
 
 func (j *judgement) countCopies(d delivery) (what, detail string) {
+	var seen []string
 	for i := 1; i < len(d.copies); i++ {
 		if j.history.unavoidable(d.copies[i-1], d.copies[i]) {
 			j.Unavoidable, what = j.Unavoidable+1, cmp.Or(what, reports.MailUnavoidable)
 			continue
 		}
 		c := j.whyAgain(d.copies[i-1], d.copies[i])
-		j.found(c)
+		if j.found(c); !slices.Contains(seen, c.finding) {
+			seen = append(seen, c.finding)
+			j.found(c, j.mail(reports.MailAvoidable, d.promise.recipient, d.name(), c.detail, j.attempts(d)))
+		}
 		j.Avoidable, what, detail = j.Avoidable+1, reports.MailAvoidable, c.detail
 	}
 	return what, detail
@@ -178,12 +213,10 @@ func (j *judgement) countCopies(d delivery) (what, detail string) {
 func (j *judgement) countRest() {
 	r := j.record
 	for _, e := range j.unexpected {
-		j.Unexpected++
-		j.found(j.whyUnexpected(e))
-		j.Emails = append(j.Emails, j.mail(reports.MailUnexpected, e.recipient, e.subject, e.why, e.copies))
+		j.foundUnexpected(j.whyUnexpected(e), j.mail(reports.MailUnexpected, e.recipient, e.subject, e.why, e.copies))
 	}
 	for _, e := range slices.Concat(j.strangers, j.others) {
-		if !j.staff[e.recipient] { // their usual copies are no news
+		if !j.staff[e.recipient] && !j.emptied(e) { // their usual copies are no news
 			j.Others = append(j.Others, j.mail(reports.MailOther, e.recipient, e.subject, "", e.copies))
 		}
 	}
@@ -212,9 +245,10 @@ func (j *judgement) decide() {
 		j.Verdict = verify.Fail
 	case allow.Unavoidable.Exceeded(j.Unavoidable):
 		j.Verdict = verify.Fail
-		j.found(cause{finding: "More emails arrive twice than allow permits, although their sender could not know."})
+		j.found(cause{finding: "More emails arrive twice than allow permits, although their sender could not know.", advice: noDuplicates},
+			slices.DeleteFunc(slices.Clone(j.Emails), func(m reports.ApplicationMail) bool { return m.What != reports.MailUnavoidable })...)
 	case len(j.deliveries) == 0 && j.OrdersFailed == 0:
-		j.Verdict, j.Reason = verify.Invalid, "expect printed nothing, so a lost email would not be noticed"
+		j.Verdict, j.Reason = verify.Invalid, "expect printed no recipient, so a lost email would not be noticed"
 	case again > 0 && allow.Avoidable.Exceeded(j.Avoidable+again):
 		j.Verdict = verify.Fail
 		j.Reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", again)
@@ -244,14 +278,14 @@ func (j *judgement) decideMissing() {
 	r := j.record
 	switch {
 	case r.WorkloadFailed != "" && j.Processes && !j.Expect:
-		j.Verdict, j.Findings, j.Advice = verify.Invalid, nil, []string{useOrder}
+		j.Verdict, j.Findings, j.Causes, j.Advice = verify.Invalid, nil, nil, []string{useOrder}
 		j.Reason = "the workload failed, so emails may be missing that were never ordered. " + r.WorkloadFailed
 	case r.Silence != nil && r.Silence.Lasted < r.Silence.Allowed:
 		j.Verdict = verify.Undecided
 	case j.Allow.Lost.Exceeded(j.Lost + j.overdue):
 		j.Verdict = verify.Fail
 		if j.Lost > 0 && j.Serves && !j.Order && !j.Expect {
-			j.found(cause{advice: useOrder})
+			j.adviseOnMissing(useOrder)
 		}
 	default:
 		j.Verdict = verify.Undecided
@@ -275,7 +309,7 @@ func (j *judgement) sayHowLong() {
 		said += "; the application slept, and did not look at its moved clock"
 	}
 	if (!j.ClockMoved || j.pending(r) != 0) && j.Late == j.overdue && r.Silence == nil {
-		j.Advice = slices.Insert(j.Advice, 0, "A timer of the application may still send them: wait longer to see. If they do not arrive then either:")
+		j.adviseOnMissing("A timer of the application may still send the missing emails. Wait longer to find out.")
 	}
 	if late := j.Late - j.overdue; late > 0 {
 		said += fmt.Sprintf("; pending says that the application still has to send %d", late)

@@ -155,12 +155,9 @@ func (s *study) run(ctx context.Context, n int) (*Record, error) {
 	case r.nothingOrdered():
 		return nil, fmt.Errorf("no order succeeded without a fault. The first: %s\n\n%s", r.Orders[0].Failed, said)
 	case len(received) == 0:
-		return nil, fmt.Errorf(`no email arrived within %s, neither at $SMTP_HOST:$SMTP_PORT nor at $RESEND_BASE_URL.
-Check that env gives the application the address of its mail server. The logs are in %s
-
-%s`, s.Settings.Within, s.Config.Dir, said)
+		return nil, fmt.Errorf("%s The logs are in %s\n\n%s", nothingArrived(r, s.Settings.Within), s.Config.Dir, said)
 	case s.Settings.Expect && len(r.Listed) == 0:
-		return nil, fmt.Errorf("expect printed nothing, but %d emails arrived", stored(r))
+		return nil, noRecipient(r.printed, stored(r))
 	}
 	return r, s.wrongCustomers(r, received)
 }

@@ -34,6 +34,8 @@ type model struct {
 	// What customers do without a fault: share an email, get one whose headers or text name only another
 	// customer, get all the same email, get a subject twice.
 	share, toOthers, nameOthers, alike, repeats bool
+	// texts are those of all emails, also of reminders.
+	texts texts
 	// uneven are the emails that only one of the runs had.
 	uneven [2][]promise
 
@@ -76,6 +78,7 @@ func modelOf(l Learned) *model {
 		m.measure(r)
 		runs[i] = m.emailsOf(r)
 	}
+	m.texts = textsOf(l.Runs)
 	m.findStaff(runs)
 	for i := range runs {
 		m.keepCustomers(&l.Runs[min(i, len(l.Runs)-1)], runs[i])

@@ -158,14 +158,14 @@ func (t *trial) readExpect(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, t.tester.File.Within)
 	defer cancel()
-	out, err := t.Output(limited, t.tester.File.Expect)
+	out, err := t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	first := t.snapshot().Listed == nil
 	for err != nil && first && t.how != learning && wait(limited, time.Second) { // the process that it asks may have been killed
-		out, err = t.Output(limited, t.tester.File.Expect)
+		out, err = t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	}
 	switch {
 	case err == nil:
-		t.update(func(r *Record) { r.list(linesOf(out)) })
+		t.update(func(r *Record) { r.printed = out; r.list(linesOf(out)) })
 	case first:
 		return fmt.Errorf("expect: %w", err)
 	}

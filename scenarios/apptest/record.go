@@ -126,7 +126,8 @@ type Record struct {
 	Swept    int64 `json:"swept,omitempty"`
 	Closed   int64 `json:"closed"`
 
-	said []string // what was seen at the mail server, and what each process said last
+	printed string   // by expect, the last time
+	said    []string // what was seen at the mail server, and what each process said last
 }
 
 // Silence is a connection that never got an answer, and that was still open when its fault ended.

@@ -200,6 +200,9 @@ func (f *File) checkServices() error {
 	}
 	for i, written := range f.Services {
 		name := strings.ToLower(written)
+		if strings.HasPrefix(name, "sqlite") {
+			return f.mistake("services", "SQLite needs no service: remove it from services. Each run has its own copy of this folder, with the database file in it")
+		}
 		if f.Services[i] = cmp.Or(otherNames[name], name); !slices.Contains(services, f.Services[i]) {
 			return f.mistake("services", "service %q is none of %s. Start any other under processes", clip(written), strings.Join(services, ", "))
 		}

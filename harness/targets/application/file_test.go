@@ -33,10 +33,11 @@ allow: {unavoidable: 3}
 
 func TestMistakesInTheFileAreNamed(t *testing.T) {
 	for text, named := range map[string]string{
-		"":                                      "workload is missing",
-		"workload: x\nworklod: y":               "line 2: there is no field worklod",
-		"workload: x\nservices: [mongo]":        `"mongo" is none of`,
-		"workload: x\nprocesses: {a: {rum: x}}": `no field "rum"`,
+		"":                                                "workload is missing",
+		"workload: x\nworklod: y":                         "line 2: there is no field worklod",
+		"workload: x\nservices: [sqlite]":                 "SQLite needs no service",
+		"workload: x\nservices: [mongo]":                  `"mongo" is none of`,
+		"workload: x\nprocesses: {a: {rum: x}}":           `no field "rum"`,
 		"workload: x\nprocesses: {a: {again: 1s}}":        "no command",
 		"workload: x\nprocesses: {a b: x}":                `"a b"`,
 		"workload: x\nallow: {lost: -1}":                  "neither a number nor any",

@@ -246,6 +246,21 @@ func (s *System) Output(ctx context.Context, line string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
+// LoggedOutput is [System.Output], and adds what was printed, or the error, to the log of name.
+func (s *System) LoggedOutput(ctx context.Context, name, line string) (string, error) {
+	out, err := s.Output(ctx, line)
+	said := out
+	if err != nil {
+		said = err.Error()
+	}
+	log, failed := os.OpenFile(s.log(name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if failed != nil {
+		return out, errors.Join(err, failed)
+	}
+	_, failed = fmt.Fprintf(log, "%s\n\n", said)
+	return out, errors.Join(err, failed, log.Close())
+}
+
 func (s *System) Processes() []*Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()

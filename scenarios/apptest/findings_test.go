@@ -1,0 +1,111 @@
+package apptest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/targets/application"
+	"mailproof/reports"
+)
+
+func TestAnEmailThatHasLostItsTextFails(t *testing.T) {
+	third := func(text string) func(*story) {
+		return func(s *story) {
+			s.orders()
+			if s.confirmAll(3); s.broken() {
+				s.send(customer(3), "Order 3", text)
+			}
+		}
+	}
+	plots{
+		"it is empty":     {"fail unexpected=1", third(" \r\n")},
+		"it only differs": {"pass", third("Sorry for the delay")},
+		"the second copy is empty": {"fail unexpected=1", func(s *story) {
+			s.orders()
+			if s.confirmAll(); s.broken() {
+				s.loseReply()
+				s.send(customer(customers), fmt.Sprint("Order ", customers), "")
+			}
+		}},
+		"it never has a text": {"pass", func(s *story) {
+			s.orders()
+			s.confirmAll()
+			s.each(func(n int) { s.send(customer(n), "Your code is "+s.code(), "") })
+		}},
+		"a notice of another kind is empty": {"pass others=1", func(s *story) {
+			s.orders()
+			if s.confirmAll(); s.broken() {
+				s.send(customer(3), "Something went wrong", "")
+			}
+		}},
+	}.judge(t, Settings{})
+	require.Contains(t, Judge(tell(1, Settings{}, third("Sorry"))).Notes[0], "1 email had a text that was not seen")
+}
+
+func TestEachFindingHasItsOwnEvidence(t *testing.T) {
+	l, r := tell(1, Settings{WithinWritten: true}, func(s *story) {
+		s.orders()
+		if s.confirmAll(3, 5); s.broken() {
+			s.confirm(4)
+			s.pass(2 * time.Minute)
+			s.confirm(5)
+			s.confirm(5)
+		}
+	})
+	var got []string
+	for _, found := range Conclude(l, []Record{r}).Distinct() {
+		f := found.Example
+		require.Equal(t, "1 of 8 not arrived, 2 avoidable duplicates, 1 arrived late", found.Faults[0].Counts())
+		got = append(got, fmt.Sprintf("%d %s, advice %d, longer %t", len(f.Emails), f.Groups()[0].What, len(f.Advice), f.LongerCommand+f.Reason != ""))
+	}
+	require.Equal(t, []string{
+		"1 not arrived, advice 1, longer true", "2 duplicated, avoidable, advice 1, longer false", "1 arrived late, advice 1, longer false",
+	}, got)
+}
+
+func TestTheEmailsOfAFindingAddUp(t *testing.T) {
+	f := reports.ApplicationFault{Emails: []reports.ApplicationMail{{Detail: "a"}, {Detail: "a"}, {Detail: "b"}}}
+	require.Contains(t, reports.ApplicationFinding{Example: f}.Rest(), "1 more with another timeline, 3 in all")
+}
+
+func TestAdviceNamesARefusalBesideAnAcceptedRecipient(t *testing.T) {
+	for to, partial := range map[string]bool{"archive@shop.test," + customer(3): true, customer(3): false} {
+		f := Judge(tell(1, Settings{}, func(s *story) {
+			s.orders()
+			if s.confirmAll(3); s.broken() {
+				a := s.send(to, "Order 3", "x")
+				a.Stored, a.DotAt, a.Code = false, 0, 451
+			}
+		}))
+		require.Equal(t, partial, strings.Contains(strings.Join(f.Advice, " "), "raise no error"), to)
+	}
+}
+
+func TestAFindingWithoutAFaultSpeaksOfWhatTheFileHas(t *testing.T) {
+	l, _ := tell(1, Settings{}, func(s *story) { s.orders(); s.confirm(1) })
+	f := Conclude(l, nil).Faults[0]
+	require.Empty(t, f.Emails[0].Name)
+	require.Equal(t, "No fault was injected.", f.Circumstances())
+	require.Contains(t, strings.Join(f.Advice, " "), "set expect")
+}
+
+func TestMistakesOfTheFileAreNamedAsTheCause(t *testing.T) {
+	require.ErrorContains(t, noRecipient("id|email\n1|a@x.test", 2), `line 2 is "1|a@x.test"`)
+	require.ErrorContains(t, noRecipient("", 2), "printed nothing")
+
+	refused := nothingArrived(&Record{Rows: []row{{Stage: "mail"}, {Code: 550, Reply: "550 no"}}}, time.Second)
+	require.Contains(t, refused, `refused an email with "550 no"`)
+	require.Contains(t, nothingArrived(&Record{Rows: []row{{Stage: "mail"}}}, time.Second), "single quotes")
+	require.Contains(t, nothingArrived(&Record{}, time.Second), "address of its mail server")
+
+	const why = "the email was not sent by one of the processes, but by the workload or by another program"
+	file := func(run string) application.File {
+		return application.File{Order: "x", Processes: map[string]application.Program{"worker": {Run: run}}}
+	}
+	require.Contains(t, whySkipped(why, file("./worker &\n")), "process worker ends with &")
+	require.Contains(t, whySkipped(why, file(`./worker \&`)), "but by order or")
+}
