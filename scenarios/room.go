@@ -14,8 +14,8 @@ const (
 	// baseCost is the cores that a variant needs without customers, and emailCost those for each
 	// email a second, in its services and in the shared servers.
 	baseCost, emailCost = 0.25, 0.013
-	// usableShare of the cores is given to variants. The servers need the rest even when idle.
-	usableShare = 0.9
+	// serversCost is the cores that the servers need even when idle.
+	serversCost = 0.2
 
 	// roomWatch is how long the machine is watched, and roomShare of all cores' time must be free.
 	roomWatch = 1500 * time.Millisecond
@@ -25,8 +25,13 @@ const (
 // cost is how many cores a variant keeps busy under its load.
 func (s Scenario) cost() float64 { return cmp.Or(s.Cost, baseCost+emailCost*s.Load.PerSecond) }
 
-// MachineCores is the [Runner.Cores] of this machine.
-func MachineCores() float64 { return usableShare * float64(proctime.Cores()) }
+// MachineCores is the [Runner.Cores] of this machine. On a single core nothing fits beside a variant.
+func MachineCores() float64 {
+	if cores := proctime.Cores(); cores > 1 {
+		return float64(cores) - serversCost
+	}
+	return baseCost
+}
 
 // MachineHasRoom watches the machine for a moment and reports whether it has time for
 // one more variant. It notices what the variants' costs do not say: that the machine is slow,

@@ -29,7 +29,7 @@ func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *repor
 		if e.unresolved(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != "" {
 			continue
 		}
-		r.breach(m.Key, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)",
+		r.breachUnlessSlow(e, m, before, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)",
 			i+1, len(copies), extra.ID, before.ID, replyOf(before))
 	}
 }

@@ -106,6 +106,27 @@ func (e *Evidence) reachedLimit(c claim) bool {
 	return c.end-e.requested(c)+sameInstant >= e.sendLimit()
 }
 
+// breachUnlessSlow reports that the system acted as if it did not know the outcome of attempt a. That
+// is a missed time limit if the evidence has a cause which only came later than the system should need:
+// a kill before any outcome was committed, or the end of the sender's wait for a reply. In every other
+// case it fails on every machine.
+func (r *report) breachUnlessSlow(e *Evidence, m *Mail, a *evidence.Attempt, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if c := ownClaim(e.claims(m), a); c != nil && c.next != stSent && a.DotAt > 0 {
+		if name, at := e.death(a, a.To, min(c.end, c.At+e.Meta.Lease.Nanoseconds())); name != "" {
+			r.missed(e, a.To, at, m.Key, "%s; %s was killed %s after it, and had not recorded it yet", text, name, time.Duration(at-a.To).Round(time.Millisecond))
+			return
+		}
+		// The sender waits from when it wrote the dot, and a busy mail server reads that later.
+		waited := c.end - e.requested(*c) + sameInstant
+		if c.settled != nil && c.next != stSending && c.end <= a.To+int64(dotTolerance) && waited >= max(e.sendLimit(), e.replyDeadline.Nanoseconds()) {
+			r.missed(e, c.At, c.end, m.Key, "%s; the sender's time for the attempt was over", text)
+			return
+		}
+	}
+	r.breach(m.Key, "%s", text)
+}
+
 // AfterTimeouts turns each failure of an email whose attempt timed out into a missed time limit.
 // It is for checks that count attempts: a timeout adds one, or uses one up. It is not for checks
 // of what a customer received.

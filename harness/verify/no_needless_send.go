@@ -23,7 +23,7 @@ var noNeedlessSend = rule{
 			slices.SortStableFunc(dots, byDot)
 			for i := 1; i < len(dots); i++ {
 				if a := e.settledBefore(m, dots[:i], dots[i]); a != nil {
-					r.breach(m.Key, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)",
+					r.breachUnlessSlow(e, m, a, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)",
 						dots[i].ID, a.ID, replyOf(a))
 				}
 			}

@@ -95,3 +95,49 @@ func TestAnAlertMayWaitBehindABacklogThatIsWorkedOff(t *testing.T) {
 		require.Equal(t, want == verify.Fail, slices.ContainsFunc(res.Findings, func(f verify.Finding) bool { return f.Key == m.key }), explain(res))
 	}
 }
+
+func TestADuplicateWhoseCauseCameLate(t *testing.T) {
+	t.Parallel()
+	noReply := func(a *evidence.Attempt) { a.ReplyWritten, a.Reply, a.PeerGone = false, "", true }
+	for story, c := range map[string]struct {
+		tell   func(m *mail)
+		limit  bool
+		policy string
+	}{
+		"killed before the slow commit": {func(m *mail) {
+			m.try().w.pass(m.w.meta.Lease / 2)
+			m.w.process("notifyd-1", "killed")
+			m.w.pass(m.w.meta.Lease)
+		}, true, "at-least-once"},
+		"the server read the dot when the sender gave up": {func(m *mail) {
+			m.w.pass(m.w.meta.Lease - 50*time.Millisecond)
+			m.try(noReply).unclear()
+		}, true, "at-least-once"},
+		"it never records the reply": {func(m *mail) { m.try().w.pass(m.w.meta.Lease + time.Second) }, false, "at-least-once"},
+		"it hangs up at once":        {func(m *mail) { m.try(noReply).unclear() }, false, "at-least-once"},
+		"the policy allows none": {func(m *mail) {
+			m.try().w.pass(m.w.meta.Lease / 2)
+			m.w.process("notifyd-1", "killed")
+			m.w.pass(m.w.meta.Lease)
+		}, false, "at-most-once"},
+	} {
+		for name, machine := range machines {
+			w := newWorld(c.policy, "plain")
+			w.meta.Params[evidence.ParamReplyDeadline] = w.meta.Lease.String()
+			w.process("notifyd-1", "ready")
+			w.mail("b0").delivered()
+			m := w.mail("b1").confirmed().claimed("notifyd-1.w1")
+			c.tell(m)
+			m.claimed("notifyd-1.w2").try().sent()
+			res := w.on(machine.Machine).rest().evaluate()
+			at := slices.IndexFunc(res.Findings, func(f verify.Finding) bool { return f.Invariant == "duplicates-explained" })
+			require.GreaterOrEqual(t, at, 0, "%s, %s: %s", story, name, explain(res))
+			want := verify.Fail
+			if c.limit {
+				want = machine.want
+			}
+			require.Equal(t, want, res.Findings[at].Verdict, "%s, %s: %s", story, name, explain(res))
+			require.Equal(t, want, res.Verdict, "%s, %s: %s", story, name, explain(res))
+		}
+	}
+}

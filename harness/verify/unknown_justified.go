@@ -18,7 +18,12 @@ var unknownJustified = rule{
 			}
 			r.looked(1)
 			if !e.outcomeUnknown(m) {
-				r.breach(m.Key, "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt")
+				const text = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
+				if n := len(m.Attempts); n > 0 {
+					r.breachUnlessSlow(e, m, m.Attempts[n-1], text)
+				} else {
+					r.breach(m.Key, text)
+				}
 				return
 			}
 			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() {
