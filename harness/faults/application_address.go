@@ -9,7 +9,7 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-// badAddress rejects the third customer for good: some emails come before it, and most after it.
+// badAddress rejects the third customer permanently: some emails come before it, and most after it.
 func badAddress(s Site, p Params) Outage {
 	a := s.Application
 	customers := a.customers()

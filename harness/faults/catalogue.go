@@ -273,7 +273,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
 	{
-		Name: "refusals", Text: "the mail server rejects some addresses for good and others temporarily, at several stages",
+		Name: "refusals", Text: "the mail server rejects some addresses permanently and others temporarily, at several stages",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
 	{

@@ -72,7 +72,7 @@ type Witness struct {
 	Keys  []string // emails that it affected, when it affects single emails
 	// Held and Refused: see [evidence.Fault].
 	Held, Refused []evidence.Span
-	// Rejected are the addresses that the mail server refuses for good: see [evidence.RejectedAddress].
+	// Rejected are the addresses that the mail server refuses permanently: see [evidence.RejectedAddress].
 	Rejected []string
 	// Silence is set if a connection still waits for an answer: see [evidence.WaitingEmail].
 	Silence *Silence

@@ -259,7 +259,7 @@ func (r *Record) ordersFailed() (n int) {
 	return n
 }
 
-// excuses reports whether the fault refuses the recipient of an attempt for good.
+// excuses reports whether the fault refuses the recipient of an attempt permanently.
 func (r *Record) excuses(a row) bool {
 	return slices.ContainsFunc(r.Excused, func(recipient string) bool { return strings.EqualFold(recipient, a.Recipient) })
 }

@@ -40,7 +40,7 @@ func (j *judgement) whyMissing(d delivery) cause {
 		return j.whyMissingAfter(attempts)
 	case slices.ContainsFunc(r.Rows, r.excuses):
 		return cause{
-			"no attempt was seen after the 550 for another address", "One address that is refused for good holds up the emails to others.",
+			"no attempt was seen after the 550 for another address", "One address that is refused permanently holds up the emails to others.",
 			"A 5xx reply is final for that recipient only. Note the email as failed, and go on with the next one.",
 		}
 	case r.Unconnected > 0 || slices.ContainsFunc(h.of[""], func(a row) bool { return a.Fault != "" }):

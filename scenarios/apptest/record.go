@@ -85,7 +85,7 @@ type Record struct {
 	Kills bool `json:"kills,omitempty"`
 	// Copies is how many there were of each worker, 0 for one.
 	Copies int `json:"copies,omitempty"`
-	// Excused recipients are refused for good, so they need not get their emails.
+	// Excused recipients are refused permanently, so they need not get their emails.
 	Excused []string `json:"excused,omitempty"`
 	Silence *Silence `json:"silence,omitempty"`
 	// The fault's own advice, for what the evidence does not explain.

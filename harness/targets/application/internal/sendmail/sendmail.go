@@ -142,7 +142,7 @@ func converse(server string, in io.Reader, out io.Writer) error {
 	return err
 }
 
-// send delivers to all recipients that the server does not refuse for good, or to none. So a
+// send delivers to all recipients that the server does not refuse permanently, or to none. So a
 // caller that tries again after a failure makes no needless duplicate.
 func send(server string, m message, warnings io.Writer) error {
 	c, err := gosmtp.Dial(server)
