@@ -74,7 +74,7 @@ var cases = []struct {
 	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`overlap: fail avoidable=\d+`}},
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
-	{file: "one-bad-address", verdict: verify.Fail, says: "refused for good holds up", faults: []string{`bad-address: fail lost=\d+`}},
+	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
 	{file: "no-timeout", verdict: verify.Fail, says: "never answers", faults: []string{`silent-connection: fail lost=\d+`}},
 	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},

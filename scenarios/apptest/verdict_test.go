@@ -228,7 +228,7 @@ func TestOnlyAnOrderThatSucceededIsAPromise(t *testing.T) {
 				id++
 			})
 		}},
-		"the address that is refused for good": {"pass", func(s *story) {
+		"the address that is refused permanently": {"pass", func(s *story) {
 			if s.confirmAll(3); s.broken() {
 				s.Excused, s.Pending = []string{customer(3)}, new(1)
 			}
