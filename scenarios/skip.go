@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"slices"
 
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -24,7 +25,9 @@ func skipped(why error) reports.Scenario {
 	}}}
 }
 
-// wasSkipped reports whether a variant was never started, so that it has no folder.
+// wasSkipped reports whether a variant was never started, so that it has no folder. Only a scenario
+// that can be unavailable is believed.
 func wasSkipped(result reports.Scenario, folder string) bool {
-	return result.Verdict == verify.SkippedRun && !exists(folder)
+	return result.Verdict == verify.SkippedRun && !exists(folder) &&
+		slices.ContainsFunc(All(Draw{}), func(s Scenario) bool { return s.Name == result.Name && s.Unavailable != nil })
 }

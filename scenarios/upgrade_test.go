@@ -40,6 +40,7 @@ func TestEachReleaseIsUpgraded(t *testing.T) {
 
 func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {
 	s, dir := named("old", 20), t.TempDir()
+	s.Name = upgrade().Name
 	s.Unavailable = func(context.Context, Variant) error { return errors.New("no history") }
 	sum, _ := runAll(t, dir, nil, s)
 	require.Equal(t, verify.SkippedRun, sum.Verdict)

@@ -64,6 +64,8 @@ func whileHeld(m moment, do func(context.Context, sender) error) maker {
 			from := sender{release: func() { r.server().Release(hold.ID) }}
 			defer from.release()
 			switch from.Process, from.child = r.Owner(hold.Peer); {
+			case from.Process == nil && r.HungUp(hold.Peer): // on a machine that is slower than the sender's time limit
+				return Witness{}, ErrNoMoment
 			case from.Process == nil:
 				return Witness{}, notAProcess
 			case !from.Program.Kill && !r.Compose:

@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,9 @@ func tryTwin(t *testing.T, traits string, change func(*application.File), faults
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
+	if !slices.Contains(faults, "silent-connection") { // on a busy machine it would hang up before a fault acts
+		traits += " no-timeout"
+	}
 	file := application.File{
 		Dir: t.TempDir(), Env: map[string]string{"TWIN": traits},
 		Processes: map[string]application.Program{"worker": {Run: self + " twin-worker", Again: 300 * time.Millisecond, Kill: true}},

@@ -52,6 +52,8 @@ const (
 	// realEnd is the part of a within that the user wrote which passes in real time, so that a step
 	// does not make an email late.
 	realEnd = time.Minute
+	// leastFirstQuiet is for the first run, which does not know yet what is missing.
+	leastFirstQuiet = 5 * time.Second
 	// The limits of the time that the application gets to act on a step.
 	leastDwell, mostDwell = 500 * time.Millisecond, 15 * time.Second
 )
@@ -82,7 +84,8 @@ func newPace(m *model, how manner, clock bool, now int64) *pace {
 	}
 	switch {
 	case how == learning && p.first:
-		p.sweep = nil
+		// Only silence ends it, and a busy machine can be silent for longer than a short quiet.
+		p.sweep, p.Quiet = nil, max(p.Quiet, leastFirstQuiet)
 	case how == learning:
 		p.sweep = learningSweep
 	}

@@ -30,6 +30,10 @@ func (s *System) Owner(address string) (p *Process, child int) {
 	return nil, 0
 }
 
+// HungUp reports whether the client at this address has closed its connection, so that
+// [System.Owner] cannot find it. It does not know that of a container.
+func (s *System) HungUp(address string) bool { return s.file.Compose == "" && socketAt(address) == "" }
+
 // holder is [System.Owner] for an open file.
 func (s *System) holder(file string) (p *Process, child int) {
 	of := map[int]*Process{}
