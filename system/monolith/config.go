@@ -37,12 +37,12 @@ type Config struct {
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel"`
 	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server beside the workers"`
-	Policy       delivery.Policy `env:"POLICY" envDefault:"at-least-once" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once (OB-07)"`
-	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt (A1-06)"`
+	Policy       delivery.Policy `env:"POLICY" envDefault:"at-least-once" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once"`
+	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt"`
 	MaxAttempts  int             `env:"MAX_ATTEMPTS" envDefault:"5" doc:"attempts before an email is DEAD"`
 	SendDeadline time.Duration   `env:"SEND_DEADLINE" envDefault:"30s" doc:"time limit of one attempt up to the final dot"`
 	DotTimeout   time.Duration   `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot; the lease is extended meanwhile"`
-	Lease        time.Duration   `env:"LEASE" envDefault:"1m" doc:"how long a claim holds a row; longer than SEND_DEADLINE by a third at least (A1-07)"`
+	Lease        time.Duration   `env:"LEASE" envDefault:"1m" doc:"how long a claim holds a row; longer than SEND_DEADLINE by a third at least"`
 
 	Poll      time.Duration `env:"POLL" envDefault:"1s" doc:"how often idle workers look without a wake-up: for retries, lost wake-ups, and emails whose worker died"`
 	Sweep     time.Duration `env:"SWEEP" envDefault:"1m" doc:"how often to look for emails that no worker may send, and for missing alerts"`

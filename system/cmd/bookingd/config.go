@@ -40,7 +40,7 @@ type config struct {
 	kafka.Login
 	RelayDatabaseURL     string        `env:"RELAY_DATABASE_URL" secret:"url" doc:"the same database without a transaction pooler, for the relay, whose lock needs a session of its own; empty: DATABASE_URL"`
 	RelayBatch           int           `env:"RELAY_BATCH" envDefault:"500" doc:"events that are read, published and marked together; at most 5000"`
-	RelayProduceTimeout  time.Duration `env:"RELAY_PRODUCE_TIMEOUT" envDefault:"10s" doc:"time that Kafka has for one request; well above its p99 (TRAP-2-10)"`
+	RelayProduceTimeout  time.Duration `env:"RELAY_PRODUCE_TIMEOUT" envDefault:"10s" doc:"time that Kafka has for one request; well above its p99"`
 	RelayDeliveryTimeout time.Duration `env:"RELAY_DELIVERY_TIMEOUT" envDefault:"30s" doc:"an event that Kafka has not acknowledged after this time is published again; above RELAY_PRODUCE_TIMEOUT"`
 	OutboxRetention      time.Duration `env:"OUTBOX_RETENTION" envDefault:"168h" doc:"how long published events stay in the outbox"`
 	RelayPoll            time.Duration `env:"RELAY_POLL" envDefault:"500ms" doc:"how often an idle relay polls without a notification"`

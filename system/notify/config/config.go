@@ -43,8 +43,8 @@ type Config struct {
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that answers later counts as unavailable"`
 
 	AMQPURLs       []string      `env:"AMQP_URLS,required,notEmpty" secret:"url" doc:"RabbitMQ nodes, separated by commas"`
-	ConfirmTimeout time.Duration `env:"CONFIRM_TIMEOUT" envDefault:"30s" doc:"wait for one publisher confirm; well above its p99 (TRAP-2-10)"`
-	DeliveryLimit  int           `env:"DELIVERY_LIMIT" envDefault:"200" doc:"x-delivery-limit of the main queues: after so many deliveries that failed, RabbitMQ moves a message to the dead-letter queue; retries of emails are not counted here (M6-15)"`
+	ConfirmTimeout time.Duration `env:"CONFIRM_TIMEOUT" envDefault:"30s" doc:"longest wait for one publisher confirm; set it well above the p99 of notifyd_confirm_seconds, because a message without a confirm is published again"`
+	DeliveryLimit  int           `env:"DELIVERY_LIMIT" envDefault:"200" doc:"x-delivery-limit of the main queues: after so many deliveries that failed, RabbitMQ moves a message to the dead-letter queue; retries of emails are not counted here"`
 
 	KafkaBrokers        []string      `env:"KAFKA_BROKERS,required,notEmpty" doc:"seed brokers, separated by commas"`
 	KafkaTopic          string        `env:"KAFKA_TOPIC" envDefault:"booking.events" doc:"topic of the booking service's events"`
@@ -76,20 +76,20 @@ type Config struct {
 
 	UnsubscribeURL string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key> is added; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
 
-	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue (M6-04)"`
+	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue"`
 	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
-	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel (M6-03)"`
+	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"deliveries ahead per marketing consumer"`
 	// Consumers × MarketingParallel is the number of SMTP connections, and of unknown outcomes after a crash.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
-	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket, M6-17), so that capacity is left for tickets; 0 means no limit"`
-	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once (OB-07); empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`
-	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"the same for marketing; a missing advertisement is better than a duplicate"`
+	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket), so that capacity is left for tickets; 0 means no limit"`
+	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`
+	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"as TICKET_POLICY, for marketing; a missing advertisement is better than a duplicate"`
 
-	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included (OB-02)"`
+	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
 	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; once half are in use, one domain gets a quarter at most; each has an SMTP connection of its own"`
 	Lease        time.Duration `env:"LEASE" envDefault:"45s" doc:"how long a claim holds a row"`
@@ -97,10 +97,10 @@ type Config struct {
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
 
 	Sweeper         string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
-	SweeperInterval time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds"`
+	SweeperInterval time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds of the sweeper"`
 	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost; at least prefetch × send deadline"`
 	SweeperRate     float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
-	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows per round and cause at most"`
+	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows that the sweeper handles at most, per round and cause"`
 
 	DLQInterval time.Duration `env:"DLQ_INTERVAL" envDefault:"1m" doc:"how often to check that the dead-letter queue has no more messages than there are dead emails"`
 
@@ -112,7 +112,7 @@ type Config struct {
 	ServerSession      time.Duration `env:"SERVER_SESSION" envDefault:"10m" doc:"the mail server's own limit of a session: how long a session that its client left may still bring a copy"`
 	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
 
-	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert (A2-13); cancellations are never stale"`
+	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert; cancellations are never stale"`
 	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept; above the retention of the topic"`
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`

@@ -51,7 +51,7 @@ func rowsOfOneIntent(s Report) []string {
 	for g, mails := range byGeneration {
 		if len(mails) > 1 && sameType(mails) {
 			out = append(out, fmt.Sprintf("two rows of generation %d and type %s (%s and %s): two events asked for one email under different keys. "+
-				"This is a defect of the service that wrote the events (TRAP-1-8)", g, mails[0].Type, mails[0].DedupeKey, mails[1].DedupeKey))
+				"This is a defect of the service that wrote the events", g, mails[0].Type, mails[0].DedupeKey, mails[1].DedupeKey))
 		}
 	}
 	return out
@@ -96,7 +96,7 @@ func copies(m Mail) []string {
 		out = append(out, fmt.Sprintf("%s: %d attempts, all but the last rejected for certain. One copy was sent", m.DedupeKey, m.Attempts))
 	case unresolved > 0:
 		out = append(out, fmt.Sprintf("%s: %d attempts, and the outcome of %d is unknown (%s). Each of these may have left a copy: "+
-			"policy at-least-once sends again, so that no email is lost (OB-01)", m.DedupeKey, m.Attempts, unresolved, orNone(m.Error)))
+			"policy at-least-once sends again, so that no email is lost", m.DedupeKey, m.Attempts, unresolved, orNone(m.Error)))
 	}
 	switch {
 	case stored > 1:
@@ -148,9 +148,9 @@ func cancelled(s Report, m Mail) []string {
 	case before(m.FirstClaimed, at) && m.CancelAsked:
 		return []string{fmt.Sprintf("%s: cancelled too late: an attempt had started before the cancellation was received, and was accepted %s after it", m.DedupeKey, gap(at, *m.SentAt))}
 	case m.Created.After(at):
-		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it (TRAP-C2-1; TRAP-C2-5 if the cancellation is older than NOTIFYD_RETENTION)"}
+		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it (a tombstone is deleted after NOTIFYD_RETENTION)"}
 	default:
-		return []string{m.DedupeKey + ": DEFECT: an attempt started after the cancellation was received (TRAP-C2-7)"}
+		return []string{m.DedupeKey + ": DEFECT: an attempt started after the cancellation was received"}
 	}
 }
 
