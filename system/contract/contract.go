@@ -4,7 +4,7 @@
 //
 // The contract only grows: a field is added, never renamed or removed, and a
 // reader ignores fields it does not know (requirement A2-09). An event whose
-// version is newer than [EventVersion] is parked, not guessed at.
+// version is not known is parked, not guessed at.
 //
 // Package contract imports nothing of this module. Outside system/ only
 // harness/targets/ may import it, so that another system can take the target's place.
@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,8 +30,12 @@ const (
 	TopicMailEvents    = "mail.events"
 )
 
-// EventVersion is the newest event version this code understands.
+// EventVersion is the version of an event that every release understands.
 const EventVersion = 1
+
+// EventVersionChannels is the version of a booking's confirmation with [Event.Channels]. An
+// earlier release parks it, where it would ignore the field and lose the SMS.
+const EventVersionChannels = 2
 
 type EventType string
 
@@ -52,17 +57,36 @@ type Event struct {
 	Generation int       `json:"generation"` // 1 at first, one more after each reopen
 	DedupeKey  string    `json:"dedupe_key"`
 	Data       EventData `json:"data"`
+	// Channels that the ticket goes by; none means email. DedupeKey is that of the email: see [ChannelKey].
+	Channels []Channel `json:"channels,omitempty"`
+}
+
+// TicketChannels returns the channels that the ticket goes by.
+func (e Event) TicketChannels() []Channel {
+	if len(e.Channels) == 0 {
+		return []Channel{Email}
+	}
+	return e.Channels
 }
 
 // EventData is what an email is rendered from.
 type EventData struct {
 	Recipient string   `json:"recipient"`
+	Phone     string   `json:"phone,omitempty"` // E.164, for the channel SMS
 	Name      string   `json:"name,omitempty"`
 	Locale    string   `json:"locale,omitempty"`
 	Event     string   `json:"event,omitempty"` // the concert, match or show
 	Seats     []string `json:"seats,omitempty"`
 	Amount    string   `json:"amount,omitempty"` // decimal, with Currency
 	Currency  string   `json:"currency,omitempty"`
+}
+
+// To returns the address or the number.
+func (d EventData) To(c Channel) string {
+	if c == SMS {
+		return d.Phone
+	}
+	return d.Recipient
 }
 
 // ErrUndecodable marks an event body that no retry can repair: it is parked
@@ -90,16 +114,25 @@ func DecodeEvent(body []byte) (Event, error) {
 
 // Validate names the first field that makes the event unusable, or returns nil.
 func (e Event) Validate() error {
-	if e.Version < 1 || e.Version > EventVersion {
-		return fmt.Errorf("version %d is not supported, the newest known is %d", e.Version, EventVersion)
+	if e.Version != EventVersion && (e.Version != EventVersionChannels || len(e.Channels) == 0) {
+		return fmt.Errorf("version %d is not supported, known are %d, and %d with channels", e.Version, EventVersion, EventVersionChannels)
 	}
 	if err := checkIDs(e.EventID, e.DedupeKey, e.BookingID, e.Generation); err != nil {
 		return err
 	}
+	if strings.HasPrefix(e.DedupeKey, requestPrefix) || strings.HasPrefix(e.EventID, requestPrefix) {
+		return fmt.Errorf("dedupe_key and event_id must not begin with %q, which is kept for requests", requestPrefix)
+	}
+	if err := CheckChannels(e.Channels); err != nil {
+		return fmt.Errorf("channels %w", err)
+	}
 	switch e.EventType {
 	case BookingConfirmed, BookingReopened:
-		if e.Data.Recipient == "" {
+		if e.Data.Recipient == "" && slices.Contains(e.TicketChannels(), Email) {
 			return errors.New("data.recipient is empty")
+		}
+		if e.Data.Phone == "" && slices.Contains(e.Channels, SMS) {
+			return errors.New("data.phone is empty")
 		}
 		if strings.Contains(fmt.Sprint(e.Data), "\x00") {
 			return errors.New("data holds the character U+0000, which no database text can")
@@ -218,22 +251,14 @@ func TicketKey(bookingID string, generation int) string {
 	return "ticket:" + bookingID + ":v" + strconv.Itoa(generation)
 }
 
-// MailType is the kind of email; it decides lane, policy and queue (M6-06).
-type MailType string
-
-const (
-	TicketConfirmation MailType = "TICKET_CONFIRMATION"
-	Marketing          MailType = "MARKETING"
-)
-
-// Channel is how a notification travels. SMS is stored and parked as
-// unsupported.
-type Channel string
-
-const (
-	Email Channel = "EMAIL"
-	SMS   Channel = "SMS"
-)
+// ChannelKey is the dedupe key of a ticket on one channel: the email keeps the ticket's key, and
+// the SMS has "<key>:sms".
+func ChannelKey(ticketKey string, c Channel) string {
+	if c == SMS {
+		return ticketKey + ":sms"
+	}
+	return ticketKey
+}
 
 const TemplateTicketConfirmed = "ticket-confirmed"
 
@@ -281,66 +306,3 @@ const (
 	MailHeaderDedupeKey            = "X-Dedupe-Key"
 	MailHeaderResendIdempotencyKey = "Resend-Idempotency-Key"
 )
-
-// Exchange is the topic exchange that every notification is published to.
-const Exchange = "notify.x"
-
-// Main queues and the dead-letter queue, all quorum (M6-03, M6-04, AC2).
-const (
-	QueueTicket    = "q.notify.ticket"
-	QueueMarketing = "q.notify.marketing"
-	QueueDLQ       = "q.notify.dlq"
-	ExchangeDLQ    = "notify.dlx"
-)
-
-// RoutingKey is the key under which an email of this type is published to
-// [Exchange]. It is kept in the retry queues, so that an expired message returns by
-// the same binding.
-func RoutingKey(t MailType) string {
-	if t == Marketing {
-		return "notify.marketing.email"
-	}
-	return "notify.ticket.email"
-}
-
-// Lane is the short name of an email type in queue names, metrics and logs.
-func (t MailType) Lane() string {
-	if t == Marketing {
-		return "marketing"
-	}
-	return "ticket"
-}
-
-// Queue is the main queue of the type's lane.
-func (t MailType) Queue() string {
-	if t == Marketing {
-		return QueueMarketing
-	}
-	return QueueTicket
-}
-
-// RetryQueue returns the name of a retry queue, such as "q.notify.retry.10s". Marketing has its
-// own, because messages leave a queue in order and a ticket would wait behind 50,000 of them.
-func RetryQueue(t MailType, delay time.Duration) string {
-	if t == Marketing {
-		return "q.notify.retry.marketing." + DelayName(delay)
-	}
-	return "q.notify.retry." + DelayName(delay)
-}
-
-// RetryExchange is the topic exchange in front of one retry queue, bound with "#".
-func RetryExchange(t MailType, delay time.Duration) string {
-	return "notify.retry." + t.Lane() + "." + DelayName(delay)
-}
-
-// DelayName writes a delay the way queue names do: "200ms", "10s", "1m", "5m".
-func DelayName(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}

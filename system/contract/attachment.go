@@ -1,0 +1,14 @@
+package contract
+
+// Attachment is a file in an email.
+type Attachment struct {
+	Filename    string `json:"filename"`
+	ContentType string `json:"content_type,omitempty"` // empty: by the extension of Filename
+	Content     []byte `json:"content"`                // base64 in JSON
+}
+
+// Limits of the attachments of one email.
+const (
+	MaxAttachments     = 10
+	MaxAttachmentBytes = 5 << 20 // all together, before base64
+)

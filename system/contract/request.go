@@ -1,0 +1,171 @@
+package contract
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// Request asks for one notification: the body of POST /notifications, and part of a [RequestEvent].
+type Request struct {
+	Key         string       `json:"key"` // names the intent: the same key never sends twice
+	To          string       `json:"to"`
+	Template    string       `json:"template"`
+	Data        Fields       `json:"data,omitempty"`
+	Channel     Channel      `json:"channel,omitempty"` // empty means EMAIL
+	Locale      string       `json:"locale,omitempty"`
+	Urgent      bool         `json:"urgent,omitempty"`
+	SendAfter   *time.Time   `json:"send_after,omitempty"`
+	ExpiresAt   *time.Time   `json:"expires_at,omitempty"`
+	Attachments []Attachment `json:"attachments,omitempty"`
+	// BookingID ties it to a booking: the cancellation of that Generation, 1 by default, stops it.
+	BookingID  string `json:"booking_id,omitempty"`
+	Generation int    `json:"generation,omitempty"`
+}
+
+// MaxRequestBytes limits the JSON of a request: the attachments in base64, and the fields.
+const MaxRequestBytes = 8 << 20
+
+const requestPrefix = "request:"
+
+// RequestKey is the dedupe key of a caller's key. No ticket and no campaign has such a key.
+func RequestKey(key string) string { return requestPrefix + key }
+
+// IsRequestKey reports whether a dedupe key is that of a request, or of a second sending of one.
+func IsRequestKey(dedupeKey string) bool { return strings.HasPrefix(dedupeKey, requestPrefix) }
+
+// callerKey can stand in a path and in a header, and leaves room for the prefix and for ":resend:50".
+var callerKey = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:@+=~-]{0,199}$`)
+
+// CheckRequestKey refuses a key that a caller may not use.
+func CheckRequestKey(key string) error {
+	switch {
+	case !callerKey.MatchString(key):
+		return errors.New("key must be 1 to 200 letters, digits or characters of ._:@+=~- and begin with a letter or digit")
+	case strings.Contains(RequestKey(key), ":resend:"):
+		return errors.New(`key must not have "resend:" at its start or after a colon: notifyd send-again makes such keys`)
+	}
+	return nil
+}
+
+// Type returns the type of the request's row.
+func (r Request) Type() MailType {
+	switch {
+	case r.Channel == SMS && r.Urgent:
+		return UrgentTextMessage
+	case r.Channel == SMS:
+		return TextMessage
+	case r.Urgent:
+		return Urgent
+	default:
+		return Transactional
+	}
+}
+
+// Validate names the first field that makes the request unusable, whatever templates there are.
+func (r Request) Validate() error {
+	if err := CheckRequestKey(r.Key); err != nil {
+		return err
+	}
+	if err := CheckChannels([]Channel{cmp.Or(r.Channel, Email)}); err != nil {
+		return fmt.Errorf("channel %w", err)
+	}
+	for _, f := range [][2]string{{"to", r.To}, {"template", r.Template}, {"locale", cmp.Or(r.Locale, "en")}, {"booking_id", cmp.Or(r.BookingID, "none")}} {
+		if err := checkID(f[1]); err != nil {
+			return fmt.Errorf("%s %w", f[0], err)
+		}
+	}
+	if _, err := r.Data.Decode(); err != nil {
+		return fmt.Errorf("data: %w", err)
+	}
+	switch {
+	case r.Data.hasNUL():
+		return errors.New("data holds the character U+0000, which no database text can")
+	case r.Generation < 0 || r.Generation > math.MaxInt32:
+		return fmt.Errorf("generation %d is not within 1 and %d", r.Generation, math.MaxInt32)
+	case r.Generation != 0 && r.BookingID == "":
+		return errors.New("generation needs a booking_id")
+	}
+	return cmp.Or(r.checkTimes(), r.checkAttachments())
+}
+
+func (r Request) checkTimes() error {
+	const lastYear = 2100
+	switch {
+	case r.SendAfter != nil && r.SendAfter.Year() > lastYear:
+		return fmt.Errorf("send_after is later than the year %d", lastYear)
+	case r.ExpiresAt != nil && r.ExpiresAt.Year() > lastYear:
+		return fmt.Errorf("expires_at is later than the year %d: leave it out", lastYear)
+	case r.SendAfter != nil && r.ExpiresAt != nil && !r.ExpiresAt.After(*r.SendAfter):
+		return errors.New("expires_at must be later than send_after")
+	}
+	return nil
+}
+
+// ErrTooLarge marks a request beyond a limit of size.
+var ErrTooLarge = errors.New("too large")
+
+func (r Request) checkAttachments() error {
+	if len(r.Attachments) > MaxAttachments {
+		return fmt.Errorf("attachments has %d files, the limit is %d", len(r.Attachments), MaxAttachments)
+	}
+	size := 0
+	for i, a := range r.Attachments {
+		if len(a.Content) == 0 {
+			return fmt.Errorf("attachments[%d].content is empty", i)
+		}
+		if strings.Contains(a.Filename+a.ContentType, "\x00") {
+			return fmt.Errorf("attachments[%d] has the character U+0000 in its name or type", i)
+		}
+		size += len(a.Content)
+	}
+	if size > MaxAttachmentBytes {
+		return fmt.Errorf("%w: attachments have %d bytes, the limit is %d", ErrTooLarge, size, MaxAttachmentBytes)
+	}
+	return nil
+}
+
+// Digest is equal for two requests that ask for the same, however their JSON is written. Digests
+// are stored: a later field must count only if it is set.
+func (r Request) Digest() ([]byte, error) {
+	r.Channel, r.Generation, r.Data = cmp.Or(r.Channel, Email), max(r.Generation, 1), cmp.Or(r.Data, "{}")
+	r.SendAfter, r.ExpiresAt = inUTC(r.SendAfter), inUTC(r.ExpiresAt)
+	sum := sha256.New()
+	if err := json.NewEncoder(sum).Encode(r); err != nil {
+		return nil, err
+	}
+	return sum.Sum(nil), nil
+}
+
+func inUTC(t *time.Time) *time.Time {
+	if t == nil {
+		return nil
+	}
+	return new(t.UTC())
+}
+
+// RequestPayload is the payload of a request's row.
+type RequestPayload struct {
+	Template string `json:"template"`
+	Data     Fields `json:"data,omitempty"`
+	// Recipient is an object here and a string in [EventData]. So a release that knows only tickets
+	// cannot read this payload, and makes the row DEAD instead of sending it as a ticket.
+	Recipient struct {
+		Locale string `json:"locale,omitempty"`
+	} `json:"recipient"`
+	// Attachments is their number. They are in a table of their own.
+	Attachments int `json:"attachments,omitempty"`
+}
+
+// Payload returns what the row needs to render the request.
+func (r Request) Payload() RequestPayload {
+	p := RequestPayload{Template: r.Template, Data: r.Data, Attachments: len(r.Attachments)}
+	p.Recipient.Locale = r.Locale
+	return p
+}
