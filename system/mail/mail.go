@@ -1,5 +1,5 @@
-// Package mail sends one rendered email over SMTP or over Resend's HTTP API, and
-// says exactly what became of it.
+// Package mail sends one rendered email over SMTP or over Resend's HTTP API, or one SMS
+// over Twilio's, and says exactly what became of it.
 //
 // Send returns the server's id if the server accepted the email. Otherwise the
 // type of the error says what happened:
@@ -31,7 +31,7 @@ type Message struct {
 	From           string
 	To             string
 	IdempotencyKey string // the dedupe key, for a provider that knows keys
-	Bytes          []byte // RFC 5322 with CRLF, or the JSON request of an HTTP API
+	Bytes          []byte // RFC 5322 with CRLF, the JSON request of an HTTP API, or the text of an SMS
 }
 
 // EmailSender sends emails to one mail server (M6-09).

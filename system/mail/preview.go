@@ -20,7 +20,12 @@ func (r *Renderer) Content(in Rendering) (Content, error) {
 // Sample reads data as the service gets it for this template: a booking for the ticket, the "data" of a
 // recipient for a campaign, else the fields. It refuses data that does not fit. The caller sets To and Date.
 func (t *Templates) Sample(name, locale string, data []byte) (Rendering, error) {
-	in := Rendering{Template: name, DedupeKey: "preview", Locale: locale}
+	return t.SampleFor(contract.Email, name, locale, data)
+}
+
+// SampleFor is [Templates.Sample] for one channel.
+func (t *Templates) SampleFor(c contract.Channel, name, locale string, data []byte) (Rendering, error) {
+	in := Rendering{Template: name, DedupeKey: "preview", Locale: locale, Channel: c}
 	text, err := decodeText(data)
 	if err != nil {
 		return in, fmt.Errorf("data: line %w", err)
@@ -41,12 +46,12 @@ func (t *Templates) Sample(name, locale string, data []byte) (Rendering, error) 
 		}
 		in.BookingID, in.Data = booking.ID, booking.EventData
 		return in, nil
-	case t.isCampaign(name):
+	case t.of(c).isCampaign(name):
 		if err := dec.Decode(&in.Campaign); err != nil {
 			return in, fmt.Errorf("data: %w; a campaign has the texts headline, text, name, locale and link, and the object fields", err)
 		}
 		return in, t.checkCampaign(name, in.WantedLocale(), in.Campaign)
 	}
 	in.Fields = contract.Fields(text)
-	return in, t.Check(name, locale, in.Fields)
+	return in, t.check(c, name, locale, in.Fields)
 }

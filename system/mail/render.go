@@ -80,6 +80,9 @@ type Rendering struct {
 	// Date of the email: it is fixed when the email is rendered, at the first
 	// claim, and stays the same in all attempts.
 	Date time.Time
+	// Channel is "" or EMAIL for an email. For an SMS, To is a phone number, and Message.Bytes is the plain text.
+	Channel     contract.Channel
+	Attachments []contract.Attachment
 }
 
 // WantedLocale is the locale that the reader asked for, or "".
@@ -100,7 +103,7 @@ func (r *Renderer) render(in Rendering, compose func(Rendering, parts) ([]byte, 
 }
 
 func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, error)) ([]byte, error) {
-	if _, err := ParseAddress(in.To); err != nil {
+	if err := in.checkRecipient(); err != nil {
 		return nil, err
 	}
 	if err := checkKey(in.DedupeKey); err != nil {
@@ -110,14 +113,23 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
+	if p.files, err = in.files(); err != nil {
+		return nil, err
+	}
+	if in.Channel == contract.SMS {
+		return []byte(p.text), nil
+	}
 	return compose(in, p)
 }
 
 // parts are the results of the templates. They are the same for every transport.
-type parts struct{ name, subject, text, markup string }
+type parts struct {
+	name, subject, text, markup string
+	files                       []file
+}
 
 func (r *Renderer) parts(in Rendering) (parts, error) {
-	tr, err := r.templates.find(in.Template, in.WantedLocale())
+	tr, err := r.templates.of(in.Channel).find(in.Template, in.WantedLocale())
 	if err != nil {
 		return parts{}, err
 	}
@@ -135,8 +147,11 @@ func (r *Renderer) fields(in Rendering) (fields map[string]any, name string, err
 	switch {
 	case in.Template == contract.TemplateTicketConfirmed:
 		v := newView(in)
+		if in.Channel == contract.SMS {
+			v.Seats = fewSeats(v.Seats)
+		}
 		return v.ofTicket(), v.Name, nil
-	case r.templates.isCampaign(in.Template):
+	case r.templates.of(in.Channel).isCampaign(in.Template):
 		fields, err = campaignFields(in.Template, in.Campaign, r.unsubscribe(in.DedupeKey))
 		return fields, oneLine(in.Campaign.Name), err
 	case in.Campaign != contract.CampaignData{}: // the file was changed while the campaign waited
@@ -153,7 +168,7 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	}
 	sum := sha256.Sum256([]byte(in.DedupeKey))
 	id := hex.EncodeToString(sum[:16])
-	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent(), gomail.WithBoundary("part-"+id))
+	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent(), gomail.WithBoundary(p.boundary(id)))
 	msg.FromMailAddress(&netmail.Address{Name: r.fromName, Address: r.from})
 	// net/mail leaves a backslash in an encoded word, and then cannot read what
 	// it wrote.
@@ -175,11 +190,20 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	if _, err := msg.WriteTo(&out); err != nil {
 		return nil, fmt.Errorf("compose: %w", err)
 	}
-	body := unfoldTokens(out.Bytes())
+	body := attach(unfoldTokens(out.Bytes()), p.files, id)
 	if err := checkLines(body); err != nil {
 		return nil, fmt.Errorf("compose: %w", err)
 	}
 	return body, nil
+}
+
+// boundary is one that the texts do not have: a field could end the part with it.
+func (p parts) boundary(id string) string {
+	if strings.Contains(p.text, id) || strings.Contains(p.markup, id) {
+		sum := sha256.Sum256([]byte(p.text + p.markup))
+		id = hex.EncodeToString(sum[:16])
+	}
+	return "part-" + id
 }
 
 // tokenHeaders hold one word each, which mail servers compare literally.

@@ -6,21 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/url"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 )
-
-// maxAnswer limits the header and the body of an answer; Resend's have some
-// hundred bytes.
-const maxAnswer = 64 << 10
 
 // ResendConfig describes one account of Resend.
 type ResendConfig struct {
@@ -35,43 +25,6 @@ type ResendConfig struct {
 	SendTimeout time.Duration
 }
 
-// headerText reports whether s is a valid value of a request header.
-func headerText(s string) bool {
-	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
-}
-
-func parseResendURL(s string) (*url.URL, error) {
-	u, err := url.Parse(s)
-	switch {
-	case err != nil:
-		return nil, errors.New("the Resend URL cannot be read") // url's error quotes it
-	case u.Scheme != "https" && u.Scheme != "http", u.Hostname() == "":
-		return nil, errors.New("the Resend URL must be https://host")
-	case u.User != nil, u.RawQuery != "", u.Fragment != "":
-		return nil, errors.New("the Resend URL must hold no user, query or fragment")
-	case u.Scheme == "http" && !isLoopback(u.Hostname()):
-		return nil, fmt.Errorf("the Resend URL to %s: the API key would travel in the clear; use https", u.Hostname())
-	}
-	return u, nil
-}
-
-func (c ResendConfig) validate() error {
-	for _, name := range c.UserAgents {
-		if !headerText(name) {
-			return errors.New("the User-Agent for Resend: need printable ASCII")
-		}
-	}
-	switch {
-	case len(c.UserAgents) == 0:
-		return errors.New("the User-Agent for Resend is missing: need one for each connection")
-	case !headerText(c.APIKey) || strings.Contains(c.APIKey, " "):
-		return errors.New("the API key of Resend: need printable ASCII without spaces")
-	case c.SendTimeout < 0:
-		return errors.New("the timeout of Resend must not be negative")
-	}
-	return nil
-}
-
 // ResendSender sends over Resend's HTTP API: POST /emails, one email per request,
 // because an idempotency key covers a batch as a whole.
 //
@@ -79,39 +32,25 @@ func (c ResendConfig) validate() error {
 // it. It is sent byte for byte, so that a repetition under the same key is never
 // taken for another email (409 invalid_idempotent_request).
 type ResendSender struct {
-	cfg       ResendConfig
-	url       string
-	agents    chan string // the user agents that are not in use
-	transport *http.Transport
-	closed    atomic.Bool
+	api
+	key string
 }
 
 var _ EmailSender = (*ResendSender)(nil)
 
 // NewResendSender makes a sender. It connects when the first email is sent.
 func NewResendSender(cfg ResendConfig) (*ResendSender, error) {
-	cfg.SendTimeout = cmp.Or(cfg.SendTimeout, defaultSendTimeout)
-	u, err := parseResendURL(cfg.URL)
-	if err == nil {
-		err = cfg.validate()
-	}
+	u, err := parseAPIURL("Resend", cfg.URL)
 	if err != nil {
 		return nil, err
 	}
-	most := len(cfg.UserAgents)
-	s := &ResendSender{cfg: cfg, url: u.JoinPath("emails").String(), agents: make(chan string, most)}
-	for _, name := range cfg.UserAgents {
-		s.agents <- name
+	s := &ResendSender{api: api{url: u.JoinPath("emails").String(), timeout: cfg.SendTimeout, classify: ClassifyResend}, key: cfg.APIKey}
+	if err := s.connect("Resend", cfg.UserAgents); err != nil {
+		return nil, err
 	}
-	s.transport = &http.Transport{
-		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
-		MaxConnsPerHost: most, MaxResponseHeaderBytes: maxAnswer, Protocols: new(http.Protocols),
-		// Some servers answer twice, and net/http takes the second answer for that
-		// to the next request. It also repeats a request that has an Idempotency-Key
-		// when an idle connection breaks.
-		DisableKeepAlives: true,
+	if cfg.APIKey == "" || strings.ContainsFunc(cfg.APIKey, notInKey) {
+		return nil, errors.New("the API key of Resend: need printable ASCII without spaces")
 	}
-	s.transport.Protocols.SetHTTP1(true) // HTTP/2 has rules of its own for repeating a request
 	return s, nil
 }
 
@@ -120,17 +59,9 @@ func (s *ResendSender) Send(ctx context.Context, m Message, beforeCommit func() 
 	if err := checkRequest(m); err != nil {
 		return "", &PermanentError{Failure{Stage: StageRender, Err: err}}
 	}
-	if s.closed.Load() {
-		return "", notTried(errClosed)
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
-	defer cancel()
-	agent, err := take(ctx, s.agents)
-	if err != nil {
-		return "", err
-	}
-	defer func() { s.agents <- agent }()
-	return s.post(ctx, agent, m, beforeCommit)
+	return s.send(ctx, http.Header{
+		"Authorization": {"Bearer " + s.key}, "Idempotency-Key": {m.IdempotencyKey}, "Content-Type": {"application/json"},
+	}, &requestBody{rest: m.Bytes, held: 1, beforeCommit: beforeCommit}) // no server acts on half a JSON document
 }
 
 func checkRequest(m Message) error {
@@ -144,102 +75,6 @@ func checkRequest(m Message) error {
 		return errors.New("the stored email is no request of the Resend API: it was rendered for another transport")
 	}
 	return nil
-}
-
-func (s *ResendSender) post(ctx context.Context, agent string, m Message, beforeCommit func() error) (string, error) {
-	stage := StageConnect
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { stage = StageBody }})
-	body := &requestBody{ctx: ctx, rest: m.Bytes, beforeCommit: beforeCommit}
-	req, err := http.NewRequestWithContext(traced, http.MethodPost, s.url, body)
-	if err != nil {
-		return "", &PermanentError{Failure{Stage: StageRender, Err: err}}
-	}
-	req.ContentLength = int64(len(m.Bytes))
-	req.Header = http.Header{
-		"User-Agent": {agent}, "Authorization": {"Bearer " + s.cfg.APIKey}, "Idempotency-Key": {m.IdempotencyKey},
-		"Content-Type": {"application/json"}, "Accept": {"application/json"},
-	}
-	resp, answer, err := s.roundTrip(req)
-	whole, refused := body.end()
-	switch {
-	case err == nil:
-		return ClassifyResend(resp.StatusCode, resp.Header, answer, whole)
-	case whole:
-		return "", &AmbiguousError{Failure{Stage: StageResponse, Err: err}}
-	case refused != nil:
-		err = refused
-	case rejectedByPolicy(err):
-		return "", senderRejected(Failure{Stage: stage, Err: err})
-	}
-	noConnection := stage == StageConnect
-	return "", &TransientError{Failure{Stage: stage, Err: err, Free: noConnection, Unavailable: noConnection}}
-}
-
-// roundTrip reads a whole answer. It follows no redirect.
-func (s *ResendSender) roundTrip(req *http.Request) (*http.Response, []byte, error) {
-	resp, err := s.transport.RoundTrip(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
-	if err == nil && len(answer) > maxAnswer {
-		err = errors.New("the answer is too long")
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("no whole answer after status %d: %w", resp.StatusCode, err)
-	}
-	return resp, answer, nil
-}
-
-// requestBody asks beforeCommit before it gives away its last byte. No server acts
-// on half a JSON document.
-type requestBody struct {
-	ctx          context.Context
-	beforeCommit func() error
-
-	mu      sync.Mutex // the transport may still read when RoundTrip has returned
-	rest    []byte
-	refused error // why the rest is not sent
-}
-
-func (b *requestBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.rest) == 0 {
-		return 0, io.EOF
-	}
-	if len(b.rest) == 1 && b.refused == nil {
-		b.refused = b.mayCommit()
-	}
-	if b.refused != nil {
-		return 0, b.refused
-	}
-	n := copy(p, b.rest[:max(1, len(b.rest)-1)])
-	b.rest = b.rest[n:]
-	return n, nil
-}
-
-func (b *requestBody) mayCommit() error {
-	if b.beforeCommit != nil {
-		if err := b.beforeCommit(); err != nil {
-			return err
-		}
-	}
-	return stillTime(b.ctx)
-}
-
-func (b *requestBody) Close() error { return nil }
-
-var errAnswered = errors.New("the request has ended")
-
-// end makes sure that nothing more is sent. whole is false if that includes the last byte.
-func (b *requestBody) end() (whole bool, refused error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	refused = b.refused
-	b.refused = cmp.Or(b.refused, errAnswered)
-	return len(b.rest) == 0, refused
 }
 
 // Close implements [EmailSender].

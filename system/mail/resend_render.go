@@ -66,10 +66,12 @@ func (r *Renderer) composeResend(in Rendering, p parts) ([]byte, error) {
 		Text    string            `json:"text"`
 		Headers map[string]string `json:"headers"` // encoding/json sorts the names
 		Tags    []resendTag       `json:"tags"`
+		Files   []file            `json:"attachments,omitempty"`
 	}{
 		From: r.plainFrom(), To: []string{in.To}, Subject: p.subject, HTML: p.markup, Text: p.text,
 		Headers: headers,
 		Tags:    []resendTag{{ResendTagKey, ResendTag(in.DedupeKey)}},
+		Files:   p.files,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("compose: %w", err)

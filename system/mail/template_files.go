@@ -22,12 +22,12 @@ var templateFiles embed.FS
 
 const maxTemplateFile = 512 << 10 // bytes
 
-// templateFile is one file named <template>.<locale>.txt or .html.
+// templateFile is one file named <template>.<locale>.txt, .html or .sms.
 type templateFile struct {
-	path             string // as errors show it
-	template, locale string
-	html, builtIn    bool
-	source           string
+	path               string // as errors show it
+	template, locale   string
+	html, sms, builtIn bool
+	source             string
 }
 
 var templateFileName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_-]{0,99})\.([A-Za-z]{2,3}(?:[-_][A-Za-z0-9]{2,8})*)$`)
@@ -58,21 +58,21 @@ func readTemplateFiles(folder fs.FS, shownAs string) (files []templateFile, err 
 }
 
 func (f templateFile) samePlace(other templateFile) bool {
-	return f.template == other.template && f.locale == other.locale && f.html == other.html
+	return f.template == other.template && f.locale == other.locale && f.html == other.html && f.sms == other.sms
 }
 
 // meantAsTemplate is false for notes, pictures, and what editors, macOS and Kubernetes leave in a
-// folder. Any other .txt or .html must have a proper name: passing it over would hide a typing error.
+// folder. Any other .txt, .html or .sms must have a proper name: passing it over would hide a typing error.
 func meantAsTemplate(name string) bool {
 	name = strings.ToLower(name)
 	ext := path.Ext(name)
-	return slices.Contains([]string{".txt", ".html", ".htm"}, ext) && !strings.ContainsAny(name[:1], ".#~") &&
+	return slices.Contains([]string{".txt", ".html", ".htm", ".sms"}, ext) && !strings.ContainsAny(name[:1], ".#~") &&
 		!slices.Contains([]string{"readme", "license"}, strings.TrimSuffix(name, ext))
 }
 
 func readTemplateFile(folder fs.FS, name, shownAs string) (templateFile, error) {
 	stem, ext, _ := cutLast(name, '.')
-	f := templateFile{path: shownAs, html: !strings.EqualFold(ext, "txt")}
+	f := templateFile{path: shownAs, html: strings.HasPrefix(strings.ToLower(ext), "htm"), sms: strings.EqualFold(ext, "sms")}
 	parts := templateFileName.FindStringSubmatch(stem)
 	if parts == nil {
 		return f, fmt.Errorf("%s: the name must be TEMPLATE.LOCALE.%s, such as reset.en.%[2]s; rename the file or remove it", f.path, ext)

@@ -22,6 +22,7 @@ const defaultLocale = "en"
 // goroutines may use them. A nil *Templates has the built-in ones.
 type Templates struct {
 	byName map[string]map[string]*translation // by template, then by locale
+	sms    *Templates                         // nil in the templates of SMS themselves
 }
 
 // builtIn cannot fail unless the program is built wrongly, and then [LoadTemplates] says why.
@@ -42,23 +43,33 @@ func loadTemplates(folder string) (*Templates, error) {
 		return nil, err
 	}
 	t := &Templates{byName: map[string]map[string]*translation{}}
+	t.sms = &Templates{byName: map[string]map[string]*translation{}}
 	var problems []error
 	for _, f := range files {
-		problems = append(problems, t.add(f))
-	}
-	if err := errors.Join(problems...); err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
-		locales := t.byName[name]
-		for _, locale := range slices.Sorted(maps.Keys(locales)) {
-			problems = append(problems, checkAtStart(name, locales[locale], forCampaigns(name, locales)))
+		if f.sms {
+			problems = append(problems, t.sms.add(f))
+		} else {
+			problems = append(problems, t.add(f))
 		}
 	}
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
+	if err := errors.Join(t.checkAll(), t.sms.checkAll()); err != nil {
+		return nil, err
+	}
 	return t, nil
+}
+
+func (t *Templates) checkAll() error {
+	var problems []error
+	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
+		locales := t.byName[name]
+		for _, locale := range slices.Sorted(maps.Keys(locales)) {
+			problems = append(problems, checkAtStart(name, locales[locale], !t.ofSMS() && forCampaigns(name, locales)))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // chooseFiles lets a text file of the folder replace the built-in HTML too. Most readers see only
@@ -78,7 +89,7 @@ func chooseFiles(folder string) ([]templateFile, error) {
 	own, err := readTemplateFiles(os.DirFS(folder), folder)
 	for _, f := range own {
 		files = slices.DeleteFunc(files, func(b templateFile) bool {
-			return b.template == f.template && b.locale == f.locale && (b.html || !f.html)
+			return b.template == f.template && b.locale == f.locale && b.sms == f.sms && (b.html || !f.html)
 		})
 	}
 	return append(files, own...), err
@@ -147,7 +158,7 @@ func (t *Templates) all() map[string]map[string]*translation {
 	return t.byName
 }
 
-// Names returns the names of all templates, sorted.
+// Names returns the names of the templates, sorted. Those of SMS are apart: see [Templates.SMS].
 func (t *Templates) Names() []string { return slices.Sorted(maps.Keys(t.all())) }
 
 // Campaigns returns the templates that a marketing email may have: those that show {{.Unsubscribe}}.
@@ -155,7 +166,11 @@ func (t *Templates) Campaigns() []string {
 	return slices.DeleteFunc(t.Names(), func(name string) bool { return !t.isCampaign(name) })
 }
 
-func (t *Templates) isCampaign(name string) bool { return forCampaigns(name, t.all()[name]) }
+func (t *Templates) isCampaign(name string) bool {
+	return !t.ofSMS() && forCampaigns(name, t.all()[name])
+}
+
+func (t *Templates) ofSMS() bool { return t != nil && t.sms == nil }
 
 func forCampaigns(name string, locales map[string]*translation) bool {
 	for _, tr := range locales {
@@ -210,6 +225,9 @@ func closestLocale(locales []string, tag string) string {
 }
 
 func (t *Templates) find(name, locale string) (*translation, error) {
+	if t.all()[name] == nil && t.ofSMS() {
+		return nil, fmt.Errorf("there is no template %.100q for SMS; add a file NAME.LOCALE.sms, or use one of: %s", name, strings.Join(t.Names(), ", "))
+	}
 	if t.all()[name] == nil {
 		return nil, fmt.Errorf("there is no template %.100q; use one of: %s", name, strings.Join(t.Names(), ", "))
 	}
@@ -224,7 +242,12 @@ func (t *Templates) find(name, locale string) (*translation, error) {
 // the data has a field that it never reads. The error names the field. For campaigns, see
 // [Templates.CheckCampaign].
 func (t *Templates) Check(name, locale string, data contract.Fields) error {
-	tr, err := t.find(name, locale)
+	return t.check(contract.Email, name, locale, data)
+}
+
+// check allows the fields of both channels, so that the same data fits the email and the SMS of one name.
+func (t *Templates) check(c contract.Channel, name, locale string, data contract.Fields) error {
+	tr, err := t.of(c).find(name, locale)
 	if err != nil {
 		return err
 	}
@@ -235,7 +258,7 @@ func (t *Templates) Check(name, locale string, data contract.Fields) error {
 	if _, err := tr.execute(fields); err != nil {
 		return err
 	}
-	known := t.Fields(name)
+	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fields(name), t.SMS().Fields(name)))))
 	for _, field := range slices.Sorted(maps.Keys(fields)) {
 		if !slices.Contains(known, field) && !slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll }) {
 			return fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, strings.Join(known, ", "))

@@ -18,6 +18,7 @@ type translation struct {
 	text   *texttemplate.Template
 	markup *htmltemplate.Template // nil: the email is plain text
 	files  []parsedFile
+	sms    bool // text is the whole SMS
 }
 
 func (tr *translation) parse(f templateFile) error {
@@ -27,9 +28,15 @@ func (tr *translation) parse(f templateFile) error {
 		return plainError(err)
 	}
 	entries := []string{f.path}
-	if f.html {
+	switch {
+	case f.html:
 		tr.markup, err = parseMarkup(f, text)
-	} else {
+	case f.sms:
+		tr.text, tr.sms = text, true
+		if text.Tree == nil || parse.IsEmptyTree(text.Root) {
+			err = fmt.Errorf("%s:1: shows nothing; write the text of the SMS without a {{define}} around it", f.path)
+		}
+	default:
 		tr.text, entries, err = text, []string{"subject", "body"}, checkTextFile(f, text)
 	}
 	if err != nil {
@@ -95,6 +102,9 @@ func plainError(err error) error {
 
 // execute renders the fields, which are strings, booleans, lists and maps of them.
 func (tr *translation) execute(fields map[string]any) (parts, error) {
+	if tr.sms {
+		return tr.executeSMS(fields)
+	}
 	var subject, text, markup boundedText
 	err := tr.text.ExecuteTemplate(&subject, "subject", fields)
 	if err == nil {
@@ -120,7 +130,7 @@ type boundedText struct{ strings.Builder }
 
 func (b *boundedText) Write(p []byte) (int, error) {
 	if b.Len()+len(p) > maxPart {
-		return 0, fmt.Errorf("the text of the email has more than %d MiB", maxPart>>20)
+		return 0, fmt.Errorf("the text has more than %d MiB", maxPart>>20)
 	}
 	return b.Builder.Write(p)
 }

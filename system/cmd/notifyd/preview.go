@@ -10,28 +10,30 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/system/contract"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 )
 
-type preview struct{ folder, locale, data, format string }
+type preview struct{ folder, locale, data, format, channel string }
 
 func previewCommand(out io.Writer) *cobra.Command {
 	var p preview
 	cmd := &cobra.Command{
-		Use: "preview [TEMPLATE]", Short: "Check the templates, and list them or show one email; sends nothing", Args: cobra.MaximumNArgs(1),
+		Use: "preview [TEMPLATE]", Short: "Check the templates, and list them or show one email or SMS; sends nothing", Args: cobra.MaximumNArgs(1),
 		Long: "It needs no server and no setting. It uses NOTIFYD_TEMPLATES, NOTIFYD_MAIL_FROM and NOTIFYD_UNSUBSCRIBE_URL if\n" +
 			"they are set. The data is a booking for ticket-confirmed, the \"data\" of one recipient for a campaign's template,\n" +
 			"and the fields themselves for any other.",
 		Example: `  notifyd preview --templates emails
   notifyd preview reset --templates emails --data '{"code":"004217"}'
+  notifyd preview reset --templates emails --channel sms --data '{"code":"004217"}'
   notifyd preview ticket-confirmed --locale vi --data booking.json --format html > ticket.html`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			templates, err := mail.LoadTemplates(cmp.Or(p.folder, os.Getenv(config.Prefix+"TEMPLATES")))
 			if err != nil {
 				return err
 			}
-			text := listTemplates(templates)
+			text := listTemplates(templates, "") + listTemplates(templates.SMS(), " (SMS)")
 			if len(args) == 1 {
 				if text, err = p.email(cmd, templates, args[0]); err != nil {
 					return err
@@ -46,13 +48,14 @@ func previewCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&p.locale, "locale", "", "language of the reader, such as vi or pt-BR")
 	f.StringVar(&p.data, "data", "{}", "a JSON object, or the file that has it; - reads stdin")
 	f.StringVar(&p.format, "format", "text", "text: subject and plain text; html; eml: the whole email, for a mail client")
+	f.StringVar(&p.channel, "channel", "", "email or sms; without it: email, unless the template has only an SMS")
 	return cmd
 }
 
-func listTemplates(t *mail.Templates) string {
+func listTemplates(t *mail.Templates, kind string) string {
 	var b strings.Builder
 	for _, name := range t.Names() {
-		fmt.Fprintf(&b, "%s\n  locales: %s\n  fields:  %s\n", name, strings.Join(t.Locales(name), ", "), cmp.Or(strings.Join(t.Fields(name), ", "), "none"))
+		fmt.Fprintf(&b, "%s\n  locales: %s\n  fields:  %s\n", name+kind, strings.Join(t.Locales(name), ", "), cmp.Or(strings.Join(t.Fields(name), ", "), "none"))
 	}
 	return b.String()
 }
@@ -69,15 +72,54 @@ func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name strin
 	if err != nil {
 		return "", fmt.Errorf("--data: %w", err)
 	}
-	in, err := templates.Sample(name, p.locale, data)
+	channel, err := p.channelOf(templates, name)
 	if err != nil {
 		return "", err
+	}
+	in, err := templates.SampleFor(channel, name, p.locale, data)
+	if err != nil {
+		return "", err
+	}
+	if channel == contract.SMS {
+		templates = templates.SMS()
 	}
 	if used, ok := templates.Locale(name, in.WantedLocale()); !ok {
 		cmd.PrintErrf("%s has no locale %q: this reader gets %s\n", name, in.WantedLocale(), used)
 	}
+	if channel == contract.SMS {
+		return p.sms(cmd, r, in)
+	}
 	in.To, in.Date = cmp.Or(in.Data.Recipient, "reader@example.test"), time.Now()
 	return p.render(r, in)
+}
+
+func (p preview) channelOf(t *mail.Templates, name string) (contract.Channel, error) {
+	switch c := contract.Channel(strings.ToUpper(p.channel)); {
+	case c == contract.Email, c == contract.SMS:
+		return c, nil
+	case c != "":
+		return "", fmt.Errorf("--channel is %q, must be email or sms", p.channel)
+	case len(t.Locales(name)) == 0 && len(t.SMS().Locales(name)) > 0:
+		return contract.SMS, nil
+	}
+	return contract.Email, nil
+}
+
+// sms returns the text, and says on stderr what it costs.
+func (p preview) sms(cmd *cobra.Command, r *mail.Renderer, in mail.Rendering) (string, error) {
+	if p.format != "text" {
+		return "", fmt.Errorf("--format is %q, but an SMS is only text", p.format)
+	}
+	content, err := r.Content(in)
+	if err != nil {
+		return "", err
+	}
+	n, outside := mail.Segments(content.Text)
+	cmd.PrintErrf("segments: %d\n", n)
+	if outside != 0 {
+		cmd.PrintErrf("%q is not in the GSM alphabet, so a segment holds 70 characters instead of 160\n", outside)
+	}
+	return content.Text + "\n", nil
 }
 
 func (p preview) readData(stdin io.Reader) ([]byte, error) {

@@ -1,0 +1,101 @@
+package mail
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf16"
+)
+
+// maxSMS is the longest text that Twilio takes, in UTF-16 code units: an emoji counts twice.
+const maxSMS = 1600
+
+// ErrNumber marks a phone number that no SMS can be sent to.
+var ErrNumber = errors.New("malformed phone number")
+
+var e164 = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
+
+// ParseNumber checks a phone number in the form E.164 ("+4915112345678") and returns it unchanged.
+// The error names no number: it is logged.
+func ParseNumber(number string) (string, error) {
+	if !e164.MatchString(number) {
+		return "", fmt.Errorf("%w: write + and 7 to 15 digits, the country code first, without spaces (E.164)", ErrNumber)
+	}
+	return number, nil
+}
+
+// SMS returns the templates of the .sms files, or the built-in ones.
+func (t *Templates) SMS() *Templates {
+	if t == nil {
+		if t, _ = builtIn(); t == nil {
+			return &Templates{}
+		}
+	}
+	if t.sms == nil {
+		return t
+	}
+	return t.sms
+}
+
+// executeSMS renders the whole file. Twilio removes the space around a text, and the reconciler compares texts.
+func (tr *translation) executeSMS(fields map[string]any) (parts, error) {
+	var out boundedText
+	if err := tr.text.Execute(&out, fields); err != nil {
+		return parts{}, plainError(err)
+	}
+	text := strings.TrimSpace(out.String())
+	if err := checkSMS(text); err != nil {
+		return parts{}, fmt.Errorf("%s: %w", tr.text.Name(), err)
+	}
+	return parts{text: text}, nil
+}
+
+func checkSMS(text string) error {
+	switch n := len(utf16.Encode([]rune(text))); {
+	case n == 0:
+		return errors.New("the SMS is empty")
+	case n > maxSMS:
+		return fmt.Errorf("the SMS has %d characters, the limit is %d", n, maxSMS)
+	}
+	return nil
+}
+
+// fewSeats ends a long list with "...", so that a large booking does not lose its SMS.
+func fewSeats(seats []string) []string {
+	room := 300 // bytes
+	for i, seat := range seats {
+		if room -= len(seat) + len(", "); room < 0 {
+			return append(seats[:i], "...")
+		}
+	}
+	return seats
+}
+
+// The alphabet of GSM 03.38. A character of its extension takes two places.
+const (
+	gsmBasic     = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà"
+	gsmExtension = "\f^{}\\[~]|€"
+)
+
+// Segments counts the parts in which a text travels; each is paid for. outside is the first character that
+// the GSM alphabet lacks, or 0. With one such character, a part holds 70 characters instead of 160.
+func Segments(text string) (n int, outside rune) {
+	alone, part := 160, 153
+	width := func(c rune) int { return 1 + strings.Count(gsmExtension, string(c)) }
+	if i := strings.IndexFunc(text, func(c rune) bool { return !strings.ContainsRune(gsmBasic+gsmExtension, c) }); i >= 0 {
+		alone, part, width, outside = 70, 67, utf16.RuneLen, []rune(text[i:])[0]
+	}
+	n = 1
+	var used, total int
+	for _, c := range text {
+		total += width(c)
+		if used += width(c); used > part { // no character is split
+			n, used = n+1, width(c)
+		}
+	}
+	if total <= alone {
+		n = 1
+	}
+	return n, outside
+}
