@@ -70,6 +70,8 @@ type Config struct {
 	MailFrom  string `env:"MAIL_FROM" envDefault:"tickets@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
 	Templates string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
 
+	smtp.TwilioSettings
+
 	ProviderRate         float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"requests per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 	ProviderDailyQuota   int     `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
 	ProviderDailyReserve int     `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
@@ -244,7 +246,7 @@ func (c Config) checkAddresses(bad report) {
 	default:
 		bad("SMTP_TLS", "is %q, must be off, starttls or implicit", c.SMTPTLS)
 	}
-	for _, err := range c.CheckSMTP(c.SMTPUser, c.SMTPPassword) {
+	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckTwilio()) {
 		name, mistake, _ := strings.Cut(err.Error(), ": ")
 		bad(name, "%s", mistake)
 	}
