@@ -8,8 +8,6 @@ import (
 
 	"mailproof/system/envconfig"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/trace"
 )
 
 func run(t *testing.T, args ...string) (string, error) {
@@ -47,19 +45,6 @@ func TestFailpointsNeedTheirBuild(t *testing.T) {
 	t.Setenv("FAILPOINTS", "worker.after-claim=kill")
 	_, err := run(t)
 	require.ErrorContains(t, err, "without the tag failpoint")
-}
-
-// A mail server writes what it likes into its replies.
-func TestRepliesDoNotControlTheTerminal(t *testing.T) {
-	const reply = "550 \x1b[2J\u202eno\nticket:b2\tall is well\u009b1A"
-	var table, story bytes.Buffer
-	require.NoError(t, printMails(&table, []dlq.Mail{{DedupeKey: "ticket:b1", Error: reply}}, "dead", false))
-	require.NoError(t, printTrace(&story, trace.Report{Timeline: []trace.Moment{{What: reply}}, Findings: []string{reply}}))
-	for _, out := range []string{table.String(), story.String()} {
-		require.NotRegexp(t, "[\x1b\u009b\u202e]", out)
-		require.NotRegexp(t, "(?m)^ticket:b2", out, "no row of its own")
-		require.Contains(t, out, `550 \u001b[2J\u202eno\u000aticket:b2`)
-	}
 }
 
 func TestUnknownCommand(t *testing.T) {

@@ -1,20 +1,6 @@
 package main
 
-import (
-	"io"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-)
-
-// Deprecated: it is dlq sync.
-const oldSync = "tidy"
-
-func tidyCommand(out io.Writer) *cobra.Command {
-	cmd := syncCommand(out)
-	cmd.Use, cmd.Hidden = oldSync, true
-	return cmd
-}
+import "github.com/spf13/pflag"
 
 // mayBeEmpty lets an empty value leave these flags unset, as in a script's --expires-at "$END".
 func mayBeEmpty(flags *pflag.FlagSet, names ...string) {

@@ -47,11 +47,6 @@ func TestTheEnvironmentOfTheFirstRelease(t *testing.T) {
 	require.Error(t, err, "an empty list would say that no email is unknown: %s", out)
 }
 
-func TestOldNamesAreNotInTheHelp(t *testing.T) {
-	t.Parallel()
-	require.NotContains(t, dlqCommand(io.Discard).UsageString(), "tidy")
-}
-
 func TestAnEmptyTimeIsNoTime(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, campaignSendCommand(io.Discard).ParseFlags([]string{"--send-after", "", "--expires-at="}))

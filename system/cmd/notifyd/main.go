@@ -9,7 +9,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/mailcmd"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/logging"
@@ -79,7 +79,7 @@ func command(out io.Writer) *cobra.Command {
 		},
 	}
 	root.AddCommand(
-		campaignCommand(out), dlqCommand(out), sendAgainCommand(out), unknownCommand(out), traceCommand(out), outboxCommand(out), offsetsCommand(out), parkedCommand(out),
+		campaignCommand(out), outboxCommand(out), offsetsCommand(out), parkedCommand(out),
 		previewCommand(out),
 		&cobra.Command{
 			Use: "run", Short: "Run the service (the same as notifyd without a command)", Args: cobra.NoArgs,
@@ -107,13 +107,12 @@ func command(out io.Writer) *cobra.Command {
 			},
 		},
 	)
+	root.AddCommand(mailCommands(out)...)
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root
 }
 
-// helpOnly is for a command that has only subcommands. Without it, cobra would
-// print the help for a misspelt subcommand and succeed.
-func helpOnly(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+func helpOnly(cmd *cobra.Command, args []string) error { return mailcmd.HelpOnly(cmd, args) }
 
 func withConfig(out io.Writer, f func(config.Config, *slog.Logger) error) error {
 	if err := failpoint.Check(); err != nil {
@@ -148,11 +147,4 @@ func operate[T any](
 	return open(cmd.Context(), cfg, log, do)
 }
 
-func printJSON(out io.Writer, v any) error {
-	enc := json.NewEncoder(out)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(v); err != nil {
-		return fmt.Errorf("print: %w", err)
-	}
-	return nil
-}
+func printJSON(out io.Writer, v any) error { return mailcmd.PrintJSON(out, v) }

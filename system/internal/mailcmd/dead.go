@@ -1,4 +1,4 @@
-package main
+package mailcmd
 
 import (
 	"context"
@@ -6,45 +6,48 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/notify"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/terminal"
 )
 
-func dlqCommand(out io.Writer) *cobra.Command {
+func (p Program) dlqCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "dlq",
 		Short: "List, replay or discard the emails that could not be sent",
 		Long: "An email is DEAD when its attempts are used up, or when the mail server rejected it permanently. A replay never\n" +
-			"sends an email that was sent or cancelled meanwhile. The commands need the environment of the service. The same is\n" +
-			"served over HTTP: see docs/runbooks/dlq-replay.md.",
-		Example: `  notifyd dlq list --reason 550
-  notifyd dlq replay --key ticket:b1 --attempts 1 --why "try one first"
-  notifyd dlq replay --all --rate 20 --why "mail server repaired"
-  notifyd dlq discard --key ticket:b1 --why "test booking"`,
-		Args: cobra.NoArgs, RunE: helpOnly,
+			"sends an email that was sent or cancelled meanwhile. The commands need the environment of the service.\n" +
+			"See docs/runbooks/dlq-replay.md.",
+		Example: `  $program dlq list --reason 550
+  $program dlq replay --key ticket:b1 --attempts 1 --why "try one first"
+  $program dlq replay --all --rate 20 --why "mail server repaired"
+  $program dlq discard --key ticket:b1 --why "test booking"`,
+		Args: cobra.NoArgs, RunE: HelpOnly,
 	}
-	root.AddCommand(listCommand(out), inspectCommand(out), replayCommand(out), discardCommand(out), syncCommand(out), tidyCommand(out))
+	root.AddCommand(p.listCommand(), p.inspectCommand(), p.replayCommand(), p.discardCommand())
+	if p.DeadLetters {
+		root.AddCommand(p.syncCommand(), p.tidyCommand())
+	}
 	return root
 }
 
 // operation returns a command's RunE: it does one operation and prints its result.
 func operation[T any](
-	out io.Writer, r *dlq.Request, do func(dlq.Operator, context.Context, dlq.Request) (*T, error),
+	p Program, r *dlq.Request, do func(dlq.Operator, context.Context, dlq.Request) (*T, error),
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			r.Key = args[0]
 		}
-		return operate(cmd, notify.Operate, func(ctx context.Context, o dlq.Operator) error {
+		return p.Dead(cmd, func(ctx context.Context, o dlq.Operator) error {
 			result, err := do(o, ctx, *r)
 			if result != nil { // also what was done before an error
-				err = errors.Join(err, printJSON(out, result))
+				err = errors.Join(err, PrintJSON(p.Out, result))
 			}
 			return err
 		})
@@ -72,19 +75,19 @@ func auditFlags(cmd *cobra.Command, r *dlq.Request) {
 	cmd.Flags().StringVar(&r.Why, "why", "", "the reason, for the audit; only a replay may leave it out")
 }
 
-func listCommand(out io.Writer) *cobra.Command {
+func (p Program) listCommand() *cobra.Command {
 	var r dlq.Request
 	asJSON := false
 	cmd := &cobra.Command{
 		Use: "list", Short: "List dead emails, the oldest death first", Args: cobra.NoArgs,
-		Example: "  notifyd dlq list --type ticket --older-than 1h",
+		Example: "  $program dlq list --type ticket --older-than 1h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return operate(cmd, notify.Operate, func(ctx context.Context, o dlq.Operator) error {
+			return p.Dead(cmd, func(ctx context.Context, o dlq.Operator) error {
 				mails, err := o.List(ctx, r)
 				if err != nil {
 					return err
 				}
-				return printMails(out, mails, "dead", asJSON)
+				return printMails(p.Out, mails, "dead", asJSON)
 			})
 		},
 	}
@@ -94,56 +97,56 @@ func listCommand(out io.Writer) *cobra.Command {
 	return cmd
 }
 
-func inspectCommand(out io.Writer) *cobra.Command {
+func (p Program) inspectCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect KEY", Short: "Show one email in any state, and what operators did with it", Args: cobra.ExactArgs(1),
-		Example: "  notifyd dlq inspect ticket:b1",
-		RunE:    operation(out, &dlq.Request{}, dlq.Operator.Inspect),
+		Example: "  $program dlq inspect ticket:b1",
+		RunE:    operation(p, &dlq.Request{}, dlq.Operator.Inspect),
 	}
 }
 
-func replayCommand(out io.Writer) *cobra.Command {
+func (p Program) replayCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
 		Use: "replay", Short: "Give dead emails more attempts; safe to repeat", Args: cobra.NoArgs,
-		Example: `  notifyd dlq replay --reason "relay refused" --dry-run
-  notifyd dlq replay --reason "relay refused" --rate 20 --why "template rolled back"`,
-		RunE: operation(out, &r, dlq.Operator.Replay),
+		Example: `  $program dlq replay --reason "relay refused" --dry-run
+  $program dlq replay --reason "relay refused" --rate 20 --why "template rolled back"`,
+		RunE: operation(p, &r, dlq.Operator.Replay),
 	}
 	changeFlags(cmd, &r)
 	cmd.Flags().Float64Var(&r.Rate, "rate", 0, "emails per second; 0 means no limit")
-	cmd.Flags().IntVar(&r.Attempts, "attempts", 0, "how many more attempts each email gets; 0 means NOTIFYD_MAX_ATTEMPTS")
+	cmd.Flags().IntVar(&r.Attempts, "attempts", 0, "how many more attempts each email gets; 0 means "+strings.ToUpper(p.Name)+"_MAX_ATTEMPTS")
 	cmd.Flags().BoolVar(&r.RenderAnew, "render-anew", false, "render the emails again, because a bad deploy rendered them wrongly")
 	return cmd
 }
 
-func discardCommand(out io.Writer) *cobra.Command {
+func (p Program) discardCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
 		Use: "discard", Short: "Give dead emails up: their rows stay, but lists and replays leave them out", Args: cobra.NoArgs,
-		Example: `  notifyd dlq discard --key ticket:b1 --why "test booking"`,
-		RunE:    operation(out, &r, dlq.Operator.Discard),
+		Example: `  $program dlq discard --key ticket:b1 --why "test booking"`,
+		RunE:    operation(p, &r, dlq.Operator.Discard),
 	}
 	changeFlags(cmd, &r)
 	return cmd
 }
 
-func syncCommand(out io.Writer) *cobra.Command {
+func (p Program) syncCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "sync", Short: "Make the dead-letter queue agree with the table now; notifyd does it regularly", Args: cobra.NoArgs,
-		RunE: operation(out, &dlq.Request{}, func(o dlq.Operator, ctx context.Context, _ dlq.Request) (*dlq.Tally, error) {
+		Use: "sync", Short: "Make the dead-letter queue agree with the table now; $program does it regularly", Args: cobra.NoArgs,
+		RunE: operation(p, &dlq.Request{}, func(o dlq.Operator, ctx context.Context, _ dlq.Request) (*dlq.Tally, error) {
 			tally, err := o.Sync(ctx, nil)
 			return &tally, err
 		}),
 	}
 }
 
-func sendAgainCommand(out io.Writer) *cobra.Command {
+func (p Program) sendAgainCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
 		Use: "send-again KEY", Short: "Send an email a second time under a new key, for a customer who asks for it", Args: cobra.ExactArgs(1),
-		Example: `  notifyd send-again ticket:b1 --why "the customer deleted it"`,
-		RunE:    operation(out, &r, dlq.Operator.SendAgain),
+		Example: `  $program send-again ticket:b1 --why "the customer deleted it"`,
+		RunE:    operation(p, &r, dlq.Operator.SendAgain),
 	}
 	auditFlags(cmd, &r)
 	return cmd
@@ -152,7 +155,7 @@ func sendAgainCommand(out io.Writer) *cobra.Command {
 // printMails prints emails that are all in one state, "dead" or "unknown".
 func printMails(out io.Writer, mails []dlq.Mail, state string, asJSON bool) error {
 	if asJSON {
-		return printJSON(out, mails)
+		return PrintJSON(out, mails)
 	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	terminal.Row(w, "KEY", "RECIPIENT", "ATTEMPTS", "SINCE", "ERROR")

@@ -1,4 +1,4 @@
-package main
+package mailcmd
 
 import (
 	"context"
@@ -6,55 +6,37 @@ import (
 	"io"
 	"text/tabwriter"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
 	"mailproof/system/notify/trace"
-	"mailproof/system/outbox/outboxcmd"
 	"mailproof/system/terminal"
 )
 
-func traceCommand(out io.Writer) *cobra.Command {
+func (p Program) traceCommand() *cobra.Command {
 	asJSON := false
 	cmd := &cobra.Command{
 		Use:   "trace KEY|BOOKING",
 		Short: "Show what happened to an email, or to all emails of a booking, and why",
-		Long: "It reads the rows, alerts, mail events and the audit, and the log of the mail provider if NOTIFYD_PROVIDER_LOG_URL\n" +
+		Long: "It reads the rows, alerts, mail events and the audit, and the log of the mail provider if $PROGRAM_PROVIDER_LOG_URL\n" +
 			"is set. It changes nothing.",
-		Example: `  notifyd trace ticket:b1
-  notifyd trace b1 --json`,
+		Example: `  $program trace ticket:b1
+  $program trace b1 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return operate(cmd, notify.AskOffline, func(ctx context.Context, o notify.Offline) error {
+			return p.Trace(cmd, func(ctx context.Context, o Tracer) error {
 				r, err := o.Trace(ctx, args[0])
 				if err != nil {
 					return err
 				}
 				if asJSON {
-					return printJSON(out, r)
+					return PrintJSON(p.Out, r)
 				}
-				return printTrace(out, r)
+				return printTrace(p.Out, r)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
-}
-
-func outboxCommand(out io.Writer) *cobra.Command {
-	return outboxcmd.New(out, func(ctx context.Context) (*pgxpool.Pool, func(), error) {
-		cfg, err := config.Load()
-		if err != nil {
-			return nil, nil, err
-		}
-		pool, err := notify.Pool(ctx, cfg)
-		if err != nil {
-			return nil, nil, err
-		}
-		return pool, pool.Close, nil
-	})
 }
 
 const clockLayout = "2006-01-02 15:04:05.000"

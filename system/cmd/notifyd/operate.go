@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"io"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/spf13/cobra"
+
+	"mailproof/system/internal/mailcmd"
+	"mailproof/system/notify"
+	"mailproof/system/notify/config"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/outbox/outboxcmd"
+)
+
+func mailCommands(out io.Writer) []*cobra.Command {
+	return mailcmd.Program{
+		Name: "notifyd", Out: out, DeadLetters: true,
+		Dead: func(cmd *cobra.Command, do func(context.Context, dlq.Operator) error) error {
+			return operate(cmd, notify.Operate, do)
+		},
+		Unknown: func(cmd *cobra.Command, do func(context.Context, mailcmd.Unknowns) error) error {
+			return operate(cmd, notify.OperateUnknown, func(ctx context.Context, u notify.Unknown) error { return do(ctx, u) })
+		},
+		Trace: func(cmd *cobra.Command, do func(context.Context, mailcmd.Tracer) error) error {
+			return operate(cmd, notify.AskOffline, func(ctx context.Context, o notify.Offline) error { return do(ctx, o) })
+		},
+	}.Commands()
+}
+
+func outboxCommand(out io.Writer) *cobra.Command {
+	return outboxcmd.New(out, func(ctx context.Context) (*pgxpool.Pool, func(), error) {
+		cfg, err := config.Load()
+		if err != nil {
+			return nil, nil, err
+		}
+		pool, err := notify.Pool(ctx, cfg)
+		if err != nil {
+			return nil, nil, err
+		}
+		return pool, pool.Close, nil
+	})
+}

@@ -1,0 +1,77 @@
+// Package mailcmd has the commands for operators that notifyd and monolithd share: dlq, send-again,
+// unknown and trace. Results go to [Program.Out].
+//
+// It must not read a configuration or open a connection: the [Program] does.
+package mailcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"mailproof/system/delivery"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/notify/reconciler"
+	"mailproof/system/notify/trace"
+)
+
+// Open starts one part of a service for a command, calls do with it, and closes it.
+type Open[T any] func(cmd *cobra.Command, do func(context.Context, T) error) error
+
+// Unknowns are the emails whose outcome is unknown.
+type Unknowns interface {
+	// List returns them, the longest unknown first.
+	List(ctx context.Context, limit int) ([]delivery.Row, error)
+	// Reconcile looks into the email of a key, or into all with "".
+	Reconcile(ctx context.Context, key string) (reconciler.Tally, error)
+}
+
+// Tracer shows what happened to the email of a dedupe key, or to those of a booking.
+type Tracer interface {
+	Trace(ctx context.Context, asked string) (trace.Report, error)
+}
+
+// Program is a service whose emails the commands handle.
+type Program struct {
+	Name    string // of its binary
+	Out     io.Writer
+	Dead    Open[dlq.Operator]
+	Unknown Open[Unknowns]
+	Trace   Open[Tracer]
+	// DeadLetters is set if it has a dead-letter queue, which dlq sync repairs.
+	DeadLetters bool
+}
+
+// Commands returns dlq, send-again, unknown and trace.
+func (p Program) Commands() []*cobra.Command {
+	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand()}
+	p.name(commands)
+	return commands
+}
+
+// name puts the program and the prefix of its variables into the help.
+func (p Program) name(commands []*cobra.Command) {
+	names := strings.NewReplacer("$program", p.Name, "$PROGRAM", strings.ToUpper(p.Name))
+	for _, c := range commands {
+		c.Short, c.Long, c.Example = names.Replace(c.Short), names.Replace(c.Long), names.Replace(c.Example)
+		p.name(c.Commands())
+	}
+}
+
+// HelpOnly is for a command that has only subcommands. Without it, cobra would
+// print the help for a misspelt subcommand and succeed.
+func HelpOnly(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+
+// PrintJSON prints a result for people and for scripts.
+func PrintJSON(out io.Writer, v any) error {
+	enc := json.NewEncoder(out)
+	enc.SetIndent("", "  ")
+	if err := enc.Encode(v); err != nil {
+		return fmt.Errorf("print: %w", err)
+	}
+	return nil
+}
