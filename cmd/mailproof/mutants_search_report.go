@@ -87,7 +87,8 @@ func (r *searchResult) text() string {
 	if r.Result == caught {
 		return indent(r.Name, fmt.Sprintf("caught by %s after %.0f s, in schedule %s", r.Check, r.Seconds, r.Schedule))
 	}
-	said := fmt.Sprintf("%s after %.0f s: %s\n%s", r.Result, r.Seconds, r.Title, r.finding())
+	why, _, _ := strings.Cut(r.finding(), "\n") // a process's log may follow; the summary has it
+	said := fmt.Sprintf("%s after %.0f s: %s\n%s", r.Result, r.Seconds, r.Title, why)
 	if r.Diff != "" {
 		said += "\nthe dropped code " + r.ran()
 	}

@@ -1,6 +1,9 @@
 package verify
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -53,15 +56,31 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 		r.find(HarnessError, m.Key, "column %s of a row that is being sent: %v", e.Columns.Mails.LockedUntil, err)
 		return
 	}
-	if late := time.Duration(a.DotAt - until); late > dotTolerance {
-		r.missed(e, until, a.DotAt, m.Key, "the dot of attempt %d by %s was read %s after its lease was over (token %s, commit %d)",
+	late := time.Duration(a.DotAt - until)
+	if certain := e.wokeAfterLease(a, until); certain || late > dotTolerance {
+		text := fmt.Sprintf("the dot of attempt %d by %s was read %s after its lease was over (token %s, commit %d)",
 			a.ID, a.Client, late.Round(time.Millisecond), claim.New[e.Columns.Mails.Token], claim.Order)
+		if certain {
+			r.breach(m.Key, "%s", text)
+		} else {
+			r.missed(e, until, a.DotAt, m.Key, "%s", text)
+		}
 		return
 	}
 	if end := m.settleOf(claim); end != nil && time.Duration(a.DotAt-end.At) > dotTolerance {
 		r.missed(e, end.At, a.DotAt, m.Key, "the dot of attempt %d by %s was read %s after its row had become %s (commit %d), and no claim came between",
 			a.ID, a.Client, time.Duration(a.DotAt-end.At).Round(time.Millisecond), orNone(end.To), end.Order)
 	}
+}
+
+// wokeAfterLease reports a worker that was paused while it waited for the 354, and resumed after
+// its lease. It wrote the dot after that, however busy the machine was.
+func (e *Evidence) wokeAfterLease(a *evidence.Attempt, until int64) bool {
+	makers := e.makers(a)
+	return strings.Contains(a.Fault, "data:hold") && len(makers) == 1 &&
+		slices.ContainsFunc(e.lives[makers[0]].pauses, func(s span) bool {
+			return s.from < until && until < s.to-sameInstant && s.to-sameInstant <= a.DotAt
+		})
 }
 
 // settleOf is the change by which the row of a claim left SENDING, nil if it has

@@ -61,6 +61,12 @@ func TestWhichDotsAreHeldToTheLease(t *testing.T) {
 		{"held before the 354: the dot follows", func(m *mail) {
 			resumedLate(m, simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "data:hold" })
 		}, true, 1},
+		{"held before the 354, and woken just after its lease", func(m *mail) {
+			resumedLate(m, simLease+500*time.Millisecond, func(a *evidence.Attempt) { a.Fault = "data:hold" })
+		}, true, 1},
+		{"held before the 354, and woken just in time", func(m *mail) {
+			resumedLate(m, simLease-200*time.Millisecond, func(a *evidence.Attempt) { a.Fault = "data:hold" })
+		}, false, 1},
 		{"held at the dot: the answer is late, the dot was not", func(m *mail) {
 			m.confirmed().claimed("notifyd-1.w1").try(func(a *evidence.Attempt) { a.Fault = "dot:hold" })
 			m.lastTry.To += int64(simLease + 3*time.Second)
@@ -155,4 +161,15 @@ func TestRescuesAreExplainedByAStoppedProcess(t *testing.T) {
 	w.rest()
 	w.final.Counters[`sweeper_rescues_total{cause="overdue"}`] = 3
 	requirePass(t, w.evaluate())
+}
+
+func TestNoMachineExcusesADotThatFollowsAPausePastTheLease(t *testing.T) {
+	t.Parallel()
+	for name, machine := range machines {
+		w := newWorld("at-least-once", "plain")
+		resumedLate(w.mail("b1"), simLease+2*time.Second, func(a *evidence.Attempt) { a.Fault = "data:hold" })
+		found, _ := dotFindings(t, w.on(machine.Machine))
+		require.Len(t, found, 1, name)
+		require.Equal(t, verify.Fail, found[0].Verdict, name)
+	}
 }
