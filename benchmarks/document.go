@@ -2,11 +2,7 @@ package benchmarks
 
 import (
 	_ "embed"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"text/template"
 	"time"
@@ -15,21 +11,16 @@ import (
 //go:embed document.md.tmpl
 var documentText string
 
-// WriteDocument writes the Markdown document at path from the result alone. The document
-// ends with notes.md of the same folder, which a person writes.
+// WriteDocument writes the Markdown document at path from the result alone.
 func WriteDocument(r *Result, path string) error {
-	notes, err := os.ReadFile(filepath.Join(filepath.Dir(path), "notes.md"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("benchmark document: %w", err)
-	}
-	text, err := markdown(r, string(notes))
+	text, err := markdown(r)
 	if err != nil {
 		return fmt.Errorf("benchmark document: %w", err)
 	}
 	return writeFile(path, []byte(text))
 }
 
-func markdown(r *Result, notes string) (string, error) {
+func markdown(r *Result) (string, error) {
 	t, err := template.New("document").Funcs(template.FuncMap{
 		"millis": millis, "number": number, "ratio": ratio,
 		"spread":  func(figures []float64) Spread { return spreadOf(figures...) },
@@ -45,10 +36,7 @@ func markdown(r *Result, notes string) (string, error) {
 		return "", err
 	}
 	var out strings.Builder
-	err = t.Execute(&out, struct {
-		*Result
-		Notes string
-	}{r, strings.TrimSpace(notes)})
+	err = t.Execute(&out, r)
 	return strings.TrimSpace(out.String()) + "\n", err
 }
 

@@ -10,18 +10,19 @@ import (
 )
 
 // TestPublishedResultIsRenderedAgain: the saved samples of the published document
-// still give all of its sections.
+// still give that document, with all of its sections.
 func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	t.Parallel()
 	r, err := Read("../docs/benchmarks/m06-notification.json")
 	require.NoError(t, err)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "again.md")
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "notes.md"), []byte("Written by a person.\n"), 0o644))
 	require.NoError(t, WriteDocument(r, out))
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
-	require.Contains(t, string(text), "Written by a person.")
+	published, err := os.ReadFile("../docs/benchmarks/m06-notification.md")
+	require.NoError(t, err)
+	require.Equal(t, string(text), string(published), "run: mailproof bench --render docs/benchmarks/m06-notification.json")
 	for _, wrong := range []string{"Not measured", "not measured", "NaN", "%!", "<no value>"} {
 		require.NotContains(t, string(text), wrong)
 	}

@@ -30,7 +30,7 @@ func (r *Result) Goals() []Goal {
 	return append([]Goal{
 		{"idle ticket, p50", "≤ 3 × baseline", measured(overhead, " ×"), overhead.Median <= 3},
 		{"ticket behind a flood, p95", "≤ 2 × idle", measured(delay, " ×"), delay.Median <= 2},
-		{"ticket behind a flood, p95 (AC6)", "< 5 s", measured(spreadOf(flooded.Max), " ms at most"), flooded.Max < 5000},
+		{"ticket behind a flood, p95", "< 5 s", measured(spreadOf(flooded.Max), " ms at most"), flooded.Max < 5000},
 		{"marketing, whole campaign", "≥ 1000 emails/s", measured(perSecond, " emails/s"), perSecond.Median >= 1000},
 		{"marketing, share of the baselines' rate", "≥ 60 %", measured(share, fmt.Sprintf(" %% of %s emails/s", number(allowed))), share.Median >= 60},
 	}, r.Limited.goals()...)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -26,7 +27,7 @@ func (r *runner) recoverySection(context.Context) error {
 				errs = append(errs, err)
 				continue
 			}
-			r.result.Recovery = append(r.result.Recovery, recoveryOf(h)...)
+			r.result.Recovery = append(r.result.Recovery, recoveryOf(h, filepath.Base(filepath.Dir(f)))...)
 		}
 	}
 	slices.SortStableFunc(r.result.Recovery, func(a, b RecoveryGap) int { return cmp.Compare(a.Variant, b.Variant) })
@@ -37,8 +38,8 @@ func (r *runner) recoverySection(context.Context) error {
 type gap struct{ from, to int64 }
 
 // recoveryOf returns the longest gap around each fault of one variant; nothing if no
-// email was delivered at all.
-func recoveryOf(h *evidence.History) []RecoveryGap {
+// email was delivered at all. Only the variant's folder tells "idempotent-http" from "idempotent".
+func recoveryOf(h *evidence.History, folder string) []RecoveryGap {
 	gaps, delivered := gapsOf(h)
 	if h.Meta == nil || delivered == 0 {
 		return nil
@@ -51,11 +52,15 @@ func recoveryOf(h *evidence.History) []RecoveryGap {
 		firstFault = min(firstFault, f.Start)
 	}
 	baseline := longest(gaps, func(g gap) bool { return g.to <= firstFault })
+	variant := h.Meta.Policy
+	if rest, ok := strings.CutPrefix(folder, h.Meta.Scenario+"-"+variant); ok {
+		variant += rest
+	}
 	var out []RecoveryGap
 	for _, f := range faults {
 		during := longest(gaps, func(g gap) bool { return g.to >= f.Start && g.from <= max(f.Start, f.End) })
 		out = append(out, RecoveryGap{
-			Variant: h.Meta.Scenario + "/" + h.Meta.Policy, Fault: f.Name, Injections: f.Count, Delivered: delivered,
+			Variant: h.Meta.Scenario + "/" + variant, Fault: f.Name, Injections: f.Count, Delivered: delivered,
 			BaselineMillis: baseline, FaultMillis: during,
 		})
 	}

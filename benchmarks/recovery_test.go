@@ -39,8 +39,8 @@ func TestRecoveryGap(t *testing.T) {
 	})
 	require.Empty(t, h.Problems)
 	require.Equal(t, []RecoveryGap{{
-		Variant: "kill-mid-send/at-least-once", Fault: "kill", Injections: 3, BaselineMillis: 30, FaultMillis: 3000, Delivered: 4,
-	}}, recoveryOf(h))
+		Variant: "kill-mid-send/at-least-once-http", Fault: "kill", Injections: 3, BaselineMillis: 30, FaultMillis: 3000, Delivered: 4,
+	}}, recoveryOf(h, "kill-mid-send-at-least-once-http"))
 }
 
 func TestNoRecoveryWithoutDeliveries(t *testing.T) {
@@ -49,5 +49,5 @@ func TestNoRecoveryWithoutDeliveries(t *testing.T) {
 		{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{Scenario: "smtp-rejects-all", Policy: "at-least-once", Server: "plain", Invariants: []string{"x"}, Wall: time.Unix(1, 0)}},
 		confirmed("a", 100*ms),
 	})
-	require.Empty(t, recoveryOf(h))
+	require.Empty(t, recoveryOf(h, "smtp-rejects-all-at-least-once"))
 }
