@@ -1,6 +1,6 @@
 # Alert rules for Prometheus.
-# Thresholds come from the requirements where they name one (A2-06: one minute, any
-# dead event). Adjust the others to your traffic.
+# Keep two thresholds: an event that waits for one minute, and any dead event.
+# Adjust the others to your traffic.
 # Severity page: emails are not sent, or one will be lost unless somebody acts.
 # Severity ticket: nothing is lost, but somebody must decide.
 groups:
