@@ -21,7 +21,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: help deps build test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
+.PHONY: docs help deps build test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -71,6 +71,9 @@ lint: ## formatting, linters, and that nothing of a release is gone (ONLY="api n
 names: ## add new commands, flags, variables, routes and metrics to .ci/names.txt
 	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./released
 	@$(BIN)/ci/released add
+
+docs: ## write the tables of settings, checks, faults and replies in docs/ from the code
+	$(GO) test ./system/envconfig ./system/mail ./harness/faults ./scenarios -run Docs -update
 
 fmt: ## format the code
 	$(GO) tool gofumpt -l -w $$(git ls-files '*.go')
