@@ -21,7 +21,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 	const page = "../docs/checks.md"
 	// Package verify adds the checks of the run itself, which no scenario names.
 	general := append(everyEmail(), "well-formed-history", "assurance", "provider-breach")
-	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE)[^)]*\)`)
+	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
 	rows := map[string]string{}
 	for _, c := range slices.Concat(verify.Checkers(), checkers(nil)) {
 		mark := "some"
