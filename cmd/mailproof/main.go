@@ -3,13 +3,15 @@
 //
 // This package is thin: it reads flags, prints, and turns a verdict into the
 // exit code. What a run does is in package scenarios.
+//
+// It also builds for macOS and Windows, without the commands that start servers. Their files
+// have the build constraint "linux".
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/signal"
 	"strings"
@@ -20,13 +22,12 @@ import (
 
 	"mailproof/fakes/cli"
 	"mailproof/fakes/visible"
-	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 )
 
 func main() {
-	guardian.MaybeRun()
+	maybeRunAsGuardian()
 	os.Exit(run(os.Args))
 }
 
@@ -108,20 +109,14 @@ every part of it, and evaluates the evidence.
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid,
 4 harness error, 64 a mistake in the command line (nothing was started), 130
 stopped immediately by a second Ctrl-C.`,
+		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(
-		chaosCommand(binary), crashTableCommand(binary), gateCommand(binary), benchCommand(binary), fuzzCommand(binary), searchCommand(binary), checkCommand(), doctorCommand(), setupCommand(),
-		mutantsCommand(binary), testCommand(binary), initCommand(), upCommand(), versionCommand(),
-	)
+	root.Flags().Bool("version", false, "print the version")
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.AddCommand(initCommand(), versionCommand())
 	root.AddCommand(cli.Commands()...)
-	acceptOldNames(root)
+	addLinuxCommands(root, shellWord(binary))
 	return root
-}
-
-// seedFlag adds --seed. Its default is a new seed each time, so --help shows none.
-func seedFlag(cmd *cobra.Command, seed *uint64, usage string) {
-	cmd.Flags().Uint64Var(seed, "seed", uint64(rand.Uint32()), usage)
-	cmd.Flags().Lookup("seed").DefValue = "0"
 }

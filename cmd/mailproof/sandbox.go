@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -179,7 +181,7 @@ In another shell:
 
 Ctrl-C ends it and removes everything but the logs in %s.
 `, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		server.URL(), strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), env, dir)
+		server.URL(), strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
 }
 
 func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir string) {

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -87,6 +89,9 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 				return usage(err)
 			}
 			if f.schedule != "" {
+				if !cmd.Flags().Changed("out") {
+					f.out = filepath.Dir(f.out) // beside the runs of chaos
+				}
 				return runSchedule(cmd.Context(), binary, f, cmd.OutOrStdout())
 			}
 			return runSearch(cmd.Context(), binary, f, cmd.OutOrStdout())
@@ -131,7 +136,7 @@ func (f searchFlags) validate() error {
 
 // scheduleCommand runs a schedule on the same system.
 func (f searchFlags) scheduleCommand(binary, schedule string) string {
-	return strings.Join(append([]string{binary, "search"}, typed("--schedule", schedule, "--overlay", f.overlay, "--env", f.env)...), " ")
+	return strings.Join(append([]string{binary, "search"}, typed("--schedule", shellWord(schedule), "--overlay", f.overlay, "--env", f.env)...), " ")
 }
 
 // runSchedule runs the schedule of a file.
@@ -145,7 +150,7 @@ func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Write
 		return usage(err)
 	}
 	run := chaosFlags{
-		seed: schedule.Seed, out: "runs", overlay: f.overlay, env: f.env,
+		seed: schedule.Seed, out: f.out, overlay: f.overlay, env: f.env,
 		command: func(...string) string { return f.scheduleCommand(binary, f.schedule) },
 	}
 	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error {

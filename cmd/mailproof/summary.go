@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -59,7 +61,7 @@ func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []
 
 func searchLeft(sum reports.Summary) bool { return sum.Search != nil && sum.Search.Left }
 
-func resumeCommand(binary, dir string) string { return binary + " chaos --resume " + dir }
+func resumeCommand(binary, dir string) string { return binary + " chaos --resume " + shellWord(dir) }
 
 // save writes every report of the run and points runs/latest at it.
 func save(dir string, sum reports.Summary) error {

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -147,14 +149,6 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 	}
 	return apptest.Config{File: file, Seed: f.seed, Only: f.only, Step: f.step, Within: f.within, Again: again}, err
-}
-
-// shellWord quotes a path if a shell would not take it for one word.
-func shellWord(path string) string {
-	if !strings.ContainsAny(path, " \t\n\"'\\$`&|;<>()[]{}*?!#~") {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
 // serve is the life of a job that the test has started with the same command line.

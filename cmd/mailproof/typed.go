@@ -1,6 +1,17 @@
 package main
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
+
+// shellWord quotes a path if a shell would not take it for one word.
+func shellWord(path string) string {
+	if !strings.ContainsAny(path, " \t\n\"'\\$`&|;<>()[]{}*?!#~") {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
 
 // typed writes flags as a person types them, from pairs of a name and its value. It leaves out
 // what is false or empty, and repeats the name for each value of a list.

@@ -91,7 +91,11 @@ func writable(file string) error {
 }
 
 func execute(ctx context.Context, root *cobra.Command, args []string) error {
-	if _, _, err := root.Find(args); err != nil {
+	// cobra adds these commands later, so Find would take them for mistakes.
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	completing := len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
+	if _, _, err := root.Find(args); err != nil && !completing {
 		return usage(err)
 	}
 	markUsage(root)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 
@@ -19,6 +20,9 @@ func versionCommand() *cobra.Command {
 	}
 }
 
+// release is the version of a package; packaging/build.sh sets it.
+var release string
+
 // version is read from what the toolchain wrote into the binary.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
@@ -34,5 +38,5 @@ func version() string {
 			dirty = ", modified"
 		}
 	}
-	return fmt.Sprintf("mailproof %s%s%s, %s", info.Main.Version, revision, dirty, info.GoVersion)
+	return fmt.Sprintf("mailproof %s%s%s, %s", cmp.Or(release, info.Main.Version), revision, dirty, info.GoVersion)
 }

@@ -32,11 +32,12 @@ type BuildConfig struct {
 	Monolith bool
 }
 
-const modulePath = "mailproof"
-
 // Build builds bookingd and notifyd, or monolithd. The compiler's cache makes a second call
-// cheap.
+// cheap. An [Installed] program builds nothing: it gets the binaries of its installation.
 func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
+	if Installed() {
+		return c.installed(ownFolder())
+	}
 	if c.Dir == "" {
 		return Binaries{}, errors.New("build the system: no directory for the binaries")
 	}
@@ -46,7 +47,7 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 	}
 	root, err := moduleRoot()
 	if err != nil {
-		return Binaries{}, fmt.Errorf("build the system: %w", err)
+		return Binaries{}, errors.New("the services of mailproof's own system are not beside this program: install all of mailproof, or run it in a clone")
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Binaries{}, fmt.Errorf("build the system: %w", err)
@@ -101,34 +102,11 @@ func in(dir string) Binaries {
 }
 
 // Beside returns the binaries that lie beside the running program, as "make
-// build" leaves them; ok is false when one is missing.
+// build" and "make install" leave them; ok is false when one is missing.
 func Beside() (b Binaries, ok bool) {
-	self, err := os.Executable()
-	if err != nil {
+	dir := ownFolder()
+	if b = in(dir); dir == "" || !areFiles(b.Bookingd, b.Notifyd, b.Monolithd) {
 		return Binaries{}, false
 	}
-	b = in(filepath.Dir(self))
-	for _, path := range []string{b.Bookingd, b.Notifyd, b.Monolithd} {
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-			return Binaries{}, false
-		}
-	}
 	return b, true
-}
-
-// moduleRoot looks for the module's go.mod from the working directory upwards.
-func moduleRoot() (string, error) {
-	start, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for dir := start; ; dir = filepath.Dir(dir) {
-		body, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-		if err == nil && strings.HasPrefix(string(body), "module "+modulePath+"\n") {
-			return dir, nil
-		}
-		if dir == filepath.Dir(dir) {
-			return "", fmt.Errorf("no source tree of module %s at or above %s", modulePath, start)
-		}
-	}
 }

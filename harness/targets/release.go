@@ -17,10 +17,10 @@ func Releases() []string { return []string{firstRelease, "3ee7648"} }
 // CheckRelease returns why the services of a release cannot be built here, or nil.
 func CheckRelease(ctx context.Context, commit string) error {
 	root, err := moduleRoot()
-	if err == nil {
-		err = runIn(ctx, root, "git", "rev-parse", "--verify", "--end-of-options", commit+"^{commit}")
-	}
 	if err != nil {
+		return fmt.Errorf("building release %s %w", commit, err)
+	}
+	if err := runIn(ctx, root, "git", "rev-parse", "--verify", "--end-of-options", commit+"^{commit}"); err != nil {
 		return fmt.Errorf("release %s is built from the git history, which is not here (git fetch --unshallow completes a shallow clone): %w", commit, err)
 	}
 	return nil

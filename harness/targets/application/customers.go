@@ -1,9 +1,10 @@
+//go:build linux
+
 package application
 
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +17,6 @@ const (
 	customerName = "customer%d@"
 	// usualDomain is reserved for examples. Resend refuses example.com itself, and some validators .test.
 	usualDomain = "mail.example.com"
-	// longestDomain leaves room for the customer in the 254 characters of an address.
-	longestDomain = 200
 	// SMS begins the subject of a text message in [System.Ledger].
 	SMS = "SMS: "
 )
@@ -40,22 +39,6 @@ func Number(address string) (n int) {
 		return 0
 	}
 	return n
-}
-
-// reserved are the domains of RFC 2606, at which no real person has an address.
-var reserved = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*(example\.(com|net|org)|[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.(example|test|invalid))$`)
-
-func (f *File) checkDomain() error {
-	f.Domain = strings.ToLower(strings.TrimPrefix(strings.TrimSpace(f.Domain), "@"))
-	switch {
-	case f.Domain == "":
-	case f.Order == "":
-		return f.mistake("domain", "domain is that of $EMAIL in order, but this file has workload")
-	case len(f.Domain) > longestDomain || !reserved.MatchString(f.Domain):
-		return f.mistake("domain", "domain is %q, but must be a name at which no real person has an address: one that ends with "+
-			"example.com, example.net, example.org, .example, .test or .invalid, such as shop.example", clip(f.Domain))
-	}
-	return nil
 }
 
 // CustomerVariables are those of the commands order and cancel.

@@ -69,6 +69,15 @@ type File struct {
 	lines map[string]int // of the fields, by names such as "processes.web.ready"
 }
 
+// Plain says which offers an application cannot work with, and how that was seen. The zero value
+// makes all offers.
+type Plain struct {
+	// Distrust is why a handshake after STARTTLS failed. If it is set, STARTTLS is not offered.
+	Distrust string `json:"distrust,omitempty"`
+	// PortInUse is the line of a log that says so. If it is set, no fixed port is taken.
+	PortInUse string `json:"port_in_use,omitempty"`
+}
+
 // Program is a process that is started again whenever it ends.
 type Program struct {
 	Run string `yaml:"run"`

@@ -1,3 +1,5 @@
+//go:build linux
+
 package application
 
 import (
@@ -10,12 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 )
-
-// isolated tells a process that it runs in a network of its own.
-const isolated = "MAILPROOF_ISOLATED"
-
-// Isolated reports whether this process runs in a network of its own.
-func Isolated() bool { return os.Getenv(isolated) != "" }
 
 // Isolate runs this program again, with the same arguments, in a network namespace that has
 // nothing but loopback, and returns its exit code. In the second process it returns inside. That

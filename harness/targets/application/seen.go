@@ -1,3 +1,5 @@
+//go:build linux
+
 package application
 
 import (
@@ -15,15 +17,6 @@ import (
 	"mailproof/fakes/providers"
 	"mailproof/fakes/smtp"
 )
-
-// Plain says which offers an application cannot work with, and how that was seen. The zero value
-// makes all offers.
-type Plain struct {
-	// Distrust is why a handshake after STARTTLS failed. If it is set, STARTTLS is not offered.
-	Distrust string `json:"distrust,omitempty"`
-	// PortInUse is the line of a log that says so. If it is set, no fixed port is taken.
-	PortInUse string `json:"port_in_use,omitempty"`
-}
 
 func (p Plain) String() string {
 	var notes []string
@@ -85,14 +78,6 @@ func (s *System) portInUse() string {
 		}
 	}
 	return ""
-}
-
-func clip(line string) string {
-	const most = 200
-	if letters := []rune(line); len(letters) > most {
-		return string(letters[:most]) + "…"
-	}
-	return line
 }
 
 // Seen says what the application did instead of sending emails, a sentence for each kind: failed

@@ -160,3 +160,11 @@ func cause(line, said string) string {
 	}
 	return "this is not YAML: " + said
 }
+
+func clip(line string) string {
+	const most = 200
+	if letters := []rune(line); len(letters) > most {
+		return string(letters[:most]) + "…"
+	}
+	return line
+}

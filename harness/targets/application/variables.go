@@ -73,6 +73,12 @@ func unsetError(name string, known map[string]string) error {
 		name, strings.Join(slices.Sorted(maps.Keys(known)), " $"))
 }
 
+// isolated tells a process that it runs in a network of its own.
+const isolated = "MAILPROOF_ISOLATED"
+
+// Isolated reports whether this process runs in a network of its own.
+func Isolated() bool { return os.Getenv(isolated) != "" }
+
 // leadsOutside matches the caller's proxies, name servers and AWS sessions. They cannot be reached
 // from the test's network, and a proxy would get the requests to 127.0.0.1 too.
 var leadsOutside = regexp.MustCompile(`(?i)^((npm_config_|global_agent_)?(https?|all)_proxy|npm_config_proxy|localdomain|res_options|hostaliases|` +
