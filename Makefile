@@ -21,7 +21,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
+.PHONY: docs help deps build install uninstall dist test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -36,7 +36,16 @@ deps: build ## look for Postgres, RabbitMQ, Java and Kafka's jars; offer to inst
 	@$(BIN)/mailproof setup
 
 build: ## build the binaries into bin/
-	$(GO) build -o $(BIN)/ ./cmd/... ./system/cmd/...
+	$(GO) build -o $(BIN)/ ./cmd/... $(if $(filter linux,$(shell $(GO) env GOOS)),./system/cmd/...)
+
+install: ## install mailproof and its services below PREFIX (~/.local; for root /usr/local)
+	@GO="$(GO)" bash packaging/build.sh install
+
+uninstall: ## remove what "make install" put below PREFIX
+	@bash packaging/build.sh uninstall
+
+dist: ## write archives and a .deb into dist/ (PLATFORMS="linux/arm64 darwin/amd64", VERSION=1.0.0)
+	@GO="$(GO)" bash packaging/build.sh dist
 
 # What only prints asks for nothing to be installed.
 chaos: build ## run the most important failure scenarios, then search for two minutes; the report is runs/latest/index.html
@@ -116,5 +125,5 @@ sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 	@bash fakes/resendapi/sdks/run.sh
 	@bash reports/sdktable/run.sh
 
-clean: ## remove what the commands above made here (runs/ and bin/)
-	rm -rf $(BIN) runs
+clean: ## remove what the commands above made here (runs/, bin/ and dist/)
+	rm -rf $(BIN) runs dist

@@ -41,8 +41,13 @@ imports() {
     $1 ~ /^mailproof\/(scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
 }
 shell_syntax() { local f; for f in $(git ls-files "*.sh") .ci/run; do bash -n "$f"; done; }
-# The fakes are for the tests of any Go program.
-other_systems() { GOOS=windows "$GO" build ./fakes/... && GOOS=darwin "$GO" build ./fakes/...; }
+# The fakes are for the tests of any Go program, and mailproof has some of its commands everywhere.
+other_systems() {
+  local os
+  for os in windows darwin; do
+    GOOS=$os "$GO" build ./fakes/... ./cmd/mailproof || { echo "on $os; a file that needs Linux begins with //go:build linux"; return 1; }
+  done
+}
 # What a release had is still there: see .ci/released.
 released() { "$GO" -C .ci build -o ../bin/ci/ ./released && bin/ci/released "$1"; }
 quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }
