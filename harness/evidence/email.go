@@ -8,7 +8,7 @@ import (
 // Email is what a request asks for, as its reader must see it. The history has it, so that a run
 // keeps its verdict when the wording of the emails changes.
 //
-// Each text may contain [TheKey], [TheKeyInURL] and [TheRecipient].
+// Each text may contain [TheKey], [TheKeyInURL], [TheSignature], [AnySignature] and [TheRecipient].
 type Email struct {
 	// Headers by their canonical name, decoded. "" must be absent, and one that is not listed is free.
 	// An address is "name <address>" or "address". Content-Type is without its parameters.
@@ -25,6 +25,9 @@ const (
 	TheKey       = "{the key}"
 	TheKeyInURL  = "{the key in a URL}"
 	TheRecipient = "{the recipient}"
+	// TheSignature is "&sig=" and 32 hex digits, the same in each link of one email. AnySignature may also be missing.
+	TheSignature = "{&sig=the signature}"
+	AnySignature = "{&sig=the signature, if any}"
 )
 
 // Version returns which of the n versions of a campaign's email a recipient gets. Upper and lower

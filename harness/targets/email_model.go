@@ -103,14 +103,18 @@ func ticket(from string, smtp bool, booking string) *evidence.Email {
 
 // Offers returns the versions of a campaign's email: see [evidence.Version].
 func (p *Pipeline) Offers(campaign string) (all []evidence.Email) {
+	signature := evidence.TheSignature
+	if p.cfg.Release != "" {
+		signature = evidence.AnySignature
+	}
 	for _, d := range p.offers(campaign) {
-		all = append(all, offer(p.cfg.ResendURL == "", d))
+		all = append(all, offer(p.cfg.ResendURL == "", signature, d))
 	}
 	return all
 }
 
-func offer(smtp bool, d contract.CampaignData) evidence.Email {
-	const unsubscribe = "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL
+func offer(smtp bool, signature string, d contract.CampaignData) evidence.Email {
+	unsubscribe := "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL + signature
 	w, m := wordingOf(d.Locale), envelope("tickets@example.test", smtp, d.Name, d.Headline)
 	m.Headers["List-Unsubscribe"], m.Headers["List-Unsubscribe-Post"] = "<"+unsubscribe+">", "List-Unsubscribe=One-Click"
 	blocks := []string{w.greeting(d.Name)}

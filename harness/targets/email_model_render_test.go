@@ -16,15 +16,19 @@ import (
 	"mailproof/system/mail"
 )
 
+type signer struct{}
+
+func (signer) Sign(string) string { return "of-key" }
+
 // requireModel compares the model with the renderer, which otherwise only a run with real servers does.
 func requireModel(t *testing.T, want evidence.Email, in mail.Rendering) {
 	t.Helper()
-	r, err := mail.NewRenderer(mail.RendererConfig{From: "tickets@example.test"})
+	r, err := mail.NewRenderer(mail.RendererConfig{From: "tickets@example.test", Signer: signer{}})
 	require.NoError(t, err)
 	in.DedupeKey = "key:1"
 	got, err := r.Content(in)
 	require.NoError(t, err)
-	withKey := strings.NewReplacer(evidence.TheKeyInURL, url.QueryEscape(in.DedupeKey)).Replace
+	withKey := strings.NewReplacer(evidence.TheKeyInURL, url.QueryEscape(in.DedupeKey), evidence.TheSignature, "&sig=of-key").Replace
 	require.Equal(t, want.Headers["Subject"], got.Subject)
 	require.Equal(t, withKey(want.Text), got.Text)
 	markup := regexp.MustCompile(`</?strong>|</a>`).ReplaceAllString(got.HTML, "")
@@ -57,7 +61,7 @@ func TestModelOfOffersAgreesWithTheRenderer(t *testing.T) {
 	}
 	for _, d := range all {
 		d.Headline, d.Text = strings.ReplaceAll(d.Headline, evidence.TheRecipient, "ann"), strings.ReplaceAll(d.Text, evidence.TheRecipient, "ann")
-		requireModel(t, offer(true, d), mail.Rendering{Template: contract.TemplateOffer, Campaign: d})
+		requireModel(t, offer(true, evidence.TheSignature, d), mail.Rendering{Template: contract.TemplateOffer, Campaign: d})
 	}
 }
 

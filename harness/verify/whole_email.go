@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"maps"
@@ -26,10 +27,12 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		r.breach(m.Key, "attempt %d was made to %s, the customer wrote %s", a.ID, a.Recipient, o.Recipient)
 		return
 	}
+	signed := signature.FindString(decodedHeader(a, "List-Unsubscribe"))
 	for _, p := range pairs(o.Email, a) {
 		want := strings.ReplaceAll(p.want, evidence.TheRecipient, a.Recipient)
 		if strings.Contains(want, evidence.TheKey) || strings.Contains(want, evidence.TheKeyInURL) {
 			want = strings.NewReplacer(evidence.TheKey, m.Key, evidence.TheKeyInURL, url.QueryEscape(m.Key)).Replace(want)
+			want = strings.ReplaceAll(strings.ReplaceAll(want, evidence.TheSignature, cmp.Or(signed, evidence.TheSignature)), evidence.AnySignature, signed)
 		}
 		if p.got != want {
 			r.breach(m.Key, "%s of attempt %d %s", p.what, a.ID, difference(p.got, want))
@@ -40,6 +43,8 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		e.checkDate(m, a, r)
 	}
 }
+
+var signature = regexp.MustCompile(`&sig=[0-9a-f]{32}`)
 
 // pair is one part of an email as it is, and as it should be.
 type pair struct{ what, got, want string }

@@ -41,6 +41,7 @@ func (s *Store) CampaignStopped(ctx context.Context, campaignID string) (*time.T
 type CampaignState struct {
 	StoppedAt                   *time.Time
 	Total                       int64
+	Suppressed                  int64            // are CANCELLED because of their address, or wait for that
 	Counts                      map[Status]int64 // of states that have rows
 	FirstAccepted, LastAccepted *time.Time       // rows made
 	FirstSent, LastSent         *time.Time
@@ -59,11 +60,12 @@ func (s *Store) Campaign(ctx context.Context, campaignID string) (CampaignState,
 		return c, fmt.Errorf("campaign %q: %w", campaignID, err)
 	}
 	var status Status
-	var n int64
+	var n, suppressed int64
 	var firstAccepted, lastAccepted time.Time
 	var firstSent, lastSent *time.Time
-	_, err = pgx.ForEachRow(res, []any{&status, &n, &firstAccepted, &lastAccepted, &firstSent, &lastSent}, func() error {
+	_, err = pgx.ForEachRow(res, []any{&status, &n, &firstAccepted, &lastAccepted, &firstSent, &lastSent, &suppressed}, func() error {
 		c.Total += n
+		c.Suppressed += suppressed
 		c.Counts[status] = n
 		c.FirstAccepted = earlier(c.FirstAccepted, &firstAccepted)
 		c.LastAccepted = later(c.LastAccepted, &lastAccepted)
@@ -78,7 +80,7 @@ func (s *Store) Campaign(ctx context.Context, campaignID string) (CampaignState,
 
 // campaignDiffers compares a campaign's email with the row that its recipient has already.
 func campaignDiffers(asked NewRow, have Row) (content, times bool) {
-	if asked.CampaignID == "" {
+	if asked.CampaignID == "" || have.Recipient == "" { // suppressed or erased: nothing to compare with
 		return false, false
 	}
 	var a, b any // jsonb keeps neither the order of the members nor their spelling

@@ -456,6 +456,8 @@ type Refusal struct {
 	RetryAfter time.Duration
 	// Free is set for a throttle (429) or a failure of the whole lane: the attempt does not count towards the limit.
 	Free bool
+	// HardBounce is set if the address does not exist: [Store.Permanent] then suppresses it.
+	HardBounce bool
 }
 
 // Transient records that the email was definitely not taken and may be later:
@@ -473,6 +475,11 @@ func (s *Store) Transient(ctx context.Context, id uuid.UUID, token int64, r Refu
 // Permanent records that the email was definitely not taken and never will be
 // (AC5). RetryAfter and Free mean nothing here.
 func (s *Store) Permanent(ctx context.Context, id uuid.UUID, token int64, r Refusal) (Outcome, error) {
+	if r.HardBounce {
+		if err := s.suppressBounced(ctx, id); err != nil {
+			return Outcome{}, wrapID("permanent", id, err)
+		}
+	}
 	out, found, err := s.transition(ctx, sqlPermanent, id, token, r.Err)
 	return s.orRefused(ctx, "permanent", id, out, found, err)
 }

@@ -89,7 +89,7 @@ func compare(t *testing.T, s *Store, m rowmodel.Model, e diffEvent, states []row
 	for i, state := range states {
 		want, changes := e.model(m, state)
 		got, row, was := abstract(after[before[i].ID], state), after[before[i].ID], before[i]
-		want.Deaths, want.SMS, want.Stopped = 0, state.SMS, state.Stopped
+		want.Deaths, want.SMS, want.Stopped, want.Suppressed = 0, state.SMS, state.Stopped, state.Suppressed
 		require.Equal(t, want, got, "%s under %s on %+v", e.name, m.Policy, state)
 		require.Equal(t, changes, applied[i], "%s under %s on %+v: applied", e.name, m.Policy, state)
 		if !changes {
@@ -184,7 +184,9 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	}
 	sms, stopped, later := r, r, r
 	sms.SMS, stopped.Stopped, later.Later = true, true, true
-	return append(out, sms, stopped, later)
+	suppressed := r
+	suppressed.Suppressed = true
+	return append(out, sms, stopped, later, suppressed)
 }
 
 const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails`
@@ -195,6 +197,7 @@ func restoreTable(t *testing.T, pool *pgxpool.Pool, s *Store) {
 	_, err := pool.Exec(t.Context(), emptyTables+`; INSERT INTO notifications TABLE filled`)
 	require.NoError(t, err)
 	require.NoError(t, s.StopCampaign(t.Context(), "stopped"))
+	must(s.Suppress(t.Context(), ReasonUnsubscribed, "a@example.com"))(t) // only marketing cares
 }
 
 func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row) []Row {
@@ -211,7 +214,7 @@ func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row
 		ids[i] = uuid.New()
 		values[i] = []any{
 			ids[i], fmt.Sprintf("key-%d", i), fmt.Sprintf("booking-%d", i), when(r.Stopped, "stopped"), fmt.Sprintf("event-%d", i),
-			contract.TicketConfirmation, channelOf(r), "a@example.com", []byte(`{}`),
+			typeOf(r), channelOf(r), "a@example.com", []byte(`{}`),
 			rowmodel.Names[r.Status], diffGeneration, r.Attempts, r.Limit, r.Token, r.Unresolved, r.Cancel,
 			r.Late, when(r.Late, "late"),
 			at(r.Status == rowmodel.Sending, r.Over, past, future), at(r.Status.Waiting(), r.Due, past, future),
@@ -254,6 +257,13 @@ func at(set, over bool, past, future time.Time) *time.Time {
 	return when(set, future)
 }
 
+func typeOf(r rowmodel.Row) contract.MailType {
+	if r.Suppressed {
+		return contract.Marketing
+	}
+	return contract.TicketConfirmation
+}
+
 func channelOf(r rowmodel.Row) contract.Channel {
 	if r.SMS {
 		return contract.SMS
@@ -279,7 +289,7 @@ func abstract(r Row, was rowmodel.Row) rowmodel.Row {
 	out := rowmodel.Row{
 		Attempts: uint8(r.Attempts), Limit: uint8(r.AttemptLimit), Token: uint8(r.Token), Unresolved: uint8(r.Unresolved),
 		Cancel: r.CancelAsked, Late: r.LateAccepted, DLQPublished: r.DLQPublishedAt != nil, Old: passed(r.ExpiresAt),
-		Over: passed(r.LockedUntil), SMS: was.SMS, Stopped: was.Stopped,
+		Over: passed(r.LockedUntil), SMS: was.SMS, Stopped: was.Stopped, Suppressed: was.Suppressed,
 		Later: r.SendAfter != nil && !passed(r.SendAfter),
 	}
 	for m, s := range rowmodel.Names {

@@ -28,7 +28,9 @@
 //	                 SENDING, UNKNOWN                                     cancel requested; answered when the attempt's outcome is recorded
 //	                 SENT, EXPIRED, or a key of a newer generation        unchanged
 //	cancel_booking   the booking's other keys                             as cancel
-//	cancel_campaign  refused claim, campaign stopped                      as cancel
+//	cancel_campaign  refused claim, campaign stopped or suppressed        as cancel
+//	insert_suppressed  absent, suppressed                                 as cancel
+//	erase_cancel     the rows of one person                               as cancel; erase then empties them
 //	expire           W past expires_at                                    EXPIRED (UNKNOWN with unsettled > 0)
 //	give_up          W, a channel that has no sender                      *end*
 //	replay           DEAD, no cancel request                              PENDING; limit = attempts + N; token kept
@@ -56,7 +58,8 @@
 //	postponed   send_after is ahead
 //	due         next_attempt_at has passed, not postponed
 //	sendable    attempts < limit, no cancel request, no late 250 flagged, not
-//	            past expires_at, a channel with a sender, campaign not stopped
+//	            past expires_at, a channel with a sender, campaign not stopped, not suppressed
+//	suppressed  marketing to an address in table suppressions; it can be lifted
 //	lease over  locked_until has passed, and this server has accepted writes
 //	            for longer than a lease: since its start, or its promotion
 //	resendable  the type's policy is idempotent or at-least-once

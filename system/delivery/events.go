@@ -48,7 +48,7 @@ const endedBeforeCancel = `SELECT n.*, CASE n.status WHEN 'SENT' THEN 'EmailCanc
 func transitions() []string {
 	return []string{
 		sqlAccepted, sqlAcceptedLate, sqlTransient, sqlPermanent, sqlAmbiguous, sqlLeaseOver, sqlLeaseOverBatch,
-		sqlAcceptedGroup, sqlCancelCampaignGroup, sqlExpireGroup,
+		sqlAcceptedGroup, sqlCancelCampaignGroup, sqlExpireGroup, sqlEraseCancel,
 		sqlCancel, sqlCancelBooking, sqlCancelCampaign, sqlExpire, sqlExpireBatch, sqlGiveUp, sqlFound, sqlProvenAbsent,
 	}
 }

@@ -158,6 +158,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	require.NoError(t, s.StopCampaign(ctx, "spring"))
 	must(s.CampaignStopped(ctx, "spring"))(t)
 	must(s.Campaign(ctx, "spring-3"))(t)
+	runSuppressions(t, s, r)
 	// The ends that a refused claim brings about.
 	must(s.rows(ctx, sqlCancelCampaign, r.sending, s.cfg.Lease))(t)
 	must(s.rows(ctx, sqlExpire, r.sending))(t)
@@ -235,11 +236,12 @@ SELECT 'mail-unknown', n.dedupe_key, 'version 1', 'no reply', CASE WHEN row_numb
 FROM notifications n WHERE n.status IN ('UNKNOWN', 'DEAD', 'EXPIRED')`, openAlerts)
 	b.exec(`INSERT INTO cancelled_bookings (booking_id, generation, cancelled_at)
 SELECT booking_id, 1, changed_at FROM notifications WHERE status IN ('CANCELLED', 'EXPIRED') AND booking_id <> ''`)
+	b.exec(`INSERT INTO suppressions (address_hash, address, reason) SELECT md5((7 * i)::text), '', 'imported' FROM generate_series(1, $1) AS i`, rows)
 	b.exec(`INSERT INTO stopped_campaigns (campaign_id) SELECT 'old-' || i FROM generate_series(1, 50) AS i`)
 	b.exec(`INSERT INTO outbox (event_id, topic, key, event_type, payload, created_at, published_at)
 SELECT gen_random_uuid(), 'mail.events', booking_id, 'EmailSent', payload, changed_at, changed_at
 FROM notifications WHERE status = 'SENT' AND booking_id <> ''`)
-	for _, table := range []string{"notifications", "notification_mails", "alerts", "cancelled_bookings", "stopped_campaigns", "outbox"} {
+	for _, table := range []string{"notifications", "notification_mails", "alerts", "cancelled_bookings", "stopped_campaigns", "suppressions", "outbox"} {
 		b.exec(`VACUUM ANALYZE ` + table)
 	}
 }

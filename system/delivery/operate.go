@@ -108,6 +108,8 @@ SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 	sqlSendAgainCheck = `-- send_again_check
 SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
+    WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') THEN 'its data was erased'
+    WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR EXISTS (
       SELECT FROM cancelled_bookings c WHERE c.booking_id = n.booking_id AND c.generation >= n.generation)
       THEN 'the booking is cancelled'

@@ -86,6 +86,7 @@ type flags struct {
 	noCheck  bool // the sender does not check its lease before the dot
 	noProof  bool // the reconciler takes "not found so far" for absent
 	campaign bool // the campaign may be stopped
+	suppress bool // the address may be suppressed, and that may be lifted
 	expiry   bool // the email may expire
 	sms      bool // the channel has no sender
 	later    bool // the email may be postponed
@@ -230,7 +231,7 @@ func (s *search) broken(w world) string {
 
 func (s *search) mayGiveUp(w world) bool {
 	r := w.row
-	return r.Attempts >= r.Limit || r.Cancel || r.Old || r.Stopped || w.aborted
+	return r.Attempts >= r.Limit || r.Cancel || r.Old || r.Stopped || r.Suppressed || w.aborted
 }
 
 // movesOn: someone who looks at the row after all its clocks ran out can do
@@ -344,6 +345,12 @@ func (s *search) clockSteps(w world, out []step) []step {
 		c := w
 		c.row.Stopped = true
 		out = append(out, step{name: "the campaign is stopped", to: c})
+	}
+	// After a cancellation a lift changes nothing, but mayGiveUp could not tell why the email was given up.
+	if s.suppress && !w.row.Cancel && w.row.Status != rowmodel.Unknown {
+		c := w
+		c.row.Suppressed = !w.row.Suppressed
+		out = append(out, step{name: "the address is suppressed, or that is lifted", to: c})
 	}
 	// Leases were given one after the other and end in that order.
 	for serial := uint8(1); serial <= w.serial; serial++ {
@@ -517,6 +524,8 @@ func (s *search) claimSteps(w world, i int, out []step) []step {
 		st.wrong = "stale: claimed past expires_at"
 	case w.row.Stopped:
 		st.wrong = "cancel not honoured: claimed after the campaign was stopped"
+	case w.row.Suppressed:
+		st.wrong = "cancel not honoured: claimed while the address was suppressed"
 	case w.row.Status.Waiting() && !w.row.Due:
 		st.wrong = "not spaced: claimed before next_attempt_at"
 	case w.row.Later:
@@ -647,6 +656,7 @@ func worlds() []namedWorld {
 		{"at-least-once", AtLeastOnce, flags{}},
 		{"at-most-once", AtMostOnce, flags{}},
 		{"resend, campaign that may be stopped", AtLeastOnce, flags{campaign: true}},
+		{"resend, address that may be suppressed", AtLeastOnce, flags{suppress: true}},
 		{"hold, campaign that may be stopped", AtMostOnce, flags{campaign: true}},
 		{"resend, email that may expire", AtLeastOnce, flags{expiry: true}},
 		{"hold, email that may expire", AtMostOnce, flags{expiry: true}},
@@ -687,6 +697,7 @@ func removals() []removal {
 		one(rowmodel.ClaimUnresolved, AtLeastOnce, "untrue: CANCELLED"),
 		{[]rowmodel.Guard{rowmodel.ClaimLater}, AtLeastOnce, flags{later: true}, "not spaced"},
 		{[]rowmodel.Guard{rowmodel.ClaimOld}, AtLeastOnce, flags{expiry: true}, "stale"},
+		{[]rowmodel.Guard{rowmodel.ClaimSuppressed}, AtLeastOnce, flags{suppress: true}, "cancel not honoured"},
 		{[]rowmodel.Guard{rowmodel.ClaimStopped}, AtLeastOnce, flags{campaign: true}, "cancel not honoured"},
 
 		one(rowmodel.ExtendToken, AtLeastOnce, "untrue: DEAD"),

@@ -46,6 +46,7 @@ const (
 	// sendable is required for a first claim and for a takeover. A row with late_accepted has a 250
 	// and needs no further attempt.
 	sendable = `n.attempts < n.attempt_limit
+  AND NOT ` + suppressed + `
   AND NOT n.cancel_requested
   AND NOT n.late_accepted
   AND n.channel = 'EMAIL'
@@ -226,7 +227,7 @@ const sqlClaimLook = `-- claim_look
 SELECT ` + columns + `, ` + mailColumn + `,
   CASE
     WHEN ` + own + ` THEN 'own'
-    WHEN ` + waiting + ` AND ` + stopped + ` OR ` + leaseOver + ` AND NOT n.cancel_requested AND ` + stopped + ` THEN 'stopped'
+    WHEN ` + waiting + ` AND ` + unwanted + ` OR ` + leaseOver + ` AND NOT n.cancel_requested AND ` + unwanted + ` THEN 'stopped'
     WHEN ` + waiting + ` AND ` + pastExpiry + ` THEN 'expired'
     WHEN ` + waiting + ` AND n.channel <> 'EMAIL' THEN 'unsupported'
     WHEN ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `) THEN 'lease over'
@@ -417,21 +418,21 @@ UPDATE notifications n SET ` + setCancelled + `
 WHERE n.booking_id = $1 AND n.booking_id <> '' AND n.generation <= $2 AND n.dedupe_key <> $3 AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlCancelCampaign is cancel by the flag of the row's campaign (C-14), for a
-// row that a claim was refused for.
+// sqlCancelCampaign is cancel by the flag of the row's campaign (C-14) or by a suppression
+// of its address, for a row that a claim was refused for.
 const sqlCancelCampaign = `-- cancel_campaign
-UPDATE notifications n SET ` + setCancelled + `
-WHERE n.id = $1 AND ` + stopped + ` AND (` + waitingByID + ` OR ` + leaseOver + ` AND NOT n.cancel_requested)
+UPDATE notifications n SET ` + setUnwanted + `
+WHERE n.id = $1 AND ` + unwanted + ` AND (` + waitingByID + ` OR ` + leaseOver + ` AND NOT n.cancel_requested)
 RETURNING ` + columns
 
 // sqlCancelCampaignGroup is cancel_campaign for the waiting ones of several rows.
 const sqlCancelCampaignGroup = `-- cancel_campaign_group
 WITH asked AS (
   SELECT n.id FROM notifications n
-  WHERE n.id = ANY($1::uuid[]) AND ` + waitingByID + ` AND ` + stopped + `
+  WHERE n.id = ANY($1::uuid[]) AND ` + waitingByID + ` AND ` + unwanted + `
   FOR UPDATE SKIP LOCKED
 )
-UPDATE notifications n SET ` + setCancelled + `
+UPDATE notifications n SET ` + setUnwanted + `
 FROM asked WHERE n.id = asked.id
 RETURNING ` + columns
 
@@ -442,7 +443,8 @@ const sqlCampaignStopped = `-- campaign_stopped
 SELECT c.stopped_at FROM stopped_campaigns c WHERE c.campaign_id = $1`
 
 const sqlCampaignState = `-- campaign_state
-SELECT n.status, count(*), min(n.created_at), max(n.created_at), min(n.sent_at), max(n.sent_at)
+SELECT n.status, count(*), min(n.created_at), max(n.created_at), min(n.sent_at), max(n.sent_at),
+  count(*) FILTER (WHERE n.status = 'CANCELLED' AND n.last_error = '` + SuppressedError + `' OR ` + waiting + ` AND ` + suppressed + `)
 FROM notifications n WHERE n.campaign_id = $1 GROUP BY n.status`
 
 // sqlExpire: W past expires_at → EXPIRED, or UNKNOWN when an attempt is unresolved.
@@ -532,7 +534,7 @@ WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2
   AND NOT n.cancel_requested
   AND n.channel = 'EMAIL'
   AND NOT ` + pastExpiry + `
-  AND NOT ` + stopped + `
+  AND NOT ` + unwanted + `
   AND coalesce(n.first_claimed_at + $4::interval > ` + clock + `, false)
 RETURNING ` + columns + `, ` + waitColumn
 

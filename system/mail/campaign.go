@@ -35,13 +35,20 @@ func unsubscribeURL(raw, domain string) (*url.URL, error) {
 	return u, nil
 }
 
+// LinkSigner signs the link to unsubscribe of the email with this key.
+type LinkSigner interface {
+	Sign(dedupeKey string) string
+}
+
 // unsubscribe is the address that ends the subscription of one email's recipient:
-// its key says which campaign and, as a hash, who (RFC 8058 3.1). The subscription
-// service handles it.
+// its key says which campaign and, as a hash, who (RFC 8058 3.1).
 func (r *Renderer) unsubscribe(key string) string {
 	u := *r.unsubscribeAt
 	q := u.Query()
 	q.Set("key", key)
+	if r.signer != nil {
+		q.Set("sig", r.signer.Sign(key))
+	}
 	u.RawQuery = q.Encode()
 	return u.String()
 }

@@ -31,6 +31,7 @@ type RendererConfig struct {
 	// UnsubscribeURL is where the recipient of a marketing email ends the
 	// subscription, https; default /unsubscribe at the domain of From.
 	UnsubscribeURL string
+	Signer         LinkSigner // nil: the links to unsubscribe have no signature
 	Templates      *Templates // nil: the built-in ones
 }
 
@@ -40,6 +41,7 @@ type RendererConfig struct {
 type Renderer struct {
 	from, fromName, domain string
 	unsubscribeAt          *url.URL
+	signer                 LinkSigner
 	templates              *Templates
 }
 
@@ -50,7 +52,7 @@ func NewRenderer(cfg RendererConfig) (*Renderer, error) {
 		return nil, fmt.Errorf("renderer: sender: %w", err)
 	}
 	_, domain, _ := cutLast(address, '@')
-	r := &Renderer{from: address, fromName: name, domain: domain, templates: cfg.Templates}
+	r := &Renderer{from: address, fromName: name, domain: domain, templates: cfg.Templates, signer: cfg.Signer}
 	if r.unsubscribeAt, err = unsubscribeURL(cfg.UnsubscribeURL, domain); err != nil {
 		return nil, fmt.Errorf("renderer: %w", err)
 	}

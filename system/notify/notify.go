@@ -31,6 +31,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
 	"mailproof/system/notify/admin"
@@ -106,7 +107,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 		err := pool.QueryRow(ctx, `SELECT to_regclass('notifications') IS NOT NULL AND to_regclass('alerts') IS NOT NULL
 			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
-			AND to_regclass('outbox') IS NOT NULL`).Scan(&ok)
+			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}
@@ -142,6 +143,7 @@ type service struct {
 	budget             *budget.Budget
 	account            *worker.Account
 	renderer           *mail.Renderer
+	links              *unsubscribe.Links
 	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
 }
 
@@ -209,6 +211,9 @@ func (s *service) runPipeline(ctx context.Context) error {
 		return stopped(ctx, err)
 	}
 	if err := waitForSchema(ctx, s.pool, s.retry); err != nil {
+		return stopped(ctx, err)
+	}
+	if err := s.retry.Do(ctx, "read the key for links to unsubscribe", nil, s.links.Load); err != nil {
 		return stopped(ctx, err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -311,7 +316,8 @@ func errorUnless(ok bool, why string) error {
 }
 
 func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, error) {
-	renderer, err := newRenderer(cfg)
+	links := &unsubscribe.Links{Keys: cfg.UnsubscribeKeys(), Unsigned: cfg.UnsubscribeUnsigned}
+	renderer, err := newRenderer(cfg, links)
 	if err != nil {
 		return nil, err
 	}
@@ -328,6 +334,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 		cfg: cfg, log: log, metrics: metrics.New(), pool: pool, store: delivery.New(pool, cfg.Delivery()),
 		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), renderer: renderer,
 	}
+	s.links, links.DB = links, pool
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks([]string{contract.TicketConfirmation.Lane(), contract.Marketing.Lane()}, webhook.Results(), webhook.Events())
@@ -549,32 +556,6 @@ func (s *service) newRelay() (*outbox.Relay, error) {
 	})
 }
 
-// webhooks listens for the provider's webhooks. run serves them; it does nothing if
-// none are configured.
-func (s *service) webhooks(ctx context.Context) (run func(context.Context) error, addr string, err error) {
-	if s.cfg.ResendWebhookSecret == "" {
-		return func(context.Context) error { return nil }, "", nil
-	}
-	h, err := webhook.New(webhook.Config{
-		Secret: s.cfg.ResendWebhookSecret, Store: s.store, Reports: webhook.Reports{DB: s.pool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
-		Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
-	})
-	if err != nil {
-		return nil, "", errors.New(config.Prefix + "RESEND_WEBHOOK_SECRET: " + err.Error())
-	}
-	l, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.failed, Log: s.log,
-		AtOnce: 4, // the tickets need the other database connections; the provider repeats a refused webhook
-	})
-	if err != nil {
-		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
-	}
-	if s.cfg.WebhooksAtHTTPAddr() {
-		s.sideWebhooks = l.Public(h) // both addresses share one limit
-	}
-	return func(ctx context.Context) error { return webhook.Serve(ctx, l, h) }, l.Addr(), nil
-}
-
 func (s *service) operator() dlq.Operator {
 	return dlq.Operator{Syncer: s.syncer(), Store: s.store, DB: s.pool, Attempts: s.cfg.MaxAttempts}
 }
@@ -583,7 +564,7 @@ func (s *service) operator() dlq.Operator {
 func (s *service) campaigns() *campaign.Service {
 	return campaign.New(campaign.Config{
 		Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
-		Templates: s.renderer.Templates(),
+		Templates: s.renderer.Templates(), Suppressions: s.marketingStore,
 		// Two confirm timeouts leave time to repeat a publish once.
 		Step: 2 * s.cfg.ConfirmTimeout,
 	})

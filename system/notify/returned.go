@@ -10,6 +10,11 @@ import (
 // recordReturned does for an email that the reconciler found in the provider's list what
 // the webhook of the same event does. It may be repeated.
 func (s *service) recordReturned(ctx context.Context, row delivery.Row, providerID, event string) error {
+	if reason, ok := webhook.Suppresses(event, ""); ok {
+		if err := s.store.SuppressRecipient(ctx, reason, row.DedupeKey, ""); err != nil {
+			return err
+		}
+	}
 	if err := s.store.Bounced(ctx, row.DedupeKey); err != nil {
 		return err
 	}

@@ -29,12 +29,12 @@ func newSender(cfg config.Config, t contract.MailType, connections int) (mail.Em
 	}))
 }
 
-func newRenderer(cfg config.Config) (*mail.Renderer, error) {
+func newRenderer(cfg config.Config, links mail.LinkSigner) (*mail.Renderer, error) {
 	templates, err := mail.LoadTemplates(cfg.Templates)
 	if err != nil {
 		return nil, fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 	}
-	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Templates: templates})
+	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates})
 }
 
 // render makes an email's bytes from its row.
@@ -48,7 +48,7 @@ func (s *service) render() func(delivery.Row) ([]byte, error) {
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the
 // templates, and the settings of the transport. It opens no connection.
 func Check(cfg config.Config) error {
-	_, rendererErr := newRenderer(cfg)
+	_, rendererErr := newRenderer(cfg, nil)
 	sender, err := newSender(cfg, contract.TicketConfirmation, 1)
 	if err == nil {
 		err = sender.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/system/delivery"
 	"mailproof/system/mail"
 	"mailproof/system/notify"
 	"mailproof/system/notify/campaign"
@@ -101,7 +102,17 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		if err != nil {
 			return fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 		}
-		return answer(campaign.Check(req, templates))
+		cfg := campaign.Config{Templates: templates}
+		// Only the count of the suppressed addresses needs a server.
+		if url := os.Getenv(config.Prefix + "DATABASE_URL"); url != "" {
+			pool, err := notify.Pool(signalled, config.Config{DatabaseURL: url, Instance: "dry-run", Pool: 1})
+			if err != nil {
+				return err
+			}
+			defer pool.Close()
+			cfg.Suppressions = delivery.New(pool, delivery.Config{})
+		}
+		return answer(campaign.New(cfg).Send(signalled, req))
 	}
 	// Once the list is being read, the publisher outlives a signal: it finishes the batches in progress.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(signalled))

@@ -25,6 +25,7 @@ type Row struct {
 	DLQPublished bool  // dlq_published_at is set
 	SMS          bool  // a channel without a sender
 	Stopped      bool  // its campaign was stopped
+	Suppressed   bool  // marketing to a suppressed address
 }
 
 type Status uint8
@@ -79,6 +80,7 @@ const (
 	ClaimFlag           Guard = "claim: no late 250 flagged"
 	ClaimOld            Guard = "claim: not past expires_at"
 	ClaimStopped        Guard = "claim: campaign not stopped"
+	ClaimSuppressed     Guard = "claim: address not suppressed"
 	ClaimWaiting        Guard = "claim: W, not a settled state"
 	ClaimLeaseOver      Guard = "claim: lease over"
 	ClaimResendable     Guard = "claim: resendable"
@@ -139,7 +141,7 @@ func (m Model) Insert(r Row) (Row, bool) {
 	if r.Status != Absent && m.on(InsertAbsent) {
 		return r, false
 	}
-	return Row{Status: Pending, Limit: m.Attempts, Due: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped}, true
+	return Row{Status: Pending, Limit: m.Attempts, Due: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed}, true
 }
 
 func (m Model) sendable(r Row) bool {
@@ -148,7 +150,8 @@ func (m Model) sendable(r Row) bool {
 		(!r.Late || !m.on(ClaimFlag)) &&
 		!r.SMS &&
 		(!r.Old || !m.on(ClaimOld)) &&
-		(!r.Stopped || !m.on(ClaimStopped))
+		(!r.Stopped || !m.on(ClaimStopped)) &&
+		(!r.Suppressed || !m.on(ClaimSuppressed))
 }
 
 // Claim: W, due, sendable; or SENDING, takeover, sendable.
@@ -323,7 +326,7 @@ func (m Model) Cancel(r Row) (Row, bool) {
 		if !m.on(CancelTombstone) {
 			return r, false
 		}
-		return Row{Status: Cancelled, Limit: m.Attempts, Cancel: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped}, true
+		return Row{Status: Cancelled, Limit: m.Attempts, Cancel: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed}, true
 	}
 	return m.CancelRow(r)
 }
@@ -354,9 +357,9 @@ func (m Model) CancelOld(r Row) (Row, bool) {
 	return m.CancelRow(r)
 }
 
-// CancelCampaign: a refused claim finds the campaign's flag.
+// CancelCampaign: a refused claim finds the campaign's flag, or a suppression.
 func (m Model) CancelCampaign(r Row) (Row, bool) {
-	if !r.Stopped || !r.Status.Waiting() && (r.Status != Sending || !r.Over || r.Cancel) {
+	if !r.Stopped && !r.Suppressed || !r.Status.Waiting() && (r.Status != Sending || !r.Over || r.Cancel) {
 		return r, false
 	}
 	return m.CancelRow(r)
@@ -432,7 +435,7 @@ func (m Model) AskAgain(r Row, token uint8) (Row, bool) {
 	if r.Status != Unknown && m.on(AskUnknown) || r.Status == Absent || r.Token != token {
 		return r, false
 	}
-	if m.Policy != "idempotent" && m.on(AskPolicy) || r.Cancel && m.on(AskCancel) || r.SMS || r.Old || r.Stopped {
+	if m.Policy != "idempotent" && m.on(AskPolicy) || r.Cancel && m.on(AskCancel) || r.SMS || r.Old || r.Stopped || r.Suppressed {
 		return r, false
 	}
 	if m.on(AskLimit) {

@@ -15,7 +15,7 @@
 //   - Emails that may be sent only later get no message here, but one from package
 //     schedule when they are due.
 //   - A stopped campaign accepts no email (C-14). If the stop comes between this check
-//     and the insert, the worker's claim respects it.
+//     and the insert, the worker's claim respects it. The same holds for a suppressed address.
 //
 // Recipients and their data are neither logged nor named in an error. It must not
 // import the AMQP or database client, nor net/http.
@@ -88,12 +88,14 @@ type Reports interface {
 }
 
 type Config struct {
-	Store    Store
-	Reports  Reports
-	Messages wakeup.Publisher
-	Retry    retry.Retrier
-	Metrics  *metrics.Set
-	Log      *slog.Logger
+	Store   Store
+	Reports Reports
+	// Suppressions may be nil: the claim then is the first to leave a suppressed address out.
+	Suppressions Suppressions
+	Messages     wakeup.Publisher
+	Retry        retry.Retrier
+	Metrics      *metrics.Set
+	Log          *slog.Logger
 	// IsDataError names database errors that no repetition repairs. nil: none.
 	IsDataError func(error) bool
 	// Step bounds one step of one batch (insert, publish, mark): a caller
@@ -148,7 +150,8 @@ type Request struct {
 	// Report, if not nil, is filled in by the call.
 	Report *Report
 
-	templates *mail.Templates
+	templates     *mail.Templates
+	onlyAddresses bool // see [AddressList]
 }
 
 // justExpired is how long ago an expiry may be: clocks differ, and a call may be repeated.
@@ -187,6 +190,8 @@ type Receipt struct {
 	Read     int    `json:"read"`
 	New      int    `json:"new"`
 	Known    int    `json:"known"`
+	// Suppressed of those that were read get no email. Their rows are CANCELLED.
+	Suppressed int `json:"suppressed,omitempty"`
 }
 
 // Send accepts the emails of one call. After nil each of them has a row and, unless it
@@ -196,7 +201,7 @@ type Receipt struct {
 func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	r.templates = s.cfg.Templates
 	if r.DryRun {
-		return check(r, s.cfg.Now())
+		return check(ctx, r, s.cfg.Now(), s.cfg.Suppressions)
 	}
 	in := &intake{service: s, request: r, receipt: Receipt{Campaign: r.ID}}
 	defer in.notes.writeTo(r.Report)
@@ -207,7 +212,7 @@ func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	receipt := in.receipt
 	s.cfg.Metrics.Campaign("new", receipt.New)
 	s.cfg.Metrics.Campaign("known", receipt.Known)
-	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known)
+	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known, "suppressed", receipt.Suppressed)
 	if err != nil {
 		log.Warn("campaign accepted in part", "error", err)
 		return receipt, err
@@ -383,8 +388,12 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 			return nil, nil, err
 		}
 	}
+	made, err := in.leaveOutSuppressed(ctx, rows)
+	if err != nil {
+		return nil, nil, err
+	}
 	var found []delivery.Inserted
-	err := in.service.step(ctx, "insert rows", func(ctx context.Context) error {
+	err = in.service.step(ctx, "insert rows", func(ctx context.Context) error {
 		var err error
 		found, err = in.service.cfg.Store.Insert(ctx, rows)
 		if err == nil && len(found) != len(rows) {
@@ -398,7 +407,6 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 	var ids []uuid.UUID
 	var messages []amqp.Message
 	noted := map[uuid.UUID]bool{} // a recipient may be listed twice in a batch
-	made := 0
 	for i, f := range found {
 		if f.New {
 			made++

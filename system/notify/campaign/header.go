@@ -234,6 +234,9 @@ func (t *table) useColumns(to int, r Request) error {
 		c.keys = append(c.keys, key(name))
 	}
 	c.fields[to] = fieldTo
+	if r.onlyAddresses {
+		return c.useOwnFields(nil)
+	}
 	for _, wantExact := range []bool{true, false} {
 		before := slices.Clone(c.fields)
 		for i, k := range c.keys {

@@ -10,8 +10,11 @@ import (
 	"unicode/utf8"
 )
 
+// parser reads one JSON object.
+type parser func(raw string) (Line, error)
+
 // jsonLines reads one object per line. Empty lines are passed over.
-func jsonLines(t *text) format {
+func jsonLines(t *text, parse parser) format {
 	return func() (Line, error) {
 		for {
 			raw, err := t.line()
@@ -31,26 +34,31 @@ func jsonLines(t *text) format {
 	}
 }
 
-func parse(raw string) (Line, error) {
-	var l Line
+func parse(raw string) (l Line, err error) {
+	err = decodeOne(raw, &l)
+	return l, err
+}
+
+func decodeOne(raw string, into any) error {
 	if !utf8.ValidString(raw) { // encoding/json would replace what it cannot read
-		return l, errNotUTF8
+		return errNotUTF8
 	}
 	dec := json.NewDecoder(strings.NewReader(raw))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(&l); err != nil {
-		return l, err
+	if err := dec.Decode(into); err != nil {
+		return err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return l, errors.New("more than one JSON object on the line")
+		return errors.New("more than one JSON object on the line")
 	}
-	return l, nil
+	return nil
 }
 
 // values reads JSON that is not divided by lines: an array, or indented objects one after the other.
 type values struct {
 	text     *text
 	dec      *json.Decoder
+	parse    parser
 	array    bool
 	entry    int
 	newlines int // that the decoder was given
@@ -59,8 +67,8 @@ type values struct {
 
 var errEntryTooLong = errors.New("entry too long")
 
-func jsonValues(t *text, array bool) format {
-	v := &values{text: t, array: array, left: maxLine}
+func jsonValues(t *text, parse parser, array bool) format {
+	v := &values{text: t, parse: parse, array: array, left: maxLine}
 	v.dec = json.NewDecoder(v)
 	if array {
 		_, _ = v.dec.Token() // the bracket, which the caller has seen
@@ -101,7 +109,7 @@ func (v *values) next() (one Line, err error) {
 	if raw[0] == '"' && utf8.Valid(raw) {
 		err = json.Unmarshal(raw, &one.To)
 	} else {
-		one, err = parse(string(raw))
+		one, err = v.parse(string(raw))
 	}
 	one.number, one.entry = v.line()-bytes.Count(raw, []byte{'\n'}), v.entry
 	if err != nil {

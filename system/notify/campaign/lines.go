@@ -62,13 +62,17 @@ func openLines(r Request, n *notes) (*lines, error) {
 		return nil, err
 	}
 	l := &lines{request: r, notes: n}
+	object := parse
+	if r.onlyAddresses {
+		object = parseAddress
+	}
 	switch start := t.ahead(2); {
 	case start == "{\n", start == "{\r":
-		l.read = jsonValues(t, false)
+		l.read = jsonValues(t, object, false)
 	case strings.HasPrefix(start, "{"):
-		l.read = jsonLines(t)
+		l.read = jsonLines(t, object)
 	case len(start) == 2 && start[0] == '[' && strings.Contains("{\"]\r\n", start[1:]):
-		l.read = jsonValues(t, true)
+		l.read = jsonValues(t, object, true)
 	default:
 		l.read, err = openTable(t, r, n)
 	}
@@ -90,7 +94,9 @@ func (l *lines) next() (Line, error) {
 	if err := l.complete(&one); err != nil {
 		return one, one.invalid(err)
 	}
-	l.warn(one)
+	if !l.request.onlyAddresses {
+		l.warn(one)
+	}
 	return one, nil
 }
 
@@ -115,7 +121,9 @@ func (l *lines) complete(one *Line) error {
 		return fmt.Errorf("to: %w", err)
 	}
 	d, common := &one.Data, l.request.Common
-	one.To = to
+	if one.To = to; l.request.onlyAddresses {
+		return nil
+	}
 	d.Name = cmp.Or(d.Name, name, common.Name)
 	d.Headline = cmp.Or(d.Headline, common.Headline)
 	d.Text = cmp.Or(d.Text, common.Text)

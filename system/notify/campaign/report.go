@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,14 +38,28 @@ func (r *Report) bad(e LineError) {
 	}
 }
 
+// passOver reports an invalid line. It returns nil if the next line can be read.
+func (r *Report) passOver(err error, n *notes) error {
+	bad, ok := errors.AsType[*LineError](err)
+	if !ok {
+		return err
+	}
+	r.bad(*bad)
+	if errors.As(err, &lastLine{}) {
+		n.line(bad.Line, "the list could not be checked beyond this line")
+		return io.EOF
+	}
+	return nil
+}
+
 // Check is a dry run: it reads the whole list as [Service.Send] does, and needs neither database nor
 // broker. Receipt.Read counts the valid lines. The error is that of the first invalid one.
 func Check(r Request, templates *mail.Templates) (Receipt, error) {
 	r.templates = templates
-	return check(r, time.Now())
+	return check(context.Background(), r, time.Now(), nil)
 }
 
-func check(r Request, now time.Time) (Receipt, error) {
+func check(ctx context.Context, r Request, now time.Time, suppressions Suppressions) (Receipt, error) {
 	if r.Report == nil {
 		r.Report = &Report{}
 	}
@@ -56,24 +71,20 @@ func check(r Request, now time.Time) (Receipt, error) {
 	}
 	l, err := openLines(r, n)
 	var first *LineError
+	suppressed := tally{store: suppressions, notes: n}
 	for err == nil {
-		var bad *LineError
-		switch _, err = l.next(); {
-		case err == nil:
+		var one Line
+		if one, err = l.next(); err == nil {
 			receipt.Read++
-		case errors.As(err, &bad):
-			if first == nil {
-				first = bad
-			}
-			r.Report.bad(*bad)
-			if errors.As(err, &lastLine{}) {
-				n.line(bad.Line, "the list could not be checked beyond this line")
-				err = io.EOF
-			} else {
-				err = nil
-			}
+			suppressed.add(ctx, r.ID, one.To)
+			continue
 		}
+		if first == nil {
+			first, _ = errors.AsType[*LineError](err)
+		}
+		err = r.Report.passOver(err, n)
 	}
+	receipt.Suppressed = suppressed.flush(ctx)
 	switch {
 	case !errors.Is(err, io.EOF):
 		return receipt, err

@@ -15,6 +15,8 @@ type State struct {
 	Total     int64      `json:"total"`
 	// Counts by status in lower case; a status without emails is left out.
 	Counts map[string]int64 `json:"counts"`
+	// Suppressed counts the emails that are CANCELLED because of their address, or will be when their turn comes.
+	Suppressed int64 `json:"suppressed"`
 	// Reports counts the provider's reports about SENT emails: bounced, complained, failed, suppressed.
 	Reports       map[string]int64 `json:"provider_reports,omitempty"`
 	FirstAccepted *time.Time       `json:"first_accepted,omitempty"`
@@ -27,7 +29,7 @@ type State struct {
 
 func stateOf(id string, c delivery.CampaignState) State {
 	s := State{
-		Campaign: id, Stopped: c.StoppedAt != nil, StoppedAt: c.StoppedAt, Total: c.Total, Counts: map[string]int64{},
+		Campaign: id, Stopped: c.StoppedAt != nil, StoppedAt: c.StoppedAt, Total: c.Total, Suppressed: c.Suppressed, Counts: map[string]int64{},
 		FirstAccepted: c.FirstAccepted, LastAccepted: c.LastAccepted, FirstSent: c.FirstSent, LastSent: c.LastSent,
 	}
 	if c.Total == 0 {

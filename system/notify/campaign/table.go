@@ -35,10 +35,12 @@ type table struct {
 	headErr error  // what ended the head early
 	columns columns
 	buffer  *bufio.Reader // spares encoding/csv a new one for each row
+
+	onlyAddresses bool // see [AddressList]
 }
 
 func openTable(t *text, r Request, n *notes) (format, error) {
-	tb := &table{text: t, notes: n, seps: separators, buffer: bufio.NewReader(nil)}
+	tb := &table{text: t, notes: n, seps: separators, buffer: bufio.NewReader(nil), onlyAddresses: r.onlyAddresses}
 	tb.readHead()
 	if errors.Is(tb.headErr, ErrBody) {
 		return nil, tb.headErr
@@ -207,7 +209,10 @@ func (t *table) fill(one *Line, r row) error {
 	var v [fields]string
 	own := map[string]string{}
 	for i, cell := range cells[:min(len(cells), len(c.names))] {
-		if saysNoMarketing(c.keys[i], cell) {
+		if t.onlyAddresses && saysSubscribed(c.keys[i], cell) {
+			return stillSubscribed(c.names[i])
+		}
+		if !t.onlyAddresses && saysNoMarketing(c.keys[i], cell) {
 			return fmt.Errorf("column %q says that this reader must get no marketing: remove the row", c.names[i])
 		}
 		f := c.fields[i]

@@ -76,7 +76,9 @@ type Config struct {
 	ProviderDailyQuota   int     `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
 	ProviderDailyReserve int     `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
 
-	UnsubscribeURL string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key> is added; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
+	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
+	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the links to unsubscribe, at least 32 characters; NEW,OLD changes it; empty: it is made once and kept in the database"`
+	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
 	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue"`
 	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
@@ -119,7 +121,7 @@ type Config struct {
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
-	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"webhooks of the email provider, with RESEND_WEBHOOK_SECRET; the only address that the internet must reach; while it is not set, HTTP_ADDR accepts them too"`
+	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: links to unsubscribe, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 
@@ -172,6 +174,7 @@ func (c Config) problems() []error {
 		out = append(out, fmt.Errorf(Prefix+name+": "+format, args...))
 	}
 	c.checkAddresses(bad)
+	c.checkUnsubscribe(bad)
 	c.checkLanes(bad)
 	c.checkRetry(bad)
 	c.checkPromises(bad)

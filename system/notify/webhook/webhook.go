@@ -8,6 +8,8 @@
 //	email.complained                            the same without EmailBounced: it arrived
 //	any other event                             nothing
 //
+// A permanent bounce, email.suppressed and a complaint also suppress the address.
+//
 // What it guarantees:
 //
 //   - Only the provider is accepted: each request carries a signature over
@@ -97,6 +99,8 @@ type Config struct {
 	Secret  string
 	Store   Store
 	Reports ReportStore
+	// Suppressions may be nil: no address is suppressed.
+	Suppressions Suppressor
 	// KeyOf reads the key from the tag that the emails carry; Tag is its name.
 	Tag   string
 	KeyOf func(tag string) (key string, ok bool)
@@ -137,8 +141,7 @@ func ParseSecret(s string) ([]byte, error) {
 	return secret, nil
 }
 
-// Serve answers events at POST /webhooks/resend until ctx ends. The listener has no
-// other route, because it is the only one that the internet must reach.
+// Serve answers events at POST /webhooks/resend until ctx ends. It serves no other route.
 func Serve(ctx context.Context, l *httpserver.Server, h http.Handler) error {
 	mux := http.NewServeMux()
 	mux.Handle("POST /webhooks/resend", l.Public(h))
@@ -173,6 +176,8 @@ type event struct {
 	Data struct {
 		EmailID string `json:"email_id"`
 		Tags    tags   `json:"tags"`
+		// To is read only when it is needed: see [event.recipient].
+		To json.RawMessage `json:"to"`
 		// One of them in an event of that type.
 		Bounce     reason `json:"bounce"`
 		Failed     reason `json:"failed"`
@@ -252,6 +257,11 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 	at := []any{logging.DedupeKey, key, logging.ProviderID, e.Data.EmailID, "type", e.Type}
 	if !tagged || !relevant || e.Data.EmailID == "" {
 		h.done(w, Ignored, http.StatusOK, "webhook ignored: unknown email or event type", at...)
+		return
+	}
+	// First, and whatever the state of the row: a complaint may come after it was deleted.
+	if err := h.suppress(ctx, key, means, e); err != nil {
+		h.done(w, Failing, http.StatusServiceUnavailable, "webhook not recorded, the provider will repeat it", append(at, "error", err)...)
 		return
 	}
 	row, res, err := h.settle(ctx, key, e.Data.EmailID)

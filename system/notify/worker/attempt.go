@@ -170,6 +170,9 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 		return nil
 	})
 	res := classify(id, w.cfg.Account.run.Observe(row.Recipient, err))
+	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
+		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
+	}
 	if err != nil && ctx.Err() != nil { // the end of the drain time stopped it
 		res.refusal.Free, res.server = true, nothing
 	}

@@ -1,0 +1,73 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+)
+
+// sqlRecipients reads the table in pages. An index of the recipients would slow every transition down
+// for a rare command, and would not know the spellings of an address.
+const sqlRecipients = `-- recipients
+SELECT n.id, n.dedupe_key, n.recipient FROM notifications n WHERE n.id > $1 ORDER BY n.id LIMIT $2`
+
+// sqlEraseCancel is cancel for the rows of one person.
+const sqlEraseCancel = `-- erase_cancel
+UPDATE notifications n SET ` + setUnwanted + `
+WHERE n.id = ANY($1::uuid[]) AND coalesce(` + cancellable + `, false)
+RETURNING ` + columns
+
+// sqlErase empties the rows that nobody will send any more. Key and state stay, so that the same
+// request makes no second message.
+const sqlErase = `-- erase
+WITH erased AS (
+  UPDATE notifications n SET recipient = '', payload = '{}',
+    last_error = CASE WHEN n.last_error = '` + SuppressedError + `' THEN n.last_error END
+  WHERE n.id = ANY($1::uuid[])
+    AND coalesce(n.status IN ('SENT', 'CANCELLED', 'EXPIRED') OR n.status = 'UNKNOWN' AND n.cancel_requested, false)
+  RETURNING n.id, n.dedupe_key
+), mails AS (
+  DELETE FROM notification_mails m WHERE m.notification_id = ANY(ARRAY(SELECT id FROM erased))
+), files AS (
+  DELETE FROM notification_attachments a WHERE a.dedupe_key = ANY(ARRAY(SELECT split_part(dedupe_key, ':resend:', 1) FROM erased))
+)
+SELECT count(*) FROM erased`
+
+// Addressed says whom a row is for.
+type Addressed struct {
+	ID        uuid.UUID
+	DedupeKey string
+	Recipient string
+}
+
+// Recipients lists up to limit rows in the order of their ids, after the one given.
+func (s *Store) Recipients(ctx context.Context, after uuid.UUID, limit int) ([]Addressed, error) {
+	res, err := s.db.Query(ctx, sqlRecipients, after, limit)
+	if err != nil {
+		return nil, fmt.Errorf("read recipients: %w", err)
+	}
+	page, err := pgx.CollectRows(res, pgx.RowToStructByPos[Addressed])
+	if err != nil {
+		return nil, fmt.Errorf("read recipients: %w", err)
+	}
+	return page, nil
+}
+
+// Erase cancels the rows that are not finished, and removes the recipient, the data, the bytes and the
+// attachments of all but those that are being sent. It must run in a transaction ([Store.On]).
+func (s *Store) Erase(ctx context.Context, ids []uuid.UUID) (cancelled, erased int, err error) {
+	if _, ok := s.db.(pgx.Tx); !ok {
+		return 0, 0, errors.New("erase: not in a transaction")
+	}
+	stopped, err := s.rows(ctx, sqlEraseCancel, ids)
+	if err == nil {
+		erased, err = scalar[int](ctx, s.db, sqlErase, ids)
+	}
+	if err != nil {
+		return 0, 0, fmt.Errorf("erase %d rows: %w", len(ids), err)
+	}
+	return len(stopped), erased, nil
+}

@@ -1,0 +1,230 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/internal/address"
+)
+
+// SuppressionReason says why an address gets no marketing.
+type SuppressionReason string
+
+// The reasons. A later one in this list replaces an earlier one, so that whoever lifts the
+// bounces lifts no reader's own wish.
+const (
+	ReasonBounced      SuppressionReason = "bounced"
+	ReasonImported     SuppressionReason = "imported"
+	ReasonErased       SuppressionReason = "erased"
+	ReasonUnsubscribed SuppressionReason = "unsubscribed"
+	ReasonComplained   SuppressionReason = "complained"
+)
+
+// SuppressionReasons lists them in that order.
+func SuppressionReasons() []SuppressionReason {
+	return []SuppressionReason{ReasonBounced, ReasonImported, ReasonErased, ReasonUnsubscribed, ReasonComplained}
+}
+
+// Suppression is an address that gets no marketing.
+type Suppression struct {
+	// Address is empty if it was erased, or if its email's row was deleted before the reader left.
+	Address string `json:"address,omitempty"`
+	// Hash ends the address's key in each campaign.
+	Hash   string            `json:"hash"`
+	Reason SuppressionReason `json:"reason"`
+	Since  time.Time         `json:"since"`
+}
+
+// SuppressedError is the last error of an email that was cancelled because of its address.
+const SuppressedError = "the address is suppressed"
+
+const (
+	// suppressed is a subquery with one value, because the planner may turn an EXISTS into a hash
+	// of the whole table, which each claim would then build.
+	suppressed = `(n.type = 'MARKETING' AND coalesce((SELECT true FROM suppressions x WHERE x.address_hash = CASE
+    WHEN n.dedupe_key LIKE 'campaign:%' THEN split_part(n.dedupe_key, ':', 3)
+    ELSE left(encode(sha256(convert_to(lower(btrim(n.recipient)), 'UTF8')), 'hex'), 32) END), false))`
+
+	unwanted = `(` + stopped + ` OR ` + suppressed + `)`
+
+	// setUnwanted keeps the error of an attempt that may have delivered.
+	setUnwanted = `last_error = CASE WHEN n.unsettled = 0 AND ` + suppressed + ` THEN '` + SuppressedError + `' ELSE n.last_error END,
+  ` + setCancelled
+
+	keyIsSuppressed = `(SELECT true FROM suppressions x WHERE x.address_hash = split_part(u.key, ':', 3))`
+)
+
+// sqlSuppress never changes an address, so that an erased one does not come back. Ordered, so that two
+// imports cannot deadlock.
+const sqlSuppress = `-- suppress
+WITH written AS (
+  INSERT INTO suppressions AS x (address_hash, address, other_spelling, reason)
+  SELECT DISTINCT ON (u.hash) u.hash, u.address, u.other, $4 FROM unnest($1::text[], $2::text[], $3::bool[]) AS u(hash, address, other)
+  ORDER BY u.hash, u.other
+  ON CONFLICT (address_hash) DO UPDATE SET reason = EXCLUDED.reason
+  WHERE array_position($5::text[], x.reason) < array_position($5::text[], EXCLUDED.reason)
+  RETURNING x.other_spelling, x.created_at
+)
+SELECT count(*) FROM written WHERE NOT other_spelling AND created_at = ` + clock
+
+const sqlRecipientOf = `-- recipient_of
+SELECT n.recipient FROM notifications n WHERE n.dedupe_key = $1 AND n.channel = 'EMAIL'`
+
+const sqlListSuppressions = `-- list_suppressions
+SELECT x.address, x.address_hash, x.reason, x.created_at FROM suppressions x
+WHERE x.address_hash > $1 AND NOT x.other_spelling ORDER BY x.address_hash LIMIT $2`
+
+const sqlSuppressionOf = `-- suppression_of
+SELECT x.address, x.address_hash, x.reason, x.created_at FROM suppressions x
+WHERE x.address_hash = ANY($1::text[]) ORDER BY array_position($2::text[], x.reason) DESC, x.other_spelling LIMIT 1`
+
+const sqlLift = `-- lift
+DELETE FROM suppressions x WHERE x.address_hash = ANY($1::text[]) AND ($2 = '' OR x.reason = $2)`
+
+const sqlCountSuppressed = `-- count_suppressed
+SELECT count(*) FROM unnest($1::text[]) AS u(key) WHERE ` + keyIsSuppressed
+
+// sqlInsertSuppressed: absent, suppressed → CANCELLED tombstone, which holds nothing about the person.
+const sqlInsertSuppressed = `-- insert_suppressed
+WITH hit AS (
+  SELECT u.id, u.key FROM unnest($2::uuid[], $3::text[]) AS u(id, key) WHERE ` + keyIsSuppressed + `
+), made AS (
+  INSERT INTO notifications
+    (id, dedupe_key, booking_id, campaign_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested, last_error)
+  SELECT id, key, '', $1, 'MARKETING', 'EMAIL', '', '{}', 'CANCELLED', 1, $4, true, '` + SuppressedError + `' FROM hit
+  ORDER BY key
+  ON CONFLICT DO NOTHING
+  RETURNING id
+)
+SELECT (SELECT count(*) FROM hit), (SELECT count(*) FROM made)`
+
+// Suppress stops marketing to the addresses, and returns how many of them were not suppressed before.
+// No claim that starts after it has returned wins an email of theirs. It may be repeated.
+func (s *Store) Suppress(ctx context.Context, reason SuppressionReason, addresses ...string) (int, error) {
+	var hashes, shown []string
+	var other []bool
+	for _, a := range addresses {
+		for i, spelling := range address.Spellings(a) {
+			hashes, other = append(hashes, address.Hash(spelling)), append(other, i > 0)
+			if i > 0 || reason == ReasonErased {
+				spelling = ""
+			}
+			shown = append(shown, spelling)
+		}
+	}
+	return s.suppress(ctx, reason, hashes, shown, other)
+}
+
+func (s *Store) suppress(ctx context.Context, reason SuppressionReason, hashes, shown []string, other []bool) (int, error) {
+	made, err := scalar[int](ctx, s.db, sqlSuppress, hashes, shown, other, reason, SuppressionReasons())
+	if err != nil {
+		return 0, fmt.Errorf("suppress: %w", err)
+	}
+	return made, nil
+}
+
+// SuppressRecipient is [Store.Suppress] for the recipient of an email. If its row has no address any
+// more, it takes sentTo, or else the hash in a campaign's key. With neither it does nothing.
+func (s *Store) SuppressRecipient(ctx context.Context, reason SuppressionReason, key, sentTo string) error {
+	recipient, err := scalar[string](ctx, s.db, sqlRecipientOf, key)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return fmt.Errorf("suppress the recipient of %s: %w", key, err)
+	}
+	if to := cmp.Or(recipient, sentTo); to != "" {
+		_, err = s.Suppress(ctx, reason, to)
+		return err
+	}
+	if _, hash, ok := address.OfKey(key); ok {
+		_, err = s.suppress(ctx, reason, []string{hash}, []string{""}, []bool{false})
+		return err
+	}
+	return nil
+}
+
+// suppressBounced comes before the transition: after it, a crash would lose the bounce.
+func (s *Store) suppressBounced(ctx context.Context, id uuid.UUID) error {
+	rows, err := s.ByIDs(ctx, []uuid.UUID{id})
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return s.SuppressRecipient(ctx, ReasonBounced, rows[0].DedupeKey, "")
+}
+
+// Suppressions lists up to limit of them in the order of their hashes, after the one given.
+func (s *Store) Suppressions(ctx context.Context, afterHash string, limit int) ([]Suppression, error) {
+	return s.suppressions(ctx, sqlListSuppressions, afterHash, limit)
+}
+
+// SuppressionOf returns nil for an address that is not suppressed.
+func (s *Store) SuppressionOf(ctx context.Context, addr string) (*Suppression, error) {
+	found, err := s.suppressions(ctx, sqlSuppressionOf, address.Hashes(addr), SuppressionReasons())
+	if len(found) == 0 {
+		return nil, err
+	}
+	return &found[0], nil
+}
+
+func (s *Store) suppressions(ctx context.Context, sql string, args ...any) ([]Suppression, error) {
+	res, err := s.db.Query(ctx, sql, args...)
+	if err != nil {
+		return nil, fmt.Errorf("read suppressions: %w", err)
+	}
+	found, err := pgx.CollectRows(res, pgx.RowToStructByPos[Suppression])
+	if err != nil {
+		return nil, fmt.Errorf("read suppressions: %w", err)
+	}
+	return found, nil
+}
+
+// Lift lets an address get marketing again, and reports whether that changed anything. With a reason,
+// it lifts only a suppression for that reason. Emails that were cancelled stay so.
+func (s *Store) Lift(ctx context.Context, addr string, only SuppressionReason) (bool, error) {
+	tag, err := s.db.Exec(ctx, sqlLift, address.Hashes(addr), only)
+	if err != nil {
+		return false, fmt.Errorf("lift a suppression: %w", err)
+	}
+	return tag.RowsAffected() > 0, nil
+}
+
+// CountSuppressed counts the keys of a campaign whose address is suppressed.
+func (s *Store) CountSuppressed(ctx context.Context, keys []string) (int, error) {
+	n, err := scalar[int](ctx, s.db, sqlCountSuppressed, keys)
+	if err != nil {
+		return 0, fmt.Errorf("count suppressed addresses: %w", err)
+	}
+	return n, nil
+}
+
+// InsertSuppressed is [Store.CountSuppressed] that also leaves a tombstone for each such key without
+// a row. Call it before [Store.Insert], which then stores neither the address nor its text.
+func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found, made int, err error) {
+	ids := make([]uuid.UUID, len(keys))
+	for i := range ids {
+		if ids[i], err = uuid.NewV7(); err != nil {
+			return 0, 0, fmt.Errorf("new id: %w", err)
+		}
+	}
+	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, ids, keys, s.cfg.MaxAttempts)
+	if err == nil {
+		_, err = pgx.ForEachRow(res, []any{&found, &made}, func() error { return nil })
+	}
+	if err != nil {
+		return 0, 0, fmt.Errorf("leave out suppressed addresses: %w", err)
+	}
+	return found, made, nil
+}
+
+// scalar reads the one value that a statement returns.
+func scalar[T any](ctx context.Context, db DB, sql string, args ...any) (value T, err error) {
+	res, err := db.Query(ctx, sql, args...)
+	if err != nil {
+		return value, err
+	}
+	return pgx.CollectExactlyOneRow(res, pgx.RowTo[T])
+}

@@ -1,0 +1,100 @@
+package delivery
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
+	"mailproof/system/internal/address"
+)
+
+func offerTo(campaign, to string) NewRow {
+	key := contract.CampaignKey(campaign, to)
+	return NewRow{
+		DedupeKey: key, EventID: key, CampaignID: campaign, Type: contract.Marketing, Channel: contract.Email,
+		Recipient: to, Payload: []byte(`{"template":"offer"}`), Generation: 1,
+	}
+}
+
+func TestSuppressionStopsWaitingMarketingInEverySpelling(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	same := []string{"zoë@bücher.example", "ZOË@BÜCHER.example", "zoe\u0308@bu\u0308cher.example", "zoë@xn--bcher-kva.example"}
+	for i, suppressedAs := range same {
+		var waiting []uuid.UUID
+		for j, to := range same {
+			waiting = append(waiting, b.insert(offerTo(fmt.Sprint("c", i, "-", j), to))[0].ID)
+		}
+		require.Equal(t, 1, must(b.Suppress(ctx, ReasonUnsubscribed, suppressedAs, suppressedAs))(t))
+		require.EqualValues(t, 1, must(b.Campaign(ctx, fmt.Sprint("c", i, "-0")))(t).Suppressed, "counted while it waits")
+		require.Empty(t, must(b.ClaimBatch(ctx, contract.Marketing, 10, uuid.New()))(t))
+		for _, id := range waiting {
+			require.Equal(t, Cancelled, b.refusedClaim(id).Status)
+		}
+		require.Len(t, must(b.Suppressions(ctx, "", 10))(t), 1)
+		require.True(t, must(b.Lift(ctx, same[(i+1)%len(same)], ""))(t))
+		require.EqualValues(t, 1, must(b.Campaign(ctx, fmt.Sprint("c", i, "-0")))(t).Suppressed, "and after it was cancelled")
+	}
+	b.claim(b.insert(offerTo("lifted", same[3]))[0].ID)
+
+	must(b.Suppress(ctx, ReasonComplained, "anna@example.com"))(t)
+	b.claim(b.ticket("anna"))
+	for _, other := range []string{"anna+x@example.com", "an.na@example.com", "hanna@example.com"} {
+		b.claim(b.insert(offerTo("c", other))[0].ID)
+	}
+}
+
+func TestAReadersWishOutranksABounce(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	const anna = "anna@example.com"
+	row := b.claim(b.ticket("anna"))
+	must(b.Permanent(ctx, row.ID, row.Token, Refusal{Err: "550 5.1.1", HardBounce: true}))(t)
+	require.Equal(t, ReasonBounced, must(b.SuppressionOf(ctx, anna))(t).Reason)
+	require.Zero(t, must(b.Suppress(ctx, ReasonUnsubscribed, anna))(t))
+	must(b.Suppress(ctx, ReasonBounced, anna))(t)
+	require.False(t, must(b.Lift(ctx, anna, ReasonBounced))(t))
+	require.Equal(t, ReasonUnsubscribed, must(b.SuppressionOf(ctx, anna))(t).Reason)
+
+	row = b.claim(b.ticket("binh"))
+	must(b.Permanent(ctx, row.ID, row.Token, Refusal{Err: "554 spam"}))(t)
+	require.Nil(t, must(b.SuppressionOf(ctx, "binh@example.com"))(t))
+}
+
+func TestSuppressedReaderOfAListIsNotStored(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	anna, binh := offerTo("new", "anna@example.com"), offerTo("new", "binh@example.com")
+	require.NoError(t, b.SuppressRecipient(ctx, ReasonUnsubscribed, contract.CampaignKey("deleted", "Anna@example.com")+":resend:1", ""))
+	for _, wantMade := range []int{1, 0} {
+		found, made, err := b.InsertSuppressed(ctx, "new", []string{anna.DedupeKey, binh.DedupeKey, anna.DedupeKey})
+		require.NoError(t, err)
+		require.Equal(t, []int{2, wantMade}, []int{found, made})
+	}
+	got := b.insert(anna, binh)
+	require.Equal(t, Inserted{ID: got[0].ID, Status: Cancelled}, got[0])
+	require.Empty(t, b.get(got[0].ID).Recipient)
+	require.True(t, got[1].NeedsMessage())
+}
+
+// runSuppressions is part of TestNoStatementScansTheTable.
+func runSuppressions(t *testing.T, s *Store, r explained) {
+	t.Helper()
+	ctx := t.Context()
+	const anna = "anna@example.com"
+	keys := []string{contract.CampaignKey("spring", anna), contract.CampaignKey("spring", "binh@example.com")}
+	must(s.Suppress(ctx, ReasonImported, anna))(t)
+	require.NoError(t, s.SuppressRecipient(ctx, ReasonBounced, "ticket:1", ""))
+	must(s.Suppressions(ctx, address.Hash(anna), batch))(t)
+	must(s.SuppressionOf(ctx, anna))(t)
+	must(s.CountSuppressed(ctx, keys))(t)
+	_, _, err := s.InsertSuppressed(ctx, "spring", keys)
+	require.NoError(t, err)
+	must(s.Lift(ctx, anna, ""))(t)
+	must(s.Recipients(ctx, r.sent, batch))(t)
+	must(s.rows(ctx, sqlEraseCancel, []uuid.UUID{r.pending}))(t)
+	explainOnly(t, s, sqlErase, []uuid.UUID{r.pending, r.sent})
+}

@@ -1,0 +1,76 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"mailproof/system/httpserver"
+	"mailproof/system/internal/unsubscribe"
+	"mailproof/system/mail"
+	"mailproof/system/notify/admin"
+	"mailproof/system/notify/config"
+	"mailproof/system/notify/webhook"
+)
+
+// webhooks listens at the only address that the internet must reach: for the providers' webhooks,
+// and for the links to unsubscribe. run serves them.
+func (s *service) webhooks(ctx context.Context) (run func(context.Context) error, addr string, err error) {
+	resend, err := s.resendWebhooks()
+	if err != nil {
+		return nil, "", err
+	}
+	l, err := httpserver.Listen(ctx, httpserver.Config{
+		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.failed, Log: s.log,
+		AtOnce: 4, // the tickets need the other database connections; the provider repeats a refused webhook
+	})
+	if err != nil {
+		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
+	}
+	mux := http.NewServeMux()
+	if resend != nil {
+		mux.Handle("POST /webhooks/resend", l.Public(resend))
+		if s.cfg.WebhooksAtHTTPAddr() {
+			s.sideWebhooks = l.Public(resend) // both addresses share one limit
+		}
+	}
+	return func(ctx context.Context) error { return l.Run(ctx, s.withUnsubscribe(l, mux), 2*time.Second) }, l.Addr(), nil
+}
+
+// resendWebhooks is nil without a secret.
+func (s *service) resendWebhooks() (http.Handler, error) {
+	if s.cfg.ResendWebhookSecret == "" {
+		return nil, nil
+	}
+	h, err := webhook.New(webhook.Config{
+		Secret: s.cfg.ResendWebhookSecret, Store: s.store, Reports: webhook.Reports{DB: s.pool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
+		Suppressions: s.store, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+	})
+	if err != nil {
+		return nil, errors.New(config.Prefix + "RESEND_WEBHOOK_SECRET: " + err.Error())
+	}
+	return h, nil
+}
+
+// withUnsubscribe compares the paths itself, because that of the setting need not be a valid pattern.
+func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) http.Handler {
+	name, from, _ := mail.ParseFrom(s.cfg.MailFrom) // config.Load has checked it
+	_, domain, _ := strings.Cut(from, "@")
+	links := l.Public(unsubscribe.Handler{Links: s.links, Store: s.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log})
+	own := "/unsubscribe"
+	if u, err := url.Parse(s.cfg.UnsubscribeURL); err == nil && u.Host != "" {
+		own = cmp.Or(u.Path, "/")
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/unsubscribe" || r.URL.Path == own {
+			links.ServeHTTP(w, r)
+		} else {
+			others.ServeHTTP(w, r)
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	netmail "net/mail"
+	"strings"
+
+	"mailproof/system/delivery"
+)
+
+// Suppressor stops marketing to the recipient of an email: see [delivery.Store.SuppressRecipient].
+type Suppressor interface {
+	SuppressRecipient(ctx context.Context, reason delivery.SuppressionReason, key, sentTo string) error
+}
+
+// Suppresses reports whether one of [Events] suppresses the address. A bounce without a type does,
+// because the provider's list of emails gives none.
+func Suppresses(event, bounceType string) (delivery.SuppressionReason, bool) {
+	switch event {
+	case "complained":
+		return delivery.ReasonComplained, true
+	case "suppressed":
+		return delivery.ReasonBounced, true
+	case "bounced":
+		return delivery.ReasonBounced, bounceType == "" || strings.EqualFold(bounceType, "Permanent")
+	}
+	return "", false
+}
+
+func (h *Handler) suppress(ctx context.Context, key string, means meaning, e event) error {
+	reason, ok := Suppresses(means.reported, e.Data.Bounce.Type)
+	if !ok || h.cfg.Suppressions == nil {
+		return nil
+	}
+	return h.cfg.Suppressions.SuppressRecipient(ctx, reason, key, e.recipient())
+}
+
+// recipient is empty unless the event names exactly one, as each email of ours has.
+func (e event) recipient() string {
+	var to []string
+	if json.Unmarshal(e.Data.To, &to) != nil || len(to) != 1 {
+		return ""
+	}
+	parsed, err := netmail.ParseAddress(to[0])
+	if err != nil {
+		return ""
+	}
+	return parsed.Address
+}
