@@ -11,13 +11,19 @@ import (
 	"mailproof/system/notify/worker"
 )
 
-// newSender makes the sender of one lane. Each attempt in progress has a connection with a
-// name of its own, so that the mail server's log says who held a session.
-func newSender(cfg config.Config, t contract.MailType, connections int) (mail.EmailSender, error) {
+// connectionNames gives each attempt in progress a name of its own, so that the mail server's
+// log says who held a session.
+func connectionNames(cfg config.Config, lane string, connections int) []string {
 	names := make([]string, connections)
 	for i := range names {
-		names[i] = fmt.Sprintf("notifyd-%s.%s-%d", cfg.Instance, t.Lane(), i+1)
+		names[i] = fmt.Sprintf("notifyd-%s.%s-%d", cfg.Instance, lane, i+1)
 	}
+	return names
+}
+
+// newSender makes the sender of one lane of emails.
+func newSender(cfg config.Config, t contract.MailType, connections int) (mail.EmailSender, error) {
+	names := connectionNames(cfg, t.Lane(), connections)
 	if cfg.Transport == "resend" {
 		return mail.NewResendSender(mail.ResendConfig{
 			URL: cfg.ResendURL, APIKey: cfg.ResendAPIKey, UserAgents: names, SendTimeout: cfg.SendDeadline,

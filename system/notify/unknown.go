@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"mailproof/system/contract"
@@ -27,9 +28,8 @@ func (s *service) keyLifetime(t contract.MailType) time.Duration {
 	return s.cfg.KeyLifetime
 }
 
-// newReconciler makes the reconciler. done closes its connections.
-func (s *service) newReconciler() (r *reconciler.Reconciler, done func(), err error) {
-	cfg := reconciler.Config{
+func (s *service) reconcilerConfig() reconciler.Config {
+	return reconciler.Config{
 		Store: s.store, Messages: s.messages, Count: s.metrics, Log: s.log,
 		Bounds: reconciler.Bounds{
 			Lease: s.cfg.Lease, Session: s.cfg.ServerSession, Processing: s.cfg.ProviderProcessing,
@@ -38,6 +38,11 @@ func (s *service) newReconciler() (r *reconciler.Reconciler, done func(), err er
 		Returned: s.recordReturned,
 		Batch:    100, Timeout: s.cfg.StatementTimeout,
 	}
+}
+
+// newReconciler makes the reconciler of emails. done closes its connections.
+func (s *service) newReconciler() (r *reconciler.Reconciler, done func(), err error) {
+	cfg := s.reconcilerConfig()
 	if s.cfg.ProviderLogURL == "" {
 		if s.cfg.Transport != "resend" || s.cfg.ResendList != "on" {
 			return reconciler.New(cfg), func() {}, nil
@@ -59,17 +64,28 @@ func (s *service) newReconciler() (r *reconciler.Reconciler, done func(), err er
 	return reconciler.New(cfg), log.Close, nil
 }
 
-// reconcile looks into UNKNOWN emails until ctx ends.
+// reconcile looks into UNKNOWN emails and SMS until ctx ends. Each channel has its own rounds, so that a
+// provider that is slow does not delay the other.
 func (s *service) reconcile(ctx context.Context) error {
 	r, done, err := s.newReconciler()
 	if err != nil {
 		return err
 	}
 	defer done()
-	s.rounds(ctx, "reconciler", s.cfg.ReconcilerInterval, func(ctx context.Context) error {
-		_, err := s.reconcileOnce(ctx, r, nil)
-		return err
-	})
+	rounds := func(r *reconciler.Reconciler) {
+		s.rounds(ctx, "reconciler", s.cfg.ReconcilerInterval, func(ctx context.Context) error {
+			_, err := s.reconcileOnce(ctx, r, nil)
+			return err
+		})
+	}
+	var sms sync.WaitGroup
+	if s.cfg.SendsSMS() {
+		r, done := s.newSMSReconciler()
+		defer done()
+		sms.Go(func() { rounds(r) })
+	}
+	rounds(r)
+	sms.Wait()
 	return nil
 }
 
@@ -102,7 +118,15 @@ func (u Unknown) List(ctx context.Context, limit int) ([]delivery.Row, error) {
 
 // Reconcile looks into the email of a key, or into all with "".
 func (u Unknown) Reconcile(ctx context.Context, key string) (reconciler.Tally, error) {
-	return u.s.reconcileOnce(ctx, u.r, func(r delivery.Row) bool { return key == "" || r.DedupeKey == key })
+	choose := func(r delivery.Row) bool { return key == "" || r.DedupeKey == key }
+	sms, done := u.s.newSMSReconciler()
+	defer done()
+	ofSMS, smsErr := sms.Round(ctx, choose)
+	tally, err := u.s.reconcileOnce(ctx, u.r, choose)
+	for result, n := range ofSMS {
+		tally[result] += n
+	}
+	return tally, errors.Join(err, smsErr)
 }
 
 // OperateUnknown runs do for a command: without bridge, workers and HTTP, but

@@ -8,7 +8,7 @@
 //
 // It guarantees:
 //
-//   - No other request gets a place while a ticket waits for one, in any process.
+//   - No other request gets a place while a ticket waits for one, in any process. Urgent ones go first.
 //   - No place is given during a Retry-After, which counts for a minute at most.
 //   - No lock is held in the database, so a process that stands still stops no other. Without the
 //     database each process goes on with what it knows.
@@ -35,6 +35,10 @@ const (
 	Lookup       // a request that sends no email
 	Marketing
 	classes
+
+	// Urgent is a ticket that goes before the others. It has no entries of its own in the shared state, so
+	// that processes of earlier releases give way to it too.
+	Urgent Class = -1
 )
 
 // Limits are those that the operator states. Zero means unknown.
@@ -77,6 +81,8 @@ type Config struct {
 	Account string
 	Store   Store // nil: nothing is shared or kept
 	Log     *slog.Logger
+	// SMS is set for the account that sends them. Its alerts say so, and it leaves the gauges to that of the emails.
+	SMS bool
 }
 
 // Budget is one process's view of an account. It is safe for concurrent use.
@@ -183,14 +189,18 @@ func (b *Budget) ask(class Class, first bool) *Place {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used = b.clock()
-	p := &Place{b: b, asked: b.used, rank: b.used, given: make(chan struct{}), event: event{class: class, began: b.used}}
+	rank := b.used
+	if first {
+		rank -= day
+	}
+	if class == Urgent {
+		class, rank = Ticket, rank-2*day
+	}
+	p := &Place{b: b, asked: b.used, rank: rank, given: make(chan struct{}), event: event{class: class, began: b.used}}
 	if !b.limited {
 		b.busy[class]++
 		close(p.given)
 		return p
-	}
-	if first {
-		p.rank -= day
 	}
 	i, _ := slices.BinarySearchFunc(b.lines[class], p.rank+1, func(q *Place, rank time.Duration) int { return cmp.Compare(q.rank, rank) })
 	if b.lines[class] = slices.Insert(b.lines[class], i, p); i == 0 {

@@ -47,13 +47,15 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 	for ctx.Err() == nil {
 		s, fresh, waiting := b.refresh()
 		b.closeIdle(false)
-		m.Budget(s.rate(b.cfg.Limits), s.Connections.Limit, s.Day.sum())
+		if !b.cfg.SMS {
+			m.Budget(s.rate(b.cfg.Limits), s.Connections.Limit, s.Day.sum())
+		}
 		if fresh > 0 {
 			if time.Since(last) > time.Minute {
 				throttles = 0
 			}
 			if throttles, last = throttles+fresh, time.Now(); throttles >= alertAfter {
-				raise("rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt"+b.quote())
+				raise(b.rateAlert())
 			}
 		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
@@ -62,6 +64,13 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		}
 		_ = retry.Sleep(ctx, refreshEvery)
 	}
+}
+
+func (b *Budget) rateAlert() (subject, detail string) {
+	if b.cfg.SMS {
+		return "SMS rate", "Twilio limits the rate: sending slows down, urgent SMS go first, and none loses an attempt" + b.quote()
+	}
+	return "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt" + b.quote()
 }
 
 // quote is the provider's last throttle, for the end of an alert.

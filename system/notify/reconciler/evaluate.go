@@ -26,6 +26,8 @@ type Page struct {
 	// a server reads the key within the email. An HTTP server reads it in the head
 	// and may log a request that came in half, too.
 	OnePerAttempt bool
+	// Doubt, if it is not empty, is why the log proves no absence.
+	Doubt string
 }
 
 // Line is one session of one key.
@@ -97,6 +99,8 @@ func evaluate(row delivery.Row, p Page, now time.Time, b Bounds) verdict {
 // silence proves absence only if the log cannot have missed a copy.
 func silence(row delivery.Row, p Page, now time.Time, b Bounds) verdict {
 	switch {
+	case p.Doubt != "":
+		return open("%s", p.Doubt)
 	case p.Reach <= 0:
 		return open("the log does not say how far back it is complete")
 	case row.FirstClaimedAt == nil:

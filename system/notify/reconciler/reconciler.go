@@ -4,7 +4,7 @@
 // If the mail server deduplicates (policy idempotent), the email gets one more attempt
 // under the same key while the server remembers it: that attempt returns the id of the
 // first email, or sends the only one. For every other email it reads the provider's
-// delivery log, or its list of emails (package webhook is a third source):
+// delivery log, or its list of emails or SMS (package webhook is a third source):
 //
 //	the log shows an email of the key   found: SENT
 //	absence is proven                   one more attempt, or CANCELLED if that was requested
@@ -35,6 +35,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,6 +96,8 @@ type Config struct {
 	Count    Counter
 	Log      *slog.Logger
 
+	// Channel is the one whose rows a round looks at; default email. A log says nothing of another channel.
+	Channel contract.Channel
 	// Provider's log; nil: there is none.
 	Provider Log
 	Bounds   Bounds
@@ -131,6 +134,7 @@ func (b Bounds) after(t time.Time) time.Time { return t.Add(b.Lease + b.Session 
 type Reconciler struct{ cfg Config }
 
 func New(cfg Config) *Reconciler {
+	cfg.Channel = cmp.Or(cfg.Channel, contract.Email)
 	if cfg.Idempotent == nil {
 		cfg.Idempotent = func(contract.MailType) bool { return false }
 	}
@@ -140,13 +144,13 @@ func New(cfg Config) *Reconciler {
 // Tally is how many rows had which result.
 type Tally map[Result]int
 
-// Round looks at the UNKNOWN rows that choose wants (nil: all), tickets first. One marketing
-// email may take minutes, so the tickets have another turn each time that Grace has passed.
+// Round looks at the UNKNOWN rows that choose wants (nil: all), marketing last. One marketing
+// email may take minutes, so the others have another turn each time that Grace has passed.
 func (r *Reconciler) Round(ctx context.Context, choose func(delivery.Row) bool) (Tally, error) {
 	tally := Tally{}
 	of := func(tickets bool) func(delivery.Row) bool {
 		return func(row delivery.Row) bool {
-			return (row.Type == contract.TicketConfirmation) == tickets && (choose == nil || choose(row))
+			return row.Type.Channel() == r.cfg.Channel && (row.Type != contract.Marketing) == tickets && (choose == nil || choose(row))
 		}
 	}
 	var looked time.Time

@@ -3,10 +3,8 @@ package reconciler
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -57,11 +55,7 @@ func NewResendList(cfg ResendListConfig) *ResendList {
 	cfg.Skew = cmp.Or(cfg.Skew, time.Minute)
 	cfg.MaxPages = cmp.Or(cfg.MaxPages, 50)
 	cfg.Interval = cmp.Or(cfg.Interval, time.Second)
-	client := logClient(cfg.Interval)
-	if polite, ok := client.Transport.(*politeTransport); ok && cfg.Wrap != nil {
-		polite.next = cfg.Wrap(polite.Transport)
-	}
-	return &ResendList{cfg, client}
+	return &ResendList{cfg, wrapped(logClient(cfg.Interval), cfg.Wrap)}
 }
 
 // Close ends kept connections.
@@ -183,30 +177,8 @@ func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (
 }
 
 func (l *ResendList) get(ctx context.Context, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(l.cfg.URL, "/")+path, http.NoBody)
-	if err != nil {
-		return errors.New("request cannot be made")
-	}
-	req.Header.Set("Authorization", "Bearer "+l.cfg.APIKey)
-	req.Header.Set("User-Agent", l.cfg.UserAgent)
-	resp, err := l.client.Do(req)
-	if err != nil {
-		return withoutURL(err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPage+1))
-	switch {
-	case resp.StatusCode != http.StatusOK:
-		return fmt.Errorf("the list answered %s", resp.Status)
-	case err != nil:
-		return fmt.Errorf("read the list: %w", err)
-	case len(body) > maxPage:
-		return fmt.Errorf("more than %d bytes in one answer of the list", maxPage)
-	}
-	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("the list's answer is no JSON: %w", err)
-	}
-	return nil
+	header := http.Header{"Authorization": {"Bearer " + l.cfg.APIKey}, "User-Agent": {l.cfg.UserAgent}}
+	return getJSON(ctx, l.client, strings.TrimSuffix(l.cfg.URL, "/")+path, header, maxPage, into)
 }
 
 // resendTime reads a time as the API writes it.
