@@ -106,7 +106,7 @@ func TestDocsShowTheTable(t *testing.T) {
 	t.Parallel()
 	const path, mark = "../../docs/replies.md", "<!-- made by: go test ./system/mail -run TestDocsShowTheTable -update -->\n"
 	table := "\n| the reply says | at | about | source |\n|---|---|---|---|\n"
-	for _, r := range replyTable {
+	for _, r := range slices.Concat(replyTable, twilioTable) {
 		require.NotEmpty(t, r.source, r.what)
 		about := cmp.Or(string(r.about), "email")
 		if r.limit != "" {

@@ -21,6 +21,20 @@ func TestPreviewNeedsNoSetting(t *testing.T) {
 	require.Contains(t, out, "Xin chào &lt;An&gt;")
 }
 
+func TestPreviewOfAnSMS(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "code.en.sms"), []byte("Code {{.code}}\n"), 0o644))
+	out, err := run(t, "preview", "--templates", dir)
+	require.NoError(t, err)
+	require.Contains(t, out, "code (SMS)\n  locales: en\n  fields:  code\n")
+	out, err = run(t, "preview", "code", "--templates", dir, "--data", `{"code":"007"}`)
+	require.NoError(t, err)
+	require.Contains(t, out, "Code 007\n")
+	out, err = run(t, "preview", "ticket-confirmed", "--channel", "sms", "--data", `{"id":"b7","seats":["A1"]}`)
+	require.NoError(t, err)
+	require.Contains(t, out, "Your booking b7 is confirmed.\nSeats: A1\n")
+}
+
 func TestConfigCommandRefusesWhatTheServiceWould(t *testing.T) {
 	for name, value := range map[string]string{
 		"DATABASE_URL": "postgres://db.example.test/mail", "AMQP_URLS": "amqp://q.example.test", "KAFKA_BROKERS": "k.example.test:9092",

@@ -78,6 +78,20 @@ func TestMarketingWaitsForTheTicketsOfAnotherProcess(t *testing.T) {
 	})
 }
 
+func TestUrgentGoesBeforeTheTicketsOfEachProcess(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cfg := Config{Store: newMemory(), Limits: Limits{Rate: 2}}
+		busy, other := New(cfg), New(cfg)
+		for range 60 {
+			go request(busy, Ticket, time.Minute, ok)
+		}
+		for _, b := range []*Budget{busy, other, busy, other} {
+			time.Sleep(3 * time.Second)
+			require.True(t, request(b, Urgent, time.Second, ok))
+		}
+	})
+}
+
 func TestDailyQuotaKeepsAPartForTickets(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg := Config{Store: newMemory(), Limits: Limits{DailyQuota: 100, Reserve: 30}}
