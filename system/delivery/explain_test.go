@@ -151,6 +151,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.RaiseIncident(ctx, "dead", "ticket:1", "1", "why"))(t)
 	must(s.ByKey(ctx, "ticket:1"))(t)
 	must(s.Now(ctx))(t)
+	must(s.SMSTo(ctx, "+4915112345678", time.Now().Add(-time.Hour), time.Now(), batch))(t)
 	must(s.ByBooking(ctx, "1", 50))(t)
 	must(s.CancelOf(ctx, "1"))(t)
 	must(s.AlertsOf(ctx, []string{"mail-unknown", "mail-dead"}, "ticket:1"))(t)

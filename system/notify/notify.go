@@ -142,6 +142,8 @@ type service struct {
 	lanes              []*lane
 	budget             *budget.Budget
 	account            *worker.Account
+	smsBudget          *budget.Budget
+	smsAccount         *worker.Account
 	renderer           *mail.Renderer
 	links              *unsubscribe.Links
 	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
@@ -220,6 +222,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	g.Go(func() error { return s.bridgeConsumer.Run(ctx) })
 	g.Go(func() error { s.rounds(ctx, "parked cancellations", holdEvery, s.holdRest); return nil })
 	g.Go(func() error { s.budget.Run(ctx, s.alerts, s.metrics); return nil })
+	g.Go(func() error { s.smsBudget.Run(ctx, s.alerts, s.metrics); return nil })
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
@@ -352,6 +355,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	s.budget = s.newBudget()
 	s.account = worker.NewAccount(s.budget)
+	s.smsBudget = s.newSMSBudget()
+	s.smsAccount = worker.NewAccount(s.smsBudget)
 	s.sampler = newSampler(s)
 	s.bridgeConsumer = s.newBridge()
 	if cfg.PublishesMailEvents() {

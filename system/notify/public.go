@@ -33,6 +33,9 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
 	}
 	mux := http.NewServeMux()
+	if s.cfg.TwilioCallbackURL != "" {
+		mux.Handle("POST /webhooks/twilio", l.Public(s.twilioCallbacks()))
+	}
 	if resend != nil {
 		mux.Handle("POST /webhooks/resend", l.Public(resend))
 		if s.cfg.WebhooksAtHTTPAddr() {
