@@ -50,6 +50,8 @@ type Topology struct {
 	// leave a queue in order and a ticket would wait behind 50,000 marketing emails.
 	TicketDelays    []time.Duration
 	MarketingDelays []time.Duration
+	// Others are further lanes. They have the delays of the tickets.
+	Others []contract.MailType
 	// DeliveryLimit of the main queues, default 200, stops a message that crashes its worker. It is
 	// high because a crash counts for every prefetched message: messages that no worker had seen
 	// exceeded a limit of 20.
@@ -74,6 +76,9 @@ func (t Topology) Declare(ctx context.Context, ch Declarer) error {
 	})
 	t.lane(&d, contract.TicketConfirmation, t.TicketDelays)
 	t.lane(&d, contract.Marketing, t.MarketingDelays)
+	for _, mt := range t.Others {
+		t.lane(&d, mt, t.TicketDelays)
+	}
 	return d.err
 }
 

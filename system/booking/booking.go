@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -34,6 +35,9 @@ type Booking struct {
 	Currency   string    `json:"currency,omitempty"`
 	CreatedAt  time.Time `json:"created_at"`
 	UpdatedAt  time.Time `json:"updated_at"`
+	// Both are empty unless the ticket goes by SMS.
+	Channels []contract.Channel `json:"channels,omitempty"`
+	Phone    string             `json:"phone,omitempty"`
 }
 
 // Request is a client's request to create a booking.
@@ -48,6 +52,27 @@ type Request struct {
 	Seats     []string `json:"seats"`
 	Amount    string   `json:"amount"` // decimal, in Currency
 	Currency  string   `json:"currency"`
+	// Channels that the ticket goes by; none means email. Phone counts only with SMS.
+	Channels []contract.Channel `json:"channels,omitempty"`
+	Phone    string             `json:"phone,omitempty"`
+}
+
+// canonical spells the channels in one way: in capitals, the email first, and none for the email alone.
+func (r Request) canonical() Request {
+	r.Channels = slices.Clone(r.Channels)
+	for i, c := range r.Channels {
+		r.Channels[i] = contract.Channel(strings.ToUpper(string(c)))
+	}
+	slices.Sort(r.Channels)
+	if len(r.Channels) == 0 || slices.Equal(r.Channels, []contract.Channel{contract.Email}) {
+		r.Channels, r.Phone = []contract.Channel{}, ""
+	}
+	return r
+}
+
+// goesBy reports whether a ticket with these channels goes by c.
+func goesBy(channels []contract.Channel, c contract.Channel) bool {
+	return slices.Contains(contract.Event{Channels: channels}.TicketChannels(), c)
 }
 
 // The errors that a client can do something about.
@@ -83,6 +108,7 @@ var (
 	// characters that a provider takes (OB-04).
 	idPattern       = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 	amountPattern   = regexp.MustCompile(`^[0-9]{1,12}(\.[0-9]{1,4})?$`)
+	phonePattern    = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
 	currencyPattern = regexp.MustCompile(`^[A-Z]{3}$`)
 )
 
@@ -94,7 +120,14 @@ func (r Request) Validate() error {
 	if r.ID != "" && !ValidID(r.ID) {
 		return &InvalidError{"id", "must match " + idPattern.String()}
 	}
-	if strings.TrimSpace(r.Recipient) == "" {
+	r = r.canonical()
+	if err := contract.CheckChannels(r.Channels); err != nil {
+		return &InvalidError{"channels", err.Error()}
+	}
+	if goesBy(r.Channels, contract.SMS) && !phonePattern.MatchString(r.Phone) {
+		return &InvalidError{"phone", "must be + and 7 to 15 digits, the country code first, without spaces (E.164)"}
+	}
+	if goesBy(r.Channels, contract.Email) && strings.TrimSpace(r.Recipient) == "" {
 		return &InvalidError{"recipient", "must not be empty"}
 	}
 	if len(r.Seats) > maxSeats {
@@ -137,6 +170,7 @@ func unusable(s string) string {
 // same reports whether a repeated request asks for the booking that is there.
 func (b Booking) same(r Request) bool {
 	return b.Recipient == r.Recipient && b.Name == r.Name && b.Locale == r.Locale && b.Event == r.Event &&
+		b.Phone == r.Phone && slices.Equal(b.Channels, r.Channels) &&
 		b.Amount == r.Amount && b.Currency == r.Currency && strings.Join(b.Seats, "\x00") == strings.Join(r.Seats, "\x00")
 }
 

@@ -112,10 +112,15 @@ func (a *API) get(r *http.Request) (reply, error) {
 		return reply{}, err
 	}
 	mail, err := a.service.Mail(r.Context(), b)
+	if err != nil {
+		return reply{}, err
+	}
+	sms, err := a.service.SMS(r.Context(), b)
 	return reply{http.StatusOK, struct {
 		Booking
 		Mail *Mail `json:"mail,omitempty"`
-	}{b, mail}}, err
+		SMS  *Mail `json:"sms,omitempty"`
+	}{b, mail, sms}}, err
 }
 
 // transition answers with the booking and whether this request changed it.

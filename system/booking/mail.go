@@ -91,13 +91,25 @@ func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 }
 
 // Mail returns the reported status of the booking's email, or nil if the booking was
-// never confirmed.
+// never confirmed or has no email.
 func (s *Service) Mail(ctx context.Context, b Booking) (*Mail, error) {
+	return s.reported(ctx, b, contract.Email)
+}
+
+// SMS is [Service.Mail] for the booking's SMS.
+func (s *Service) SMS(ctx context.Context, b Booking) (*Mail, error) {
+	return s.reported(ctx, b, contract.SMS)
+}
+
+func (s *Service) reported(ctx context.Context, b Booking, channel contract.Channel) (*Mail, error) {
+	if !goesBy(b.Channels, channel) {
+		return nil, nil
+	}
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
 	var kind contract.MailEventType
 	var at time.Time
-	err := s.pool.QueryRow(ctx, mailSQL, contract.TicketKey(b.ID, b.Generation)).Scan(&kind, &at)
+	err := s.pool.QueryRow(ctx, mailSQL, contract.ChannelKey(contract.TicketKey(b.ID, b.Generation), channel)).Scan(&kind, &at)
 	switch {
 	case err == nil:
 		return &Mail{Status: statusOf(kind), Since: &at}, nil

@@ -19,11 +19,16 @@ import (
 // It reads all bookings, page by page: operators need it rarely, and an index on the
 // status would prevent heap-only updates. It is a scalar subquery, which reads the
 // index once per row. With EXISTS the planner may read all emails for one page.
-const unansweredSQL = `
+var unansweredSQL = `
 SELECT b.id, b.status = 'CANCELLED' AND b.updated_at < now() - $3 * interval '1 microsecond'
-  AND NOT coalesce((SELECT m.event_type IN ('EmailCancelled', 'EmailCancelTooLate', 'EmailBounced') FROM booking_mails m
-    WHERE m.dedupe_key = 'ticket:' || b.id || CASE WHEN b.generation > 1 THEN ':v' || b.generation ELSE '' END), false)
+  AND (b.channels <> '{SMS}' AND ` + unanswered("") + ` OR 'SMS' = ANY(b.channels) AND ` + unanswered(":sms") + `)
 FROM bookings b WHERE b.id > $1 ORDER BY b.id LIMIT $2`
+
+// unanswered is the condition for the channel whose key ends in suffix.
+func unanswered(suffix string) string {
+	return `NOT coalesce((SELECT m.event_type IN ('EmailCancelled', 'EmailCancelTooLate', 'EmailBounced') FROM booking_mails m
+    WHERE m.dedupe_key = 'ticket:' || b.id || CASE WHEN b.generation > 1 THEN ':v' || b.generation ELSE '' END || '` + suffix + `'), false)`
+}
 
 const unansweredPage = 1000
 

@@ -59,11 +59,11 @@ func NewService(pool *pgxpool.Pool, cfg ServiceConfig) *Service {
 }
 
 const (
-	columns = `id, status, generation, recipient, name, locale, event, seats, amount, currency, created_at, updated_at`
+	columns = `id, status, generation, recipient, name, locale, event, seats, amount, currency, created_at, updated_at, channels, phone`
 
 	insertSQL = `
-INSERT INTO bookings (id, status, recipient, name, locale, event, seats, amount, currency)
-VALUES ($1, 'NEW', $2, $3, $4, $5, $6, $7, $8)
+INSERT INTO bookings (id, status, recipient, name, locale, event, seats, amount, currency, channels, phone)
+VALUES ($1, 'NEW', $2, $3, $4, $5, $6, $7, $8, $9, $10)
 ON CONFLICT (id) DO NOTHING
 RETURNING ` + columns
 
@@ -80,8 +80,11 @@ func scan(row pgx.Row, more ...any) (Booking, error) {
 	var b Booking
 	err := row.Scan(append([]any{
 		&b.ID, &b.Status, &b.Generation, &b.Recipient, &b.Name, &b.Locale, &b.Event, &b.Seats,
-		&b.Amount, &b.Currency, &b.CreatedAt, &b.UpdatedAt,
+		&b.Amount, &b.Currency, &b.CreatedAt, &b.UpdatedAt, &b.Channels, &b.Phone,
 	}, more...)...)
+	if len(b.Channels) == 0 {
+		b.Channels = nil
+	}
 	return b, err
 }
 
@@ -103,7 +106,7 @@ func (s *Service) Create(ctx context.Context, r Request) (b Booking, created boo
 		}
 		r.ID = id.String()
 	}
-	if r.Seats == nil {
+	if r = r.canonical(); r.Seats == nil {
 		r.Seats = []string{}
 	}
 	ctx, cancel := s.detach(ctx)
@@ -112,7 +115,7 @@ func (s *Service) Create(ctx context.Context, r Request) (b Booking, created boo
 	if err != nil {
 		return Booking{}, false, fmt.Errorf("create %s: %w", r.ID, err)
 	}
-	b, err = scan(conn.QueryRow(ctx, insertSQL, r.ID, r.Recipient, r.Name, r.Locale, r.Event, r.Seats, r.Amount, r.Currency))
+	b, err = scan(conn.QueryRow(ctx, insertSQL, r.ID, r.Recipient, r.Name, r.Locale, r.Event, r.Seats, r.Amount, r.Currency, r.Channels, r.Phone))
 	conn.Release()
 	if err == nil {
 		return b, true, nil
@@ -217,16 +220,21 @@ func (s *Service) transitionIn(ctx context.Context, tx pgx.Tx, op Op, id string,
 
 // event contains everything that the email needs (A2-09).
 func (s *Service) event(b Booking, t contract.EventType) outbox.Event {
+	version := contract.EventVersion // every release must apply a cancellation
+	if t.CreatesMail() && len(b.Channels) > 0 {
+		version = contract.EventVersionChannels
+	}
 	return outbox.Event{
 		Topic: s.cfg.Topic, Key: b.ID, Type: string(t),
 		Body: func(id uuid.UUID) ([]byte, error) {
 			return json.Marshal(contract.Event{
-				EventID: id.String(), EventType: t, Version: contract.EventVersion, OccurredAt: b.UpdatedAt,
+				EventID: id.String(), EventType: t, Version: version, OccurredAt: b.UpdatedAt,
 				BookingID: b.ID, Generation: b.Generation, DedupeKey: contract.TicketKey(b.ID, b.Generation),
 				Data: contract.EventData{
 					Recipient: b.Recipient, Name: b.Name, Locale: b.Locale, Event: b.Event,
-					Seats: b.Seats, Amount: b.Amount, Currency: b.Currency,
+					Seats: b.Seats, Amount: b.Amount, Currency: b.Currency, Phone: b.Phone,
 				},
+				Channels: b.Channels,
 			})
 		},
 	}

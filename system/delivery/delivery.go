@@ -89,6 +89,9 @@ type Row struct {
 	ChangedAt      time.Time // of the last transition
 	SentAt         *time.Time
 	Version        int64 // rises with each transition
+
+	// Attachments are set only for rendering, from [Store.Attachments].
+	Attachments []contract.Attachment
 }
 
 // EventIDText is the event's id, empty for a tombstone.

@@ -14,12 +14,17 @@ import (
 
 // publishWithin is how long Scheduled leaves a row to the caller that got it. If that one
 // dies before it has published, the next call returns the row again.
-const publishWithin = time.Minute
+func publishWithin(t contract.MailType) time.Duration {
+	if t == contract.Marketing || t == contract.TicketConfirmation {
+		return time.Minute
+	}
+	return 5 * time.Second // every request comes this way, urgent ones too
+}
 
 // Scheduled returns rows of one type whose send_after has passed and that need a message,
 // the longest due first, at most limit.
 func (s *Store) Scheduled(ctx context.Context, t contract.MailType, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlScheduled, string(t), limit, publishWithin)
+	rows, err := s.rows(ctx, sqlScheduled, string(t), limit, publishWithin(t))
 	if err != nil {
 		return nil, fmt.Errorf("scheduled emails of %s: %w", t, err)
 	}

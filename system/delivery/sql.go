@@ -40,6 +40,9 @@ const (
 
 	stopped = `EXISTS (SELECT FROM stopped_campaigns c WHERE c.campaign_id = n.campaign_id)`
 
+	// hasSender: an SMS needs the type of a lane that sends SMS.
+	hasSender = `(n.channel = 'EMAIL' OR n.type IN ('SMS', 'URGENT_SMS'))`
+
 	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
@@ -49,7 +52,7 @@ const (
   AND NOT ` + suppressed + `
   AND NOT n.cancel_requested
   AND NOT n.late_accepted
-  AND n.channel = 'EMAIL'
+  AND ` + hasSender + `
   AND NOT ` + pastExpiry + `
   AND NOT ` + stopped
 
@@ -124,13 +127,15 @@ const (
 )
 
 // sqlInsert: absent → PENDING (EXPIRED for an event that came too late). Ordered by key, so that
-// two batches cannot deadlock.
+// two batches cannot deadlock. A booking's row has its send_after also in next_attempt_at, because a hold
+// overwrites the first.
 const sqlInsert = `-- insert
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload,
-   status, generation, attempt_limit, send_after, expires_at)
+   status, generation, attempt_limit, send_after, expires_at, next_attempt_at)
 SELECT u.id, u.dedupe_key, u.booking_id, u.campaign_id, u.event_id, u.type, u.channel, u.recipient, u.payload::jsonb,
-   CASE WHEN u.stale THEN 'EXPIRED' ELSE 'PENDING' END, u.generation, $1, u.send_after, u.expires_at
+   CASE WHEN u.stale THEN 'EXPIRED' ELSE 'PENDING' END, u.generation, $1, u.send_after, u.expires_at,
+   CASE WHEN u.booking_id <> '' AND NOT u.stale THEN u.send_after END
 FROM unnest($2::uuid[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[], $9::text[],
    $10::text[], $11::bool[], $12::int[], $13::timestamptz[], $14::timestamptz[])
   AS u(id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient,
@@ -229,7 +234,7 @@ SELECT ` + columns + `, ` + mailColumn + `,
     WHEN ` + own + ` THEN 'own'
     WHEN ` + waiting + ` AND ` + unwanted + ` OR ` + leaseOver + ` AND NOT n.cancel_requested AND ` + unwanted + ` THEN 'stopped'
     WHEN ` + waiting + ` AND ` + pastExpiry + ` THEN 'expired'
-    WHEN ` + waiting + ` AND n.channel <> 'EMAIL' THEN 'unsupported'
+    WHEN ` + waiting + ` AND NOT ` + hasSender + ` THEN 'unsupported'
     WHEN ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `) THEN 'lease over'
     WHEN ` + waiting + ` AND ` + postponed + ` AND ` + unannounced + ` THEN 'postponed'
     WHEN ` + waiting + ` OR n.status = 'SENDING' THEN 'wait'
@@ -407,9 +412,10 @@ ON CONFLICT (dedupe_key) DO UPDATE SET ` + setCancelled + `
 WHERE n.generation <= EXCLUDED.generation AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlNoteCancel remembers the cancelled booking itself.
+// sqlNoteCancel remembers the cancelled booking itself. Its lock is explained in late.go.
 const sqlNoteCancel = `-- note_cancel
-INSERT INTO cancelled_bookings AS c (booking_id, generation) VALUES ($1, $2)
+INSERT INTO cancelled_bookings AS c (booking_id, generation)
+SELECT $1::text, $2::integer FROM pg_advisory_xact_lock(` + bookingLocks + `, hashtext($1))
 ON CONFLICT (booking_id) DO UPDATE SET generation = greatest(c.generation, EXCLUDED.generation), cancelled_at = ` + clock
 
 // sqlCancelBooking is cancel for the booking's other emails (C-04).

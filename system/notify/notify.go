@@ -42,6 +42,7 @@ import (
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/migrations"
+	"mailproof/system/notify/request"
 	"mailproof/system/notify/schedule"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/notify/wakeup"
@@ -107,6 +108,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 		err := pool.QueryRow(ctx, `SELECT to_regclass('notifications') IS NOT NULL AND to_regclass('alerts') IS NOT NULL
 			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
+			AND to_regclass('notification_requests') IS NOT NULL
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
@@ -139,6 +141,8 @@ type service struct {
 	publisher          *amqp.Publisher
 	marketingPublisher *amqp.Publisher
 	bridgeConsumer     *kafka.Consumer
+	requests           *request.Service
+	schedules          []schedule.Config // of the lanes of requests
 	lanes              []*lane
 	budget             *budget.Budget
 	account            *worker.Account
@@ -172,6 +176,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	}
 	side, err := admin.Listen(ctx, admin.Config{
 		HTTP:     httpserver.Config{Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log},
+		Requests: s.requests,
 		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
 		Webhooks: s.sideWebhooks,
 	})
@@ -226,10 +231,10 @@ func (s *service) runPipeline(ctx context.Context) error {
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
-	for _, lane := range []schedule.Config{
+	for _, lane := range append([]schedule.Config{
 		{Type: contract.TicketConfirmation, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log},
 		{Type: contract.Marketing, Store: s.marketingStore, Messages: s.marketingMessages, Retry: s.retry, Log: s.log},
-	} {
+	}, s.schedules...) {
 		g.Go(func() error { schedule.Run(ctx, lane); return nil })
 	}
 	if s.cfg.Sweeper == "on" {
@@ -340,7 +345,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.links, links.DB = links, pool
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
-	s.metrics.StartWebhooks([]string{contract.TicketConfirmation.Lane(), contract.Marketing.Lane()}, webhook.Results(), webhook.Events())
+	s.metrics.StartWebhooks(s.laneNames(), webhook.Results(), webhook.Events())
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
 	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
@@ -358,6 +363,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.smsBudget = s.newSMSBudget()
 	s.smsAccount = worker.NewAccount(s.smsBudget)
 	s.sampler = newSampler(s)
+	s.requests, s.schedules = s.newRequests()
 	s.bridgeConsumer = s.newBridge()
 	if cfg.PublishesMailEvents() {
 		if s.relay, err = s.newRelay(); err != nil {
@@ -380,7 +386,7 @@ func (s *service) close() {
 
 func (s *service) amqp(duty string) amqp.Config {
 	topology := amqp.Topology{
-		TicketDelays: s.cfg.RetryDelays, MarketingDelays: s.cfg.RetryDelays, DeliveryLimit: s.cfg.DeliveryLimit,
+		TicketDelays: s.cfg.RetryDelays, MarketingDelays: s.cfg.RetryDelays, DeliveryLimit: s.cfg.DeliveryLimit, Others: s.requestLanes(),
 	}
 	s.metrics.StartLink(duty, string(amqp.StateWaiting), string(amqp.StateConnected), string(amqp.StateLost),
 		string(amqp.StateBlocked), string(amqp.StateUnblocked))
@@ -418,10 +424,14 @@ func (s *service) newBridge() *kafka.Consumer {
 }
 
 func (s *service) bridgeConfig() bridge.Config {
-	return bridge.Config{
+	cfg := bridge.Config{
 		Store: s.store, Parker: bridge.Holds{Pool: s.pool}, Alerts: s.alerts, Messages: s.messages, Retry: s.retry,
-		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout,
+		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: s.requests,
 	}
+	if s.cfg.SendsSMS() {
+		cfg.InsertSMS = s.store.InsertUnlessCancelled
+	}
+	return cfg
 }
 
 // canWrite asks whether Postgres does what the bridge and the workers need.
@@ -439,6 +449,9 @@ func (s *service) addLanes() error {
 		store: s.store, works: s.canWrite(s.pool, s.store), messages: s.messages, dead: s.dead, alerts: s.alerts,
 	}
 	if err := s.addLane(tickets); err != nil {
+		return err
+	}
+	if err := s.addRequestLanes(tickets); err != nil {
 		return err
 	}
 	if s.cfg.MarketingConsumers == 0 {
@@ -472,6 +485,7 @@ type laneSpec struct {
 	dead                          dlq.Publisher
 	alerts                        *alerts.Raiser
 	limit                         worker.Limiter // nil: none
+	attachments                   func(context.Context, delivery.Row) ([]contract.Attachment, error)
 }
 
 func (l laneSpec) workers() int { return l.consumers * l.parallel }
@@ -486,16 +500,15 @@ func (s *service) addLane(l laneSpec) error {
 	t, slow := l.mailType, l.slowSends(s.cfg.SlowSends)
 	// A pool of its own for each lane: marketing cannot take the tickets'
 	// connections (M6-17, TRAP-M6-6).
-	sender, err := newSender(s.cfg, t, l.workers()+slow)
+	sender, account, err := s.senderOf(t, l.workers()+slow)
 	if err != nil {
 		return fmt.Errorf("sender of lane %s: %w", t.Lane(), err)
 	}
-	s.budget.OnConnectionLimit(sender)
 	w := worker.New(worker.Config{
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.renderer.From(),
 		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
-		Retry: s.retry, Limit: l.limit, Account: s.account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
-		Pause: retry.Backoff{First: time.Second, Max: time.Minute},
+		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
+		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments,
 	})
 	retryQueues := make([]string, len(s.cfg.RetryDelays))
 	for i, d := range s.cfg.RetryDelays {
@@ -538,6 +551,9 @@ func (s *service) sweeper() *sweeper.Sweeper {
 	lanes := []sweeper.Lane{
 		{Type: contract.TicketConfirmation, Prefetch: s.cfg.TicketPrefetch},
 		{Type: contract.Marketing, Prefetch: s.cfg.MarketingPrefetch},
+	}
+	for _, t := range s.requestLanes() {
+		lanes = append(lanes, sweeper.Lane{Type: t, Prefetch: s.cfg.TicketPrefetch})
 	}
 	return sweeper.New(sweeper.Config{
 		Store: sweeperStore{Store: s.store, pool: s.pool, alerts: s.alerts}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,

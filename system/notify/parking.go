@@ -31,11 +31,8 @@ func OperateParked(ctx context.Context, cfg config.Config, log *slog.Logger, do 
 
 func (s *service) parkedOperator() parked.Operator {
 	return parked.Operator{
-		DB: s.pool,
-		Check: func(body []byte) error {
-			_, err := contract.DecodeEvent(body)
-			return err
-		},
+		DB:      s.pool,
+		Check:   bridge.Check,
 		Handle:  s.replay,
 		Release: s.release,
 	}
@@ -68,6 +65,9 @@ func (s *service) replay(ctx context.Context, r *kgo.Record) error {
 
 // mayReplay returns why the email of a parked confirmation would not be sent, or perhaps twice.
 func (s *service) mayReplay(ctx context.Context, r *kgo.Record) error {
+	if contract.IsRequestEvent(r.Value) { // its key is never forgotten
+		return nil
+	}
 	e, err := contract.DecodeEvent(r.Value)
 	if err != nil || !e.EventType.CreatesMail() {
 		return err

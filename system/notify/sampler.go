@@ -44,7 +44,7 @@ func newSampler(s *service) *sampler {
 			Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic,
 			ClientID: "notifyd-" + s.cfg.Instance + "-lag",
 		},
-		types:    []contract.MailType{contract.TicketConfirmation, contract.Marketing},
+		types:    s.laneTypes(),
 		panicked: s.failed,
 	}
 }

@@ -56,7 +56,7 @@ func operation[T any](
 
 func selectFlags(cmd *cobra.Command, r *dlq.Request) {
 	f := cmd.Flags()
-	f.StringVar(&r.Type, "type", "", "only this type: ticket or marketing")
+	f.StringVar(&r.Type, "type", "", "only this lane: ticket, marketing, transactional, urgent, sms or urgent-sms")
 	f.StringVar(&r.Reason, "reason", "", "only emails with this text in their last error, such as 451 or a host name")
 	f.StringVar(&r.OlderThan, "older-than", "", "only emails that have been dead for this long, such as 90s, 10m or 24h")
 	f.StringVar(&r.Key, "key", "", "only the email with this dedupe key")

@@ -1,4 +1,4 @@
-// Package admin serves notifyd's HTTP side: health, readiness, metrics, campaigns,
+// Package admin serves notifyd's HTTP side: health, readiness, metrics, requests, campaigns,
 // and what operators do with dead emails.
 //
 // It guarantees that /healthz says only that the process lives, because a restart
@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"mailproof/system/httpserver"
+	"mailproof/system/notify/request"
 )
 
 // Check is one condition of readiness. Ask returns nil if it is met.
@@ -36,6 +37,8 @@ type Config struct {
 	Campaigns Campaigns
 	// Webhooks serves POST /webhooks/resend, which needs no token. nil: there is no such route.
 	Webhooks http.Handler
+	// Requests serves /notifications. nil: there are no such routes.
+	Requests *request.Service
 	Log      *slog.Logger
 	// CheckTimeout limits all checks of one request together.
 	CheckTimeout time.Duration
@@ -71,6 +74,9 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("/", s.http.Private(private))
 	if s.cfg.Webhooks != nil {
 		mux.Handle("POST /webhooks/resend", s.cfg.Webhooks)
+	}
+	if s.cfg.Requests != nil {
+		s.cfg.Requests.Routes(mux, s.http)
 	}
 	s.dlqRoutes(private)
 	s.campaignRoutes(private)

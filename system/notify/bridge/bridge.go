@@ -17,6 +17,8 @@
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
+//   - A ticket has one row for each of its channels. Without a sender of SMS the event is parked, and its
+//     email is sent.
 //
 // It must not import package mail: only workers send.
 package bridge
@@ -32,7 +34,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
@@ -93,6 +94,11 @@ type Config struct {
 	Timeout time.Duration
 	// StaleAfter is the age from which an event is too old for its email.
 	StaleAfter time.Duration
+	// Requests is nil where such events are parked.
+	Requests Requests
+	// InsertSMS is [delivery.Store.InsertUnlessCancelled], because an earlier release leaves no tombstone for
+	// an SMS. It is nil where no SMS are sent.
+	InsertSMS func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
 }
 
 // Bridge processes batches, one after the other.
@@ -112,9 +118,11 @@ func New(cfg Config) *Bridge {
 // the cancellations of each booking in their order. That is safe when a booking was reopened, because a
 // cancellation changes only its own generation and older ones.
 type batch struct {
-	parked  []parked.Event
-	mails   []mailEvent
-	cancels []contract.Event
+	parked   []parked.Event
+	mails    []mailEvent
+	texts    []mailEvent
+	requests []*requestEvent
+	cancels  []contract.Event
 }
 
 type mailEvent struct {
@@ -141,6 +149,12 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	if err := b.insert(ctx, batch.mails); err != nil {
 		return err
 	}
+	if err := b.insertBy(ctx, b.cfg.InsertSMS, batch.texts); err != nil {
+		return err
+	}
+	if err := b.applyRequests(ctx, batch.requests); err != nil {
+		return err
+	}
 	failpoint.At(fpAfterInsert)
 	if err := b.cancelAll(ctx, batch.cancels); err != nil {
 		return err
@@ -152,6 +166,10 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 func (b *Bridge) classify(records []*kgo.Record, now time.Time) batch {
 	var out batch
 	for _, r := range records {
+		if b.cfg.Requests != nil && contract.IsRequestEvent(r.Value) {
+			out.addRequest(r)
+			continue
+		}
 		e, err := contract.DecodeEvent(r.Value)
 		switch {
 		case err != nil:
@@ -159,15 +177,43 @@ func (b *Bridge) classify(records []*kgo.Record, now time.Time) batch {
 		case !e.EventType.CreatesMail():
 			out.cancels = append(out.cancels, e)
 		default:
-			row, err := b.newRow(e, now)
-			if err != nil {
+			if err := b.addTicket(&out, r, e, now); err != nil {
 				out.parked = append(out.parked, putAside(r, err.Error()))
-				continue
 			}
-			out.mails = append(out.mails, mailEvent{record: r, row: row})
 		}
 	}
 	return out
+}
+
+// NoSMS is why an SMS is refused or parked.
+const NoSMS = "channel SMS is not set up: notifyd needs NOTIFYD_TWILIO_ACCOUNT_SID and its other Twilio settings (docs/sms.md)"
+
+// addTicket adds a row for each channel that has a sender. No row holds the other channel's recipient.
+func (b *Bridge) addTicket(out *batch, r *kgo.Record, e contract.Event, now time.Time) error {
+	var unsent error
+	for _, channel := range e.TicketChannels() {
+		own := e
+		if channel == contract.SMS {
+			own.Data.Recipient = ""
+		} else {
+			own.Data.Phone = ""
+		}
+		row, err := b.newRow(own, now)
+		switch {
+		case err != nil:
+			return err
+		case channel == contract.Email:
+			out.mails = append(out.mails, mailEvent{record: r, row: row})
+		case b.cfg.InsertSMS == nil:
+			unsent = errors.New(NoSMS)
+		default:
+			// An event id belongs to one row.
+			row.DedupeKey, row.EventID = contract.ChannelKey(e.DedupeKey, channel), contract.ChannelKey(e.EventID, channel)
+			row.Type, row.Channel, row.Recipient = contract.TextMessage, channel, e.Data.Phone
+			out.texts = append(out.texts, mailEvent{record: r, row: row})
+		}
+	}
+	return unsent
 }
 
 // newRow is the email that an event asks for.
@@ -260,6 +306,10 @@ func (b *Bridge) limited(ctx context.Context, f func(context.Context) error) err
 // insert makes the missing rows. It notes a wake-up message for each row that waits and is
 // not marked as published.
 func (b *Bridge) insert(ctx context.Context, mails []mailEvent) error {
+	return b.insertBy(ctx, b.cfg.Store.Insert, mails)
+}
+
+func (b *Bridge) insertBy(ctx context.Context, insert func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error), mails []mailEvent) error {
 	if len(mails) == 0 {
 		return nil
 	}
@@ -270,7 +320,7 @@ func (b *Bridge) insert(ctx context.Context, mails []mailEvent) error {
 	}
 	var found []delivery.Inserted
 	err := b.limited(ctx, func(ctx context.Context) (err error) {
-		found, err = b.cfg.Store.Insert(ctx, rows)
+		found, err = insert(ctx, rows)
 		return err
 	})
 	if err != nil {
@@ -312,44 +362,30 @@ func (b *Bridge) logStored(row delivery.NewRow, f delivery.Inserted) {
 	b.cfg.Log.Info("booking event stored", "result", result, logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventID, "state", string(f.Status))
 }
 
-// cancelsAtOnce limits the bookings whose cancellations are applied at the same time: half of
-// the database connections that notifyd has by default.
-const cancelsAtOnce = 8
-
 // cancelAll applies cancellations. The new emails of the batch wait for it.
 func (b *Bridge) cancelAll(ctx context.Context, events []contract.Event) error {
-	var bookings []string
-	of := map[string][]contract.Event{}
-	for _, e := range events {
-		if of[e.BookingID] == nil {
-			bookings = append(bookings, e.BookingID)
+	return inOrderOf(ctx, events, func(e contract.Event) string { return e.BookingID }, func(ctx context.Context, e contract.Event) error {
+		for _, channel := range e.TicketChannels() {
+			if err := b.cancel(ctx, e, channel); err != nil {
+				return err
+			}
 		}
-		of[e.BookingID] = append(of[e.BookingID], e)
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(cancelsAtOnce)
-	for _, booking := range bookings {
-		group.Go(func() error {
-			return retry.Safely(func() error {
-				for _, e := range of[booking] {
-					if err := b.cancel(ctx, e); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		})
-	}
-	return group.Wait()
+		return nil
+	})
 }
 
-// cancel applies one cancellation. A row that it settles needs no message.
-func (b *Bridge) cancel(ctx context.Context, e contract.Event) error {
+// cancel applies one cancellation to the key of one channel, and to the booking's other rows. A row that
+// it settles needs no message.
+func (b *Bridge) cancel(ctx context.Context, e contract.Event, channel contract.Channel) error {
+	kind := contract.TicketConfirmation
+	if channel == contract.SMS {
+		kind, e.DedupeKey = contract.TextMessage, contract.ChannelKey(e.DedupeKey, channel)
+	}
 	var done delivery.Cancelling
 	err := b.limited(ctx, func(ctx context.Context) (err error) {
 		done, err = b.cfg.Store.Cancel(ctx, delivery.CancelRequest{
 			BookingID: e.BookingID, DedupeKey: e.DedupeKey, Generation: e.Generation,
-			Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: e.Data.Recipient,
+			Type: kind, Channel: channel, Recipient: e.Data.To(channel),
 		})
 		return err
 	})

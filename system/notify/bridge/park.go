@@ -52,23 +52,28 @@ WHERE p.booking_id IS NOT NULL AND p.decided_at IS NULL AND n.send_after IS DIST
 	decided = `NOT EXISTS (
   SELECT FROM parked_events p WHERE p.booking_id = n.booking_id AND p.decided_at IS NULL AND p.generation >= n.generation)`
 
+	// A reminder gets its own time back, which its row also has in next_attempt_at.
+	setReleased = `send_after = CASE WHEN n.token = 0 AND n.type <> 'TICKET_CONFIRMATION' THEN n.next_attempt_at END`
+
+	ofBookings = `n.type IN ('TICKET_CONFIRMATION', 'TRANSACTIONAL', 'URGENT', 'SMS', 'URGENT_SMS')`
+
 	releaseSQL = `
-UPDATE notifications n SET send_after = NULL
+UPDATE notifications n SET ` + setReleased + `
 WHERE n.booking_id = $1 AND n.booking_id <> '' AND n.send_after = $2 AND ` + decided + `
 RETURNING n.id`
 
 	// Somebody deleted the parked event, or bookingd discarded it in a database that both services
 	// share. The conditions are those of the index notifications_scheduled.
 	releaseRestSQL = `
-UPDATE notifications n SET send_after = NULL
-WHERE n.type = 'TICKET_CONFIRMATION' AND n.send_after = $1 AND n.status IN ('PENDING', 'FAILED')
+UPDATE notifications n SET ` + setReleased + `
+WHERE ` + ofBookings + ` AND n.send_after = $1 AND n.status IN ('PENDING', 'FAILED')
   AND (n.published_at IS NULL OR n.published_at < n.send_after) AND ` + decided + `
 RETURNING n.id`
 
 	// Its worker died while the email was held.
 	releaseLeftSQL = `
 UPDATE notifications n SET send_after = NULL
-WHERE n.status = 'SENDING' AND n.locked_until < now() AND n.type = 'TICKET_CONFIRMATION' AND n.send_after = $1 AND ` + decided + `
+WHERE n.status = 'SENDING' AND n.locked_until < now() AND ` + ofBookings + ` AND n.send_after = $1 AND ` + decided + `
 RETURNING n.id`
 )
 

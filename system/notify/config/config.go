@@ -93,6 +93,11 @@ type Config struct {
 	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`
 	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"as TICKET_POLICY, for marketing; a missing advertisement is better than a duplicate"`
 
+	UrgentConsumers        int             `env:"URGENT_CONSUMERS" envDefault:"4" doc:"urgent emails sent in parallel, and as many urgent SMS; the prefetch is that of tickets"`
+	TransactionalConsumers int             `env:"TRANSACTIONAL_CONSUMERS" envDefault:"4" doc:"other emails of POST /notifications sent in parallel"`
+	SMSConsumers           int             `env:"SMS_CONSUMERS" envDefault:"4" doc:"SMS sent in parallel, without the urgent ones"`
+	SMSPolicy              delivery.Policy `env:"SMS_POLICY" envDefault:"at-most-once" doc:"when the outcome of an attempt to send an SMS is unknown: at-most-once, which looks it up at Twilio first, or at-least-once"`
+
 	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
 	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; once half are in use, one domain gets a quarter at most; each has an SMTP connection of its own"`
@@ -301,6 +306,13 @@ func (c Config) checkRetry(bad report) {
 			bad(name, "is %q, must be idempotent, at-least-once or at-most-once", p)
 		}
 	}
+	switch c.SMSPolicy {
+	case delivery.AtLeastOnce, delivery.AtMostOnce:
+	case delivery.Idempotent:
+		bad("SMS_POLICY", "cannot be idempotent: Twilio takes no key, and would send a duplicate; use at-most-once or at-least-once")
+	default:
+		bad("SMS_POLICY", "is %q, must be at-most-once or at-least-once", c.SMSPolicy)
+	}
 }
 
 // checkPromises refuses what would break a guarantee.
@@ -354,6 +366,10 @@ func (c Config) Delivery() delivery.Config {
 		Policies: map[contract.MailType]delivery.Policy{
 			contract.TicketConfirmation: c.TicketPolicy,
 			contract.Marketing:          c.MarketingPolicy,
+			contract.Transactional:      c.TicketPolicy,
+			contract.Urgent:             c.TicketPolicy,
+			contract.TextMessage:        c.SMSPolicy,
+			contract.UrgentTextMessage:  c.SMSPolicy,
 		},
 		Events: c.mailEvents(),
 	}

@@ -48,14 +48,13 @@ type Request struct {
 
 func (r Request) filter() (delivery.DeadFilter, error) {
 	f := delivery.DeadFilter{Reason: r.Reason, DedupeKey: r.Key, BookingID: r.Booking}
-	switch r.Type {
-	case "":
-	case "ticket", string(contract.TicketConfirmation):
-		f.Type = string(contract.TicketConfirmation)
-	case "marketing", string(contract.Marketing):
-		f.Type = string(contract.Marketing)
-	default:
-		return f, invalid("type is %q, must be ticket or marketing", r.Type)
+	for _, t := range contract.MailTypes() {
+		if r.Type == t.Lane() || r.Type == string(t) {
+			f.Type = string(t)
+		}
+	}
+	if f.Type == "" && r.Type != "" {
+		return f, invalid("type is %q, must be ticket or marketing, or another lane: transactional, urgent, sms, urgent-sms", r.Type)
 	}
 	if r.OlderThan == "" {
 		return f, nil

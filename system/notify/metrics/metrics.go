@@ -27,6 +27,7 @@ type Set struct {
 	lanePaused  *prometheus.GaugeVec
 	bridge      *prometheus.CounterVec
 	campaigns   *prometheus.CounterVec
+	requests    *prometheus.CounterVec
 	recoveries  *prometheus.CounterVec
 	alerts      *prometheus.CounterVec
 	waits       *prometheus.CounterVec
@@ -71,6 +72,7 @@ func New() *Set {
 	s.stops = s.counter("refused_settles_total", "outcomes that came too late, because another worker had taken the row", "lane")
 	s.bridge = s.counter("bridge_events_total", "events read from Kafka by what became of them", "result")
 	s.campaigns = s.counter("campaign_mails_total", "emails that campaigns asked for: new, known", "result")
+	s.requests = s.counter("requests_total", "requests for a notification, over HTTP and Kafka: accepted, repeated, cancelled, invalid, conflict", "result")
 	s.recoveries = s.counter("sweeper_rescues_total", "emails recovered by the sweeper, by cause; without an outage there should be none", "cause")
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
 	s.webhooks = s.counter("webhooks_total", "requests of the mail provider by result: found, known, bounced, not-yet, ignored, refused, failed, conflict", "result")
@@ -87,7 +89,7 @@ func New() *Set {
 		Buckets: tail,
 	}, []string{"lane"})
 	s.mailSeconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Namespace: "notifyd", Name: "mail_seconds", Help: "from the row of an email to SENT",
+		Namespace: "notifyd", Name: "mail_seconds", Help: "from the row of an email, or its send_after, to SENT",
 		Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400},
 	}, []string{"lane"})
 	s.throttles = s.counter("throttles_total", "replies that are about the rate or the connections (429, 454, 432); they cost the email no attempt", "lane")
@@ -159,6 +161,16 @@ func (s *Set) Start(lane string, retryQueues []string) {
 	s.slow.WithLabelValues(lane)
 	s.lanePaused.WithLabelValues(lane)
 }
+
+// StartRequests exports the counter of requests at zero.
+func (s *Set) StartRequests(results ...string) {
+	for _, r := range results {
+		s.requests.WithLabelValues(r)
+	}
+}
+
+// Request counts a request for a notification, or its cancellation.
+func (s *Set) Request(result string) { s.requests.WithLabelValues(result).Inc() }
 
 // StartWebhooks exports the webhook counters at zero.
 func (s *Set) StartWebhooks(lanes, results, events []string) {

@@ -4,7 +4,7 @@
 // Before that time an email has no message, so 50,000 emails for tomorrow cost RabbitMQ
 // nothing. The order is: find due rows → publish their messages (confirmed) → mark the
 // rows as published. After a crash between two steps the rows are found again. The rate
-// is limited to one batch per second, lane and process.
+// is limited to one batch per second, lane and process, and one more for each [Config.Wake].
 //
 // This is no recovery: it also runs with NOTIFYD_SWEEPER=off. It must not send emails.
 package schedule
@@ -35,13 +35,23 @@ type Config struct {
 	Messages wakeup.Publisher
 	Retry    retry.Retrier
 	Log      *slog.Logger
+	// Wake starts a round at once. It may be nil.
+	Wake <-chan struct{}
 }
 
 // Run publishes the messages of one lane until ctx ends.
 func Run(ctx context.Context, cfg Config) {
-	retry.Rounds(ctx, interval, cfg.round, func(err error) {
-		cfg.Log.Error("scheduled emails not published", "type", string(cfg.Type), "error", err)
-	})
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-cfg.Wake:
+		case <-time.After(interval):
+		}
+		if err := retry.Safely(func() error { return cfg.round(ctx) }); err != nil && ctx.Err() == nil {
+			cfg.Log.Error("scheduled emails not published", "type", string(cfg.Type), "error", err)
+		}
+	}
 }
 
 // round publishes one batch. It repeats each step until it succeeds or ctx ends.

@@ -46,10 +46,10 @@ func WithBody(t contract.MailType, body []byte, eventID string, attempts int) am
 func body(r delivery.Row) []byte {
 	var payload struct {
 		contract.EventData
-		Template string `json:"template"` // of a marketing email
+		Template string `json:"template"` // of a marketing email or a request
 	}
 	_ = json.Unmarshal(r.Payload, &payload)
-	if r.Type != contract.Marketing {
+	if r.Type != contract.Marketing && !contract.IsRequestKey(r.DedupeKey) {
 		payload.Template = contract.TemplateTicketConfirmed
 	}
 	body, err := json.Marshal(contract.Message{

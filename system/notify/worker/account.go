@@ -99,6 +99,9 @@ func (w *Worker) class() budget.Class {
 	if w.cfg.Type == contract.Marketing {
 		return budget.Marketing
 	}
+	if w.cfg.Type.IsUrgent() {
+		return budget.Urgent
+	}
 	return budget.Ticket
 }
 
@@ -172,7 +175,7 @@ func (w *Worker) weighRejection(f mail.Failure, r refusals, res *result) {
 	switch {
 	case r.struck:
 		res.server = nothing
-	case w.class() != budget.Ticket:
+	case w.class() == budget.Marketing:
 	case f.Inferred: // the content of a campaign may be the cause
 		res.server, res.alert = nothing, alerts.SenderRejected
 	case f.Limit == mail.LimitQuota || f.Stage == mail.StageRcpt || f.Stage == mail.StageData || f.Stage == mail.StageDot:

@@ -104,7 +104,11 @@ func (w *Worker) measure(out delivery.Outcome, res result, asked time.Time) {
 		w.cfg.Metrics.Throttled(w.lane)
 	}
 	if out.Applied && out.Row.Status == delivery.Sent && out.Row.SentAt != nil {
-		w.cfg.Metrics.Sent(w.lane, out.Row.SentAt.Sub(out.Row.CreatedAt).Seconds())
+		since := out.Row.CreatedAt
+		if after := out.Row.SendAfter; after != nil && after.After(since) && after.Before(*out.Row.SentAt) {
+			since = *after
+		}
+		w.cfg.Metrics.Sent(w.lane, out.Row.SentAt.Sub(since).Seconds())
 	}
 }
 
@@ -137,8 +141,8 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 		// earlier ones unresolved, and the row becomes UNKNOWN.
 		return resultOf(permanent, ErrKeyOver), nil
 	}
-	if row.Channel != contract.Email {
-		return resultOf(permanent, fmt.Errorf("channel %s is not supported", row.Channel)), nil
+	if row.Channel != w.cfg.Type.Channel() {
+		return otherChannel(row), nil
 	}
 	if wait := w.awaitRoom(ctx, domainOf(row.Recipient)); wait > 0 {
 		r := resultOf(postponed, errSlowDomain)
@@ -185,6 +189,17 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	return res, nil
 }
 
+// otherChannel is the result for a row that this lane cannot send. An earlier release publishes every
+// wake-up message to the tickets; the retry queue brings it to the lane of the row.
+func otherChannel(row delivery.Row) result {
+	if row.Channel != row.Type.Channel() {
+		return resultOf(permanent, fmt.Errorf("channel %s is not supported", row.Channel))
+	}
+	r := resultOf(postponed, errors.New("postponed: its wake-up message was in the queue of another channel"))
+	r.refusal.Free, r.refusal.RetryAfter = true, time.Millisecond
+	return r
+}
+
 // keyOver reports that an earlier attempt is unresolved and the mail server may have
 // forgotten its key. The present attempt counts too, hence more than one. Both times are
 // the database's.
@@ -201,6 +216,15 @@ var errTemplate = errors.New("the email cannot be rendered")
 func (w *Worker) rendered(ctx context.Context, row delivery.Row) ([]byte, error) {
 	if len(row.Rendered) > 0 {
 		return row.Rendered, nil
+	}
+	if w.cfg.Attachments != nil {
+		err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
+			row.Attachments, err = w.cfg.Attachments(ctx, row)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	fresh, err := w.cfg.Render(row)
 	if err != nil {

@@ -26,9 +26,13 @@ func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.R
 func renderingOf(row delivery.Row) (mail.Rendering, error) {
 	in := mail.Rendering{
 		Template: contract.TemplateTicketConfirmed, DedupeKey: row.DedupeKey, BookingID: row.BookingID, To: row.Recipient, Date: row.CreatedAt,
+		Channel: row.Channel,
 	}
 	if row.FirstClaimedAt != nil {
 		in.Date = *row.FirstClaimedAt
+	}
+	if contract.IsRequestKey(row.DedupeKey) && row.Type != contract.TicketConfirmation {
+		return requested(row, in)
 	}
 	if row.Type != contract.Marketing {
 		return in, json.Unmarshal(row.Payload, &in.Data)
@@ -36,4 +40,16 @@ func renderingOf(row delivery.Row) (mail.Rendering, error) {
 	m, err := contract.DecodeCampaignMail(row.Payload)
 	in.Template, in.Campaign = m.Template, m.Data
 	return in, err
+}
+
+func requested(row delivery.Row, in mail.Rendering) (mail.Rendering, error) {
+	var p contract.RequestPayload
+	if err := json.Unmarshal(row.Payload, &p); err != nil {
+		return in, err
+	}
+	if len(row.Attachments) != p.Attachments {
+		return in, fmt.Errorf("%d of its %d attachments are stored", len(row.Attachments), p.Attachments)
+	}
+	in.Template, in.Fields, in.Locale, in.Attachments = p.Template, p.Data, p.Recipient.Locale, row.Attachments
+	return in, nil
 }

@@ -127,6 +127,8 @@ type Config struct {
 	Alerts   Alerts
 	Retry    retry.Retrier
 	Limit    Limiter // nil: none
+	// Attachments returns the files that Render gets in the row. nil: no row has any.
+	Attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
 	// Account is shared by the lanes of a process; nil means one for this lane alone.
 	Account *Account
 	// KeyLifetime is set where the mail server deduplicates by key: how long after

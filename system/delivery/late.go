@@ -1,0 +1,71 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+)
+
+// A cancellation leaves a tombstone only under the keys that it names. A booking's other rows, such
+// as a reminder, are compared with table cancelled_bookings when they are made. The booking's lock
+// orders the two: either the insert sees the cancellation, or cancel_booking sees the row.
+
+// bookingLocks is the first key of these advisory locks: "book".
+const bookingLocks = `1651470187`
+
+const sqlShareBookings = `-- share_bookings
+SELECT pg_advisory_xact_lock_shared(` + bookingLocks + `, hashtext(b)) FROM unnest($1::text[]) AS b`
+
+const sqlCancelledBefore = `-- cancelled_before
+SELECT ` + columns + ` FROM notifications n
+WHERE n.id = ANY($1::uuid[])
+  AND n.generation <= (SELECT c.generation FROM cancelled_bookings c WHERE c.booking_id = n.booking_id)`
+
+// InsertUnlessCancelled is [Store.Insert], and cancels each new row whose booking was cancelled
+// before, in one transaction.
+func (s *Store) InsertUnlessCancelled(ctx context.Context, rows []NewRow) (out []Inserted, err error) {
+	err = s.atomically(ctx, func(s *Store) error {
+		out, err = s.insertUnlessCancelled(ctx, rows)
+		return err
+	})
+	return out, err
+}
+
+func (s *Store) insertUnlessCancelled(ctx context.Context, rows []NewRow) ([]Inserted, error) {
+	var bookings []string
+	for _, r := range rows {
+		if r.BookingID != "" {
+			bookings = append(bookings, r.BookingID)
+		}
+	}
+	if len(bookings) == 0 {
+		return s.Insert(ctx, rows)
+	}
+	if _, err := s.db.Exec(ctx, sqlShareBookings, bookings); err != nil {
+		return nil, fmt.Errorf("lock %d bookings: %w", len(bookings), err)
+	}
+	out, err := s.Insert(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	var made []uuid.UUID
+	for _, i := range out {
+		if i.New {
+			made = append(made, i.ID)
+		}
+	}
+	late, err := s.rows(ctx, sqlCancelledBefore, made)
+	if err != nil {
+		return nil, fmt.Errorf("find cancelled bookings: %w", err)
+	}
+	for _, r := range late {
+		done, err := s.cancelKey(ctx, cancelOfRow(r))
+		if err != nil {
+			return nil, fmt.Errorf("cancel %s: %w", r.DedupeKey, err)
+		}
+		out[slices.IndexFunc(out, func(i Inserted) bool { return i.New && i.ID == r.ID })].Status = done.Row.Status
+	}
+	return out, nil
+}

@@ -1,0 +1,231 @@
+package request
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/httpserver"
+)
+
+// Routes adds the routes to mux. server decides who may call them.
+func (s *Service) Routes(mux *http.ServeMux, server *httpserver.Server) {
+	mux.Handle("POST /notifications", server.Stream(http.HandlerFunc(s.servePost)))
+	mux.Handle("GET /notifications/{key}", server.Private(http.HandlerFunc(s.serveGet)))
+	mux.Handle("POST /notifications/{key}/cancel", server.Private(http.HandlerFunc(s.serveCancel)))
+}
+
+// atOnce limits three things, each by itself: usual requests in the database, urgent ones and
+// cancellations there, and large bodies in memory. So a flood of requests leaves connections to the
+// workers, and makes no urgent request wait.
+const atOnce = 4
+
+type places chan struct{}
+
+var errBusy = errors.New("too many requests at once; nothing was done; repeat the request")
+
+// take waits for a second at most.
+func (p places) take(ctx context.Context) (leave func(), err error) {
+	leave = func() { <-p }
+	select {
+	case p <- struct{}{}:
+		return leave, nil
+	default:
+	}
+	select {
+	case p <- struct{}{}:
+		return leave, nil
+	case <-time.After(time.Second):
+	case <-ctx.Done():
+	}
+	return nil, errBusy
+}
+
+// inPlace runs do in a place. It goes on if the caller hangs up, so that no connection is lost for that.
+func (s *Service) inPlace(r *http.Request, p places, do func(context.Context) (delivery.Requested, error)) (delivery.Requested, error) {
+	leave, err := p.take(r.Context())
+	if err != nil {
+		return delivery.Requested{}, err
+	}
+	defer leave()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.cfg.Timeout)
+	defer cancel()
+	return do(ctx)
+}
+
+var errTooLarge = fmt.Errorf("%w: the body has more than %d bytes", contract.ErrTooLarge, contract.MaxRequestBytes)
+
+// read returns the request. The caller calls done when it no longer needs it.
+func (s *Service) read(r *http.Request) (asked contract.Request, done func(), err error) {
+	done = func() {}
+	if r.ContentLength > contract.MaxRequestBytes {
+		return asked, done, errTooLarge
+	}
+	const small = 512 << 10 // the fields fit: only attachments wait for a place
+	body, err := io.ReadAll(io.LimitReader(r.Body, small))
+	if err == nil && len(body) == small {
+		leave, busy := s.large.take(r.Context())
+		if busy != nil {
+			// A client that still writes would see a broken connection, and not the answer.
+			_, _ = io.CopyN(io.Discard, r.Body, contract.MaxRequestBytes)
+			return asked, done, busy
+		}
+		var rest []byte
+		rest, err = io.ReadAll(io.LimitReader(r.Body, contract.MaxRequestBytes-small+1))
+		body, done = append(body, rest...), leave
+	}
+	switch {
+	case err != nil:
+		return asked, done, &Refusal{Reason: "the body did not arrive whole: " + err.Error()}
+	case len(body) > contract.MaxRequestBytes:
+		return asked, done, errTooLarge
+	}
+	if asked, err = contract.DecodeRequest(body); err != nil && !errors.Is(err, contract.ErrTooLarge) {
+		err = &Refusal{Reason: err.Error()}
+	}
+	return asked, done, err
+}
+
+func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
+	asked, done, err := s.read(r)
+	defer done()
+	if err != nil {
+		if !errors.Is(err, errBusy) {
+			s.cfg.Metrics.Request(invalid)
+		}
+		s.fail(w, err)
+		return
+	}
+	line := s.usual
+	if asked.Urgent {
+		line = s.urgent
+	}
+	got, err := s.inPlace(r, line, func(ctx context.Context) (delivery.Requested, error) { return s.ask(ctx, asked) })
+	switch {
+	case err != nil:
+		s.fail(w, err)
+	case got.New:
+		w.Header().Set("Location", "/notifications/"+asked.Key)
+		httpserver.JSON(w, http.StatusCreated, stateOf(asked.Key, got))
+	default:
+		httpserver.JSON(w, http.StatusOK, stateOf(asked.Key, got))
+	}
+}
+
+// byKey runs do for the key in the path. If that fails, it answers the request.
+func (s *Service) byKey(w http.ResponseWriter, r *http.Request, p places, do func(context.Context, string) (delivery.Requested, error)) (state, bool) {
+	key := r.PathValue("key")
+	if err := contract.CheckRequestKey(key); err != nil {
+		s.fail(w, &Refusal{Reason: err.Error()})
+		return state{}, false
+	}
+	got, err := s.inPlace(r, p, func(ctx context.Context) (delivery.Requested, error) { return do(ctx, key) })
+	if err != nil {
+		s.fail(w, err)
+		return state{}, false
+	}
+	return stateOf(key, got), true
+}
+
+func (s *Service) serveGet(w http.ResponseWriter, r *http.Request) {
+	if got, ok := s.byKey(w, r, s.usual, s.cfg.Store.Requested); ok {
+		httpserver.JSON(w, http.StatusOK, got)
+	}
+}
+
+func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) {
+	got, ok := s.byKey(w, r, s.urgent, s.cancel)
+	if !ok {
+		return
+	}
+	switch got.Status {
+	case delivery.Cancelled, delivery.Expired:
+		httpserver.JSON(w, http.StatusOK, got)
+	case delivery.Sent:
+		got.Error = "too late: it was sent"
+		httpserver.JSON(w, http.StatusConflict, got)
+	default:
+		httpserver.JSON(w, http.StatusAccepted, got)
+	}
+}
+
+func (s *Service) fail(w http.ResponseWriter, err error) {
+	status, reason := http.StatusServiceUnavailable, err.Error()
+	refusal, refused := errors.AsType[*Refusal](err)
+	switch {
+	case refused && refusal.Conflict:
+		status = http.StatusConflict
+	case refused:
+		status = http.StatusBadRequest
+	case errors.Is(err, contract.ErrTooLarge):
+		status = http.StatusRequestEntityTooLarge
+	case errors.Is(err, delivery.ErrNoRow):
+		status, reason = http.StatusNotFound, "no notification has this key"
+	case delivery.IsDataError(err):
+		status, reason = http.StatusBadRequest, "the database cannot store a value of the request"
+		s.cfg.Log.Warn("request refused by the database", "error", err)
+	case !errors.Is(err, errBusy):
+		reason = "the database cannot be used now; it may be done or not; repeat the request"
+		s.cfg.Log.Error("request failed", "error", err)
+	}
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	httpserver.JSON(w, status, map[string]string{"error": reason})
+}
+
+// state is a request as its caller sees it. It has neither the recipient nor the data.
+type state struct {
+	Error           string           `json:"error,omitempty"`
+	Key             string           `json:"key"`
+	DedupeKey       string           `json:"dedupe_key"`
+	Status          delivery.Status  `json:"status"`
+	Channel         contract.Channel `json:"channel,omitempty"`
+	Lane            string           `json:"lane,omitempty"`
+	Template        string           `json:"template,omitempty"`
+	BookingID       string           `json:"booking_id,omitempty"`
+	Attempts        *int             `json:"attempts,omitempty"`
+	CancelRequested bool             `json:"cancel_requested,omitempty"`
+	ProviderID      *string          `json:"provider_id,omitempty"`
+	LastError       *string          `json:"last_error,omitempty"`
+	CreatedAt       time.Time        `json:"created_at"`
+	ChangedAt       time.Time        `json:"changed_at"`
+	SendAfter       time.Time        `json:"send_after,omitzero"`
+	ExpiresAt       time.Time        `json:"expires_at,omitzero"`
+	SentAt          time.Time        `json:"sent_at,omitzero"`
+	Deleted         bool             `json:"deleted,omitempty"`
+}
+
+func stateOf(key string, got delivery.Requested) state {
+	r := got.Row
+	out := state{
+		Key: key, DedupeKey: r.DedupeKey, Status: r.Status, BookingID: r.BookingID, CancelRequested: r.CancelAsked,
+		ProviderID: r.ProviderMsgID, LastError: r.LastError, CreatedAt: r.CreatedAt.UTC(), ChangedAt: r.ChangedAt.UTC(),
+		ExpiresAt: inUTC(r.ExpiresAt), SentAt: inUTC(r.SentAt), Deleted: got.Deleted,
+	}
+	if !got.Deleted {
+		out.Attempts = &r.Attempts
+	}
+	if r.EventID != nil { // no tombstone
+		var p contract.RequestPayload
+		_ = json.Unmarshal(r.Payload, &p) // an erased payload has no template
+		out.Channel, out.Lane, out.Template = r.Channel, r.Type.Lane(), p.Template
+	}
+	if after := inUTC(r.SendAfter); after.After(r.CreatedAt) { // the others are the time of the request
+		out.SendAfter = after
+	}
+	return out
+}
+
+func inUTC(t *time.Time) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.UTC()
+}

@@ -1,0 +1,89 @@
+package notify
+
+import (
+	"mailproof/system/contract"
+	"mailproof/system/mail"
+	"mailproof/system/notify/bridge"
+	"mailproof/system/notify/request"
+	"mailproof/system/notify/schedule"
+	"mailproof/system/notify/worker"
+)
+
+// requestLanes are the lanes beside those of tickets and marketing. They share the tickets' connections
+// to Postgres and their publisher, which no attempt holds while it waits for a provider.
+func (s *service) requestLanes() []contract.MailType {
+	lanes := []contract.MailType{contract.Urgent, contract.Transactional}
+	if s.cfg.SendsSMS() {
+		lanes = append(lanes, contract.UrgentTextMessage, contract.TextMessage)
+	}
+	return lanes
+}
+
+func (s *service) laneTypes() []contract.MailType {
+	return append([]contract.MailType{contract.TicketConfirmation, contract.Marketing}, s.requestLanes()...)
+}
+
+func (s *service) laneNames() (names []string) {
+	for _, t := range s.laneTypes() {
+		names = append(names, t.Lane())
+	}
+	return names
+}
+
+// addRequestLanes adds lanes that are like that of the tickets.
+func (s *service) addRequestLanes(like laneSpec) error {
+	like.attachments = s.store.Attachments
+	for _, t := range s.requestLanes() {
+		switch like.mailType = t; {
+		case t.IsUrgent():
+			like.consumers = s.cfg.UrgentConsumers
+		case t == contract.TextMessage:
+			like.consumers = s.cfg.SMSConsumers
+		default:
+			like.consumers = s.cfg.TransactionalConsumers
+		}
+		if err := s.addLane(like); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// senderOf makes the sender of a lane, and returns the account whose budget it uses.
+func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
+	if t.Channel() == contract.SMS {
+		sender, err := s.smsSender(t.Lane(), connections)
+		if err == nil {
+			s.smsBudget.OnConnectionLimit(sender)
+		}
+		return sender, s.smsAccount, err
+	}
+	sender, err := newSender(s.cfg, t, connections)
+	if err == nil {
+		s.budget.OnConnectionLimit(sender)
+	}
+	return sender, s.account, err
+}
+
+// newRequests makes the intake, and the schedules that publish its wake-up messages.
+func (s *service) newRequests() (*request.Service, []schedule.Config) {
+	var schedules []schedule.Config
+	wake := map[contract.MailType]chan struct{}{}
+	for _, t := range s.requestLanes() {
+		wake[t] = make(chan struct{}, 1)
+		schedules = append(schedules, schedule.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: wake[t]})
+	}
+	cfg := request.Config{
+		Store: s.store, Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Wake: func(t contract.MailType) {
+			select {
+			case wake[t] <- struct{}{}:
+			default: // a round is asked for already
+			}
+		},
+	}
+	if !s.cfg.SendsSMS() {
+		cfg.NoSMS = bridge.NoSMS
+	}
+	return request.New(cfg), schedules
+}
