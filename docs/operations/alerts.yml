@@ -13,6 +13,19 @@ groups:
         annotations:
           summary: "A ticket email has been due for {{ $value }} s, and no worker sends it."
           runbook: docs/runbooks/README.md
+      - alert: UrgentMessagesStuck
+        expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"urgent|urgent-sms"}) > 60
+        labels: {severity: page}
+        annotations:
+          summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
+          runbook: docs/runbooks/README.md
+      - alert: MessagesStuck
+        expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"transactional|sms"}) > 300
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
+          runbook: docs/runbooks/README.md
       - alert: OutboxIsBehind
         expr: max(outbox_oldest_unpublished_seconds) > 60 or max(notifyd_outbox_oldest_unpublished_seconds) > 60
         for: 1m

@@ -29,6 +29,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	rows := explaintest.Rows(t, explainedRows)
 	b := eventsBench(t, AtLeastOnce)
 	fillForExplain(t, b, rows)
+	fillRequests(b, rows)
 	tx := b.begin()
 	e := explaintest.New(t, tx, "delivery", rows)
 	plain := &Store{db: e, cfg: testConfig(AtLeastOnce), resendable: b.resendable}
@@ -45,6 +46,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 		`SELECT id FROM notifications WHERE status = 'SENDING' AND locked_until < now() LIMIT 1`).Scan(&r.over))
 
 	runEach(t, plain, r)
+	runRequests(t, plain)
 	for _, name := range statementNames(t) {
 		require.True(t, e.Statements()[name], "statement %q was not explained", name)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"mailproof/system/contract"
 )
 
 func explain(s Report) []string {
@@ -32,6 +34,9 @@ func rowsOfOneIntent(s Report) []string {
 	for _, m := range s.Mails {
 		if strings.Contains(m.DedupeKey, again) {
 			repeats = append(repeats, m)
+			continue
+		}
+		if contract.IsRequestKey(m.DedupeKey) { // an intent of its own, such as a reminder
 			continue
 		}
 		firsts = append(firsts, m)

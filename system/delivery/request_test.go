@@ -1,0 +1,153 @@
+package delivery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"mailproof/system/contract"
+)
+
+func invoice(key string) contract.Request {
+	return contract.Request{
+		Key: key, To: "anna@example.test", Template: "invoice", Data: `{"total":19.90}`,
+		Attachments: []contract.Attachment{{Filename: "a.pdf", Content: []byte("%PDF")}, {Filename: "b.txt", ContentType: "text/plain", Content: []byte("b")}},
+	}
+}
+
+func reminder(key, booking string, generation int) contract.Request {
+	r := invoice(key)
+	r.BookingID, r.Generation, r.SendAfter = booking, generation, new(time.Now().Add(time.Hour))
+	return r
+}
+
+func (b bench) request(r contract.Request) Requested {
+	b.t.Helper()
+	return must(b.Request(b.t.Context(), r, must(b.Now(b.t.Context()))(b.t), false))(b.t)
+}
+
+func (b bench) requireTaken(r contract.Request) {
+	b.t.Helper()
+	r.To = "other@example.test"
+	_, err := b.Request(b.t.Context(), r, time.Now(), false)
+	require.ErrorIs(b.t, err, ErrOtherRequest)
+}
+
+func (b bench) send(r Row) {
+	b.t.Helper()
+	must(b.Accepted(b.t.Context(), r.ID, b.claim(r.ID).Token, "p"))(b.t)
+}
+
+func (b bench) number(query string) (n int) {
+	b.t.Helper()
+	require.NoError(b.t, b.pool.QueryRow(b.t.Context(), query).Scan(&n))
+	return n
+}
+
+func TestARequestOutlivesItsRow(t *testing.T) {
+	t.Parallel()
+	b, r := newBench(t, AtLeastOnce), invoice("i-1")
+	first := b.request(r)
+	require.True(t, first.New)
+	require.NotContains(t, string(first.Row.Payload), "a.pdf")
+	require.Equal(t, r.Attachments, must(b.Attachments(t.Context(), first.Row))(t))
+	require.Len(t, must(b.Scheduled(t.Context(), contract.Transactional, 10))(t), 1, "its message is published without the caller")
+	require.Equal(t, Requested{Row: first.Row}, b.request(r))
+	b.requireTaken(r)
+
+	b.send(first.Row)
+	second := must(b.sendAgain(first.Row.DedupeKey))(t)
+	require.EqualValues(t, 1, must(b.DeleteFinished(t.Context(), 0, 10))(t))
+	require.Equal(t, r.Attachments, must(b.Attachments(t.Context(), second))(t), "a second sending still needs them")
+	late := must(b.CancelRequested(t.Context(), r.Key))(t)
+	require.Equal(t, Sent, late.Row.Status)
+	require.Equal(t, Cancelled, b.get(second.ID).Status)
+	require.EqualValues(t, 1, must(b.DeleteFinished(t.Context(), 0, 10))(t))
+	require.Zero(t, b.number(`SELECT count(*) FROM notification_attachments`))
+
+	again := b.request(r)
+	require.True(t, again.Deleted && !again.New)
+	require.Equal(t, Sent, again.Row.Status)
+	b.requireTaken(r)
+	require.Zero(t, b.number(`SELECT count(*) FROM notifications`))
+}
+
+func TestAnEarlyCancellationWins(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	_, err := b.Requested(t.Context(), "soon")
+	require.ErrorIs(t, err, ErrNoRow)
+	for _, key := range []string{"soon", "after-retention"} {
+		require.Equal(t, Cancelled, must(b.CancelRequested(t.Context(), key))(t).Row.Status)
+	}
+	require.Equal(t, Cancelled, b.request(invoice("soon")).Row.Status)
+	b.requireTaken(invoice("soon"))
+	must(b.DeleteFinished(t.Context(), 0, 10))(t)
+	require.Equal(t, Cancelled, b.request(invoice("after-retention")).Row.Status)
+	require.Zero(t, b.number(`SELECT (SELECT count(*) FROM notifications) + (SELECT count(*) FROM notification_attachments)`))
+}
+
+// The cancellation begins while the request is not committed, and so cannot see its row.
+func TestACancellationWaitsForARequestInProgress(t *testing.T) {
+	t.Parallel()
+	for name, cancel := range map[string]func(b bench) error{
+		"of the key":     func(b bench) error { _, err := b.CancelRequested(b.t.Context(), "r"); return err },
+		"of the booking": func(b bench) error { _, err := b.Cancel(b.t.Context(), cancelOf("b1", 2)); return err },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, AtLeastOnce)
+			tx := b.begin()
+			made := must(b.On(tx).Request(t.Context(), reminder("r", "b1", 2), time.Now(), false))(t)
+			var cancelling errgroup.Group
+			cancelling.Go(func() error { return cancel(b) })
+			b.waitsForLock(1)
+			require.NoError(t, tx.Commit(t.Context()))
+			require.NoError(t, cancelling.Wait())
+			require.Equal(t, Cancelled, b.get(made.Row.ID).Status)
+		})
+	}
+}
+
+func TestRowsOfABookingThatWasCancelledFirst(t *testing.T) {
+	t.Parallel()
+	b := eventsBench(t, AtLeastOnce)
+	b.cancel("b1", 1)
+	require.Equal(t, Cancelled, b.request(reminder("r1", "b1", 0)).Row.Status)
+	require.Equal(t, Pending, b.request(reminder("r2", "b1", 2)).Row.Status, "reopened")
+	require.Equal(t, Pending, b.request(reminder("r3", "b2", 1)).Row.Status)
+
+	var texts []NewRow
+	for _, booking := range []string{"b2", "b1"} {
+		sms := ticket(booking)
+		sms.DedupeKey, sms.Type, sms.Channel = sms.DedupeKey+":sms", contract.TextMessage, contract.SMS
+		texts = append(texts, sms)
+	}
+	made := must(b.InsertUnlessCancelled(t.Context(), texts))(t)
+	require.Equal(t, []Status{Pending, Cancelled}, []Status{made[0].Status, made[1].Status})
+	b.claim(made[0].ID)
+	events := b.events()
+	require.Equal(t, "ticket:b1:sms", events[len(events)-1].DedupeKey)
+	require.Equal(t, contract.EmailCancelled, events[len(events)-1].EventType)
+}
+
+// runRequests is part of TestNoStatementScansTheTable.
+func runRequests(t *testing.T, s *Store) {
+	t.Helper()
+	ctx, r := t.Context(), reminder("explained", "3", 1)
+	key := contract.RequestKey(r.Key)
+	explainOnly(t, s, sqlTakeKey, key, []byte("digest"))
+	explainOnly(t, s, sqlCompareKey, "request:1", []byte("digest"))
+	require.NoError(t, s.insertRequest(ctx, r, time.Now(), false))
+	must(s.Requested(ctx, "1"))(t)
+	must(s.rows(ctx, sqlUnfinished, key))(t)
+	explainOnly(t, s, sqlAttachments, "request:1")
+}
+
+func fillRequests(b bench, rows int) {
+	b.exec(`INSERT INTO notification_requests (dedupe_key, digest, status, ended_at)
+SELECT 'request:' || i, 'digest', 'SENT', now() FROM generate_series(1, $1::int / 10) AS i`, rows)
+	b.exec(`INSERT INTO notification_attachments SELECT dedupe_key, 0, 'a.pdf', '', digest FROM notification_requests`)
+	b.exec(`ANALYZE notification_requests, notification_attachments`)
+}
