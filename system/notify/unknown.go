@@ -22,7 +22,7 @@ import (
 // keyLifetime bounds repetitions where the mail server deduplicates. Resend does so under
 // every policy.
 func (s *service) keyLifetime(t contract.MailType) time.Duration {
-	if s.cfg.Transport != "resend" && !s.cfg.Delivery().Idempotent(t) {
+	if t.Channel() == contract.SMS || s.cfg.Transport != "resend" && !s.cfg.Delivery().Idempotent(t) {
 		return 0
 	}
 	return s.cfg.KeyLifetime
