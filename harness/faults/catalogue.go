@@ -708,7 +708,7 @@ var catalogue = []Kind{
 	{
 		Name: "dead-replayed", Text: "a slow and a fast operator replay the DEAD emails",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsSMTP | NeedsDead, Group: GroupReplies,
-		Make: func(s Site, _ Params) Outage { return Outage{Target: "operators", Inject: s.Users.ReplayDead} },
+		Make: deadReplayed,
 	},
 	{
 		Name: "dead-discarded", Text: "an operator discards DEAD emails, and then replays each by its key",

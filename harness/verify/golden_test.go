@@ -1113,6 +1113,16 @@ func goldens() []golden {
 			invariant: "messages-have-a-reason", name: "a message that comes again at once", mode: hold, text: "delivered 200 messages",
 			build: delivered, edit: func(w *world) { w.final.Counters[`notifyd_deliveries_total{lane="ticket"}`] = 200 },
 		},
+		{
+			invariant: "messages-have-a-reason", name: "each retry gives its message back", mode: hold, text: "12 messages were given back to the broker, for 12 retries",
+			build: func(w *world) {
+				w.fault("refuse-rcpt", "smtp server", time.Second)
+				for i := range 12 {
+					w.mail(simName(i)).confirmed().claimed("notifyd-1.w1").try(refuse("451 later")).failed().claimed("notifyd-1.w1").try().sent()
+				}
+			},
+			edit: func(w *world) { w.final.Counters[`notifyd_deliveries_total{lane="ticket",redelivered="true"}`] = 12 },
+		},
 		// provider-breach
 		{invariant: "provider-breach", name: "accepted and thrown away", mode: hold, verdict: verify.Pass, text: "lost by the mail server", build: func(w *world) {
 			w.mail("b0").delivered()

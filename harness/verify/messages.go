@@ -1,25 +1,36 @@
 package verify
 
-import "strings"
+import (
+	"strings"
+
+	"mailproof/harness/evidence"
+)
+
+// leastRetries is the smallest sample in which returned messages are compared with retries. A
+// consumer that reconnects returns a few.
+const leastRetries = 10
 
 // Needless messages from a worker or the sweeper lose no email, so no other check finds them.
 // But they can overload the broker.
 var messagesHaveAReason = rule{
 	name:      "messages-have-a-reason",
-	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most.",
+	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most. A retry does not give its message back to the broker.",
 	needs:     needsWAL,
 	rare:      true, // nothing can be said where such a fault acted
 	check: func(e *Evidence, r *report) {
-		delivered := 0.0
+		delivered, returned := 0.0, 0.0
 		for name, n := range e.Final.Counters {
 			if strings.Contains(name, "deliveries_total{") {
 				delivered += n
+				if strings.Contains(name, `redelivered="true"`) {
+					returned += n
+				}
 			}
 		}
 		if e.messageLost(&Mail{}, e.Start, e.End) != "" {
 			return
 		}
-		reasons := 0
+		reasons, retries := 0, 0
 		e.mails(func(m *Mail) {
 			if len(m.Transitions) > 0 {
 				reasons++
@@ -27,12 +38,21 @@ var messagesHaveAReason = rule{
 			for i := range m.Transitions {
 				if m.Transitions[i].claim {
 					reasons++
+					if m.Transitions[i].From == stFailed {
+						retries++
+					}
 				}
 			}
 		})
 		r.looked(int(delivered))
 		if int(delivered) > reasons {
 			r.missed(e, e.Start, e.End, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
+		} else if retries >= leastRetries && int(returned) >= retries && !e.brokerOrDatabaseBroke() {
+			r.missed(e, e.Start, e.End, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
 		}
 	},
+}
+
+func (e *Evidence) brokerOrDatabaseBroke() bool {
+	return e.installed(func(f *evidence.Fault) bool { return f.Breaks(serverBroker) || f.Breaks(serverDatabase) }) != nil
 }
