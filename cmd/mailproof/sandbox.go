@@ -22,7 +22,7 @@ import (
 )
 
 // sandbox is the whole system for manual testing: real servers, bookingd, notifyd and
-// the fake mail server with its page. Its data is deleted at the end.
+// the fakes of a mail server and of Twilio with their pages. Its data is deleted at the end.
 type sandbox struct {
 	// Dir receives the logs and the environment files.
 	Dir string
@@ -124,24 +124,29 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		<-ctx.Done()
 		return m.Stop(stop)
 	}
+	twilio, err := startSandboxTwilio(system.Env)
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	defer func() { err = errors.Join(err, twilio.Close()) }()
 	p, err := targets.StartPipeline(ctx, system)
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, p.Stop(stop)) }()
-	env, err := writeSandboxEnv(dir, p, server.URL())
+	env, err := writeSandboxEnv(dir, p, server.URL(), twilio.ControlURL())
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
 	// Its addresses and passwords mean nothing afterwards.
 	defer func() { err = errors.Join(err, os.Remove(env)) }()
-	explainSandbox(cfg.Out, p, server, stack, dir, env)
+	explainSandbox(cfg.Out, p, server, stack, twilio.ControlURL(), dir, env)
 	<-ctx.Done()
 	return nil
 }
 
 // writeSandboxEnv makes the file from which a shell takes the services' environment.
-func writeSandboxEnv(dir string, p *targets.Pipeline, fake string) (string, error) {
+func writeSandboxEnv(dir string, p *targets.Pipeline, fake, fakeSMS string) (string, error) {
 	var b strings.Builder
 	for _, process := range []string{"bookingd-1", "notifyd-1"} {
 		for _, kv := range p.Environment(process) {
@@ -153,6 +158,7 @@ func writeSandboxEnv(dir string, p *targets.Pipeline, fake string) (string, erro
 	}
 	fmt.Fprintf(&b, "export PATH=%s:\"$PATH\"\n", shellQuote(filepath.Dir(p.Binaries().Notifyd)))
 	fmt.Fprintf(&b, "export BOOKINGD=http://%s NOTIFYD=http://%s FAKE=%s\n", p.Addr("bookingd-1"), p.Addr("notifyd-1"), fake)
+	fmt.Fprintf(&b, "export FAKE_SMS=%s   # the page with the SMS, and the rules for Twilio\n", fakeSMS)
 	path := filepath.Join(dir, "env")
 	// Only for the one who started it: the URLs carry passwords.
 	return path, os.WriteFile(path, []byte(b.String()), 0o600)
@@ -160,11 +166,12 @@ func writeSandboxEnv(dir string, p *targets.Pipeline, fake string) (string, erro
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-func explainSandbox(w io.Writer, p *targets.Pipeline, server *smtp.Server, stack infra.Stack, dir, env string) {
+func explainSandbox(w io.Writer, p *targets.Pipeline, server *smtp.Server, stack infra.Stack, smsPage, dir, env string) {
 	fmt.Fprintf(w, `
 bookingd   http://%s      log %s
 notifyd    http://%s      log %s
 email page %s
+SMS page   %s/
 Kafka      %s, topic %s, group %s
 
 In another shell:
@@ -181,7 +188,7 @@ In another shell:
 
 Ctrl-C ends it and removes everything but the logs in %s.
 `, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		server.URL(), strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
+		server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
 }
 
 func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir string) {
