@@ -359,6 +359,15 @@ func TestAnOversizedRequestIsRefusedBeforeItsBody(t *testing.T) {
 	}
 }
 
+func TestTheRootNamesThePage(t *testing.T) {
+	for _, s := range []*Server{NewSES(t), NewSendGrid(t), NewTwilio(t), NewMailgun(t), NewPostmark(t)} {
+		root := ask{path: "/"}.do(t, s)
+		require.Equal(t, 404, root.status)
+		require.Contains(t, root.body, "/_control/")
+		require.NotContains(t, ask{path: "/other"}.do(t, s).body, "/_control/")
+	}
+}
+
 func TestOtherRequestsAreNamedAndLeaveNoRow(t *testing.T) {
 	s := NewSES(t)
 	require.Contains(t, form("/", "Action", "GetSendQuota").do(t, s).body, "<MaxSendRate>")

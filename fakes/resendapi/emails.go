@@ -81,7 +81,8 @@ func (c *call) endpoint(path string) (any, *APIError) {
 			return nil, must(405, "method_not_allowed")
 		}
 	}
-	return nil, must(404, "not_found")
+	e := must(404, "not_found")
+	return nil, e.saying("%s%s", e.Message, c.Hint())
 }
 
 func (c *call) read(v any) *APIError {

@@ -43,6 +43,7 @@ func TestErrorTable(t *testing.T) {
 		{name: "no API key", headers: []string{"Authorization", "-"}, status: 401, errName: "missing_api_key", message: "Missing API key in the authorization header."},
 		{name: "API key not as bearer", headers: []string{"Authorization", "Basic cmU6"}, status: 401, errName: "missing_api_key", message: "Missing API key in the authorization header."},
 		{name: "unknown path", method: "GET", path: "/nothing", status: 404, errName: "not_found", message: "The requested endpoint does not exist."},
+		{name: "the root", method: "GET", path: "/", status: 404, errName: "not_found", message: "The requested endpoint does not exist. (This is a fake of mailproof. Its page, with the emails, is at /_control/)"},
 		{name: "unknown mail", method: "GET", path: "/emails/" + unknown, status: 404, errName: "not_found", message: "Email not found"},
 		{name: "unknown webhook", method: "DELETE", path: "/webhooks/" + unknown, status: 404, errName: "not_found", message: "Webhook not found"},
 		{name: "wrong method", method: "DELETE", path: "/emails", status: 405, errName: "method_not_allowed", message: "Method is not allowed for the requested path."},

@@ -157,7 +157,7 @@ func (r *request) serve() {
 	case r.Stop(r.At(httpcore.StageOther)):
 	case e.answer == nil:
 		r.set.core.NoteUnknown(r.R.Method, r.shown)
-		r.fail(r.dialect.usual[http.StatusNotFound].saying("This fake has no endpoint for %s %s", r.R.Method, r.shown))
+		r.fail(r.dialect.usual[http.StatusNotFound].saying("This fake has no endpoint for %s %s%s", r.R.Method, r.shown, r.Hint()))
 	case !r.fail(r.unauthorized()):
 		if x, f := e.answer(r); !r.fail(f) {
 			r.Answer(x)

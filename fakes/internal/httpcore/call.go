@@ -351,3 +351,11 @@ func (c *Call) injectInBody(in io.Reader) ([]byte, error) {
 	}
 	return begin, err
 }
+
+// Hint ends the message of a 404. It is "" unless a person has opened the address of the API.
+func (c *Call) Hint() string {
+	if c.R.Method != http.MethodGet || c.R.URL.Path != "/" {
+		return ""
+	}
+	return " (This is a fake of mailproof. Its page, with the emails, is at /_control/)"
+}
