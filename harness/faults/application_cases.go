@@ -56,6 +56,8 @@ type Case struct {
 	Sends bool `json:"sends,omitempty"`
 	// Backlog is true for a step of a worker during a workload: any email that was not sent yet may have been in progress.
 	Backlog bool `json:"backlog,omitempty"`
+	// Queues is through how many queues of a broker an email may pass in a row: one for each process that publishes there.
+	Queues int `json:"queues,omitempty"`
 	// Untried says why it was not broken.
 	Untried string `json:"untried,omitempty"`
 }

@@ -231,7 +231,7 @@ func (c *chain) conclude(affected []string) {
 			label += ": " + s.Name
 		}
 		c.breaks.Cases = append(c.breaks.Cases, Case{
-			Label: label, Customers: affected, Committed: committed, From: s.From, To: s.To, Sends: true, Backlog: c.Order == nil,
+			Label: label, Customers: affected, Committed: committed, From: s.From, To: s.To, Sends: true, Backlog: c.Order == nil, Queues: c.queuesOf(label),
 		})
 	}
 }

@@ -61,6 +61,9 @@ func breakStep(way string) *Once {
 // hook gives a step to the fault that waits for one.
 func (a *chaining) hook(answered bool) func(context.Context, wire.Step) wire.Action {
 	return func(ctx context.Context, step wire.Step) wire.Action {
+		if !answered {
+			a.notePublisher(step)
+		}
 		var s *strike
 		a.locked(func() {
 			if a.steps.counts(step, answered, a.Order != nil && len(a.ordered) == 0, a.ordered) {

@@ -33,7 +33,10 @@ func eachService(way string) maker {
 				if err != nil {
 					return err
 				}
-				w.locked(func() { w.breaks.Cases = append(w.breaks.Cases, c) })
+				w.locked(func() {
+					c.Queues = w.queuesOf(service.Name)
+					w.breaks.Cases = append(w.breaks.Cases, c)
+				})
 			}
 			return ctx.Err()
 		})

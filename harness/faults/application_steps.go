@@ -85,6 +85,8 @@ type stepWatch struct {
 	owners   map[wire.Conn]*application.Process
 	trap     *trap
 	breaks   Breaks
+	// publishers are the processes that have handed a message to a broker.
+	publishers []call
 	// holding counts the steps that wait while their process is looked for.
 	holding atomic.Int32
 }
@@ -189,6 +191,7 @@ func (w *stepWatch) after(ctx context.Context, s wire.Step) wire.Action {
 }
 
 func (w *stepWatch) before(ctx context.Context, s wire.Step) wire.Action {
+	w.notePublisher(s)
 	if _, foreign := w.whose(s); foreign {
 		return wire.Pass
 	}

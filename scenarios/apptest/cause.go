@@ -156,7 +156,7 @@ func (j *judgement) whyAgain(first, second row) cause {
 		return cause{"the second attempt did not have the key of the first", "Emails arrive twice, because the attempts have no common Idempotency-Key.", sameKey}
 	case len(h.cases) > 0 && (j.record.Copies < 2 || since(second.From, first.To) >= noting || !h.answered(first) || between(application.Killed)):
 		return j.inCase(recipientOf(first), "the email comes more than twice", cause{
-			"a fault excuses one duplicate of an email that was in progress, and this is another", "After a fault of a service or a step, emails are sent again without need.", j.record.IfAvoidable,
+			"the fault excuses one duplicate of an email in progress, or one for each queue in a row, and this is another", "After a fault of a service or a step, emails are sent again without need.", j.record.IfAvoidable,
 		})
 	case j.overlap(first, second), h.answered(first) && j.overlapSeen(), j.record.Copies > 1 && !between(application.Killed) && h.answered(first):
 		return cause{

@@ -67,7 +67,11 @@ func (h *history) excusedByOneOf(first, second row) bool {
 		return !a.Stored || a.From > first.From || a.Subject != first.Subject
 	})
 	copies = append(copies, second)
-	left, excused := slices.Clone(h.cases), false
+	var left []faults.Case
+	for _, c := range h.cases {
+		left = append(left, slices.Repeat([]faults.Case{c}, min(excuses(c), len(copies)))...)
+	}
+	excused := false
 	for i := 1; i < len(copies); i++ {
 		if excused = unanswerable(copies[i-1]) || h.interrupted(copies[i-1], copies[i]); excused {
 			continue

@@ -23,19 +23,28 @@ func (r *Record) cases() []faults.Case {
 	return slices.DeleteFunc(slices.Clone(r.Breaks.Cases), func(c faults.Case) bool { return c.Untried != "" })
 }
 
-// excusedByCase reports whether a duplicate is the one that a case excuses for an email in progress.
+// excusedByCase reports whether a duplicate is one that a case excuses for an email in progress: see [excuses].
 func (h *history) excusedByCase(first, second row) bool {
-	copied := slices.ContainsFunc(h.of[recipientOf(first)], func(a row) bool {
-		return a.Stored && a.From < first.From && shape(a.Subject) == shape(first.Subject)
+	copies := slices.DeleteFunc(slices.Clone(h.of[recipientOf(first)]), func(a row) bool {
+		return !a.Stored || a.From >= first.From || shape(a.Subject) != shape(first.Subject)
 	})
+	copies = append(copies, first)
 	return slices.ContainsFunc(h.cases, func(c faults.Case) bool {
 		if !strings.Contains(c.Label, ":") { // a service
 			c.To += reconnecting.Nanoseconds()
 		}
-		sending := (c.Backlog || c.Sends && first.From <= c.To) && (first.To == 0 || since(c.From, first.To) < noting)
-		return second.From >= c.From && (!copied || first.From < c.From) && (sending || met(c, recipientOf(first)))
+		at := len(copies) - 1 // the copy that the case has met
+		for at > 0 && copies[at].From >= c.From {
+			at--
+		}
+		a := copies[at]
+		sending := (c.Backlog || c.Sends && a.From <= c.To) && (a.To == 0 || since(c.From, a.To) < noting)
+		return second.From >= c.From && len(copies)-at <= excuses(c) && (sending || met(c, recipientOf(first)))
 	})
 }
+
+// excuses is how many duplicates of an email a case excuses. Each queue of a broker may deliver it again.
+func excuses(c faults.Case) int { return max(1, c.Queues) }
 
 func met(c faults.Case, recipient string) bool {
 	return slices.ContainsFunc(c.Customers, func(customer string) bool { return strings.EqualFold(customer, recipient) })

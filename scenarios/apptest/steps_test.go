@@ -18,6 +18,7 @@ func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
 	web := faults.Case{Label: "web: COMMIT", Customers: []string{"own@x"}, From: at(10), To: at(11)}
 	worker := web
 	worker.Label, worker.Sends = "worker: COMMIT", true
+	broker := faults.Case{Label: "rabbitmq", Sends: true, Queues: 2, From: at(10), To: at(11)}
 	for name, c := range map[string]struct {
 		faults.Case
 		to, transport string
@@ -30,6 +31,8 @@ func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
 		"one that was sent long before":     {worker, "other@x", "smtp", []int{5, 13}, []bool{false}},
 		"one that was first sent later":     {worker, "other@x", "smtp", []int{12, 13}, []bool{false}},
 		"a duplicate from before the fault": {worker, "own@x", "smtp", []int{8, 9}, []bool{false}},
+		"two queues in a row":               {broker, "other@x", "smtp", []int{9, 30, 31, 32}, []bool{true, true, false}},
+		"two queues, and sent long before":  {broker, "other@x", "smtp", []int{5, 12, 13}, []bool{false, false}},
 		"an API that removes duplicates":    {worker, "own@x", "resend", []int{9, 13}, []bool{false}},
 	} {
 		var rows []row
@@ -40,6 +43,9 @@ func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
 		h.cases = []faults.Case{c.Case}
 		for i, want := range c.excused {
 			require.Equal(t, want, h.unavoidable(rows[i], rows[i+1]), "%s, duplicate %d", name, i+1)
+			if c.Queues > 0 && c.excused[0] {
+				require.Equal(t, want, h.excusedByOneOf(rows[i], rows[i+1]), "%s, duplicate %d in a schedule", name, i+1)
+			}
 		}
 	}
 }
