@@ -14,7 +14,7 @@ func maybeRunAsGuardian() { guardian.MaybeRun() }
 func addLinuxCommands(root *cobra.Command, binary string) {
 	for _, cmd := range []*cobra.Command{
 		chaosCommand(binary), crashTableCommand(binary), gateCommand(binary), benchCommand(binary), fuzzCommand(binary), searchCommand(binary),
-		checkCommand(), doctorCommand(), setupCommand(), mutantsCommand(binary), testCommand(binary), upCommand(),
+		checkCommand(), doctorCommand(), setupCommand(), mutantsCommand(binary), testCommand(binary), demoCommand(binary), upCommand(),
 	} {
 		cmd.PersistentPreRunE = fitToFolder
 		root.AddCommand(cmd)

@@ -36,6 +36,8 @@ type File struct {
 	Extra map[string]string `yaml:"-"`
 	// WithinWritten says that Within is the user's own, and not the default.
 	WithinWritten bool `yaml:"-"`
+	// RealTime says that no [Clock] is wanted, also where libfaketime is installed.
+	RealTime bool `yaml:"-"`
 	// Plain is learned from a run without a fault: see [System.Plainer].
 	Plain Plain `yaml:"-"`
 

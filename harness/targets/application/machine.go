@@ -48,7 +48,7 @@ func Open(ctx context.Context, f File, dir string, progress func(service, state 
 			return nil, err
 		}
 	}
-	if f.Compose == "" {
+	if f.Compose == "" && !f.RealTime {
 		if m.Clock, err = newClock(); err != nil {
 			return nil, err
 		}
