@@ -172,11 +172,12 @@ func (a Application) WorstFirst() []ApplicationFault {
 	return slices.SortedStableFunc(slices.Values(a.Faults), func(a, b ApplicationFault) int { return rank[a.Verdict] - rank[b.Verdict] })
 }
 
-// WriteApplication puts summary.json, junit.xml and index.html into the run's folder.
+// WriteApplication puts summary.json, summary.md, junit.xml and index.html into the run's folder.
 func WriteApplication(dir string, a Application) error {
 	a = withLogs(dir, a)
 	for name, make := range map[string]func(Application) ([]byte, error){
 		"summary.json": func(a Application) ([]byte, error) { return indented(a) },
+		"summary.md":   applicationMarkdown,
 		"junit.xml":    applicationJUnit,
 		"index.html":   applicationPage,
 	} {
