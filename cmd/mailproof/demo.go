@@ -56,7 +56,7 @@ func demoCommand(binary string) *cobra.Command {
 	d := demo{binary: binary}
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "See a finding in 15 s: test a built-in shop that loses and repeats emails",
+		Short: "See a finding in 20 s: test a built-in shop that loses and repeats emails",
 		Long: `Tests a small built-in shop with two faults of "mailproof test", and then the same shop with
 its two bugs mended. It needs no other program and no root, and no email leaves this machine.
 

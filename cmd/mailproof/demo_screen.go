@@ -58,7 +58,7 @@ func (s demoScreen) introduce(orders int) {
 mailproof runs it with a fake mail server, breaks something at the worst
 moment, and counts what the customers receive. No email leaves this machine.
 
-1. The careless shop (the test takes about 15 s)`, orders))
+1. The careless shop (the test takes about 20 s)`, orders))
 }
 
 func (s demoScreen) careless(result reports.Application) {
