@@ -2,8 +2,12 @@ package delivery
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -82,6 +86,8 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
+const resendMark = ":resend:"
+
 // maxResends is how often an email can be sent again.
 const maxResends = `50`
 
@@ -110,6 +116,7 @@ SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
     WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') THEN 'its data was erased'
     WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
+    WHEN n.cancel_requested AND (n.booking_id = '' OR n.dedupe_key LIKE 'request:%') THEN 'it is cancelled'
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR EXISTS (
       SELECT FROM cancelled_bookings c WHERE c.booking_id = n.booking_id AND c.generation >= n.generation)
       THEN 'the booking is cancelled'
@@ -129,7 +136,8 @@ INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit)
 SELECT $2, o.dedupe_key || ':resend:' || (1 + (SELECT coalesce(max(split_part(r.dedupe_key, ':resend:', 2)::int), 0)
     FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("o") + `))),
-  o.booking_id, o.campaign_id, 'resend:' || $2::uuid, o.type, o.channel, o.recipient, o.payload, 'PENDING', o.generation, $3
+  o.booking_id, o.campaign_id, 'resend:' || $2::uuid, o.type, o.channel, o.recipient,
+  CASE WHEN $4 THEN o.payload || '{"resend_note": true}' ELSE o.payload END, 'PENDING', o.generation, $3
 FROM notifications o WHERE o.dedupe_key = $1
 RETURNING ` + columns
 )
@@ -143,6 +151,40 @@ RETURNING ` + columns
 // It must run in a transaction ([Store.On]): the lock on the first email's row has to be held until
 // the new row is committed. A later cancellation of the booking also cancels the new email.
 func (s *Store) SendAgain(ctx context.Context, key string) (Row, error) {
+	return s.sendAgain(ctx, key, false)
+}
+
+// SendAgainWithNote is [Store.SendAgain] for a person who may have the first email: see [Row.HasResendNote].
+func (s *Store) SendAgainWithNote(ctx context.Context, key string) (Row, error) {
+	return s.sendAgain(ctx, key, true)
+}
+
+// HasResendNote reports whether the email must ask its reader to ignore it if the first one arrived.
+func (r Row) HasResendNote() bool {
+	var payload struct {
+		Note bool `json:"resend_note"`
+	}
+	return strings.Contains(r.DedupeKey, resendMark) && json.Unmarshal(r.Payload, &payload) == nil && payload.Note
+}
+
+// Sendings lists the email of a key together with the others of its intent: the first one and those
+// that were sent again, the oldest first.
+func (s *Store) Sendings(ctx context.Context, key string) ([]Row, error) {
+	first, _, _ := strings.Cut(key, resendMark)
+	keys := []string{first}
+	most, _ := strconv.Atoi(maxResends)
+	for n := range most {
+		keys = append(keys, first+resendMark+strconv.Itoa(n+1))
+	}
+	rows, err := s.rows(ctx, sqlInsertLook, keys, []string{})
+	if err != nil {
+		return nil, fmt.Errorf("sendings of %s: %w", key, err)
+	}
+	slices.SortFunc(rows, func(a, b Row) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	return rows, nil
+}
+
+func (s *Store) sendAgain(ctx context.Context, key string, note bool) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("send %s again: %w", key, err) }
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return fail(errors.New("not in a transaction"))
@@ -169,7 +211,7 @@ func (s *Store) SendAgain(ctx context.Context, key string) (Row, error) {
 	if err != nil {
 		return fail(err)
 	}
-	made, err := s.rows(ctx, sqlSendAgain, key, id, s.cfg.MaxAttempts)
+	made, err := s.rows(ctx, sqlSendAgain, key, id, s.cfg.MaxAttempts, note)
 	if err != nil {
 		return fail(err)
 	}

@@ -85,6 +85,8 @@ type Rendering struct {
 	// Channel is "" or EMAIL for an email. For an SMS, To is a phone number, and Message.Bytes is the plain text.
 	Channel     contract.Channel
 	Attachments []contract.Attachment
+	// ResendNote begins the text with a line that asks the reader to ignore it if the first one arrived.
+	ResendNote bool
 }
 
 // WantedLocale is the locale that the reader asked for, or "".
@@ -141,6 +143,10 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	}
 	p, err := tr.execute(fields)
 	p.name = name
+	if err == nil && in.ResendNote {
+		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
+		p = tr.withNote(p, locale)
+	}
 	return p, err
 }
 

@@ -18,7 +18,8 @@ type translation struct {
 	text   *texttemplate.Template
 	markup *htmltemplate.Template // nil: the email is plain text
 	files  []parsedFile
-	sms    bool // text is the whole SMS
+	sms    bool   // text is the whole SMS
+	note   string // its own words for [Rendering.ResendNote]
 }
 
 func (tr *translation) parse(f templateFile) error {
@@ -38,6 +39,9 @@ func (tr *translation) parse(f templateFile) error {
 		}
 	default:
 		tr.text, entries, err = text, []string{"subject", "body"}, checkTextFile(f, text)
+	}
+	if err == nil {
+		err = tr.readNote(f)
 	}
 	if err != nil {
 		return err

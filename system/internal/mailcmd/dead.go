@@ -145,10 +145,12 @@ func (p Program) sendAgainCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
 		Use: "send-again KEY", Short: "Send an email a second time under a new key, for a customer who asks for it", Args: cobra.ExactArgs(1),
-		Example: `  $program send-again ticket:b1 --why "the customer deleted it"`,
-		RunE:    operation(p, &r, dlq.Operator.SendAgain),
+		Example: `  $program send-again ticket:b1 --why "the customer deleted it"
+  $program send-again ticket:b2 --note --why "nobody knows whether it arrived"`,
+		RunE: operation(p, &r, dlq.Operator.SendAgain),
 	}
 	auditFlags(cmd, &r)
+	cmd.Flags().BoolVar(&r.Note, "note", false, `begin it with "if you already have it, please ignore this one", in its language`)
 	return cmd
 }
 

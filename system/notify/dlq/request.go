@@ -41,6 +41,9 @@ type Request struct {
 	// rejected requests would reject other bytes under the same key.
 	RenderAnew bool `json:"render_anew"`
 
+	// Note begins a second email with a line that asks its reader to ignore it if the first one arrived.
+	Note bool `json:"note"`
+
 	// These go into the audit.
 	Actor string `json:"actor"`
 	Why   string `json:"why"`

@@ -26,7 +26,8 @@ func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.R
 func renderingOf(row delivery.Row) (mail.Rendering, error) {
 	in := mail.Rendering{
 		Template: contract.TemplateTicketConfirmed, DedupeKey: row.DedupeKey, BookingID: row.BookingID, To: row.Recipient, Date: row.CreatedAt,
-		Channel: row.Channel,
+		Channel:    row.Channel,
+		ResendNote: row.HasResendNote(),
 	}
 	if row.FirstClaimedAt != nil {
 		in.Date = *row.FirstClaimedAt
