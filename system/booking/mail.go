@@ -18,7 +18,7 @@ import (
 type MailStatus string
 
 const (
-	MailPending   MailStatus = "pending" // nothing was reported yet
+	MailPending   MailStatus = "pending" // nothing was reported yet, or the email was replayed
 	MailSent      MailStatus = "sent"
 	MailFailed    MailStatus = "failed" // not sent; the mail service may still send it later
 	MailCancelled MailStatus = "cancelled"
@@ -31,6 +31,16 @@ type Mail struct {
 	Status MailStatus `json:"status"`
 	// Since is when the mail service found out; nil while pending.
 	Since *time.Time `json:"since,omitempty"`
+}
+
+// emailReplayed is how an event with [contract.MailEvent.Replayed] is stored.
+const emailReplayed = "EmailReplayed"
+
+func storedType(e contract.MailEvent) string {
+	if e.EventType == contract.EmailFailed && e.Replayed {
+		return emailReplayed
+	}
+	return string(e.EventType)
 }
 
 func statusOf(t contract.MailEventType) MailStatus {
@@ -57,7 +67,7 @@ const (
 	//
 	// EmailCancelled is the last event of a row. With a lower version than one before it, it is
 	// of a new row: the first was deleted after NOTIFYD_RETENTION. If that email was sent, the
-	// cancellation came too late.
+	// cancellation came too late. A failure or a replay that arrives after it is from before it.
 	saveMailSQL = `
 INSERT INTO booking_mails AS m (dedupe_key, booking_id, generation, event_type, version, occurred_at)
 VALUES ($1, $2, $3, $4, $5, $6)
@@ -65,8 +75,9 @@ ON CONFLICT (dedupe_key) DO UPDATE SET
     event_type = CASE WHEN (m.event_type, EXCLUDED.event_type) IN (('EmailSent', 'EmailCancelled'), ('EmailCancelled', 'EmailSent'))
       THEN 'EmailCancelTooLate' ELSE EXCLUDED.event_type END,
     version = greatest(m.version, EXCLUDED.version), occurred_at = EXCLUDED.occurred_at, heard_at = now()
-WHERE EXCLUDED.event_type = 'EmailCancelled' AND m.event_type IN ('EmailSent', 'EmailFailed')
-  OR (EXCLUDED.version, array_position(ARRAY['EmailCancelTooLate', 'EmailBounced'], EXCLUDED.event_type) IS NOT NULL,
+WHERE EXCLUDED.event_type = 'EmailCancelled' AND m.event_type IN ('EmailSent', 'EmailFailed', 'EmailReplayed')
+  OR NOT (m.event_type = 'EmailCancelled' AND EXCLUDED.event_type IN ('EmailFailed', 'EmailReplayed'))
+  AND (EXCLUDED.version, array_position(ARRAY['EmailCancelTooLate', 'EmailBounced'], EXCLUDED.event_type) IS NOT NULL,
        EXCLUDED.event_type = 'EmailBounced')
     > (m.version, array_position(ARRAY['EmailCancelTooLate', 'EmailBounced'], m.event_type) IS NOT NULL,
        m.event_type = 'EmailBounced')`
@@ -81,7 +92,7 @@ type Mails struct{ Pool *pgxpool.Pool }
 func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	var batch pgx.Batch
 	for _, e := range events {
-		batch.Queue(saveMailSQL, e.DedupeKey, e.BookingID, e.Generation, string(e.EventType), e.Version, e.OccurredAt)
+		batch.Queue(saveMailSQL, e.DedupeKey, e.BookingID, e.Generation, storedType(e), e.Version, e.OccurredAt)
 	}
 	// One implicit transaction: pgx sends a batch as one.
 	if err := m.Pool.SendBatch(ctx, &batch).Close(); err != nil {

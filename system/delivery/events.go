@@ -15,6 +15,7 @@ import (
 //	SENT                          EmailSent, or EmailCancelTooLate if a cancellation was requested
 //	CANCELLED                     EmailCancelled, tombstones included
 //	DEAD, EXPIRED                 EmailFailed
+//	DEAD, then replayed           EmailFailed with "replayed": see [contract.MailEvent]
 //	SENT, then cancelled          EmailCancelTooLate, of the same version
 //	EXPIRED, then cancelled       EmailCancelled, of the same version
 //	SENT, then bounced            EmailBounced, of the same version
@@ -32,6 +33,7 @@ SELECT ` + mailEventID + `, '%[2]s', m.booking_id, m.told, jsonb_build_object(
   'event_id', ` + mailEventID + `, 'event_type', m.told, 'schema', 1, 'version', m.version, 'occurred_at', m.changed_at,
   'dedupe_key', m.dedupe_key, 'booking_id', m.booking_id, 'generation', m.generation,
   'attempts', m.attempts, 'provider_id', coalesce(m.provider_msg_id, ''))
+  || CASE WHEN m.status = 'PENDING' THEN '{"replayed": true}' ELSE '{}' END::jsonb
 FROM (%[1]s) m
 ON CONFLICT (event_id) DO NOTHING`
 
@@ -40,6 +42,8 @@ const movedAtAnEnd = `SELECT n.*, CASE n.status
     WHEN 'SENT' THEN CASE WHEN n.cancel_requested THEN 'EmailCancelTooLate' ELSE 'EmailSent' END
     ELSE 'EmailFailed' END AS told
   FROM moved n WHERE n.status IN ('SENT', 'CANCELLED', 'DEAD', 'EXPIRED') AND n.booking_id <> ''`
+
+const movedByReplay = `SELECT n.*, 'EmailFailed' AS told FROM moved n WHERE n.booking_id <> ''`
 
 const endedBeforeCancel = `SELECT n.*, CASE n.status WHEN 'SENT' THEN 'EmailCancelTooLate' ELSE 'EmailCancelled' END AS told
   FROM notifications n WHERE n.booking_id = $1 AND n.generation <= $2 AND n.status IN ('SENT', 'EXPIRED') AND n.booking_id <> ''`
@@ -60,17 +64,18 @@ func statementsWithEvent(topic string) map[string]string {
 		return extended
 	}
 	for _, sql := range transitions() {
-		extended[sql] = withEvent(sql, topic, "*")
+		extended[sql] = withEvent(sql, movedAtAnEnd, topic, "*")
 	}
+	extended[sqlReplay] = withEvent(sqlReplay, movedByReplay, topic, "*")
 	// An insert returns only the ids.
-	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), topic, "id")
+	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), movedAtAnEnd, topic, "id")
 	return extended
 }
 
 // withEvent keeps the statement's name on its first line.
-func withEvent(sql, topic, answer string) string {
+func withEvent(sql, told, topic, answer string) string {
 	name, body, _ := strings.Cut(sql, "\n")
-	return name + "\nWITH moved AS (\n" + body + "\n), told AS (\n" + fmt.Sprintf(writeEvents, movedAtAnEnd, topic) +
+	return name + "\nWITH moved AS (\n" + body + "\n), told AS (\n" + fmt.Sprintf(writeEvents, told, topic) +
 		"\n)\nSELECT " + answer + " FROM moved"
 }
 

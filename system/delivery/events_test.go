@@ -107,7 +107,7 @@ func TestEachFinalStateWritesAnEvent(t *testing.T) {
 			must(b.Permanent(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(b.t)
 			must(b.Replay(b.t.Context(), id, 1))(b.t)
 			must(b.Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
-		}, []contract.MailEventType{contract.EmailFailed, contract.EmailSent}},
+		}, []contract.MailEventType{contract.EmailFailed, contract.EmailFailed, contract.EmailSent}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -30,7 +30,7 @@ LIMIT 100`
 // sqlMailEventsOf finds a row's mail events by their ids, which are made from the row:
 // table outbox has no other index that leads to them.
 const sqlMailEventsOf = `-- told_of
-SELECT o.event_id::text, o.event_type, o.created_at, o.published_at, o.dead_at
+SELECT o.event_id::text, o.event_type, o.created_at, o.published_at, o.dead_at, o.payload->'replayed' IS NOT NULL
 FROM outbox o WHERE o.event_id = ANY(ARRAY(
   SELECT ` + mailEventID + `
   FROM (SELECT n.id, v.version, t.told FROM notifications n, generate_series(1, n.version) AS v(version),
@@ -89,6 +89,7 @@ type OutboxEvent struct {
 	CreatedAt   time.Time  `json:"created_at"`
 	PublishedAt *time.Time `json:"published_at,omitempty"`
 	DeadAt      *time.Time `json:"dead_at,omitempty"`
+	Replayed    bool       `json:"replayed,omitempty"` // see [contract.MailEvent]
 }
 
 // MailEventsOf lists the mail events of a row that the outbox still has. The store
