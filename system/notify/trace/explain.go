@@ -9,6 +9,9 @@ import (
 )
 
 func explain(s Report) []string {
+	if len(s.Mails) == 0 && s.monolith {
+		return []string{"no email found for this key or order: there is no such order, or the email's row was deleted after MONOLITHD_RETENTION"}
+	}
 	if len(s.Mails) == 0 {
 		return []string{
 			"no email found for this key or booking: its event has not arrived, it was parked, or its row was deleted after the retention. " +
@@ -54,7 +57,7 @@ func rowsOfOneIntent(s Report) []string {
 		out = append(out, fmt.Sprintf("%s was sent again on purpose%s", m.DedupeKey, byWhom(s, m)))
 	}
 	for g, mails := range byGeneration {
-		if len(mails) > 1 && sameType(mails) {
+		if mails = twoOfOneType(mails); mails != nil {
 			out = append(out, fmt.Sprintf("two rows of generation %d and type %s (%s and %s): two events asked for one email under different keys. "+
 				"This is a defect of the service that wrote the events", g, mails[0].Type, mails[0].DedupeKey, mails[1].DedupeKey))
 		}
@@ -62,7 +65,17 @@ func rowsOfOneIntent(s Report) []string {
 	return out
 }
 
-func sameType(mails []Mail) bool { return mails[0].Type == mails[1].Type }
+// twoOfOneType is nil for a ticket by email and by SMS.
+func twoOfOneType(mails []Mail) []Mail {
+	first := map[string]Mail{}
+	for _, m := range mails {
+		if other, ok := first[m.Type]; ok {
+			return []Mail{other, m}
+		}
+		first[m.Type] = m
+	}
+	return nil
+}
 
 // byWhom finds the audit of a second email, which is on either row.
 func byWhom(s Report, repeat Mail) string {
@@ -95,6 +108,8 @@ func copies(m Mail) []string {
 	unresolved := m.Unresolved()
 	var out []string
 	switch {
+	case m.Status == "SENT" && unresolved == 0 && m.Attempts <= 1 && contract.MailType(m.Type).Channel() == contract.SMS:
+		out = append(out, m.DedupeKey+": one attempt, accepted. If the customer received a duplicate, Twilio or the carrier made it")
 	case m.Status == "SENT" && unresolved == 0 && m.Attempts <= 1:
 		out = append(out, m.DedupeKey+": one attempt, accepted. If the customer received a duplicate, it was made behind the mail server: look for forwarding or a mailing list")
 	case m.Status == "SENT" && unresolved == 0:
@@ -134,18 +149,23 @@ func cancelled(s Report, m Mail) []string {
 		case "SENT", "CANCELLED", "EXPIRED":
 			return nil
 		}
+		if s.monolith || s.BookingID == "" { // no event can be missing
+			return nil
+		}
 		return []string{m.DedupeKey + ": no cancellation received. If the booking is cancelled, its event is parked (notifyd parked list), late or lost: " +
 			"look at bookingd outbox find " + s.BookingID + ", then repeat it with bookingd re-emit " + s.BookingID}
 	}
 	at := s.Cancel.CancelledAt
 	switch {
+	case m.Status == "CANCELLED" && m.EventID == "" && s.monolith:
+		return []string{m.DedupeKey + ": cancelled after its row was deleted (MONOLITHD_RETENTION): it may have been sent"}
 	case m.Status == "CANCELLED" && m.EventID == "": // a tombstone
 		return []string{m.DedupeKey + ": cancelled before its booking event arrived, no copy was sent. But if the booking event is older than " +
 			"NOTIFYD_RETENTION, the email's row was deleted, and it may have been sent: the booking service knows (too-late)"}
 	case m.Status == "CANCELLED":
 		return []string{m.DedupeKey + ": cancelled in time, no copy was sent"}
 	case m.Status == "UNKNOWN":
-		return []string{m.DedupeKey + ": cancelled while the outcome of an attempt was unknown; notifyd is finding out whether it arrived (runbook reconcile-unknown)"}
+		return []string{m.DedupeKey + ": cancelled while the outcome of an attempt was unknown; " + s.program() + " is finding out whether it arrived (runbook reconcile-unknown)"}
 	case m.Status != "SENT":
 		return []string{fmt.Sprintf("%s: cancelled, and %s: it will not be sent", m.DedupeKey, m.Status)}
 	case before(m.SentAt, at):
@@ -153,7 +173,7 @@ func cancelled(s Report, m Mail) []string {
 	case before(m.FirstClaimed, at) && m.CancelAsked:
 		return []string{fmt.Sprintf("%s: cancelled too late: an attempt had started before the cancellation was received, and was accepted %s after it", m.DedupeKey, gap(at, *m.SentAt))}
 	case m.Created.After(at):
-		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it (a tombstone is deleted after NOTIFYD_RETENTION)"}
+		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it (a tombstone is deleted after " + s.variable("RETENTION") + ")"}
 	default:
 		return []string{m.DedupeKey + ": DEFECT: an attempt started after the cancellation was received"}
 	}

@@ -11,10 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -29,6 +31,8 @@ type Tracer struct {
 	Reports webhook.Reports
 	// Log of the provider; nil if there is none.
 	Log reconciler.Log
+	// Monolith is set for the database of monolithd, whose orders reach their emails without events.
+	Monolith bool
 }
 
 // most limits the emails of one booking.
@@ -42,7 +46,18 @@ type Report struct {
 	Mails     []Mail                  `json:"mails"`
 	Timeline  []Moment                `json:"timeline"`
 	Findings  []string                `json:"findings"`
+
+	monolith bool
 }
+
+func (s Report) program() string {
+	if s.monolith {
+		return "monolithd"
+	}
+	return "notifyd"
+}
+
+func (s Report) variable(name string) string { return strings.ToUpper(s.program()) + "_" + name }
 
 // Mail is a row with everything that belongs to it.
 type Mail struct {
@@ -75,9 +90,9 @@ type Moment struct {
 }
 
 // Of reports on a dedupe key and the other emails of its booking, or on a booking if
-// there is no such key. If nothing is found, the report says so.
+// there is no such key, or else on the request with that key. If nothing is found, the report says so.
 func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
-	s := Report{Asked: asked, BookingID: asked}
+	s := Report{Asked: asked, BookingID: asked, monolith: t.Monolith}
 	row, err := t.Store.ByKey(ctx, asked)
 	switch {
 	case err == nil:
@@ -88,6 +103,11 @@ func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 	rows, err := t.rows(ctx, row, s.BookingID)
 	if err != nil {
 		return s, err
+	}
+	if len(rows) == 0 && !contract.IsRequestKey(asked) {
+		if request, err := t.Of(ctx, contract.RequestKey(asked)); err != nil || len(request.Mails) > 0 {
+			return request, err
+		}
 	}
 	if s.BookingID != "" {
 		if s.Cancel, err = t.Store.CancelOf(ctx, s.BookingID); err != nil {
@@ -108,7 +128,7 @@ func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 
 func (t Tracer) rows(ctx context.Context, asked delivery.Row, booking string) ([]delivery.Row, error) {
 	if booking == "" {
-		return []delivery.Row{asked}, nil
+		return t.Store.Sendings(ctx, asked.DedupeKey)
 	}
 	return t.Store.ByBooking(ctx, booking, most)
 }
@@ -146,8 +166,11 @@ func (t Tracer) mail(ctx context.Context, r delivery.Row) (Mail, error) {
 
 // provider asks the provider's log. If the log does not answer, the report says so.
 func (t Tracer) provider(ctx context.Context, r delivery.Row) ([]ProviderLine, string) {
+	if r.Channel == contract.SMS {
+		return nil, "look the provider id up in Twilio's log of messages"
+	}
 	if t.Log == nil {
-		return nil, "its log is unknown: NOTIFYD_PROVIDER_LOG_URL is not set"
+		return nil, "its log is unknown: " + Report{monolith: t.Monolith}.variable("PROVIDER_LOG_URL") + " is not set"
 	}
 	page, err := t.Log.Lookup(ctx, r)
 	if err != nil {
@@ -198,6 +221,9 @@ func timeline(s Report) []Moment {
 			add(&e.At, m.DedupeKey, "%s by %s: %s", e.Action, e.Actor, orNone(e.Reason))
 		}
 		for _, e := range m.Events {
+			if e.Replayed {
+				e.Type += " with replayed"
+			}
 			add(&e.CreatedAt, m.DedupeKey, "%s written, event %s", e.Type, e.EventID)
 			add(e.PublishedAt, m.DedupeKey, "%s published", e.Type)
 		}
