@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"slices"
 	"time"
 
@@ -25,7 +26,12 @@ type Config struct {
 
 	AMQPURLs []string `env:"AMQP_URLS" secret:"url" doc:"RabbitMQ nodes, separated by commas: wake-ups go there after the commit; empty: Postgres notifies the workers at the commit"`
 
-	SMTPAddr     string `env:"SMTP_ADDR,required,notEmpty" doc:"host:port of the mail server"`
+	Transport    string `env:"TRANSPORT" envDefault:"smtp" doc:"smtp, or resend for Resend's HTTP API; emails stored for one are not sent over the other: drain before changing it"`
+	ResendURL    string `env:"RESEND_URL" envDefault:"https://api.resend.com" doc:"the API, without /emails"`
+	ResendAPIKey string `env:"RESEND_API_KEY" secret:"all" doc:"key of the API, must be set when the transport is resend"`
+	ResendList   string `env:"RESEND_LIST" envDefault:"on" doc:"with transport resend: on looks UNKNOWN emails up in the provider's list of emails; the key must be one that may read; off for one that may send only"`
+
+	SMTPAddr     string `env:"SMTP_ADDR" doc:"host:port of the mail server; must be set when the transport is smtp"`
 	SMTPUser     string `env:"SMTP_USER" doc:"user for AUTH; empty means none"`
 	SMTPPassword string `env:"SMTP_PASSWORD" secret:"all" doc:"password for AUTH"`
 	SMTPTLS      string `env:"SMTP_TLS" envDefault:"off" doc:"off; starttls, which refuses a server that does not offer it; or implicit, for port 465"`
@@ -37,12 +43,18 @@ type Config struct {
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel"`
 	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server beside the workers"`
-	Policy       delivery.Policy `env:"POLICY" envDefault:"at-least-once" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once"`
+	Policy       delivery.Policy `env:"POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once"`
 	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt"`
 	MaxAttempts  int             `env:"MAX_ATTEMPTS" envDefault:"5" doc:"attempts before an email is DEAD"`
 	SendDeadline time.Duration   `env:"SEND_DEADLINE" envDefault:"30s" doc:"time limit of one attempt up to the final dot"`
 	DotTimeout   time.Duration   `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot; the lease is extended meanwhile"`
 	Lease        time.Duration   `env:"LEASE" envDefault:"1m" doc:"how long a claim holds a row; longer than SEND_DEADLINE by a third at least"`
+
+	KeyLifetime        time.Duration `env:"KEY_LIFETIME" envDefault:"23h" doc:"with policy idempotent, and always over Resend: an email whose outcome is unknown is not sent again later than this after its first claim; the mail server must remember keys for longer than this plus a lease (Resend: 24h)"`
+	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" zero:"allowed" doc:"how often UNKNOWN emails are looked up, and the time before the first new attempt under the same key; 0: only by monolithd unknown reconcile"`
+	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: there is none"`
+	ServerSession      time.Duration `env:"SERVER_SESSION" envDefault:"10m" doc:"the mail server's own limit of a session: how long a session that its client left may still bring a copy"`
+	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
 
 	Poll      time.Duration `env:"POLL" envDefault:"1s" doc:"how often idle workers look without a wake-up: for retries, lost wake-ups, and emails whose worker died"`
 	Sweep     time.Duration `env:"SWEEP" envDefault:"1m" doc:"how often to look for emails that no worker may send, and for missing alerts"`
@@ -62,9 +74,16 @@ func Load(vars map[string]string) (Config, error) {
 	for _, name := range envconfig.Unknown[Config](Prefix, vars) {
 		problems = append(problems, fmt.Errorf("%s: no such variable", name))
 	}
+	if c.Policy == "" {
+		c.Policy = delivery.AtLeastOnce
+		if c.overResend() {
+			c.Policy = delivery.Idempotent
+		}
+	}
 	if len(problems) == 0 {
 		problems = c.problems()
 	}
+	problems = append(problems, c.transportProblems()...)
 	if len(problems) > 0 {
 		return c, fmt.Errorf("configuration (\"monolithd config\" explains every variable): %w", errors.Join(problems...))
 	}
@@ -94,5 +113,31 @@ func (c Config) problems() []error {
 	bad(err != nil, "HTTP_TOKEN: %w", err)
 	err = c.delivery().Validate()
 	bad(err != nil, "RETRY_DELAYS, MAX_ATTEMPTS, POLICY: %w", err)
+	bad(c.ResendList != "on" && c.ResendList != "off", "RESEND_LIST: is %q, must be on or off", c.ResendList)
+	u, err := url.Parse(c.ProviderLogURL)
+	bad(c.ProviderLogURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https"), "PROVIDER_LOG_URL: must be http://… or https://…")
+	if c.overResend() { // OB-09
+		bad(c.KeyLifetime+c.Lease >= 24*time.Hour, "KEY_LIFETIME: is %s, with LEASE it must stay below the 24h that Resend keeps a key", c.KeyLifetime)
+		bad(c.Policy == delivery.AtLeastOnce, "POLICY: is at-least-once: Resend forgets a key after 24h, and would send a duplicate; use idempotent")
+	}
+	if c.overResend() && c.ResendAPIKey != "" {
+		sender, err := mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: []string{"monolithd"}})
+		if bad(err != nil, "RESEND_URL, RESEND_API_KEY: %w", err); err == nil {
+			_ = sender.Close() // it has no connection yet
+		}
+	}
 	return out
+}
+
+// transportProblems are looked for even when other variables are missing: the error names all.
+func (c Config) transportProblems() []error {
+	switch {
+	case c.Transport != "smtp" && !c.overResend():
+		return []error{fmt.Errorf(Prefix+"TRANSPORT: is %q, must be smtp or resend", c.Transport)}
+	case c.overResend() && c.ResendAPIKey == "":
+		return []error{errors.New(Prefix + "RESEND_API_KEY: must be set")}
+	case !c.overResend() && c.SMTPAddr == "":
+		return []error{errors.New(Prefix + "SMTP_ADDR: must be set")}
+	}
+	return nil
 }

@@ -25,6 +25,8 @@ import (
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/metrics"
+	audit "mailproof/system/notify/migrations"
+	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/notify/worker"
@@ -47,6 +49,11 @@ type Service struct {
 	broker  *broker       // nil: Postgres notifies the workers
 	idle    atomic.Int32  // workers that wait
 	wakeUps chan struct{} // each lets one of them look for emails
+	// For UNKNOWN emails, and for operators.
+	reconciler    *reconciler.Reconciler
+	provider      reconciler.Log // nil: the provider cannot be asked
+	closeProvider func()
+	messages      wakeup.Publisher
 	// See claim.
 	asking   atomic.Int32
 	claiming sync.Mutex
@@ -70,22 +77,26 @@ func (c Config) delivery() delivery.Config {
 	}
 }
 
-// noMessages replaces the queues of notifyd. A row says itself when its next attempt is due
+// notifier replaces the queues of notifyd for an email that an operator or the reconciler made due.
+// A notification that fails is lost: the workers find the row at their next poll.
+type notifier struct{ s *Service }
+
+func (n notifier) Publish(ctx context.Context, m []amqp.Message) []error {
+	ctx, cancel := context.WithTimeout(ctx, n.s.cfg.StatementTimeout)
+	defer cancel()
+	_, _ = n.s.pool.Exec(ctx, wakeSQL, "")
+	return make([]error, len(m))
+}
+
+// noMessages replaces them for the worker and the sweeper. A row says itself when its next attempt is due
 // and whether it is DEAD, so there is nothing to publish.
 type noMessages struct{}
 
 func (noMessages) Publish(_ context.Context, m []amqp.Message) []error { return make([]error, len(m)) }
 
-// New makes a service with the worker and the sweeper of notifyd. [Service.Run] connects it.
+// New makes a service with the worker, the sweeper and the reconciler of notifyd. [Service.Run] connects it.
 func New(cfg Config, log *slog.Logger) (*Service, error) {
-	names := make([]string, cfg.Workers+cfg.SlowSends)
-	for i := range names {
-		names[i] = fmt.Sprintf("monolithd-%s.%d", cfg.Instance, i+1)
-	}
-	sender, senderErr := mail.NewSMTPSender(cfg.ApplyTo(mail.SMTPConfig{
-		Addr: cfg.SMTPAddr, Names: names, StartTLS: cfg.SMTPTLS == "starttls", TLS: cfg.SMTPTLS == "implicit",
-		Username: cfg.SMTPUser, Password: cfg.SMTPPassword, SendTimeout: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-	}))
+	sender, senderErr := cfg.sender()
 	templates, templatesErr := mail.LoadTemplates(cfg.Templates)
 	renderer, rendererErr := mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, Templates: templates})
 	pool, poolErr := pgsession.Pool(context.Background(), cfg.DatabaseURL, "monolithd-"+cfg.Instance, cfg.Pool, cfg.StatementTimeout)
@@ -103,15 +114,15 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	messages := wakeup.Publisher{Broker: noMessages{}, Log: log, Count: s.metrics}
 	dead := dlq.Publisher{Store: s.emails, Messages: messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.budget = budget.New(budget.Config{
-		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.SMTPUser + "@" + cfg.SMTPAddr, Store: budget.Postgres{Pool: pool}, Log: log,
+		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.account(), Store: budget.Postgres{Pool: pool}, Log: log,
 	})
 	s.budget.OnConnectionLimit(sender)
 	s.worker = worker.New(worker.Config{
 		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: renderer.From(),
 		Account: worker.NewAccount(s.budget),
-		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(renderer.Render), Messages: messages, Dead: dead, Alerts: s.alerts,
+		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(cfg.render(renderer)), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
-		KeyLifetime: map[delivery.Policy]time.Duration{delivery.Idempotent: 23 * time.Hour}[cfg.Policy], // less than at providers (OB-09)
+		KeyLifetime: cfg.keyLifetime(),
 	})
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
@@ -120,7 +131,19 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	if len(cfg.AMQPURLs) > 0 {
 		s.broker = newBroker(cfg, s.wake, log)
 	}
+	s.messages = wakeup.Publisher{Broker: notifier{s}, Log: log, Count: s.metrics}
+	var err error
+	if s.provider, s.closeProvider, err = s.providerLog(); err != nil {
+		pool.Close()
+		return nil, err
+	}
+	s.reconciler = s.newReconciler(s.provider)
 	return s, nil
+}
+
+func (s *Service) close() {
+	s.closeProvider()
+	s.pool.Close()
 }
 
 // works places an order and undoes it. If it succeeds while the statements of one email fail,
@@ -138,7 +161,7 @@ func (s *Service) works(ctx context.Context) error {
 // Run serves orders and sends emails until ctx ends. Then it finishes the requests and the
 // attempts in progress.
 func (s *Service) Run(ctx context.Context) error {
-	defer s.pool.Close()
+	defer s.close()
 	server, err := httpserver.Listen(ctx, httpserver.Config{
 		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, TokenName: Prefix + "HTTP_TOKEN", Log: s.log,
 		AtOnce: int(s.cfg.Pool) / 2, // the workers need the others, to record what they sent
@@ -173,6 +196,12 @@ func (s *Service) Run(ctx context.Context) error {
 		background(func() {
 			retry.Rounds(ctx, s.cfg.Sweep, s.sweeper.Round, func(err error) { s.log.Warn("sweep failed, the next one continues", "error", err) })
 		})
+		if s.cfg.ReconcilerInterval > 0 {
+			all := func(ctx context.Context) error { _, err := s.reconcile(ctx, ""); return err }
+			background(func() {
+				retry.Rounds(ctx, s.cfg.ReconcilerInterval, all, func(err error) { s.log.Warn("reconciliation failed, the next one continues", "error", err) })
+			})
+		}
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
 		s.log.Info("ready")
 		s.work(ctx, attempts)
@@ -193,6 +222,9 @@ func (s *Service) prepare(ctx context.Context) error {
 		}
 		defer pool.Close()
 		if err := delivery.Migrate(ctx, pool); err != nil {
+			return err
+		}
+		if err := audit.Up(ctx, pool); err != nil {
 			return err
 		}
 		return migrate.Up(ctx, pool, migrate.Schema{

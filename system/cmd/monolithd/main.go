@@ -9,14 +9,19 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
+	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"mailproof/system/envconfig"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/mailcmd"
 	"mailproof/system/monolith"
+	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
 	"mailproof/system/terminal"
 )
@@ -24,26 +29,65 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	context.AfterFunc(ctx, stop) // from now on, a second signal ends the process
-	if err := run(ctx, os.Args[1:]); err != nil {
-		fmt.Fprintln(terminal.Writer(os.Stderr), "monolithd:", err)
+	cmd := command(terminal.Writer(os.Stdout))
+	cmd.SetErr(terminal.Writer(os.Stderr))
+	if err := cmd.ExecuteContext(ctx); err != nil {
+		cmd.PrintErrln("monolithd:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, args []string) error {
+func command(out io.Writer) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "monolithd",
+		Short: "Take orders and send their emails, with one Postgres",
+		Long:  "monolithd takes orders over HTTP and sends their emails. It is configured by environment variables: monolithd config explains them.",
+		Example: `  monolithd                       run the service until SIGTERM; it makes its tables
+  monolithd trace o1              find out what happened to the email of an order
+  monolithd dlq list              list the emails that could not be sent`,
+		Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cfg, err := load()
+			if err != nil {
+				return err
+			}
+			service, err := monolith.New(cfg, logging.New(out, cfg.LogLevel).With("instance", cfg.Instance))
+			if err != nil {
+				return err
+			}
+			return service.Run(cmd.Context())
+		},
+	}
+	root.AddCommand(&cobra.Command{
+		Use: "config", Short: "Print every environment variable with its value, default and meaning; secrets are masked", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			cfg, err := load()
+			return errors.Join(envconfig.Describe(out, monolith.Prefix, cfg), err)
+		},
+	})
+	root.AddCommand(mailcmd.Program{
+		Name: "monolithd", Out: out,
+		Dead:    open(func(o monolith.Operator) dlq.Operator { return o.Dead() }),
+		Unknown: open(func(o monolith.Operator) mailcmd.Unknowns { return o }),
+		Trace:   open(func(o monolith.Operator) mailcmd.Tracer { return o }),
+	}.Commands()...)
+	root.CompletionOptions.DisableDefaultCmd = true
+	return root
+}
+
+func load() (monolith.Config, error) {
 	cfg, err := monolith.Load(nil)
-	err = errors.Join(err, failpoint.Check())
-	switch {
-	case len(args) == 1 && args[0] == "config":
-		return errors.Join(envconfig.Describe(terminal.Writer(os.Stdout), monolith.Prefix, cfg), err)
-	case len(args) > 0:
-		return errors.New("usage: monolithd          run until SIGTERM\n       monolithd config   print every environment variable with its value and meaning")
-	case err != nil:
-		return err
+	return cfg, errors.Join(err, failpoint.Check())
+}
+
+// open gives a command its part of the operator. The result of a command is on stdout, so the log is on stderr.
+func open[T any](part func(monolith.Operator) T) mailcmd.Open[T] {
+	return func(cmd *cobra.Command, do func(context.Context, T) error) error {
+		cfg, err := load()
+		if err != nil {
+			return err
+		}
+		log := logging.New(cmd.ErrOrStderr(), max(cfg.LogLevel, slog.LevelWarn)).With("instance", cfg.Instance)
+		return monolith.Operate(cmd.Context(), cfg, log, func(ctx context.Context, o monolith.Operator) error { return do(ctx, part(o)) })
 	}
-	service, err := monolith.New(cfg, logging.New(terminal.Writer(os.Stdout), cfg.LogLevel).With("instance", cfg.Instance))
-	if err != nil {
-		return err
-	}
-	return service.Run(ctx)
 }

@@ -1,4 +1,4 @@
-// Package migrations holds the tables that belong to notifyd alone: what people
+// Package migrations holds the tables that notifyd and monolithd have beside the emails: what people
 // did about dead emails, and what the mail provider reported about accepted emails.
 // Notifications and alerts are package delivery's.
 package migrations

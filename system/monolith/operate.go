@@ -1,0 +1,84 @@
+package monolith
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"mailproof/system/delivery"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/notify/reconciler"
+	"mailproof/system/notify/trace"
+	"mailproof/system/notify/webhook"
+)
+
+// Operator does what the commands for operators ask for. It sends nothing: a running monolithd does.
+type Operator struct{ s *Service }
+
+var errNoTables = errors.New("the database lacks the tables of monolithd: check " + Prefix + "DATABASE_URL, or start this release of monolithd once, which makes them")
+
+// Operate runs do for a command.
+func Operate(ctx context.Context, cfg Config, log *slog.Logger, do func(context.Context, Operator) error) error {
+	s, err := New(cfg, log)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if err := s.checkTables(ctx); err != nil {
+		return err
+	}
+	return do(ctx, Operator{s})
+}
+
+// checkTables also refuses the database of notifyd, where a change needs an event and a wake-up message.
+func (s *Service) checkTables(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	var ok bool
+	err := s.pool.QueryRow(ctx, `SELECT to_regclass('orders') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL`).Scan(&ok)
+	if err == nil && !ok {
+		return errNoTables
+	}
+	return err
+}
+
+// Dead lists, replays and discards DEAD emails, and sends an email again.
+func (o Operator) Dead() dlq.Operator {
+	s := o.s
+	return dlq.Operator{Store: s.emails, DB: s.pool, Attempts: s.cfg.MaxAttempts, Syncer: dlq.Syncer{
+		Queue: noDeadLetters{}, Rows: s.emails, Discards: dlq.Audit{DB: s.pool}, Messages: s.messages, Count: s.metrics, Log: s.log,
+		Timeout: s.cfg.StatementTimeout,
+	}}
+}
+
+// noDeadLetters replaces the dead-letter queue of notifyd: the table is the only list of DEAD emails.
+type noDeadLetters struct{}
+
+func (noDeadLetters) Count(context.Context) (int, error) { return 0, nil }
+
+func (noDeadLetters) Browse(context.Context, func([]dlq.DeadLetter) error) error { return nil }
+
+// List returns UNKNOWN emails, the longest unknown first.
+func (o Operator) List(ctx context.Context, limit int) ([]delivery.Row, error) {
+	if limit < 1 {
+		return nil, fmt.Errorf("limit is %d, must be at least 1", limit)
+	}
+	return o.s.emails.UnknownRows(ctx, delivery.After{}, limit)
+}
+
+// Reconcile asks the provider about the UNKNOWN email of a key, or about all with "".
+func (o Operator) Reconcile(ctx context.Context, key string) (reconciler.Tally, error) {
+	return o.s.reconcile(ctx, key)
+}
+
+// Trace shows what happened to the email of a dedupe key, or to those of an order.
+func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error) {
+	t := trace.Tracer{Store: o.s.emails, Audit: dlq.Audit{DB: o.s.pool}, Reports: webhook.Reports{DB: o.s.pool}, Monolith: true}
+	if o.s.cfg.ProviderLogURL != "" { // Resend's list takes too long
+		t.Log = o.s.provider
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*o.s.cfg.StatementTimeout)
+	defer cancel()
+	return t.Of(ctx, asked)
+}

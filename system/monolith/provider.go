@@ -1,0 +1,101 @@
+package monolith
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"mailproof/system/delivery"
+	"mailproof/system/mail"
+	"mailproof/system/notify/alerts"
+	"mailproof/system/notify/reconciler"
+	"mailproof/system/notify/webhook"
+)
+
+func (c Config) overResend() bool { return c.Transport == "resend" }
+
+// sender has a connection for each attempt in progress, with a name of its own in the mail server's log.
+func (c Config) sender() (mail.EmailSender, error) {
+	names := make([]string, c.Workers+c.SlowSends)
+	for i := range names {
+		names[i] = fmt.Sprintf("monolithd-%s.%d", c.Instance, i+1)
+	}
+	if c.overResend() {
+		return mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: names, SendTimeout: c.SendDeadline})
+	}
+	return mail.NewSMTPSender(c.ApplyTo(mail.SMTPConfig{
+		Addr: c.SMTPAddr, Names: names, StartTLS: c.SMTPTLS == "starttls", TLS: c.SMTPTLS == "implicit",
+		Username: c.SMTPUser, Password: c.SMTPPassword, SendTimeout: c.SendDeadline, DotTimeout: c.DotTimeout,
+	}))
+}
+
+func (c Config) render(r *mail.Renderer) func(mail.Rendering) (mail.Message, error) {
+	if c.overResend() {
+		return r.RenderResend
+	}
+	return r.Render
+}
+
+// account names what the provider's limits apply to. At Resend that is a team, whatever the key.
+func (c Config) account() string {
+	if c.overResend() {
+		return "resend"
+	}
+	return c.SMTPUser + "@" + c.SMTPAddr
+}
+
+// keyLifetime bounds repetitions where the mail server deduplicates (OB-09). Resend does so under every policy.
+func (c Config) keyLifetime() time.Duration {
+	if !c.overResend() && c.Policy != delivery.Idempotent {
+		return 0
+	}
+	return cmp.Or(c.KeyLifetime, 23*time.Hour)
+}
+
+// providerLog is where the provider says which emails it has, or nil. done closes its connections.
+func (s *Service) providerLog() (log reconciler.Log, done func(), err error) {
+	switch {
+	case s.cfg.ProviderLogURL != "":
+		// An HTTP API also logs incomplete requests, so one attempt may leave more than one line.
+		l, err := reconciler.NewHTTPLog(s.cfg.ProviderLogURL, !s.cfg.overResend())
+		if err != nil {
+			return nil, nil, fmt.Errorf(Prefix+"PROVIDER_LOG_URL: %w", err)
+		}
+		return l, l.Close, nil
+	case s.cfg.overResend() && s.cfg.ResendList == "on":
+		l := reconciler.NewResendList(reconciler.ResendListConfig{
+			URL: s.cfg.ResendURL, APIKey: s.cfg.ResendAPIKey, UserAgent: "monolithd-" + s.cfg.Instance + ".reconciler",
+			Tag: mail.ResendTagKey, ValueOf: mail.ResendTag, Wrap: s.budget.Lookups,
+		})
+		return l, l.Close, nil
+	}
+	return nil, func() {}, nil
+}
+
+func (s *Service) newReconciler(log reconciler.Log) *reconciler.Reconciler {
+	return reconciler.New(reconciler.Config{
+		Store: s.emails, Messages: s.messages, Count: s.metrics, Log: s.log, Provider: log,
+		Bounds:     reconciler.Bounds{Lease: s.cfg.Lease, Session: s.cfg.ServerSession, Processing: s.cfg.ProviderProcessing},
+		Idempotent: s.cfg.delivery().Idempotent, KeyLifetime: s.cfg.keyLifetime(), Grace: s.cfg.ReconcilerInterval,
+		Batch: 100, Timeout: s.cfg.StatementTimeout,
+		Returned: func(ctx context.Context, row delivery.Row, providerID, event string) error {
+			fresh, err := webhook.Reports{DB: s.pool}.Write(ctx, row.ID, webhook.Report{Event: event, ProviderID: providerID})
+			if fresh {
+				s.metrics.ProviderReport(row.Type.Lane(), event)
+			}
+			return err
+		},
+	})
+}
+
+// reconcile looks into the UNKNOWN email of a key, or into all with "". Then it ends the alerts
+// whose email is not UNKNOWN any more, whoever moved it.
+func (s *Service) reconcile(ctx context.Context, key string) (reconciler.Tally, error) {
+	tally, failed := s.reconciler.Round(ctx, func(r delivery.Row) bool { return key == "" || r.DedupeKey == key })
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	_, err := s.emails.ResolveUnknown(ctx, string(alerts.MailUnknown))
+	return tally, errors.Join(failed, err)
+}
