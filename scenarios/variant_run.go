@@ -184,6 +184,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),
 		},
 	}
+	meta.Params[evidence.ParamReportsReplays] = "true"
 	if s.waiting > 0 {
 		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
 	}

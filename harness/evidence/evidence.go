@@ -107,6 +107,9 @@ const (
 	// wal, outbox, topic, queues, alerts. A run is invalid if one of its checks lacks evidence of a
 	// listed kind. Without the list, all kinds are expected.
 	ParamEvidence = "evidence"
+	// ParamReportsReplays is set if the system reports a replayed email as pending. Runs of
+	// earlier releases lack it: their booking service still said failed.
+	ParamReportsReplays = "reports_replays"
 )
 
 // Minimums are what a run must have reached to count at all.

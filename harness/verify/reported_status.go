@@ -15,7 +15,7 @@ const (
 
 var reportedStatusIsTrue = rule{
 	name:      "reported-status-is-true",
-	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), or still failed after a replay.",
+	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay.",
 	check: func(e *Evidence, r *report) {
 		if e.Final.Reported == nil {
 			r.skip("the reported status was not recorded")
@@ -28,7 +28,7 @@ var reportedStatusIsTrue = rule{
 				return
 			}
 			r.looked(1)
-			if want := m.mayBeReported(); !slices.Contains(want, got) {
+			if want := m.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
 				r.breach(m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
 					got, m.State(), len(m.storedAll()), strings.Join(want, " or "))
 			}
@@ -52,7 +52,7 @@ func checkAnswers(m *Mail, r *report) {
 }
 
 // mayBeReported returns the statuses that may be reported for a finished email.
-func (m *Mail) mayBeReported() []string {
+func (m *Mail) mayBeReported(reportsReplays bool) []string {
 	switch m.State() {
 	case sent:
 		cancelled, maybe := false, false
@@ -74,7 +74,7 @@ func (m *Mail) mayBeReported() []string {
 	case dead, expired:
 		return []string{failed}
 	}
-	if m.deaths() > 0 { // the events of A2-14 do not report a replay, only its result
+	if m.deaths() > 0 && !reportsReplays {
 		return []string{pending, failed}
 	}
 	return []string{pending}
