@@ -19,7 +19,7 @@ func (s Schedule) reconcileProblem() error {
 	case s.Reconcile != "" && s.Reconcile != ByLog && s.Reconcile != ByList:
 		return fmt.Errorf("reconcile is %q, and must be %s or %s", s.Reconcile, ByLog, ByList)
 	case s.Reconcile != "" && s.Monolith:
-		return errors.New("monolithd does not reconcile")
+		return errors.New("schedules cannot let monolithd reconcile")
 	case s.Reconcile == ByList && !s.HTTP():
 		return errors.New("only a mail API has a list to reconcile by")
 	}

@@ -116,13 +116,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	if cfg.Monolith {
-		m, err := targets.StartMonolith(ctx, system)
-		if err != nil {
-			return fmt.Errorf("up: %w", err)
-		}
-		explainMonolith(cfg.Out, m, server, dir)
-		<-ctx.Done()
-		return m.Stop(stop)
+		return cfg.runMonolith(ctx, system, server, dir)
 	}
 	twilio, err := startSandboxTwilio(system.Env)
 	if err != nil {
@@ -134,7 +128,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, p.Stop(stop)) }()
-	env, err := writeSandboxEnv(dir, p, server.URL(), twilio.ControlURL())
+	env, err := writeSandboxEnv(dir, p, p.Binaries().Notifyd, server.URL(), twilio.ControlURL(), "bookingd", "notifyd")
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
@@ -145,20 +139,44 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// writeSandboxEnv makes the file from which a shell takes the services' environment.
-func writeSandboxEnv(dir string, p *targets.Pipeline, fake, fakeSMS string) (string, error) {
+func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfig, server *smtp.Server, dir string) (err error) {
+	system.Env["MONOLITHD_PROVIDER_LOG_URL"] = system.ProviderLog
+	m, err := targets.StartMonolith(ctx, system)
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	defer func() { err = errors.Join(err, m.Stop(context.WithoutCancel(ctx))) }()
+	env, err := writeSandboxEnv(dir, m, m.Binaries().Monolithd, server.URL(), "", "monolithd")
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.Remove(env)) }()
+	explainMonolith(cfg.Out, m, server, dir, env)
+	<-ctx.Done()
+	return nil
+}
+
+type runningServices interface {
+	Environment(process string) []string
+	Addr(process string) string
+}
+
+// writeSandboxEnv makes the file from which a shell takes the services' environment. binary is one of their programs.
+func writeSandboxEnv(dir string, running runningServices, binary, fake, fakeSMS string, services ...string) (string, error) {
 	var b strings.Builder
-	for _, process := range []string{"bookingd-1", "notifyd-1"} {
-		for _, kv := range p.Environment(process) {
-			name, value, _ := strings.Cut(kv, "=")
-			if strings.HasPrefix(name, "BOOKINGD_") || strings.HasPrefix(name, "NOTIFYD_") {
+	for _, service := range services {
+		process, variable := service+"-1", strings.ToUpper(service)
+		for _, kv := range running.Environment(process) {
+			if name, value, _ := strings.Cut(kv, "="); strings.HasPrefix(name, variable+"_") {
 				fmt.Fprintf(&b, "export %s=%s\n", name, shellQuote(value))
 			}
 		}
+		fmt.Fprintf(&b, "export %s=http://%s\n", variable, running.Addr(process))
 	}
-	fmt.Fprintf(&b, "export PATH=%s:\"$PATH\"\n", shellQuote(filepath.Dir(p.Binaries().Notifyd)))
-	fmt.Fprintf(&b, "export BOOKINGD=http://%s NOTIFYD=http://%s FAKE=%s\n", p.Addr("bookingd-1"), p.Addr("notifyd-1"), fake)
-	fmt.Fprintf(&b, "export FAKE_SMS=%s   # the page with the SMS, and the rules for Twilio\n", fakeSMS)
+	fmt.Fprintf(&b, "export PATH=%s:\"$PATH\"\nexport FAKE=%s\n", shellQuote(filepath.Dir(binary)), fake)
+	if fakeSMS != "" {
+		fmt.Fprintf(&b, "export FAKE_SMS=%s   # the page with the SMS, and the rules for Twilio\n", fakeSMS)
+	}
 	path := filepath.Join(dir, "env")
 	// Only for the one who started it: the URLs carry passwords.
 	return path, os.WriteFile(path, []byte(b.String()), 0o600)
@@ -191,7 +209,7 @@ Ctrl-C ends it and removes everything but the logs in %s.
 		server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
 }
 
-func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir string) {
+func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir, env string) {
 	orders := "http://" + m.Addr("monolithd-1") + "/orders"
 	fmt.Fprintf(w, `
 monolithd  %[1]s      log %[3]s
@@ -199,10 +217,13 @@ email page %[2]s
 
 In another shell:
 
+  . %[5]s
   curl -sd '{"id":"o1","recipient":"guest@example.test","event":"Final"}' %[1]s
   curl -s %[1]s/o1                    # the order, with the status of its email
   curl -sX POST %[1]s/o1/cancel       # the answer says whether the email was stopped
+  monolithd trace o1                  # the timeline of its email
+  monolithd dlq list                  # the emails that could not be sent
 
 Ctrl-C ends it and removes everything but the logs in %[4]s.
-`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir)
+`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env))
 }

@@ -13,19 +13,27 @@ import (
 
 // The commands that "up --monolith" prints work as they are.
 func TestUpMonolithTakesOrders(t *testing.T) {
-	c := startCommand(t, "up", "--monolith", "--out", filepath.Join(t.TempDir(), "up"))
-	run := func() (answer string) {
-		c.sees(t, "  curl ")
+	dir := filepath.Join(t.TempDir(), "up")
+	c := startCommand(t, "up", "--monolith", "--out", dir)
+	next := func(start string) string {
+		c.sees(t, start)
 		printed := strings.Split(strings.TrimSpace(c.said.String()), "\n")
-		line := printed[len(printed)-1]
+		return printed[len(printed)-1]
+	}
+	environment := next("  . ")
+	run := func(start string) (answer string) {
+		line := environment + "\n" + next(start)
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", line).CombinedOutput()
 		require.NoError(t, err, "%s\n%s", line, out)
 		return string(out)
 	}
-	require.Contains(t, run(), `"email":"pending"`)
-	require.Contains(t, run(), `"status":"PLACED"`)
-	require.Contains(t, run(), `"status":"CANCELLED"`)
+	require.Contains(t, run("  curl "), `"email":"pending"`)
+	require.Contains(t, run("  curl "), `"status":"PLACED"`)
+	require.Contains(t, run("  curl "), `"status":"CANCELLED"`)
+	require.Contains(t, run("  monolithd "), "cancellation of generation 1 received")
+	require.Contains(t, run("  monolithd "), "0 dead emails")
 	c.interrupt(t)
 	require.Zero(t, c.end(t), c.said.String())
+	require.NoFileExists(t, filepath.Join(dir, "env"))
 	require.Empty(t, c.left(t), c.said.String())
 }

@@ -68,6 +68,12 @@ func (m *Monolith) Processes() []Process { return m.p.Processes() }
 // Addr is where a process listens for HTTP, "" while it does not run.
 func (m *Monolith) Addr(process string) string { return m.p.Addr(process) }
 
+// Environment is that of a process, for commands that run beside it.
+func (m *Monolith) Environment(process string) []string { return m.p.Environment(process) }
+
+// Binaries are the programs that it runs.
+func (m *Monolith) Binaries() Binaries { return m.p.Binaries() }
+
 // Unready says of each process that runs why it is not ready.
 func (m *Monolith) Unready() map[string]string { return m.p.Unready() }
 
