@@ -12,7 +12,8 @@ import (
 type Runbook interface {
 	// Command runs a command of bookingd or notifyd beside the service, and returns what it prints.
 	Command(ctx context.Context, service string, args ...string) ([]byte, error)
-	// WriteRefusedEvent writes an event that Kafka always rejects into the outbox.
+	// WriteRefusedEvent writes an event that Kafka always rejects into the outbox. There is one
+	// event for a name, however often it is called.
 	WriteRefusedEvent(ctx context.Context, name string) error
 	// DeadEvent reports whether that event is dead, and has its alert.
 	DeadEvent(ctx context.Context, name string) (bool, error)

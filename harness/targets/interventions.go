@@ -145,7 +145,8 @@ func (p *Pipeline) ParkedLike(ctx context.Context, value string) (parked, alerts
 
 // insertBrokenSQL has a topic name that no broker takes.
 const insertBrokenSQL = `
-INSERT INTO outbox (event_id, topic, key, event_type, payload) VALUES ($1, 'no topic!', $2, 'BookingConfirmed', $3)`
+INSERT INTO outbox (event_id, topic, key, event_type, payload) VALUES ($1, 'no topic!', $2, 'BookingConfirmed', $3)
+ON CONFLICT (event_id) DO NOTHING`
 
 // WriteRefusedEvent writes an event that the broker always rejects into the outbox. It does not
 // notify the relay.
@@ -154,7 +155,8 @@ func (p *Pipeline) WriteRefusedEvent(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("write a refused event: %w", err)
 	}
-	if _, err := p.exec(ctx, bookingDB, insertBrokenSQL, uuid.New(), name, payload); err != nil {
+	id := uuid.NewSHA1(uuid.Nil, []byte(name)) // a repetition after a lost answer writes no second event
+	if _, err := p.exec(ctx, bookingDB, insertBrokenSQL, id, name, payload); err != nil {
 		return fmt.Errorf("write a refused event: %w", err)
 	}
 	return nil

@@ -1,0 +1,25 @@
+package targets_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// An operator repeats the write if its answer was lost.
+func TestRefusedEventIsWrittenOnce(t *testing.T) {
+	t.Parallel()
+	p := start(t, config(t, "refused", mailServer(t), &journal{}))
+	for range 2 {
+		require.NoError(t, p.WriteRefusedEvent(t.Context(), "refused:f1"))
+	}
+	require.Eventually(t, func() bool {
+		dead, err := p.DeadEvent(t.Context(), "refused:f1")
+		return dead && err == nil
+	}, time.Minute, 100*time.Millisecond)
+	out, err := p.Command(t.Context(), "bookingd", "outbox", "find", "--json", "refused:f1")
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(out), `"event_id"`), "%s", out)
+}
