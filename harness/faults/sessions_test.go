@@ -45,9 +45,9 @@ func logIn(s *smtp.Server, trust *tls.Config) (failure string) {
 
 func TestSessionsAreRefusedAtEachStepOfALogin(t *testing.T) {
 	t.Parallel()
-	certificate, trust, err := smtp.SelfSigned()
+	certificate, roots, err := smtp.SelfSigned()
 	require.NoError(t, err)
-	trust.ServerName = "127.0.0.1"
+	trust := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}
 	s, err := smtp.Start(smtp.Options{Seed: 1, TLS: certificate, Users: map[string]string{"shop": "right"}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
