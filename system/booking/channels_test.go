@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"testing"
+	"testing/fstest"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/migrate"
 )
 
 func TestATicketByEachChannel(t *testing.T) {
@@ -61,4 +64,32 @@ func TestATicketByEachChannel(t *testing.T) {
 	unanswered, err := f.service.Unanswered(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, []string{"both"}, unanswered)
+}
+
+func TestABookingOfAnEarlierReleaseGoesByEmail(t *testing.T) {
+	t.Parallel()
+	url, old, files := servers.EmptyDatabase(t), schema, fstest.MapFS{}
+	for _, name := range []string{"00001_bookings.sql", "00002_booking_mails.sql", "00003_bounced.sql"} {
+		text, err := migrations.ReadFile("migrations/" + name)
+		require.NoError(t, err)
+		files["migrations/"+name] = &fstest.MapFile{Data: text}
+	}
+	old.Files = files
+	require.NoError(t, migrate.UpURL(t.Context(), url, old))
+	pool, err := pgxpool.New(t.Context(), url)
+	require.NoError(t, err)
+	defer pool.Close()
+	_, err = pool.Exec(t.Context(), `INSERT INTO bookings (id, status, recipient) VALUES ('b1', 'NEW', 'a@example.test')`)
+	require.NoError(t, err)
+	require.NoError(t, Migrate(t.Context(), url))
+
+	f := &fixture{pool: pool, service: NewService(pool, ServiceConfig{})}
+	_, created, err := f.service.Create(t.Context(), Request{ID: "b1", Recipient: "a@example.test"})
+	require.NoError(t, err)
+	require.False(t, created)
+	_, _, err = f.service.Transition(t.Context(), Confirm, "b1", 0)
+	require.NoError(t, err)
+	event := f.outbox(t)[0]
+	require.Equal(t, contract.EventVersion, event.Version)
+	require.Empty(t, event.Channels)
 }

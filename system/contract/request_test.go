@@ -46,7 +46,7 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		with(`"attachments":[{"content":"%"}]`):     "content: illegal base64",
 		with(`"attachments":[{"filename":"a"}]`):    "content is empty",
 
-		with(`"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-01-31T10:00:00+01:00"`): "later than send_after",
+		with(`"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-01-31T10:00:00+01:00"`):  "later than send_after",
 		with(`"attachments":[` + strings.Repeat(file(1)+",", MaxAttachments) + file(1) + `]`): "the limit is 10",
 		with(`"attachments":[` + file(MaxAttachmentBytes) + "," + file(1) + `]`):              "the limit is 5242880",
 	} {

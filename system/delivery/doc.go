@@ -88,6 +88,9 @@
 // (differential_test.go). store_test.go and failover_test.go test what depends on time:
 // leases, a takeover after a restart or failover of the database, and the sweeper's grace.
 //
+// A request of any service is an insert and a cancel like these (request.go). The same is true of a
+// booking's reminder or SMS whose cancellation came first (late.go).
+//
 // A store may write each end of a booking's email as an event into an outbox
 // table, in the transition's own statement (events.go).
 //

@@ -1,13 +1,16 @@
 package delivery
 
 import (
+	"io/fs"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
+	"mailproof/system/migrate"
 )
 
 func invoice(key string) contract.Request {
@@ -130,6 +133,28 @@ func TestRowsOfABookingThatWasCancelledFirst(t *testing.T) {
 	events := b.events()
 	require.Equal(t, "ticket:b1:sms", events[len(events)-1].DedupeKey)
 	require.Equal(t, contract.EmailCancelled, events[len(events)-1].EventType)
+}
+
+// Rows that an earlier release left keep their meaning.
+func TestMigrationToRequests(t *testing.T) {
+	t.Parallel()
+	pool, old, files := connect(t, servers.EmptyDatabase(t)), schema, fstest.MapFS{}
+	for _, name := range must(fs.Glob(migrationFiles, "migrations/*"))(t) {
+		if name < "migrations/00011" {
+			files[name] = &fstest.MapFile{Data: must(migrationFiles.ReadFile(name))(t)}
+		}
+	}
+	old.Files = files
+	require.NoError(t, migrate.Up(t.Context(), pool, old))
+	b, taken, sms := bench{t, pool, New(pool, testConfig(AtLeastOnce))}, ticket("b2"), ticket("b3")
+	taken.DedupeKey, sms.Channel = contract.RequestKey("i-1"), contract.SMS
+	rows := b.insert(ticket("b1"), taken, sms)
+	require.NoError(t, Migrate(t.Context(), pool))
+
+	b.send(b.get(rows[0].ID))
+	require.Equal(t, Dead, b.refusedClaim(rows[2].ID).Status, "the tickets' lane sends no SMS")
+	b.requireTaken(invoice("i-1"))
+	require.True(t, b.request(invoice("i-2")).New)
 }
 
 // runRequests is part of TestNoStatementScansTheTable.

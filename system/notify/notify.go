@@ -447,6 +447,7 @@ func (s *service) addLanes() error {
 	tickets := laneSpec{
 		mailType: contract.TicketConfirmation, consumers: s.cfg.TicketConsumers, prefetch: s.cfg.TicketPrefetch, parallel: 1,
 		store: s.store, works: s.canWrite(s.pool, s.store), messages: s.messages, dead: s.dead, alerts: s.alerts,
+		attachments: s.store.Attachments, // an earlier release wakes the tickets' workers for any row
 	}
 	if err := s.addLane(tickets); err != nil {
 		return err

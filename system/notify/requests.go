@@ -32,7 +32,6 @@ func (s *service) laneNames() (names []string) {
 
 // addRequestLanes adds lanes that are like that of the tickets.
 func (s *service) addRequestLanes(like laneSpec) error {
-	like.attachments = s.store.Attachments
 	for _, t := range s.requestLanes() {
 		switch like.mailType = t; {
 		case t.IsUrgent():

@@ -126,6 +126,7 @@ func TestRequestsOverHTTP(t *testing.T) {
 	n.answers("POST", "", resetRequest("pdf", "expires_at", "2001-01-01T00:00:00Z"), 400, "in the past")
 	n.answers("POST", "", resetRequest("pdf", "channel", "sms", "to", "+4915112345678"), 400, "NOTIFYD_TWILIO_URL")
 	n.answers("POST", "", resetRequest("pdf", "attachments", file(contract.MaxAttachmentBytes+1)), 413, "the limit is")
+	n.answers("POST", "", strings.Repeat(" ", contract.MaxRequestBytes+1), 413, "the body has more than")
 	n.answers("GET", "/pdf", "", 404, "no notification")
 	n.answers("POST", "", resetRequest("pdf", "attachments", file(contract.MaxAttachmentBytes)), 201, `"lane":"transactional"`)
 	p.awaitState("request:pdf", "SENT")
@@ -166,7 +167,9 @@ func TestRequestsOverKafka(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	p.withTemplate("reset")
 	n := p.start(nil)
-	ask := func(key string, more ...any) { p.produceRequest("k", contract.NotificationRequested, resetRequest(key, more...)) }
+	ask := func(key string, more ...any) {
+		p.produceRequest("k", contract.NotificationRequested, resetRequest(key, more...))
+	}
 	cancelBooking := func(booking string) {
 		cancel := p.confirmed(booking)
 		cancel.EventType = contract.BookingCancelled

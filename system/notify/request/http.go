@@ -65,6 +65,9 @@ var errTooLarge = fmt.Errorf("%w: the body has more than %d bytes", contract.Err
 func (s *Service) read(r *http.Request) (asked contract.Request, done func(), err error) {
 	done = func() {}
 	if r.ContentLength > contract.MaxRequestBytes {
+		if r.Header.Get("Expect") == "" { // else the client waits for this answer
+			discard(r)
+		}
 		return asked, done, errTooLarge
 	}
 	const small = 512 << 10 // the fields fit: only attachments wait for a place
@@ -72,8 +75,7 @@ func (s *Service) read(r *http.Request) (asked contract.Request, done func(), er
 	if err == nil && len(body) == small {
 		leave, busy := s.large.take(r.Context())
 		if busy != nil {
-			// A client that still writes would see a broken connection, and not the answer.
-			_, _ = io.CopyN(io.Discard, r.Body, contract.MaxRequestBytes)
+			discard(r)
 			return asked, done, busy
 		}
 		var rest []byte
@@ -84,12 +86,22 @@ func (s *Service) read(r *http.Request) (asked contract.Request, done func(), er
 	case err != nil:
 		return asked, done, &Refusal{Reason: "the body did not arrive whole: " + err.Error()}
 	case len(body) > contract.MaxRequestBytes:
+		discard(r)
 		return asked, done, errTooLarge
 	}
 	if asked, err = contract.DecodeRequest(body); err != nil && !errors.Is(err, contract.ErrTooLarge) {
 		err = &Refusal{Reason: err.Error()}
 	}
 	return asked, done, err
+}
+
+// discard reads a refused body, up to a limit. A client that still writes would see a broken
+// connection, and not the answer.
+func discard(r *http.Request) {
+	const most = 64 << 20
+	if r.ContentLength <= most {
+		_, _ = io.CopyN(io.Discard, r.Body, most)
+	}
 }
 
 func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {

@@ -386,6 +386,14 @@ func TestOutcomes(t *testing.T) {
 			[]string{"claim", "permanent", dlx, "alert mail-dead", "mark", "ack"},
 		},
 
+		"an SMS in the queue of emails loses no attempt": {
+			func(w *world) {
+				w.claims[0].Row.Type, w.claims[0].Row.Channel = contract.TextMessage, contract.SMS
+				w.settled = settledAs(delivery.Failed, time.Millisecond)
+			},
+			[]string{"claim", "transient, free", retry10s, "ack"},
+		},
+
 		"not due": {
 			func(w *world) {
 				w.claims = []delivery.Claim{{Status: delivery.Failed, Wait: 9 * time.Second, Attempts: 1}}
