@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
 GO=${GO:-go}
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.0 # later ones need a newer Go than go.mod asks for
 services="bookingd notifyd monolithd"
 bash_completion=share/bash-completion/completions/mailproof
 zsh_completion=share/zsh/site-functions/_mailproof
