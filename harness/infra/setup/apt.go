@@ -30,12 +30,17 @@ const (
 // installation is one use of apt.
 type installation struct {
 	*machine
-	sudo bool
-	out  io.Writer
+	sudo, password bool
+	out            io.Writer
 }
 
 // privileged runs a command with the rights to install.
 func (i *installation) privileged(ctx context.Context, out io.Writer, argv ...string) error {
+	if i.password {
+		// sudo asks whenever it has forgotten the password, so each command starts at the terminal.
+		// It then leaves the terminal's session, where Ctrl-C would reach it.
+		return i.atTerminal(ctx, out, append([]string{"sudo", "env", "--ignore-signal=INT", "setsid", "--wait"}, argv...)...)
+	}
 	if i.sudo {
 		argv = append([]string{"sudo", "-n"}, argv...)
 	}

@@ -70,13 +70,16 @@ func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
 	case unasked:
 		return fmt.Errorf("%w; there is no terminal to ask, and neither YES=1 nor CI=true is set. By hand:\n%s", ErrMissing, p.commands())
 	}
+	if p.password && m.atTerminal(ctx, o.Out, "sudo", "-v") != nil {
+		return errors.Join(context.Cause(ctx), p.missing("sudo did not give the rights"))
+	}
 	return m.apply(ctx, p, o.Out)
 }
 
 // apply does what the plan says.
 func (m *machine) apply(ctx context.Context, p Plan, out io.Writer) error {
 	if len(p.Packages) > 0 {
-		i := &installation{machine: m, sudo: p.sudo, out: out}
+		i := &installation{machine: m, sudo: p.sudo, password: p.password, out: out}
 		if err := i.install(ctx, p.Packages); err != nil {
 			return fmt.Errorf("install %s: %w", strings.Join(p.Packages, " "), err)
 		}

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/term"
 )
 
 // jarsMB is the measured size of the jars of [KafkaVersion], without Maven's own downloads.
@@ -29,7 +32,7 @@ type Plan struct {
 	Refused  string
 	Commands []string
 
-	sudo bool
+	sudo, password bool
 }
 
 // packageOf is Debian's name for what holds a server.
@@ -59,7 +62,7 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 		}
 	}
 	if len(p.Packages) > 0 {
-		p.sudo, p.Refused = m.rights(ctx)
+		p.sudo, p.password, p.Refused = m.rights(ctx)
 		if m.debian {
 			p.DownloadMB, p.OnDiskMB = m.measure(ctx, p.Packages)
 		}
@@ -126,6 +129,9 @@ func (p Plan) String() string {
 	if len(p.Packages) > 0 {
 		fmt.Fprintf(&b, "  install with apt, without recommended packages: %s\n", strings.Join(p.Packages, " "))
 		fmt.Fprintf(&b, "    %s\n", p.cost())
+		if p.password {
+			b.WriteString("    sudo will ask for your password\n")
+		}
 	}
 	if p.FetchJars {
 		dir, _ := KafkaDir() // an error is in the item's Why
@@ -143,18 +149,26 @@ func (p Plan) cost() string {
 	return fmt.Sprintf("%.0f MB to download, %.0f MB on disk, says apt", p.DownloadMB, p.OnDiskMB)
 }
 
-// rights says whether apt can be run here, with sudo or without.
-func (m *machine) rights(ctx context.Context) (sudo bool, refused string) {
+// rights says whether apt can be run here: without sudo, with it, or with it and a password.
+func (m *machine) rights(ctx context.Context) (sudo, password bool, refused string) {
 	if !m.debian {
-		return false, "this is no Debian with apt"
+		return false, false, "this is no Debian with apt"
 	}
 	if m.isRoot {
-		return false, ""
+		return false, false, ""
 	}
-	if m.exec(ctx, io.Discard, "sudo", "-n", "true") != nil {
-		return false, "this needs root, and sudo asks for a password or is missing"
+	// With -k, a password that sudo still remembers does not count: it may expire during the installation.
+	switch err := m.exec(ctx, io.Discard, "sudo", "-n", "-k", "true"); {
+	case err == nil:
+		return true, false, ""
+	case errors.Is(err, exec.ErrNotFound):
+		return false, false, "this needs root, and there is no sudo"
+	case m.atTerminal != nil:
+		return true, true, ""
+	case m.exec(ctx, io.Discard, "sudo", "-n", "true") == nil:
+		return true, false, ""
 	}
-	return true, ""
+	return false, false, "this needs root, and there is no terminal at which sudo can ask for your password"
 }
 
 var (
@@ -191,24 +205,42 @@ type machine struct {
 	isRoot bool
 	// exec runs a command; both its outputs go to out.
 	exec func(ctx context.Context, out io.Writer, argv ...string) error
+	// atTerminal runs a command that may ask the user; nil if nobody would answer.
+	atTerminal func(ctx context.Context, out io.Writer, argv ...string) error
 }
 
 func thisMachine() *machine {
 	_, noApt := exec.LookPath("apt-get")
 	_, noDpkg := os.Stat("/etc/debian_version")
-	return &machine{
+	m := &machine{
 		debian: noApt == nil && noDpkg == nil,
 		isRoot: os.Geteuid() == 0,
 		exec:   execute,
 	}
+	if term.IsTerminal(int(os.Stdin.Fd())) && os.Getenv("CI") != "true" {
+		m.atTerminal = executeAtTerminal
+	}
+	return m
 }
 
+// execute runs a command in a process group of its own: Ctrl-C must not reach dpkg half-way
+// through a package.
 func execute(ctx context.Context, out io.Writer, argv ...string) error {
+	return executeWith(ctx, &syscall.SysProcAttr{Setpgid: true}, out, argv)
+}
+
+// executeAtTerminal keeps a command in this process group, because no other may read the terminal.
+func executeAtTerminal(ctx context.Context, out io.Writer, argv ...string) error {
+	return executeWith(ctx, nil, out, argv)
+}
+
+func executeWith(ctx context.Context, attr *syscall.SysProcAttr, out io.Writer, argv []string) error {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	cmd.Stdout, cmd.Stderr = out, out
-	// Ctrl-C must not reach dpkg half-way through a package.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, attr
+	if attr == nil { // a killed sudo would leave the terminal without echo
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	}
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 	}
