@@ -27,7 +27,7 @@ func cancelledAtEachStep(s Site, p Params) Outage {
 		if err := w.learn(ctx); err != nil {
 			return Witness{}, err
 		}
-		met, missed, err := w.cancelAtSteps(ctx)
+		met, missed, err := w.cancelAtSteps(ctx, w.Customers.Grace(), w.cancelAt)
 		switch {
 		case err != nil:
 			return Witness{}, err
@@ -41,12 +41,23 @@ func cancelledAtEachStep(s Site, p Params) Outage {
 	})
 }
 
-func (w *stepWatch) cancelAtSteps(ctx context.Context) (met, missed []string, err error) {
+// perCancellation is the time that a step may take besides the grace.
+const perCancellation = 10 * time.Second
+
+// cancelAtSteps calls at for one step after the other. Each of them can use up a whole wait if the
+// application hangs, so it leaves out the rest when they have used one together.
+func (w *stepWatch) cancelAtSteps(ctx context.Context, grace time.Duration, at func(context.Context, int) (Case, bool, error)) (met, missed []string, err error) {
+	end := time.Now().Add(w.Wait)
 	for i, step := range w.breaks.Steps {
 		if i == 0 || step.Process == OrderCommand || step.Service == TheMailServer || !w.chosen(step.Label()) {
 			continue
 		}
-		c, cancelled, err := w.cancelAt(ctx, i)
+		if time.Now().After(end) {
+			missed = append(missed, step.Label()+": the application hung or was too slow at earlier steps")
+			continue
+		}
+		end = end.Add(grace + perCancellation)
+		c, cancelled, err := at(ctx, i)
 		switch {
 		case err != nil:
 			return nil, nil, err
