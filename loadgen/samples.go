@@ -5,7 +5,7 @@ import "time"
 // Sample is one operation with the times at which what it asked for came true,
 // monotonic nanoseconds; 0 means never.
 type Sample struct {
-	Kind     string // "ticket", "campaign"
+	Kind     string // "ticket", "campaign", "sms", "notification"
 	Key      string
 	Intended int64
 	Accepted int64 // the mail server had it

@@ -24,6 +24,7 @@ func scenarioChecks() []check {
 		{idleWhileRefused, fmt.Sprintf("While the mail server refuses connections, the mail service uses less than %d %% of a core (AC8).", maxCPU), checkIdleWhileRefused},
 		{deadAtOnce, "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).", countingAttempts(checkPermanentErrors)},
 		{stillTried, "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).", countingAttempts(checkTemporaryErrors)},
+		{smsTakePart, fmt.Sprintf("At least %d tickets also go by SMS. Where the mail service is killed, %d of them are with the provider at that moment.", leastSMS, leastKilledSMS), checkSMSTakePart},
 		{"flood-is-accepted", fmt.Sprintf("More than %d marketing emails are submitted as one campaign, and every one is accepted.", floodMails), checkFloodAccepted},
 		{"ticket-latency", fmt.Sprintf("While %d marketing emails are submitted and sent, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation to SENT.", floodMails, ac6), checkTicketLatency},
 		{faultsMeetFlood, fmt.Sprintf("While the marketing emails wait, a kill hits the send of a ticket, a cancellation overtakes its confirmation, and no fault touches %d tickets.", floodSamples), checkFaultsMeetFlood},

@@ -69,6 +69,8 @@ type Env struct {
 
 	log      *faults.ProviderLog
 	webhooks *faults.Webhooks
+	sms      faults.WatchedMailServer
+	kept     func(row int64) ([]byte, bool) // the email of a row of the ledger
 }
 
 // Sender is the first process that sends emails.
@@ -87,6 +89,7 @@ func (env *Env) Site() faults.Site {
 		Sender: env.Sender(), Front: env.Process("bookingd-1"),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
+		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe,
 	}
 }
 

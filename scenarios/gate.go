@@ -55,9 +55,9 @@ func Criteria() []Criterion {
 		{
 			ID: "AC1", Text: "an event that arrives several times makes one row and one email",
 			Scenario: "duplicate-events", By: []string{"duplicates-explained", "one-row-per-key", "nothing-lost", "content-and-recipient"},
-			Figure: func(r results) string {
+			Figure: andSMS(func(r results) string {
 				return fmt.Sprintf("five records per event and one of another producer (%d records more): %s", r.injections("duplicate-records")+r.injections("foreign-duplicate"), r.once())
-			},
+			}),
 		},
 		{
 			ID: "AC2", Text: "main queues and dead-letter queue are quorum queues",
@@ -67,23 +67,23 @@ func Criteria() []Criterion {
 		{
 			ID: "AC3", Text: "the service is killed while it sends: delivered again, nothing lost",
 			Scenario: "kill-mid-send", By: []string{"nothing-lost", "duplicates-explained", "single-flight"},
-			Figure: func(r results) string {
+			Figure: andSMS(func(r results) string {
 				return fmt.Sprintf("%d SIGKILLs, %d of them with a session held: %s", r.injections("kill-while-held")+r.injections("kill-at-random"), r.injections("kill-while-held"), r.perPolicy())
-			},
+			}),
 		},
 		{
 			ID: "AC4", Text: "SMTP fails for every email: exactly N attempts at growing delays, then dead letter, DEAD, alert",
 			Scenario: "smtp-rejects-all", By: []string{"exact-attempts", "dead-justified", "retry-discipline", "nothing-lost"},
-			RealDelays: true, Figure: results.givenUp,
+			RealDelays: true, Figure: andSMS(results.givenUp),
 		},
 		{
 			ID: "AC5", Text: "permanent error: dead letter at once, no retry",
 			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
-			Figure: func(r results) string {
+			Figure: andSMS(func(r results) string {
 				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95); %.0f with a temporary error beside them: %.3g attempts each",
 					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)),
 					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
-			},
+			}),
 		},
 		{
 			ID: "AC6", Text: "with 50k marketing emails queued, tickets CONFIRMED→sent p95 < 5 s",

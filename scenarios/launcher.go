@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/fakes/ledger"
+	"mailproof/fakes/providers"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
@@ -240,18 +242,20 @@ type system interface {
 
 // variantInfra is what one variant has for itself.
 type variantInfra struct {
-	spec     EnvSpec
-	stack    infra.Stack
-	server   mailServer
-	proxies  *Proxies
-	hook     hook                // the system's webhook at the mail API
-	webhooks *faults.Webhooks    // nil: the system gets none
-	log      *faults.ProviderLog // nil: the system reads none
-	target   system
-	pipeline *targets.Pipeline // nil: the target is another system
-	logs     []*wal.Collector
-	counted  map[string]int64 // what the collectors took, once they have ended
-	unwatch  func()           // ends the measurement of the machine
+	spec      EnvSpec
+	stack     infra.Stack
+	server    mailServer
+	sms       *providers.Server // nil: the system sends no SMS
+	callbacks *httptest.Server  // of the SMS provider; nil: the system gets none
+	proxies   *Proxies
+	hook      hook                // the system's webhook at the mail API
+	webhooks  *faults.Webhooks    // nil: the system gets none
+	log       *faults.ProviderLog // nil: the system reads none
+	target    system
+	pipeline  *targets.Pipeline // nil: the target is another system
+	logs      []*wal.Collector
+	counted   map[string]int64 // what the collectors took, once they have ended
+	unwatch   func()           // ends the measurement of the machine
 }
 
 // Open starts a mail server, the system under test and the readers of its
@@ -291,13 +295,16 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
 		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record, Release: spec.Variant.Release,
-		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf,
+		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates,
 	}
-	if err := c.startServer(&cfg); err != nil {
+	if err := errors.Join(c.startServer(&cfg), c.startSMS(&cfg)); err != nil {
 		return nil, err
 	}
 	if err := c.startSystem(ctx, cfg); err != nil {
 		return nil, err
+	}
+	if c.callbacks != nil {
+		c.callbacks.Start()
 	}
 	if c.hook.id != "" {
 		if err := c.passWebhooks(); err != nil {
@@ -312,7 +319,11 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		Restore: l.stack.Restore, Unready: c.target.Unready,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
-		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close,
+		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
+	}
+	if c.sms != nil {
+		running.sms = c.sms
+		running.Attempts = func() int { return int(c.server.Totals().Rows + c.sms.Totals().Rows) }
 	}
 	if c.pipeline != nil {
 		running.Brokers, running.Topic, running.Group, running.Vhost = l.stack.Kafka().Brokers(), c.pipeline.Topic(), c.pipeline.Group(), c.pipeline.Vhost()
@@ -482,17 +493,23 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 	c.logs = nil
 	totals := c.server.Totals() // first, so that an attempt that begins in between does not count as missing
 	rows := c.server.Ledger()
-	c.counted[evidence.CountedAttempts] = max(totals.Rows+totals.Open, int64(len(rows)))
-	records := make([]evidence.Record, len(rows))
-	for i, row := range rows {
-		a := c.attempt(row)
-		records[i] = evidence.Record{T: a.To, Kind: evidence.KindAttempt, Attempt: &a}
+	sms, counted := c.smsAttempts(int64(len(rows)))
+	c.counted[evidence.CountedAttempts] = max(totals.Rows+totals.Open, int64(len(rows))) + counted
+	records := make([]evidence.Record, 0, len(rows)+len(sms))
+	add := func(a evidence.Attempt) {
+		records = append(records, evidence.Record{T: a.To, Kind: evidence.KindAttempt, Attempt: &a})
+	}
+	for _, row := range rows {
+		add(attemptOf(row, c.server.Mail))
+	}
+	for _, a := range sms {
+		add(a)
 	}
 	return records, errors.Join(errs...)
 }
 
-// attempt is a row of the ledger as evidence.
-func (c *variantInfra) attempt(row ledger.Attempt) evidence.Attempt {
+// attemptOf is a row of a ledger as evidence.
+func attemptOf(row ledger.Attempt, kept func(id int64) ([]byte, bool)) evidence.Attempt {
 	a := evidence.Attempt{
 		ID: row.ID, Transport: row.Transport, Session: row.Session, Client: row.Client, Key: row.Key,
 		MessageID: row.MessageID, Recipient: row.Recipient, From: row.From, To: row.To, Stage: row.Stage,
@@ -500,7 +517,7 @@ func (c *variantInfra) attempt(row ledger.Attempt) evidence.Attempt {
 		Reply: row.Reply, RetryAfter: time.Duration(row.RetryAfter), ClosedWithoutStoring: row.ClosedWithoutStoring, Fault: row.Fault, Breach: row.Breach,
 		BodyHash: row.BodyHash, Subject: row.Subject, Sender: row.Sender,
 	}
-	readEmail(&a, c.server.Mail)
+	readEmail(&a, kept)
 	if row.Open() {
 		a.To = max(evidence.Now(), a.From)
 	}
@@ -526,5 +543,5 @@ func (c *variantInfra) close(ctx context.Context) error {
 	if c.server != nil {
 		errs = append(errs, c.server.Close())
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.closeSMS())...)
 }

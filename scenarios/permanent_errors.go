@@ -52,6 +52,9 @@ type response struct {
 	times    int // to its first attempts only; 0: to all
 	// forms are malformed addresses, as formats for the local part.
 	forms []string
+	// sms is for a number. twilio is the number of a permanent error.
+	sms    bool
+	twilio string
 }
 
 const responseShares = 50
@@ -93,6 +96,9 @@ func (f response) rule() script.Rule {
 		Match:  script.Match{Recipient: f.name + "*"},
 		Action: script.Action{Kind: script.Reply, Stage: f.stage, Code: f.code, Enhanced: f.enhanced, Text: f.name},
 	}
+	if f.twilio != "" {
+		r.Action.Code, r.Action.Error = 0, f.twilio
+	}
 	if f.times > 0 {
 		r.Match.Nth = script.First(f.times)
 	}
@@ -100,7 +106,7 @@ func (f response) rule() script.Rule {
 }
 
 // permanent reports whether the response is a permanent failure.
-func (f response) permanent() bool { return f.forms != nil || f.code >= 500 }
+func (f response) permanent() bool { return f.forms != nil || f.code >= 500 || f.twilio != "" }
 
 // attempts returns how often the mail server must see the email, and how often it must be claimed.
 func (f response) attempts(limit int) (seen, claims int) {
@@ -136,7 +142,7 @@ func givenUp(p Plan) (n int) {
 
 // responseOf returns the response that an address was made for; ok is false in the baseline.
 func responseOf(recipient string) (response, bool) {
-	for _, f := range responses() {
+	for _, f := range append(responses(), smsResponses()...) {
 		if strings.Contains(recipient, f.name) {
 			return f, true
 		}
@@ -218,13 +224,17 @@ func checkResponses(c *checking, permanent bool) (refused, claims int) {
 		if m.Confirmed() {
 			claimed = checkResponse(c, m, f)
 		}
-		if f.code != 0 || f.forms != nil {
+		if !f.sms && (f.code != 0 || f.forms != nil) {
 			refused++
 			claims += claimed
 		}
 	}
 	c.looked(refused)
-	for _, f := range responses() {
+	kinds := responses()
+	if c.Meta.Params[evidence.ParamSMSPolicy] != "" {
+		kinds = append(kinds, smsResponses()...)
+	}
+	for _, f := range kinds {
 		if f.permanent() == permanent && !seen[f.name] {
 			c.find(verify.Invalid, "", fmt.Sprintf("no email of kind %s was confirmed", f.name))
 		}

@@ -26,12 +26,23 @@ type Booking struct {
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Then is what the customer does after the confirmation, in this order.
 	Then []Step `json:"then,omitempty"`
+	// Phone gets the ticket as an SMS too, or with NoEmail only that. It is the customer's own.
+	Phone   string `json:"phone,omitempty"`
+	NoEmail bool   `json:"no_email,omitempty"`
+	// Reminder is the time from At to an email that the booking's cancellation must stop; 0 means none.
+	Reminder Duration `json:"reminder,omitzero"`
 }
 
 func (b Booking) String() string {
 	text := fmt.Sprintf("%s confirms at %.1f s", b.Recipient, b.At.D().Seconds())
 	if b.Overtaken {
 		text = "a cancellation arrives first; " + text
+	}
+	if b.Phone != "" {
+		text += ", with an SMS to " + b.Phone
+	}
+	if b.Reminder > 0 {
+		text += fmt.Sprintf(", with a reminder after %.1f s", b.Reminder.D().Seconds())
 	}
 	for _, s := range b.Then {
 		if s.Together {
@@ -74,11 +85,13 @@ const (
 type Plan struct {
 	Baseline     []Booking // before the first fault
 	DuringFaults []Booking
+	// Notifications are asked for beside the customers of DuringFaults.
+	Notifications []Notification
 }
 
 // operations counts the customers' operations, distinct by name and email.
 func (p Plan) operations() int {
-	n := len(p.Baseline) + len(p.DuringFaults)
+	n := len(p.Baseline) + len(p.DuringFaults) + len(p.Notifications)
 	for _, b := range p.DuringFaults {
 		generation, seen := 1, map[string]bool{}
 		for _, s := range b.Then {
@@ -92,7 +105,7 @@ func (p Plan) operations() int {
 				seen[fmt.Sprint(s.Do, generation)] = true
 			}
 		}
-		n += len(seen)
+		n += len(seen) + btoi(b.Reminder > 0)
 	}
 	return n
 }

@@ -28,6 +28,12 @@ func readEmail(a *evidence.Attempt, kept func(id int64) ([]byte, bool)) {
 	for _, part := range m.Parts {
 		a.Parts = append(a.Parts, strings.ToLower(part))
 	}
+	if len(m.Attachments) > 0 {
+		a.Parts = nil
+	}
+	for _, file := range m.Attachments {
+		a.Parts = append(a.Parts, evidence.AttachmentPart(file.Name, file.Type, file.Data))
+	}
 	// What the reader had to mend must not pass for a right email: no request asks for such parts.
 	a.Parts = append(a.Parts, m.Problems...)
 }
@@ -39,6 +45,9 @@ type describing interface {
 
 // describe adds to a request what its emails must be, as far as the target says that.
 func describe(target any, o *evidence.Op) {
+	if t, ok := target.(notifier); ok {
+		defer t.AddSMS(o)
+	}
 	if t, ok := target.(interface{ Offers(string) []evidence.Email }); ok && o.Name == "campaign" && o.Campaign != nil {
 		o.Campaign.Emails = t.Offers(o.Campaign.ID)
 	}

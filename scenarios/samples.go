@@ -19,6 +19,10 @@ func samplesOf(e *verify.Evidence) []loadgen.Sample {
 		s := loadgen.Sample{Kind: "ticket", Key: key, Intended: asked.Intended, Accepted: acceptedAt(m), Sent: sentAt(m)}
 		if m.Campaign != "" {
 			s.Kind = "campaign"
+		} else if m.SMS() {
+			s.Kind = "sms"
+		} else if asked.Name == evidence.OpNotify {
+			s.Kind = "notification"
 		}
 		samples = append(samples, s)
 	}
@@ -27,7 +31,7 @@ func samplesOf(e *verify.Evidence) []loadgen.Sample {
 
 func firstAcknowledged(m *verify.Mail) *evidence.Op {
 	for _, o := range m.Ops {
-		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign") && o.Outcome == evidence.OpOK {
+		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
 			return o
 		}
 	}

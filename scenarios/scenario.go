@@ -152,6 +152,8 @@ type System struct {
 	APILog bool
 	// Login lets the system use STARTTLS and a password at an SMTP server.
 	Login bool
+	// SMS gives the system an SMS provider, and OwnTemplates the templates for a [Notification].
+	SMS, OwnTemplates bool
 	// MailServices is the number of processes that send, BookingServices of
 	// those that take bookings; 0 means one.
 	MailServices, BookingServices int
@@ -264,18 +266,19 @@ func All(d Draw) []Scenario {
 		lostReply(),
 		reconcileLog(),
 		reconcileWebhook(),
-		killMidSend(),
-		duplicateEvents(),
-		smtpRejectsAll(d),
+		withSMS(killMidSend(), 3, lateBeforeNumber, lateAfterNumber),
+		withSMS(duplicateEvents(), 12, acceptedNumber),
+		withSMS(smtpRejectsAll(d), 12, failsAlwaysNumber),
 		smtpRefusesConnections(),
 		expiredLease(),
 		cancelRaces(),
-		permanentErrors(),
+		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
 		mailServerDown(),
 		stalledDomain(),
 		dlqReplay(),
 		marketingFlood(),
 		campaignIntake(),
+		ownMessages(),
 		experiments(),
 		queueLeaderLost(),
 		rabbitMQFaults(),

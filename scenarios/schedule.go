@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"errors"
@@ -38,6 +39,8 @@ type Schedule struct {
 	Reconcile string `json:"reconcile,omitempty"`
 	// Login lets the system use STARTTLS and a password at an SMTP server.
 	Login bool `json:"login,omitempty"`
+	// Notifications are what other services ask for meanwhile.
+	Notifications []Notification `json:"notifications,omitempty"`
 }
 
 // Scheduled is a fault of [ScheduledFaults], and when it begins.
@@ -210,7 +213,7 @@ func (s Schedule) problem() error {
 	if s.Monolith && s.HTTP() {
 		return errors.New("monolithd sends by SMTP only")
 	}
-	if err := s.reconcileProblem(); err != nil {
+	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -285,12 +288,12 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		// Which emails a fault may keep from their customers is for the other checks.
 		Undelivered: func(Variant, Plan) int { return len(s.Customers) },
 		Checks:      append(everyEmail(), "cancel-is-honoured"),
-		Adjust:      func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.Customers },
+		Adjust:      func(p *Plan, _ *rand.Rand) { p.DuringFaults, p.Notifications = s.Customers, s.Notifications },
 		Quiesce:     90 * time.Second,
 		Expect:      40 * time.Second,
 		Exclusive:   s.Exclusive(),
 	}
-	if s.Marketing > 0 || slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == faultExpires }) {
+	if s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe) {
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
 		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
 		if !s.NoSweeper {
@@ -321,6 +324,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	}
 	scenario.System = system
 	s.reconciled(&scenario)
+	s.withOwnMessages(&scenario)
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
 	s.behindMarketing(&scenario)
 	return scenario, nil
@@ -329,6 +333,9 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 // String describes the schedule in one line.
 func (s Schedule) String() string {
 	words := []string{fmt.Sprintf("%d customers", len(s.Customers))}
+	if len(s.Notifications) > 0 {
+		words = append(words, fmt.Sprintf("%d notifications", len(s.Notifications)))
+	}
 	if s.Marketing > 0 {
 		words = append(words, fmt.Sprintf("%d marketing emails", s.Marketing))
 	}

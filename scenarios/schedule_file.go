@@ -83,7 +83,7 @@ func wrongType(e *json.UnmarshalTypeError) error {
 // firstMistake finds in valid JSON what package json reports without a place, or not at all: a
 // wrong duration, and a misspelt field. Other unknown fields are notes.
 func firstMistake(body []byte) (offset int64, err error) {
-	known := fieldTypes(Schedule{}, Scheduled{}, Booking{}, Step{})
+	known := fieldTypes(Schedule{}, Scheduled{}, Booking{}, Step{}, Notification{})
 	in := json.NewDecoder(bytes.NewReader(body))
 	for token, end := in.Token(); end == nil; token, end = in.Token() {
 		field, _ := token.(string)

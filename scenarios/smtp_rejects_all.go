@@ -71,6 +71,9 @@ func checkExactAttempts(c *checking) {
 	for _, op := range c.Ops {
 		if op.Outcome == evidence.OpOK {
 			confirmed[op.Key] = true
+			for _, sms := range op.Also {
+				confirmed[sms.Key] = true
+			}
 		}
 	}
 	c.looked(len(confirmed))

@@ -180,11 +180,15 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamReplyDeadline: replyDeadline.String(),
 			evidence.ParamDrain:         (s.System.SendDeadline + drainMargin).String(),
 			evidence.ParamStaleAfter:    targets.StaleAfter.String(),
+			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),
 		},
 	}
 	meta.Params[evidence.ParamReportsReplays] = "true"
+	if s.System.SMS {
+		meta.Params[evidence.ParamSMSPolicy] = x.variant.smsPolicy()
+	}
 	if s.waiting > 0 {
 		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
 	}
@@ -202,7 +206,7 @@ func (x *variantRun) planned() []string {
 }
 
 func (x *variantRun) phases(ctx context.Context) error {
-	if err := possible(x.env.Target, x.plan); err != nil {
+	if err := errors.Join(possible(x.env.Target, x.plan), x.plan.announce(x.env.Target)); err != nil {
 		return err
 	}
 	for _, p := range []struct {
@@ -265,7 +269,7 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 	if x.scenario.Load.UntilFaultsEnd {
 		x.driveUntilFaultsEnd(ctx)
 	} else {
-		x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, nil)
+		x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, nil, x.plan.Notifications...)
 		x.awaitFaults(ctx)
 	}
 	if x.scenario.FaultsUntilSettled {
@@ -288,7 +292,7 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 			continue
 		}
 	}()
-	x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, enough)
+	x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, enough, x.plan.Notifications...)
 	driven()
 	<-enough
 }

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,12 +84,21 @@ func newClients(t targets.Target, clock func() int64, record func(evidence.Recor
 // drive lets each customer confirm at the intended time, from the clock's reading at
 // start on, and returns when each has done all steps or has given up. Once enough is
 // closed (nil: never), no more come.
-func (c *clients) drive(ctx context.Context, start int64, bookings []Booking, enough <-chan struct{}) {
-	arrivals := make([]loadgen.Arrival[Booking], len(bookings))
-	for i, b := range bookings {
-		arrivals[i] = loadgen.Arrival[Booking]{At: b.At.D(), Op: b}
+func (c *clients) drive(ctx context.Context, start int64, bookings []Booking, enough <-chan struct{}, others ...Notification) {
+	type deed = func(ctx context.Context, intended int64)
+	var arrivals []loadgen.Arrival[deed]
+	add := func(at Duration, do deed) { arrivals = append(arrivals, loadgen.Arrival[deed]{At: at.D(), Op: do}) }
+	for _, b := range bookings {
+		add(b.At, func(ctx context.Context, intended int64) { c.act(ctx, b, intended) })
+		if b.Reminder > 0 {
+			add(b.At, func(ctx context.Context, intended int64) { c.notify(ctx, b.reminder(), b.ID, intended) })
+		}
 	}
-	loadgen.DriveUntil(ctx, c.driver, start, arrivals, enough, c.act)
+	for _, n := range others {
+		add(n.At, func(ctx context.Context, intended int64) { c.notify(ctx, n, "", intended) })
+	}
+	slices.SortStableFunc(arrivals, func(a, b loadgen.Arrival[deed]) int { return cmp.Compare(a.At, b.At) })
+	loadgen.DriveUntil(ctx, c.driver, start, arrivals, enough, func(ctx context.Context, do deed, intended int64) { do(ctx, intended) })
 }
 
 // act makes the requests of one customer. One who is not answered gives up, which the

@@ -110,6 +110,10 @@ const (
 	// ParamReportsReplays is set if the system reports a replayed email as pending. Runs of
 	// earlier releases lack it: their booking service still said failed.
 	ParamReportsReplays = "reports_replays"
+	// ParamSMSPolicy is for SMS what [Meta.Policy] is for emails.
+	ParamSMSPolicy = "sms_policy"
+	// ParamSuppresses is set if the system may send no marketing to an address that has bounced.
+	ParamSuppresses = "suppresses"
 )
 
 // Minimums are what a run must have reached to count at all.
@@ -147,8 +151,8 @@ type Op struct {
 	// Client is the logical process that made it, "" if the caller does not
 	// say. A client has one operation open at a time.
 	Client string `json:"client,omitempty"`
-	// Name is confirm, cancel, reopen, replay, campaign, stop, ask or refusal. ask reads the
-	// reported status. refusal is an invalid request, and is ok if the answer says what is wrong.
+	// Name is confirm, cancel, reopen, replay, campaign, stop, ask, refusal, [OpNotify] or [OpUnsubscribe].
+	// ask reads the reported status. refusal is an invalid request, and is ok if the answer says what is wrong.
 	Name      string    `json:"name"`
 	Booking   string    `json:"booking"`
 	Key       string    `json:"key"` // dedupe key of the email it is about, or the campaign's name
@@ -171,6 +175,11 @@ type Op struct {
 	Saw *BookingState `json:"saw,omitempty"`
 	// Campaign is set in an operation on many emails at once.
 	Campaign *Campaign `json:"campaign,omitempty"`
+	// Terms are those of the message of Key, and Also the other messages of the same booking.
+	Terms Terms  `json:"terms,omitzero"`
+	Also  []Part `json:"also,omitempty"`
+	// Code is the HTTP status of an answer that refused a request about no booking; 0: there was none.
+	Code int `json:"code,omitempty"`
 }
 
 // BookingState is what an answer says about a booking.
@@ -181,8 +190,8 @@ type BookingState struct {
 	Changed *bool `json:"changed,omitempty"`
 }
 
-// Refused reports a request that the state of its booking did not allow.
-func (o *Op) Refused() bool { return o.Outcome == OpFail && o.Saw != nil }
+// Refused reports a request that the state of its booking did not allow, or that has a Code. A repeat would not help.
+func (o *Op) Refused() bool { return o.Outcome == OpFail && (o.Saw != nil || o.Code != 0) }
 
 // Record returns the operation as a record of its return.
 func (o Op) Record() Record { return Record{T: o.Return, Kind: KindOp, Op: &o} }
@@ -265,7 +274,7 @@ type Process struct {
 // to one recipient.
 type Attempt struct {
 	ID        int64  `json:"id"`
-	Transport string `json:"transport"` // smtp, resend
+	Transport string `json:"transport"` // smtp, resend, [TransportSMS]
 	Session   int64  `json:"session"`
 	Client    string `json:"client"` // EHLO name or User-Agent: process and worker
 	Key       string `json:"key"`    // dedupe key as the mail server read it

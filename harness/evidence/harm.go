@@ -29,6 +29,8 @@ const (
 	RabbitMQ   Server = "RabbitMQ"
 	Kafka      Server = "Kafka"
 	MailServer Server = "mail server"
+	// SMSProvider is not a MailServer: its faults excuse nothing that happens to an email.
+	SMSProvider Server = "SMS provider"
 )
 
 // Effect is what happens to a server or a process.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"mailproof/fakes/providers"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
@@ -23,6 +24,7 @@ const (
 	needsRule    = NeedsAttempt | NeedsDuration | NeedsShare
 	needsSession = NeedsSMTP | NeedsAttempt
 	needsWebhook = NeedsHTTP | NeedsReports | needsRule
+	needsSMS     = NeedsPipeline | NeedsSMS | NeedsAttempt | NeedsDuration
 	needsOutage  = NeedsServers | NeedsDuration
 )
 
@@ -465,6 +467,32 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook &^ NeedsShare, Group: GroupAfterSending, Make: webhooksForged,
 	},
 
+	// The SMS provider.
+	{
+		Name: "sms-provider-down", Text: "the SMS provider refuses connections, and closes those that were kept",
+		Harm: ev.Breaking(ev.Down, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS, Group: GroupBesideTickets, Make: ofSMS(smsProviderDown),
+	},
+	{
+		Name: "sms-provider-stalls", Text: "the SMS provider reads requests and never answers",
+		Harm: ev.Breaking(ev.Stalled, ev.SMSProvider), Used: InSchedules, Needs: needsSMS | NeedsShare, Group: GroupOutages,
+		Make: ofSMS(ruled(script.On(providers.StageRequest, script.Hang))),
+	},
+	{
+		Name: "sms-fails", Text: "the SMS provider sends and loses its reply, answers 500 before or after sending, 429 or 503, or rejects the number",
+		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS | NeedsShare, Group: GroupReplies,
+		Make: ofSMS(oneOf(script.On(providers.StageStored, script.Drop), script.On(providers.StageStored, script.Reset),
+			smsReply(providers.StageStored, 500), smsReply(providers.StageReserved, 500), smsReply(providers.StageRequest, 429),
+			smsReply(providers.StageRequest, 503), smsReply(providers.StageRequest, 422))),
+	},
+	{
+		Name: "sms-replies-late", Text: "the SMS provider takes 300 ms for each SMS, before or after it has sent it",
+		Harm: ev.Breaking(ev.Slow, ev.SMSProvider), Used: InScenarios,
+	},
+	{
+		Name: "sms-refusals", Text: "the SMS provider rejects numbers, permanently or temporarily",
+		Harm: ev.Breaking(ev.Rejects, ev.SMSProvider), Used: InScenarios,
+	},
+
 	// Postgres.
 	{
 		Name: "postgres-killed", Text: "Postgres gets SIGKILL and is started again",
@@ -696,6 +724,14 @@ var catalogue = []Kind{
 	{
 		Name: "campaign-expires", Text: "a campaign is larger than what can be sent before it expires",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline, Group: GroupInputs, Check: "expiry-is-honoured", Make: campaignExpires,
+	},
+	{
+		Name: "readers-unsubscribe", Text: "readers use the link of an email that has arrived, while another campaign waits; then they book, and a third campaign comes",
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupBesideTickets, Check: "unsubscribe-is-honoured", Make: readersUnsubscribe,
+	},
+	{
+		Name: "urgent-behind-backlog", Text: "a service asks for 70 emails for which the mail server is slow, and then for six urgent ones",
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupReplies, Make: urgentBehindBacklog,
 	},
 	{
 		Name: "campaigns-wait", Text: "two campaigns wait during an outage, and one of them expires",

@@ -71,6 +71,7 @@ const (
 	NeedsReports  // the system reads the mail server's log, and gets the webhooks of a mail API
 	NeedsUnknown  // it affects only emails that are UNKNOWN
 	NeedsRabbitMQ // the harness talks to RabbitMQ for it, so no other fault may stop that server
+	NeedsSMS      // the system sends SMS
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -91,6 +92,7 @@ const (
 	GroupAfterSending
 	GroupOperators
 	GroupLimits
+	GroupBesideTickets // none of them may change anything for the email of a ticket
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.

@@ -37,7 +37,11 @@ type Process interface {
 // MailServerDown is the most ordinary outage: for so long the mail server refuses
 // connections. It closes those that a client has kept at their next MAIL.
 func MailServerDown(server MailServer, lasts time.Duration) Outage {
-	const rule = "mail-server-down"
+	return serverDown(server, "mail-server-down", smtp.StageMail, lasts)
+}
+
+// serverDown closes kept connections at a stage, by a rule of this name.
+func serverDown(server MailServer, rule string, stage script.Stage, lasts time.Duration) Outage {
 	restore := func(context.Context) error {
 		server.RemoveRule(rule)
 		return server.Listen()
@@ -45,7 +49,7 @@ func MailServerDown(server MailServer, lasts time.Duration) Outage {
 	return Outage{
 		Title: rule, Target: "smtp server", Cleanup: restore,
 		Inject: func(ctx context.Context) (Witness, error) {
-			if _, err := server.AddRule(script.Rule{ID: rule, Action: script.Action{Kind: script.Drop, Stage: smtp.StageMail}}); err != nil {
+			if _, err := server.AddRule(script.Rule{ID: rule, Action: script.Action{Kind: script.Drop, Stage: stage}}); err != nil {
 				return Witness{}, fmt.Errorf("closing kept connections: %w", err)
 			}
 			if err := server.Refuse(); err != nil {

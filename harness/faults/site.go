@@ -30,6 +30,13 @@ type Site struct {
 	CancelLatest func(ctx context.Context, n int) int
 	// Confirmed returns the latest n bookings that were confirmed.
 	Confirmed func(n int) []string
+	// SMS is the provider that the system sends SMS to.
+	SMS WatchedMailServer
+	// UrgentBehindBacklog asks for many emails to a domain, and then for a few urgent ones. It returns when
+	// the mail server has seen those, or after some seconds. id is [Params.ID].
+	UrgentBehindBacklog func(ctx context.Context, id, domain string)
+	// Unsubscribe lets readers use the link of a marketing email that has arrived.
+	Unsubscribe func(ctx context.Context, id string) (Witness, error)
 
 	// Application is set, and nothing else, for the faults of [InApplications].
 	Application *Application

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -39,8 +40,8 @@ const (
 	maxQuoted = 5
 )
 
-// addressPattern finds email addresses in a log line, whatever stands around them.
-var addressPattern = regexp.MustCompile(`[^\s<>()\[\]",;:=@\\]+@[^\s<>()\[\]",;:@\\]+`)
+// addressPattern finds phone numbers and email addresses in a log line, whatever stands around them.
+var addressPattern = regexp.MustCompile(`\+\d{7,15}\b|[^\s<>()\[\]",;:=@\\]+@[^\s<>()\[\]",;:@\\]+`)
 
 // query reads one result set from one of the run's databases.
 func query[T any](ctx context.Context, db *pgxpool.Pool, what, sql string, scan pgx.RowToFunc[T], args ...any) ([]T, error) {
@@ -261,17 +262,23 @@ func (p *Pipeline) readTopic(ctx context.Context) ([]evidence.TopicRecord, error
 				out[i].Producer = string(h.Value)
 			}
 		}
-		var e contract.Event
+		var e struct {
+			contract.Event
+			Notification *struct{ Key string }
+		}
 		if out[i].Producer != malformed && json.Unmarshal(r.Value, &e) == nil { // what cannot be read has no key
 			out[i].EventID, out[i].Key, out[i].Type = e.EventID, e.DedupeKey, string(e.EventType)
+			if e.Notification != nil {
+				out[i].Key = requestKey(e.Notification.Key)
+			}
 		}
 	}
 	return out, nil
 }
 
-// reported asks the system what it says of the email of each booking. ask also returns the
-// email's key.
-func reported(ctx context.Context, rows []evidence.MailState, ask func(ctx context.Context, booking string) (key, status string, err error)) (map[string]string, error) {
+// reported asks the system what it says of the ticket of each booking. ask returns that
+// by the key of each channel.
+func reported(ctx context.Context, rows []evidence.MailState, ask func(ctx context.Context, booking string) (map[string]string, error)) (map[string]string, error) {
 	var mu sync.Mutex
 	all := map[string]string{}
 	asked := map[string]bool{}
@@ -283,10 +290,10 @@ func reported(ctx context.Context, rows []evidence.MailState, ask func(ctx conte
 		}
 		asked[row.Booking] = true
 		group.Go(func() error {
-			key, status, err := ask(ctx, row.Booking)
+			statuses, err := ask(ctx, row.Booking)
 			mu.Lock()
 			defer mu.Unlock()
-			all[key] = status
+			maps.Copy(all, statuses)
 			return err
 		})
 	}
@@ -444,7 +451,7 @@ func (p *Pipeline) notArrived(ctx context.Context, events []event) (map[string]s
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, k := range keys {
-		p.seen[k] = true
+		p.seen[k], p.seen[strings.TrimSuffix(k, smsSuffix)] = true, true
 	}
 	for _, body := range parked {
 		var e contract.Event

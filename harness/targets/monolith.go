@@ -140,7 +140,10 @@ func (m *Monolith) Final(ctx context.Context) (f evidence.Final, err error) {
 	f.Alerts, errs[3] = query(ctx, db, "alerts", alertsSQL, pgx.RowToStructByPos[evidence.Alert])
 	f.Pending, errs[4] = m.Pending(ctx)
 	f.Counters, errs[5] = m.p.Counters(ctx)
-	f.Reported, errs[6] = reported(ctx, f.Rows, m.reported)
+	f.Reported, errs[6] = reported(ctx, f.Rows, func(ctx context.Context, order string) (map[string]string, error) {
+		key, status, err := m.reported(ctx, order)
+		return map[string]string{key: status}, err
+	})
 	f.Logs, errs[7] = m.p.readLogs(f.Rows)
 	return f, errors.Join(errs...)
 }

@@ -44,6 +44,11 @@ type PipelineConfig struct {
 	SMTPAddr, ResendURL string
 	// ResendWebhookSecret lets notifyd verify the API's webhooks.
 	ResendWebhookSecret string
+	// TwilioURL is that of an SMS provider which takes any key; "": the system sends no SMS. SMSPolicy is
+	// at-least-once or at-most-once.
+	TwilioURL, SMSPolicy string
+	// OwnTemplates gives the system the templates that a [Notification] needs.
+	OwnTemplates bool
 	// LogDir receives one log per process. Required.
 	LogDir string
 
@@ -125,6 +130,8 @@ type Pipeline struct {
 	crash     map[string]*CrashPoints // by process
 
 	malformed    atomic.Int64 // messages that [Pipeline.PublishMalformed] published
+	mailTurn     atomic.Uint64
+	bySMS        sync.Map // booking → channels
 	stopScraping func()
 	stopOnce     sync.Once
 	stopErr      error
@@ -190,7 +197,7 @@ func StartPipeline(ctx context.Context, cfg PipelineConfig) (*Pipeline, error) {
 	}
 	return start(ctx, cfg, false, func(p *Pipeline) error {
 		p.topic, p.vhost = contract.TopicBookingEvents+"."+cfg.Name, cfg.Name
-		if err := p.makeOwn(ctx); err != nil {
+		if err := errors.Join(p.cfg.writeTemplates(), p.makeOwn(ctx)); err != nil {
 			return err
 		}
 		if err := p.makePrograms(ctx); err != nil {
@@ -440,6 +447,10 @@ func (p *Pipeline) notifydEnv() map[string]string {
 		env["NOTIFYD_TICKET_POLICY"] = c.Policy
 	}
 	c.setRetries(env, "NOTIFYD_")
+	c.setSMS(env)
+	if c.OwnTemplates {
+		env["NOTIFYD_TEMPLATES"] = c.templateDir()
+	}
 	if c.ProviderLog != "" {
 		env["NOTIFYD_PROVIDER_LOG_URL"] = c.ProviderLog
 	}
@@ -601,7 +612,7 @@ func (p *Pipeline) ConfirmWhy(ctx context.Context, booking, recipient string) (e
 
 // Book makes a booking that is not confirmed yet; no email follows.
 func (p *Pipeline) Book(ctx context.Context, booking, recipient string) error {
-	created := p.bookings.post(ctx, "/bookings", requestOf(booking, recipient))
+	created := p.bookings.post(ctx, "/bookings", p.channelsOf(booking).with(requestOf(booking, recipient)))
 	if created.err != nil {
 		return fmt.Errorf("create %s: %w", booking, created.err)
 	}

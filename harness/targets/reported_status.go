@@ -23,21 +23,31 @@ import (
 // pending, sent, failed, cancelled, too-late; "" of a booking that was never
 // confirmed.
 func (p *Pipeline) ReportedStatus(ctx context.Context, booking string) (string, error) {
-	_, status, err := p.reportedStatus(ctx, booking)
-	return status, err
+	var body statusOfBooking
+	err := p.bookings.get(ctx, "/bookings/"+booking, &body)
+	return body.Mail.Status, err
 }
 
-// reportedStatus also returns the key of the email that the status is about: that of
-// the booking's latest generation.
-func (p *Pipeline) reportedStatus(ctx context.Context, booking string) (key, status string, err error) {
-	var body struct {
-		Generation int
-		Mail       struct{ Status string }
-	}
+type statusOfBooking struct {
+	Generation int
+	Mail, SMS  struct{ Status string }
+}
+
+// reportedStatus returns the status of each channel that the booking asked for, by the key of its
+// latest generation.
+func (p *Pipeline) reportedStatus(ctx context.Context, booking string) (map[string]string, error) {
+	var body statusOfBooking
 	if err := p.bookings.get(ctx, "/bookings/"+booking, &body); err != nil {
-		return "", "", err
+		return nil, err
 	}
-	return contract.TicketKey(booking, body.Generation), body.Mail.Status, nil
+	all, key, c := map[string]string{}, contract.TicketKey(booking, body.Generation), p.channelsOf(booking)
+	if !c.noEmail {
+		all[key] = body.Mail.Status
+	}
+	if c.phone != "" {
+		all[key+smsSuffix] = body.SMS.Status
+	}
+	return all, nil
 }
 
 const unreportedSQL = `SELECT count(*) FROM outbox WHERE published_at IS NULL AND dead_at IS NULL`

@@ -74,16 +74,16 @@ func (m *Monolith) Request(ctx context.Context, o *evidence.Op, way Way) {
 func (a answer) into(o *evidence.Op) {
 	var said struct {
 		evidence.BookingState
-		Email string
-		Mail  struct{ Status string }
-		Error struct{ Booking *evidence.BookingState }
+		Email     string
+		Mail, SMS struct{ Status string }
+		Error     struct{ Booking *evidence.BookingState }
 	}
 	if json.Unmarshal(a.body, &said) != nil { // the body was lost
 		said.Status, said.Error.Booking = "", nil
 	}
 	switch o.Outcome = a.outcome; {
 	case a.outcome == evidence.OpOK && said.Status != "":
-		o.Saw, o.Answer = &said.BookingState, cmp.Or(said.Email, said.Mail.Status)
+		o.Saw, o.Answer = &said.BookingState, cmp.Or(said.Email, said.Mail.Status, said.SMS.Status)
 	case a.status == http.StatusConflict:
 		o.Saw = said.Error.Booking
 	case a.status == http.StatusNotFound:

@@ -22,6 +22,11 @@ type receipt struct {
 func (e *Evidence) receipts() map[string]receipt {
 	all := e.receiptsByTopic()
 	e.addReceiptsByCommit(all)
+	e.mails(func(m *Mail) {
+		if got, ok := all[m.terms.Reminds]; ok {
+			all[m.Key] = got
+		}
+	})
 	return all
 }
 
@@ -60,7 +65,7 @@ func (e *Evidence) receiptsByTopic() map[string]receipt {
 	progress := e.topicProgress()
 	all := map[string]receipt{}
 	e.mails(func(m *Mail) {
-		i := slices.IndexFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return cancelRecord(rec) && rec.Producer == "" })
+		i := slices.IndexFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return cancelRecord(rec) && (rec.Producer == "" || m.direct()) })
 		if i < 0 || m.Alerted(alertParked) { // a parked cancellation waits for an operator
 			return
 		}
@@ -79,7 +84,7 @@ func (e *Evidence) topicProgress() map[int32][]readUpTo {
 	progress := map[int32][]readUpTo{}
 	e.mails(func(m *Mail) {
 		first := m.firstRecord()
-		if first == nil {
+		if first == nil || m.direct() { // its row may have come by HTTP
 			return
 		}
 		// The sweeper can recover a row while its batch is not finished.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -84,12 +85,25 @@ func checkLateClaims(e *Evidence, m *Mail, r *report) {
 	if cancel == nil || len(m.Transitions) == 0 {
 		return
 	}
+	if cancel.Terms.Way == evidence.ByHTTP {
+		checkClaimsAfter(m, cancel, r)
+		return
+	}
 	since := max(cancel.Return, m.Transitions[0].At)
 	for i := range m.Transitions {
 		at := m.Transitions[i].At
 		w := wait{m.Key, time.Duration(at - since), at}
 		if m.Transitions[i].claim && w.lasted > e.shared(cancelBound, w) && !e.brokenBetween(m, since, at, serverDatabase, serverBroker, serverTopic) {
 			r.missed(e, since, at, m.Key, "claimed %s after its cancellation had been acknowledged (commit %d)", w.lasted.Round(time.Millisecond), m.Transitions[i].Order)
+		}
+	}
+}
+
+// checkClaimsAfter is for a cancellation that the mail service itself has acknowledged.
+func checkClaimsAfter(m *Mail, cancel *evidence.Op, r *report) {
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.claim && tr.At > cancel.Return+sameInstant {
+			r.breach(m.Key, "claimed %d ms after the mail service had acknowledged its cancellation (commit %d)", (tr.At-cancel.Return)/1e6, tr.Order)
 		}
 	}
 }
@@ -108,7 +122,8 @@ func checkOvertaken(m *Mail, r *report) {
 // Overtaken reports whether the email's first record on the topic is its cancellation.
 func (m *Mail) Overtaken() bool {
 	first := m.firstRecord()
-	return first != nil && cancelRecord(first)
+	byHTTP := slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return asks(o) && o.Terms.Way == evidence.ByHTTP })
+	return first != nil && cancelRecord(first) && !byHTTP
 }
 
 // firstRecord is nil if the email has no record on the topic, or records in different partitions:

@@ -14,7 +14,7 @@ var cancelWasAsked = rule{
 	check: func(e *Evidence, r *report) {
 		cancels := map[string][]*evidence.Op{} // by booking
 		for i := range e.Ops {
-			if o := &e.Ops[i]; o.Name == "cancel" && o.Outcome != evidence.OpFail {
+			if o := &e.Ops[i]; o.Name == "cancel" && o.Booking != "" && o.Outcome != evidence.OpFail {
 				cancels[o.Booking] = append(cancels[o.Booking], o)
 			}
 		}
@@ -57,8 +57,11 @@ func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int
 // that the harness put on the topic. It is math.MaxInt64 if it never was.
 func (m *Mail) firstCancel() int64 {
 	first := int64(math.MaxInt64)
+	if m.reminds != nil {
+		first = m.reminds.firstCancel()
+	}
 	for _, o := range m.Ops {
-		if o.Name == "cancel" || o.Name == "stop" {
+		if withdraws(o) {
 			first = min(first, o.Call)
 		}
 	}

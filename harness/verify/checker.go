@@ -32,6 +32,7 @@ func Checkers() []Checker {
 		nothingLost, enoughDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
+		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,
 		outboxAtomicity, relayComplete, repeatsExplained, queueConservation, quorumQueues, sweeperExplained, messagesHaveAReason,
 		reportedStatusIsTrue, answersAreKept, mistakesAreRefused, noCrash, logsNameNobody, countersAreTrue,

@@ -45,6 +45,7 @@ func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
 // claim is the time in which one worker owned the row of an email.
 type claim struct {
 	*Transition
+	mail     *Mail
 	end      int64       // when the row left SENDING or was claimed again; else the end of the run
 	next     string      // the status that followed; SENDING where another worker claimed the row
 	settled  *Transition // that change; nil at the end of the run
@@ -61,7 +62,7 @@ func (e *Evidence) claims(m *Mail) []claim {
 			all[n-1].end, all[n-1].next, all[n-1].settled = tr.At, tr.To, tr
 		}
 		if tr.claim {
-			all = append(all, claim{Transition: tr, end: e.End})
+			all = append(all, claim{Transition: tr, mail: m, end: e.End})
 		}
 	}
 	for _, a := range m.Attempts {
@@ -169,7 +170,7 @@ func (e *Evidence) connectionRefused(c claim) *evidence.Fault {
 	if len(c.attempts) > 0 {
 		return nil
 	}
-	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
+	return e.faultOf(c.mail.provider(), func(f *evidence.Fault) bool {
 		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= c.end && s.To >= c.At })
 	})
 }
@@ -195,7 +196,7 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	if !e.costNothing(c) {
 		return ""
 	}
-	f := e.faultOf(serverMail, func(f *evidence.Fault) bool {
+	f := e.faultOf(m.provider(), func(f *evidence.Fault) bool {
 		return f.Delays != nil && m.DelayedBy(f) && f.Start <= c.At && f.End+e.sendLimit() >= c.At
 	})
 	if f != nil {
@@ -225,7 +226,7 @@ func (e *Evidence) rejectedSender(c claim) *evidence.Attempt {
 		return nil
 	}
 	for _, a := range e.Strays.Attempts {
-		if refused(a) && a.Recipient == "" && a.From >= c.At-sameInstant && a.To <= c.end+sameInstant {
+		if refused(a) && a.Recipient == "" && c.mail.sameChannel(a) && a.From >= c.At-sameInstant && a.To <= c.end+sameInstant {
 			return a
 		}
 	}

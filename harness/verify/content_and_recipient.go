@@ -24,6 +24,10 @@ var contentAndRecipient = rule{
 				switch {
 				case o.Recipient != "" && a.Recipient != "" && !strings.EqualFold(a.Recipient, o.Recipient):
 					r.breach(m.Key, "attempt %d was made to %s, the customer is %s", a.ID, a.Recipient, o.Recipient)
+				case !m.sameChannel(a) && o.Email != nil:
+					r.breach(m.Key, "attempt %d went by %s, which is not the channel that was asked for", a.ID, a.Transport)
+				case o.Email != nil && m.SMS():
+					checkSMS(m, o.Email, a, r)
 				case o.Email != nil:
 					e.checkWholeEmail(m, o, a, r)
 				default: // an earlier release, or a target that names only some words
@@ -39,6 +43,16 @@ var contentAndRecipient = rule{
 			}
 		})
 	},
+}
+
+// checkSMS compares the sender and, of an SMS that was kept, the text.
+func checkSMS(m *Mail, want *evidence.Email, a *evidence.Attempt, r *report) {
+	switch from := want.Headers["From"]; {
+	case a.DotAt > 0 && a.Sender != from:
+		r.breach(m.Key, "the sender of attempt %d %s", a.ID, difference(a.Sender, from))
+	case len(a.Texts) > 0 && a.Texts[0] != want.Text:
+		r.breach(m.Key, "the text of attempt %d %s", a.ID, difference(a.Texts[0], want.Text))
+	}
 }
 
 // escapedTwice finds "&amp;amp;" and "%2540", which break text and links.

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"net/mail"
+	"regexp"
 	"slices"
 
 	"mailproof/harness/evidence"
@@ -63,11 +64,16 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 	}
 }
 
-// noAddress reports whether the recipient is a malformed address (RFC 5322 3.4.1, AC5).
+var e164 = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
+
+// noAddress reports whether the recipient is a malformed address (RFC 5322 3.4.1, AC5) or number.
 func noAddress(m *Mail) bool {
 	o := m.request()
 	if o == nil || o.Recipient == "" {
 		return false
+	}
+	if m.SMS() {
+		return !e164.MatchString(o.Recipient)
 	}
 	a, err := mail.ParseAddress(o.Recipient)
 	return err != nil || a.Address != o.Recipient

@@ -12,8 +12,8 @@ var duplicatesExplained = rule{
 			if len(copies) < 2 {
 				return
 			}
-			if policy := e.policy(m); policy != "at-least-once" || e.Meta.Server != "plain" {
-				r.breach(m.Key, "%d copies were kept; under policy %s and a %s mail server it may be 1", len(copies), policy, e.Meta.Server)
+			if policy := e.policy(m); policy != "at-least-once" || e.server(m) != "plain" {
+				r.breach(m.Key, "%d copies were kept; under policy %s and a %s mail server it may be 1", len(copies), policy, e.server(m))
 				return
 			}
 			checkExtraCopies(e, m, copies, r)

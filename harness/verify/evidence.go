@@ -38,7 +38,7 @@ type Evidence struct {
 // Mail is what is known of one dedupe key.
 type Mail struct {
 	Key string
-	// SendAfter and ExpiresAt are the earliest and latest time that its campaign allows; zero: any.
+	// SendAfter and ExpiresAt are the earliest and latest time that its request allows; zero: any.
 	SendAfter, ExpiresAt time.Time
 	// Campaign is the id of the campaign that asked for it, "" for an email of a
 	// booking.
@@ -51,6 +51,9 @@ type Mail struct {
 	Topic       []*evidence.TopicRecord
 	DeadLetters int // in the dead-letter queue
 	Alerts      []*evidence.Alert
+
+	terms   evidence.Terms
+	reminds *Mail // the ticket, if this is its reminder
 }
 
 // Transition is one committed change of an email's row.
@@ -69,6 +72,8 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 	e.addTransitions()
 	e.addAttempts(keysOfRecipients(ops))
 	e.addFinal()
+	e.shareEvents()
+	e.addSuppressions()
 	for key := range e.Mails {
 		e.Keys = append(e.Keys, key)
 	}
@@ -94,13 +99,20 @@ func (e *Evidence) addOps() []*evidence.Op {
 	all := make([]*evidence.Op, 0, len(e.Ops))
 	add := func(m *Mail, o *evidence.Op) {
 		m.Ops = append(m.Ops, o)
+		m.take(o.Terms)
 		all = append(all, o)
 	}
 	for i := range e.Ops {
 		o := &e.Ops[i]
 		c := o.Campaign
+		if o.Name == evidence.OpUnsubscribe {
+			continue // see addSuppressions
+		}
 		if c == nil {
 			add(e.mail(o.Key), o)
+			for _, p := range o.Also {
+				add(e.mail(p.Key), ofPart(o, p))
+			}
 			continue
 		}
 		for n, key := range c.Keys {
@@ -292,7 +304,7 @@ func (m *Mail) State() string {
 
 // asks says whether an operation asks for an email; a cancellation does not.
 func asks(o *evidence.Op) bool {
-	return o.Name != "cancel" && o.Name != "replay" && o.Name != "stop" && o.Name != "ask" && o.Name != refusal
+	return !withdraws(o) && o.Name != "replay" && o.Name != "ask" && o.Name != refusal
 }
 
 // Asked is the best known outcome of the operations that asked for this email,
@@ -318,10 +330,10 @@ func (m *Mail) Asked() evidence.OpOutcome {
 func (m *Mail) Confirmed() bool { return m.Asked() == evidence.OpOK }
 
 // MayBeCancelled reports a cancellation that happened or may have, of the email or of
-// its whole campaign.
+// its whole campaign. An unsubscribe is one too.
 func (m *Mail) MayBeCancelled() bool {
 	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
-		return (o.Name == "cancel" || o.Name == "stop") && o.Outcome != evidence.OpFail
+		return withdraws(o) && o.Outcome != evidence.OpFail
 	})
 }
 
@@ -368,14 +380,6 @@ func (m *Mail) Delivered() bool {
 // RFC 5321 section 4.2.5.
 func (m *Mail) discarded() bool {
 	return slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.Breach && !a.Stored && accepted(a) })
-}
-
-// policy returns the email's policy for an unknown outcome.
-func (e *Evidence) policy(m *Mail) string {
-	if m.Campaign != "" {
-		return "at-most-once"
-	}
-	return e.Meta.Policy
 }
 
 // campaignName is the key under which a campaign's own alerts stand, and its

@@ -23,7 +23,11 @@ var expiryIsHonoured = rule{
 // checkNotExpired compares a claim with the expiry that was asked for, and with the one in the row.
 func checkNotExpired(m *Mail, tr *Transition, column string, r *report) {
 	if late := tr.CommitAt.Sub(m.ExpiresAt); tr.claim && !m.ExpiresAt.IsZero() && late > claimInProgress {
-		r.breach(m.Key, "claimed %s after its campaign had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
+		what := "request"
+		if m.Campaign != "" {
+			what = "campaign"
+		}
+		r.breach(m.Key, "claimed %s after its %s had expired (commit %d)", late.Round(time.Millisecond), what, tr.Order)
 		return
 	}
 	text := tr.New[column]

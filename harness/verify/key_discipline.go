@@ -55,9 +55,9 @@ func checkAttemptKeys(m *Mail, owners map[string]string, r *report) {
 			r.breach(m.Key, "the bytes of attempt %d differ from those of attempt %d", a.ID, first.ID)
 		}
 		switch {
-		case a.MessageID == "" && a.Transport != "smtp":
+		case a.MessageID == "" && a.Transport != "smtp", isSMS(a):
 			// An API over HTTP gives an email its id when it keeps it: an attempt that it
-			// refused has none.
+			// refused has none. Each copy of an SMS has its own.
 		case named == nil:
 			named = a
 			if owner, taken := owners[a.MessageID]; a.MessageID != "" && taken {

@@ -7,11 +7,17 @@ const refusal = "refusal"
 
 var mistakesAreRefused = rule{
 	name:      "mistakes-are-refused",
-	statement: "A request that cannot be carried out is refused, and the answer says what is wrong with it.",
+	statement: "A request that cannot be carried out is refused, and the answer says what is wrong with it. A valid request for a message is accepted, also when it is repeated, and so is the link to unsubscribe.",
 	rare:      true, // one customer in twenty makes one
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
+			if o.Name == evidence.OpNotify && o.Refused() && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
+				r.breach(o.Key, "a valid request was refused: %s", o.Err)
+			}
+			if o.Name == evidence.OpUnsubscribe && o.Refused() {
+				r.breach(o.Key, "its link to unsubscribe was refused: %s", o.Err)
+			}
 			if o.Name != refusal || o.Outcome == evidence.OpUnknown {
 				continue
 			}

@@ -113,7 +113,7 @@ func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
 	if m.Campaign == "" && m.MayBeCancelled() || m.Campaign != "" && m.stoppedFirst() {
 		return false, ""
 	}
-	if m.Alerted(alertParked) {
+	if m.Alerted(alertParked) && !m.direct() {
 		return e.parkedUnread(m)
 	}
 	for _, o := range m.Outbox {
@@ -126,6 +126,9 @@ func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
 	}
 	if m.Campaign != "" {
 		return true, "its campaign was accepted, and the mail service holds no row of it"
+	}
+	if m.direct() {
+		return true, "its request was accepted, and the mail service holds no row of it"
 	}
 	if len(m.Outbox) == 0 {
 		return true, "no row of it exists anywhere"
@@ -150,13 +153,13 @@ func (e *Evidence) parkedUnread(m *Mail) (bool, string) {
 	return false, ""
 }
 
-// stoppedFirst reports whether the campaign may have been stopped before it was accepted. Only
+// stoppedFirst reports whether the campaign may have been stopped, or the reader may have left, before it was accepted. Only
 // then may its email have no row.
 func (m *Mail) stoppedFirst() bool {
 	taken, stop := int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, o := range m.Ops {
 		switch {
-		case o.Name == "stop" && o.Outcome != evidence.OpFail:
+		case (o.Name == "stop" || o.Name == evidence.OpUnsubscribe) && o.Outcome != evidence.OpFail:
 			stop = min(stop, o.Call)
 		case asks(o) && o.Outcome == evidence.OpOK:
 			taken = min(taken, o.Return)
@@ -175,6 +178,12 @@ func (e *Evidence) expiredEarly(m *Mail) string {
 		}
 	}
 	if end == nil {
+		return ""
+	}
+	if m.direct() && !m.ExpiresAt.IsZero() {
+		if early := m.ExpiresAt.Sub(end.CommitAt); early > 0 {
+			return fmt.Sprintf("it became EXPIRED %s before the expires_at of its request", early.Round(time.Millisecond))
+		}
 		return ""
 	}
 	if end.From == "" { // its event came too late

@@ -23,27 +23,27 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
-		var tickets []wait
+		var tickets, others []wait
 		retries := map[string][]wait{} // number of the attempt → its waits
 		e.mails(func(m *Mail) {
 			if m.Campaign != "" {
 				return
 			}
 			r.looked(1)
-			if w, ok := e.ticketTime(m); ok {
+			if w, ok := e.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
 				tickets = append(tickets, w)
+			} else if ok {
+				others = append(others, w)
 			}
 			for i := range m.Transitions {
 				e.addRetry(retries, m, i)
 			}
 		})
-		if w, ok := quantile(tickets, 0.95); ok && w.lasted > e.shared(ticketBound, w) {
-			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d tickets that no fault delays took %s or longer",
-				len(tickets), w.lasted.Round(time.Millisecond))
-		}
+		checkWaits(e, "tickets", tickets, r)
+		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
 			if w, ok := quantile(retries[n], 0.1); ok && w.lasted > e.shared(promptRetry, w) {
 				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later",
@@ -51,6 +51,13 @@ var onTime = rule{
 			}
 		}
 	},
+}
+
+func checkWaits(e *Evidence, what string, waits []wait, r *report) {
+	if w, ok := quantile(waits, 0.95); ok && w.lasted > e.shared(ticketBound, w) {
+		r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer",
+			len(waits), what, w.lasted.Round(time.Millisecond))
+	}
 }
 
 // wait is how long something took after it was due.
@@ -94,7 +101,7 @@ func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
 	if copies := m.Copies(); selective && len(copies) > 0 {
 		at = copies[0].DotAt
 	}
-	return wait{m.Key, time.Duration(at - o.Return), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, serverMail)
+	return wait{m.Key, time.Duration(at - e.dueFrom(m, o.Return)), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
 }
 
 // brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
@@ -137,16 +144,16 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 	}
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
 	since := tr.At - w.lasted.Nanoseconds()
-	if !e.afterOutage(since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil {
+	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}
 }
 
-// afterOutage reports whether the mail server refused connections in [from, to], or so shortly
+// afterOutage reports whether the provider of m refused connections in [from, to], or so shortly
 // before that the emails which had waited for it came first.
-func (e *Evidence) afterOutage(from, to int64) bool {
-	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
+func (e *Evidence) afterOutage(m *Mail, from, to int64) bool {
+	return e.faultOf(m.provider(), func(f *evidence.Fault) bool {
 		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
 	}) != nil
 }

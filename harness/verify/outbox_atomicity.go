@@ -21,8 +21,8 @@ var outboxAtomicity = rule{
 func checkOutboxOfOps(e *Evidence, r *report) {
 	e.mails(func(m *Mail) {
 		asked := m.Asked()
-		if asked == "" || m.Campaign != "" {
-			return // a campaign goes to the mail service itself
+		if asked == "" || m.Campaign != "" || m.direct() {
+			return // these go to the mail service itself
 		}
 		r.looked(1)
 		switch {

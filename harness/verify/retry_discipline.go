@@ -219,7 +219,7 @@ func checkDueTimes(e *Evidence, m *Mail, r *report) {
 		if !tr.claim || tr.From == stSending {
 			continue
 		}
-		if early := m.SendAfter.Sub(tr.CommitAt); early > 0 {
+		if early := m.SendAfter.Sub(tr.CommitAt); early > 0 && m.Campaign != "" {
 			r.breach(m.Key, "claimed %s before its campaign may be sent (commit %d)", early.Round(time.Millisecond), tr.Order)
 		}
 		due, ok := tr.Before[c.NextAttemptAt]

@@ -53,7 +53,7 @@ func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
 		}
 	}
 	tr := &m.Transitions[i]
-	if e.messageLost(m, since-sameInstant, tr.At) == "" && !e.afterOutage(max(since, tr.At-pausedAfterOutage), tr.At) {
+	if e.messageLost(m, since-sameInstant, tr.At) == "" && !e.afterOutage(m, max(since, tr.At-pausedAfterOutage), tr.At) {
 		r.missed(e, since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
 			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
 	}

@@ -78,7 +78,13 @@ func shorten(lines []timelineEntry) []timelineEntry {
 func (e *Evidence) opLines(m *Mail) []timelineEntry {
 	var lines []timelineEntry
 	for _, o := range m.Ops {
-		text := fmt.Sprintf("client      %s of booking %s: %s after %.1f ms", o.Name, o.Booking, o.Outcome, float64(o.Return-o.Call)/1e6)
+		what := o.Name + " of booking " + o.Booking
+		if o.Terms.Way != "" {
+			what = o.Name + " by " + string(o.Terms.Way)
+		} else if o.Name == evidence.OpUnsubscribe {
+			what = o.Name + " of " + o.Recipient
+		}
+		text := fmt.Sprintf("client      %s: %s after %.1f ms", what, o.Outcome, float64(o.Return-o.Call)/1e6)
 		if o.Saw != nil {
 			text += ", " + stateInWords(o.Saw)
 		}

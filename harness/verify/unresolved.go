@@ -272,6 +272,9 @@ func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 	if !answered(a) && madeToFail(a) {
 		return fmt.Sprintf("a rule of the mail server made it fail (%s), and no whole reply reached anybody", a.Fault)
 	}
+	if undecidedReply(a) {
+		return fmt.Sprintf("the provider answered %s, which does not say whether it has sent the SMS", code(a))
+	}
 	began, limit := e.replyLimit(m, a)
 	if waited := a.To - began; limit > 0 && waited+sameInstant >= limit {
 		return fmt.Sprintf("its reply came after %d ms, past the sender's limit", waited/1e6)
@@ -288,7 +291,7 @@ func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 // replyLimit returns when the sender began to wait for the reply, and for how long. If a rule
 // delayed reading the body, the time of the dot is unknown.
 func (e *Evidence) replyLimit(m *Mail, a *evidence.Attempt) (began, limit int64) {
-	if e.replyDeadline > 0 && a.DotAt > 0 && !strings.Contains(a.Fault, "body:") {
+	if e.replyDeadline > 0 && !isSMS(a) && a.DotAt > 0 && !strings.Contains(a.Fault, "body:") {
 		return a.DotAt, e.replyDeadline.Nanoseconds()
 	}
 	return e.leaseStart(m, a), e.sendLimit()

@@ -73,6 +73,9 @@ func (p *Plan) Next() scenarios.Schedule {
 		if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
 			t.Fatal(err)
 		}
+		if !p.Monolith && (s.NeedsSMS() || s.Marketing < fullFlood && p.wantsOwnMessages(r)) {
+			s.DrawOwnMessages(r)
+		}
 		return s
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
 	s.Seed = p.Seed
@@ -83,16 +86,25 @@ func (p *Plan) Next() scenarios.Schedule {
 	return s
 }
 
+// wantsOwnMessages is true for every second of the later schedules. Of the first ones, it is true for the
+// kills: the others get them with their faults of SMS, or keep all their faults for tickets.
+func (p *Plan) wantsOwnMessages(r *rand.Rand) bool {
+	if p.drawn < len(groups) {
+		return groups[p.drawn].faults == faults.GroupKills
+	}
+	return r.IntN(2) == 0
+}
+
 // group is a schedule with all faults of one [faults.Group].
 type group struct {
-	faults    faults.Group // none for [faults.Alone]
+	faults    faults.Group
 	variant   string
 	marketing int
 }
 
-// groups begin with a run without faults. They hold every fault that can run beside other schedules.
+// groups begin with a run in which no fault touches the email of a ticket. They hold every fault that can run beside other schedules.
 var groups = []group{
-	{faults.Alone, "at-most-once", smallFlood},
+	{faults.GroupBesideTickets, "at-most-once", smallFlood},
 	{faults.GroupNested, "at-least-once", 0},
 	{faults.GroupReplies, "at-least-once", 0},
 	{faults.GroupInputs, "idempotent-http", 0},
@@ -126,7 +138,7 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 	}
 	s.OneSender = g.faults == faults.GroupKills // so that each kill meets the bridge and the workers
 	for _, name := range scenarios.ScheduledFaults(p.Monolith) {
-		if g.faults == faults.Alone || kind(name).Group != g.faults {
+		if kind(name).Group != g.faults {
 			continue
 		}
 		at := field{name, "PENDING"}
@@ -137,6 +149,15 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			if kind(leads[at.state]).Group != g.faults {
 				s.Faults = append(s.Faults, scenarios.Scheduled{Name: leads[at.state], Lasts: f.After + scenarios.Duration(time.Second), Share: 0.12})
 			}
+		case g.faults == faults.GroupBesideTickets: // early, so that all is over with the last customer
+			f.When, f.After = "", between(r, time.Second, 2*time.Second)
+			if f.Lasts > 0 {
+				f.Lasts = scenarios.Duration(4 * time.Second)
+			}
+		case g.faults == faults.GroupReplies && f.Lasts == 0: // a backlog comes last: it would keep the other faults from tickets
+			f.When, f.After = "", scenarios.Duration(7*time.Second)
+		case g.faults == faults.GroupReplies && scenarios.FaultNeeds(name, faults.NeedsSMS):
+			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.5
 		case g.faults == faults.GroupReplies:
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
 		case g.faults == faults.GroupAfterSending:

@@ -321,6 +321,9 @@ func (f *Found) Save(dir string) (string, error) {
 	for _, c := range f.Schedule.Customers[:min(len(f.Schedule.Customers), 5)] {
 		fmt.Fprintf(&b, "  %s\n", c)
 	}
+	for _, n := range f.Schedule.Notifications[:min(len(f.Schedule.Notifications), 5)] {
+		_, _ = fmt.Fprintf(&b, "  %s\n", n)
+	}
 	fmt.Fprintf(&b, "%s %s\n", first.Key, first.Text)
 	for _, line := range first.Timeline {
 		fmt.Fprintf(&b, "  %s\n", line)

@@ -51,7 +51,10 @@ func full() Coverage {
 func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: full()}
-	require.Empty(t, plan.Next().Faults, "a search begins without faults")
+	for _, f := range plan.Next().Faults {
+		k := kind(f.Name)
+		require.True(t, len(k.Excuses) == 0 && !k.Breaks(evidence.MailServer) && k.Interrupts == 0, "in the first schedule %s excuses nothing for a ticket", f.Name)
+	}
 	for range groups[1:] {
 		plan.Next()
 	}
@@ -60,6 +63,19 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	s := plan.Next()
 	require.Equal(t, []string{"rejected-451", "mail-service-killed"}, []string{s.Faults[0].Name, s.Faults[1].Name})
 	require.Zero(t, s.Marketing)
+}
+
+func TestOwnMessagesComeInTheFirstSchedules(t *testing.T) {
+	t.Parallel()
+	plan, names := Plan{Seed: 3, Planned: Coverage{}}, []string{}
+	for n := range 3 {
+		s := plan.Next()
+		require.Equal(t, n != 1, s.HasOwnMessages(), "schedule %d", n+1)
+		for _, f := range s.Faults {
+			names = append(names, f.Name)
+		}
+	}
+	require.Subset(t, names, []string{"sms-provider-down", "sms-fails", "readers-unsubscribe", "urgent-behind-backlog"})
 }
 
 func TestDrawnTimesAreSpread(t *testing.T) {

@@ -64,6 +64,14 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return scenarios.FaultNeeds(f.Name, faults.NeedsReports) }) {
 		with(func(c *scenarios.Schedule) { c.Reconcile = "" })
 	}
+	if s.HasOwnMessages() && !s.NeedsSMS() {
+		all = append(all, s.WithoutOwnMessages())
+	}
+	if named := namedNotifications(f); len(named) < len(s.Notifications) {
+		with(func(c *scenarios.Schedule) { c.Notifications = named })
+	} else if len(named) > 1 {
+		with(func(c *scenarios.Schedule) { c.Notifications = named[:1] })
+	}
 	if s.Login {
 		with(func(c *scenarios.Schedule) { c.Login = false })
 	}
@@ -132,11 +140,20 @@ func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
 // namedCustomers are those whose emails the check has named.
 func namedCustomers(f *Found) (named []scenarios.Booking) {
 	for _, b := range f.Schedule.Customers {
-		if slices.ContainsFunc(f.Result.Findings, func(found verify.Finding) bool {
-			return found.Verdict == verify.Fail && found.Invariant == f.Check() && strings.Contains(found.Key, b.ID)
-		}) {
+		if f.names(b.ID) {
 			named = append(named, b)
 		}
 	}
 	return named
+}
+
+func namedNotifications(f *Found) []scenarios.Notification {
+	return slices.DeleteFunc(slices.Clone(f.Schedule.Notifications), func(n scenarios.Notification) bool { return !f.names(n.Key) })
+}
+
+// names reports whether id is part of a key that the check has named.
+func (f *Found) names(id string) bool {
+	return slices.ContainsFunc(f.Result.Findings, func(found verify.Finding) bool {
+		return found.Verdict == verify.Fail && found.Invariant == f.Check() && strings.Contains(found.Key, id)
+	})
 }

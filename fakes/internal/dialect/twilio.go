@@ -108,6 +108,9 @@ func readTwilio(r *request, account string, body []byte) (*send, *failure) {
 	}
 	m := &Message{From: cmp.Or(t.From, t.Service), To: []string{t.To}, Text: t.Body, sms: true, template: form.Get("ContentSid")}
 	m.addHeaders(header{"X-Mailproof-Channel", "sms"}, header{"X-Mailproof-Media", strings.Join(form["MediaUrl"], ", ")})
+	if name := r.set.opt.KeyHeader; r.R.Header.Get(name) != "" { // an SMS has no headers of its own
+		m.addHeaders(header{name, r.R.Header.Get(name)})
+	}
 	if m.data, m.failure = r.readVariables("ContentVariables", form.Get("ContentVariables")); m.failure == nil {
 		if f, wrong := r.dialect.named(checkTwilio(t, form)); wrong {
 			m.failure = &f

@@ -1,0 +1,54 @@
+package evidence
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"time"
+)
+
+// Terms say how and when a message is to be sent. The zero value is a booking's email, sent at once.
+type Terms struct {
+	SMS    bool `json:"sms,omitempty"`
+	Urgent bool `json:"urgent,omitempty"`
+	// Way is how another service asked for it; "": it belongs to a booking.
+	Way Way `json:"way,omitempty"`
+	// SendAfter and ExpiresAt are its earliest and latest time; zero: any.
+	SendAfter time.Time `json:"send_after,omitzero"`
+	ExpiresAt time.Time `json:"expires_at,omitzero"`
+	// Event is the key that its events have in the outbox and on the topic, if that is not its own.
+	Event string `json:"event,omitempty"`
+	// Reminds is the key of the ticket whose cancellation also stops it.
+	Reminds string `json:"reminds,omitempty"`
+}
+
+// Way is how a request reaches the mail service.
+type Way string
+
+const (
+	ByHTTP  Way = "http"
+	ByKafka Way = "kafka"
+)
+
+// Part is one more message that an operation is about: the SMS of a booking that also gets an email.
+type Part struct {
+	Key       string `json:"key"`
+	Recipient string `json:"recipient"`
+	Email     *Email `json:"email,omitempty"`
+	Terms     Terms  `json:"terms,omitzero"`
+}
+
+// Names of the operations that are about no booking. "cancel" and "ask" can be such operations too.
+const (
+	// OpNotify asks for one message.
+	OpNotify = "notify"
+	// OpUnsubscribe uses the link in the email of Key. It is about all marketing for Recipient.
+	OpUnsubscribe = "unsubscribe"
+)
+
+// TransportSMS is the [Attempt.Transport] of an SMS. Its text is the first of Texts.
+const TransportSMS = "twilio"
+
+// AttachmentPart describes an attachment among [Attempt.Parts]. An email with attachments lists no other parts.
+func AttachmentPart(name, mediaType string, data []byte) string {
+	return fmt.Sprintf("attachment %q, %s, %d bytes, SHA-256 %x", name, mediaType, len(data), sha256.Sum256(data))
+}

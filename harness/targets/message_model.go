@@ -1,0 +1,64 @@
+package targets
+
+import (
+	"strings"
+
+	"mailproof/harness/evidence"
+)
+
+// As email_model.go, for SMS and for the messages of the folder templates.
+
+func smsOf(text string) *evidence.Email {
+	return &evidence.Email{Headers: map[string]string{"From": smsSender}, Text: text}
+}
+
+// smsSeats is how many bytes the seats of an SMS may take, each with its separator.
+const smsSeats = 300
+
+func ticketSMS(booking string) *evidence.Email {
+	e := enteredFor(booking)
+	w := wordingOf(e.locale)
+	size := 0
+	for i, seat := range e.seats {
+		if size += len(shown(seat) + ", "); size > smsSeats {
+			e.seats = append(e.seats[:i:i], "...")
+			break
+		}
+	}
+	lines := []string{"Your booking " + booking + " is confirmed."}
+	if w.language == "vi" {
+		lines[0] = "Đơn đặt vé " + booking + " đã được xác nhận."
+	}
+	for _, line := range w.details(e) {
+		lines = append(lines, line[0]+": "+line[1])
+	}
+	return smsOf(strings.Join(lines, "\n"))
+}
+
+// notification returns the email or SMS that the recipient must get. The Vietnamese email has no HTML.
+func (p *Pipeline) notification(n Notification) *evidence.Email {
+	name, code, locale := n.fields()
+	w := wordingOf(locale)
+	subject, yours := "Code "+code+" for "+name, "your code is "+code+"."
+	if w.language == "vi" {
+		subject, yours = "Mã "+code+" cho "+name, "mã của bạn là "+code+"."
+	}
+	if n.Terms.SMS {
+		return smsOf(name + ": " + yours)
+	}
+	smtp := p.cfg.ResendURL == ""
+	m := envelope("tickets@example.test", smtp, "", subject)
+	m.Text, m.HTML = w.greeting(name)+"\n\n"+yours+"\n", []string{"lang=en", w.greeting(name), yours}
+	kind := "multipart/alternative"
+	if w.language == "vi" {
+		m.HTML, m.Parts, kind = nil, nil, "text/plain"
+	}
+	if n.Attachment > 0 {
+		file, content := n.file()
+		m.Parts, kind = []string{evidence.AttachmentPart(file, pdf, content)}, "multipart/mixed"
+	}
+	if smtp {
+		m.Headers["Content-Type"] = kind
+	}
+	return &m
+}

@@ -1,0 +1,56 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+const (
+	// besideOutage is how long half of the other channel's messages may wait for a worker.
+	besideOutage = 1500 * time.Millisecond
+	// leastBeside is the smallest sample.
+	leastBeside = 5
+)
+
+var channelsAreIndependent = rule{
+	name:      "channels-are-independent",
+	statement: "While the provider of one channel is down, stalled or slow, half of the other channel's messages are claimed within 1.5 s after their row was due.",
+	needs:     needsWAL,
+	rare:      true,
+	check: func(e *Evidence, r *report) {
+		for i := range e.Faults {
+			f := &e.Faults[i]
+			if f.Outcome != evidence.Installed || !slices.Contains([]evidence.Effect{evidence.Down, evidence.Stalled, evidence.Slow}, f.Effect) {
+				continue
+			}
+			waits := e.waitsBeside(f)
+			r.looked(len(waits))
+			late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= besideOutage })
+			if len(waits) >= leastBeside && 2*len(late) > len(waits) {
+				r.missed(e, f.Start, f.End, late[0].key, "during %s, %d of %d messages of the other channel waited more than %s for a worker; this one %s",
+					f.Name, len(late), len(waits), besideOutage, late[0].lasted.Round(time.Millisecond))
+			}
+		}
+	},
+}
+
+// waitsBeside returns the waits of the other channel's messages that became due during a provider's
+// fault, early enough to be late because of it.
+func (e *Evidence) waitsBeside(f *evidence.Fault) (waits []wait) {
+	if !f.Breaks(serverMail) && !f.Breaks(evidence.SMSProvider) {
+		return nil
+	}
+	e.mails(func(m *Mail) {
+		claim := m.firstClaim()
+		if claim == nil || m.Campaign != "" || !m.SendAfter.IsZero() || f.Breaks(m.provider()) {
+			return
+		}
+		due := m.Transitions[0].At
+		if due >= f.Start && due <= f.End-int64(besideOutage) && !e.brokenBetween(m, due, claim.At, serverDatabase, serverBroker, m.provider()) {
+			waits = append(waits, wait{m.Key, time.Duration(claim.At - due), claim.At})
+		}
+	})
+	return waits
+}

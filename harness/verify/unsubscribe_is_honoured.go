@@ -1,0 +1,78 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+var unsubscribeIsHonoured = rule{
+	name:      "unsubscribe-is-honoured",
+	statement: "Once a reader's unsubscribe is acknowledged, no attempt of a marketing email to that address begins, whatever its campaign.",
+	needs:     needsWAL,
+	rare:      true,
+	check: func(e *Evidence, r *report) {
+		e.mails(func(m *Mail) {
+			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpUnsubscribe && o.Outcome == evidence.OpOK })
+			if i >= 0 {
+				r.looked(1)
+				checkUnsubscribed(e, m, m.Ops[i].Return, r)
+			}
+		})
+	},
+}
+
+// checkUnsubscribed needs a time limit only for an email that was due when its reader left: a claim
+// that had begun by then may commit later.
+func checkUnsubscribed(e *Evidence, m *Mail, left int64, r *report) {
+	first := slices.IndexFunc(m.Ops, asks)
+	if len(m.Attempts) > 0 && first >= 0 {
+		switch a := m.Attempts[0]; {
+		case m.Ops[first].Call > left:
+			r.breach(m.Key, "attempt %d was made, although %s had unsubscribed before the campaign was submitted", a.ID, a.Recipient)
+			return
+		case e.dueFrom(m, 0) > left+sameInstant:
+			r.breach(m.Key, "attempt %d was made, although %s had unsubscribed before the email was due", a.ID, a.Recipient)
+			return
+		}
+	}
+	for _, c := range e.claims(m) {
+		if late := time.Duration(e.requested(c) - left); late > claimInProgress && len(c.attempts) > 0 && !e.workerAffected(left, c.At) {
+			r.missed(e, left, c.At, m.Key, "claimed and sent %s after its reader's unsubscribe had been acknowledged (commit %d)", late.Round(time.Millisecond), c.Order)
+			return
+		}
+	}
+}
+
+// addSuppressions gives each marketing email the unsubscribes of its reader. An attempt that may have
+// bounced counts as an unsubscribe without an answer, if the system suppresses such addresses.
+func (e *Evidence) addSuppressions() {
+	left := map[string][]*evidence.Op{} // by address
+	add := func(o *evidence.Op) {
+		to := strings.ToLower(o.Recipient)
+		left[to] = append(left[to], o)
+	}
+	for i := range e.Ops {
+		if e.Ops[i].Name == evidence.OpUnsubscribe {
+			add(&e.Ops[i])
+		}
+	}
+	for i := range e.Attempts {
+		a := &e.Attempts[i]
+		if e.Meta != nil && e.Meta.Params[evidence.ParamSuppresses] != "" && (failedPermanently(a) || strings.Contains(a.Fault, "lifecycle:")) {
+			add(&evidence.Op{Name: evidence.OpUnsubscribe, Recipient: a.Recipient, Call: a.From, Return: a.To, Outcome: evidence.OpUnknown, Err: "the address may have bounced"})
+		}
+	}
+	for _, m := range e.Mails {
+		if m.Campaign != "" && len(left) > 0 {
+			m.Ops = append(m.Ops, left[strings.ToLower(m.Ops[0].Recipient)]...)
+		}
+	}
+}
+
+// withdraws reports an operation after which the email is not to be sent.
+func withdraws(o *evidence.Op) bool {
+	return o.Name == "cancel" || o.Name == "stop" || o.Name == evidence.OpUnsubscribe
+}

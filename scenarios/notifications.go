@@ -1,0 +1,172 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/targets"
+)
+
+// Notification is a message that another service asks for: see docs/notifications.md.
+type Notification struct {
+	Key string   `json:"key"`
+	To  string   `json:"to"` // of its own: an address, or for an SMS a number
+	At  Duration `json:"at"`
+
+	SMS    bool `json:"sms,omitempty"`
+	Urgent bool `json:"urgent,omitempty"`
+	Kafka  bool `json:"kafka,omitempty"` // and not HTTP
+	// SendAfter and Expires count from the first call; 0 means none. With Late, it expired before that.
+	SendAfter Duration `json:"send_after,omitzero"`
+	Expires   Duration `json:"expires,omitzero"`
+	Late      bool     `json:"late,omitempty"`
+	// Attachment is the size of a file in bytes.
+	Attachment int `json:"attachment,omitempty"`
+	// Overtaken cancels it before it is asked for.
+	Overtaken bool `json:"overtaken,omitempty"`
+	// Then is what the service does next: [Confirm] repeats the request, and [ConfirmElsewhere] does that
+	// by the other way. It may also [Cancel], [Ask], and make a [Mistake].
+	Then []Step `json:"then,omitempty"`
+}
+
+// Mistake is a request that must be refused. Only a [Notification] has this step.
+const Mistake Deed = "mistake"
+
+func (n Notification) String() string {
+	text := fmt.Sprintf("%s to %s is asked for by %s at %.1f s", n.Key, n.To, n.way(), n.At.D().Seconds())
+	for _, part := range []struct {
+		has   bool
+		words string
+	}{
+		{n.Urgent, "urgent"},
+		{n.SendAfter > 0, "due " + n.SendAfter.D().String() + " later"},
+		{n.Expires > 0, "valid for " + n.Expires.D().String()},
+		{n.Late, "expired"},
+		{n.Attachment > 0, "with a file"},
+		{n.Overtaken, "cancelled before"},
+	} {
+		if part.has {
+			text += ", " + part.words
+		}
+	}
+	for _, s := range n.Then {
+		text += fmt.Sprintf(", %s after %.1f s", s.Do, s.After.D().Seconds())
+	}
+	return text
+}
+
+func (n Notification) way() evidence.Way {
+	if n.Kafka {
+		return evidence.ByKafka
+	}
+	return evidence.ByHTTP
+}
+
+// mostAttachment fits into a record of Kafka, also in base64.
+const mostAttachment = 512 << 10
+
+func (n Notification) problem() error {
+	switch i := slices.IndexFunc(n.Then, func(s Step) bool {
+		return s.Together || !slices.Contains([]Deed{Confirm, ConfirmElsewhere, Cancel, Ask, Mistake}, s.Do)
+	}); {
+	case n.Key == "" || n.To == "":
+		return fmt.Errorf("key is %q and to is %q, and both must be set", n.Key, n.To)
+	case i >= 0:
+		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, ask or mistake, and not together", i+1)
+	case n.Attachment < 0 || n.Attachment > mostAttachment || n.Attachment > 0 && n.SMS:
+		return fmt.Errorf("attachment is %d, and must be from 0 to %d, and 0 for an SMS", n.Attachment, mostAttachment)
+	case n.Expires > 0 && n.Expires <= n.SendAfter, n.Late && n.SendAfter+n.Expires > 0:
+		return errors.New("it expires before its send_after, or is late and has other times")
+	case (n.Kafka || n.Overtaken || n.Late || n.Expires > 0) && slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == Mistake }):
+		return errors.New("a mistake has one right answer only after a request by HTTP that does not expire and was not overtaken")
+	}
+	return nil
+}
+
+// notifier is a target that other services can ask for messages, and whose customers can have SMS.
+type notifier interface {
+	Notify(ctx context.Context, o *evidence.Op, n targets.Notification)
+	NotifyWrongly(ctx context.Context, o *evidence.Op, n targets.Notification)
+	UseLink(ctx context.Context, o *evidence.Op, uri string, click bool)
+	BySMS(booking, phone string, noEmail bool)
+	AddSMS(o *evidence.Op)
+}
+
+// asked returns the request that begins now.
+func (n Notification) asked(booking string) targets.Notification {
+	now := time.Now().Round(time.Millisecond)
+	in := func(d Duration) time.Time {
+		if d == 0 {
+			return time.Time{}
+		}
+		return now.Add(d.D())
+	}
+	terms := evidence.Terms{SMS: n.SMS, Urgent: n.Urgent, Way: n.way(), SendAfter: in(n.SendAfter), ExpiresAt: in(n.Expires)}
+	if n.Late {
+		terms.ExpiresAt = now.Add(-time.Minute)
+	}
+	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment}
+}
+
+// notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.
+func (c *clients) notify(ctx context.Context, n Notification, booking string, intended int64) {
+	target, asked := c.target.(notifier), n.asked(booking)
+	steps := append([]Step{{Do: Confirm}}, n.Then...)
+	if n.Overtaken {
+		steps = slices.Insert(steps, 0, Step{Do: Cancel})
+	}
+	for _, s := range steps {
+		if !pause(ctx, s.After.D()) {
+			return
+		}
+		o := evidence.Op{Name: evidence.OpNotify, Key: asked.DedupeKey(), Recipient: n.To, Terms: asked.Terms, Intended: intended}
+		caller, call := c.client, target.Notify
+		switch s.Do {
+		case Cancel:
+			o.Name = string(Cancel)
+		case Ask:
+			o.Name, o.Terms.Way = string(Ask), evidence.ByHTTP
+		case Mistake:
+			o.Name, caller.calls, call = "refusal", 1, target.NotifyWrongly
+		case ConfirmElsewhere:
+			o.Terms.Way = Notification{Kafka: !n.Kafka}.way()
+		}
+		if caller.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { call(ctx, o, asked) }) != nil && s.Do != Mistake {
+			return
+		}
+		intended = 0
+	}
+}
+
+// reminder is the notification that a customer's booking asks for.
+func (b Booking) reminder() Notification {
+	n := Notification{Key: "reminder-" + b.ID, To: "reminded-" + b.ID + "@customers.test", SendAfter: b.Reminder}
+	n.Kafka = len(b.Then)%2 == 1
+	return n
+}
+
+// wantsOwnMessages reports a plan that needs a [notifier].
+func (p Plan) wantsOwnMessages() bool {
+	return len(p.Notifications) > 0 || slices.ContainsFunc(p.DuringFaults, func(b Booking) bool { return b.Phone != "" || b.Reminder > 0 })
+}
+
+// announce tells the target which customers want an SMS.
+func (p Plan) announce(t targets.Target) error {
+	if !p.wantsOwnMessages() {
+		return nil
+	}
+	target, ok := t.(notifier)
+	if !ok {
+		return fmt.Errorf("%s sends only the emails of bookings", t.Name())
+	}
+	for _, b := range p.DuringFaults {
+		if b.Phone != "" {
+			target.BySMS(b.ID, b.Phone, b.NoEmail)
+		}
+	}
+	return nil
+}

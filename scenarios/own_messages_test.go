@@ -1,0 +1,56 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOwnMessagesHaveEveryKindAndCanBeSaved(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		s := drawOwnMessages(atMostOnce(), seed)
+		body, err := json.Marshal(s)
+		require.NoError(t, err)
+		again, err := parseSchedule("drawn", body)
+		require.NoError(t, err)
+		require.Equal(t, s.Notifications, again.Notifications)
+		for kind, is := range map[string]func(Notification) bool{
+			"SMS": func(n Notification) bool { return n.SMS }, "urgent": func(n Notification) bool { return n.Urgent },
+			"delayed": func(n Notification) bool { return n.SendAfter > 0 }, "by HTTP": func(n Notification) bool { return !n.Kafka },
+			"by Kafka": func(n Notification) bool { return n.Kafka },
+		} {
+			require.True(t, slices.ContainsFunc(s.Notifications, is), "seed %d: %s", seed, kind)
+		}
+		require.True(t, slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Reminder > 0 && len(b.Then) > 0 }), "a reminder of a booking that changes")
+	}
+}
+
+func TestAScheduleWithoutOwnMessagesRunsAsInTheReleases(t *testing.T) {
+	t.Parallel()
+	s := drawOwnMessages(atMostOnce(), 1).WithoutOwnMessages()
+	s.Faults = []Scheduled{{Name: "reply-lost"}}
+	scenario, err := s.Scenario("schedule")
+	require.NoError(t, err)
+	require.False(t, scenario.System.SMS || scenario.System.OwnTemplates)
+	require.Equal(t, append(everyEmail(), "cancel-is-honoured"), scenario.Checks)
+}
+
+func TestWrongNotificationsAreRefused(t *testing.T) {
+	t.Parallel()
+	for text, fields := range map[string]string{
+		"notification 1: key is":      `"notifications": [{"to": "a@b.test"}]`,
+		"an earlier one has the key":  `"notifications": [{"key": "k", "to": "a@b.test"}, {"key": "k", "to": "c@b.test"}]`,
+		"step 1 must be":              `"notifications": [{"key": "k", "to": "a@b.test", "then": [{"do": "reopen"}]}]`,
+		"0 for an SMS":                `"notifications": [{"key": "k", "to": "+99910000001", "sms": true, "attachment": 5}]`,
+		"expires before":              `"notifications": [{"key": "k", "to": "a@b.test", "send_after": "2s", "expires": "1s"}]`,
+		`did you mean "send_after"`:   `"notifications": [{"key": "k", "to": "a@b.test", "sendafter": "2s"}]`,
+		"needs a phone":               `"customers": [{"id": "b", "no_email": true}]`,
+		"monolithd has no phone, rem": `"monolith": true, "customers": [{"id": "b", "reminder": "1s"}]`,
+	} {
+		_, err := parseSchedule("file", []byte(`{"variant": "at-most-once", `+fields+`}`))
+		require.ErrorContains(t, err, text)
+	}
+}
