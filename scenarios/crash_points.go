@@ -198,6 +198,8 @@ func CrashPoints() []CrashPoint {
 func elsewhere() map[string]string {
 	return map[string]string{
 		"letters.after-publish":    "notifyd.TestDeadMailsAreReplayed: a command is killed, the next one publishes the wake-up message",
+		"request.after-insert":     "notifyd.TestRequestsOverHTTP",
+		"request.after-cancel":     "notifyd.TestRequestsOverHTTP",
 		"send-again.after-insert":  "notifyd.TestSendAgainKilledAtEachStep",
 		"send-again.after-publish": "notifyd.TestSendAgainKilledAtEachStep",
 		"worker.after-dead-letter": "notifyd.TestUnreadableMessageKilledBeforeItsAlert",

@@ -99,12 +99,14 @@ func TestRequestsOverHTTP(t *testing.T) {
 	p.withTemplate("reset")
 	maps.Copy(p.env, map[string]string{"NOTIFYD_TRANSACTIONAL_CONSUMERS": "1", "NOTIFYD_TICKET_PREFETCH": "1"})
 
-	// The caller never repeats the request whose answer was lost.
-	crashing := p.launch("failpoint", map[string]string{"FAILPOINTS": "request.after-insert=kill"})
-	crashing.await("ready")
-	_, _, err := crashing.callWithToken("POST", "/notifications", resetRequest("crash"))
-	require.Error(t, err)
-	require.True(t, crashing.killedItself())
+	// The callers never repeat what lost its answer.
+	for _, c := range [][3]string{{"request.after-cancel", "/gone/cancel", ""}, {"request.after-insert", "", resetRequest("crash")}} {
+		crashing := p.launch("failpoint", map[string]string{"FAILPOINTS": c[0] + "=kill"})
+		crashing.await("ready")
+		_, _, err := crashing.callWithToken("POST", "/notifications"+c[1], c[2])
+		require.Error(t, err)
+		require.True(t, crashing.killedItself())
+	}
 	n := p.start(nil)
 	p.awaitState("request:crash", "SENT")
 
@@ -112,6 +114,7 @@ func TestRequestsOverHTTP(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, status)
 	n.answers("POST", "", resetRequest("crash"), 200, `"status":"SENT"`)
 	n.answers("POST", "", resetRequest("crash", "urgent", true), 409, "another request")
+	n.answers("POST", "", resetRequest("gone"), 200, "CANCELLED")
 	n.answers("POST", "/crash/cancel", "", 409, "too late")
 
 	file := func(size int) []any {
@@ -141,7 +144,7 @@ func TestRequestsOverHTTP(t *testing.T) {
 
 	// The lane stands still. An urgent email passes, also under a key that looks like a ticket's.
 	n.answers("POST", "", resetRequest("held"), 201, "")
-	_, err = p.mail.AwaitHold(t.Context(), nil)
+	_, err := p.mail.AwaitHold(t.Context(), nil)
 	require.NoError(t, err)
 	n.answers("POST", "", resetRequest("behind"), 201, "")
 	n.answers("POST", "", resetRequest("ticket:b1", "to", "anna@example.test", "urgent", true), 201, `"lane":"urgent"`)
