@@ -487,6 +487,16 @@ func goldens() []golden {
 			}
 			w.fault("one-domain-stalls", "smtp server", time.Minute).Delays = []string{"*@stalled.test"}
 		}},
+		{invariant: "on-time", name: "three of a hundred are far too late", mode: hold, text: "3 tickets took longer than 15s", build: func(w *world) {
+			w.meta.Params[verify.ParamFormat] = "3"
+			for i := range 100 {
+				m := w.mail(simName(i)).confirmed()
+				if i%40 == 0 {
+					w.pass(16 * time.Second)
+				}
+				m.claimed("notifyd-1.w1").try().sent()
+			}
+		}},
 		{invariant: "on-time", name: "retries come late", mode: hold, text: "were due for attempt 2", build: func(w *world) {
 			w.fault("refuse-rcpt", "smtp server", time.Second)
 			for i := range 30 {

@@ -14,6 +14,8 @@ import (
 const (
 	// ticketBound is how long 95 % of the tickets may take that no fault delays (AC6).
 	ticketBound = 5 * time.Second
+	// farTooLate is a wait that leastFarTooLate tickets must not have. They may be too few for the 95 %.
+	farTooLate, leastFarTooLate = 3 * ticketBound, 3
 	// promptRetry is how soon after its due time one retry in ten must be claimed. The others may
 	// wait for busy workers.
 	promptRetry = 2 * time.Second
@@ -23,10 +25,10 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
-		var tickets, others []wait
+		var tickets, others, stragglers []wait
 		retries := map[string][]wait{} // number of the attempt → its waits
 		e.mails(func(m *Mail) {
 			if m.Campaign != "" {
@@ -35,6 +37,9 @@ var onTime = rule{
 			r.looked(1)
 			if w, ok := e.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
 				tickets = append(tickets, w)
+				if w.lasted > farTooLate && !e.brokenBetween(m, e.Start, e.End, serverDatabase, serverBroker, serverTopic, serverMail) {
+					stragglers = append(stragglers, w)
+				}
 			} else if ok {
 				others = append(others, w)
 			}
@@ -43,6 +48,10 @@ var onTime = rule{
 			}
 		})
 		checkWaits(e, "tickets", tickets, r)
+		if len(stragglers) >= leastFarTooLate && !e.Before3() {
+			w := stragglers[0]
+			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them", len(stragglers), farTooLate)
+		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
 			if w, ok := quantile(retries[n], 0.1); ok && w.lasted > e.shared(promptRetry, w) {
