@@ -14,7 +14,7 @@ type TwilioSettings struct {
 	TwilioAccountSID  string  `env:"TWILIO_ACCOUNT_SID" doc:"the account, AC…"`
 	TwilioAuthToken   string  `env:"TWILIO_AUTH_TOKEN" secret:"all" doc:"the account's auth token; with an API key it is needed only for status callbacks"`
 	TwilioAPIKey      string  `env:"TWILIO_API_KEY" doc:"an API key, SK…, to log in with instead of the auth token"`
-	TwilioAPISecret   string  `env:"TWILIO_API_SECRET" secret:"all" doc:"the secret of that key"`
+	TwilioAPISecret   string  `env:"TWILIO_API_SECRET" secret:"all" doc:"the password of that key"`
 	TwilioFrom        string  `env:"TWILIO_FROM" doc:"sender of SMS: a number (+15005550006), a short code, a name of at most 11 characters, or a messaging service (MG…)"`
 	TwilioCallbackURL string  `env:"TWILIO_CALLBACK_URL" doc:"the URL at which Twilio reaches /webhooks/twilio of WEBHOOK_ADDR; empty: no status callbacks"`
 	TwilioList        string  `env:"TWILIO_LIST" envDefault:"on" doc:"on looks UNKNOWN SMS up in Twilio's list of messages; off for a key that may only send, or if messages are deleted there"`
