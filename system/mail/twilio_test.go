@@ -114,14 +114,17 @@ func TestAnswersThatTheFakeOfTwilioLacks(t *testing.T) {
 
 func TestNoByteOfTheFormLeavesAfterTheLease(t *testing.T) {
 	t.Parallel()
-	var got []byte
-	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got, _ = io.ReadAll(r.Body) }))
+	got := make(chan []byte, 1)
+	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		got <- body
+	}))
+	defer srv.Close()
 	over := errors.New("the lease is over")
 	_, err := sendSMS(t, twilioAt(srv.URL), strings.Repeat("Ж", 1600), func() error { return over })
-	srv.Close()
 	require.ErrorIs(t, err, over)
 	require.Equal(t, "transient", meaning(err))
-	require.Empty(t, got)
+	require.Empty(t, <-got)
 }
 
 func TestRequestWithAKeyAServiceAndACallback(t *testing.T) {
