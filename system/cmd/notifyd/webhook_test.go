@@ -12,6 +12,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 	"mailproof/system/notify/trace"
 )
 
@@ -52,6 +53,7 @@ func TestReturnedMailsAreSeen(t *testing.T) {
 	state := p.awaitIdle("spring", "sent")
 	require.Equal(t, map[string]int64{"sent": 3}, state.Counts)
 	require.Equal(t, map[string]int64{"failed": 1, "suppressed": 1}, state.Reports)
+	require.Equal(t, map[string]delivery.SuppressionReason{reader(1): "bounced", gone.Data.Recipient: "bounced"}, p.suppressions())
 
 	var story trace.Report
 	p.dlq(&story, "trace", "--json", gone.DedupeKey)
