@@ -2,6 +2,7 @@ package booking
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -93,17 +94,21 @@ func Refuse(w http.ResponseWriter, status int, reason string) {
 
 func (a *API) create(r *http.Request) (reply, error) {
 	var req Request
-	if err := decode(r.Body, &req, true); err != nil {
+	var raw bytes.Buffer
+	if err := decode(io.TeeReader(r.Body, &raw), &req, true); err != nil {
 		return reply{}, err
 	}
-	b, created, err := a.service.Create(r.Context(), req)
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(raw.Bytes(), &fields) // decode has read it as an object
+	ignored := req.readChannel(fields)
+	b, isNew, err := a.service.Create(r.Context(), req)
 	if err != nil {
 		return reply{}, err
 	}
-	if created {
-		return reply{http.StatusCreated, b}, nil
+	if isNew {
+		return reply{http.StatusCreated, created{b, ignored}}, nil
 	}
-	return reply{http.StatusOK, b}, nil
+	return reply{http.StatusOK, created{b, ignored}}, nil
 }
 
 func (a *API) get(r *http.Request) (reply, error) {
