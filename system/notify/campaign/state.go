@@ -16,7 +16,7 @@ type State struct {
 	// Counts by status in lower case; a status without emails is left out.
 	Counts map[string]int64 `json:"counts"`
 	// Suppressed counts the emails that are CANCELLED because of their address, or will be when their turn comes.
-	Suppressed int64 `json:"suppressed"`
+	Suppressed int64 `json:"suppressed,omitempty"`
 	// Reports counts the provider's reports about SENT emails: bounced, complained, failed, suppressed.
 	Reports       map[string]int64 `json:"provider_reports,omitempty"`
 	FirstAccepted *time.Time       `json:"first_accepted,omitempty"`
