@@ -184,9 +184,12 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	}
 	sms, stopped, later := r, r, r
 	sms.SMS, stopped.Stopped, later.Later = true, true, true
-	suppressed := r
-	suppressed.Suppressed = true
-	return append(out, sms, stopped, later, suppressed)
+	out = append(out, sms, stopped, later)
+	if r.Attempts == 1 && !r.Status.Finished() { // the claim has another reason to refuse the others
+		r.Suppressed = true
+		out = append(out, r)
+	}
+	return out
 }
 
 const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails`
