@@ -139,7 +139,9 @@ func (s *Service) claimBatch(ctx context.Context, limit int) (won []delivery.Cla
 	if time.Now().After(s.batchesFrom) {
 		clear(s.rejecting)
 		batch, err := s.commitClaims(ctx, func(emails *delivery.Store) ([]delivery.Claim, error) {
-			return emails.ClaimBatch(ctx, contract.TicketConfirmation, limit, s.unsure)
+			return inOrder(s.cfg.types(), limit, func(t contract.MailType, most int) ([]delivery.Claim, error) {
+				return emails.ClaimBatch(ctx, t, most, s.unsure)
+			})
 		})
 		if err == nil {
 			s.leftOut = 0
@@ -161,7 +163,9 @@ func (s *Service) claimBatch(ctx context.Context, limit int) (won []delivery.Cla
 
 // claimEach claims one email after the other, and leaves out the rows that are known to reject it.
 func (s *Service) claimEach(ctx context.Context, limit int) (won []delivery.Claim, err error) {
-	ids, err := s.emails.Due(ctx, contract.TicketConfirmation, limit+len(s.rejecting))
+	ids, err := inOrder(s.cfg.types(), limit+len(s.rejecting), func(t contract.MailType, most int) ([]uuid.UUID, error) {
+		return s.emails.Due(ctx, t, most)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -208,8 +212,8 @@ func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim,
 	return nil, s.alerts.Raise(ctx, alerts.Alert{Kind: alerts.MessageFailed, Subject: "notification/" + id.String(), Detail: cause.Error()})
 }
 
-// commitClaims claims emails that are due, and keeps those whose order is still PLACED (A1-05, C-03). It
-// commits before anything is sent. If the reply to the commit was lost, the next call gives the
+// commitClaims claims emails that are due, and keeps requests and those whose order is still PLACED (A1-05, C-03).
+// It commits before anything is sent. If the reply to the commit was lost, the next call gives the
 // emails back first.
 func (s *Service) commitClaims(ctx context.Context, claim func(*delivery.Store) ([]delivery.Claim, error)) (won []delivery.Claim, err error) {
 	if err := s.giveBack(ctx); err != nil {
@@ -232,7 +236,7 @@ func (s *Service) commitClaims(ctx context.Context, claim func(*delivery.Store) 
 			return err
 		}
 		for _, c := range claims {
-			if slices.Contains(standing, c.Row.BookingID) {
+			if contract.IsRequestKey(c.Row.DedupeKey) || slices.Contains(standing, c.Row.BookingID) {
 				won = append(won, c)
 			} else if err := withdraw(ctx, emails, c); err != nil {
 				return err

@@ -55,6 +55,7 @@ func (s *Service) handler(server *httpserver.Server) http.Handler {
 		o, err := s.Cancel(r.Context(), r.PathValue("id"))
 		s.answer(w, o, err)
 	})
+	s.requests.Routes(mux, server)
 	mux.Handle("/", server.Private(orders))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.Registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { s.answer(w, "ok", nil) })

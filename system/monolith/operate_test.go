@@ -26,7 +26,9 @@ func (s *shop) operate(do func(context.Context, Operator)) {
 
 func (s *shop) awaitState(key, want string) {
 	s.t.Helper()
-	s.eventually(key+" is "+want, func() bool { return one[string](s, `SELECT status FROM notifications WHERE dedupe_key = $1`, key) == want })
+	s.eventually(key+" is "+want, func() bool {
+		return one[string](s, `SELECT status FROM notifications WHERE dedupe_key = $1`, key) == want
+	})
 }
 
 func TestDeadEmailsAreReplayed(t *testing.T) {

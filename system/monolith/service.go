@@ -27,6 +27,7 @@ import (
 	"mailproof/system/notify/metrics"
 	audit "mailproof/system/notify/migrations"
 	"mailproof/system/notify/reconciler"
+	"mailproof/system/notify/request"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/notify/worker"
@@ -49,6 +50,8 @@ type Service struct {
 	broker  *broker       // nil: Postgres notifies the workers
 	idle    atomic.Int32  // workers that wait
 	wakeUps chan struct{} // each lets one of them look for emails
+	// Emails that belong to no order.
+	requests *request.Service
 	// For UNKNOWN emails, and for operators.
 	reconciler    *reconciler.Reconciler
 	provider      reconciler.Log // nil: the provider cannot be asked
@@ -73,7 +76,7 @@ var migrations embed.FS
 func (c Config) delivery() delivery.Config {
 	return delivery.Config{
 		Lease: c.Lease, RetryDelays: c.RetryDelays, MaxAttempts: c.MaxAttempts,
-		Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: c.Policy},
+		Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: c.Policy, contract.Urgent: c.Policy, contract.Transactional: c.Policy},
 	}
 }
 
@@ -122,7 +125,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		Account: worker.NewAccount(s.budget),
 		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(cfg.render(renderer)), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
-		KeyLifetime: cfg.keyLifetime(),
+		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
@@ -137,6 +140,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		pool.Close()
 		return nil, err
 	}
+	s.requests = s.newRequests(templates)
 	s.reconciler = s.newReconciler(s.provider)
 	return s, nil
 }

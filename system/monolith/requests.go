@@ -1,0 +1,39 @@
+package monolith
+
+import (
+	"mailproof/system/contract"
+	"mailproof/system/mail"
+	"mailproof/system/notify/request"
+)
+
+// newRequests serves POST /notifications: emails that belong to no order, such as a password reset.
+func (s *Service) newRequests(templates *mail.Templates) *request.Service {
+	return request.New(request.Config{
+		Store: s.emails, Templates: templates, NoSMS: "monolithd sends no SMS: use notifyd", Wake: func(contract.MailType) { s.wake() },
+		Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+	})
+}
+
+// types are those that the workers claim, in this order. A request needs a template of the shop's
+// own. Without any, each claim saves two statements.
+func (c Config) types() []contract.MailType {
+	if c.Templates == "" {
+		return []contract.MailType{contract.TicketConfirmation}
+	}
+	return []contract.MailType{contract.Urgent, contract.TicketConfirmation, contract.Transactional}
+}
+
+// inOrder takes from one type after the other, until it has limit.
+func inOrder[T any](types []contract.MailType, limit int, take func(t contract.MailType, most int) ([]T, error)) (all []T, err error) {
+	for _, t := range types {
+		if len(all) == limit {
+			break
+		}
+		some, err := take(t, limit-len(all))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
