@@ -193,7 +193,7 @@ func (o Operator) transaction(ctx context.Context, do func(context.Context, pgx.
 }
 
 // ErrMayBeMade is returned if the reply to the COMMIT of a second email was lost.
-var ErrMayBeMade = errors.New("the database did not confirm the second email, it may be sent all the same: check it with the command trace before you repeat this")
+var ErrMayBeMade = errors.New("the database did not confirm the second email, it may be sent all the same: check notifyd trace KEY (or monolithd trace KEY) before you repeat this")
 
 // SendAgain makes a second email of the same content under a new key (OB-12). If the
 // process dies before the wake-up message, or cannot publish it, the sweeper recovers the email.
