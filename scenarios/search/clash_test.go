@@ -8,12 +8,12 @@ import (
 
 func TestAFaultThatNeedsRabbitMQNeverMeetsOneThatStopsIt(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
-		{"malformed-messages", "rabbitmq-majority-killed"}:         true,
+		{"malformed-messages", "rabbitmq-publishers-blocked"}:      true,
 		{"rabbitmq-consumers-cancelled", "rabbitmq-leader-killed"}: true,
 		{"rejected-451", "rejected-451"}:                           true,
 		{"malformed-messages", "kafka-killed"}:                     false,
 		{"malformed-messages", "rabbitmq-consumers-cancelled"}:     false,
-		{"rejected-451", "rabbitmq-majority-killed"}:               false,
+		{"rejected-451", "rabbitmq-publishers-blocked"}:            false,
 	} {
 		a, b := kind(pair[0]), kind(pair[1])
 		require.Equal(t, pair, [2]string{a.Name, b.Name})
