@@ -1,5 +1,5 @@
 // Package logging makes the log of a service: JSON lines in which no email
-// address can be read.
+// address and no phone number can be read.
 //
 // It guarantees that whatever a caller logs, also the text of a server's reply
 // that quotes an address, comes out masked (M6-18, TRAP-M6-12). The values of
@@ -45,9 +45,19 @@ func Whole(key string) bool {
 // It rather finds too much.
 var address = regexp.MustCompile(`("[^"\r\n]{1,64}"|[^\s<>()\[\]",;:@=]{1,128})@([^\s<>()\[\]",;:@]+)`)
 
+// number finds a phone number in the form E.164.
+var number = regexp.MustCompile(`(\+[1-9]\d)\d{3,11}(\d\d)\b`)
+
 // Mask replaces the local part of every mail address in s but its first
-// character.
+// character, and every phone number but its first and last two digits.
 func Mask(s string) string {
+	if s = maskAddresses(s); strings.Contains(s, "+") {
+		return number.ReplaceAllString(s, "$1***$2")
+	}
+	return s
+}
+
+func maskAddresses(s string) string {
 	return address.ReplaceAllStringFunc(s, func(found string) string {
 		m := address.FindStringSubmatch(found)
 		if m[1][0] == '"' {

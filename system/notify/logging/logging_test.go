@@ -17,6 +17,9 @@ func TestMask(t *testing.T) {
 		"550 5.1.1 <anna.b+c@example.test>: no such user": "550 5.1.1 <a***@example.test>: no such user",
 		`"odd one"@example.test`:                          `***@example.test`,
 		"to=anna@example.test,bob@example.test":           "to=a***@example.test,b***@example.test",
+		"The 'To' number +4915112345678 is wrong":         "The 'To' number +49***78 is wrong",
+		"+4915112345678@sms.example.test":                 "+***@sms.example.test",
+		"at 10:00 +0200":                                  "at 10:00 +0200",
 		"no address here":                                 "no address here",
 	} {
 		require.Equal(t, want, Mask(in))
