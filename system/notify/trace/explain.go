@@ -136,6 +136,8 @@ func reported(m Mail) []string {
 		what := "the recipient does not have it. If the address is right, remove it from the provider's list of suppressed addresses, then send the email again"
 		if r.Event == "complained" {
 			what = "it arrived, and the recipient marked it as spam"
+		} else if contract.MailType(m.Type).Channel() == contract.SMS {
+			what = "the phone does not have it. Look the error up at https://www.twilio.com/docs/api/errors before you send the SMS again"
 		}
 		out = append(out, fmt.Sprintf("%s: %s, reported by the provider (%s): %s", m.DedupeKey, r.Event, orNone(r.Reason), what))
 	}
