@@ -70,7 +70,7 @@ runs:
         chmod 755 "$bin"
         if [ -z "$BINARY" ]; then
           GOTOOLCHAIN=auto GOWORK=off GOFLAGS=-buildvcs=false GOOS='' GOARCH='' CGO_ENABLED=0 \
-            go -C "$GITHUB_ACTION_PATH" build -o "$bin/mailproof" ./cmd/mailproof
+            go -C "$GITHUB_ACTION_PATH" build -trimpath -o "$bin/mailproof" ./cmd/mailproof
         elif found=$(type -P -- "$BINARY"); then
           ln -s "$(realpath -- "$found")" "$bin/mailproof"
         else

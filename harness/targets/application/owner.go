@@ -27,9 +27,9 @@ func (s *System) Owner(address string) (p *Process, child int) {
 		return p, 0
 	}
 	// The kernel's list of sockets can leave one out while others come and go.
-	for range 3 {
-		if inode := socketAt(address); inode != "" {
-			return s.holder("socket:[" + inode + "]")
+	for range 5 {
+		if sockets := socketsAt(address); len(sockets) > 0 {
+			return s.holder(sockets)
 		}
 	}
 	return nil, 0
@@ -37,10 +37,13 @@ func (s *System) Owner(address string) (p *Process, child int) {
 
 // HungUp reports whether the client at this address has closed its connection, so that
 // [System.Owner] cannot find it. It does not know that of a container.
-func (s *System) HungUp(address string) bool { return s.file.Compose == "" && socketAt(address) == "" }
+func (s *System) HungUp(address string) bool {
+	return s.file.Compose == "" && len(socketsAt(address)) == 0
+}
 
-// holder is [System.Owner] for an open file.
-func (s *System) holder(file string) (p *Process, child int) {
+// holder is [System.Owner] for one of these open files.
+func (s *System) holder(files []string) (p *Process, child int) {
+	wanted := func(file string) bool { return slices.Contains(files, file) }
 	of := map[int]*Process{}
 	for _, p := range s.Processes() {
 		if life := p.current(); life != nil {
@@ -49,14 +52,14 @@ func (s *System) holder(file string) (p *Process, child int) {
 	}
 	for pid, p := range of { // far quicker than to read the list of all processes
 		proc, _ := procfs.NewProc(pid)
-		if open, err := proc.FileDescriptorTargets(); err == nil && slices.Contains(open, file) {
+		if open, err := proc.FileDescriptorTargets(); err == nil && slices.ContainsFunc(open, wanted) {
 			return p, 0
 		}
 	}
 	for root, family := range families(slices.Collect(maps.Keys(of))...) {
 		for _, member := range family {
 			proc, _ := procfs.NewProc(member.PID)
-			if open, err := proc.FileDescriptorTargets(); err != nil || !slices.Contains(open, file) {
+			if open, err := proc.FileDescriptorTargets(); err != nil || !slices.ContainsFunc(open, wanted) {
 				continue
 			}
 			if member.PID == root {
@@ -68,22 +71,23 @@ func (s *System) holder(file string) (p *Process, child int) {
 	return nil, 0
 }
 
-// socketAt is the inode of the TCP socket that is bound to an address, "" if there is none.
-func socketAt(address string) string {
+// socketsAt names the TCP sockets that are bound to an address, as the open files of a process do.
+// There can be several: the kernel gives the same port to connections with different servers.
+func socketsAt(address string) (sockets []string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return ""
+		return nil
 	}
 	fs, err := procfs.NewDefaultFS()
 	if err != nil {
-		return ""
+		return nil
 	}
 	for _, line := range tcpSockets(fs) {
 		if line.Inode != 0 && strconv.FormatUint(line.LocalPort, 10) == port && strings.HasSuffix(line.LocalAddr.String(), host) {
-			return strconv.FormatUint(line.Inode, 10)
+			sockets = append(sockets, "socket:["+strconv.FormatUint(line.Inode, 10)+"]")
 		}
 	}
-	return ""
+	return sockets
 }
 
 // FailedConnections counts the connections that the application could not open, as the kernel does
