@@ -38,7 +38,7 @@ SELECT 'ticket:b-' || i, 'b-' || i, 1, 'EmailSent', 3, now() FROM generate_serie
 
 	e := explaintest.New(t, tx, "booking", rows)
 	for _, id := range []string{"new-booking", "b-7"} {
-		e.Explain("insert", insertSQL, id, "guest@example.test", "Guest", "en", "Final", []string{"A-1"}, "90.00", "EUR")
+		e.Explain("insert", insertSQL, id, "guest@example.test", "Guest", "en", "Final", []string{"A-1"}, "90.00", "EUR", []string{}, "")
 	}
 	e.Explain("get", getSQL, "b-7")
 	e.Explain("lock", lockSQL, "b-7")

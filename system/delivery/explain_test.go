@@ -170,7 +170,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	key := "ticket:1"
 	must(s.rows(ctx, sqlSendAgainLock, key))(t)
 	explainOnly(t, s, sqlSendAgainCheck, key)
-	explainOnly(t, s, sqlSendAgain, key, uuid.New(), 3)
+	explainOnly(t, s, sqlSendAgain, key, uuid.New(), 3, false)
 }
 
 // explainOnly looks at a statement whose answer is not a row of the store.
