@@ -120,8 +120,9 @@ func (e Event) Validate() error {
 	if err := checkIDs(e.EventID, e.DedupeKey, e.BookingID, e.Generation); err != nil {
 		return err
 	}
-	if strings.HasPrefix(e.DedupeKey, requestPrefix) || strings.HasPrefix(e.EventID, requestPrefix) {
-		return fmt.Errorf("dedupe_key and event_id must not begin with %q, which is kept for requests", requestPrefix)
+	// Events of the first form may have any key, as in earlier releases.
+	if len(e.Channels) > 0 && (IsRequestKey(e.DedupeKey) || IsRequestKey(e.EventID)) {
+		return fmt.Errorf("with channels, dedupe_key and event_id must not begin with %q, which is kept for requests", requestPrefix)
 	}
 	if err := CheckChannels(e.Channels); err != nil {
 		return fmt.Errorf("channels %w", err)

@@ -101,9 +101,11 @@ func TestARequestCannotBeReadAsATicket(t *testing.T) {
 	require.Error(t, json.Unmarshal(payload, new(EventData)))
 }
 
-func TestABookingEventCannotTakeTheKeyOfARequest(t *testing.T) {
+func TestOnlyAnEventOfAReleasedFormMayHaveTheKeyOfARequest(t *testing.T) {
 	t.Parallel()
 	e := Event{EventID: "e", EventType: BookingCancelled, Version: 1, BookingID: "b", Generation: 1, DedupeKey: RequestKey("reset-1")}
+	require.NoError(t, e.Validate())
+	e.Channels = []Channel{SMS}
 	require.ErrorContains(t, e.Validate(), "kept for requests")
 }
 
