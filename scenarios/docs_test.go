@@ -46,3 +46,14 @@ func TestDocsListEveryCheck(t *testing.T) {
 	}
 	require.Equal(t, text, string(old), "run: make docs")
 }
+
+func TestDocsShowAScheduleThatCanRun(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../docs/schedules.md")
+	require.NoError(t, err)
+	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindSubmatch(page)
+	require.NotNil(t, example)
+	schedule, err := parseSchedule("docs/schedules.md", example[1])
+	require.NoError(t, err)
+	require.NotEmpty(t, schedule.Faults)
+}
