@@ -656,7 +656,7 @@ func worlds() []namedWorld {
 		{"at-least-once", AtLeastOnce, flags{}},
 		{"at-most-once", AtMostOnce, flags{}},
 		{"resend, campaign that may be stopped", AtLeastOnce, flags{campaign: true}},
-		{"resend, address that may be suppressed", AtLeastOnce, flags{suppress: true}},
+		{"hold, address that may be suppressed", AtMostOnce, flags{suppress: true}},
 		{"hold, campaign that may be stopped", AtMostOnce, flags{campaign: true}},
 		{"resend, email that may expire", AtLeastOnce, flags{expiry: true}},
 		{"hold, email that may expire", AtMostOnce, flags{expiry: true}},

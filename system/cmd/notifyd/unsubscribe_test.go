@@ -133,7 +133,7 @@ func TestEraseLeavesNothingAndSendsNothingAgain(t *testing.T) {
 	link := p.linkIn(contract.CampaignKey("spring", reader(0)))
 	require.Equal(t, http.StatusOK, n.click(link))
 	var out string
-	p.dlq(&out, "send-again", ticket.DedupeKey, "--why", "Zebedee called")
+	p.dlq(&out, "send-again", ticket.DedupeKey, "--actor", "support", "--why", "Zebedee called")
 	p.awaitState(ticket.DedupeKey+":resend:1", "SENT")
 	p.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details) VALUES ('mail-dead', $1, '1', 'Zebedee is gone')`, ticket.DedupeKey)
 	p.exec(`INSERT INTO provider_reports SELECT id, 'bounced', '1', 'no Zebedee here' FROM notifications WHERE dedupe_key = $1`, ticket.DedupeKey)
@@ -148,7 +148,7 @@ func TestEraseLeavesNothingAndSendsNothingAgain(t *testing.T) {
 	require.Equal(t, http.StatusOK, n.click(link))
 	require.Equal(t, 1, p.send("spring", offers(0, 1), "--name", "Zebedee").Known)
 	require.Equal(t, 1, p.send("winter", offers(0, 1), "--name", "Zebedee").Suppressed)
-	refusal, err := p.command("", nil, "send-again", ticket.DedupeKey, "--why", "again").CombinedOutput()
+	refusal, err := p.command("", nil, "send-again", ticket.DedupeKey, "--actor", "support", "--why", "again").CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(refusal), "its data was erased")
 	behind := p.confirmed("b1")
