@@ -18,6 +18,9 @@ func (c PipelineConfig) setSMS(env map[string]string) {
 	}
 	env["NOTIFYD_TWILIO_URL"], env["NOTIFYD_TWILIO_FROM"] = c.TwilioURL, smsSender
 	env["NOTIFYD_TWILIO_ACCOUNT_SID"], env["NOTIFYD_TWILIO_AUTH_TOKEN"] = "AC"+strings.Repeat("0", 32), strings.Repeat("1", 32)
+	if c.ReconcileEvery == 0 { // or a row could change while the end of the run is read
+		env["NOTIFYD_TWILIO_LIST"] = "off"
+	}
 	if c.SMSPolicy != "" {
 		env["NOTIFYD_SMS_POLICY"] = c.SMSPolicy
 	}
