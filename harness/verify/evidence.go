@@ -423,6 +423,9 @@ func replyOf(a *evidence.Attempt) string {
 	if a.PeerGone {
 		return "its sender had hung up"
 	}
+	if isSMS(a) && accepted(a) { // the rest is the whole SMS
+		return "answered " + code(a)
+	}
 	return "answered " + strconv.Quote(a.Reply)
 }
 

@@ -181,3 +181,13 @@ func TestGoodHistoriesWithOtherMessagesPass(t *testing.T) {
 		})
 	}
 }
+
+// On a busy machine, the clock of commits was 50 ms behind that of the ledger.
+func TestADuplicateKeepsItsCauseIfItsCommitSeemsEarlier(t *testing.T) {
+	t.Parallel()
+	w := newWorld(resend[0], resend[1])
+	m := w.mail("b1").confirmed().claimed(worker).try()
+	w.process("notifyd-1", "killed")
+	m.after(simLease + time.Second).claimed(worker).sent().after(50 * time.Millisecond).try()
+	requirePass(t, w.rest().evaluate())
+}

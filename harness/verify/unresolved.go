@@ -260,10 +260,16 @@ func (e *Evidence) unresolved(m *Mail, a *evidence.Attempt, until int64) string 
 	if why := e.replyLost(m, a); why != "" {
 		return why
 	}
-	if _, ok := committedSent(m, until); ok {
+	// The SENT of a later claim may be that of the very attempt which ends at until: commits and the
+	// ledger have different clocks.
+	if at, ok := committedSent(m, until); ok && (at < until-sameInstant || !m.claimedWithin(a.To, at)) {
 		return ""
 	}
 	return e.faultBeforeSettled(m, a, until)
+}
+
+func (m *Mail) claimedWithin(from, to int64) bool {
+	return slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return tr.claim && tr.At > from && tr.At <= to })
 }
 
 // replyLost says why the reply to an attempt cannot have reached its sender. A
