@@ -52,6 +52,9 @@ type Topology struct {
 	MarketingDelays []time.Duration
 	// Others are further lanes. They have the delays of the tickets.
 	Others []contract.MailType
+	// Only leaves out all lanes but this one, if it is set. A consumer needs no other, and each
+	// declaration is a transaction of the cluster.
+	Only contract.MailType
 	// DeliveryLimit of the main queues, default 200, stops a message that crashes its worker. It is
 	// high because a crash counts for every prefetched message: messages that no worker had seen
 	// exceeded a limit of 20.
@@ -83,6 +86,9 @@ func (t Topology) Declare(ctx context.Context, ch Declarer) error {
 }
 
 func (t Topology) lane(d *declarations, mt contract.MailType, delays []time.Duration) {
+	if t.Only != "" && mt != t.Only {
+		return
+	}
 	d.queue(mt.Queue(), contract.Exchange, "notify."+mt.Lane()+".*", amqp091.Table{
 		"x-delivery-limit":       int64(cmp.Or(t.DeliveryLimit, DefaultDeliveryLimit)),
 		"x-dead-letter-exchange": contract.ExchangeDLQ,

@@ -349,8 +349,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
 	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
-	s.publisher = amqp.NewPublisher(s.amqp("publisher"))
-	s.marketingPublisher = amqp.NewPublisher(s.amqp("marketing publisher"))
+	s.publisher = amqp.NewPublisher(s.amqp("publisher", ""))
+	s.marketingPublisher = amqp.NewPublisher(s.amqp("marketing publisher", ""))
 	s.messages = wakeup.Publisher{Broker: s.publisher, Backoff: retry.Default(), Log: log, Count: s.metrics}
 	s.marketingMessages = s.messages
 	s.marketingMessages.Broker = s.marketingPublisher
@@ -384,9 +384,10 @@ func (s *service) close() {
 	s.marketingPool.Close()
 }
 
-func (s *service) amqp(duty string) amqp.Config {
+// amqp configures a session that declares one lane, or all for "".
+func (s *service) amqp(duty string, only contract.MailType) amqp.Config {
 	topology := amqp.Topology{
-		TicketDelays: s.cfg.RetryDelays, MarketingDelays: s.cfg.RetryDelays, DeliveryLimit: s.cfg.DeliveryLimit, Others: s.requestLanes(),
+		TicketDelays: s.cfg.RetryDelays, MarketingDelays: s.cfg.RetryDelays, DeliveryLimit: s.cfg.DeliveryLimit, Others: s.requestLanes(), Only: only,
 	}
 	s.metrics.StartLink(duty, string(amqp.StateWaiting), string(amqp.StateConnected), string(amqp.StateLost),
 		string(amqp.StateBlocked), string(amqp.StateUnblocked))
@@ -517,7 +518,7 @@ func (s *service) addLane(l laneSpec) error {
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
 	s.lanes = append(s.lanes, &lane{mailType: t, sender: sender, worker: w, consumer: amqp.NewConsumer(amqp.ConsumerConfig{
-		Config: s.amqp("lane " + t.Lane()), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
+		Config: s.amqp("lane "+t.Lane(), t), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
 		AckWithin: l.ackWithin, Handle: w.Handle,
 	})})
 	return nil
