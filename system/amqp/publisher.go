@@ -38,6 +38,8 @@ type Publisher struct {
 	cfg    Config
 	states *states
 	setup  *setup
+	// skipSetup holds for the next session only. Only Run uses it.
+	skipSetup bool
 
 	mu      sync.Mutex
 	current *pubSession
@@ -64,6 +66,14 @@ func (p *Publisher) Run(ctx context.Context) error {
 	d.states = p.states
 	repeat(ctx, func() { p.runSession(ctx, d) })
 	return nil
+}
+
+// RunBriefly is Run for a command that publishes a few messages and ends. Its first session starts
+// without [Config.Setup], which takes three calls for each queue. Setup still runs if something is
+// missing: the broker then returns the message or ends the session, and the caller repeats it.
+func (p *Publisher) RunBriefly(ctx context.Context) error {
+	p.skipSetup = true
+	return p.Run(ctx)
 }
 
 // Connected reports whether a session is open and its node works, for readiness.
@@ -97,7 +107,10 @@ func (p *Publisher) open(ctx context.Context, d *dialer) (*pubSession, error) {
 		return nil, err
 	}
 	s := newPubSession(conn, p.cfg)
-	if err = p.setup.run(ctx, conn); err == nil {
+	if !p.skipSetup {
+		err = p.setup.run(ctx, conn)
+	}
+	if p.skipSetup = false; err == nil {
 		err = conn.Within(ctx, setupTimeout, func(context.Context) error { return s.prepare() })
 	}
 	if err != nil {

@@ -629,7 +629,7 @@ func (s *service) publishing(ctx context.Context, p *amqp.Publisher, do func(con
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
+	go func() { done <- p.RunBriefly(ctx) }()
 	err := do(ctx)
 	stop()
 	return errors.Join(err, <-done)

@@ -145,7 +145,7 @@ func OperateUnknown(ctx context.Context, cfg config.Config, log *slog.Logger, do
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	published := make(chan error, 1)
-	go func() { published <- s.publisher.Run(ctx) }()
+	go func() { published <- s.publisher.RunBriefly(ctx) }()
 	err = do(ctx, Unknown{s, r})
 	stop()
 	return errors.Join(err, <-published)
