@@ -87,8 +87,8 @@ WHERE x.address_hash = ANY($1::text[]) ORDER BY array_position($2::text[], x.rea
 const sqlLift = `-- lift
 DELETE FROM suppressions x WHERE x.address_hash = ANY($1::text[]) AND ($2 = '' OR x.reason = $2)`
 
-const sqlCountSuppressed = `-- count_suppressed
-SELECT count(*) FROM unnest($1::text[]) AS u(key) WHERE ` + keyIsSuppressed
+const sqlSuppressedKeys = `-- suppressed_keys
+SELECT coalesce(array_agg(u.key), '{}') FROM unnest($1::text[]) AS u(key) WHERE ` + keyIsSuppressed
 
 // sqlInsertSuppressed: absent, suppressed → CANCELLED tombstone, which holds nothing about the person.
 const sqlInsertSuppressed = `-- insert_suppressed
@@ -102,7 +102,7 @@ WITH hit AS (
   ON CONFLICT DO NOTHING
   RETURNING id
 )
-SELECT (SELECT count(*) FROM hit), (SELECT count(*) FROM made)`
+SELECT ARRAY(SELECT key FROM hit), (SELECT count(*) FROM made)`
 
 // Suppress stops marketing to the addresses, and returns how many of them were not suppressed before.
 // No claim that starts after it has returned wins an email of theirs. It may be repeated.
@@ -192,22 +192,22 @@ func (s *Store) Lift(ctx context.Context, addr string, only SuppressionReason) (
 	return tag.RowsAffected() > 0, nil
 }
 
-// CountSuppressed counts the keys of a campaign whose address is suppressed.
-func (s *Store) CountSuppressed(ctx context.Context, keys []string) (int, error) {
-	n, err := scalar[int](ctx, s.db, sqlCountSuppressed, keys)
+// SuppressedKeys returns the keys of a campaign whose address is suppressed.
+func (s *Store) SuppressedKeys(ctx context.Context, keys []string) ([]string, error) {
+	found, err := scalar[[]string](ctx, s.db, sqlSuppressedKeys, keys)
 	if err != nil {
-		return 0, fmt.Errorf("count suppressed addresses: %w", err)
+		return nil, fmt.Errorf("find suppressed addresses: %w", err)
 	}
-	return n, nil
+	return found, nil
 }
 
-// InsertSuppressed is [Store.CountSuppressed] that also leaves a tombstone for each such key without
+// InsertSuppressed is [Store.SuppressedKeys] that also leaves a tombstone for each such key without
 // a row. Call it before [Store.Insert], which then stores neither the address nor its text.
-func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found, made int, err error) {
+func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found []string, made int, err error) {
 	ids := make([]uuid.UUID, len(keys))
 	for i := range ids {
 		if ids[i], err = uuid.NewV7(); err != nil {
-			return 0, 0, fmt.Errorf("new id: %w", err)
+			return nil, 0, fmt.Errorf("new id: %w", err)
 		}
 	}
 	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, ids, keys, s.cfg.MaxAttempts)
@@ -215,7 +215,7 @@ func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []
 		_, err = pgx.ForEachRow(res, []any{&found, &made}, func() error { return nil })
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("leave out suppressed addresses: %w", err)
+		return nil, 0, fmt.Errorf("leave out suppressed addresses: %w", err)
 	}
 	return found, made, nil
 }

@@ -72,7 +72,7 @@ func TestSuppressedReaderOfAListIsNotStored(t *testing.T) {
 	for _, wantMade := range []int{1, 0} {
 		found, made, err := b.InsertSuppressed(ctx, "new", []string{anna.DedupeKey, binh.DedupeKey, anna.DedupeKey})
 		require.NoError(t, err)
-		require.Equal(t, []int{2, wantMade}, []int{found, made})
+		require.Equal(t, []int{2, wantMade}, []int{len(found), made})
 	}
 	got := b.insert(anna, binh)
 	require.Equal(t, Inserted{ID: got[0].ID, Status: Cancelled}, got[0])
@@ -90,7 +90,7 @@ func runSuppressions(t *testing.T, s *Store, r explained) {
 	require.NoError(t, s.SuppressRecipient(ctx, ReasonBounced, "ticket:1", ""))
 	must(s.Suppressions(ctx, address.Hash(anna), batch))(t)
 	must(s.SuppressionOf(ctx, anna))(t)
-	must(s.CountSuppressed(ctx, keys))(t)
+	must(s.SuppressedKeys(ctx, keys))(t)
 	_, _, err := s.InsertSuppressed(ctx, "spring", keys)
 	require.NoError(t, err)
 	must(s.Lift(ctx, anna, ""))(t)

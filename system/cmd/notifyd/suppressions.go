@@ -163,7 +163,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, also if other lines are invalid. Those are named, and the command exits with 1.\n" +
-			"A row that a column such as Status marks as subscribed is invalid.",
+			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the reader has left.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := checkReason(cmp.Or(reason, "empty"), delivery.ReasonImported, delivery.ReasonBounced, delivery.ReasonUnsubscribed, delivery.ReasonComplained)
@@ -203,7 +203,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 }
 
 func suppressionsLiftCommand(out io.Writer) *cobra.Command {
-	var in addressInput
+	in := addressInput{list: campaign.AddressList{AnyStatus: true}}
 	var reason delivery.SuppressionReason
 	cmd := &cobra.Command{
 		Use: "lift [ADDRESS...]", Short: "Let the addresses of the arguments or of --file get marketing again",

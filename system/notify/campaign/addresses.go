@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -11,15 +13,17 @@ import (
 type AddressList struct {
 	Lines                   io.Reader
 	Encoding, AddressColumn string // as in [Request]
+	// AnyStatus is for a list that is not one of readers who have left.
+	AnyStatus bool
 }
 
 // Read calls each for every valid address. It goes on after an invalid line: report gets those, and the warnings.
 //
-// A row that a column marks as subscribed is invalid, because the list is one of readers who have left.
+// If the list has a column such as Status, a row is invalid unless that says that the reader has left.
 func (a AddressList) Read(report *Report, each func(address string) error) error {
 	n := &notes{}
 	defer n.writeTo(report)
-	l, err := openLines(Request{Lines: a.Lines, Encoding: a.Encoding, AddressColumn: a.AddressColumn, onlyAddresses: true}, n)
+	l, err := openLines(Request{Lines: a.Lines, Encoding: a.Encoding, AddressColumn: a.AddressColumn, onlyAddresses: true, anyStatus: a.AnyStatus}, n)
 	for err == nil {
 		var one Line
 		if one, err = l.next(); err == nil {
@@ -34,33 +38,22 @@ func (a AddressList) Read(report *Report, each func(address string) error) error
 	return err
 }
 
-// saysSubscribed is the opposite of saysNoMarketing. An empty or unknown value is neither.
-func saysSubscribed(column, cell string) bool {
-	switch cell = key(cell); column {
-	case "unsubscribed", "optout", "optedout":
-		return cell == "no" || cell == "false" || cell == "0"
-	case "subscribed", "acceptsmarketing", "acceptsemailmarketing":
-		return cell == "yes" || cell == "true" || cell == "1"
-	case "status", "emailmarketingstatus", "subscriptionstatus":
-		return cell == "subscribed"
-	}
-	return false
-}
-
-func stillSubscribed(column string) error {
-	return fmt.Errorf("%.60q says that this reader is subscribed: remove the row", column)
-}
-
 // parseAddress takes the address of a JSON object, whatever else it holds.
-func parseAddress(raw string) (l Line, err error) {
+func (r Request) parseAddress(raw string) (l Line, err error) {
 	var object map[string]any
 	if err := decodeOne(raw, &object); err != nil {
 		return l, err
 	}
 	found := 0
-	for name, value := range object {
-		if saysSubscribed(key(name), fmt.Sprint(value)) {
-			return l, stillSubscribed(name)
+	var statuses []status
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		value := object[name]
+		if read := readerOf(name); read != nil && !r.anyStatus {
+			cell := "null"
+			if value != nil {
+				cell = fmt.Sprint(value)
+			}
+			statuses = append(statuses, status{name, cell, read(cell)})
 		}
 		if text, ok := value.(string); ok && strings.Contains(text, "@") && (addressName.MatchString(key(name)) || key(name) == "address") {
 			l.To = text
@@ -70,5 +63,5 @@ func parseAddress(raw string) (l Line, err error) {
 	if found != 1 {
 		return l, errors.New(`the object needs one address, in "to", "email" or "address"`)
 	}
-	return l, nil
+	return l, checkLeft(statuses)
 }

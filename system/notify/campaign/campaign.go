@@ -22,6 +22,7 @@
 package campaign
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -152,6 +153,7 @@ type Request struct {
 
 	templates     *mail.Templates
 	onlyAddresses bool // see [AddressList]
+	anyStatus     bool
 }
 
 // justExpired is how long ago an expiry may be: clocks differ, and a call may be repeated.
@@ -190,7 +192,7 @@ type Receipt struct {
 	Read     int    `json:"read"`
 	New      int    `json:"new"`
 	Known    int    `json:"known"`
-	// Suppressed of those that were read get no email. Their rows are CANCELLED.
+	// Suppressed addresses get no email; each counts once. Their rows are CANCELLED.
 	Suppressed int `json:"suppressed,omitempty"`
 }
 
@@ -269,9 +271,11 @@ type intake struct {
 	service *Service
 	request Request
 	notes   notes
+	began   uuid.UUID // the ids of rows are ordered by time
 
-	mu      sync.Mutex
-	receipt Receipt
+	mu         sync.Mutex
+	receipt    Receipt
+	suppressed distinct
 }
 
 // run reads the lines and hands batches on.
@@ -279,6 +283,7 @@ func (in *intake) run(ctx context.Context) error {
 	if err := in.refuseStopped(ctx); err != nil {
 		return err
 	}
+	in.began, _ = uuid.NewV7() // if it fails, so does the insert
 	lines, err := openLines(in.request, &in.notes)
 	if err != nil {
 		return err
@@ -377,7 +382,13 @@ func (in *intake) accept(ctx context.Context, batch []Line) error {
 	return nil
 }
 
-const toCorrect = ": to correct a campaign, stop it and use a new id"
+const toCorrect = ". If the list only names it twice, there is nothing to do. To correct a campaign, stop it and use a new id"
+
+// madeHere reports whether a row was made while this call ran. It only chooses the words of a warning.
+func (in *intake) madeHere(id uuid.UUID) bool {
+	now, _ := uuid.NewV7()
+	return bytes.Compare(in.began[:], id[:]) < 0 && bytes.Compare(id[:], now[:]) < 0
+}
 
 // insert makes the rows that are missing and returns those that need a message.
 func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp.Message, error) {
@@ -411,7 +422,9 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 		if f.New {
 			made++
 		}
-		if f.OtherContent {
+		if f.OtherContent && in.madeHere(f.ID) {
+			in.notes.line(batch[i].number, "the list names this address twice, with another text or name: it gets one email, and this line is not used")
+		} else if f.OtherContent {
 			in.notes.line(batch[i].number, "this address already has an email with another text or name in this campaign, which was not changed"+toCorrect)
 		}
 		if f.OtherTime {

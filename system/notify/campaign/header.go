@@ -32,7 +32,8 @@ type columns struct {
 	header      string
 	names, keys []string
 	fields      []field
-	own         []string // the template's own field that each column fills, or ""
+	own         []string       // the template's own field that each column fills, or ""
+	status      []statusReader // nil for most columns
 }
 
 // key is a column's name without case, accents, blanks and punctuation.
@@ -232,6 +233,9 @@ func (t *table) useColumns(to int, r Request) error {
 	c.fields = make([]field, len(c.names))
 	for _, name := range c.names {
 		c.keys = append(c.keys, key(name))
+		if !r.anyStatus {
+			c.status = append(c.status, readerOf(name))
+		}
 	}
 	c.fields[to] = fieldTo
 	if r.onlyAddresses {
@@ -283,19 +287,4 @@ func (c *columns) useOwnFields(fields []string) error {
 
 func (c *columns) meanTheSame(a, b int) error {
 	return fmt.Errorf("%w: the columns %q and %q mean the same: remove or rename one", ErrInvalid, c.names[a], c.names[b])
-}
-
-// saysNoMarketing knows how Mailchimp, Shopify and others mark a reader who has left or never agreed.
-func saysNoMarketing(column, cell string) bool {
-	switch column {
-	case "unsubtime", "cleantime", "unsubscribedat":
-		return filled(cell) && key(cell) != "null"
-	case "unsubscribed", "optout", "optedout":
-		return slices.Contains([]string{"yes", "true", "1", "x"}, key(cell))
-	case "subscribed", "acceptsmarketing", "acceptsemailmarketing":
-		return slices.Contains([]string{"no", "false", "0"}, key(cell))
-	case "status", "emailmarketingstatus", "subscriptionstatus":
-		return slices.Contains([]string{"unsubscribed", "nonsubscribed", "notsubscribed", "cleaned", "bounced"}, key(cell))
-	}
-	return false
 }

@@ -64,7 +64,7 @@ func openLines(r Request, n *notes) (*lines, error) {
 	l := &lines{request: r, notes: n}
 	object := parse
 	if r.onlyAddresses {
-		object = parseAddress
+		object = r.parseAddress
 	}
 	switch start := t.ahead(2); {
 	case start == "{\n", start == "{\r":

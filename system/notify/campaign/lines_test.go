@@ -239,7 +239,11 @@ func TestACorrectionIsNotSilent(t *testing.T) {
 	receipt, err := w.service(func(c *Config) { c.Store = corrected{w} }).Send(t.Context(), r)
 	require.NoError(t, err)
 	require.Equal(t, Receipt{Campaign: "spring", Read: 2, New: 1, Known: 1}, receipt)
-	require.Regexp(t, "line 2: .*another text.*line 2: .*another time", fmt.Sprint(r.Report.Warnings))
+	require.Regexp(t, "^line 2: the list names this address twice.* not used$", r.Report.Warnings[0])
+	r = list("a@x.test")
+	_, err = w.service(func(c *Config) { c.Store = corrected{w} }).Send(t.Context(), r)
+	require.NoError(t, err)
+	require.Regexp(t, "line 1: .*another text.*use a new id.*line 1: .*another time", fmt.Sprint(r.Report.Warnings))
 }
 
 func TestACampaignWithoutEmailsHasAWarning(t *testing.T) {

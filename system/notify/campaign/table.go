@@ -206,15 +206,12 @@ func (t *table) fill(one *Line, r row) error {
 	if len(cells) > len(c.names) && slices.ContainsFunc(cells[len(c.names):], filled) {
 		return fmt.Errorf("%d cells, but the header has %d: put a cell that holds %q in quotes", len(cells), len(c.names), t.seps)
 	}
+	if err := t.checkStatus(cells, r.number); err != nil {
+		return err
+	}
 	var v [fields]string
 	own := map[string]string{}
 	for i, cell := range cells[:min(len(cells), len(c.names))] {
-		if t.onlyAddresses && saysSubscribed(c.keys[i], cell) {
-			return stillSubscribed(c.names[i])
-		}
-		if !t.onlyAddresses && saysNoMarketing(c.keys[i], cell) {
-			return fmt.Errorf("column %q says that this reader must get no marketing: remove the row", c.names[i])
-		}
 		f := c.fields[i]
 		if f == unused && c.own[i] == "" {
 			continue

@@ -1,0 +1,151 @@
+package campaign
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// consent is what a cell says about its reader.
+type consent int
+
+const (
+	unclear  consent = iota // its value is not known
+	unmarked                // a column that marks those who have left is empty
+	subscribed
+	left // or never agreed
+)
+
+// Columns and values of Mailchimp, Shopify and others, as [key] writes them.
+var (
+	leftAtColumn     = oneOf(`unsubtime cleantime unsubscribedat unsubscribedate abgemeldetam`)
+	leftColumn       = oneOf(`(is)?unsubscribed optout optedout abgemeldet`)
+	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet`)
+	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado)`)
+
+	yesValue        = oneOf(`yes y true 1 x ja wahr oui si`)
+	noValue         = oneOf(`no n false 0 nein falsch non`)
+	subscribedValue = oneOf(`subscribed active confirmed optedin optin angemeldet abonniert aktiv abonne inscrit suscrito`)
+	leftValue       = oneOf(`unsubscribed? no[nt]subscribed neversubscribed optedout optout cleaned (hard)?bounced? complained complaint spam junk
+		suppressed blocked blocklisted blacklisted abgemeldet ausgetragen gesperrt desabonne desinscrit dadodebaja afgemeld uitgeschreven`)
+	// refusedCode is the status in a list of bounces: 550 or 5.1.1.
+	refusedCode = regexp.MustCompile(`^\s*5(\d\d|\.\d\.\d{1,3})\s*$`)
+)
+
+func oneOf(words string) *regexp.Regexp {
+	return regexp.MustCompile("^(" + strings.Join(strings.Fields(words), "|") + ")$")
+}
+
+// statusReader reads the cells of one column.
+type statusReader func(cell string) consent
+
+// readerOf returns nil for a column that is about something else.
+func readerOf(column string) statusReader {
+	switch k := key(column); {
+	case leftAtColumn.MatchString(k):
+		return func(cell string) consent {
+			if !filled(cell) || key(cell) == "null" {
+				return unmarked
+			}
+			return left
+		}
+	case leftColumn.MatchString(k):
+		return func(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
+	case subscribedColumn.MatchString(k):
+		return func(cell string) consent { return yesOrNo(cell, subscribed, left, unclear) }
+	case statusColumn.MatchString(k):
+		return byWord
+	}
+	return nil
+}
+
+func yesOrNo(cell string, yes, no, empty consent) consent {
+	switch k := key(cell); {
+	case yesValue.MatchString(k):
+		return yes
+	case noValue.MatchString(k):
+		return no
+	case !filled(cell), k == "null":
+		return empty
+	}
+	return byWord(cell)
+}
+
+func byWord(cell string) consent {
+	switch k := key(cell); {
+	case leftValue.MatchString(k), refusedCode.MatchString(cell):
+		return left
+	case subscribedValue.MatchString(k):
+		return subscribed
+	}
+	return unclear
+}
+
+// status is a cell of a column that says whether a reader is subscribed.
+type status struct {
+	column, cell string
+	says         consent
+}
+
+// String shows the value, unless a shifted cell has put an address there.
+func (s status) String() string {
+	if strings.Contains(s.cell, "@") {
+		return fmt.Sprintf("%.60q holds an address", s.column)
+	}
+	return fmt.Sprintf("%.60q is %.30q", s.column, trim(s.cell))
+}
+
+// checkLeft refuses a row that has a status, unless that is known to mean "has left".
+func checkLeft(statuses []status) error {
+	var doubt error
+	hasLeft := false
+	for _, s := range statuses {
+		switch s.says {
+		case subscribed:
+			return fmt.Errorf("%s, so this reader is subscribed: remove the row", s)
+		case left:
+			hasLeft = true
+		default:
+			doubt = cmp.Or(doubt, fmt.Errorf("%s, which is not known to mean that the reader has left: "+
+				"remove the row or, if all readers of the list have left, the column", s))
+		}
+	}
+	if hasLeft {
+		return nil
+	}
+	return doubt
+}
+
+// checkSubscribed refuses a reader who has left, and warns of each value that it does not know.
+func checkSubscribed(statuses []status, n *notes, line int) error {
+	for _, s := range statuses {
+		if s.says == left {
+			return fmt.Errorf("column %q says that this reader must get no marketing: remove the row", s.column)
+		}
+	}
+	for _, s := range statuses {
+		if s.says == unclear {
+			n.line(line, fmt.Sprintf("column %s, which is not known to mean subscribed, and does not stop the email", s))
+		}
+	}
+	return nil
+}
+
+func (t *table) checkStatus(cells []string, line int) error {
+	var statuses []status
+	for i, read := range t.columns.status {
+		if read == nil {
+			continue
+		}
+		cell := "" // a short row
+		if i < len(cells) {
+			cell = cells[i]
+		}
+		statuses = append(statuses, status{t.columns.names[i], cell, read(cell)})
+	}
+	if t.onlyAddresses {
+		return checkLeft(statuses)
+	}
+	return checkSubscribed(statuses, t.notes, line)
+}
