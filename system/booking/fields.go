@@ -3,11 +3,10 @@ package booking
 import (
 	"cmp"
 	"encoding/json"
-	"reflect"
-	"slices"
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/jsonfields"
 )
 
 // created is the answer to a new booking.
@@ -26,18 +25,8 @@ func (r *Request) readChannel(fields map[string]json.RawMessage) (ignored []stri
 		r.Channels, r.Phone, r.Recipient = []contract.Channel{contract.SMS}, cmp.Or(r.Phone, r.Recipient), ""
 		delete(fields, "channel")
 	}
-	for name := range fields {
-		if !isRequestField(name) {
-			ignored = append(ignored, name)
-		}
+	if r.Phone != "" && !goesBy(r.canonical().Channels, contract.SMS) {
+		return jsonfields.Ignored[Request](fields, "phone")
 	}
-	slices.Sort(ignored)
-	return ignored
-}
-
-func isRequestField(name string) bool {
-	return slices.ContainsFunc(reflect.VisibleFields(reflect.TypeFor[Request]()), func(f reflect.StructField) bool {
-		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		return strings.EqualFold(tag, name) // as encoding/json compares
-	})
+	return jsonfields.Ignored[Request](fields)
 }

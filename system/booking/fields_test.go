@@ -19,6 +19,7 @@ func TestFieldsAreUsedOrNamedAsIgnored(t *testing.T) {
 		{`{"id":"b","channels":["SMS"],"phone":"+15555550100"}`, 200, `"phone":"+15555550100"`},
 		{`{"channel":"sms","recipient":"555 0100"}`, 400, "phone must be"},
 		{`{"channel":"SMS","recipient":"a@example.test"}`, 201, `"ignored":["channel"]`},
+		{`{"recipient":"a@example.test","phone":"+15555550100"}`, 201, `"ignored":["phone"]`},
 		{`{"channel":7,"recipient":"a@example.test"}`, 201, `"ignored":["channel"]`},
 	} {
 		status, body := a.post(t, "/bookings", c.body)

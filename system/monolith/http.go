@@ -1,8 +1,11 @@
 package monolith
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/jsonfields"
 )
 
 // Error is the answer to a request that failed: {"error": {"code": …, "message": …}}.
@@ -33,18 +37,7 @@ func invalid(why string) *Error { return &Error{http.StatusBadRequest, "invalid"
 
 func (s *Service) handler(server *httpserver.Server) http.Handler {
 	orders, mux := http.NewServeMux(), http.NewServeMux()
-	orders.HandleFunc("POST /orders", func(w http.ResponseWriter, r *http.Request) {
-		var asked struct {
-			ID string `json:"id"`
-			contract.EventData
-		}
-		if err := httpserver.ReadJSON(r.Body, &asked); err != nil {
-			s.answer(w, nil, invalid(err.Error()))
-			return
-		}
-		o, err := s.Place(r.Context(), asked.ID, asked.EventData)
-		s.answer(w, o, err)
-	})
+	orders.HandleFunc("POST /orders", s.servePlace)
 	orders.HandleFunc("GET /orders/{id}", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.StatementTimeout)
 		defer cancel()
@@ -66,6 +59,26 @@ func (s *Service) handler(server *httpserver.Server) http.Handler {
 		s.answer(w, "ok", err)
 	})
 	return mux
+}
+
+func (s *Service) servePlace(w http.ResponseWriter, r *http.Request) {
+	type request struct {
+		ID string `json:"id"`
+		contract.EventData
+	}
+	var asked request
+	var raw bytes.Buffer
+	if err := httpserver.ReadJSON(io.TeeReader(r.Body, &raw), &asked); err != nil {
+		s.answer(w, nil, invalid(err.Error()))
+		return
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(raw.Bytes(), &fields) // it was read as an object
+	o, err := s.Place(r.Context(), asked.ID, asked.EventData)
+	s.answer(w, struct {
+		Order
+		Ignored []string `json:"ignored,omitempty"`
+	}{o, jsonfields.Ignored[request](fields, "phone")}, err)
 }
 
 func (s *Service) answer(w http.ResponseWriter, body any, err error) {

@@ -63,6 +63,10 @@ func key(id string) string { return contract.TicketKey(id, 1) }
 // Place stores an order and its email, both or neither. It may be repeated, because the client
 // chooses the id.
 func (s *Service) Place(ctx context.Context, id string, details contract.EventData) (o Order, err error) {
+	if details.Recipient == "" && details.Phone != "" {
+		return Order{}, invalid("recipient must not be empty: monolithd sends no SMS")
+	}
+	details.Phone = "" // it has no effect, and the repeat of an order from an earlier release must be the same order
 	if !idPattern.MatchString(id) || details.Recipient == "" {
 		return Order{}, invalid("id must match " + idPattern.String() + ", and recipient must not be empty")
 	}

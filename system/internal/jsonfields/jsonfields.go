@@ -1,0 +1,26 @@
+// Package jsonfields finds the fields of a request that encoding/json passes over.
+package jsonfields
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Ignored returns the names that the struct T does not have, and those among unused, sorted.
+func Ignored[T any](fields map[string]json.RawMessage, unused ...string) (ignored []string) {
+	var used []string
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
+		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && !slices.Contains(unused, tag) {
+			used = append(used, tag)
+		}
+	}
+	for name := range fields {
+		if !slices.ContainsFunc(used, func(tag string) bool { return strings.EqualFold(tag, name) }) { // as encoding/json compares
+			ignored = append(ignored, name)
+		}
+	}
+	slices.Sort(ignored)
+	return ignored
+}
