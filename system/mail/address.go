@@ -17,12 +17,15 @@ var ErrAddress = errors.New("malformed email address")
 // brackets of a command. The error names no address: it is logged.
 func ParseAddress(addr string) (string, error) {
 	local, domain, ok := cutLast(addr, '@')
+	bad := strings.IndexFunc(addr, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`<>",;:\()[]`, r) })
 	switch {
 	case addr == "":
 		return "", fmt.Errorf("%w: empty", ErrAddress)
-	case strings.ContainsFunc(addr, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`<>",;:\()[]`, r) }):
+	case strings.Contains(addr, "<") && strings.Contains(addr, ">"):
+		return "", fmt.Errorf("%w: it holds '<', a character that no mailbox has: write only name@domain, without the person's name and the brackets", ErrAddress)
+	case bad >= 0:
 		// This leaves out address literals (bob@[192.0.2.1]) too: no customer has one.
-		return "", fmt.Errorf("%w: it holds a character that no mailbox has", ErrAddress)
+		return "", fmt.Errorf("%w: it holds %q, a character that no mailbox has: write one address, as name@domain", ErrAddress, addr[bad])
 	case !ok || local == "" || domain == "":
 		return "", fmt.Errorf("%w: it is not of the form name@domain", ErrAddress)
 	case len(local) > 64 || len(addr) > 254: // RFC 5321 4.5.3.1.1 and .3

@@ -78,14 +78,18 @@ func mapValue(value any, change func(string) any) any {
 		}
 		return out
 	case nil: // in a list
-		return ""
+		return null("")
 	}
 	return value
 }
 
 // templateFuncs replaces index and printf: Go's own put "<no value>" and "%!d(string=…)" into the email.
 func templateFuncs() map[string]any {
-	return map[string]any{"join": list.String, "optional": optionalField, "index": indexField, "printf": printFields}
+	return map[string]any{
+		"join": joinTexts, "optional": optionalField, "index": indexField, "printf": printFields, guardFunc: asText,
+		"print": ofTexts(fmt.Sprint), "println": ofTexts(fmt.Sprintln),
+		"html": ofTexts(htmltemplate.HTMLEscaper), "js": ofTexts(htmltemplate.JSEscaper), "urlquery": ofTexts(htmltemplate.URLQueryEscaper),
+	}
 }
 
 func optionalField(object map[string]any, name string) any {
@@ -110,6 +114,9 @@ func indexField(value any, keys ...any) (any, error) {
 }
 
 func printFields(format string, args ...any) (string, error) {
+	if err := checkText(args...); err != nil {
+		return "", fmt.Errorf("a value %w", err)
+	}
 	out := fmt.Sprintf(format, args...)
 	if strings.Contains(out, "%!") && !strings.Contains(fmt.Sprint(args...), "%!") {
 		return "", errors.New("the format does not fit its values; a number is text, so use %s")

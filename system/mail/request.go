@@ -3,6 +3,9 @@ package mail
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"mailproof/system/contract"
 )
@@ -14,6 +17,8 @@ func (t *Templates) CheckRequest(in Rendering) error {
 		return fmt.Errorf("to: %w", err)
 	}
 	switch {
+	case len(t.of(in.Channel).Locales(in.Template)) == 0:
+		return t.noSuchRequest(in)
 	case in.Template == contract.TemplateTicketConfirmed:
 		return fmt.Errorf("template %s is for bookings; use one of your own", in.Template)
 	case t.of(in.Channel).isCampaign(in.Template):
@@ -22,7 +27,35 @@ func (t *Templates) CheckRequest(in Rendering) error {
 	if _, err := in.files(); err != nil {
 		return err
 	}
-	return t.check(in.Channel, in.Template, in.Locale, in.Fields)
+	return t.of(in.Channel).withoutFolder(in.Template, t.check(in.Channel, in.Template, in.Locale, in.Fields))
+}
+
+// noSuchRequest suggests only the templates that a request may use.
+func (t *Templates) noSuchRequest(in Rendering) error {
+	own, kind, file := t.of(in.Channel), "", "txt"
+	if in.Channel == contract.SMS {
+		kind, file = " for SMS", "sms"
+	}
+	usable := slices.DeleteFunc(own.Names(), func(name string) bool { return name == contract.TemplateTicketConfirmed || own.isCampaign(name) })
+	advice := "add a file NAME.LOCALE." + file + " to the folder of the templates"
+	if len(usable) > 0 {
+		advice += ", or use one of: " + strings.Join(usable, ", ")
+	}
+	return fmt.Errorf("there is no template %.100q%s; %s", in.Template, kind, advice)
+}
+
+// withoutFolder keeps the server's paths from a caller.
+func (t *Templates) withoutFolder(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	for _, tr := range t.all()[name] {
+		for _, f := range tr.files {
+			text = strings.ReplaceAll(text, f.path, filepath.Base(f.path))
+		}
+	}
+	return errors.New(text)
 }
 
 // of returns the templates of a channel.

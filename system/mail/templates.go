@@ -255,14 +255,17 @@ func (t *Templates) check(c contract.Channel, name, locale string, data contract
 	if err != nil {
 		return err
 	}
-	if _, err := tr.execute(fields); err != nil {
-		return err
-	}
+	_, err = tr.execute(fields)
 	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fields(name), t.SMS().Fields(name)))))
 	for _, field := range slices.Sorted(maps.Keys(fields)) {
-		if !slices.Contains(known, field) && !slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll }) {
-			return fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, strings.Join(known, ", "))
+		if slices.Contains(known, field) || slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll }) {
+			continue
 		}
+		unknown := fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, cmp.Or(strings.Join(known, ", "), "none"))
+		if err != nil { // a misspelt field is both
+			return fmt.Errorf("%w. Also: %w", unknown, err)
+		}
+		return unknown
 	}
-	return nil
+	return err
 }

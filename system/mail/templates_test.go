@@ -77,7 +77,7 @@ func TestWhatFieldsShow(t *testing.T) {
 	t.Parallel()
 	const data = `{"n":[19.90,12345678901234567890,1e3],"no":false,"user":{"name":"Ann"},"nothing":null,"first name":"Bo"}`
 	for body, want := range map[string]string{
-		"{{.n}}": "19.90, 12345678901234567890, 1e3", "{{join .n}}": "19.90, 12345678901234567890, 1e3", "{{index .n 0}}": "19.90",
+		"{{join .n}}": "19.90, 12345678901234567890, 1e3", "{{index .n 0}}": "19.90",
 		"{{.user.name}}": "Ann", `{{index . "first name"}}`: "Bo", "{{if .no}}a{{else}}b{{end}}": "b",
 		`{{with optional . "coupon"}}a{{else}}b{{end}}`: "b", `{{printf "%4s" .user.name}}`: " Ann",
 	} {

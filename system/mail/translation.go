@@ -9,6 +9,8 @@ import (
 	"strings"
 	texttemplate "text/template"
 	"text/template/parse"
+
+	"mailproof/system/contract"
 )
 
 const maxPart = 2 << 20 // bytes of the plain text, and of the HTML
@@ -49,7 +51,17 @@ func (tr *translation) parse(f templateFile) error {
 	parsed, err := inspect(text, entries)
 	parsed.builtIn = f.builtIn
 	tr.files = append(tr.files, parsed)
+	for _, t := range text.Templates() {
+		f.guard(t.Tree)
+	}
 	return err
+}
+
+// guard leaves out the files whose fields have known types.
+func (f templateFile) guard(tree *parse.Tree) {
+	if tree != nil && !f.builtIn && f.template != contract.TemplateTicketConfirmed {
+		guard(tree.Root, "")
+	}
 }
 
 func checkTextFile(f templateFile, text *texttemplate.Template) error {
@@ -81,6 +93,9 @@ func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Tem
 	if err != nil {
 		return nil, plainError(err)
 	}
+	for _, t := range markup.Templates() {
+		f.guard(t.Tree)
+	}
 	// The first execution decides how each field is escaped, whatever the data is.
 	bad, ok := errors.AsType[*htmltemplate.Error](markup.Execute(io.Discard, map[string]any{}))
 	switch {
@@ -94,12 +109,14 @@ func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Tem
 
 var (
 	missingKey   = regexp.MustCompile(`executing ".*" at <(.*)>: map has no entry for key (".*")$`)
+	guardCall    = regexp.MustCompile(`executing ".*" at <` + guardFunc + ` .*>: error calling ` + guardFunc + `: `)
 	unknownField = regexp.MustCompile(`function "(\w+)" not defined$`)
 )
 
 // plainError begins with the file and the line, and has the words of the documentation.
 func plainError(err error) error {
 	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "template: "), "html/template:")
+	text = guardCall.ReplaceAllString(text, "")
 	text = unknownField.ReplaceAllString(text, "$0; a field is written {{.$1}}")
 	return errors.New(missingKey.ReplaceAllString(text, "the field $2 is missing (for {{$1}})"))
 }
