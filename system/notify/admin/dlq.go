@@ -40,6 +40,7 @@ func (s *Server) dlqRoutes(mux *http.ServeMux) {
 // had done until then.
 type failed struct {
 	Error string      `json:"error"`
+	Hint  string      `json:"hint,omitempty"`
 	Done  *dlq.Report `json:"done,omitempty"`
 }
 
@@ -58,7 +59,11 @@ func operation[T any](
 		}
 		status, text := s.failure(err)
 		done, _ := any(result).(*dlq.Report)
-		httpserver.JSON(w, status, failed{Error: text, Done: done})
+		answer := failed{Error: text, Done: done}
+		if unknown, ok := errors.AsType[*dlq.UnknownKey](err); ok {
+			answer.Hint = unknown.Hint
+		}
+		httpserver.JSON(w, status, answer)
 	}
 }
 

@@ -118,7 +118,7 @@ func (o Operator) Inspect(ctx context.Context, r Request) (*Case, error) {
 	defer cancel()
 	row, err := o.Store.ByKey(ctx, r.Key)
 	if err != nil {
-		return nil, err
+		return nil, o.withHint(ctx, r.Key, err)
 	}
 	c := &Case{Mail: View(row)}
 	if c.Audit, err = (Audit{DB: o.DB}).Of(ctx, row.ID); err != nil {
@@ -142,7 +142,9 @@ func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 		return nil, err
 	}
 	report := &Report{DryRun: r.DryRun}
-	err = o.discardAll(ctx, r, f, report)
+	if err = o.discardAll(ctx, r, f, report); err == nil {
+		o.explainNoMatch(ctx, r, report)
+	}
 	if report.Discarded == 0 {
 		return report, err
 	}
@@ -219,7 +221,7 @@ func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 		return nil, fmt.Errorf("%w: %w", ErrMayBeMade, err)
 	}
 	if err != nil {
-		return nil, err
+		return nil, o.withHint(ctx, r.Key, err)
 	}
 	failpoint.At(fpAgainMade)
 	o.Log.Info("second email created", logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventIDText(), "actor", r.Actor, "reason", r.Why)
@@ -257,7 +259,7 @@ func (o Operator) Found(ctx context.Context, r Request) (*Mail, error) {
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, o.withHint(ctx, r.Key, err)
 	}
 	mail := View(out.Row)
 	return &mail, nil

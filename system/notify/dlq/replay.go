@@ -55,7 +55,9 @@ func (o Operator) Replay(ctx context.Context, r Request) (*Report, error) {
 		return nil, err
 	}
 	p := replay{Operator: o, request: r, report: &Report{DryRun: r.DryRun}, published: map[uuid.UUID]bool{}}
-	err = p.run(ctx, f)
+	if err = p.run(ctx, f); err == nil {
+		o.explainNoMatch(ctx, r, p.report)
+	}
 	if r.DryRun {
 		return p.report, err
 	}

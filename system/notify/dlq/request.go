@@ -108,6 +108,7 @@ type Report struct {
 	DeadLetters Tally    `json:"dead_letters"`
 	DryRun      bool     `json:"dry_run"`
 	Keys        []string `json:"keys,omitempty"` // the first 20
+	Hint        string   `json:"hint,omitempty"` // why a key matched nothing
 }
 
 const maxKeys = 20
