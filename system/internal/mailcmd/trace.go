@@ -1,6 +1,7 @@
 package mailcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -45,7 +46,10 @@ func printTrace(out io.Writer, r trace.Report) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	terminal.Row(w, "KEY", "STATE", "ATTEMPTS", "UNRESOLVED", "RECIPIENT", "PROVIDER ID")
 	for _, m := range r.Mails {
-		terminal.Row(w, m.DedupeKey, m.Status, fmt.Sprintf("%d of %d", m.Attempts, m.Limit), m.Unresolved(), m.Recipient, m.ProviderID)
+		if m.Erased {
+			m.Recipient = "(erased)"
+		}
+		terminal.Row(w, m.DedupeKey, m.Status, fmt.Sprintf("%d of %d", m.Attempts, m.Limit), m.Unresolved(), cmp.Or(m.Recipient, "(none)"), m.ProviderID)
 	}
 	fmt.Fprintln(w)
 	for _, m := range r.Timeline {

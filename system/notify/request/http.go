@@ -48,15 +48,35 @@ func (p places) take(ctx context.Context) (leave func(), err error) {
 }
 
 // inPlace runs do in a place. It goes on if the caller hangs up, so that no connection is lost for that.
-func (s *Service) inPlace(r *http.Request, p places, do func(context.Context) (delivery.Requested, error)) (delivery.Requested, error) {
+func (s *Service) inPlace(r *http.Request, p places, key string, do func(context.Context) (delivery.Requested, error)) (state, error) {
 	leave, err := p.take(r.Context())
 	if err != nil {
-		return delivery.Requested{}, err
+		return state{}, err
 	}
 	defer leave()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.cfg.Timeout)
 	defer cancel()
-	return do(ctx)
+	got, err := do(ctx)
+	if err != nil {
+		return state{}, err
+	}
+	out := stateOf(key, got)
+	out.Reason = s.whyCancelled(ctx, got.Row)
+	return out, nil
+}
+
+// whyCancelled names the cancellation of the booking, which the caller may not know of. Without
+// an answer of the database it is empty: the request itself is done.
+func (s *Service) whyCancelled(ctx context.Context, r delivery.Row) string {
+	if r.Status != delivery.Cancelled || r.BookingID == "" {
+		return ""
+	}
+	c, err := s.cfg.Store.CancelOf(ctx, r.BookingID)
+	if err != nil || c == nil || c.Generation < r.Generation {
+		return ""
+	}
+	return fmt.Sprintf("it belongs to generation %d of booking %s, which was cancelled. If the booking was reopened, "+
+		"ask with a new key and its present generation, which is at least %d", r.Generation, r.BookingID, c.Generation+1)
 }
 
 var errTooLarge = fmt.Errorf("%w: the body has more than %d bytes", contract.ErrTooLarge, contract.MaxRequestBytes)
@@ -118,15 +138,15 @@ func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
 	if asked.Urgent {
 		line = s.urgent
 	}
-	got, err := s.inPlace(r, line, func(ctx context.Context) (delivery.Requested, error) { return s.ask(ctx, asked) })
+	got, err := s.inPlace(r, line, asked.Key, func(ctx context.Context) (delivery.Requested, error) { return s.ask(ctx, asked) })
 	switch {
 	case err != nil:
 		s.fail(w, err)
-	case got.New:
+	case got.isNew:
 		w.Header().Set("Location", "/notifications/"+asked.Key)
-		httpserver.JSON(w, http.StatusCreated, stateOf(asked.Key, got))
+		httpserver.JSON(w, http.StatusCreated, got)
 	default:
-		httpserver.JSON(w, http.StatusOK, stateOf(asked.Key, got))
+		httpserver.JSON(w, http.StatusOK, got)
 	}
 }
 
@@ -137,12 +157,12 @@ func (s *Service) byKey(w http.ResponseWriter, r *http.Request, p places, do fun
 		s.fail(w, &Refusal{Reason: err.Error()})
 		return state{}, false
 	}
-	got, err := s.inPlace(r, p, func(ctx context.Context) (delivery.Requested, error) { return do(ctx, key) })
+	got, err := s.inPlace(r, p, key, func(ctx context.Context) (delivery.Requested, error) { return do(ctx, key) })
 	if err != nil {
 		s.fail(w, err)
 		return state{}, false
 	}
-	return stateOf(key, got), true
+	return got, true
 }
 
 func (s *Service) serveGet(w http.ResponseWriter, r *http.Request) {
@@ -198,6 +218,7 @@ type state struct {
 	Key             string           `json:"key"`
 	DedupeKey       string           `json:"dedupe_key"`
 	Status          delivery.Status  `json:"status"`
+	Reason          string           `json:"reason,omitempty"`
 	Channel         contract.Channel `json:"channel,omitempty"`
 	Lane            string           `json:"lane,omitempty"`
 	Template        string           `json:"template,omitempty"`
@@ -212,6 +233,8 @@ type state struct {
 	ExpiresAt       time.Time        `json:"expires_at,omitzero"`
 	SentAt          time.Time        `json:"sent_at,omitzero"`
 	Deleted         bool             `json:"deleted,omitempty"`
+
+	isNew bool
 }
 
 func stateOf(key string, got delivery.Requested) state {
@@ -219,7 +242,7 @@ func stateOf(key string, got delivery.Requested) state {
 	out := state{
 		Key: key, DedupeKey: r.DedupeKey, Status: r.Status, BookingID: r.BookingID, CancelRequested: r.CancelAsked,
 		ProviderID: r.ProviderMsgID, LastError: r.LastError, CreatedAt: r.CreatedAt.UTC(), ChangedAt: r.ChangedAt.UTC(),
-		ExpiresAt: inUTC(r.ExpiresAt), SentAt: inUTC(r.SentAt), Deleted: got.Deleted,
+		ExpiresAt: inUTC(r.ExpiresAt), SentAt: inUTC(r.SentAt), Deleted: got.Deleted, isNew: got.New,
 	}
 	if !got.Deleted {
 		out.Attempts = &r.Attempts

@@ -50,8 +50,12 @@ func rowsOfOneIntent(s Report) []string {
 	case len(s.Mails) == 1:
 		out = append(out, "one row: the system knows one email")
 	case len(byGeneration) > 1:
-		out = append(out, fmt.Sprintf("%d rows of %d generations: the booking was cancelled and reopened, and each generation has its own email",
-			len(firsts), len(byGeneration)))
+		rows := fmt.Sprint(len(firsts), " rows")
+		if len(firsts) < len(s.Mails) { // the others were requested, or sent again
+			rows = fmt.Sprintf("%d of the %d rows are the tickets", len(firsts), len(s.Mails))
+		}
+		out = append(out, fmt.Sprintf("%s of %d generations: the booking was cancelled and reopened, and each generation has its own email",
+			rows, len(byGeneration)))
 	}
 	for _, m := range repeats {
 		out = append(out, fmt.Sprintf("%s was sent again on purpose%s", m.DedupeKey, byWhom(s, m)))

@@ -36,3 +36,9 @@ func TestFindingsNameOnlyWhatExists(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCountOfTicketsFitsTheTable(t *testing.T) {
+	mails := []Mail{row("ticket:b", "TICKET_CONFIRMATION", "SENT"), row("request:r", "URGENT", "SENT"), row("ticket:b:v2", "TICKET_CONFIRMATION", "SENT")}
+	mails[2].Generation = 2
+	require.Contains(t, findings(Report{BookingID: "b", Mails: mails}), "2 of the 3 rows are the tickets of 2 generations")
+}

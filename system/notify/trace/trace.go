@@ -74,6 +74,7 @@ type Mail struct {
 	Reports      []webhook.Report       `json:"provider_reports,omitempty"`
 	Provider     []ProviderLine         `json:"provider_log,omitempty"`
 	ProviderNote string                 `json:"provider_note,omitempty"`
+	Erased       bool                   `json:"erased,omitempty"` // its recipient and data
 }
 
 // ProviderLine is an entry of the provider's log about the key.
@@ -136,7 +137,7 @@ func (t Tracer) rows(ctx context.Context, asked delivery.Row, booking string) ([
 func (t Tracer) mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	m := Mail{
 		Mail: dlq.View(r), Type: string(r.Type), Generation: r.Generation, Unsettled: r.Unresolved, CancelAsked: r.CancelAsked,
-		FirstClaimed: r.FirstClaimedAt,
+		FirstClaimed: r.FirstClaimedAt, Erased: r.EventID != nil && r.Recipient == "" && string(r.Payload) == "{}",
 	}
 	if r.ProviderMsgID != nil {
 		m.ProviderID = *r.ProviderMsgID
