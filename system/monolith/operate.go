@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/erase"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
@@ -81,4 +82,9 @@ func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error)
 	ctx, cancel := context.WithTimeout(ctx, 2*o.s.cfg.StatementTimeout)
 	defer cancel()
 	return t.Of(ctx, asked)
+}
+
+// Erase removes one person's data from the emails and the orders.
+func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
+	return erase.Run(ctx, o.s.pool, o.s.emails, p, erase.Options{DryRun: dryRun, Monolith: true})
 }

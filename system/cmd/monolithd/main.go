@@ -67,9 +67,11 @@ func command(out io.Writer) *cobra.Command {
 	})
 	root.AddCommand(mailcmd.Program{
 		Name: "monolithd", Out: out,
-		Dead:    open(func(o monolith.Operator) dlq.Operator { return o.Dead() }),
-		Unknown: open(func(o monolith.Operator) mailcmd.Unknowns { return o }),
-		Trace:   open(func(o monolith.Operator) mailcmd.Tracer { return o }),
+		Dead:      open(func(o monolith.Operator) dlq.Operator { return o.Dead() }),
+		Unknown:   open(func(o monolith.Operator) mailcmd.Unknowns { return o }),
+		Trace:     open(func(o monolith.Operator) mailcmd.Tracer { return o }),
+		Erase:     open(func(o monolith.Operator) mailcmd.Eraser { return o }),
+		NotErased: "messages in RabbitMQ if it is used",
 	}.Commands()...)
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root

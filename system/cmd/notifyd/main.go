@@ -80,7 +80,7 @@ func command(out io.Writer) *cobra.Command {
 	}
 	root.AddCommand(
 		campaignCommand(out), outboxCommand(out), offsetsCommand(out), parkedCommand(out),
-		previewCommand(out), suppressionsCommand(out), eraseCommand(out),
+		previewCommand(out), suppressionsCommand(out),
 		&cobra.Command{
 			Use: "run", Short: "Run the service (the same as notifyd without a command)", Args: cobra.NoArgs,
 			RunE: root.RunE,

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"mailproof/system/internal/erase"
 	"mailproof/system/internal/mailcmd"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
@@ -26,7 +27,15 @@ func mailCommands(out io.Writer) []*cobra.Command {
 		Trace: func(cmd *cobra.Command, do func(context.Context, mailcmd.Tracer) error) error {
 			return operate(cmd, notify.AskOffline, func(ctx context.Context, o notify.Offline) error { return do(ctx, o) })
 		},
+		Erase: func(cmd *cobra.Command, do func(context.Context, mailcmd.Eraser) error) error {
+			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error { return do(ctx, store) })
+		},
+		NotErased: "the bookings of bookingd, events in Kafka, messages in RabbitMQ",
 	}.Commands()
+}
+
+func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
+	return erase.Run(ctx, s.pool, s.Store, p, erase.Options{DryRun: dryRun})
 }
 
 func outboxCommand(out io.Writer) *cobra.Command {

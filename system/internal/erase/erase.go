@@ -1,4 +1,4 @@
-// Package erase removes one person's data from the database of notifyd.
+// Package erase removes one person's data from the database of notifyd or monolithd.
 //
 // What stays is what stops a further message: the key and the state of each row, and the
 // hash of the address as a suppression. A table that gets personal data must be added here.
@@ -6,6 +6,7 @@ package erase
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -27,35 +28,49 @@ type Report struct {
 	AuditEntries    int `json:"audit_entries"`
 	ProviderReports int `json:"provider_reports"`
 	// KeysWithAddress are keys that a caller made from the address. They stay.
-	KeysWithAddress int `json:"keys_with_address"`
+	KeysWithAddress int  `json:"keys_with_address"`
+	Orders          int  `json:"orders,omitempty"` // of monolithd
+	DryRun          bool `json:"dry_run,omitempty"`
 }
+
+// Options of a run.
+type Options struct {
+	// DryRun counts what would be erased, and changes nothing.
+	DryRun bool
+	// Monolith is set for the database of monolithd, which has orders and no parked events.
+	Monolith bool
+}
+
+var errRollBack = errors.New("a dry run")
 
 const page = 5000
 
 // Run may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
-func Run(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person) (Report, error) {
+func Run(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o Options) (Report, error) {
 	// First, so that a campaign that is being accepted does not store the address again.
-	if _, err := store.Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
-		return Report{}, err
+	if !o.DryRun {
+		if _, err := store.Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
+			return Report{}, err
+		}
 	}
-	found, err := find(ctx, db, store, p)
+	found, err := find(ctx, db, store, p, o)
 	if err != nil {
 		return Report{}, err
 	}
-	r := Report{KeysWithAddress: found.keysWithAddress}
+	r := Report{KeysWithAddress: found.keysWithAddress, DryRun: o.DryRun}
+	own := step{parkedEvents.erase, found.parked, &r.ParkedEvents}
+	if o.Monolith {
+		own = step{orders.erase, found.orders, &r.Orders}
+	}
 	err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
 		if r.Cancelled, r.Messages, err = store.On(tx).Erase(ctx, found.ids); err != nil {
 			return err
 		}
 		r.BeingSent = len(found.ids) - r.Messages
-		for _, step := range []struct {
-			sql   string
-			ids   any
-			count *int
-		}{
+		for _, step := range []step{
 			{eraseSuppressions, p.hashes(), new(int)},
 			{eraseReports, found.ids, &r.ProviderReports},
-			{parkedEvents.erase, found.parked, &r.ParkedEvents},
+			own,
 			{alerts.erase, found.alerts, &r.Alerts},
 			{audit.erase, found.audit, &r.AuditEntries},
 		} {
@@ -65,12 +80,22 @@ func Run(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person)
 			}
 			*step.count = int(tag.RowsAffected())
 		}
+		if o.DryRun {
+			return errRollBack
+		}
 		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errRollBack) {
 		return Report{}, fmt.Errorf("nothing is erased yet, repeat the command: %w", err)
 	}
 	return r, nil
+}
+
+// step is one statement, and where its count goes.
+type step struct {
+	sql   string
+	ids   any
+	count *int
 }
 
 // traces are the rows that hold the person's data.
@@ -78,9 +103,10 @@ type traces struct {
 	ids                   []uuid.UUID
 	keysWithAddress       int
 	parked, alerts, audit []int64
+	orders                []string
 }
 
-func find(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person) (t traces, err error) {
+func find(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o Options) (t traces, err error) {
 	keys := map[string]bool{}
 	for after := uuid.Nil; ; {
 		rows, err := store.Recipients(ctx, after, page)
@@ -101,7 +127,12 @@ func find(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person
 		}
 	}
 	about := func(key, text string) bool { return keys[key] || p.namedIn(text) }
-	if t.parked, err = parkedEvents.find(ctx, db, about); err != nil {
+	if o.Monolith {
+		t.orders, err = orders.find(ctx, db, func(_, recipient string) bool { return p.is(recipient) })
+	} else {
+		t.parked, err = parkedEvents.find(ctx, db, about)
+	}
+	if err != nil {
 		return t, err
 	}
 	if t.alerts, err = alerts.find(ctx, db, about); err != nil {

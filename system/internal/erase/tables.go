@@ -17,7 +17,7 @@ UPDATE provider_reports SET reason = 'erased' WHERE notification_id = ANY($1::uu
 )
 
 // table has free text that may name a person.
-type table struct {
+type table[ID any] struct {
 	name string
 	// read returns the id, the message's key and the text of the rows after id $1, at most $2.
 	read  string
@@ -28,7 +28,7 @@ type table struct {
 var (
 	// The digest of the body stays, so that the same record is not parked again. An open event stays
 	// open: a discarded cancellation would release the emails of its booking.
-	parkedEvents = table{
+	parkedEvents = table[int64]{
 		name: "parked_events", limit: 100, // a body may have a megabyte
 		read: `-- erase_read_parked
 SELECT id, '', coalesce(record_key, '') || ' '::bytea || coalesce(body, '') || convert_to(concat_ws(' ', '', reason, why), 'UTF8')
@@ -38,7 +38,16 @@ UPDATE parked_events SET record_key = '', body = '', reason = 'erased', why = CA
 WHERE id = ANY($1::bigint[])`,
 	}
 
-	alerts = table{
+	// The id and the status stay, so that a repeat of the order sends nothing.
+	orders = table[string]{
+		name: "orders", limit: page,
+		read: `-- erase_read_orders
+SELECT id, '', convert_to(coalesce(details->>'recipient', ''), 'UTF8') FROM orders WHERE id > $1 ORDER BY id LIMIT $2`,
+		erase: `-- erase_orders
+UPDATE orders SET details = '{}', changed_at = now() WHERE id = ANY($1::text[])`,
+	}
+
+	alerts = table[int64]{
 		name: "alerts", limit: page,
 		read: `-- erase_read_alerts
 SELECT id, dedupe_key, convert_to(details, 'UTF8') FROM alerts WHERE id > $1 ORDER BY id LIMIT $2`,
@@ -46,7 +55,7 @@ SELECT id, dedupe_key, convert_to(details, 'UTF8') FROM alerts WHERE id > $1 ORD
 UPDATE alerts SET details = 'erased' WHERE id = ANY($1::bigint[])`,
 	}
 
-	audit = table{
+	audit = table[int64]{
 		name: "dlq_audit", limit: page,
 		read: `-- erase_read_audit
 SELECT id, dedupe_key, convert_to(reason, 'UTF8') FROM dlq_audit WHERE id > $1 ORDER BY id LIMIT $2`,
@@ -55,8 +64,8 @@ UPDATE dlq_audit SET reason = 'erased' WHERE id = ANY($1::bigint[])`,
 	}
 )
 
-func (t table) find(ctx context.Context, db *pgxpool.Pool, about func(key, text string) bool) (ids []int64, err error) {
-	var id int64
+func (t table[ID]) find(ctx context.Context, db *pgxpool.Pool, about func(key, text string) bool) (ids []ID, err error) {
+	var id ID
 	var key string
 	var text []byte
 	for {

@@ -1,5 +1,5 @@
 // Package mailcmd has the commands for operators that notifyd and monolithd share: dlq, send-again,
-// unknown and trace. Results go to [Program.Out].
+// unknown, trace and erase. Results go to [Program.Out].
 //
 // It must not read a configuration or open a connection: the [Program] does.
 package mailcmd
@@ -42,13 +42,16 @@ type Program struct {
 	Dead    Open[dlq.Operator]
 	Unknown Open[Unknowns]
 	Trace   Open[Tracer]
+	Erase   Open[Eraser]
+	// NotErased names the places of its own that erase does not reach.
+	NotErased string
 	// DeadLetters is set if it has a dead-letter queue, which dlq sync repairs.
 	DeadLetters bool
 }
 
-// Commands returns dlq, send-again, unknown and trace.
+// Commands returns dlq, send-again, unknown, trace and erase.
 func (p Program) Commands() []*cobra.Command {
-	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand()}
+	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand(), p.eraseCommand()}
 	p.name(commands)
 	return commands
 }
