@@ -11,10 +11,16 @@ import (
 
 // requestLanes are the lanes beside those of tickets and marketing. They share the tickets' connections
 // to Postgres and their publisher, which no attempt holds while it waits for a provider.
-func (s *service) requestLanes() []contract.MailType {
-	lanes := []contract.MailType{contract.Urgent, contract.Transactional}
+// A request needs a template of the shop's own, so a process without those must not take its row.
+func (s *service) requestLanes() (lanes []contract.MailType) {
+	if s.cfg.Templates != "" {
+		lanes = append(lanes, contract.Urgent, contract.Transactional)
+	}
+	if s.cfg.Templates != "" && s.cfg.SendsSMS() {
+		lanes = append(lanes, contract.UrgentTextMessage)
+	}
 	if s.cfg.SendsSMS() {
-		lanes = append(lanes, contract.UrgentTextMessage, contract.TextMessage)
+		lanes = append(lanes, contract.TextMessage)
 	}
 	return lanes
 }

@@ -84,7 +84,7 @@ func (s *sampler) sample(ctx context.Context, source string, take func(context.C
 }
 
 func (s *sampler) rows(ctx context.Context) error {
-	for _, t := range s.types {
+	for _, t := range contract.MailTypes() { // also of a lane that this process lacks: no other one may have it
 		c, err := s.store.Count(ctx, t)
 		if err != nil {
 			return err

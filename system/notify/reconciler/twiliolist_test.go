@@ -84,9 +84,10 @@ func TestWhatTwiliosListProves(t *testing.T) {
 			require.NoError(t, err)
 			sid, err := sender.Send(t.Context(), mail.Message{To: c.to, IdempotencyKey: "k", Bytes: []byte(c.body)}, nil)
 			require.NoError(t, err)
-			if c.twin == delivery.Sent {
+			switch c.twin {
+			case delivery.Sent:
 				rows[1].ProviderMsgID = &sid
-			} else if c.twin == "" {
+			case "":
 				rows = rows[:1]
 			}
 			v, err := lookUp(t, srv.URL, c.later, rows...)
