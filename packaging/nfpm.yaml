@@ -12,6 +12,6 @@ description: |
   server, and evaluates what each customer received.
   "mailproof setup" installs the servers that a test needs, without starting them.
 # apt would start recommended servers as services of the machine.
-suggests: [postgresql, rabbitmq-server, default-jre-headless, maven, redis-server, mariadb-server-core, libfaketime]
+suggests: [postgresql, rabbitmq-server, default-jre-headless, maven, redis-server, mariadb-server-core, mariadb-client-core, libfaketime]
 contents:
   - {src: usr, dst: /usr, type: tree}

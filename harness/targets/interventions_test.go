@@ -11,7 +11,9 @@ import (
 // An operator repeats the write if its answer was lost.
 func TestRefusedEventIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	p := start(t, config(t, "refused", mailServer(t), &journal{}))
+	cfg := config(t, "refused", mailServer(t), &journal{})
+	cfg.Env = map[string]string{"BOOKINGD_RELAY_MAX_REJECTIONS": "1"} // ten take minutes
+	p := start(t, cfg)
 	for range 2 {
 		require.NoError(t, p.WriteRefusedEvent(t.Context(), "refused:f1"))
 	}

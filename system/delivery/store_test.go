@@ -334,7 +334,7 @@ func TestLabDelay(t *testing.T) {
 	require.Empty(t, scheduled())
 	require.Equal(t, Cancelled, b.cancel("43", 1).Row.Status)
 
-	b.exec(`UPDATE notifications SET send_after = now() - interval '1 hour'`)
+	b.exec(`UPDATE notifications SET send_after = send_after - interval '73 hours', next_attempt_at = next_attempt_at - interval '73 hours'`)
 	require.Equal(t, Claim{Status: Cancelled}, b.refusedClaim(cancelled))
 	require.Empty(t, must(b.OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t), "its message is not lost, but to come")
 	require.Equal(t, []uuid.UUID{id}, scheduled())

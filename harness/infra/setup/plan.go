@@ -35,14 +35,14 @@ type Plan struct {
 	sudo, password bool
 }
 
-// packageOf is Debian's name for what holds a server.
+// packageOf is Debian's names for what holds a server.
 var packageOf = map[string]string{
 	Postgres:    "postgresql",
 	RabbitMQ:    "rabbitmq-server",
 	Java:        "default-jre-headless",
 	Maven:       "maven",
 	Redis:       "redis-server",
-	MariaDB:     "mariadb-server-core", // the programs, without a service or a database
+	MariaDB:     "mariadb-server-core mariadb-client-core", // without a service or a database; mariadb-install-db needs the second
 	LibFaketime: "libfaketime",
 }
 
@@ -55,7 +55,7 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 		}
 		p.Missing = append(p.Missing, i)
 		if pkg, ok := packageOf[i.Name]; ok {
-			p.Packages = append(p.Packages, pkg)
+			p.Packages = append(p.Packages, strings.Fields(pkg)...)
 		}
 		if i.Name == KafkaJars {
 			p.FetchJars = true

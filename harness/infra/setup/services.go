@@ -35,7 +35,9 @@ func (i Item) absent() error {
 
 func redisItem() Item { return programItem(Redis, "redis-server") }
 
-func mariaDBItem() Item { return programItem(MariaDB, "mariadbd", "mariadb-install-db") }
+func mariaDBItem() Item {
+	return programItem(MariaDB, "mariadbd", "mariadb-install-db", "my_print_defaults")
+}
 
 // programItem is found if all its programs are. Its path is that of the first.
 func programItem(name string, programs ...string) Item {

@@ -18,7 +18,7 @@ func TestOnlyWhatIsOptionalMayStayMissing(t *testing.T) {
 	require.Contains(t, out.String(), "libfaketime")
 	err := noRights.ensure(t.Context(), Options{Out: io.Discard}, finds(faketime, Item{Name: MariaDB}))
 	require.ErrorIs(t, err, ErrMissing)
-	require.ErrorContains(t, err, "libfaketime mariadb-server-core")
+	require.ErrorContains(t, err, "libfaketime mariadb-server-core mariadb-client-core")
 }
 
 func TestApplicationNeedsOnlyItsOwnServices(t *testing.T) {
