@@ -191,3 +191,31 @@ func TestADuplicateKeepsItsCauseIfItsCommitSeemsEarlier(t *testing.T) {
 	m.after(simLease + time.Second).claimed(worker).sent().after(50 * time.Millisecond).try()
 	requirePass(t, w.rest().evaluate())
 }
+
+func TestARequestThatIsReadAfterItsSenderDiedExplainsADuplicate(t *testing.T) {
+	t.Parallel()
+	for transport, want := range map[string]verify.Verdict{"resend": verify.Pass, "smtp": verify.Fail} {
+		for _, gone := range []bool{true, false} {
+			w := newWorld(resend[0], resend[1])
+			m := w.mail("b1").confirmed().claimed(worker).after(time.Millisecond)
+			w.process("notifyd-1", "killed")
+			m.after(150 * time.Millisecond).try(func(a *evidence.Attempt) { a.Transport, a.PeerGone = transport, gone })
+			m.after(simLease + time.Second).claimed(worker).try().sent()
+			res := w.rest().evaluate()
+			require.Equal(t, want, res.Verdict, "%s, peer gone %v: %s", transport, gone, explain(res))
+		}
+	}
+}
+
+func TestAnExpiredMessageStaysUnknown(t *testing.T) {
+	t.Parallel()
+	for valid, want := range map[time.Duration]verify.Verdict{time.Second: verify.Pass, time.Hour: verify.Fail} {
+		w := newWorld(resend[0], resend[1])
+		w.mail("b0").delivered()
+		m := w.asked("n1", evidence.Terms{ExpiresAt: w.wall().Add(valid)}).claimed(worker).try()
+		w.process("notifyd-1", "killed")
+		m.after(simLease + time.Second).unknown()
+		res := w.rest().evaluate()
+		require.Equal(t, want, res.Verdict, "valid for %s: %s", valid, explain(res))
+	}
+}

@@ -26,7 +26,7 @@ var unknownJustified = rule{
 				}
 				return
 			}
-			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() {
+			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
 				r.breach(m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
 			}
 		})
@@ -36,6 +36,14 @@ var unknownJustified = rule{
 // failedPermanently reports a permanent failure, after which no policy sends again. The email is
 // then UNKNOWN, not DEAD, if an earlier attempt is unresolved.
 func (m *Mail) failedPermanently() bool { return slices.ContainsFunc(m.Attempts, failedPermanently) }
+
+// expiredWhenUnknown reports an email that became UNKNOWN after the expiry that was asked for. No
+// policy sends it again.
+func (m *Mail) expiredWhenUnknown() bool {
+	return !m.ExpiresAt.IsZero() && slices.ContainsFunc(m.Transitions, func(tr Transition) bool {
+		return tr.To == stUnknown && tr.From != stUnknown && !tr.CommitAt.Before(m.ExpiresAt)
+	})
+}
 
 // outcomeUnknown looks for an unresolved attempt in the ledger, or for a claim that lost its
 // owner to a fault. The next worker cannot know how far that owner got.

@@ -288,10 +288,19 @@ func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 	if answered(a) {
 		return ""
 	}
-	if name, at := e.crash(a, a.From, a.To+sameInstant); name != "" {
+	if name, at := e.crash(a, e.writtenFrom(m, a), a.To+sameInstant); name != "" {
 		return fmt.Sprintf("%s was killed at %s, before the reply", name, e.ms(at))
 	}
 	return ""
+}
+
+// writtenFrom is the earliest time at which the sender can have written an attempt. An HTTP request
+// needs no answer on its way, so a busy server may read it after its sender has died.
+func (e *Evidence) writtenFrom(m *Mail, a *evidence.Attempt) int64 {
+	if a.Transport == "smtp" {
+		return a.From
+	}
+	return e.leaseStart(m, a)
 }
 
 // replyLimit returns when the sender began to wait for the reply, and for how long. If a rule
@@ -327,7 +336,7 @@ func (e *Evidence) sendLimit() int64 {
 // attempt's outcome before until.
 func (e *Evidence) faultBeforeSettled(m *Mail, a *evidence.Attempt, until int64) string {
 	recorded := e.recordedBy(a)
-	if name, at := e.crash(a, a.From, min(until, recorded)+sameInstant); name != "" {
+	if name, at := e.crash(a, e.writtenFrom(m, a), min(until, recorded)+sameInstant); name != "" {
 		return fmt.Sprintf("%s was killed at %s, before it could commit the outcome", name, e.ms(at))
 	}
 	if name, s := e.stopped(m, a); name != "" {
