@@ -469,7 +469,7 @@ var catalogue = []Kind{
 
 	// The SMS provider.
 	{
-		Name: "sms-provider-down", Text: "the SMS provider refuses connections, and closes those that were kept",
+		Name: "sms-provider-down", Text: "the SMS provider breaks off a request, and then refuses connections",
 		Harm: ev.Breaking(ev.Down, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS, Group: GroupBesideTickets, Make: ofSMS(smsProviderDown),
 	},
 	{

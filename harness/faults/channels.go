@@ -19,9 +19,9 @@ func ofSMS(build maker) maker {
 	}
 }
 
-// smsProviderDown reads a request on a kept connection before it closes that, so the ledger names the SMS.
+// smsProviderDown reads one request and closes its connection before it refuses all, so the ledger names an SMS.
 func smsProviderDown(s Site, p Params) Outage {
-	return serverDown(s.Mail, p.ID, providers.StageRequest, p.Lasts)
+	return serverDown(s.Mail, p.ID, providers.StageRequest, 3*time.Second, p.Lasts)
 }
 
 func smsReply(stage script.Stage, code int) script.Builder {

@@ -37,11 +37,20 @@ type Process interface {
 // MailServerDown is the most ordinary outage: for so long the mail server refuses
 // connections. It closes those that a client has kept at their next MAIL.
 func MailServerDown(server MailServer, lasts time.Duration) Outage {
-	return serverDown(server, "mail-server-down", smtp.StageMail, lasts)
+	return serverDown(server, "mail-server-down", smtp.StageMail, 0, lasts)
 }
 
-// serverDown closes kept connections at a stage, by a rule of this name.
-func serverDown(server MailServer, rule string, stage script.Stage, lasts time.Duration) Outage {
+// serverDown closes kept connections at a stage, by a rule of this name. For at most patience, it
+// accepts new ones too, until the rule has closed one: a client may keep none.
+func serverDown(server MailServer, rule string, stage script.Stage, patience, lasts time.Duration) Outage {
+	countClosed := func() (closed int) {
+		for _, a := range server.Ledger() {
+			if slices.Contains(a.Rules, rule) {
+				closed++
+			}
+		}
+		return closed
+	}
 	restore := func(context.Context) error {
 		server.RemoveRule(rule)
 		return server.Listen()
@@ -51,6 +60,11 @@ func serverDown(server MailServer, rule string, stage script.Stage, lasts time.D
 		Inject: func(ctx context.Context) (Witness, error) {
 			if _, err := server.AddRule(script.Rule{ID: rule, Action: script.Action{Kind: script.Drop, Stage: stage}}); err != nil {
 				return Witness{}, fmt.Errorf("closing kept connections: %w", err)
+			}
+			for end := time.Now().Add(patience); time.Now().Before(end) && countClosed() == 0; {
+				if !sleep(ctx, 20*time.Millisecond) {
+					return Witness{}, ctx.Err()
+				}
 			}
 			if err := server.Refuse(); err != nil {
 				return Witness{}, fmt.Errorf("refusing connections: %w", err)
@@ -63,12 +77,7 @@ func serverDown(server MailServer, rule string, stage script.Stage, lasts time.D
 			if err := restore(ctx); err != nil {
 				return Witness{}, err
 			}
-			closed := 0
-			for _, a := range server.Ledger() {
-				if slices.Contains(a.Rules, rule) {
-					closed++
-				}
-			}
+			closed := countClosed()
 			if closed == 0 {
 				// No witness, because a refused connection leaves no trace. It still explains a failed claim.
 				return Witness{Refused: []evidence.Span{refused}}, nil
