@@ -166,7 +166,7 @@ func indent(name, said string) string {
 	var b strings.Builder
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(said), "\n") {
 		for line := range strings.SplitSeq(text.WrapSoft(paragraph, reportWidth-column), "\n") {
-			fmt.Fprintf(&b, "%-*s%s\n", column, name, strings.TrimRight(line, " "))
+			fmt.Fprintf(&b, "%-*s %s\n", column-1, name, strings.TrimRight(line, " "))
 			name = ""
 		}
 	}
