@@ -176,12 +176,13 @@ var (
 	afterThis = regexp.MustCompile(`After this operation, ([\d.,]+) ([kMG]?B) of additional disk space`)
 )
 
-// measure asks apt what it would do; it changes nothing and takes no lock.
+// measure asks apt what it would do; it changes nothing and takes no lock. --assume-no alone is not
+// enough: apt asks nothing, and installs, if it would add as many packages as were named.
 func (m *machine) measure(ctx context.Context, packages []string) (downloadMB, onDiskMB float64) {
 	argv := append([]string{
-		"apt-get", "install", "--assume-no", "-o", "Debug::NoLocking=1", "--no-install-recommends", "--no-upgrade",
+		"apt-get", "install", "--assume-no", "--print-uris", "-o", "Debug::NoLocking=1", "--no-install-recommends", "--no-upgrade",
 	}, packages...)
-	out := m.text(ctx, argv...) // it answers its own question with no, which is an error
+	out := m.text(ctx, argv...)
 	return megabytes(needToGet, out), megabytes(afterThis, out)
 }
 

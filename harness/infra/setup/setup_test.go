@@ -146,7 +146,7 @@ func TestMeasure(t *testing.T) {
 			t.Parallel()
 			m := &machine{debian: true}
 			m.exec = func(_ context.Context, out io.Writer, argv ...string) error {
-				require.Contains(t, argv, "--assume-no", "measuring must not install")
+				require.Subset(t, argv, []string{"--assume-no", "--print-uris"}, "measuring must not install")
 				_, err := io.WriteString(out, tt.says)
 				return errors.Join(err, errors.New("exit status 1"))
 			}
