@@ -28,7 +28,7 @@ func suppressionsCommand(out io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "suppressions",
 		Short: "List, import or lift the addresses that get no marketing",
-		Long: "An address is suppressed when its reader unsubscribes or complains, or when an email to it bounces for good.\n" +
+		Long: "An address is suppressed when its reader unsubscribes or complains, or when an email to it bounces permanently.\n" +
 			"It then gets no email of any campaign. Tickets and requested notifications still go.",
 		Example: `  notifyd suppressions list
   notifyd suppressions import --file unsubscribed.csv
