@@ -146,7 +146,7 @@ func (p Program) sendAgainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "send-again KEY", Short: "Send an email a second time under a new key, for a customer who asks for it", Args: cobra.ExactArgs(1),
 		Example: `  $program send-again ticket:b1 --why "the customer deleted it"
-  $program send-again ticket:b2 --note --why "nobody knows whether it arrived"`,
+  $program send-again ticket:b2 --note --why "the outcome is unknown"`,
 		RunE: operation(p, &r, dlq.Operator.SendAgain),
 	}
 	auditFlags(cmd, &r)
