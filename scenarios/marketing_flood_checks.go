@@ -136,14 +136,14 @@ func checkBacklog(c *checking) {
 		needMessages, needRows = n, n
 	}
 	if readings > 0 {
-		c.measure("marketing queue, shortest", float64(least), "messages", fmt.Sprintf("%d readings", readings))
+		c.measure("marketing queue, shortest", float64(least), "emails", fmt.Sprintf("%d readings", readings))
 	}
 	c.measure("marketing rows not yet claimed, fewest", float64(rows), "", "")
 	switch {
 	case readings == 0 || time.Duration(gap) > depthGap:
 		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue was not read for %s", time.Duration(gap).Round(time.Millisecond)))
 	case least < needMessages:
-		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue held %d messages while tickets were measured, the minimum is %d", least, needMessages))
+		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue held the messages of %d emails while tickets were measured, the minimum is %d", least, needMessages))
 	case rows < needRows:
 		c.find(verify.Invalid, "", fmt.Sprintf("only %d marketing emails had not been claimed while tickets were measured, the minimum is %d", rows, needRows))
 	}

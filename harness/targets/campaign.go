@@ -98,6 +98,9 @@ func (c CampaignRequest) query() string {
 	return q.Encode()
 }
 
+// WriteCampaign writes the lines that [Pipeline.CampaignWhy] sends.
+func WriteCampaign(w io.Writer, c CampaignRequest) error { return writeLines(w, c, offers(c.ID)) }
+
 func writeLines(w io.Writer, c CampaignRequest, versions []contract.CampaignData) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	enc := json.NewEncoder(out)

@@ -21,8 +21,8 @@ type Depths struct {
 // Depths makes a gauge of the run's main queues. It is for one goroutine.
 func (p *Pipeline) Depths() *Depths { return &Depths{pipeline: p} }
 
-// Read returns the number of messages that wait for a consumer, by queue. A queue
-// whose leader did not answer is left out. An error says that the broker did not
+// Read returns the number of emails whose messages wait for a consumer, by queue. Chunks count as full
+// ones, for the marketing queue. A queue whose leader did not answer is left out. An error says that the broker did not
 // answer; the next Read dials again.
 func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 	if d.channel == nil {
@@ -32,7 +32,7 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 		}
 	}
 	depths := map[string]int{}
-	for _, queue := range []string{contract.QueueTicket, contract.QueueMarketing} {
+	for _, queue := range []string{contract.QueueTicket, contract.QueueMarketing, contract.QueueChunks} {
 		// A passive declaration changes nothing and is answered by the leader.
 		q, err := d.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 		if err != nil {
@@ -42,7 +42,18 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 			depths[queue] = q.Messages
 		}
 	}
-	return depths, ctx.Err()
+	return withChunks(depths), ctx.Err()
+}
+
+func withChunks(depths map[string]int) map[string]int {
+	chunks, known := depths[contract.QueueChunks]
+	delete(depths, contract.QueueChunks)
+	if _, alsoKnown := depths[contract.QueueMarketing]; known && alsoKnown {
+		depths[contract.QueueMarketing] += chunks * contract.MaxChunk
+	} else {
+		delete(depths, contract.QueueMarketing)
+	}
+	return depths
 }
 
 // leaderAnswered reports whether a passive declaration says anything about its

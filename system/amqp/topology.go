@@ -32,6 +32,8 @@ const withoutLimit = 2_000_000_000
 //	                                                      ▼
 //	                                          notify.dlx ─#─▶ q.notify.dlq
 //
+//	notify.x ──notify.campaign.*──▶ q.notify.campaign, for chunks of marketing emails
+//
 //	notify.retry.<lane>.<delay> ─#─▶ q.notify.retry… ──TTL──▶ notify.x
 //
 // A main queue's dead letters go to the DLQ and never to a retry queue: the broker drops a message
@@ -79,6 +81,10 @@ func (t Topology) Declare(ctx context.Context, ch Declarer) error {
 	})
 	t.lane(&d, contract.TicketConfirmation, t.TicketDelays)
 	t.lane(&d, contract.Marketing, t.MarketingDelays)
+	if t.Only == "" || t.Only == contract.Marketing {
+		// No limit: a chunk that is delivered again is only split into single messages.
+		d.queue(contract.QueueChunks, contract.Exchange, "notify.campaign.*", amqp091.Table{"x-delivery-limit": int64(withoutLimit)})
+	}
 	for _, mt := range t.Others {
 		t.lane(&d, mt, t.TicketDelays)
 	}

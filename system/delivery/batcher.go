@@ -14,23 +14,29 @@ import (
 )
 
 // batcher joins the requests that arrive while calls are running into one call (a
-// group commit). A request that finds no running call is made at once, alone, by its
-// caller. The others wait until a call ends, or until they are minBatch and another
-// call may run; then one of the callers makes the call for all of them.
+// group commit). A request that finds no running call begins one. The others wait until a
+// call ends, or until they are minBatch and another call may run; then one of the callers makes
+// the call for all of them. A call that begins with fewer than minBatch requests waits for more,
+// for linger at most.
 type batcher[Q, A any] struct {
-	maxBatch      int           // requests of one call at most
-	maxConcurrent int           // running calls at most
-	minBatch      int           // requests that start another call while one is running
+	maxBatch      int // requests of one call at most
+	maxConcurrent int // running calls at most
+	minBatch      int // requests that start another call while one is running
+	linger        time.Duration
 	timeout       time.Duration // of a call for several requests
 	id            func(Q) uuid.UUID
 	// several returns the answers in order. A request whose answer is nil is made
 	// alone, by its caller.
 	several func(context.Context, []Q) ([]*A, error)
 	one     func(context.Context, Q) (A, error)
+	// neverAlone gives a single request to several too, because one may wait for a lock.
+	neverAlone bool
 
 	mu      sync.Mutex
 	waiting []*request[Q, A]
 	running int
+	// filling is not nil while a call waits for minBatch requests, and gets a signal when they are there.
+	filling chan struct{}
 }
 
 type request[Q, A any] struct {
@@ -44,17 +50,15 @@ type request[Q, A any] struct {
 
 // ask returns the answer to q. If ctx ends first, the statement may have run all the
 // same.
-func (b *batcher[Q, A]) ask(ctx context.Context, q Q) (A, error) {
+func (b *batcher[Q, A]) ask(ctx context.Context, q Q) (A, error) { return b.askThen(ctx, q, nil) }
+
+// askThen is ask. It calls inLine, if that is not nil, once no later request can go before q.
+func (b *batcher[Q, A]) askThen(ctx context.Context, q Q, inLine func()) (A, error) {
 	mine := &request[Q, A]{q: q, ready: make(chan struct{})}
-	b.mu.Lock()
-	if b.mayStart(len(b.waiting) + 1) {
-		b.running++
-		b.mu.Unlock()
-		b.lead(ctx, mine)
-		return b.answer(ctx, mine)
+	b.join(mine)
+	if inLine != nil {
+		inLine()
 	}
-	b.waiting = append(b.waiting, mine)
-	b.mu.Unlock()
 	select {
 	case <-mine.ready:
 	case <-ctx.Done():
@@ -69,8 +73,27 @@ func (b *batcher[Q, A]) ask(ctx context.Context, q Q) (A, error) {
 	return b.answer(ctx, mine)
 }
 
+// join lets mine lead a call, or wait for one.
+func (b *batcher[Q, A]) join(mine *request[Q, A]) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mayStart(len(b.waiting) + 1) {
+		b.running++
+		mine.leads = true
+		close(mine.ready)
+		return
+	}
+	b.waiting = append(b.waiting, mine)
+	if b.filling != nil && len(b.waiting)+1 == b.minBatch {
+		select {
+		case b.filling <- struct{}{}:
+		default: // a request was withdrawn since the last signal
+		}
+	}
+}
+
 func (b *batcher[Q, A]) mayStart(requests int) bool {
-	return b.running == 0 || b.running < b.maxConcurrent && requests >= b.minBatch
+	return b.running == 0 || b.running < b.maxConcurrent && requests >= b.minBatch && b.filling == nil
 }
 
 func (b *batcher[Q, A]) answer(ctx context.Context, mine *request[Q, A]) (A, error) {
@@ -111,8 +134,9 @@ func (b *batcher[Q, A]) next() {
 // lead makes the call for mine and the waiting requests.
 func (b *batcher[Q, A]) lead(ctx context.Context, mine *request[Q, A]) {
 	defer b.next()
+	b.fill()
 	batch := b.take(mine)
-	if len(batch) == 1 {
+	if len(batch) == 1 && !b.neverAlone {
 		mine.a, mine.err = b.one(ctx, mine.q)
 		return
 	}
@@ -123,6 +147,27 @@ func (b *batcher[Q, A]) lead(ctx context.Context, mine *request[Q, A]) {
 	for _, r := range batch[1:] {
 		close(r.ready)
 	}
+}
+
+// fill waits until the call has minBatch requests, or linger is over.
+func (b *batcher[Q, A]) fill() {
+	b.mu.Lock()
+	if b.linger == 0 || len(b.waiting)+1 >= b.minBatch || b.filling != nil {
+		b.mu.Unlock()
+		return
+	}
+	full := make(chan struct{}, 1)
+	b.filling = full
+	b.mu.Unlock()
+	timer := time.NewTimer(b.linger)
+	defer timer.Stop()
+	select {
+	case <-full:
+	case <-timer.C:
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.filling = nil
 }
 
 // take returns mine and the waiting requests in order, at most one for each row.

@@ -281,3 +281,29 @@ func TestBatcherAnswersEverybody(t *testing.T) {
 		require.Empty(t, com.waiting)
 	})
 }
+
+func TestCallWaitsForEnoughRequestsButNotForLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &calls{}
+		b := c.batcher(64)
+		b.minBatch, b.maxConcurrent, b.linger = 4, 2, 10*time.Millisecond
+		ask := func(requests int) time.Duration {
+			began := time.Now()
+			var asking sync.WaitGroup
+			for i := range requests {
+				asking.Go(func() {
+					time.Sleep(time.Duration(i) * time.Millisecond)
+					_, err := b.ask(t.Context(), uuid.New())
+					require.NoError(t, err)
+				})
+			}
+			asking.Wait()
+			return time.Since(began)
+		}
+		require.Equal(t, 3*time.Millisecond, ask(4))
+		require.Equal(t, b.linger, ask(3))
+		require.Len(t, c.seen, 2)
+		require.Len(t, c.seen[0], 4)
+		require.Len(t, c.seen[1], 3)
+	})
+}

@@ -20,9 +20,8 @@ import (
 // worker has an unknown outcome, as without batching.
 type BatchingStore struct {
 	*Store
-	claims  batcher[claiming, Claim]
+	changes batcher[change, changeResult]
 	stores  batcher[storing, []byte]
-	accepts batcher[accepting, Outcome]
 }
 
 type claiming struct{ id, claimID uuid.UUID }
@@ -41,49 +40,40 @@ type accepting struct {
 
 const (
 	maxBatch = 64 // in larger batches a row costs no less
-	// maxConcurrent is two, so that a statement that waits for a lock does not stop the
-	// lane.
-	maxConcurrent = 2
-	// With fewer workers than manyWorkers a second statement starts at once: one alone
-	// would leave Postgres idle while it waits for the log. From there on it waits for
-	// minBatch requests, because larger batches cost less: a quarter less CPU time of
-	// Postgres with 32 workers.
+	// With fewer workers than manyWorkers a statement starts at once. From there on it waits for half
+	// of the workers, for linger at most, because a statement costs as much as ten of its rows. The
+	// other half send meanwhile.
 	manyWorkers = 16
-	minBatch    = 8
+	linger      = 2 * time.Millisecond
 )
 
 // NewBatchingStore returns a store for the given number of workers. timeout limits each batched statement.
 func NewBatchingStore(s *Store, timeout time.Duration, workers int) *BatchingStore {
-	least := 1
+	half := 0
 	if workers >= manyWorkers {
-		least = minBatch
+		half = min(workers, maxBatch) / 2
 	}
 	return &BatchingStore{
 		Store: s,
-		claims: batcher[claiming, Claim]{
-			maxBatch: maxBatch, maxConcurrent: maxConcurrent, minBatch: least, timeout: timeout, id: func(q claiming) uuid.UUID { return q.id },
-			several: s.claimGroup,
-			one:     func(ctx context.Context, q claiming) (Claim, error) { return s.Claim(ctx, q.id, q.claimID) },
+		// One at a time, so that no claim overtakes an outcome.
+		changes: batcher[change, changeResult]{
+			maxBatch: maxBatch, maxConcurrent: 1, minBatch: 2 * half, linger: linger, timeout: timeout, id: change.id,
+			several: s.changes, one: s.change, neverAlone: true,
 		},
+		// Two at a time, so that a statement that waits for a lock does not stop the lane.
 		stores: batcher[storing, []byte]{
-			maxBatch: maxBatch, maxConcurrent: maxConcurrent, minBatch: least, timeout: timeout, id: func(q storing) uuid.UUID { return q.id },
+			maxBatch: maxBatch, maxConcurrent: 2, minBatch: half, linger: linger, timeout: timeout, id: func(q storing) uuid.UUID { return q.id },
 			several: s.storeGroup,
 			one: func(ctx context.Context, q storing) ([]byte, error) {
 				return s.StoreRendered(ctx, q.id, q.token, q.mail)
-			},
-		},
-		accepts: batcher[accepting, Outcome]{
-			maxBatch: maxBatch, maxConcurrent: maxConcurrent, minBatch: least, timeout: timeout, id: func(q accepting) uuid.UUID { return q.id },
-			several: s.acceptedGroup,
-			one: func(ctx context.Context, q accepting) (Outcome, error) {
-				return s.Accepted(ctx, q.id, q.token, q.providerID)
 			},
 		},
 	}
 }
 
 func (g *BatchingStore) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
-	return g.claims.ask(ctx, claiming{id: id, claimID: claimID})
+	a, err := g.changes.ask(ctx, change{claim: &claiming{id: id, claimID: claimID}})
+	return a.claim, err
 }
 
 func (g *BatchingStore) StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error) {
@@ -91,21 +81,34 @@ func (g *BatchingStore) StoreRendered(ctx context.Context, id uuid.UUID, token i
 }
 
 func (g *BatchingStore) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (Outcome, error) {
-	return g.accepts.ask(ctx, accepting{id: id, token: token, providerID: providerID})
+	room, _ := ctx.Value(roomKey{}).(func())
+	a, err := g.changes.askThen(ctx, change{accept: &accepting{id: id, token: token, providerID: providerID}}, room)
+	return a.outcome, err
 }
 
 // claimGroup claims the rows that may be claimed. It also ends those that expired or
 // whose campaign was stopped, because 50,000 of them must not cost four statements each.
 func (s *Store) claimGroup(ctx context.Context, asked []claiming) ([]*Claim, error) {
+	won, err := s.group(ctx, scanWithMail, sqlClaimGroup, s.claimArgs(asked)...)
+	if err != nil {
+		return nil, fmt.Errorf("claim %d rows: %w", len(asked), err)
+	}
+	return s.answerClaims(ctx, asked, won), nil
+}
+
+func (s *Store) claimArgs(asked []claiming) []any {
 	ids, claimIDs := make([]uuid.UUID, len(asked)), make([]uuid.UUID, len(asked))
+	for i, q := range asked {
+		ids[i], claimIDs[i] = q.id, q.claimID
+	}
+	return []any{binary(ids), s.cfg.Lease, s.resendable, binary(claimIDs)}
+}
+
+func (s *Store) answerClaims(ctx context.Context, asked []claiming, won []Row) []*Claim {
 	out := make([]*Claim, len(asked))
 	left := map[uuid.UUID]int{}
 	for i, q := range asked {
-		ids[i], claimIDs[i], left[q.id] = q.id, q.claimID, i
-	}
-	won, err := s.group(ctx, scanWithMail, sqlClaimGroup, ids, s.cfg.Lease, s.resendable, claimIDs)
-	if err != nil {
-		return nil, fmt.Errorf("claim %d rows: %w", len(ids), err)
+		left[q.id] = i
 	}
 	for _, r := range won {
 		c := s.won(r)
@@ -127,7 +130,7 @@ func (s *Store) claimGroup(ctx context.Context, asked []claiming) ([]*Claim, err
 			delete(left, r.ID)
 		}
 	}
-	return out, nil
+	return out
 }
 
 func (s *Store) group(ctx context.Context, scan pgx.RowToFunc[Row], sql string, args ...any) ([]Row, error) {
@@ -144,7 +147,7 @@ func (s *Store) storeGroup(ctx context.Context, asked []storing) ([]*[]byte, err
 	for i, q := range asked {
 		ids[i], tokens[i], mails[i], at[q.id] = q.id, q.token, q.mail, i
 	}
-	res, err := s.db.Query(ctx, sqlStoreMailGroup, ids, tokens, mails)
+	res, err := s.db.Query(ctx, sqlStoreMailGroup, binary(ids), tokens, mails)
 	if err != nil {
 		return nil, fmt.Errorf("store %d emails: %w", len(asked), err)
 	}
@@ -161,22 +164,29 @@ func (s *Store) storeGroup(ctx context.Context, asked []storing) ([]*[]byte, err
 }
 
 func (s *Store) acceptedGroup(ctx context.Context, asked []accepting) ([]*Outcome, error) {
-	ids, tokens, providers := make([]uuid.UUID, len(asked)), make([]int64, len(asked)), make([]string, len(asked))
-	at := map[uuid.UUID]int{}
-	for i, q := range asked {
-		ids[i], tokens[i], providers[i], at[q.id] = q.id, q.token, q.providerID, i
-	}
-	res, err := s.db.Query(ctx, s.statement(sqlAcceptedGroup), ids, tokens, providers)
+	res, err := s.db.Query(ctx, s.statement(sqlAcceptedGroup), acceptedArgs(asked)...)
 	if err != nil {
 		return nil, fmt.Errorf("accepted %d emails: %w", len(asked), err)
 	}
+	return readAccepted(res, asked)
+}
+
+func acceptedArgs(asked []accepting) []any {
+	ids, tokens, providers := make([]uuid.UUID, len(asked)), make([]int64, len(asked)), make([]string, len(asked))
+	for i, q := range asked {
+		ids[i], tokens[i], providers[i] = q.id, q.token, q.providerID
+	}
+	return []any{binary(ids), tokens, providers}
+}
+
+func readAccepted(res pgx.Rows, asked []accepting) ([]*Outcome, error) {
 	settled, err := pgx.CollectRows(res, scanOutcome)
 	if err != nil {
 		return nil, fmt.Errorf("accepted %d emails: %w", len(asked), err)
 	}
 	out := make([]*Outcome, len(asked))
-	for i := range settled {
-		out[at[settled[i].Row.ID]] = &settled[i]
+	for i, o := range settled {
+		out[slices.IndexFunc(asked, func(q accepting) bool { return q.id == o.Row.ID })] = &settled[i]
 	}
 	return out, nil
 }

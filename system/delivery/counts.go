@@ -31,8 +31,8 @@ type Counts struct {
 // sqlCounts reads only partial indexes, so it costs as much as there are unfinished rows.
 const sqlCounts = `-- counts
 SELECT
-  (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + `),
-  (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + `),
+  due.count + (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` > ` + clock + `),
+  due.count,
   coalesce(` + clock + ` - (SELECT ` + dueSince + ` FROM notifications n
     WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` ORDER BY ` + dueSince + ` LIMIT 1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1),
@@ -40,7 +40,8 @@ SELECT
   (SELECT count(*) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1),
   coalesce(` + clock + ` - (SELECT min(n.changed_at) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.type = $1),
-  (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.type = $1)`
+  (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.type = $1)
+FROM (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + `) due`
 
 // Count counts the rows of a type that are not finished.
 func (s *Store) Count(ctx context.Context, t contract.MailType) (Counts, error) {

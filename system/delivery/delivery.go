@@ -105,7 +105,7 @@ func (r Row) EventIDText() string {
 // dest is where a row of the statements' common columns is scanned to.
 func (r *Row) dest() []any {
 	return []any{
-		&r.ID, &r.DedupeKey, &r.BookingID, &r.CampaignID, &r.EventID, &r.Type, &r.Channel, &r.Recipient, &r.Payload,
+		(*[16]byte)(&r.ID), &r.DedupeKey, &r.BookingID, &r.CampaignID, &r.EventID, &r.Type, &r.Channel, &r.Recipient, &r.Payload,
 		&r.Status, &r.Generation, &r.Attempts, &r.AttemptLimit, &r.Token, &r.Unresolved,
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
@@ -280,7 +280,7 @@ func (s *Store) Insert(ctx context.Context, rows []NewRow) ([]Inserted, error) {
 	if err != nil {
 		return nil, fmt.Errorf("insert: %w", err)
 	}
-	res, err := s.db.Query(ctx, s.statement(sqlInsert), s.cfg.MaxAttempts, in.ids, in.keys, in.bookings, in.campaigns, in.events,
+	res, err := s.db.Query(ctx, s.statement(sqlInsert), s.cfg.MaxAttempts, binary(in.ids), in.keys, in.bookings, in.campaigns, in.events,
 		in.types, in.channels, in.recipients, in.payloads, in.stale, in.generations, in.sendAfter, in.expiresAt)
 	if err != nil {
 		return nil, fmt.Errorf("insert %d notifications: %w", len(rows), err)
@@ -413,7 +413,7 @@ func (s *Store) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if _, err := s.db.Exec(ctx, sqlMarkPublished, ids); err != nil {
+	if _, err := s.db.Exec(ctx, sqlMarkPublished, binary(ids)); err != nil {
 		return fmt.Errorf("mark %d rows as published: %w", len(ids), err)
 	}
 	return nil

@@ -24,6 +24,9 @@ const (
 	// it, and marketing dropped from 500 to 70 emails per second.
 	waitingByID = `coalesce(` + waiting + `, false)`
 
+	// sendingByID is the same for notifications_leases, which has a dead entry for each email since the last vacuum.
+	sendingByID = `coalesce(n.status = 'SENDING', false)`
+
 	// postponed: its send_after is ahead.
 	postponed = `coalesce(n.send_after > ` + clock + `, false)`
 
@@ -263,7 +266,7 @@ INSERT INTO notification_mails AS m (notification_id, mail)
 SELECT n.id, u.mail
 FROM unnest($1::uuid[], $2::bigint[], $3::bytea[]) AS u(id, token, mail)
 JOIN notifications n ON n.id = u.id
-WHERE n.status = 'SENDING' AND n.token = u.token
+WHERE ` + sendingByID + ` AND n.token = u.token
 ORDER BY n.id
 ON CONFLICT (notification_id) DO NOTHING
 RETURNING m.notification_id`
@@ -295,7 +298,7 @@ WITH held AS (
   SELECT n.id, u.provider_msg_id
   FROM unnest($1::uuid[], $2::bigint[], $3::text[]) AS u(id, token, provider_msg_id)
   JOIN notifications n ON n.id = u.id
-  WHERE n.status = 'SENDING' AND n.token = u.token
+  WHERE ` + sendingByID + ` AND n.token = u.token
   FOR UPDATE OF n SKIP LOCKED
 )
 UPDATE notifications n SET

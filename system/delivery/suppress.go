@@ -210,7 +210,7 @@ func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []
 			return nil, 0, fmt.Errorf("new id: %w", err)
 		}
 	}
-	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, ids, keys, s.cfg.MaxAttempts)
+	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, binary(ids), keys, s.cfg.MaxAttempts)
 	if err == nil {
 		_, err = pgx.ForEachRow(res, []any{&found, &made}, func() error { return nil })
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,8 @@ type conn struct {
 	size     int    // of that reply
 	ehlo     bool   // that reply answers EHLO
 	unsent   bool   // the end of the last write did not leave this process
+	ahead    []byte // commands that the next write takes along
+	early    []byte // those of them that go-smtp has not written yet
 }
 
 // newConn returns a conn whose first reply is greeting, if that is not empty.
@@ -72,11 +75,19 @@ func (c *conn) readLine() error {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
+	c.size, c.ehlo = 0, bytes.HasPrefix(p, []byte("EHLO "))
+	if len(c.early) > 0 {
+		var same bool
+		if c.early, same = bytes.CutPrefix(c.early, p); !same {
+			return 0, errors.New("another command was sent in its place")
+		}
+		return len(p), nil
+	}
 	if c.r.Buffered() > 0 {
 		return 0, errors.New("the server spoke out of turn")
 	}
-	c.size, c.ehlo = 0, bytes.HasPrefix(p, []byte("EHLO "))
-	n, err := c.Conn.Write(p)
+	c.early, c.ahead = c.ahead, nil
+	n, err := c.Conn.Write(append(slices.Clip(p), c.early...))
 	c.unsent = err != nil
-	return n, err
+	return min(n, len(p)), err
 }

@@ -33,6 +33,8 @@ type session struct {
 	reset  bool // the last email was rejected: RSET comes before the next
 	broken bool // the connection is gone, or its state is not known
 	dead   bool // it broke before DATA was accepted, and not by a timeout
+
+	accepted bool // the last email was
 }
 
 // open runs the session up to where MAIL may follow. A rejection until then is about the client,
@@ -201,6 +203,10 @@ func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand,
 	if ok, _ := c.client.Extension("SMTPUTF8"); utf8 && !ok {
 		return nil, &PermanentError{Failure{Stage: StageMail, Err: fmt.Errorf("%w: it needs SMTPUTF8, which the server does not offer", ErrAddress)}}
 	}
+	if ok, _ := c.client.Extension("PIPELINING"); ok && c.cfg.Pipelining && c.accepted {
+		c.conn.ahead = []byte("RCPT TO:<" + m.To + ">\r\nDATA\r\n")
+	}
+	c.accepted = false
 	stage := StageMail
 	err = c.client.Mail(m.From, &smtp.MailOptions{Size: int64(len(m.Bytes)), UTF8: utf8})
 	if err == nil {
@@ -220,7 +226,25 @@ func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand,
 	// A limit of the account holds for a new connection too.
 	c.dead = r.reconnect || c.broken && !isTimeout(f.Err) && (r.about == AboutEmail || f.Code == 503)
 	c.dead = c.dead || c.token != "" && (f.Code == 530 || f.Code == 535) // the token has expired
+	c.broken = c.broken || !c.skipReplies(stage, m)
 	return nil, err
+}
+
+// skipReplies reads the replies to the commands that were sent together with a rejected one. It
+// reports whether the session can go on: after a 354 it cannot, because only a dot would end that.
+func (c *session) skipReplies(rejected Stage, m Message) bool {
+	if len(c.conn.early) == 0 {
+		return true
+	}
+	refused := func(err error) bool {
+		reply, ok := errors.AsType[*smtp.SMTPError](err)
+		return ok && reply.Code >= 400 && reply.Code != 421
+	}
+	if rejected == StageMail && !refused(c.client.Rcpt(m.To, nil)) {
+		return false
+	}
+	_, err := c.client.Data()
+	return refused(err)
 }
 
 // body writes the email up to the end of its last line, then asks whether it may
@@ -254,7 +278,7 @@ func (c *session) dot(ctx context.Context, m Message, data *smtp.DataCommand) (s
 	// go-smtp limits the wait for the reply, and not the write before it.
 	_ = c.sock.SetDeadline(time.Now().Add(c.cfg.DotTimeout))
 	reply, err := data.CloseWithResponse()
-	if err == nil {
+	if c.accepted = err == nil; c.accepted {
 		return providerID(reply.StatusText), nil
 	}
 	f := failure(ctx, StageDot, err)

@@ -40,6 +40,10 @@ type SMTPConfig struct {
 	// OAuth, if it is not zero, logs Username in with XOAUTH2 instead of a password.
 	OAuth OAuthConfig
 
+	// Pipelining sends MAIL, RCPT and DATA together (RFC 2920), if the server offers that and has
+	// accepted the last email of the connection.
+	Pipelining bool
+
 	// IdleLimit, default 30 s, is how long a connection waits for the next email.
 	// Servers close idle ones after a few minutes.
 	IdleLimit time.Duration

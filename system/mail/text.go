@@ -12,14 +12,22 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\v", "\n", "\f", "
 // cannot see. They can reverse text in a mail client, or spoil a code that is copied. They leave no
 // space behind: a soft hyphen stands inside a word.
 func visible(s string) string {
+	if !strings.ContainsFunc(s, mayBeInvisible) {
+		return s
+	}
 	inFlag := false // the flags of England, Scotland and Wales are U+1F3F4 and some tag characters
 	return strings.Map(func(r rune) rune {
 		inFlag = r == 0x1F3F4 || inFlag && r >= 0xE0020 && r <= 0xE007F
-		if r == '\n' || r == '\t' || inFlag || !unicode.In(r, unicode.Cc, unicode.Cf) || partOfSpelling(r) {
+		if !mayBeInvisible(r) || inFlag || !unicode.In(r, unicode.Cc, unicode.Cf) || partOfSpelling(r) {
 			return r
 		}
 		return -1
 	}, lineEnds.Replace(strings.ToValidUTF8(s, "\uFFFD")))
+}
+
+// mayBeInvisible is false for most letters of Latin scripts, without a search in Unicode's tables.
+func mayBeInvisible(r rune) bool {
+	return r != '\n' && r != '\t' && (r < ' ' || r > '~') && (r < 'À' || r > '\u05ff') && (r < 'Ḁ' || r > 'ỿ')
 }
 
 // partOfSpelling is true for the joiners, the Mongolian vowel separator and the Arabic number signs.
@@ -34,6 +42,9 @@ func oneLine(s string) string { return shorten(words(visible(s)), maxField) }
 func words(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func shorten(s string, most int) string {
+	if len(s) <= most {
+		return s
+	}
 	if runes := []rune(s); len(runes) > most {
 		return string(runes[:most-1]) + "…"
 	}

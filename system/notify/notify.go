@@ -18,12 +18,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/amqp"
@@ -144,6 +146,7 @@ type service struct {
 	requests           *request.Service
 	schedules          []schedule.Config // of the lanes of requests
 	lanes              []*lane
+	precedence         worker.Precedence
 	budget             *budget.Budget
 	account            *worker.Account
 	smsBudget          *budget.Budget
@@ -155,10 +158,10 @@ type service struct {
 
 // lane is the workers of one email type.
 type lane struct {
-	mailType contract.MailType
-	consumer *amqp.Consumer
-	sender   mail.EmailSender
-	worker   *worker.Worker
+	mailType  contract.MailType
+	consumers []*amqp.Consumer
+	sender    mail.EmailSender
+	worker    *worker.Worker
 }
 
 // Run runs the service until ctx ends, then drains.
@@ -268,11 +271,19 @@ func stopped(ctx context.Context, err error) error {
 
 func (l *lane) run(ctx context.Context, drain time.Duration) error {
 	defer context.AfterFunc(ctx, l.worker.Stop)()
-	err := l.consumer.Run(ctx, drain)
+	consuming, running := errgroup.WithContext(ctx)
+	for _, c := range l.consumers {
+		consuming.Go(func() error { return c.Run(running, drain) })
+	}
+	err := consuming.Wait()
 	if closeErr := l.sender.Close(); err == nil && closeErr != nil && ctx.Err() == nil {
 		err = closeErr
 	}
 	return err
+}
+
+func (l *lane) connected() bool {
+	return !slices.ContainsFunc(l.consumers, func(c *amqp.Consumer) bool { return !c.Connected() })
 }
 
 // announce logs "ready" once all consumers are connected.
@@ -292,7 +303,7 @@ func (s *service) announce(ctx context.Context) {
 
 func (s *service) lanesUp() bool {
 	for _, l := range s.lanes {
-		if !l.consumer.Connected() {
+		if !l.connected() {
 			return false
 		}
 	}
@@ -310,7 +321,7 @@ func (s *service) checks() []admin.Check {
 	}
 	for _, l := range s.lanes {
 		checks = append(checks, admin.Check{Name: "lane " + l.mailType.Lane(), Ask: func(context.Context) error {
-			return errorUnless(l.consumer.Connected(), "consumers are gone")
+			return errorUnless(l.connected(), "consumers are gone")
 		}})
 	}
 	return checks
@@ -414,11 +425,19 @@ func (s *service) newBudget() *budget.Budget {
 
 func (s *service) newBridge() *kafka.Consumer {
 	b := bridge.New(s.bridgeConfig())
+	handle := func(ctx context.Context, records []*kgo.Record) error {
+		defer s.precedence.Step()()
+		return b.Handle(ctx, records)
+	}
+	finish := func(ctx context.Context) error {
+		defer s.precedence.Step()()
+		return b.Finish(ctx)
+	}
 	consumer := kafka.NewConsumer(kafka.Config{
 		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Topic: s.cfg.KafkaTopic, Group: s.cfg.KafkaGroup, Member: "notifyd-" + s.cfg.Instance,
 		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention,
 		SessionTimeout: s.cfg.KafkaSessionTimeout, Committed: b.Committed, Retry: s.retry, Log: s.log,
-		Handler: kafka.Handler{Handle: b.Handle, Works: s.canWrite(s.pool, s.store), Park: b.Park, Finish: b.Finish},
+		Handler: kafka.Handler{Handle: handle, Works: s.canWrite(s.pool, s.store), Park: b.Park, Finish: finish},
 	})
 	s.metrics.Registry.MustRegister(observe.Busy("notifyd_bridge_batch_seconds", consumer.Busy))
 	return consumer
@@ -464,6 +483,8 @@ func (s *service) addLanes() error {
 		mailType: contract.Marketing, consumers: s.cfg.MarketingConsumers, prefetch: s.cfg.MarketingPrefetch,
 		parallel: s.cfg.MarketingParallel, ackWithin: marketingAckWithin, messages: s.marketingMessages, dead: s.dead, alerts: s.marketingAlerts,
 	}
+	// Resend refuses a key that comes again with other bytes.
+	marketing.storeLate = s.cfg.MarketingPolicy == delivery.AtMostOnce && s.cfg.Transport != "resend"
 	marketing.works = s.canWrite(s.marketingPool, s.marketingStore)
 	marketing.store = delivery.NewBatchingStore(s.marketingStore, s.cfg.StatementTimeout, marketing.workers())
 	marketing.dead.Messages, marketing.dead.Store, marketing.dead.Alerts = s.marketingMessages, s.marketingStore, s.marketingAlerts
@@ -481,6 +502,7 @@ type laneSpec struct {
 	mailType                      contract.MailType
 	consumers, prefetch, parallel int
 	ackWithin                     time.Duration
+	storeLate                     bool
 	store                         worker.Store
 	works                         func(context.Context) error
 	messages                      wakeup.Publisher
@@ -510,18 +532,32 @@ func (s *service) addLane(l laneSpec) error {
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.renderer.From(),
 		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
-		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments,
+		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
 	})
 	retryQueues := make([]string, len(s.cfg.RetryDelays))
 	for i, d := range s.cfg.RetryDelays {
 		retryQueues[i] = contract.RetryQueue(t, d)
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
-	s.lanes = append(s.lanes, &lane{mailType: t, sender: sender, worker: w, consumer: amqp.NewConsumer(amqp.ConsumerConfig{
+	s.lanes = append(s.lanes, &lane{mailType: t, sender: sender, worker: w, consumers: s.consumersOf(l, w)})
+	return nil
+}
+
+// consumersOf returns the consumer of a lane's queue, and for marketing that of the chunks too.
+func (s *service) consumersOf(l laneSpec, w *worker.Worker) []*amqp.Consumer {
+	t := l.mailType
+	single := amqp.ConsumerConfig{
 		Config: s.amqp("lane "+t.Lane(), t), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
 		AckWithin: l.ackWithin, Handle: w.Handle,
-	})})
-	return nil
+	}
+	if t != contract.Marketing {
+		return []*amqp.Consumer{amqp.NewConsumer(single)}
+	}
+	chunks, prefetch := worker.NewChunks(w, l.workers(), s.marketingStore.ByIDs), worker.ChunkPrefetch(l.workers())
+	single.Handle = chunks.HandleOne
+	return []*amqp.Consumer{amqp.NewConsumer(single), amqp.NewConsumer(amqp.ConsumerConfig{
+		Config: s.amqp("lane marketing chunks", t), Queue: contract.QueueChunks, Consumers: 1, Prefetch: prefetch, Parallel: prefetch, Handle: chunks.Handle,
+	})}
 }
 
 // sweeperStore implements the sweeper's Store.
@@ -552,7 +588,7 @@ func (n sweeperStore) Expire(ctx context.Context, limit int) (rows []delivery.Ro
 func (s *service) sweeper() *sweeper.Sweeper {
 	lanes := []sweeper.Lane{
 		{Type: contract.TicketConfirmation, Prefetch: s.cfg.TicketPrefetch},
-		{Type: contract.Marketing, Prefetch: s.cfg.MarketingPrefetch},
+		{Type: contract.Marketing, Prefetch: s.cfg.MarketingPrefetch, ChunkPrefetch: worker.ChunkPrefetch(s.cfg.MarketingConsumers * s.cfg.MarketingParallel)},
 	}
 	for _, t := range s.requestLanes() {
 		lanes = append(lanes, sweeper.Lane{Type: t, Prefetch: s.cfg.TicketPrefetch})

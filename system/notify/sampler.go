@@ -107,7 +107,7 @@ func (s *sampler) rows(ctx context.Context) error {
 }
 
 func (s *sampler) queues(ctx context.Context) error {
-	names := []string{contract.QueueDLQ}
+	names := []string{contract.QueueDLQ, contract.QueueChunks}
 	for _, t := range s.types {
 		names = append(names, t.Queue())
 	}

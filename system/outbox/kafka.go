@@ -21,8 +21,8 @@ func producerOpts(cfg *Config) []kgo.Opt {
 		kgo.AllowIdempotentProduceCancellation(),
 		kgo.ProduceRequestTimeout(cfg.ProduceTimeout),
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),
-		// A batch is handed over at once, so there is little to wait for.
-		kgo.ProducerLinger(lingerFor),
+		// A batch is handed over at once, so there is nothing to wait for.
+		kgo.ProducerLinger(0),
 		// The default, snappy, is refused by Azure Event Hubs. Events are small.
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		// A missing topic is waited for: it may be about to be made. Its events

@@ -30,8 +30,6 @@ const (
 )
 
 const (
-	// lingerFor is how long the producer collects records of one partition.
-	lingerFor = time.Millisecond
 	// markEvery is how often acknowledged events are marked while the rest of the
 	// batch is waited for.
 	markEvery = 250 * time.Millisecond

@@ -33,6 +33,8 @@ type Config struct {
 	// hold only the changed columns ([evidence.Change.Delta]). With "", every change holds the
 	// whole row.
 	Identity string
+	// Late leaves the log unread until [Collector.Stop], so that a measurement of times is not disturbed.
+	Late bool
 	// Sink is given each change, from one goroutine at a time. Its error ends
 	// the collector.
 	Sink func(evidence.Change) error
@@ -54,6 +56,7 @@ type Collector struct {
 	slot    string
 	printed map[string]string // table as test_decoding prints it → as configured
 
+	begin  func() // starts the reader, once
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the reader has ended
 
@@ -81,7 +84,10 @@ func Start(ctx context.Context, cfg Config) (*Collector, error) {
 	}
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c.cancel = cancel
-	go c.run(running)
+	c.begin = sync.OnceFunc(func() { go c.run(running) })
+	if !cfg.Late {
+		c.begin()
+	}
 	return c, nil
 }
 
@@ -299,6 +305,7 @@ func (c *Collector) Stats() Stats {
 // collector. While Postgres cannot be reached it waits, until ctx ends. An
 // error means that the evidence is not whole, or that the slot may be left.
 func (c *Collector) Stop(ctx context.Context) error {
+	c.begin()
 	err := c.retry(ctx, "write the end mark", c.mark)
 	if err == nil {
 		select {

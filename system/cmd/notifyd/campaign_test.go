@@ -179,11 +179,11 @@ func TestCampaignIsInterruptedAndNotCorrected(t *testing.T) {
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	_, err = io.WriteString(in, offers(0, 150))
+	_, err = io.WriteString(in, offers(0, contract.MaxChunk+50))
 	require.NoError(t, err)
 	p.eventually("a batch is accepted", func() (bool, string) {
 		n := p.count(`SELECT count(*) FROM notifications`)
-		return n >= 100, fmt.Sprint(n)
+		return n >= contract.MaxChunk, fmt.Sprint(n)
 	})
 	require.NoError(t, cmd.Process.Signal(os.Interrupt))
 	require.Error(t, cmd.Wait())

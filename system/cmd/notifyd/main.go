@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,9 @@ import (
 )
 
 func main() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400) // little memory stays in use, so the default would collect 20 times a second in a campaign
+	}
 	ctx, stop := untilSignalled()
 	defer stop()
 	cmd := command(terminal.Writer(os.Stdout))

@@ -108,6 +108,8 @@ type Bridge struct {
 	// cancellations run at the same time, and hold mu.
 	messages map[uuid.UUID]amqp.Message
 	mu       sync.Mutex
+	// clock is what the database answered at askedAt.
+	clock, askedAt time.Time
 }
 
 func New(cfg Config) *Bridge {
@@ -134,11 +136,7 @@ type mailEvent struct {
 // publishes the wake-up messages. Handle may be repeated.
 func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	failpoint.At(fpAfterPoll)
-	var now time.Time
-	err := b.limited(ctx, func(ctx context.Context) (err error) {
-		now, err = b.cfg.Store.Now(ctx)
-		return err
-	})
+	now, err := b.now(ctx)
 	if err != nil {
 		return err
 	}
@@ -161,6 +159,24 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	}
 	failpoint.At(fpAfterCancel)
 	return nil
+}
+
+// trustClock is how long the database's time is counted on by the monotonic clock.
+const trustClock = 10 * time.Second
+
+// now returns the database's time, and spares most tickets the question.
+func (b *Bridge) now(ctx context.Context) (time.Time, error) {
+	if since := time.Since(b.askedAt); since < trustClock {
+		return b.clock.Add(since), nil
+	}
+	err := b.limited(ctx, func(ctx context.Context) (err error) {
+		b.clock, err = b.cfg.Store.Now(ctx)
+		return err
+	})
+	if err == nil {
+		b.askedAt = time.Now()
+	}
+	return b.clock, err
 }
 
 func (b *Bridge) classify(records []*kgo.Record, now time.Time) batch {

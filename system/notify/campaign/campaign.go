@@ -1,7 +1,7 @@
 // Package campaign accepts the emails of a marketing campaign: any number in one
 // call, read as a stream.
 //
-// For each batch the order is: insert the rows → publish their wake-up messages
+// For each batch the order is: insert the rows → publish a wake-up message for them
 // (confirmed and mandatory) → mark the rows as published. Several batches are in
 // progress at once. It guarantees:
 //
@@ -102,9 +102,8 @@ type Config struct {
 	// Step bounds one step of one batch (insert, publish, mark): a caller
 	// learns of a database or broker that is unavailable for longer than that.
 	Step time.Duration
-	// Batch is the emails of one insert at most, default 100. Window is the batches in
-	// progress at once, default 2. A ticket waits behind them in the database and in the
-	// broker: on a slow machine half of them took over 3 s with 4 batches of 500, and 1 s now.
+	// Batch is the emails of one insert at most, default those of one chunk. Window is the batches
+	// in progress at once, default 2. A ticket waits behind them in the database.
 	Batch, Window int
 	// Templates that a campaign may use. nil: the built-in ones.
 	Templates *mail.Templates
@@ -117,7 +116,7 @@ type Service struct{ cfg Config }
 
 func New(cfg Config) *Service {
 	if cfg.Batch == 0 {
-		cfg.Batch = 100
+		cfg.Batch = contract.MaxChunk
 	}
 	if cfg.Window == 0 {
 		cfg.Window = 2
@@ -416,7 +415,7 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 		return nil, nil, err
 	}
 	var ids []uuid.UUID
-	var messages []amqp.Message
+	var woken []delivery.Row
 	noted := map[uuid.UUID]bool{} // a recipient may be listed twice in a batch
 	for i, f := range found {
 		if f.New {
@@ -432,11 +431,11 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 		}
 		if f.NeedsMessage() && !noted[f.ID] {
 			noted[f.ID] = true
-			ids, messages = append(ids, f.ID), append(messages, wakeup.Message(rows[i].Inserted(f.ID)))
+			ids, woken = append(ids, f.ID), append(woken, rows[i].Inserted(f.ID))
 		}
 	}
 	in.count(func(r *Receipt) { r.New += made; r.Known += len(batch) - made })
-	return ids, messages, nil
+	return ids, wakeup.Messages(woken), nil
 }
 
 func (in *intake) row(l Line) (delivery.NewRow, error) {

@@ -58,6 +58,9 @@ func Mask(s string) string {
 }
 
 func maskAddresses(s string) string {
+	if !strings.Contains(s, "@") {
+		return s
+	}
 	return address.ReplaceAllStringFunc(s, func(found string) string {
 		m := address.FindStringSubmatch(found)
 		if m[1][0] == '"' {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/wakeup"
@@ -64,11 +63,11 @@ func (cfg Config) round(ctx context.Context) error {
 	if err != nil || len(rows) == 0 {
 		return err
 	}
-	ids, messages := make([]uuid.UUID, len(rows)), make([]amqp.Message, len(rows))
+	ids := make([]uuid.UUID, len(rows))
 	for i, r := range rows {
-		ids[i], messages[i] = r.ID, wakeup.Message(r)
+		ids[i] = r.ID
 	}
-	if err := cfg.Messages.Publish(ctx, messages...); err != nil {
+	if err := cfg.Messages.Publish(ctx, wakeup.Messages(rows)...); err != nil {
 		return err
 	}
 	err = cfg.Retry.Do(ctx, "mark rows as published", nil, func(ctx context.Context) error { return cfg.Store.MarkPublished(ctx, ids) })

@@ -84,6 +84,8 @@ type Lane struct {
 	Type contract.MailType
 	// Prefetch of each consumer of the lane's queue.
 	Prefetch int
+	// ChunkPrefetch is that of [contract.QueueChunks], for the lane that has chunks.
+	ChunkPrefetch int
 }
 
 type Config struct {
@@ -284,20 +286,32 @@ func (s *Sweeper) lostAfter(ctx context.Context, lane Lane) (grace time.Duration
 	if err != nil {
 		return 0, false, err
 	}
-	ready, consumers, err := s.cfg.Depth.Depth(ctx, lane.Type.Queue())
+	ready, prefetched, answered, err := s.announced(ctx, lane)
 	switch {
 	case err != nil:
 		return 0, false, err
-	case ready > 0:
-		return s.cfg.Grace, int64(ready+consumers*lane.Prefetch) < due, nil
-	case consumers == 0:
+	case !answered:
 		// RabbitMQ reports this too for a quorum queue whose leader does not answer
 		// within 250 ms. If the queue really has no consumer, nobody would read a new
 		// message either.
 		return 0, false, nil
+	case ready > 0:
+		return s.cfg.Grace, int64(ready+prefetched) < due, nil
 	}
 	grace, known = s.emptyFor(lane.Type)
 	return grace, known, nil
+}
+
+// announced returns how many rows the messages in the lane's queues name at most, and those in its
+// consumers' windows. answered is false if a queue has neither messages nor consumers.
+func (s *Sweeper) announced(ctx context.Context, lane Lane) (ready, prefetched int, answered bool, err error) {
+	messages, consumers, err := s.cfg.Depth.Depth(ctx, lane.Type.Queue())
+	ready, prefetched, answered = messages, consumers*lane.Prefetch, messages+consumers > 0
+	if err != nil || lane.ChunkPrefetch == 0 {
+		return ready, prefetched, answered, err
+	}
+	chunks, consumers, err := s.cfg.Depth.Depth(ctx, contract.QueueChunks)
+	return ready + chunks*contract.MaxChunk, prefetched + consumers*lane.ChunkPrefetch*contract.MaxChunk, answered && chunks+consumers > 0, err
 }
 
 // emptyFor notes that the lane's queue is empty now, and returns the age of the

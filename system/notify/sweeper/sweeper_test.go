@@ -26,6 +26,7 @@ type world struct {
 	over, expired, dead, unknown, late []delivery.Row
 	due                                int64
 	ready, consumers                   int
+	chunks, chunkConsumers             int
 	failLeases                         bool
 
 	published []amqp.Message
@@ -73,7 +74,12 @@ func (w *world) MarkDLQPublished(_ context.Context, rows []delivery.Row) error {
 	return nil
 }
 
-func (w *world) Depth(context.Context, string) (int, int, error) { return w.ready, w.consumers, nil }
+func (w *world) Depth(_ context.Context, queue string) (int, int, error) {
+	if queue == contract.QueueChunks {
+		return w.chunks, w.chunkConsumers, nil
+	}
+	return w.ready, w.consumers, nil
+}
 
 func (w *world) Publish(_ context.Context, m []amqp.Message) []error {
 	w.published = append(w.published, m...)
@@ -242,4 +248,20 @@ func TestOneFailingDutyDoesNotStopTheOthers(t *testing.T) {
 	w, m := &world{failLeases: true, dead: rows(delivery.Dead, 1, time.Hour)}, metrics.New()
 	require.Error(t, w.sweeper(m).Round(t.Context()))
 	require.Len(t, w.marked, 1)
+}
+
+func TestRowsThatWaitInChunksAreNotLost(t *testing.T) {
+	for name, test := range map[string]struct {
+		world world
+		lost  bool
+	}{
+		"in the queue and the windows":  {world{due: 50_850, chunks: 200, chunkConsumers: 1, consumers: 2}, false},
+		"one more":                      {world{due: 50_851, chunks: 200, chunkConsumers: 1, consumers: 2}, true},
+		"the chunks' leader is silent":  {world{due: 50_000, ready: 1, consumers: 2}, false},
+		"the singles' leader is silent": {world{due: 50_000, chunks: 1, chunkConsumers: 1}, false},
+	} {
+		_, lost, err := test.world.sweeper(metrics.New()).lostAfter(t.Context(), Lane{Type: contract.Marketing, Prefetch: 50, ChunkPrefetch: 3})
+		require.NoError(t, err)
+		require.Equal(t, test.lost, lost, name)
+	}
 }

@@ -59,10 +59,13 @@ func body(r delivery.Row) []byte {
 	})
 	if err != nil {
 		// Strings and a list of strings always encode.
-		return []byte(`{"notificationId":"` + r.ID.String() + `"}`)
+		return OnlyID(r.ID)
 	}
 	return body
 }
+
+// OnlyID is the body of a message that names a row and says nothing else.
+func OnlyID(id uuid.UUID) []byte { return []byte(`{"notificationId":"` + id.String() + `"}`) }
 
 // Delayed addresses m to a retry queue of its type, which returns it to the main queue
 // after delay.

@@ -27,6 +27,7 @@ type result struct {
 	throttled  bool     // the server asked the client to wait
 	keep       bool     // the worker claims the email again, without a retry queue
 	alert      alerts.Kind
+	unstored   []byte // what a failed attempt has sent, if the next one could not read it
 }
 
 const (
@@ -41,11 +42,10 @@ const (
 // attempt makes one attempt for a claimed row, records the outcome and acks. again
 // means that the row was no longer this worker's, or that it was throttled and is due again.
 func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
-	log := w.logOf(row)
 	res, err := w.send(ctx, d, row, &held, permit)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)
-		log.Warn("claim lost before sending, reading the row again")
+		w.logOf(row).Warn("claim lost before sending, reading the row again")
 		return true, nil
 	}
 	if err != nil {
@@ -55,12 +55,15 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	defer cancel()
 	permit.place.Done(w.weigh(row, &res))
 	w.report(permit, &res)
+	if res.unstored != nil {
+		_, _ = w.store(ctx, row, res.unstored) // the outcome matters more, and the email can be rendered again
+	}
 	out, err := w.recordOutcome(ctx, row, res)
 	if err != nil {
 		return false, err
 	}
 	w.measure(out, res, held.since)
-	log = log.With(logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
+	log := w.logOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
 	if !out.Applied {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		log.Warn("claim lost while sending, reading the row again", "error", res.err)
@@ -186,6 +189,9 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	} else {
 		failpoint.At(fpAfterFailure)
 	}
+	if err != nil && w.cfg.StoreLate && len(row.Rendered) == 0 {
+		res.unstored = bytes
+	}
 	return res, nil
 }
 
@@ -212,7 +218,7 @@ var errSlowDomain = errors.New("postponed: the mail server is slow for other ema
 
 var errTemplate = errors.New("the email cannot be rendered")
 
-// rendered returns the email's bytes, which are stored once and never change.
+// rendered returns the email's bytes. Once they are stored, they never change.
 func (w *Worker) rendered(ctx context.Context, row delivery.Row) ([]byte, error) {
 	if len(row.Rendered) > 0 {
 		return row.Rendered, nil
@@ -230,9 +236,14 @@ func (w *Worker) rendered(ctx context.Context, row delivery.Row) ([]byte, error)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errTemplate, err)
 	}
-	var stored []byte
-	err = w.cfg.Retry.Do(ctx, "store rendered email", notHeld, func(ctx context.Context) error {
-		var err error
+	if w.cfg.StoreLate {
+		return fresh, nil
+	}
+	return w.store(ctx, row, fresh)
+}
+
+func (w *Worker) store(ctx context.Context, row delivery.Row, fresh []byte) (stored []byte, err error) {
+	err = w.cfg.Retry.Do(ctx, "store rendered email", notHeld, func(ctx context.Context) (err error) {
 		stored, err = w.cfg.Store.StoreRendered(ctx, row.ID, row.Token, fresh)
 		return err
 	})

@@ -10,7 +10,8 @@
 //     TRAP-M6-9). A crash between two of them brings the delivery back, and the
 //     row says what is left to do.
 //   - The row is the source of truth. The message only says which row to read.
-//   - Every attempt sends the bytes that were stored at the first claim (OB-03).
+//   - Every attempt sends the bytes of the first one (OB-03). They are stored before it, or
+//     with [Config.StoreLate] when it has failed.
 //   - The final dot is not sent once the lease is over, checked by the monotonic
 //     clock right before it (a process that was stopped and continued sent in
 //     13 of 20 attempts without this).
@@ -127,6 +128,11 @@ type Config struct {
 	Alerts   Alerts
 	Retry    retry.Retrier
 	Limit    Limiter // nil: none
+	// StoreLate stores an email's bytes only if its attempt fails. After a crash they are rendered
+	// again, so it is for a lane that then sends again only if nobody has a copy.
+	StoreLate bool
+	// Precedence is shared by the lanes of a process: marketing yields to the others.
+	Precedence *Precedence
 	// Attachments returns the files that Render gets in the row. nil: no row has any.
 	Attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
 	// Account is shared by the lanes of a process; nil means one for this lane alone.
@@ -176,6 +182,9 @@ func New(cfg Config) *Worker {
 // Handle handles one delivery. It returns without an ack only when ctx ends: then
 // the broker delivers it again.
 func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
+	if w.class() != budget.Marketing {
+		defer w.cfg.Precedence.Step()()
+	}
 	w.cfg.Metrics.Delivery(w.lane, d.Redelivered || d.DeliveryCount > 0)
 	failpoint.At(fpAfterDelivery)
 	err := retry.Safely(func() error { return w.handle(ctx, d) })
@@ -241,6 +250,7 @@ func (w *Worker) claimAndSend(ctx context.Context, d *amqp.Delivery, id uuid.UUI
 	}
 	w.cfg.Metrics.Claim(w.lane, "won")
 	failpoint.At(fpAfterClaim)
+	w.yield(ctx)
 	return w.attempt(ctx, d, *claim.Row, held, permit)
 }
 
@@ -256,6 +266,7 @@ func (w *Worker) awaitTurn(ctx context.Context, first bool) (*permit, error) {
 		}
 		w.cfg.Metrics.RateLimited(w.lane, w.cfg.Now().Sub(began).Seconds())
 	}
+	w.yield(ctx)
 	// After the wait for a token, because the lane may have been paused meanwhile.
 	return w.awaitPlace(ctx, first)
 }
@@ -428,6 +439,6 @@ func header(d *amqp.Delivery, name string) string {
 	return s
 }
 
-func (w *Worker) logOf(r delivery.Row) *slog.Logger {
-	return w.cfg.Log.With(logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(), logging.Attempts, r.Attempts)
+func (w *Worker) logOf(r delivery.Row, more ...any) *slog.Logger {
+	return w.cfg.Log.With(append([]any{logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(), logging.Attempts, r.Attempts}, more...)...)
 }

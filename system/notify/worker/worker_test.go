@@ -793,3 +793,23 @@ func TestAMessageThatGoesRoundKeepsItsBody(t *testing.T) {
 	require.JSONEq(t, string(body(t)), string(w.messages[0].Body))
 	require.Equal(t, int32(3), w.messages[0].Headers[contract.HeaderAttempt])
 }
+
+func TestLateLaneStoresOnlyWhatFailed(t *testing.T) {
+	for _, test := range []struct {
+		err  error
+		end  delivery.Status
+		want []string
+	}{
+		{nil, delivery.Sent, []string{"claim", "send mail", "accepted", "ack"}},
+		{&mail.TransientError{Failure: failure(mail.StageRcpt)}, delivery.Failed, []string{"claim", "send mail", "store mail", "transient", retry10s, "ack"}},
+	} {
+		w := newWorld(t)
+		w.sendErr, w.settled = test.err, settledAs(test.end, time.Second)
+		synctest.Test(t, func(t *testing.T) {
+			worker := w.worker()
+			worker.cfg.StoreLate = true
+			w.deliver(t.Context(), worker, body(t))
+		})
+		require.Equal(t, test.want, w.steps)
+	}
+}

@@ -1,0 +1,17 @@
+-- A campaign starts an ANALYZE each minute, and tickets share the cores with it. Most of its time
+-- went into sorting these columns. No statement needs their statistics: it finds a row by a unique
+-- index of theirs, or not by them.
+
+-- +goose Up
+ALTER TABLE notifications
+    ALTER COLUMN payload SET STATISTICS 0,
+    ALTER COLUMN dedupe_key SET STATISTICS 0,
+    ALTER COLUMN event_id SET STATISTICS 0,
+    ALTER COLUMN provider_msg_id SET STATISTICS 0;
+
+-- +goose Down
+ALTER TABLE notifications
+    ALTER COLUMN payload SET STATISTICS -1,
+    ALTER COLUMN dedupe_key SET STATISTICS -1,
+    ALTER COLUMN event_id SET STATISTICS -1,
+    ALTER COLUMN provider_msg_id SET STATISTICS -1;

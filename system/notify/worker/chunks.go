@@ -1,0 +1,226 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"mailproof/system/amqp"
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/notify/wakeup"
+	"mailproof/system/retry"
+)
+
+// keepChunk is how long a process keeps a chunk: far less than RabbitMQ's consumer timeout and the
+// sweeper's grace, however slowly the emails go.
+const keepChunk = 30 * time.Second
+
+// Chunks sends marketing emails, of which one message can name many ([contract.Chunk]).
+//
+// A chunk claims nothing: its rows are claimed one by one, each when a worker is free. It is acked
+// when each of its rows is finished or has a confirmed message of its own. The rows get these
+// messages as soon as anything is unusual:
+//
+//   - The chunk is delivered again. The delivery limit then counts for each email alone.
+//   - Only emails that wait for a slow mail server are left.
+//   - It was kept for [keepChunk].
+type Chunks struct {
+	w    *Worker
+	rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)
+	// places has one token for each email in progress, of chunks and single messages together.
+	places chan struct{}
+	// turn is held by the chunk whose rows are being started, so that chunks end one after the other.
+	turn chan struct{}
+	idle chan func() // goroutines without a row read it
+}
+
+// NewChunks lets so many workers send at a time. rows reads those of the ids that exist.
+func NewChunks(w *Worker, workers int, rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)) *Chunks {
+	return &Chunks{w: w, rows: rows, places: make(chan struct{}, workers), turn: make(chan struct{}, 1), idle: make(chan func())}
+}
+
+// ChunkPrefetch is how many chunks keep so many workers busy while the oldest waits for its last emails.
+func ChunkPrefetch(workers int) int { return 3 + 2*workers/contract.MaxChunk }
+
+// HandleOne is [Worker.Handle] for a message that names one row.
+func (c *Chunks) HandleOne(ctx context.Context, d *amqp.Delivery) {
+	if !take(c.w.stopping, c.places) {
+		return
+	}
+	free := sync.OnceFunc(func() { <-c.places })
+	defer free()
+	shared := *d
+	shared.OnLeavePlace(func() { free(); d.LeavePlace() })
+	c.w.Handle(delivery.WithRoom(ctx, free), &shared)
+}
+
+// Handle handles a chunk. It returns without an ack only if the lane stops.
+func (c *Chunks) Handle(ctx context.Context, d *amqp.Delivery) {
+	if err := retry.Safely(func() error { return c.handle(ctx, d) }); err != nil {
+		c.w.cfg.Log.Warn("chunk not acked, RabbitMQ will deliver it again", "message_id", d.MessageID, "error", err)
+	}
+}
+
+func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
+	ids, err := chunkIDs(d.Body)
+	if err != nil {
+		return c.w.unreadable(ctx, d, err)
+	}
+	if d.Redelivered || d.DeliveryCount > 0 {
+		c.w.cfg.Metrics.Delivery(c.w.lane, true)
+		return c.split(ctx, d, ids)
+	}
+	keep, cancel := context.WithTimeout(c.w.stopping, keepChunk)
+	defer cancel()
+	p := &progress{ids: ids, acked: make([]bool, len(ids)), left: make(chan struct{}, len(ids))}
+	defer p.running.Wait()
+	defer d.LeavePlace() // the next chunk need not wait for slow emails
+	c.start(ctx, keep, p)
+	p.await(keep)
+	if c.w.stopping.Err() != nil {
+		p.running.Wait() // the drain finishes what has begun
+	}
+	rest := p.unfinished()
+	if err := c.w.stopping.Err(); err != nil && len(rest) > 0 {
+		return err
+	}
+	return c.split(ctx, d, rest)
+}
+
+func chunkIDs(body []byte) ([]uuid.UUID, error) {
+	chunk, err := contract.DecodeChunk(body)
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]uuid.UUID, len(chunk.NotificationIDs))
+	for i, id := range chunk.NotificationIDs {
+		if ids[i], err = uuid.Parse(id); err != nil {
+			return nil, fmt.Errorf("chunk: notificationIds[%d]: %w", i, err)
+		}
+	}
+	return ids, nil
+}
+
+// start gives each row to the next free worker, until keep ends.
+func (c *Chunks) start(ctx, keep context.Context, p *progress) {
+	if !take(keep, c.turn) {
+		return
+	}
+	defer func() { <-c.turn }()
+	for i, id := range p.ids {
+		if !take(keep, c.places) {
+			return
+		}
+		free := sync.OnceFunc(func() { <-c.places })
+		leave := sync.OnceFunc(func() { free(); p.left <- struct{}{} })
+		d := amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id), MessageID: id.String(), Queue: contract.QueueChunks}, func() error { return p.ack(i) })
+		d.OnLeavePlace(leave)
+		p.running.Add(1)
+		c.run(func() {
+			defer p.running.Done()
+			defer leave()
+			c.w.Handle(delivery.WithRoom(ctx, free), d)
+		})
+	}
+}
+
+// run gives job to a goroutine that has had one before, if one waits. A new one must first grow its
+// stack for the templates, which takes a twentieth of the time of an email.
+func (c *Chunks) run(job func()) {
+	select {
+	case c.idle <- job:
+		return
+	default:
+	}
+	go func() {
+		for {
+			job()
+			select {
+			case job = <-c.idle:
+			case <-time.After(time.Second):
+				return
+			}
+		}
+	}()
+}
+
+// split publishes a message for each of the rows that may need one, and acks the chunk.
+func (c *Chunks) split(ctx context.Context, d *amqp.Delivery, ids []uuid.UUID) error {
+	var rows []delivery.Row
+	if len(ids) > 0 {
+		err := c.w.cfg.Retry.Do(ctx, "read the rows of a chunk", nil, func(ctx context.Context) (err error) {
+			rows, err = c.rows(ctx, ids)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	var messages []amqp.Message
+	for _, r := range rows {
+		// In the other final states, a dead letter or an alert may be missing.
+		if r.Status != delivery.Sent && r.Status != delivery.Cancelled {
+			messages = append(messages, wakeup.Message(r))
+		}
+	}
+	if err := c.w.cfg.Messages.Publish(ctx, messages...); err != nil {
+		return err
+	}
+	return c.w.ack(d)
+}
+
+// take puts a token into tokens, unless ctx ends first.
+func take(ctx context.Context, tokens chan<- struct{}) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	select {
+	case tokens <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// progress is that of one chunk.
+type progress struct {
+	ids     []uuid.UUID
+	running sync.WaitGroup
+	left    chan struct{} // a token for each row that has left its place
+
+	mu    sync.Mutex
+	acked []bool
+}
+
+func (p *progress) ack(row int) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.acked[row] = true
+	return nil
+}
+
+// await returns when every row has left its place, or ctx has ended.
+func (p *progress) await(ctx context.Context) {
+	for range p.ids {
+		select {
+		case <-p.left:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (p *progress) unfinished() (ids []uuid.UUID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, id := range p.ids {
+		if !p.acked[i] {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
