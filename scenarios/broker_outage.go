@@ -27,8 +27,9 @@ const (
 	throttleWindow = 3 * time.Second
 
 	// lastingMails are submitted before the outage and never expire. staleMails are submitted
-	// during the outage and expire after staleAfter, before it ends.
-	lastingMails = 330
+	// during the outage and expire after staleAfter, before it ends. The mail service goes on with the
+	// chunks that it has, so up to 170 of the first are sent during the outage.
+	lastingMails = 470
 	staleMails   = 300
 	staleAfter   = 6 * time.Second
 	// drainRate is marketing's rate limit, in emails per second. It leaves most of the API's limit

@@ -251,10 +251,14 @@ func (p *program) signal(ctx context.Context, sig syscall.Signal, event, detail 
 	if l == nil {
 		return nil, fmt.Errorf("%s to %s: it does not run", detail, p.name)
 	}
+	record := sync.OnceFunc(func() { p.record(l, event, detail) })
+	if sig == syscall.SIGTERM {
+		record() // the exit may be recorded before Signal returns, and would look like a crash
+	}
 	if err := l.Signal(ctx, sig); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
-	p.record(l, event, detail)
+	record()
 	return l, nil
 }
 

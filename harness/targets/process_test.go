@@ -64,6 +64,9 @@ func TestProcessIsRecordedThroughItsLives(t *testing.T) {
 			Path: "/bin/sh", Args: []string{"-c", script}, Env: []string{"PATH=/usr/bin:/bin"}, Stdout: log, Stderr: log,
 		},
 		emit: func(e evidence.Process) {
+			if e.Event == "terminated" {
+				time.Sleep(200 * time.Millisecond) // a busy machine: the exit must not overtake its cause
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			events = append(events, e.Event)
