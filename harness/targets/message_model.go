@@ -51,7 +51,10 @@ func (p *Pipeline) notification(n Notification) *evidence.Email {
 	m.Text, m.HTML = w.greeting(name)+"\n\n"+yours+"\n", []string{"lang=en", w.greeting(name), yours}
 	kind := "multipart/alternative"
 	if w.language == "vi" {
-		m.HTML, m.Parts, kind = nil, nil, "text/plain"
+		m.HTML, m.Parts, kind = nil, m.Parts[:1], "text/plain"
+		if smtp { // the fake API makes a multipart of every email
+			m.Parts = nil
+		}
 	}
 	if n.Attachment > 0 {
 		file, content := n.file()

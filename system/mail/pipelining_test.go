@@ -31,7 +31,8 @@ func TestPipeliningChangesNoOutcome(t *testing.T) {
 	}
 }
 
-// faultAmongEmails returns what became of four emails, of which the second meets the rule.
+// faultAmongEmails returns what became of four emails, of which the second meets the rule, and how many
+// connections they took.
 func faultAmongEmails(t *testing.T, rule script.Builder, pipelining bool) (became []string) {
 	server := startFake(t, fake.Options{})
 	s := sender(t, mail.SMTPConfig{Addr: server.Addr(), Pipelining: pipelining, SendTimeout: 2 * time.Second, DotTimeout: 2 * time.Second})
@@ -46,7 +47,7 @@ func faultAmongEmails(t *testing.T, rule script.Builder, pipelining bool) (becam
 		require.Equal(t, i != 1, err == nil, "%v", err)
 		became = append(became, fmt.Sprint(outcome(err), " ", server.Verdict(key).Copies))
 	}
-	return became
+	return append(became, fmt.Sprint(server.Totals().Sessions, " connections"))
 }
 
 // RFC 2920 3.1: a server may answer DATA with 354 although it has rejected every recipient.
