@@ -65,7 +65,7 @@ func (r *runner) deadSection(ctx context.Context) (err error) {
 // measureUsage returns a function that gives the CPU time of notifyd since this call,
 // in percent of one core.
 func (r *runner) measureUsage(s *system) func() float64 {
-	cpu, began := r.measureCPU(s), time.Now()
+	cpu, began := r.measureCPU(s.programs()), time.Now()
 	return func() float64 { return 100 * cpu()["notifyd"] / time.Since(began).Seconds() }
 }
 

@@ -30,7 +30,10 @@ func markdown(r *Result) (string, error) {
 		"per":     func(a float64, n int) string { return number(a / float64(n)) },
 		"float":   func(n int) float64 { return float64(n) },
 		"repeats": func(s Samples) Repeats { return Repeats{s} },
-		"join":    strings.Join,
+		"join":    strings.Join, "rate": rateOf,
+		"cpu":    func(works []Work) map[string]float64 { return cpuMillis(works, len(works)) },
+		"memory": func(works []Work) Spread { return spreadOver(works, Work.PeakMB) },
+		"over":   func(a, b float64) string { return number(a / b) },
 	}).Parse(documentText)
 	if err != nil {
 		return "", err

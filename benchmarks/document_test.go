@@ -40,7 +40,7 @@ func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "Not measured: no broker answered.")
-	require.Equal(t, 5, strings.Count(string(text), "| not measured |"))
+	require.Equal(t, 8, strings.Count(string(text), "| not measured |"))
 }
 
 func TestResultOfAnotherVersionIsRejected(t *testing.T) {

@@ -15,6 +15,13 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 			{Layouts: []Layout{{Name: idleLayout, Tickets: Repeats{samplesOf(10)}}, {Name: shippedLayout, Tickets: Repeats{samplesOf(flooded)}}}},
 			{EmailMillis: 200, Layouts: []Layout{{Name: idleLayout, Tickets: Repeats{samplesOf(1)}}}},
 		},
+		Peer: &Peer{System: []Work{{Emails: perSecond, Seconds: 1}}, River: []PeerSetting{
+			{Campaigns: []Work{{Emails: 10, Seconds: 1}}}, {Campaigns: []Work{{Emails: 1000, Seconds: 1}}},
+		}},
+		Scale: &Scale{
+			Small: []Work{{Emails: 1200, Seconds: 1, PeakBytes: uint64(perSecond) * 1e6}},
+			Large: []Work{{Emails: 10 * perSecond, Seconds: 9.999, PeakBytes: 1200e6}},
+		},
 		Marketing: &Marketing{
 			Campaigns: []Work{{Emails: perSecond, Seconds: 1}},
 			Baseline:  []Work{{Emails: 1000, Seconds: 1, CPU: map[string]float64{"Postgres": baselineMillis}}},
@@ -24,14 +31,14 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 
 func TestGoalsAreEvaluatedByTheFigures(t *testing.T) {
 	t.Parallel()
-	for _, g := range resultOf(30, 20, 1000, 1.25).Goals() {
+	for _, g := range resultOf(15, 15, 1000, 1.25).Goals() {
 		require.True(t, g.Met, g)
 	}
-	for _, g := range resultOf(31, 5001, 999, 1).Goals() {
+	for _, g := range resultOf(16, 5001, 999, 1).Goals() {
 		require.NotEmpty(t, g.Measured, g)
 		require.False(t, g.Met, g)
 	}
-	lost := resultOf(30, 20, 1000, 1.25)
+	lost := resultOf(15, 15, 1000, 1.25)
 	lost.Latency[0].Layouts[1].Tickets[0][0] = never
 	require.False(t, lost.Goals()[2].Met, "an email that did not arrive is later than 5 s")
 	for _, g := range (&Result{}).Goals() {

@@ -23,12 +23,12 @@ const (
 	answer = "answer"
 )
 
-// hopsSection measures baseline and idle system in turn, then the system behind a flood.
+// hopsSection measures the baseline and the idle system in turn.
 func (r *runner) hopsSection(ctx context.Context) error {
-	out := &Hops{Idle: HopTimes{}, Baseline: HopTimes{}, Flooded: HopTimes{}, Flood: r.size.flood}
+	out := &Hops{Idle: HopTimes{}, Baseline: HopTimes{}}
 	r.result.Hops = out
-	for i := range r.size.hopRepeats {
-		r.say("hops: baseline and idle system, %d of %d", i+1, r.size.hopRepeats)
+	for i := range r.size.goalRepeats {
+		r.say("hops: baseline and idle system, %d of %d", i+1, r.size.goalRepeats)
 		tickets, err := drawTickets(r.cfg.Seed, fmt.Sprint("hops", i), r.size.tickets)
 		if err != nil {
 			return err
@@ -36,72 +36,53 @@ func (r *runner) hopsSection(ctx context.Context) error {
 		if err := r.measureBaseline(ctx, tickets, out.Baseline); err != nil {
 			return err
 		}
-		if _, err := r.measureHops(ctx, tickets, 0, out.Idle); err != nil {
+		if err := r.measureHops(ctx, tickets, out.Idle); err != nil {
 			return err
 		}
-	}
-	for i := range r.size.repeats {
-		r.say("hops: tickets behind %d marketing emails, %d of %d", r.size.flood, i+1, r.size.repeats)
-		tickets, err := drawTickets(r.cfg.Seed, fmt.Sprint("flooded", i), r.size.tickets)
-		if err != nil {
-			return err
-		}
-		rate, err := r.measureHops(ctx, tickets, r.size.flood, out.Flooded)
-		if err != nil {
-			return err
-		}
-		out.MarketingPerSecond = append(out.MarketingPerSecond, rate)
 	}
 	return nil
 }
 
-// measureHops sends tickets through a new system, behind flood marketing emails, and reads
-// their hops from the evidence. It returns the marketing emails per second meanwhile.
-func (r *runner) measureHops(ctx context.Context, tickets schedule, flood int, into HopTimes) (rate float64, err error) {
+// measureHops sends tickets through a new system, and reads their hops from the evidence.
+func (r *runner) measureHops(ctx context.Context, tickets schedule, into HopTimes) (err error) {
 	s, err := r.start(ctx, systemConfig{name: "hops"})
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer func() { err = errors.Join(err, s.stop(ctx)) }()
 	if _, err := r.send(ctx, s, "warm", warmUp); err != nil {
-		return 0, err
+		return err
 	}
 	if err := s.book(ctx, tickets); err != nil {
-		return 0, err
+		return err
 	}
-	release, err := s.queueFlood(ctx, flood)
+	log, err := follow(ctx, s)
 	if err != nil {
-		return 0, err
-	}
-	log, err := follow(ctx, s, tickets)
-	if err != nil {
-		return 0, err
+		return err
 	}
 	var clock wallClock
 	clock.mark()
-	marketing := release()
 	run, err := s.confirm(ctx, tickets)
 	if err == nil {
-		_, err = s.latencies(ctx, run, ticketBound(flood))
+		_, err = s.latencies(ctx, run, ticketBound(0))
 	}
-	rate = marketing()
 	if err == nil {
 		err = s.awaitSent(ctx, run)
 	}
 	clock.mark()
 	if err := errors.Join(err, log.stop(ctx)); err != nil {
-		return 0, err
+		return err
 	}
 	produced, err := s.Produced(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	h := evidence.FromRecords(append(clock, log.records...))
 	if len(h.Problems) > 0 {
-		return 0, fmt.Errorf("write-ahead log: %w", h.Problems[0].Err)
+		return fmt.Errorf("write-ahead log: %w", h.Problems[0].Err)
 	}
 	into.add(run.hops(hopEnds(h, s, tickets, produced)))
-	return rate, nil
+	return nil
 }
 
 // awaitSent waits until the rows of all emails say SENT.
@@ -143,27 +124,21 @@ func (r *ticketRun) hops(ends map[string]map[string]int64) map[string]Samples {
 	return out
 }
 
-// changeLog collects what the write-ahead logs of a system's databases say of some
-// tickets. A flood writes a hundred times as much, of which nothing is kept.
+// changeLog collects what the write-ahead logs of a system's databases say.
 type changeLog struct {
 	collectors []*wal.Collector
 
 	mu      sync.Mutex
-	keys    map[string]bool // of the tickets
-	rows    map[string]bool // ids of their notifications
 	records []evidence.Record
 }
 
-// follow reads the logs from now on.
-func follow(ctx context.Context, s *system, tickets schedule) (*changeLog, error) {
-	c := &changeLog{keys: map[string]bool{}, rows: map[string]bool{}}
-	for _, t := range tickets {
-		c.keys[s.Key(t.Op.booking, 1)] = true
-	}
+// follow keeps the logs from now on. They are read at the stop, because nobody reads that of the baseline either.
+func follow(ctx context.Context, s *system) (*changeLog, error) {
+	c := &changeLog{}
 	tables := map[string][]string{"booking": {"public.outbox"}, "notify": {"public.notifications", "public.notification_mails"}}
 	for _, db := range s.Databases() {
 		collector, err := wal.Start(ctx, wal.Config{
-			Database: db.Name, URL: db.URL, Tables: tables[db.Name], Drop: []string{"mail", "payload"}, Sink: c.note,
+			Database: db.Name, URL: db.URL, Tables: tables[db.Name], Drop: []string{"mail", "payload"}, Late: true, Sink: c.note,
 		})
 		if err != nil {
 			return nil, errors.Join(err, c.stop(ctx))
@@ -176,17 +151,6 @@ func follow(ctx context.Context, s *system, tickets schedule) (*changeLog, error
 func (c *changeLog) note(change evidence.Change) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch change.Table {
-	case "public.notifications":
-		if !c.keys[change.New["dedupe_key"]] {
-			return nil
-		}
-		c.rows[change.New["id"]] = true
-	case "public.notification_mails": // committed after its notification
-		if !c.rows[change.New["notification_id"]] {
-			return nil
-		}
-	}
 	c.records = append(c.records, evidence.Record{T: evidence.Now(), Kind: evidence.KindChange, Change: &change})
 	return nil
 }

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"mailproof/harness/evidence"
 )
 
 func TestHopsLieEndToEnd(t *testing.T) {
@@ -23,19 +21,4 @@ func TestHopsLieEndToEnd(t *testing.T) {
 	require.Equal(t, Samples{2000, never}, got["Kafka"])
 	require.Equal(t, Samples{10_000, never}, got[endToEnd])
 	require.Equal(t, Samples{2000, never}, got[answer])
-}
-
-func TestOnlyChangesOfTicketsAreKept(t *testing.T) {
-	t.Parallel()
-	c := &changeLog{keys: map[string]bool{"ticket:1": true}, rows: map[string]bool{}}
-	for _, change := range []evidence.Change{
-		{Table: "public.notifications", New: map[string]string{"id": "7", "dedupe_key": "ticket:1"}},
-		{Table: "public.notifications", New: map[string]string{"id": "8", "dedupe_key": "campaign:flood:1"}},
-		{Table: "public.notification_mails", New: map[string]string{"notification_id": "7"}},
-		{Table: "public.notification_mails", New: map[string]string{"notification_id": "8"}},
-		{Table: "public.outbox", New: map[string]string{"key": "b"}},
-	} {
-		require.NoError(t, c.note(change))
-	}
-	require.Len(t, c.records, 3)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 )
 
@@ -30,9 +29,9 @@ func noRateLimit() map[string]string { return map[string]string{"NOTIFYD_MARKETI
 // latencySection measures tickets behind a flood, layout by layout. The mail server first replies
 // immediately, then takes time for each email.
 func (r *runner) latencySection(ctx context.Context) error {
-	n := r.size.repeats
+	n := r.size.longRepeats
 	quick := r.compare(ctx, 0, r.size.flood, []layout{
-		{name: shippedLayout, repeats: n},
+		{name: shippedLayout, repeats: r.size.goalRepeats},
 		{name: "no rate limit", env: noRateLimit(), repeats: n},
 		{name: "one pool", mutant: "one-pool", repeats: n},
 		{name: "one queue", mutant: "one-queue", env: noRateLimit(), repeats: 1},
@@ -40,7 +39,7 @@ func (r *runner) latencySection(ctx context.Context) error {
 	// 25 emails at a time in each of two consumers send at most 250 emails per second,
 	// far below what two cores can do: tickets wait for a connection, not for the CPU.
 	parallel := map[string]string{"NOTIFYD_MARKETING_PARALLEL": "25"}
-	slow := r.compare(ctx, 200*time.Millisecond, r.size.slowFlood, []layout{
+	slow := r.compare(ctx, slowEmail, r.size.slowFlood, []layout{
 		{name: shippedLayout, env: parallel, repeats: n},
 		{name: "one pool", mutant: "one-pool", env: parallel, repeats: n},
 	})
@@ -70,7 +69,7 @@ func (r *runner) compare(ctx context.Context, emailTime time.Duration, flood int
 func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Comparison, into *Layout) (err error) {
 	var rules []smtp.Rule
 	if c.EmailMillis > 0 {
-		rules = append(rules, smtp.On(smtp.StageDot, script.Delay).For(time.Duration(c.EmailMillis)*time.Millisecond).Rule())
+		rules = takes(time.Duration(c.EmailMillis) * time.Millisecond)
 	}
 	s, err := r.start(ctx, systemConfig{name: "latency", mutant: l.mutant, env: l.env, rules: rules})
 	if err != nil {
@@ -94,11 +93,10 @@ func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Com
 	if err := s.book(ctx, tickets); err != nil {
 		return err
 	}
-	release, err := s.queueFlood(ctx, c.Flood)
-	if err != nil {
+	if err := s.queueFlood(ctx, c.Flood); err != nil {
 		return err
 	}
-	marketing := release()
+	marketing := s.marketingRate()
 	run, err := s.confirm(ctx, tickets)
 	if err != nil {
 		return err
@@ -110,4 +108,46 @@ func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Com
 	into.MarketingPerSecond = append(into.MarketingPerSecond, marketing())
 	into.Tickets = append(into.Tickets, samples)
 	return nil
+}
+
+// besideSection hands a large campaign over while tickets arrive, with the settings as they ship.
+func (r *runner) besideSection(ctx context.Context) (err error) {
+	n, flood := r.size.goalRepeats*r.size.tickets, 4*r.size.flood
+	r.say("beside: %d tickets and a campaign of %d", n, flood)
+	s, err := r.start(ctx, systemConfig{name: "beside"})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.stop(ctx)) }()
+	if _, err := r.send(ctx, s, "warm", warmUp); err != nil {
+		return err
+	}
+	idle, err := r.send(ctx, s, "idle", r.size.tickets)
+	if err != nil {
+		return err
+	}
+	tickets, err := drawTickets(r.cfg.Seed, "beside", n)
+	if err != nil {
+		return err
+	}
+	if err := s.book(ctx, tickets); err != nil {
+		return err
+	}
+	marketing, handedOver := s.marketingRate(), make(chan error, 1)
+	began, took := time.Now(), time.Duration(0)
+	go func() {
+		err := s.campaign(ctx, flood)
+		took = time.Since(began)
+		handedOver <- err
+	}()
+	run, err := s.confirm(ctx, tickets)
+	if err := errors.Join(err, <-handedOver); err != nil {
+		return err
+	}
+	samples, err := s.latencies(ctx, run, ticketBound(0))
+	r.result.Beside = &Comparison{Flood: flood, HandOverSeconds: took.Seconds(), Layouts: []Layout{
+		{Name: idleLayout, Tickets: Repeats{idle}},
+		{Name: shippedLayout, Tickets: Repeats{samples}, MarketingPerSecond: []float64{marketing()}},
+	}}
+	return err
 }

@@ -28,7 +28,7 @@ func (r *runner) marketingSection(ctx context.Context) error {
 	}
 	for i := range r.size.repeats {
 		r.say("marketing: campaign of %d emails, %d of %d", r.size.flood, i+1, r.size.repeats)
-		work, err := r.measureCampaign(ctx)
+		work, err := r.measureCampaign(ctx, r.unlimited(systemConfig{}), r.size.flood)
 		if err != nil {
 			return err
 		}
@@ -37,27 +37,11 @@ func (r *runner) marketingSection(ctx context.Context) error {
 	return nil
 }
 
-// measure takes the time and the CPU time of some work. s is nil for bare clients.
-func (r *runner) measure(name string, emails int, s *system, do func() error) (Work, error) {
-	cpu, busy, began := r.measureCPU(s), measureBusy(), time.Now()
+// measure takes the time and the CPU time of some work. programs is nil for bare clients.
+func (r *runner) measure(name string, emails int, programs map[string][]int, do func() error) (Work, error) {
+	cpu, busy, began := r.measureCPU(programs), measureBusy(), time.Now()
 	err := do()
 	return Work{Name: name, Emails: emails, Seconds: time.Since(began).Seconds(), BusyPercent: busy(), CPU: cpu()}, err
-}
-
-// measureCampaign counts from the call until the mail server has accepted the last
-// email.
-func (r *runner) measureCampaign(ctx context.Context) (_ Work, err error) {
-	s, err := r.start(ctx, systemConfig{name: "campaign", env: noRateLimit()})
-	if err != nil {
-		return Work{}, err
-	}
-	defer func() { err = errors.Join(err, s.stop(ctx)) }()
-	return r.measure("campaign", r.size.flood, s, func() error {
-		if err := s.campaign(ctx, r.size.flood); err != nil {
-			return err
-		}
-		return await(ctx, pollEvery, r.size.sectionBound, func() (bool, error) { return s.server.Totals().Stored >= int64(r.size.flood), nil })
-	})
 }
 
 // bareTables are as wide as the system's, with the one index that finds what waits.
@@ -166,21 +150,11 @@ func (r *runner) bareSMTP(ctx context.Context, n int) (_ Work, err error) {
 func (w Work) PerSecond() float64 { return float64(w.Emails) / w.Seconds }
 
 // Rate is the number of emails per second of a campaign.
-func (m *Marketing) Rate() Spread {
-	var rates []float64
-	for _, w := range m.Campaigns {
-		rates = append(rates, w.PerSecond())
-	}
-	return spreadOf(rates...)
-}
+func (m *Marketing) Rate() Spread { return rateOf(m.Campaigns) }
 
 // Busy is the share of all cores in use during the campaigns, in percent.
 func (m *Marketing) Busy() Spread {
-	var busy []float64
-	for _, w := range m.Campaigns {
-		busy = append(busy, w.BusyPercent)
-	}
-	return spreadOf(busy...)
+	return spreadOver(m.Campaigns, func(w Work) float64 { return w.BusyPercent })
 }
 
 // allPrograms names the sum in the result of SystemCPU and BaselineCPU.

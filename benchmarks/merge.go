@@ -40,7 +40,15 @@ func (r *Result) take(section string, from *Result) {
 	case "marketing":
 		r.Marketing = from.Marketing
 	case "queues":
-		r.Queues = from.Queues
+		r.Queues, r.TicketQueue = from.Queues, from.TicketQueue
+	case "peer":
+		r.Peer = from.Peer
+	case "scale":
+		r.Scale = from.Scale
+	case "processes":
+		r.Processes = from.Processes
+	case "beside":
+		r.Beside = from.Beside
 	case "architectures":
 		r.Architectures = from.Architectures
 	case "limits":

@@ -36,6 +36,13 @@ func (r *runner) queuesSection(ctx context.Context) (err error) {
 				return err
 			}
 			r.result.Queues = append(r.result.Queues, rate)
+			if consumers != ticketConsumers {
+				continue
+			}
+			if rate.System, err = r.ticketQueueRate(ctx, prefetch); err != nil {
+				return err
+			}
+			r.result.TicketQueue = append(r.result.TicketQueue, rate)
 		}
 	}
 	return nil
@@ -72,7 +79,7 @@ func (q *bareQueue) rate(ctx context.Context, consumers, prefetch, n int) (_ flo
 	return float64(count) / time.Duration(max(1, last-began)).Seconds(), nil
 }
 
-// workerRate queues marketing emails and counts what the system's workers send.
+// workerRate counts the emails of a campaign that the system's workers send after its hand-over.
 func (r *runner) workerRate(ctx context.Context, consumers, prefetch int) (_ float64, err error) {
 	env := noRateLimit()
 	maps.Copy(env, map[string]string{
@@ -83,13 +90,10 @@ func (r *runner) workerRate(ctx context.Context, consumers, prefetch int) (_ flo
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, s.stop(ctx)) }()
-	release, err := s.queueFlood(ctx, r.size.queuedEmails)
-	if err != nil {
+	if err := s.queueFlood(ctx, r.size.queuedEmails); err != nil {
 		return 0, err
 	}
-	rate := release()
-	err = await(ctx, pollEvery/10, queueTime, func() (bool, error) {
-		return s.server.Totals().Stored >= int64(r.size.queuedEmails), nil
-	})
+	rate := s.marketingRate()
+	err = await(ctx, pollEvery/10, queueTime, func() (bool, error) { return s.stored() >= s.submitted, nil })
 	return rate(), err
 }

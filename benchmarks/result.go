@@ -28,6 +28,13 @@ type Result struct {
 
 	Architectures []Architecture `json:"architectures,omitempty"`
 	Limited       *Limited       `json:"limited,omitempty"`
+
+	Peer      *Peer      `json:"peer,omitempty"`
+	Scale     *Scale     `json:"scale,omitempty"`
+	Processes *Processes `json:"processes,omitempty"`
+	// Beside are tickets that arrive while a large campaign is handed over and sent.
+	Beside      *Comparison `json:"beside,omitempty"`
+	TicketQueue []QueueRate `json:"ticket_queue,omitempty"`
 }
 
 type RunInfo struct {
@@ -55,10 +62,12 @@ type SectionOutcome struct {
 type Hops struct {
 	Idle     HopTimes `json:"idle"`
 	Baseline HopTimes `json:"baseline"`
-	// Flooded tickets arrive while Flood marketing emails are sent.
-	Flooded            HopTimes  `json:"flooded"`
-	Flood              int       `json:"flood"`
-	MarketingPerSecond []float64 `json:"marketing_per_second"`
+	// Deprecated: only results of earlier releases have it. See [Comparison].
+	Flooded HopTimes `json:"flooded,omitempty"`
+	// Deprecated: as Flooded.
+	Flood int `json:"flood,omitempty"`
+	// Deprecated: as Flooded.
+	MarketingPerSecond []float64 `json:"marketing_per_second,omitempty"`
 }
 
 // HopTimes are the latencies of tickets by the hop's name, see [hopNames].
@@ -71,6 +80,8 @@ type Comparison struct {
 	EmailMillis int64    `json:"email_ms"`
 	Flood       int      `json:"flood"` // marketing emails queued before the first ticket
 	Layouts     []Layout `json:"layouts"`
+	// HandOverSeconds is set if the marketing emails were submitted while the tickets arrived.
+	HandOverSeconds float64 `json:"hand_over_seconds,omitempty"`
 }
 
 // Layout is one way to share queues and connections between tickets and marketing.
@@ -107,6 +118,8 @@ type Work struct {
 	BusyPercent float64 `json:"busy_percent"`
 	// CPU seconds by program.
 	CPU map[string]float64 `json:"cpu_seconds"`
+	// PeakBytes is the most memory that notifyd had in use.
+	PeakBytes uint64 `json:"peak_bytes,omitempty"`
 }
 
 // Dead is the way of emails to the dead-letter queue while the mail server rejects

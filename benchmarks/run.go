@@ -35,13 +35,14 @@ type Config struct {
 
 // size is how much is measured.
 type size struct {
-	hopRepeats int // of a ticket's way through the idle system
-	repeats    int // of every other measurement
-	tickets    int // per repeat
-	flood      int // marketing emails of a campaign
-	slowFlood  int // the same where the mail server takes time for each email
-	baseline   int // emails of each baseline of a campaign
-	deadDelays []time.Duration
+	goalRepeats int // of the ratios that are goals
+	longRepeats int // of measurements that take a minute or more
+	repeats     int // of every other measurement
+	tickets     int // per repeat
+	flood       int // marketing emails of a campaign
+	slowFlood   int // the same where the mail server takes time for each email
+	baseline    int // emails of each baseline of a campaign, and of a campaign beside the peer
+	deadDelays  []time.Duration
 
 	prefetch, consumers []int
 	queued              int // messages in the queue that bare consumers empty
@@ -52,16 +53,16 @@ type size struct {
 
 var (
 	fullSize = size{
-		hopRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
+		goalRepeats: 5, longRepeats: 1, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
-		prefetch:   []int{1, 10, 50, 100}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		sectionBound: 8 * time.Minute, runBound: 23 * time.Minute,
+		prefetch:   []int{1, 10, 50}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
+		sectionBound: 15 * time.Minute, runBound: time.Hour,
 	}
 	quickSize = size{
-		hopRepeats: 2, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
+		goalRepeats: 2, longRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
-		prefetch:   []int{1, 100}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
-		sectionBound: 150 * time.Second, runBound: 5 * time.Minute,
+		prefetch:   []int{1, 50}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
+		sectionBound: 4 * time.Minute, runBound: 15 * time.Minute,
 	}
 )
 
@@ -70,8 +71,8 @@ const MaxRepeats = 100
 
 // repeated returns the size with n repeats of each measurement, and with the time for them.
 func (s size) repeated(n int) size {
-	longer := time.Duration(max(1, (n+s.repeats-1)/s.repeats))
-	s.hopRepeats, s.repeats, s.sectionBound, s.runBound = n, n, longer*s.sectionBound, longer*s.runBound
+	s.goalRepeats, s.longRepeats, s.repeats = n, n, n
+	s.sectionBound, s.runBound = time.Duration(n)*s.sectionBound, time.Duration(n)*s.runBound
 	return s
 }
 
@@ -99,6 +100,10 @@ var sections = []section{
 	{recovery, (*runner).recoverySection},
 	{"latency", (*runner).latencySection},
 	{"marketing", (*runner).marketingSection},
+	{"peer", (*runner).peerSection},
+	{"scale", (*runner).scaleSection},
+	{"beside", (*runner).besideSection},
+	{"processes", (*runner).processesSection},
 	{"queues", (*runner).queuesSection},
 	{"architectures", (*runner).architecturesSection},
 	{"limits", (*runner).limitsSection},

@@ -48,7 +48,10 @@ func (r Repeats) P95() Spread { return r.quantile(0.95) }
 func (r Repeats) P99() Spread { return r.quantile(0.99) }
 
 // Max is the longest latency of all repeats in milliseconds.
-func (r Repeats) Max() Spread { return Repeats{slices.Concat(r...)}.quantile(1) }
+func (r Repeats) Max() Spread { return r.Pooled().quantile(1) }
+
+// Pooled is all samples as one repeat: a p95 needs more of them than one repeat has.
+func (r Repeats) Pooled() Repeats { return Repeats{slices.Concat(r...)} }
 
 // Count says how many samples there are: "3 × 100".
 func (r Repeats) Count() string {

@@ -1,9 +1,11 @@
 package benchmarks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,8 +61,9 @@ func (r *runner) name(what string) string {
 // system is the system under test with a mail server of its own.
 type system struct {
 	*targets.Pipeline
-	server *smtp.Server
+	mailServer
 
+	submitted int                       // marketing emails
 	read      int64                     // ledger rows so far
 	accepted  map[string]ledger.Attempt // tickets, by key
 	marketing int                       // marketing emails accepted
@@ -73,6 +76,9 @@ type systemConfig struct {
 	env    map[string]string
 	rules  []smtp.Rule // of the mail server
 	delays []time.Duration
+	// sendDeadline and lease are 90 s and two minutes unless they are given.
+	sendDeadline, lease time.Duration
+	notifyds            int // default 1
 	// defaults leaves the deadline and the lease as the system ships.
 	defaults bool
 }
@@ -94,18 +100,17 @@ func (r *runner) start(ctx context.Context, c systemConfig) (*system, error) {
 	cfg := targets.PipelineConfig{
 		Stack: r.stack, Name: name, SMTPAddr: server.Addr(), LogDir: filepath.Join(r.cfg.Logs, name),
 		BinDir: filepath.Join(r.builds(), c.mutant, "bin"), Overlay: overlay,
-		Env: c.env, RetryDelays: c.delays, MaxAttempts: attempts, Policy: "at-least-once",
+		Env: c.env, RetryDelays: c.delays, MaxAttempts: attempts, Policy: "at-least-once", NotifydCount: c.notifyds,
 	}
 	if !c.defaults {
-		// The mail server holds the first marketing emails until the whole flood is
-		// queued: their attempts must not expire meanwhile.
-		cfg.SendDeadline, cfg.Lease, cfg.LeaseMargin = 90*time.Second, 2*time.Minute, 10*time.Second
+		// The mail server may hold the first emails until a queue is filled: their attempts must not expire meanwhile.
+		cfg.SendDeadline, cfg.Lease = cmp.Or(c.sendDeadline, 90*time.Second), cmp.Or(c.lease, 2*time.Minute)
 	}
 	pipeline, err := targets.StartPipeline(ctx, cfg)
 	if err != nil {
 		return nil, errors.Join(err, server.Close())
 	}
-	return &system{Pipeline: pipeline, server: server, accepted: map[string]ledger.Attempt{}}, nil
+	return &system{Pipeline: pipeline, mailServer: mailServer{server}, accepted: map[string]ledger.Attempt{}}, nil
 }
 
 // overlay returns the overlay file that plants a defect, "" for none.
@@ -150,18 +155,13 @@ func (s *system) readLedger() {
 }
 
 // measureCPU returns a function that gives the CPU seconds used since this call, by
-// program. s may be nil.
-func (r *runner) measureCPU(s *system) func() map[string]float64 {
+// program. programs are those beside the servers.
+func (r *runner) measureCPU(programs map[string][]int) func() map[string]float64 {
 	roots := map[string][]int{"Postgres": {r.stack.Postgres().PID()}, "Kafka": {r.stack.Kafka().PID()}}
 	for _, n := range r.stack.RabbitMQ().Nodes() {
 		roots["RabbitMQ"] = append(roots["RabbitMQ"], n.PID())
 	}
-	if s != nil {
-		for _, p := range s.Processes() {
-			program, _, _ := strings.Cut(p.Name(), "-")
-			roots[program] = append(roots[program], p.PID())
-		}
-	}
+	maps.Copy(roots, programs)
 	read := func() map[string]float64 {
 		table := proctime.Read()
 		used := map[string]float64{"mail server and clients": table.Alive(os.Getpid()).Seconds()}

@@ -44,7 +44,7 @@ same run, the same work done by bare clients, and writes a document with
 tables. All raw samples are in the JSON beside it, from which --render writes
 the document again.
 
-A run takes at most 23 minutes, five minutes with --quick. Nothing else
+On two cores a run takes about half an hour, and a third of that with --quick. Nothing else
 should run meanwhile: the document says how busy the machine was. Each section is
 saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 

@@ -16,8 +16,9 @@ import (
 // statement, and so one commit. Each row keeps its own guard. A row that the common
 // statement left out gets the single statement of [Store], which says why.
 //
-// A worker still holds only one row at a time, so after a crash at most one email per
-// worker has an unknown outcome, as without batching.
+// Outcomes and claims are committed in the order of their arrival, so a worker may claim its next row
+// while its last outcome is on its way ([WithRoom]). After a crash at most one email per worker has an
+// unknown outcome, unless a statement had failed.
 type BatchingStore struct {
 	*Store
 	changes batcher[change, changeResult]

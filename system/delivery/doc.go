@@ -44,7 +44,7 @@
 // claim, store_mail, accepted, and cancel_campaign and expire of a waiting row, also
 // exist as "…_group": the same guards and assignments for several rows, each with its
 // own token ([BatchingStore]). A row that another transaction has locked is left out,
-// and gets the single statement.
+// and gets the single statement. accepted_group and claim_group may share a transaction.
 //
 // A claim may be committed and its answer lost. Each claim therefore has an id, which
 // the row stores and each repetition of the claim carries. A refused claim that finds

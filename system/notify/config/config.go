@@ -86,7 +86,7 @@ type Config struct {
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
-	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"deliveries ahead per marketing consumer"`
+	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; beside them, a process holds three chunks of up to 250 emails"`
 	// Consumers × MarketingParallel is the number of SMTP connections, and of unknown outcomes after a crash.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
 	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket), so that capacity is left for tickets; 0 means no limit"`

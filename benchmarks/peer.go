@@ -1,0 +1,168 @@
+package benchmarks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Peer compares whole campaigns with those of River and go-mail, on the same Postgres.
+type Peer struct {
+	System []Work `json:"system"`
+	// River has one entry for each number of kept connections.
+	River []PeerSetting `json:"river"`
+	// Killed is the system, then the peer.
+	Killed []Killed `json:"killed"`
+}
+
+// PeerSetting is the peer with so many connections to the mail server.
+type PeerSetting struct {
+	Connections int    `json:"connections"`
+	Campaigns   []Work `json:"campaigns"`
+}
+
+// Killed is what the readers of one campaign received, whose sender got SIGKILL several times.
+type Killed struct {
+	Name       string `json:"name"`
+	Emails     int    `json:"emails"`
+	Kills      int    `json:"kills"`
+	Duplicates int    `json:"duplicates"`
+	// Lost emails did not arrive, and the sender does not say so.
+	Lost int `json:"lost"`
+	// Unknown is how many emails the sender lists as UNKNOWN. Undelivered of them did not arrive.
+	Unknown     int `json:"unknown"`
+	Undelivered int `json:"unknown_undelivered"`
+}
+
+// sender is a running program that sends campaigns to a mail server of its own.
+type sender interface {
+	campaign(ctx context.Context, n int) error
+	stored() int
+	copies() map[string]int
+	programs() map[string][]int
+	killAndStart(ctx context.Context) error
+	// unfinished counts the emails that it is still working on, and lists the readers of those that
+	// it calls UNKNOWN.
+	unfinished(ctx context.Context) (working int, unknown []string, err error)
+	stop(ctx context.Context) error
+}
+
+type startSender func(context.Context) (sender, error)
+
+// peerSection lets the system and the peer take turns, then kills each of them in a campaign.
+func (r *runner) peerSection(ctx context.Context) error {
+	out := &Peer{River: []PeerSetting{{Connections: 8}, {Connections: 32}}}
+	built, err := r.buildRiver(ctx)
+	if err != nil {
+		return err
+	}
+	river := func(connections int) startSender {
+		return func(ctx context.Context) (sender, error) { return r.startRiver(ctx, built, connections) }
+	}
+	r.result.Peer = out
+	for i := range r.size.goalRepeats {
+		work, err := r.measureCampaign(ctx, r.unlimited(systemConfig{}), r.size.baseline)
+		if err != nil {
+			return err
+		}
+		out.System = append(out.System, work)
+		r.say("peer: notifyd, %d of %d, %s emails/s", i+1, r.size.goalRepeats, number(work.PerSecond()))
+		for j, setting := range out.River {
+			if work, err = r.measureCampaign(ctx, river(setting.Connections), r.size.baseline); err != nil {
+				return fmt.Errorf("peer: %w", err)
+			}
+			out.River[j].Campaigns = append(setting.Campaigns, work)
+			r.say("peer: River with %d connections, %s emails/s", setting.Connections, number(work.PerSecond()))
+		}
+	}
+	shortLease := systemConfig{sendDeadline: 4 * time.Second, lease: 6 * time.Second, delays: []time.Duration{time.Second, 2 * time.Second}}
+	for _, s := range []struct {
+		name  string
+		start startSender
+	}{{"notifyd", r.unlimited(shortLease)}, {"River with go-mail", river(out.Best().Connections)}} {
+		r.say("peer: %s is killed in a campaign", s.name)
+		killed, err := r.measureKills(ctx, s.name, s.start)
+		if err != nil {
+			return fmt.Errorf("%s, killed: %w", s.name, err)
+		}
+		out.Killed = append(out.Killed, killed)
+	}
+	return nil
+}
+
+const (
+	kills = 3
+	// recoveryBound limits the wait for the emails of killed workers.
+	recoveryBound = 2 * time.Minute
+)
+
+// measureKills spreads the kills over the emails that wait when the campaign is accepted.
+func (r *runner) measureKills(ctx context.Context, name string, start startSender) (_ Killed, err error) {
+	s, err := start(ctx)
+	if err != nil {
+		return Killed{}, err
+	}
+	defer func() { err = errors.Join(err, s.stop(ctx)) }()
+	n := r.size.baseline
+	if err := s.campaign(ctx, n); err != nil {
+		return Killed{}, err
+	}
+	for i, first := 1, s.stored(); i <= kills; i++ {
+		if err := awaitStored(ctx, s, first+(n-first)*i/(kills+1)); err != nil {
+			return Killed{}, err
+		}
+		if err := s.killAndStart(ctx); err != nil {
+			return Killed{}, err
+		}
+	}
+	var working int
+	var unknown []string
+	err = await(ctx, 10*pollEvery, recoveryBound, func() (bool, error) {
+		var err error
+		working, unknown, err = s.unfinished(ctx)
+		return working == 0, err
+	})
+	if err == nil && working > 0 {
+		err = fmt.Errorf("%d emails are not finished after %s", working, recoveryBound)
+	}
+	return countKilled(name, n, s.copies(), unknown), err
+}
+
+func countKilled(name string, n int, copies map[string]int, unknown []string) Killed {
+	k := Killed{Name: name, Emails: n, Kills: kills, Unknown: len(unknown)}
+	for reader := range readers(0, n) {
+		switch {
+		case copies[reader] > 0:
+			k.Duplicates += copies[reader] - 1
+		case slices.Contains(unknown, reader):
+			k.Undelivered++
+		default:
+			k.Lost++
+		}
+	}
+	return k
+}
+
+// Best is the setting of the peer with the highest median rate.
+func (p *Peer) Best() (best PeerSetting) {
+	for i, s := range p.River {
+		if i == 0 || rateOf(s.Campaigns).Median > rateOf(best.Campaigns).Median {
+			best = s
+		}
+	}
+	return best
+}
+
+// Ratio divides the system's rate by that of the peer's best setting, turn by turn.
+func (p *Peer) Ratio() Spread {
+	if p == nil {
+		return spreadOf()
+	}
+	var ratios []float64
+	for i, w := range p.Best().Campaigns {
+		ratios = append(ratios, p.System[i].PerSecond()/w.PerSecond())
+	}
+	return spreadOf(ratios...)
+}

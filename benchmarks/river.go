@@ -1,0 +1,157 @@
+package benchmarks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/fakes/smtp"
+	"mailproof/harness/infra/guardian"
+	"mailproof/harness/targets"
+)
+
+// riverBuild is examples/river-campaign, and the templates that notifyd has built in.
+type riverBuild struct{ binary, templates string }
+
+func (r *runner) buildRiver(ctx context.Context) (riverBuild, error) {
+	root, ok := targets.CloneOf(".")
+	if !ok {
+		return riverBuild{}, fmt.Errorf("the peer %w", targets.ErrNoSource)
+	}
+	binary, err := filepath.Abs(filepath.Join(r.builds(), "river-campaign"))
+	if err != nil {
+		return riverBuild{}, err
+	}
+	build := exec.CommandContext(ctx, "go", "build", "-o", binary, ".")
+	build.Dir = filepath.Join(root, "examples", "river-campaign")
+	if out, err := build.CombinedOutput(); err != nil {
+		return riverBuild{}, fmt.Errorf("build the peer: %w: %s", err, out)
+	}
+	return riverBuild{binary: binary, templates: filepath.Join(root, "system", "mail", "templates")}, nil
+}
+
+// river is the peer with a database and a mail server of its own.
+type river struct {
+	mailServer
+	database string
+	drop     func(context.Context) error
+	guardian *guardian.Guardian
+	command  guardian.Command
+	process  *guardian.Process
+	addr     string
+}
+
+func (r *runner) startRiver(ctx context.Context, built riverBuild, connections int) (_ *river, err error) {
+	name, postgres := r.name("river"), r.stack.Postgres()
+	log, err := filepath.Abs(filepath.Join(r.cfg.Logs, name+".log"))
+	if err != nil {
+		return nil, err
+	}
+	if err := postgres.CreateDatabase(ctx, name); err != nil {
+		return nil, err
+	}
+	server, err := smtp.Start(smtp.Options{})
+	if err != nil {
+		return nil, err
+	}
+	p := &river{
+		mailServer: mailServer{server}, database: postgres.URL(name), guardian: r.stack.Guardian(),
+		drop: func(ctx context.Context) error { return dropDatabase(ctx, postgres.URL("postgres"), name) },
+	}
+	p.command = guardian.Command{
+		Path: built.binary, Env: []string{"POSTGRES_URL=" + p.database}, Stdout: log, Stderr: log,
+		Args: []string{"-smtp", server.Addr(), "-templates", built.templates, "-connections", strconv.Itoa(connections)},
+	}
+	if err := p.start(ctx); err != nil {
+		return nil, errors.Join(err, p.stop(ctx))
+	}
+	return p, nil
+}
+
+var riverListens = regexp.MustCompile(`listening on (\S+)\n`)
+
+// start returns when the peer has written its address into its log, which begins empty.
+func (p *river) start(ctx context.Context) (err error) {
+	if err := os.WriteFile(p.command.Stdout, nil, 0o644); err != nil {
+		return err
+	}
+	if p.process, err = p.guardian.Launch(ctx, p.command); err != nil {
+		return err
+	}
+	p.addr = ""
+	err = await(ctx, pollEvery, stopBound, func() (bool, error) {
+		log, err := os.ReadFile(p.command.Stdout)
+		if m := riverListens.FindSubmatch(log); m != nil {
+			p.addr = string(m[1])
+		}
+		return p.addr != "" || !p.process.Running(), err
+	})
+	if err == nil && p.addr == "" {
+		err = fmt.Errorf("the peer did not start; %s", p.process.LogTail())
+	}
+	return err
+}
+
+func (p *river) campaign(ctx context.Context, n int) error {
+	body, lines := io.Pipe()
+	defer func() { _ = body.Close() }() // ends the writer
+	go func() {
+		lines.CloseWithError(targets.WriteCampaign(lines, targets.CampaignRequest{ID: campaignID, Recipients: readers(0, n)}))
+	}()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr+"/campaigns/"+campaignID, body)
+	if err != nil {
+		return err
+	}
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", response.Status, text)
+	}
+	return errors.Join(err, response.Body.Close())
+}
+
+func (p *river) programs() map[string][]int { return map[string][]int{"River": {p.process.PID()}} }
+
+func (p *river) killAndStart(ctx context.Context) error {
+	if err := p.process.Kill(ctx); err != nil {
+		return err
+	}
+	return p.start(ctx)
+}
+
+func (p *river) unfinished(ctx context.Context) (working int, unknown []string, err error) {
+	err = ask(ctx, p.database, `SELECT count(*) FROM river_job WHERE finalized_at IS NULL`, &working)
+	return working, nil, err
+}
+
+func (p *river) stop(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopBound)
+	defer cancel()
+	if p.process != nil {
+		err = p.process.Kill(ctx)
+	}
+	return errors.Join(err, p.server.Close(), p.drop(ctx))
+}
+
+// dropDatabase keeps the vacuum of one measurement out of the next.
+func dropDatabase(ctx context.Context, server, name string) error {
+	conn, err := pgx.Connect(ctx, server)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, "DROP DATABASE "+pgx.Identifier{name}.Sanitize()+" WITH (FORCE)")
+	return errors.Join(err, conn.Close(ctx))
+}
