@@ -110,7 +110,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	system := targets.PipelineConfig{
 		Stack: stack, Name: "up", SMTPAddr: server.Addr(), LogDir: dir, BinDir: filepath.Join(dir, "bin"), Policy: cfg.Policy, RetryDelays: sandboxDelays,
 		SendDeadline: 5 * time.Second, Lease: 10 * time.Second, SweepEvery: 5 * time.Second, SweepGrace: 50 * time.Second,
-		ProviderLog: server.URL() + "/log", Record: func(evidence.Record) {},
+		ProviderLog: server.URL() + "/log", Record: cfg.sayEnds(ctx, dir),
 	}
 	if system.Env, err = cfg.mailSettings(); err != nil {
 		return fmt.Errorf("up: %w", err)
@@ -137,6 +137,19 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	explainSandbox(cfg.Out, p, server, stack, twilio.ControlURL(), dir, env)
 	<-ctx.Done()
 	return nil
+}
+
+// sayEnds tells of a service that ends before the sandbox does.
+func (cfg sandbox) sayEnds(ctx context.Context, dir string) func(evidence.Record) {
+	return func(r evidence.Record) {
+		p := r.Process
+		if p == nil || p.Event != "exited" && p.Event != "killed" || ctx.Err() != nil {
+			return
+		}
+		program, _, _ := strings.Cut(p.Name, "-")
+		fmt.Fprintf(cfg.Out, "\n%[1]s has ended (%[2]s), see %[3]s. The servers still run. To go on, run %[1]s in the other shell;\n"+
+			"its first lines name its new address.\n", program, p.Detail, filepath.Join(dir, p.Name+".log"))
+	}
 }
 
 func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfig, server *smtp.Server, dir string) (err error) {

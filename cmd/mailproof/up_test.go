@@ -3,12 +3,15 @@
 package main
 
 import (
+	"context"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
 )
 
 // The commands that "up --monolith" prints work as they are.
@@ -36,4 +39,17 @@ func TestUpMonolithTakesOrders(t *testing.T) {
 	require.Zero(t, c.end(t), c.said.String())
 	require.NoFileExists(t, filepath.Join(dir, "env"))
 	require.Empty(t, c.left(t), c.said.String())
+}
+
+func TestUpSaysWhenAServiceEnds(t *testing.T) {
+	var out strings.Builder
+	ctx, stop := context.WithCancel(t.Context())
+	record := sandbox{Out: &out}.sayEnds(ctx, "logs")
+	ended := evidence.Record{Process: &evidence.Process{Name: "notifyd-1", Event: "exited", Detail: "signal: killed"}}
+	record(evidence.Record{Process: &evidence.Process{Name: "notifyd-1", Event: "ready"}})
+	record(ended)
+	stop()
+	record(ended)
+	require.Equal(t, 1, strings.Count(out.String(), "has ended"))
+	require.Contains(t, out.String(), "notifyd has ended (signal: killed), see logs/notifyd-1.log")
 }

@@ -311,11 +311,15 @@ func (j *judgement) sayHowLong() {
 	case j.ClockMoved:
 		j.WaitedSeconds = r.passed(j.ended, r.Closed).Seconds()
 		said += ", nor when the application's clock was moved forward by " + about(r.ahead(r.Closed))
-	case r.Slept:
+	case r.Slept && j.Processes:
 		said += "; the application slept, and did not look at its moved clock"
 	}
 	if (!j.ClockMoved || j.pending(r) != 0) && j.Late == j.overdue && r.Silence == nil {
-		j.adviseOnMissing("A timer of the application may still send the missing emails. Wait longer to find out.")
+		advice := "A timer of the application may still send the missing emails. Wait longer to find out."
+		if !j.Processes {
+			advice = "The file names no processes. If a worker or a cron job would send the missing emails later, add it, or wait longer."
+		}
+		j.adviseOnMissing(advice)
 	}
 	if late := j.Late - j.overdue; late > 0 {
 		said += fmt.Sprintf("; pending says that the application still has to send %d", late)

@@ -214,6 +214,10 @@ func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	s.cfg.Metrics.Campaign("new", receipt.New)
 	s.cfg.Metrics.Campaign("known", receipt.Known)
 	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known, "suppressed", receipt.Suppressed)
+	if err != nil && receipt.Read == 0 {
+		log.Warn("campaign not accepted", "error", err)
+		return receipt, err
+	}
 	if err != nil {
 		log.Warn("campaign accepted in part", "error", err)
 		return receipt, err
