@@ -170,7 +170,7 @@ func (x *variantRun) meta() *evidence.Meta {
 	meta := &evidence.Meta{
 		Scenario: s.Name, Policy: x.variant.Policy, Server: x.variant.Server(), Seed: x.seed(),
 		MaxAttempts: s.System.MaxAttempts, RetryDelays: s.System.RetryDelays, Lease: s.System.Lease,
-		Wall: time.Now(), Minimums: minimums, Invariants: s.Checks,
+		Minimums: minimums, Invariants: s.Checks,
 		Params: map[string]string{
 			verify.ParamFormat:          strconv.Itoa(reports.Format),
 			paramTitle:                  s.Title,

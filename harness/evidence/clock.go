@@ -48,8 +48,33 @@ func (h *History) pairClocks() {
 			h.jump = jump
 		}
 	}
-	// The search in Monotonic needs rising pairs, so drop a pair at which a clock went back.
-	h.pairs = slices.CompactFunc(h.pairs, func(a, b clockPair) bool { return b.wall <= a.wall || b.mono <= a.mono })
+	h.pairs = usable(h.pairs)
+}
+
+// misread is how far the clocks of a pair may differ from those of its neighbours.
+const misread = 2 * time.Millisecond
+
+// usable leaves out a pair whose clocks were read at different moments, and one at which a clock
+// went back, because the search in Monotonic needs rising pairs.
+func usable(pairs []clockPair) (kept []clockPair) {
+	const around = 5
+	for i, p := range pairs {
+		if len(pairs) >= around {
+			from := min(max(i-around/2, 0), len(pairs)-around)
+			var offsets []int64
+			for _, q := range pairs[from : from+around] {
+				offsets = append(offsets, q.wall-q.mono)
+			}
+			slices.Sort(offsets)
+			if time.Duration(p.wall-p.mono-offsets[around/2]).Abs() > misread {
+				continue
+			}
+		}
+		if n := len(kept); n == 0 || p.wall > kept[n-1].wall && p.mono > kept[n-1].mono {
+			kept = append(kept, p)
+		}
+	}
+	return kept
 }
 
 // ClockJump returns the largest jump of the wall clock between two readings, negative if it was

@@ -85,9 +85,9 @@ func (r *readiness) look(ctx context.Context, p *program) {
 	switch {
 	case known && old.pid == pid && sameReasons(old.why, why):
 	case why == "":
-		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "ready", Detail: "readyz", Wall: time.Now()})
+		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "ready", Detail: "readyz"})
 	default:
-		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "unready", Detail: why, Wall: time.Now()})
+		r.emit(evidence.Process{Name: p.name, PID: pid, Event: "unready", Detail: why})
 	}
 }
 
