@@ -668,6 +668,8 @@ WHERE l.locktype = 'advisory' AND l.granted AND a.datname = current_database()`)
 	stopped := time.Now()
 
 	second, _ := start(t, fast(e.url, e.broker, "second"))
+	// A query of the child may still run. It would read an earlier event, which the child then publishes again.
+	require.Eventually(t, func() bool { return holder() == "outbox-relay second" }, 20*time.Second, 10*time.Millisecond)
 	id := e.write(t, event(topic, "a", "1"))
 	e.eventually(t, id, "the second relay publishes", published)
 	require.True(t, second.Leading())
