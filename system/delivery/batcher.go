@@ -29,7 +29,8 @@ type batcher[Q, A any] struct {
 	// alone, by its caller.
 	several func(context.Context, []Q) ([]*A, error)
 	one     func(context.Context, Q) (A, error)
-	// neverAlone gives a single request to several too, because one may wait for a lock.
+	// neverAlone uses the function several for a single request too. The function one may wait
+	// for a row lock, and all other requests would wait behind it.
 	neverAlone bool
 
 	mu      sync.Mutex

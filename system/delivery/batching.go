@@ -42,8 +42,8 @@ type accepting struct {
 const (
 	maxBatch = 64 // in larger batches a row costs no less
 	// With fewer workers than manyWorkers a statement starts at once. From there on it waits for half
-	// of the workers, for linger at most, because a statement costs as much as ten of its rows. The
-	// other half send meanwhile.
+	// of the workers, for linger at most, because each transaction has a fixed cost. The other half
+	// send meanwhile.
 	manyWorkers = 16
 	linger      = 2 * time.Millisecond
 )

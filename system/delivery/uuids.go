@@ -5,7 +5,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// binary returns ids that pgx writes as they are. It would print and parse each [uuid.UUID].
+// binary converts ids to a type that pgx sends directly. It sends a [uuid.UUID] by way of its text, which is slow.
 func binary(ids []uuid.UUID) pgtype.FlatArray[pgtype.UUID] {
 	out := make(pgtype.FlatArray[pgtype.UUID], len(ids))
 	for i, id := range ids {

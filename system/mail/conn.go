@@ -30,8 +30,8 @@ type conn struct {
 	size     int    // of that reply
 	ehlo     bool   // that reply answers EHLO
 	unsent   bool   // the end of the last write did not leave this process
-	ahead    []byte // commands that the next write takes along
-	early    []byte // those of them that go-smtp has not written yet
+	ahead    []byte // commands to send together with the next write (pipelining)
+	early    []byte // commands that are sent already: when go-smtp writes them, nothing is sent
 }
 
 // newConn returns a conn whose first reply is greeting, if that is not empty.
@@ -79,7 +79,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(c.early) > 0 {
 		var same bool
 		if c.early, same = bytes.CutPrefix(c.early, p); !same {
-			return 0, errors.New("another command was sent in its place")
+			return 0, errors.New("pipelining: this command is not the one that was sent ahead")
 		}
 		return len(p), nil
 	}

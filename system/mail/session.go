@@ -34,7 +34,7 @@ type session struct {
 	broken bool // the connection is gone, or its state is not known
 	dead   bool // it broke before DATA was accepted, and not by a timeout
 
-	accepted bool // the last email was
+	accepted bool // the server accepted the last email
 }
 
 // open runs the session up to where MAIL may follow. A rejection until then is about the client,

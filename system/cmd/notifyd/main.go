@@ -29,7 +29,7 @@ import (
 
 func main() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400) // little memory stays in use, so the default would collect 20 times a second in a campaign
+		debug.SetGCPercent(400) // the heap is small, so fewer collections cost little memory
 	}
 	ctx, stop := untilSignalled()
 	defer stop()

@@ -1,6 +1,5 @@
--- A campaign starts an ANALYZE each minute, and tickets share the cores with it. Most of its time
--- went into sorting these columns. No statement needs their statistics: it finds a row by a unique
--- index of theirs, or not by them.
+-- A campaign starts an ANALYZE each minute, and tickets share the cores with it. It need not sort
+-- these long columns: two have a unique index, and no statement searches by the other two.
 
 -- +goose Up
 ALTER TABLE notifications

@@ -161,10 +161,10 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	return nil
 }
 
-// trustClock is how long the database's time is counted on by the monotonic clock.
+// trustClock is how long one reading of the database's clock is used.
 const trustClock = 10 * time.Second
 
-// now returns the database's time, and spares most tickets the question.
+// now returns the database's time: its last reading, plus the time since then.
 func (b *Bridge) now(ctx context.Context) (time.Time, error) {
 	if since := time.Since(b.askedAt); since < trustClock {
 		return b.clock.Add(since), nil

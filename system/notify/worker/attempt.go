@@ -27,7 +27,7 @@ type result struct {
 	throttled  bool     // the server asked the client to wait
 	keep       bool     // the worker claims the email again, without a retry queue
 	alert      alerts.Kind
-	unstored   []byte // what a failed attempt has sent, if the next one could not read it
+	unstored   []byte // the bytes of a failed attempt that are not in the database yet
 }
 
 const (
@@ -56,7 +56,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	permit.place.Done(w.weigh(row, &res))
 	w.report(permit, &res)
 	if res.unstored != nil {
-		_, _ = w.store(ctx, row, res.unstored) // the outcome matters more, and the email can be rendered again
+		_, _ = w.store(ctx, row, res.unstored) // if this fails, the next attempt renders the email again
 	}
 	out, err := w.recordOutcome(ctx, row, res)
 	if err != nil {

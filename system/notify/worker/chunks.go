@@ -35,7 +35,7 @@ type Chunks struct {
 	places chan struct{}
 	// turn is held by the chunk whose rows are being started, so that chunks end one after the other.
 	turn chan struct{}
-	idle chan func() // goroutines without a row read it
+	idle chan func() // gives a job to a goroutine that waits for one
 }
 
 // NewChunks lets so many workers send at a time. rows reads those of the ids that exist.
