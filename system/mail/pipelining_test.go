@@ -31,8 +31,8 @@ func TestPipeliningChangesNoOutcome(t *testing.T) {
 	}
 }
 
-// faultAmongEmails returns what became of four emails, of which the second meets the rule, and how many
-// connections they took.
+// faultAmongEmails returns what became of four emails, of which the second meets the rule, and which
+// connection each of the others took.
 func faultAmongEmails(t *testing.T, rule script.Builder, pipelining bool) (became []string) {
 	server := startFake(t, fake.Options{})
 	s := sender(t, mail.SMTPConfig{Addr: server.Addr(), Pipelining: pipelining, SendTimeout: 2 * time.Second, DotTimeout: 2 * time.Second})
@@ -47,7 +47,11 @@ func faultAmongEmails(t *testing.T, rule script.Builder, pipelining bool) (becam
 		require.Equal(t, i != 1, err == nil, "%v", err)
 		became = append(became, fmt.Sprint(outcome(err), " ", server.Verdict(key).Copies))
 	}
-	return append(became, fmt.Sprint(server.Totals().Sessions, " connections"))
+	connections := map[string]int64{}
+	for _, a := range server.Ledger() {
+		connections[a.Key] = a.Session
+	}
+	return append(became, fmt.Sprint("connections ", connections["email-0"], connections["email-2"], connections["email-3"]))
 }
 
 // RFC 2920 3.1: a server may answer DATA with 354 although it has rejected every recipient.
