@@ -1,10 +1,10 @@
 // Package bridge carries events from Kafka to the row store and RabbitMQ.
 //
-// For each batch the order is: insert the rows → publish their wake-up messages
-// (confirmed and mandatory) → mark the rows as published → commit the offsets. After
-// a crash between two steps the batch is read again: the insert finds the rows, and
-// only unmarked rows are published again (M6-18, A2-10, TRAP-M6-7, TRAP-2-1). It
-// guarantees:
+// For each batch the order is: apply the cancellations → insert the rows → publish
+// their wake-up messages (confirmed and mandatory) → mark the rows as published →
+// commit the offsets. After a crash between two steps the batch is read again: the
+// insert finds the rows, and only unmarked rows are published again (M6-18, A2-10,
+// TRAP-M6-7, TRAP-2-1). It guarantees:
 //
 //   - An offset is committed only when everything before it in its partition is
 //     in the table and, where it asks for an email, confirmed by RabbitMQ.
@@ -13,7 +13,8 @@
 //   - An event that is malformed, or that fails while others succeed (see
 //     [kafka.Handler]), is parked with its reason and an alert; the partition goes on
 //     (A2-12, TRAP-2-5, TRAP-2-6).
-//   - While a cancellation is parked, the emails of its booking wait ([Holds]).
+//   - A cancellation is stored before the emails that were read with it. While it is
+//     parked, the emails of its booking wait ([Holds]).
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
@@ -29,6 +30,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -144,6 +146,11 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	if err := b.park(ctx, batch.parked...); err != nil {
 		return err
 	}
+	// First, because the sweeper sends a row without its wake-up message, also if the rest of the batch fails.
+	if err := b.cancelAll(ctx, batch.cancels); err != nil {
+		return err
+	}
+	failpoint.At(fpAfterCancel)
 	if err := b.insert(ctx, batch.mails); err != nil {
 		return err
 	}
@@ -154,11 +161,15 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 		return err
 	}
 	failpoint.At(fpAfterInsert)
-	if err := b.cancelAll(ctx, batch.cancels); err != nil {
-		return err
-	}
-	failpoint.At(fpAfterCancel)
-	return nil
+	return b.cancelAll(ctx, slices.DeleteFunc(batch.cancels, func(e contract.Event) bool { return !batch.hasOtherKey(e) }))
+}
+
+// hasOtherKey reports a new email that a cancellation covers and does not name, so that it left no tombstone for it.
+func (b batch) hasOtherKey(cancel contract.Event) bool {
+	return slices.ContainsFunc(b.mails, func(m mailEvent) bool {
+		return m.row.BookingID == cancel.BookingID && m.row.Generation <= cancel.Generation &&
+			(m.row.DedupeKey != cancel.DedupeKey || !slices.Contains(cancel.TicketChannels(), contract.Email))
+	})
 }
 
 // trustClock is how long one reading of the database's clock is used.

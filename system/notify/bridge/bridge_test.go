@@ -256,8 +256,8 @@ func TestOneBatch(t *testing.T) {
 		event(t, 8, contract.BookingCancelled, "b5", aged(1000*time.Hour)),
 	}
 	require.NoError(t, w.process(t, records))
-	slices.Sort(w.steps[4:7]) // these run at the same time
-	require.Equal(t, []string{"park", "alert", "insert", "alert", "cancel ticket:b2", "cancel ticket:b3", "cancel ticket:b5", "publish", "mark"}, w.steps)
+	slices.Sort(w.steps[2:5]) // these run at the same time
+	require.Equal(t, []string{"park", "alert", "cancel ticket:b2", "cancel ticket:b3", "cancel ticket:b5", "insert", "alert", "publish", "mark"}, w.steps)
 	require.Equal(t, map[string]int{"ticket:b1": 1, "ticket:b2:v2": 1}, w.published)
 	states := map[string]delivery.Status{}
 	for key, r := range w.rows {
@@ -271,6 +271,27 @@ func TestOneBatch(t *testing.T) {
 	require.Contains(t, w.parked[0].Reason, "version 2 is not supported")
 	require.Equal(t, int64(3), w.parked[0].Offset)
 	require.Len(t, w.alerts, 2, "one for the parked event, one for the stale one: %v", w.alerts)
+}
+
+// The sweeper would send a row that waits, while the batch is not read again.
+func TestNoStepLeavesACancelledEmailWaiting(t *testing.T) {
+	t.Parallel()
+	records := []*kgo.Record{event(t, 1, contract.BookingCancelled, "b1"), event(t, 2, contract.BookingConfirmed, "b1")}
+	for dieAt := 1; dieAt <= 2; dieAt++ {
+		w := newWorld()
+		w.dieAt = dieAt
+		require.Error(t, w.process(t, records))
+		for key, row := range w.rows {
+			require.Equal(t, delivery.Cancelled, row.Status, key)
+		}
+	}
+}
+
+func TestCancellationAlsoFollowsAnEmailThatItDoesNotName(t *testing.T) {
+	t.Parallel()
+	w := newWorld()
+	require.NoError(t, w.process(t, []*kgo.Record{event(t, 1, contract.BookingConfirmed, "b1"), event(t, 2, contract.BookingCancelled, "b1", generation(2))}))
+	require.Equal(t, []string{"cancel ticket:b1:v2", "insert", "cancel ticket:b1:v2"}, w.steps[:3])
 }
 
 // With a slow database, 16 cancellations once held up the tickets of their batch for 12 s.
