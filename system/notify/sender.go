@@ -8,6 +8,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
+	"mailproof/system/notify/webhook"
 	"mailproof/system/notify/worker"
 )
 
@@ -60,5 +61,11 @@ func Check(cfg config.Config) error {
 	if err == nil {
 		err = sender.Close()
 	}
-	return errors.Join(rendererErr, err)
+	var secretErr error
+	if cfg.ResendWebhookSecret != "" {
+		if _, secretErr = webhook.ParseSecret(cfg.ResendWebhookSecret); secretErr != nil {
+			secretErr = fmt.Errorf("%sRESEND_WEBHOOK_SECRET: %w", config.Prefix, secretErr)
+		}
+	}
+	return errors.Join(rendererErr, err, secretErr)
 }

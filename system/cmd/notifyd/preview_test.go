@@ -46,6 +46,7 @@ func TestConfigCommandRefusesWhatTheServiceWould(t *testing.T) {
 	require.NoError(t, err)
 	for name, value := range map[string]string{
 		"MAIL_FROM": "a@exämple.test", "TEMPLATES": t.TempDir(), "SMTP_ADDR": "smtp.example.test", "UNSUBSCRIBE_URL": "https://me@example.test/out",
+		"RESEND_WEBHOOK_SECRET": "not whsec",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("NOTIFYD_"+name, value)

@@ -251,3 +251,14 @@ func TestACampaignWithoutEmailsHasAWarning(t *testing.T) {
 	require.NotEmpty(t, stateOf("fxi", delivery.CampaignState{}).Warning)
 	require.Empty(t, stateOf("fix", delivery.CampaignState{Total: 1}).Warning)
 }
+
+func TestUTF16WithoutAMarkMayBeginInAnyScript(t *testing.T) {
+	t.Parallel()
+	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
+		for _, name := range []string{"Анна", "山田"} {
+			got, err := readAll(list(encoded(t, unicode.UTF16(order, unicode.IgnoreBOM), name+" <a@x.test>\n")))
+			require.NoError(t, err)
+			require.Equal(t, []string{"a@x.test|" + name + "|H|T"}, got)
+		}
+	}
+}

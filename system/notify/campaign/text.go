@@ -61,6 +61,10 @@ func openText(r io.Reader, named string) (*text, error) {
 		return nil, err
 	}
 	enc := wideEncoding(start)
+	if enc == nil && !strings.HasPrefix(start, "{") && !strings.HasPrefix(start, bom) { // JSON lines may come slowly
+		peeked, _ = t.Peek(t.Size())
+		enc = utf16Around(peeked)
+	}
 	switch {
 	case strings.HasPrefix(start, bom):
 		_, _ = t.Discard(len(bom)) // it is in the buffer
@@ -111,6 +115,17 @@ func wideEncoding(start string) encoding.Encoding {
 		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	}
 	return nil
+}
+
+// utf16Around knows UTF-16 by the @ of an address, if the list begins with a name in another script.
+func utf16Around(start []byte) encoding.Encoding {
+	switch zero := bytes.Index(start, []byte("\x00@\x00")); {
+	case zero < 0:
+		return nil
+	case zero%2 == 0:
+		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+	}
+	return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 }
 
 // splitLines ends a line at LF, CRLF or CR. It drops a line that an error cut off: half
