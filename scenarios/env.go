@@ -69,6 +69,7 @@ type Env struct {
 
 	log      *faults.ProviderLog
 	webhooks *faults.Webhooks
+	tokens   *faults.Tokens
 	sms      faults.WatchedMailServer
 	kept     func(row int64) ([]byte, bool) // the email of a row of the ledger
 }
@@ -84,12 +85,17 @@ func (env *Env) Sender() targets.Process {
 // Site is the system as the faults of the catalogue reach it.
 func (env *Env) Site() faults.Site {
 	runbook, _ := env.Target.(faults.Runbook)
+	var desk targets.Desk
+	if t, ok := env.Target.(interface{ Desk() targets.Desk }); ok {
+		desk = t.Desk()
+	}
 	return faults.Site{
 		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
 		Sender: env.Sender(), Front: env.Process("bookingd-1"),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe,
+		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens,
 	}
 }
 

@@ -251,6 +251,7 @@ type variantInfra struct {
 	hook      hook                // the system's webhook at the mail API
 	webhooks  *faults.Webhooks    // nil: the system gets none
 	log       *faults.ProviderLog // nil: the system reads none
+	tokens    *faults.Tokens      // nil: the system needs none
 	target    system
 	pipeline  *targets.Pipeline // nil: the target is another system
 	logs      []*wal.Collector
@@ -315,7 +316,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	running := &Env{
-		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, webhooks: c.webhooks,
+		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, webhooks: c.webhooks, tokens: c.tokens,
 		Restore: l.stack.Restore, Unready: c.target.Unready,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
@@ -402,6 +403,9 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 		if err := requireLogin(&opt, cfg); err != nil {
 			return err
 		}
+	}
+	if err := c.requireToken(&opt, cfg); err != nil {
+		return err
 	}
 	server, err := smtp.Start(opt)
 	if err != nil {
@@ -539,6 +543,9 @@ func (c *variantInfra) close(ctx context.Context) error {
 	errs = append(errs, c.proxies.Close())
 	if c.log != nil {
 		errs = append(errs, c.log.Close())
+	}
+	if c.tokens != nil {
+		errs = append(errs, c.tokens.Close())
 	}
 	if c.server != nil {
 		errs = append(errs, c.server.Close())

@@ -3,10 +3,15 @@ package scenarios
 import (
 	"crypto/rand"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"mailproof/fakes/smtp"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 )
 
@@ -27,4 +32,49 @@ func requireLogin(server *smtp.Options, system *targets.PipelineConfig) (err err
 		system.Env[service+"SMTP_TLS"], system.Env[service+"SMTP_USER"], system.Env[service+"SMTP_PASSWORD"] = "starttls", user, password
 	}
 	return os.WriteFile(trusted, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.TLS.Certificates[0].Certificate[0]}), 0o644)
+}
+
+// tokenWays are the values of [Schedule.OAuth].
+var tokenWays = []string{"client", "refresh", "file"}
+
+// TokenWays returns the values of [Schedule.OAuth].
+func TokenWays() []string { return slices.Clone(tokenWays) }
+
+// requireToken lets the system log in by XOAUTH2, in place of a password.
+func (c *variantInfra) requireToken(server *smtp.Options, system *targets.PipelineConfig) error {
+	if c.spec.System.OAuth == "" {
+		return nil
+	}
+	file, err := filepath.Abs(filepath.Join(system.LogDir, "token"))
+	if err != nil {
+		return err
+	}
+	tokens, err := faults.StartTokens(file)
+	if err != nil {
+		return err
+	}
+	c.tokens, server.Token = tokens, tokens.Valid
+	settings := map[string]map[string]string{
+		"client":  {"TOKEN_URL": tokens.URL, "CLIENT_ID": "shop", "CLIENT_SECRET": tokens.Secret, "SCOPE": "smtp"},
+		"refresh": {"TOKEN_URL": tokens.URL, "CLIENT_ID": "shop", "REFRESH_TOKEN": tokens.Secret},
+		"file":    {"TOKEN_FILE": file},
+	}[c.spec.System.OAuth]
+	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {
+		system.Env[service+"SMTP_USER"] = "tickets"
+		delete(system.Env, service+"SMTP_PASSWORD")
+		for name, value := range settings {
+			system.Env[service+"SMTP_OAUTH_"+name] = value
+		}
+	}
+	return nil
+}
+
+func (s Schedule) loginProblem() error {
+	switch {
+	case s.OAuth != "" && (s.HTTP() || !slices.Contains(tokenWays, s.OAuth)):
+		return fmt.Errorf("oauth is %q, and must be one of %s, with an SMTP server", s.OAuth, strings.Join(tokenWays, ", "))
+	case s.OAuth == "" && s.Needs(faults.NeedsOAuth):
+		return errors.New(`a fault of the token needs "oauth"`)
+	}
+	return nil
 }

@@ -97,9 +97,7 @@ func (s Schedule) has(fault string) bool {
 }
 
 // NeedsSMS reports a fault of the SMS provider.
-func (s Schedule) NeedsSMS() bool {
-	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, faults.NeedsSMS) })
-}
+func (s Schedule) NeedsSMS() bool { return s.Needs(faults.NeedsSMS) }
 
 func (s Schedule) ownMessagesProblem() error {
 	if s.Monolith && s.HasOwnMessages() {
@@ -128,7 +126,7 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	system := &scenario.System
 	system.SMS = s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
 		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
-	system.OwnTemplates = s.HasOwnMessages() || s.has(faultBacklog)
+	system.OwnTemplates = s.HasOwnMessages() || s.has(faultBacklog) || s.Needs(faults.NeedsDesk)
 	if !system.OwnTemplates {
 		return
 	}

@@ -48,7 +48,7 @@ func describe(target any, o *evidence.Op) {
 	if t, ok := target.(notifier); ok {
 		defer t.AddSMS(o)
 	}
-	if t, ok := target.(interface{ Offers(string) []evidence.Email }); ok && o.Name == "campaign" && o.Campaign != nil {
+	if t, ok := target.(interface{ Offers(string) []evidence.Email }); ok && o.Name == "campaign" && o.Campaign != nil && o.Campaign.Emails == nil {
 		o.Campaign.Emails = t.Offers(o.Campaign.ID)
 	}
 	if o.Name != "confirm" && o.Name != "reopen" {

@@ -211,7 +211,7 @@ const (
 )
 
 // checkBounces compares what the booking service reports with what the mail API did. An email that was
-// reopened has no reported status.
+// reopened has no reported status. The SMS provider does not repeat a report, so a fault names those that were accepted.
 func checkBounces(c *checking) {
 	for _, key := range c.Keys {
 		reported, asked := c.Final.Reported[key]
@@ -224,8 +224,12 @@ func checkBounces(c *checking) {
 		switch {
 		case i < 0 && reported == bounced:
 			c.find(verify.Fail, key, "the booking service reports that it bounced, and it did not")
-		case i >= 0 && reported != bounced:
+		case i >= 0 && reported != bounced && (!c.Mails[key].SMS() || len(attempts) == 1 && c.named(key)):
 			c.missed(attempts[i].To, c.End, fmt.Sprintf("%s bounced, and at the end the booking service reports %q", key, reported))
 		}
 	}
+}
+
+func (c *checking) named(key string) bool {
+	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool { return slices.Contains(f.Keys, key) })
 }

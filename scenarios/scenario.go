@@ -152,6 +152,8 @@ type System struct {
 	APILog bool
 	// Login lets the system use STARTTLS and a password at an SMTP server.
 	Login bool
+	// OAuth is [Schedule.OAuth].
+	OAuth string
 	// SMS gives the system an SMS provider, and OwnTemplates the templates for a [Notification].
 	SMS, OwnTemplates bool
 	// MailServices is the number of processes that send, BookingServices of

@@ -39,6 +39,8 @@ type Schedule struct {
 	Reconcile string `json:"reconcile,omitempty"`
 	// Login lets the system use STARTTLS and a password at an SMTP server.
 	Login bool `json:"login,omitempty"`
+	// OAuth lets it use a token there: one of [TokenWays], or "".
+	OAuth string `json:"oauth,omitempty"`
 	// Notifications are what other services ask for meanwhile.
 	Notifications []Notification `json:"notifications,omitempty"`
 }
@@ -213,8 +215,11 @@ func (s Schedule) problem() error {
 	if s.Monolith && s.HTTP() {
 		return errors.New("monolithd sends by SMTP only")
 	}
-	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem()); err != nil {
+	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem()); err != nil {
 		return err
+	}
+	if s.NoSweeper && s.Needs(faults.NeedsDesk) {
+		return errors.New("commands by hand need the sweeper: one that is interrupted leaves its email to it")
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
 		return fmt.Errorf("marketing is %d, and must be from 0 to %d", s.Marketing, mostMarketing)
@@ -251,8 +256,11 @@ func (s Schedule) Allows(fault string) bool {
 }
 
 // Exclusive reports that a fault stops a server: see [Scenario.Exclusive].
-func (s Schedule) Exclusive() bool {
-	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, faults.NeedsServers) })
+func (s Schedule) Exclusive() bool { return s.Needs(faults.NeedsServers) }
+
+// Needs reports whether a fault of the schedule needs one of these.
+func (s Schedule) Needs(one faults.Needs) bool {
+	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, one) })
 }
 
 func scheduledVariants() map[string]Variant {
@@ -274,7 +282,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	system := fast()
 	system.Proxies, system.MailServices = true, 2
 	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
-	system.Monolith, system.Login, system.Env = s.Monolith, s.Login, map[string]string{}
+	system.Monolith, system.Login, system.OAuth, system.Env = s.Monolith, s.Login, s.OAuth, map[string]string{}
 	if s.OneSender {
 		system.MailServices = 1
 	}
@@ -306,6 +314,9 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 				"NOTIFYD_MARKETING_RATE": fmt.Sprint(slowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(slowWorkers),
 			})
 		}
+	}
+	if s.Needs(faults.NeedsDesk) {
+		scenario.Checks = append(scenario.Checks, "commands-are-true")
 	}
 	if s.Marketing > 0 {
 		scenario.FaultNames, scenario.Checks = []string{faultFlood}, append(scenario.Checks, "stop-is-honoured")

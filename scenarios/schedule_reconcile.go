@@ -3,6 +3,7 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"mailproof/harness/faults"
@@ -18,8 +19,6 @@ func (s Schedule) reconcileProblem() error {
 	switch {
 	case s.Reconcile != "" && s.Reconcile != ByLog && s.Reconcile != ByList:
 		return fmt.Errorf("reconcile is %q, and must be %s or %s", s.Reconcile, ByLog, ByList)
-	case s.Reconcile != "" && s.Monolith:
-		return errors.New("schedules cannot let monolithd reconcile")
 	case s.Reconcile == ByList && !s.HTTP():
 		return errors.New("only a mail API has a list to reconcile by")
 	}
@@ -39,8 +38,10 @@ func (s Schedule) reconciled(scenario *Scenario) {
 	system := &scenario.System
 	system.ReconcileEvery, system.APILog = 500*time.Millisecond, s.Reconcile == ByLog
 	// The fakes end a session with its connection, and their log is 1.5 s late. So absence can be proven within a run.
-	system.Env["NOTIFYD_SERVER_SESSION"], system.Env["NOTIFYD_PROVIDER_PROCESSING"] = "1s", "2s"
-	if s.HTTP() {
+	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {
+		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"
+	}
+	if s.HTTP() && !slices.Contains(scenario.Checks, bouncesAreReported) {
 		scenario.Checks = append(scenario.Checks, bouncesAreReported)
 	}
 }

@@ -45,7 +45,7 @@ func (c *variantInfra) passWebhooks() error {
 	if err != nil {
 		return err
 	}
-	c.webhooks = webhooks
+	c.webhooks, webhooks.Secret = webhooks, c.hook.secret
 	return c.hook.aim(webhooks.URL)
 }
 

@@ -130,6 +130,8 @@ type Options struct {
 	// Users that AUTH accepts (PLAIN and LOGIN), name → password. nil accepts
 	// anybody.
 	Users map[string]string
+	// Token makes the server offer XOAUTH2 too, and says whether it accepts a user's token.
+	Token func(user, token string) bool
 
 	// MaxMessageBytes above which an email is refused with 552 5.3.4; default
 	// 32 MiB.

@@ -445,7 +445,12 @@ func (s *session) Reset() {
 // Logout does nothing: the connection ends the rows itself.
 func (s *session) Logout() error { return nil }
 
-func (s *session) AuthMechanisms() []string { return []string{sasl.Plain, sasl.Login} }
+func (s *session) AuthMechanisms() []string {
+	if s.c.srv.opt.Token != nil {
+		return []string{sasl.Plain, sasl.Login, xoauth2}
+	}
+	return []string{sasl.Plain, sasl.Login}
+}
 
 // Auth checks against Options.Users.
 func (s *session) Auth(mech string) (sasl.Server, error) {
@@ -454,6 +459,10 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 		return sasl.NewPlainServer(func(_, user, pass string) error { return s.authenticate(user, pass) }), nil
 	case sasl.Login:
 		return &loginServer{check: s.authenticate}, nil
+	case xoauth2:
+		if valid := s.c.srv.opt.Token; valid != nil {
+			return &tokenServer{valid: valid}, nil
+		}
 	}
 	return nil, gosmtp.ErrAuthUnknownMechanism
 }

@@ -27,6 +27,8 @@ type Way string
 const (
 	ByHTTP  Way = "http"
 	ByKafka Way = "kafka"
+	// ByCommand is an operator's second sending of an email.
+	ByCommand Way = "command"
 )
 
 // Part is one more message that an operation is about: the SMS of a booking that also gets an email.
@@ -43,6 +45,11 @@ const (
 	OpNotify = "notify"
 	// OpUnsubscribe uses the link in the email of Key. It is about all marketing for Recipient.
 	OpUnsubscribe = "unsubscribe"
+	// OpCommand is a command or a request by hand. It is ok if its answer is the one that the manual gives, and
+	// unknown if it ended with other errors until the person gave up.
+	OpCommand = "command"
+	// OpFound is an operator's word that the customer has the email of Key.
+	OpFound = "found"
 )
 
 // TransportSMS is the [Attempt.Transport] of an SMS. Its text is the first of Texts.

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	ev "mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
+	"mailproof/harness/internal/people"
 )
 
 // Catalogue returns every fault. Scenarios, the search, "mailproof test", their help and
@@ -372,6 +373,10 @@ var catalogue = []Kind{
 			script.On(smtp.StageSTARTTLS, script.Reply).Code(454), script.On(smtp.StageAuth, script.Reply).Code(535), script.On(smtp.StageMail, script.Reply).Code(451))),
 	},
 	{
+		Name: "token-revoked", Text: "the mail server closes its sessions and no longer accepts the OAuth token; the token endpoint fails meanwhile",
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | NeedsOAuth | NeedsAttempt | NeedsDuration, Group: GroupEachStep, Make: tokenRevoked,
+	},
+	{
 		Name: "smtp-session-ends", Text: "the mail server ends sessions around the final dot, each kind of email in its own way",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InScenarios,
 	},
@@ -466,6 +471,10 @@ var catalogue = []Kind{
 		Name: "webhooks-forged", Text: "delivered emails are reported as bounced, with the signature of another webhook",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook &^ NeedsShare, Group: GroupAfterSending, Make: webhooksForged,
 	},
+	{
+		Name: "webhooks-irrelevant", Text: "webhooks come that must change nothing: of another type or sender, malformed, too old, or without a signature",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook &^ NeedsShare, Group: GroupAfterSending, Make: webhooksIrrelevant,
+	},
 
 	// The SMS provider.
 	{
@@ -483,6 +492,14 @@ var catalogue = []Kind{
 		Make: ofSMS(oneOf(script.On(providers.StageStored, script.Drop), script.On(providers.StageStored, script.Reset),
 			smsReply(providers.StageStored, 500), smsReply(providers.StageReserved, 500), smsReply(providers.StageRequest, 429),
 			smsReply(providers.StageRequest, 503), smsReply(providers.StageRequest, 422))),
+	},
+	{
+		Name: "sms-unconfirmed", Text: "the SMS provider fails before or after it has sent, and its callbacks are lost: only its list can tell",
+		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS | NeedsReports, Group: GroupAfterSending, Make: ofSMS(smsUnconfirmed),
+	},
+	{
+		Name: "sms-undelivered", Text: "SMS do not reach the phone, at once or later, and some callbacks have a wrong signature",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsSMS | NeedsReports, Group: GroupAfterSending, Check: "bounces-are-told", Make: ofSMS(smsUndelivered),
 	},
 	{
 		Name: "sms-replies-late", Text: "the SMS provider takes 300 ms for each SMS, before or after it has sent it",
@@ -521,6 +538,14 @@ var catalogue = []Kind{
 	{
 		Name: "postgres-connections-reset", Text: "all connections to Postgres are reset, four times",
 		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InScenarios, Make: resets(ev.Postgres, 4, 500*time.Millisecond),
+	},
+	{
+		Name: "each-statement-fails", Text: "each different statement of each process loses its connection once, before Postgres gets it",
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.Postgres, false),
+	},
+	{
+		Name: "each-answer-lost", Text: "Postgres commits each different statement of each process once, and its answer is lost",
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.Postgres, true),
 	},
 	{
 		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its answer is lost",
@@ -638,6 +663,10 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline, Group: GroupBroker, Make: resets(ev.RabbitMQ, 2, time.Second),
 	},
 	{
+		Name: "each-method-fails", Text: "the connections to RabbitMQ are reset, and again at the first use of each method of the protocol",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.RabbitMQ, false),
+	},
+	{
 		Name: "rabbitmq-connections-reset", Text: "the same as rabbitmq-connections-cut",
 		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios, Make: resets(ev.RabbitMQ, 2, time.Second),
 	},
@@ -749,6 +778,35 @@ var catalogue = []Kind{
 	{
 		Name: "dead-discarded", Text: "an operator discards DEAD emails, and then replays each by its key",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsSMTP | NeedsDead, Group: GroupOperators, Make: operates(discardThenReplay),
+	},
+	{
+		Name: "lists-submitted", Text: "a marketer checks and sends lists in every format and encoding, with invalid lines, and campaigns that must be refused",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.SubmitLists),
+	},
+	{
+		Name: "suppressions-imported", Text: "an operator imports whole audiences, lifts a suppression and erases a reader; then a campaign names them all",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Check: "unsubscribe-is-honoured",
+		Make: byHand(people.ImportSuppressions),
+	},
+	{
+		Name: "wrong-requests", Text: "a service asks for messages and bookings with every kind of mistake, and then correctly",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.MakeRequests),
+	},
+	{
+		Name: "wrong-settings", Text: "an operator checks settings and templates with mistakes, and previews emails",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupSettings, Make: byHand(people.ChangeSettings),
+	},
+	{
+		Name: "sent-again", Text: "an operator sends emails again, with and without a note, erases a customer, and gives commands that must be refused",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.SendAgain),
+	},
+	{
+		Name: "unknown-decided", Text: "the replies to two emails are lost, and an operator says that they have arrived",
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: unknownDecided,
+	},
+	{
+		Name: "parked-corrected", Text: "two requests over Kafka are parked; an operator corrects and replays one, and discards the other",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.CorrectParked),
 	},
 	{
 		Name: "dead-then-replayed", Text: "every email is rejected until it is DEAD; then four operators replay them",

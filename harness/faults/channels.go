@@ -2,6 +2,8 @@ package faults
 
 import (
 	"context"
+	"net/http"
+	"slices"
 	"time"
 
 	"mailproof/fakes/providers"
@@ -55,4 +57,35 @@ func readersUnsubscribe(s Site, p Params) Outage {
 // SMSRules is [MailRules] for the SMS provider.
 func SMSRules(name string, provider MailServer, rules []script.Rule) *MailRules {
 	return &MailRules{Title: name, Server: provider, Rules: rules, target: string(evidence.SMSProvider)}
+}
+
+// smsUnconfirmed leaves the outcome of SMS to the provider's list. It aims at the numbers that end with 0 to 4.
+func smsUnconfirmed(s Site, p Params) Outage {
+	const numbers = "*[0-4]"
+	silent := &MailRules{Server: s.Mail, Rules: []script.Rule{script.On(providers.StageWebhook, script.Drop).To(numbers).ID(p.ID).Rule()}}
+	o := oneOf(script.On(providers.StageStored, script.Drop).To(numbers).First(1), smsReply(providers.StageReserved, 500).To(numbers).First(1))(s, p)
+	o.Prepare = silent.Inject // it stays: a callback may come after the fault
+	return o
+}
+
+// smsUndelivered aims at the other numbers. Its witness names the SMS whose report the system has accepted.
+func smsUndelivered(s Site, p Params) Outage {
+	const numbers = "*[5-9]"
+	o := oneOf(lifecycle(providers.Undelivered, time.Nanosecond).To(numbers), lifecycle(providers.Undelivered, lateBy/2).To(numbers),
+		lifecycle(providers.Fail, time.Nanosecond).To(numbers), script.On(providers.StageWebhook, providers.BadSignature).To(numbers))(s, p)
+	inject := o.Inject
+	o.Inject = func(ctx context.Context) (Witness, error) {
+		w, err := inject(ctx)
+		sleep(ctx, lateBy)
+		callbacks := s.Mail.(*providers.Server).Callbacks()
+		for _, a := range s.Mail.Ledger() {
+			if a.Stored && Returned(a.Fault) && slices.ContainsFunc(callbacks, func(c providers.Callback) bool {
+				return c.SID == a.MessageID && c.Code == http.StatusOK && (c.Status == "undelivered" || c.Status == "failed")
+			}) {
+				w.Keys = append(w.Keys, a.Key)
+			}
+		}
+		return w, err
+	}
+	return o
 }

@@ -72,6 +72,8 @@ const (
 	NeedsUnknown  // it affects only emails that are UNKNOWN
 	NeedsRabbitMQ // the harness talks to RabbitMQ for it, so no other fault may stop that server
 	NeedsSMS      // the system sends SMS
+	NeedsDesk     // it is the work of a person: the system has the harness's templates, and its sweeper
+	NeedsOAuth    // the system logs in to the SMTP server with a token
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -93,6 +95,9 @@ const (
 	GroupOperators
 	GroupLimits
 	GroupBesideTickets // none of them may change anything for the email of a ticket
+	GroupByHand
+	GroupEachStep
+	GroupSettings // they touch no server
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.

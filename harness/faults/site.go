@@ -2,8 +2,11 @@ package faults
 
 import (
 	"context"
+	"math/rand/v2"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
+	"mailproof/harness/targets"
 )
 
 // Site is a tested system that runs, as faults reach it. What the system lacks is zero.
@@ -37,6 +40,12 @@ type Site struct {
 	UrgentBehindBacklog func(ctx context.Context, id, domain string)
 	// Unsubscribe lets readers use the link of a marketing email that has arrived.
 	Unsubscribe func(ctx context.Context, id string) (Witness, error)
+	// Desk, Rand and Record are for people who work with the system by hand.
+	Desk   targets.Desk
+	Rand   func(purpose string) *rand.Rand
+	Record func(evidence.Record)
+	// Tokens is where the system gets its token for the mail server.
+	Tokens *Tokens
 
 	// Application is set, and nothing else, for the faults of [InApplications].
 	Application *Application

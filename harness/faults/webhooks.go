@@ -18,6 +18,9 @@ import (
 // second, because the mail API would wait for minutes.
 type Webhooks struct {
 	loopback
+	// Secret is the one with which the API signs.
+	Secret string
+
 	api       *resendapi.Server
 	receivers func() []string
 
@@ -87,7 +90,7 @@ func (h *Webhooks) post(header http.Header, body []byte) (status int, final bool
 }
 
 // returnedBy are the webhooks about an email that did not reach its recipient, with the action that causes each.
-var returnedBy = map[string]string{"email.bounced": "lifecycle:bounce", "email.failed": "lifecycle:fail", "email.suppressed": "lifecycle:suppress"}
+var returnedBy = map[string]string{"email.bounced": "lifecycle:bounce", "email.failed": "lifecycle:fail", "email.suppressed": "lifecycle:suppress", "undelivered": "lifecycle:undelivered"}
 
 // Returned reports whether the mail API let an email bounce or gave it up, by [evidence.Attempt.Fault].
 func Returned(actions string) bool {

@@ -69,10 +69,13 @@ func enteredFor(booking string) entered {
 	return e
 }
 
+// futureField is one that no release knows.
+const futureField = "a field of the future"
+
 // requestOf is the request of a booking's customer.
 func requestOf(booking, recipient string) map[string]any {
 	e := enteredFor(booking)
-	request := map[string]any{"id": booking, "recipient": recipient, "a field of the future": map[string]any{"n": json.Number("1e999")}}
+	request := map[string]any{"id": booking, "recipient": recipient, futureField: map[string]any{"n": json.Number("1e999")}}
 	for field, value := range map[string]string{"name": e.name, "locale": e.locale, "event": e.event, "amount": e.amount, "currency": e.currency} {
 		if value != "" {
 			request[field] = value

@@ -27,7 +27,7 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 		return nil, errors.New("monolith: needs a Stack with Postgres, a Name, an SMTPAddr and a LogDir")
 	}
 	p, err := start(ctx, cfg, true, func(p *Pipeline) error {
-		if err := p.createDatabase(ctx, monolithDB); err != nil {
+		if err := errors.Join(p.cfg.writeTemplates(), p.createDatabase(ctx, monolithDB)); err != nil {
 			return err
 		}
 		var addresses []func() string
@@ -56,6 +56,13 @@ func (p *Pipeline) monolithdEnv() map[string]string {
 		env["MONOLITHD_POLICY"] = p.cfg.Policy
 	}
 	p.cfg.setRetries(env, "MONOLITHD_")
+	if p.cfg.OwnTemplates {
+		env["MONOLITHD_TEMPLATES"] = p.cfg.templateDir()
+	}
+	if p.cfg.ProviderLog != "" {
+		env["MONOLITHD_PROVIDER_LOG_URL"] = p.cfg.ProviderLog
+	}
+	setDuration(env, "MONOLITHD_RECONCILER_INTERVAL", p.cfg.ReconcileEvery)
 	setDuration(env, "MONOLITHD_SWEEP", p.cfg.SweepEvery)
 	return env
 }
@@ -112,7 +119,7 @@ func (m *Monolith) reported(ctx context.Context, order string) (key, status stri
 // Pending says for each email that is not settled what it waits for.
 func (m *Monolith) Pending(ctx context.Context) (map[string]string, error) {
 	type pendingRow struct{ Key, Reason string }
-	rows, err := query(ctx, m.p.dbs[monolithDB], "pending emails", pendingSQL, pgx.RowToStructByPos[pendingRow], false)
+	rows, err := query(ctx, m.p.dbs[monolithDB], "pending emails", pendingSQL, pgx.RowToStructByPos[pendingRow], m.p.cfg.ReconcileEvery > 0)
 	pending := map[string]string{}
 	for _, r := range rows {
 		pending[r.Key] = r.Reason

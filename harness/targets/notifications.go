@@ -175,9 +175,13 @@ func (p *Pipeline) callMailService(ctx context.Context, o *evidence.Op, method, 
 
 // nextMailService returns an address of the next process that has one, "" if none has.
 func (p *Pipeline) nextMailService(addrOf func(*program) string) string {
+	return p.nextOf("notifyd", addrOf)
+}
+
+func (p *Pipeline) nextOf(service string, addrOf func(*program) string) string {
 	var all []string
 	for _, prog := range p.programs {
-		if addr := addrOf(prog); addr != "" && strings.HasPrefix(prog.name, "notifyd") {
+		if addr := addrOf(prog); addr != "" && strings.HasPrefix(prog.name, service) {
 			all = append(all, addr)
 		}
 	}
@@ -215,6 +219,8 @@ func (p *Pipeline) exchange(ctx context.Context, method, addr, path string, body
 	kind := "application/json"
 	if form, ok := body.(string); ok {
 		raw, kind = []byte(form), "application/x-www-form-urlencoded"
+	} else if given, ok := body.([]byte); ok {
+		raw = given
 	} else if body != nil {
 		if raw, err = json.Marshal(body); err != nil {
 			return 0, nil, err

@@ -48,7 +48,7 @@ func checkTraffic(e *Evidence, invalid harnessFinding) {
 		if o.Outcome == evidence.OpOK || o.Refused() {
 			okays[o.Name]++
 		}
-		if o.Campaign == nil && o.Name != refusal { // these two are not arrivals of the schedule
+		if o.Campaign == nil && o.Name != refusal && o.Name != evidence.OpCommand { // these are not arrivals of the schedule
 			made[[2]string{o.Name, o.Key}] = true
 		}
 	}

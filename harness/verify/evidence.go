@@ -304,7 +304,7 @@ func (m *Mail) State() string {
 
 // asks says whether an operation asks for an email; a cancellation does not.
 func asks(o *evidence.Op) bool {
-	return !withdraws(o) && o.Name != "replay" && o.Name != "ask" && o.Name != refusal
+	return !withdraws(o) && o.Name != "replay" && o.Name != "ask" && o.Name != refusal && o.Name != evidence.OpCommand && o.Name != evidence.OpFound
 }
 
 // Asked is the best known outcome of the operations that asked for this email,

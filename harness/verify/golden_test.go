@@ -866,6 +866,16 @@ func goldens() []golden {
 			m.op("confirm", evidence.OpOK)
 			m.arrives().claimed("notifyd-1.w1").try().sent()
 		})},
+		{invariant: "commands-are-true", name: "a wrong answer", mode: hold, text: "the manual says", build: one(func(m *mail) {
+			m.op(evidence.OpCommand, evidence.OpOK)
+			m.op(evidence.OpCommand, evidence.OpFail).Err = "the manual says otherwise"
+			m.delivered()
+		})},
+		{invariant: "commands-are-true", name: "only errors, and nothing is broken", mode: hold, text: "the manual says", build: one(func(m *mail) {
+			m.op(evidence.OpCommand, evidence.OpOK)
+			m.op(evidence.OpCommand, evidence.OpUnknown).Err = "the manual says otherwise"
+			m.delivered()
+		})},
 		{invariant: "mistakes-are-refused", name: "a NUL in a name", mode: hold, text: "was accepted", build: one(func(m *mail) {
 			m.op("refusal", evidence.OpOK)
 			m.op("refusal", evidence.OpFail).Err = "name was accepted"

@@ -21,7 +21,7 @@ var providerIDIsOwn = rule{
 					return (a.Stored || a.Deduplicated || accepted(a)) && (containsWord(a.Reply, id) || containsWord(a.MessageID, id))
 				}
 				switch {
-				case id == "" && row.State == sent:
+				case id == "" && row.State == sent && !m.foundByOperator():
 					r.breach(m.Key, "the row is SENT and holds no id of the mail server")
 				case id != "" && row.State != sent:
 					r.breach(m.Key, "the row is %s and holds the mail server's id %q", row.State, id)

@@ -2,7 +2,6 @@ package search
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -18,6 +17,8 @@ func afterSending(name string) (state string, f scenarios.Scheduled) {
 	case k.Needs&faults.NeedsUnknown != 0:
 		f.When, f.Lasts = "UNKNOWN", scenarios.Duration(3*time.Second)
 		return f.When, f
+	case k.Breaks(evidence.SMSProvider):
+		f.Lasts = scenarios.Duration(3 * time.Second)
 	case k.Effect == evidence.Rejects:
 		f.Share = 0.05
 	case k.Breaks(evidence.MailServer):
@@ -33,8 +34,7 @@ func reconcile(r *rand.Rand, s *scenarios.Schedule) {
 	if s.Reconcile != "" {
 		return
 	}
-	needed := slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return scenarios.FaultNeeds(f.Name, faults.NeedsReports) })
-	if needed || s.Variant == "at-most-once-http" || s.Variant == "at-most-once" && !s.Monolith && s.Marketing == 0 && len(s.Faults) < 4 && r.IntN(2) == 0 {
+	if s.Needs(faults.NeedsReports) || s.Variant == "at-most-once-http" || s.Variant == "at-most-once" && s.Marketing == 0 && len(s.Faults) < 4 && r.IntN(2) == 0 {
 		s.Reconcile, s.Marketing = scenarios.ByLog, min(s.Marketing, smallFlood)
 	}
 }

@@ -108,6 +108,9 @@ func meets(fault, state string) bool {
 	if scenarios.FaultNeeds(fault, faults.NeedsUnknown) {
 		return state == "UNKNOWN"
 	}
+	if scenarios.FaultNeeds(fault, faults.NeedsDesk) { // a person has emails of their own
+		return state == "PENDING"
+	}
 	if state == "FAILED" && scenarios.FaultNeeds(fault, faults.NeedsHTTP) {
 		return false
 	}

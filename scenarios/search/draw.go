@@ -42,7 +42,7 @@ type Plan struct {
 	drawn   int
 }
 
-// Next draws a schedule. The first ones are those of [groups], and so is every fifth after them. Another
+// Next draws a schedule. The first ones are those of [groups], and so is every fifth after them. Every tenth breaks each step. Another
 // fifth has faults inside others. Of the rest, two of three have one fault, at a moment that nobody has visited, as long as there are
 // any. All others have up to three faults, and often marketing. One in ten of these has a full flood.
 func (p *Plan) Next() scenarios.Schedule {
@@ -55,6 +55,8 @@ func (p *Plan) Next() scenarios.Schedule {
 			s, met = p.drawGroup(r, groups[p.drawn])
 		case p.drawn%25 == 19 && !p.Monolith:
 			s, met = drawByList(r)
+		case p.drawn%10 == 8:
+			s, met = p.drawGroup(r, group{faults.GroupEachStep, []string{"at-least-once", "at-most-once", "idempotent-http", "at-most-once-http"}[r.IntN(4)], 0})
 		case p.drawn%5 == 4:
 			s, met = p.drawGroup(r, groups[2+r.IntN(len(groups)-2)])
 		case p.drawn%5 == 1:
@@ -65,6 +67,10 @@ func (p *Plan) Next() scenarios.Schedule {
 		}
 		reconcile(r, &s)
 		s.Login = !s.HTTP() && s.Marketing < fullFlood && p.drawn%3 == 0
+		if s.Needs(faults.NeedsOAuth) || !s.HTTP() && s.Marketing < fullFlood && p.drawn%4 == 2 {
+			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
+		}
+		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk)
 		rate := min(perSecond, customers/nestsLast(s).Seconds())
 		if s.Marketing == fullFlood {
 			rate = customers / floodLasts.Seconds()
@@ -106,6 +112,7 @@ type group struct {
 var groups = []group{
 	{faults.GroupBesideTickets, "at-most-once", smallFlood},
 	{faults.GroupNested, "at-least-once", 0},
+	{faults.GroupByHand, "at-most-once", 0},
 	{faults.GroupReplies, "at-least-once", 0},
 	{faults.GroupInputs, "idempotent-http", 0},
 	{faults.GroupAnswers, "at-most-once", 0},
@@ -113,12 +120,19 @@ var groups = []group{
 	{faults.GroupReplies, "at-most-once", 0},
 	{faults.GroupBroker, "at-least-once", 0},
 	{faults.GroupAfterSending, "at-most-once-http", 0},
+	{faults.GroupEachStep, "at-least-once", 0},
 	{faults.GroupLease, "at-least-once", 0},
 	{faults.GroupOutages, "idempotent", 0},
 	{faults.GroupStalls, "at-least-once", 0},
 	{faults.GroupOperators, "at-least-once", 0},
 	{faults.GroupNested, "at-most-once", 0},
 	{faults.GroupLimits, "at-least-once", 0},
+}
+
+// has lets people work also while each step is broken, because most statements are only theirs.
+func (g group) has(k faults.Kind) bool {
+	return k.Group == g.faults || g.faults == faults.GroupEachStep && k.Group == faults.GroupByHand ||
+		g.faults == faults.GroupByHand && k.Group == faults.GroupSettings
 }
 
 // kind is zero for a name that no schedule can have.
@@ -138,7 +152,7 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 	}
 	s.OneSender = g.faults == faults.GroupKills // so that each kill meets the bridge and the workers
 	for _, name := range scenarios.ScheduledFaults(p.Monolith) {
-		if kind(name).Group != g.faults {
+		if !g.has(kind(name)) || !s.Allows(name) {
 			continue
 		}
 		at := field{name, "PENDING"}
@@ -148,6 +162,12 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			at.state, f.When, f.After = "DEAD", "DEAD", scenarios.Duration(faultsWithin*2/3)
 			if kind(leads[at.state]).Group != g.faults {
 				s.Faults = append(s.Faults, scenarios.Scheduled{Name: leads[at.state], Lasts: f.After + scenarios.Duration(time.Second), Share: 0.12})
+			}
+		case scenarios.FaultNeeds(name, faults.NeedsOAuth): // late, because it stops all emails
+			f.When, f.After, f.Lasts = "", scenarios.Duration(faultsWithin), scenarios.Duration(2*time.Second)
+		case g.faults == faults.GroupByHand || g.faults == faults.GroupEachStep:
+			if f.When, f.After = "", between(r, 0, time.Second); f.Lasts > 0 {
+				f.Lasts = scenarios.Duration(12 * time.Second)
 			}
 		case g.faults == faults.GroupBesideTickets: // early, so that all is over with the last customer
 			f.When, f.After = "", between(r, time.Second, 2*time.Second)

@@ -32,6 +32,8 @@ type postgresSession struct {
 	portals    map[string]string // name → SQL
 	// before are the statements of the transaction so far.
 	before []string
+	// application is the name that the client gave itself.
+	application string
 
 	mu      sync.Mutex
 	waiting []*execution // in the order in which answers will come
@@ -87,7 +89,7 @@ func (s *postgresSession) startup(in *bufio.Reader) (bool, error) {
 			continue
 		}
 		if m := new(pgproto3.StartupMessage); m.Decode(whole[4:]) == nil {
-			s.database = m.Parameters["database"]
+			s.database, s.application = m.Parameters["database"], m.Parameters["application_name"]
 		}
 		if _, err := s.server.Write(whole); err != nil {
 			return false, err
@@ -119,7 +121,18 @@ func (s *postgresSession) fromClient(in *bufio.Reader) {
 	}
 }
 
-var errNotText = errors.New("not this protocol")
+var (
+	errNotText = errors.New("not this protocol")
+	errCut     = errors.New("cut on purpose")
+)
+
+// step names a statement for [Proxy.BreakEach]. Each kind of transaction has a COMMIT of its own.
+func (s *postgresSession) step(statement string) string {
+	if n := len(s.before); n > 0 && strings.EqualFold(statement, "commit") {
+		statement += " after " + s.before[n-1]
+	}
+	return s.application + " " + statement
+}
 
 // note remembers what an answer to the client's message will be about.
 func (s *postgresSession) note(kind byte, body []byte) error {
@@ -130,6 +143,9 @@ func (s *postgresSession) note(kind byte, body []byte) error {
 			return errors.Join(errNotText, err)
 		}
 		s.statements[m.Name] = m.Query
+		if s.proxy.cutting.Load().cuts("prepare " + s.step(m.Query)) {
+			return errCut
+		}
 	case 'B':
 		var m pgproto3.Bind
 		if err := m.Decode(body); err != nil {
@@ -141,21 +157,28 @@ func (s *postgresSession) note(kind byte, body []byte) error {
 		if err := m.Decode(body); err != nil {
 			return errors.Join(errNotText, err)
 		}
-		s.expect(s.portals[m.Portal], false)
+		return s.expect(s.portals[m.Portal], false)
 	case 'Q':
 		var m pgproto3.Query
 		if err := m.Decode(body); err != nil {
 			return errors.Join(errNotText, err)
 		}
-		s.expect(m.String, true)
+		return s.expect(m.String, true)
 	case 'S':
 		s.push(&execution{sync: true})
 	}
 	return nil
 }
 
-func (s *postgresSession) expect(statement string, simple bool) {
+func (s *postgresSession) expect(statement string, simple bool) error {
+	step := s.step(statement)
+	if s.proxy.cutting.Load().cuts(step) {
+		return errCut
+	}
 	e := &execution{sync: simple, loss: s.proxy.arm(statement, s.before)}
+	if e.loss == nil {
+		e.loss = s.proxy.losing.Load().loses(step)
+	}
 	switch word := strings.ToLower(strings.TrimSpace(statement)); {
 	case strings.HasPrefix(word, "begin"), strings.HasPrefix(word, "commit"), strings.HasPrefix(word, "rollback"):
 		s.before = nil
@@ -163,6 +186,7 @@ func (s *postgresSession) expect(statement string, simple bool) {
 		s.before = append(s.before, statement)
 	}
 	s.push(e)
+	return nil
 }
 
 func (s *postgresSession) push(e *execution) {

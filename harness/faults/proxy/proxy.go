@@ -29,6 +29,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"mailproof/harness/internal/wire"
 )
@@ -52,6 +53,9 @@ type Proxy struct {
 	stalled  int
 	failing  *FailedPartition
 	closed   bool
+
+	// Both kinds of [Proxy.BreakEach] may be in place: that of steps, and that of answers.
+	cutting, losing atomic.Pointer[eachStep]
 
 	all sync.WaitGroup
 }
@@ -221,10 +225,14 @@ type Loss struct {
 	armed int            // executions in progress whose answer shall be lost
 }
 
+func newLoss(o Order) *Loss {
+	o.Count, o.Every = max(1, o.Count), max(1, o.Every)
+	return &Loss{order: o, done: make(chan struct{}), tags: map[string]int{}}
+}
+
 // LoseAnswers gives an order; several may be active at once.
 func (p *Proxy) LoseAnswers(o Order) *Loss {
-	o.Count, o.Every = max(1, o.Count), max(1, o.Every)
-	l := &Loss{order: o, done: make(chan struct{}), tags: map[string]int{}}
+	l := newLoss(o)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.losses = append(p.losses, l)

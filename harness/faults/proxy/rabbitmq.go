@@ -48,6 +48,10 @@ func (s *session) copyFromClient() {
 		if err != nil || !s.passRequest() {
 			return
 		}
+		// A client writes a method by itself, or first. Class 10 opens and closes the connection.
+		if n > frameHead+4 && chunk[0] == methodFrame && chunk[frameHead+1] != 10 && s.proxy.cutting.Load().cuts(string(chunk[frameHead:frameHead+4])) {
+			return
+		}
 		if _, err := s.server.Write(chunk[:n]); err != nil {
 			return
 		}

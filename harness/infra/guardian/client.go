@@ -186,10 +186,19 @@ func (g *Guardian) Run(ctx context.Context, scratch string, c Command) ([]byte, 
 	}
 	out, err := os.ReadFile(c.Stdout)
 	if err == nil && p.Exit().Status != 0 {
-		err = fmt.Errorf("%s: %v: %s\n%s", name, p, lastLines(c.Stderr), lastLines(c.Stdout))
+		complaint := lastLines(c.Stderr)
+		err = &ExitError{Stderr: complaint, text: fmt.Sprintf("%s: %v: %s\n%s", name, p, complaint, lastLines(c.Stdout))}
 	}
 	return out, err
 }
+
+// ExitError is that of a command whose exit code is not 0.
+type ExitError struct {
+	Stderr string // its last lines
+	text   string
+}
+
+func (e *ExitError) Error() string { return e.text }
 
 // lastLines reads the end of a file: tools of the JVM and of Erlang print pages.
 func lastLines(path string) string {

@@ -1,0 +1,26 @@
+package faults
+
+import (
+	"context"
+
+	"mailproof/harness/evidence"
+)
+
+// eachBroken breaks every kind of step once. It first cuts the connections to RabbitMQ, because most of its
+// methods are only used to open one.
+func eachBroken(server evidence.Server, answers bool) maker {
+	return func(s Site, p Params) Outage {
+		return Outage{Target: "connections to " + string(server), Inject: func(ctx context.Context) (Witness, error) {
+			proxy := s.Proxies.Postgres
+			if server == evidence.RabbitMQ {
+				proxy = s.Proxies.RabbitMQ
+			}
+			end := proxy.BreakEach(answers)
+			if server == evidence.RabbitMQ {
+				proxy.Reset()
+			}
+			err := For(p.Lasts)(ctx)
+			return counted(end(), "different steps were broken"), err
+		}}
+	}
+}

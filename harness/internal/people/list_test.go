@@ -1,0 +1,77 @@
+package people
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
+	"mailproof/system/mail"
+	"mailproof/system/notify/campaign"
+)
+
+// dryRun answers as notifyd does over HTTP.
+func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
+	q := l.query.Get
+	r := campaign.Request{
+		ID: "spring", Template: q("template"), Lines: bytes.NewReader(l.body), Encoding: q("encoding"), AddressColumn: q("address_column"), Report: &campaign.Report{},
+		Common: contract.CampaignData{Headline: q("headline"), Text: q("text"), Link: q("link"), Locale: q("locale"), Name: q("name"), Fields: contract.Fields(q("fields"))},
+	}
+	receipt, refusal := campaign.Check(r, templates)
+	said, err := json.Marshal(object{"read": receipt.Read, "bad_lines": r.Report.BadLines, "warnings": r.Report.Warnings, "error": fmt.Sprint(refusal)})
+	require.NoError(t, err)
+	if refusal != nil {
+		return answer{status: http.StatusBadRequest, text: string(said)}
+	}
+	return answer{done: true, status: http.StatusOK, text: string(said)}
+}
+
+func templates(t *testing.T) *mail.Templates {
+	all, err := mail.LoadTemplates("../../targets/templates")
+	require.NoError(t, err)
+	return all
+}
+
+// A difference here would be a false alarm of the search, or a defect of the system.
+func TestDrawnListsAreReadAsTheyAreMeant(t *testing.T) {
+	all, valid, invalid := templates(t), 0, 0
+	for seed := range uint64(1500) {
+		l := drawList(rand.New(rand.NewPCG(seed, 0)), "list")
+		got, want := dryRun(t, all, l), l.checked()
+		require.True(t, want.met(got), "seed %d, %s\n%q\nmust have %s, has %s", seed, l.query.Encode(), l.body, want.text, got.text)
+		valid, invalid = valid+len(l.valid), invalid+len(l.invalid)
+	}
+	require.Greater(t, min(valid, invalid), 1000)
+}
+
+func TestDrawnAudiencesAreReadAsTheyAreMeant(t *testing.T) {
+	for seed := range 300 {
+		json := seed%3 == 0
+		a := drawAudience(newWriter(rand.New(rand.NewPCG(uint64(seed), 0)), "list", json), statusColumns()[seed%len(statusColumns())], json)
+		var report campaign.Report
+		var left []reader
+		in := campaign.AddressList{Lines: bytes.NewReader(a.body), Encoding: a.query.Get("encoding"), AddressColumn: a.query.Get("address_column")}
+		require.NoError(t, in.Read(&report, func(address string) error {
+			left = append(left, reader{address: address})
+			return nil
+		}), "%q", a.body)
+		require.Equal(t, strings.ToLower(fmt.Sprint(a.left)), strings.ToLower(fmt.Sprint(left)), "%q", a.body)
+		require.Equal(t, len(a.invalid), report.Bad, "%q", a.body)
+	}
+}
+
+func TestRefusedListsAreRefused(t *testing.T) {
+	all := templates(t)
+	for _, c := range refusedLists() {
+		if l := c.list("list"); !l.query.Has("expires_at") {
+			got := dryRun(t, all, l)
+			require.True(t, refused(http.StatusBadRequest, c.named).met(got), "%.100q: no %q in %s", c.body, c.named, got.text)
+		}
+	}
+}

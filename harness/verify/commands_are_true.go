@@ -1,0 +1,39 @@
+package verify
+
+import (
+	"slices"
+
+	"mailproof/harness/evidence"
+)
+
+var commandsAreTrue = rule{
+	name:      "commands-are-true",
+	statement: "A command, a list or a request by hand gets the answer that the manual gives: what is valid is taken, and a refusal names what is wrong.",
+	rare:      true, // only some faults give commands
+	check: func(e *Evidence, r *report) {
+		for i := range e.Ops {
+			o := &e.Ops[i]
+			if o.Name != evidence.OpCommand {
+				continue
+			}
+			switch r.looked(1); {
+			case o.Outcome == evidence.OpFail:
+				r.breach("", "%s", o.Err)
+			case o.Outcome == evidence.OpUnknown && !e.brokenSince(o.Call-pausedAfterOutage/2):
+				r.missed(e, o.Call-pausedAfterOutage, o.Return, "", "%s", o.Err)
+			}
+		}
+	},
+}
+
+// brokenSince reports a fault of a process, or of a server that commands need, which had not ended by then.
+func (e *Evidence) brokenSince(since int64) bool {
+	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool {
+		return f.End > since && f.Effect != evidence.Input && !f.Breaks(serverMail) && !f.Breaks(evidence.SMSProvider)
+	})
+}
+
+// foundByOperator reports that an operator has, or may have, made the email SENT.
+func (m *Mail) foundByOperator() bool {
+	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpFound })
+}
