@@ -120,13 +120,23 @@ func (c Config) problems() []error {
 		bad(c.KeyLifetime+c.Lease >= 24*time.Hour, "KEY_LIFETIME: is %s, with LEASE it must stay below the 24h that Resend keeps a key", c.KeyLifetime)
 		bad(c.Policy == delivery.AtLeastOnce, "POLICY: is at-least-once: Resend forgets a key after 24h, and would send a duplicate; use idempotent")
 	}
-	if c.overResend() && c.ResendAPIKey != "" {
-		sender, err := mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: []string{"monolithd"}})
-		if bad(err != nil, "RESEND_URL, RESEND_API_KEY: %w", err); err == nil {
-			_ = sender.Close() // it has no connection yet
-		}
+	switch {
+	case c.overResend() && c.ResendAPIKey != "":
+		err := unused(mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: []string{"monolithd"}}))
+		bad(err != nil, "RESEND_URL, RESEND_API_KEY: %w", err)
+	case len(out) == 0 && len(c.transportProblems()) == 0:
+		err := unused(c.sender())
+		bad(err != nil, "SMTP_*: %w", err)
 	}
 	return out
+}
+
+// unused closes a sender that was made to check its settings. It has no connection yet.
+func unused(sender mail.EmailSender, err error) error {
+	if err != nil {
+		return err
+	}
+	return sender.Close()
 }
 
 // transportProblems are looked for even when other variables are missing: the error names all.

@@ -163,3 +163,15 @@ func TestSettingsOfResendAreChecked(t *testing.T) {
 		require.ErrorContains(t, err, Prefix+name)
 	}
 }
+
+func TestSettingsOfSMTPAreChecked(t *testing.T) {
+	t.Parallel()
+	vars := map[string]string{
+		Prefix + "DATABASE_URL": "postgres://x", Prefix + "SMTP_ADDR": "mail.example.test:25", Prefix + "SMTP_USER": "shop", Prefix + "SMTP_PASSWORD": "in the clear",
+	}
+	_, err := Load(vars)
+	require.ErrorContains(t, err, "TLS")
+	vars[Prefix+"SMTP_TLS"] = "starttls"
+	_, err = Load(vars)
+	require.NoError(t, err)
+}
