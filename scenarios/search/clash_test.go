@@ -10,6 +10,7 @@ func TestAFaultThatNeedsRabbitMQNeverMeetsOneThatStopsIt(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"malformed-messages", "rabbitmq-publishers-blocked"}:      true,
 		{"rabbitmq-consumers-cancelled", "rabbitmq-leader-killed"}: true,
+		{"rabbitmq-publishers-blocked", "rabbitmq-leader-killed"}:  true,
 		{"rejected-451", "rejected-451"}:                           true,
 		{"malformed-messages", "kafka-killed"}:                     false,
 		{"malformed-messages", "rabbitmq-consumers-cancelled"}:     false,

@@ -226,8 +226,9 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field
 
 // clash reports two faults that one schedule must not have.
 func clash(a, b faults.Kind) bool {
+	changesNodes := func(k faults.Kind) bool { return k.Needs&faults.NeedsServers != 0 && k.Breaks(evidence.RabbitMQ) }
 	stops := func(a, b faults.Kind) bool {
-		return a.Needs&faults.NeedsRabbitMQ != 0 && b.Needs&faults.NeedsServers != 0 && b.Breaks(evidence.RabbitMQ)
+		return (a.Needs&faults.NeedsRabbitMQ != 0 || changesNodes(a)) && changesNodes(b)
 	}
 	return a.Name == b.Name || stops(a, b) || stops(b, a)
 }
