@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/pgsession"
 	"mailproof/system/retry"
 )
 
@@ -15,7 +16,7 @@ import (
 //
 // A record whose Handle fails, or panics, again and again while the dependencies work is
 // itself the cause, whatever the error says: it is parked. While a dependency is
-// unavailable, nothing is parked and nothing is skipped.
+// unavailable, or connections to it break, nothing is parked or skipped.
 type Handler struct {
 	// Handle processes records, without repeating what fails. It is called again after an
 	// error, also with parts of the batch and in another order.
@@ -85,6 +86,9 @@ func (h Handler) isolate(ctx context.Context, records []*kgo.Record) ([]failure,
 	err := retry.Safely(func() error { return h.Handle(ctx, records) })
 	if err == nil {
 		return nil, nil
+	}
+	if pgsession.Disconnected(err) {
+		return nil, err
 	}
 	if down := h.works(ctx, err); down != nil {
 		return nil, errors.Join(err, down)

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +84,24 @@ func TestOnlyRecordsThatAlwaysFailAreParked(t *testing.T) {
 }
 
 // However long an outage lasts, and however often the dependency answers in between.
+func TestBrokenConnectionsParkNothing(t *testing.T) {
+	t.Parallel()
+	for _, broken := range []error{
+		&net.OpError{Op: "read", Err: syscall.ECONNRESET}, io.ErrUnexpectedEOF, pgconn.ErrConnClosed, &pgconn.PgError{SeverityUnlocalized: "FATAL", Code: "57P01"},
+	} {
+		tries := 0
+		b := &bench{works: always, fails: func(int64) error {
+			if tries++; tries < 5*proofs {
+				return fmt.Errorf("cancel: %w", broken)
+			}
+			return nil
+		}}
+		require.NoError(t, b.process(t.Context(), 1))
+		require.Empty(t, b.parked, broken)
+		require.Len(t, b.handled, 1)
+	}
+}
+
 func TestAnOutageParksNothing(t *testing.T) {
 	t.Parallel()
 	calls := 0

@@ -13,6 +13,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/alerts"
+	"mailproof/system/pgsession"
 )
 
 // work sends emails until ctx ends, and returns when the attempts in progress are finished.
@@ -147,7 +148,6 @@ func (s *Service) claimBatch(ctx context.Context, limit int) (won []delivery.Cla
 			s.leftOut = 0
 			return batch, nil
 		}
-		s.leftOut = min(max(2*s.leftOut, rejectsFor), rejectsLongest)
 	}
 	if err := s.giveBack(ctx); err != nil {
 		return nil, err
@@ -203,10 +203,13 @@ func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim,
 		if err == nil {
 			return won, nil
 		}
-		if s.works(ctx) != nil {
+		if pgsession.Disconnected(err) || s.works(ctx) != nil {
 			return nil, err
 		}
 		cause = err
+	}
+	if len(s.rejecting) == 0 { // once for each batch that fails by its rows, and not in an outage
+		s.leftOut = min(max(2*s.leftOut, rejectsFor), rejectsLongest)
 	}
 	s.rejecting[id], s.batchesFrom = true, time.Now().Add(s.leftOut)
 	return nil, s.alerts.Raise(ctx, alerts.Alert{Kind: alerts.MessageFailed, Subject: "notification/" + id.String(), Detail: cause.Error()})

@@ -337,6 +337,19 @@ func TestRowThatRejectsEveryUpdateStopsNobody(t *testing.T) {
 	require.Equal(t, 1, one[int](s, `SELECT count(*) FROM alerts`))
 }
 
+func TestBrokenConnectionsAreNotTheFaultOfARow(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	s.exec(`CREATE SEQUENCE updates`)
+	s.exec(`CREATE FUNCTION disconnect() RETURNS trigger LANGUAGE plpgsql AS
+		$$ BEGIN IF nextval('updates') <= 5 THEN PERFORM pg_terminate_backend(pg_backend_pid()); END IF; RETURN NEW; END $$`)
+	s.exec(`CREATE TRIGGER disconnect BEFORE UPDATE ON notifications FOR EACH ROW EXECUTE FUNCTION disconnect()`)
+	s.run()
+	s.order("o1", "ann")
+	s.awaitEmail("o1", "sent")
+	require.Zero(t, one[int](s, `SELECT count(*) FROM alerts`))
+}
+
 // A damaged page holds many rows. Nothing wakes the workers a second time here.
 func TestManyRowsThatRejectUpdatesStopNobody(t *testing.T) {
 	t.Parallel()
