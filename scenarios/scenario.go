@@ -299,11 +299,11 @@ func All(d Draw) []Scenario {
 }
 
 // Short names the scenarios of "make chaos": T6.1 to T6.8, and those that find defects which no
-// other scenario finds.
+// other scenario finds. The search that follows them has the faults of lost-commit-reply.
 func Short() []string {
 	return []string{
 		"duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "marketing-flood", "lost-reply", "dlq-replay",
-		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "lost-commit-reply", "provider-limits-short",
+		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "provider-limits-short",
 	}
 }
 

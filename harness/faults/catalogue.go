@@ -663,7 +663,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline, Group: GroupBroker, Make: resets(ev.RabbitMQ, 2, time.Second),
 	},
 	{
-		Name: "each-method-fails", Text: "the connections to RabbitMQ are reset, and again at the first use of each method of the protocol",
+		Name: "each-method-fails", Text: "the connections to RabbitMQ are reset and refused for a second, and reset again at the first use of each method of the protocol",
 		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.RabbitMQ, false),
 	},
 	{
