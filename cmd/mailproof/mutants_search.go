@@ -227,7 +227,8 @@ func (s *searcher) planted(ctx context.Context, d defect, dir string, r *searchR
 	err = errors.Join(use(on), stopInfra(ctx, infra))
 	if d.change != nil {
 		counters, reading := build.Counters()
-		r.Ran, err = slices.Contains(counters, 1), errors.Join(err, reading)
+		r.needed(slices.Contains(counters, 1))
+		err = errors.Join(err, reading)
 	}
 	return err
 }

@@ -181,3 +181,11 @@ func (x searchResults) markdown(f mutantsFlags) string {
 }
 
 func (x searchResults) save(f mutantsFlags) error { return saveMutantSummary(f.out, x.markdown(f)) }
+
+// needed notes whether the dropped code would have acted. If not, it cannot be the cause of a finding, even if
+// the unchanged system then passes: a defect of that may show only in some runs.
+func (r *searchResult) needed(ran bool) {
+	if r.Ran = ran; !ran && r.Result == caught {
+		r.Result, r.Verdict = failsUnchanged, verify.Invalid
+	}
+}

@@ -44,3 +44,11 @@ func TestASearchIsResumedOnlyFromTheSameKindOfRun(t *testing.T) {
 	require.NoError(t, r.save(dir))
 	require.Nil(t, finishedSearch(f, d))
 }
+
+func TestAChangeThatNeverActedIsNotCaught(t *testing.T) {
+	for ran, want := range map[bool]string{true: caught, false: failsUnchanged} {
+		r := searchResult{Result: caught}
+		r.needed(ran)
+		require.Equal(t, want, r.Result)
+	}
+}

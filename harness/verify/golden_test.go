@@ -1266,6 +1266,19 @@ func TestRepeatsThatAFaultExplains(t *testing.T) {
 	}
 }
 
+func TestAFaultExplainsARecoveryBehindItsLateMessage(t *testing.T) {
+	t.Parallel()
+	w := newWorld("at-most-once", "plain")
+	m := w.mail("b1").confirmed()
+	w.pass(time.Second)
+	w.fault("stall", "postgres", time.Second)
+	w.pass(time.Second)
+	m.change(map[string]string{"published_at": m.pg(0)})
+	m.change(map[string]string{"rescues": "1"})
+	m.claimed("notifyd-1.w1").try().sent()
+	requirePass(t, w.rest().evaluate())
+}
+
 // dropChange removes the log's change to a status, as if it had never been
 // counted.
 func (w *world) dropChange(status string) {

@@ -48,7 +48,9 @@ const pausedAfterOutage = int64(20 * time.Second)
 func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
 	since := int64(0)
 	for _, tr := range m.Transitions[:i] {
-		if !e.recovers(&tr) { // an earlier recovery may have lost its message too
+		// An earlier recovery may have lost its message too. And the sweeper counts from the time at which the
+		// email became due, also if a fault has delayed its wake-up message until just now.
+		if !e.recovers(&tr) && (tr.From != stPending || tr.To != stPending) {
 			since = tr.At
 		}
 	}
