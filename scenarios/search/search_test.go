@@ -68,9 +68,9 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 func TestOwnMessagesComeInTheFirstSchedules(t *testing.T) {
 	t.Parallel()
 	plan, names := Plan{Seed: 3, Planned: Coverage{}}, []string{}
-	for n := range 3 {
+	for n := range 4 {
 		s := plan.Next()
-		require.Equal(t, n != 1, s.HasOwnMessages(), "schedule %d", n+1)
+		require.Equal(t, n == 0 || n == 3, s.HasOwnMessages(), "schedule %d", n+1)
 		for _, f := range s.Faults {
 			names = append(names, f.Name)
 		}
