@@ -373,7 +373,7 @@ var catalogue = []Kind{
 			script.On(smtp.StageSTARTTLS, script.Reply).Code(454), script.On(smtp.StageAuth, script.Reply).Code(535), script.On(smtp.StageMail, script.Reply).Code(451))),
 	},
 	{
-		Name: "token-revoked", Text: "the mail server closes its sessions and no longer accepts the OAuth token; the token endpoint fails meanwhile",
+		Name: "token-revoked", Text: "the mail server closes its sessions and rejects the old OAuth token; the token endpoint fails meanwhile",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | NeedsOAuth | NeedsAttempt | NeedsDuration, Group: GroupEachStep, Make: tokenRevoked,
 	},
 	{
@@ -780,7 +780,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsSMTP | NeedsDead, Group: GroupOperators, Make: operates(discardThenReplay),
 	},
 	{
-		Name: "lists-submitted", Text: "a marketer checks and sends lists in every format and encoding, with invalid lines, and campaigns that must be refused",
+		Name: "lists-submitted", Text: "a marketer checks and sends lists in many formats and encodings, with invalid lines, and campaigns that must be refused",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.SubmitLists),
 	},
 	{
@@ -789,7 +789,7 @@ var catalogue = []Kind{
 		Make: byHand(people.ImportSuppressions),
 	},
 	{
-		Name: "wrong-requests", Text: "a service asks for messages and bookings with every kind of mistake, and then correctly",
+		Name: "wrong-requests", Text: "a service asks for messages and bookings with one mistake each, and then correctly",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.MakeRequests),
 	},
 	{

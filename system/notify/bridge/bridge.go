@@ -13,8 +13,8 @@
 //   - An event that is malformed, or that fails while others succeed (see
 //     [kafka.Handler]), is parked with its reason and an alert; the partition goes on
 //     (A2-12, TRAP-2-5, TRAP-2-6).
-//   - A cancellation is stored before the emails that were read with it. While it is
-//     parked, the emails of its booking wait ([Holds]).
+//   - A cancellation is stored before the emails that were read with it, unless it
+//     alone fails. While it is parked, the emails of its booking wait ([Holds]).
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
