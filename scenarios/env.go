@@ -89,13 +89,17 @@ func (env *Env) Site() faults.Site {
 	if t, ok := env.Target.(interface{ Desk() targets.Desk }); ok {
 		desk = t.Desk()
 	}
+	var mailTopic string
+	if t, ok := env.Target.(inner); ok {
+		mailTopic = t.MailTopic()
+	}
 	return faults.Site{
 		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
 		Sender: env.Sender(), Front: env.Process("bookingd-1"),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe,
-		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens,
+		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
 	}
 }
 

@@ -296,7 +296,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
 		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record, Release: spec.Variant.Release,
-		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates,
+		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates, WakeUps: spec.System.WakeUps,
 	}
 	if err := errors.Join(c.startServer(&cfg), c.startSMS(&cfg)); err != nil {
 		return nil, err
@@ -383,7 +383,7 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 			return err
 		}
 		c.server, cfg.ResendURL = server, server.URL
-		if c.spec.System.ReconcileEvery > 0 {
+		if c.spec.System.ReconcileEvery > 0 && !c.spec.System.Monolith { // which takes no webhooks
 			c.hook, err = newHook(server.URL)
 			cfg.ResendWebhookSecret = c.hook.secret
 		}

@@ -99,7 +99,7 @@ func OnMonolith(names []string) []string {
 	return on
 }
 
-// NeedPostgresOnly reports whether all scenarios run on monolithd.
+// NeedPostgresOnly reports whether all scenarios run on monolithd, and without RabbitMQ.
 func NeedPostgresOnly(chosen []Scenario) bool {
-	return !slices.ContainsFunc(chosen, func(s Scenario) bool { return !s.System.Monolith })
+	return !slices.ContainsFunc(chosen, func(s Scenario) bool { return !s.System.Monolith || s.System.WakeUps })
 }

@@ -53,8 +53,12 @@ func (r *Runner) runTogether(ctx context.Context, places []place, run func(p pla
 		cores    float64
 		variants int
 	}
-	// The longest first, so that none runs on when all others have ended.
-	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(b.scenario.Expect, a.scenario.Expect) })
+	// Those of which no two fit together come first, while small ones can fill the room beside them. Then the
+	// longest, so that none runs on when all others have ended.
+	large := func(p place) int { return btoi(r.Cores > 0 && p.scenario.cost() > r.Cores/2) }
+	slices.SortStableFunc(places, func(a, b place) int {
+		return cmp.Or(large(b)-large(a), cmp.Compare(b.scenario.Expect, a.scenario.Expect))
+	})
 	var used share
 	freed := make(chan share, 2*len(places))
 	fits := func(p place) bool {

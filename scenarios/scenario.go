@@ -130,7 +130,9 @@ func (v Variant) Server() string {
 // System is how the system under test is configured.
 type System struct {
 	// Monolith runs monolithd, a system of one program and one database.
-	Monolith     bool
+	Monolith bool
+	// WakeUps lets monolithd wake its workers over RabbitMQ.
+	WakeUps      bool
 	SendDeadline time.Duration
 	// ReplyDeadline limits the wait for the reply to the final dot; 0: SendDeadline does.
 	ReplyDeadline time.Duration

@@ -41,6 +41,8 @@ type Schedule struct {
 	Login bool `json:"login,omitempty"`
 	// OAuth lets it use a token there: one of [TokenWays], or "".
 	OAuth string `json:"oauth,omitempty"`
+	// WakeUps lets monolithd wake its workers over RabbitMQ.
+	WakeUps bool `json:"wake_ups,omitempty"`
 	// Notifications are what other services ask for meanwhile.
 	Notifications []Notification `json:"notifications,omitempty"`
 }
@@ -212,8 +214,8 @@ func (s Schedule) problem() error {
 	if s.Monolith && s.Marketing > 0 {
 		return errors.New("monolithd takes no marketing")
 	}
-	if s.Monolith && s.HTTP() {
-		return errors.New("monolithd sends by SMTP only")
+	if s.WakeUps && !s.Monolith {
+		return errors.New(`wake_ups needs "monolith": the pipeline always has RabbitMQ`)
 	}
 	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem()); err != nil {
 		return err
@@ -282,7 +284,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	system := fast()
 	system.Proxies, system.MailServices = true, 2
 	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
-	system.Monolith, system.Login, system.OAuth, system.Env = s.Monolith, s.Login, s.OAuth, map[string]string{}
+	system.Monolith, system.WakeUps, system.Login, system.OAuth, system.Env = s.Monolith, s.WakeUps, s.Login, s.OAuth, map[string]string{}
 	if s.OneSender {
 		system.MailServices = 1
 	}
@@ -326,9 +328,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		if f.Name == faultDomain {
 			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
-		if f.Name == faultRefused {
-			system.Env["BOOKINGD_RELAY_MAX_REJECTIONS"] = "3"
-		}
+		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
 		if check := scheduledKind(f.Name).Check; check != "" && !slices.Contains(scenario.Checks, check) {
 			scenario.Checks = append(scenario.Checks, check)
 		}

@@ -32,7 +32,7 @@ func FaultNeeds(name string, one faults.Needs) bool { return scheduledKind(name)
 // ScheduledFaults returns the names of the faults that a [Schedule] can have, sorted.
 func ScheduledFaults(monolith bool) (names []string) {
 	for _, k := range faults.Kinds(faults.InSchedules) {
-		if !monolith || k.Needs&(faults.NeedsPipeline|faults.NeedsHTTP) == 0 {
+		if !monolith || k.Needs&faults.NeedsPipeline == 0 {
 			names = append(names, k.Name)
 		}
 	}
@@ -50,7 +50,6 @@ func scheduledKind(name string) faults.Kind {
 const (
 	faultDomain  = "one-domain-stalls"
 	faultExpires = "campaign-expires"
-	faultRefused = "event-refused"
 )
 
 const eventsAreAlerted = "events-are-alerted"

@@ -26,6 +26,9 @@ func (s Schedule) reconcileProblem() error {
 		if s.Reconcile != ByLog && FaultNeeds(f.Name, faults.NeedsUnknown) || s.Reconcile == "" && FaultNeeds(f.Name, faults.NeedsReports) {
 			return fmt.Errorf(`the fault %s needs "reconcile": %q`, f.Name, ByLog)
 		}
+		if s.Reconcile != ByList && FaultNeeds(f.Name, faults.NeedsList) {
+			return fmt.Errorf(`the fault %s needs "reconcile": %q`, f.Name, ByList)
+		}
 	}
 	return nil
 }

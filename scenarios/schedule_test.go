@@ -40,6 +40,8 @@ func TestAScheduleThatCannotBeRun(t *testing.T) {
 	for text, s := range map[string]Schedule{
 		`no variant is called "exactly-once"`: {Variant: "exactly-once"},
 		`no fault is called "earthquake"`:     {Variant: "at-least-once", Faults: []Scheduled{{Name: "earthquake"}}},
+		`wake_ups needs "monolith"`:           {Variant: "at-least-once", WakeUps: true},
+		`needs "reconcile": "list"`:           {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
 		`no email is ever "LOST"`:             {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},
 	} {
 		_, err := s.Scenario("schedule")

@@ -243,6 +243,8 @@ type Fault struct {
 	Held []Span `json:"held,omitempty"`
 	// Refused are the times at which its target refused every connection.
 	Refused []Span `json:"refused,omitempty"`
+	// Early is how many requests came before the Retry-After that it had given on their connection.
+	Early int `json:"early,omitempty"`
 	// Delays are patterns (path.Match, lower case) of the recipients whose emails it
 	// delays: all others must be as fast as without it. Nil: it may delay every email.
 	Delays []string `json:"delays,omitempty"`

@@ -66,6 +66,8 @@ const (
 	LostMessage Excuse = "lost-message"
 	// RepeatedEvent: the relay publishes an event again.
 	RepeatedEvent Excuse = "repeated-event"
+	// BusyMachine: emails are late, because the fault's own commands use the cores of the system.
+	BusyMachine Excuse = "busy-machine"
 	// OwnExit: a process of [Fault.Processes] kills itself, as it was ordered to.
 	OwnExit Excuse = "own-exit"
 	// RejectedAddress: the emails to the address that the mail server rejects do not arrive.

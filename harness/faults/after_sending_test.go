@@ -36,6 +36,32 @@ func TestTheLogHidesOnlyAttemptsThatHaveJustEnded(t *testing.T) {
 	}
 }
 
+func TestTheLogCountsWhoAsksBeforeItsRetryAfter(t *testing.T) {
+	t.Parallel()
+	source := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer source.Close()
+	log, err := StartProviderLog(source.URL)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, log.Close()) }()
+	ask := func(from string) int {
+		r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), httptest.NewRecorder()
+		r.RemoteAddr = from
+		log.answer(w, r)
+		return w.Code
+	}
+	log.failing.Add(1)
+	log.failed.Store(-1)
+	require.Equal(t, http.StatusTooManyRequests, ask("told"))
+	_, waits := log.waits.Swap("told", time.Now().Add(time.Hour)) // so that a slow machine is early too
+	require.True(t, waits)
+	log.waits.Store("waited", time.Now())
+	ask("another")
+	ask("waited")
+	require.Zero(t, log.early.Load())
+	ask("told")
+	require.EqualValues(t, 1, log.early.Load())
+}
+
 func TestAWebhookIsRepeatedUntilItIsAccepted(t *testing.T) {
 	t.Parallel()
 	got, answers := make(chan string, 3), make(chan int, 3)

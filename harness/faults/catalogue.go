@@ -14,6 +14,7 @@ import (
 	ev "mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/internal/people"
+	"mailproof/harness/targets"
 )
 
 // Catalogue returns every fault. Scenarios, the search, "mailproof test", their help and
@@ -24,7 +25,7 @@ func Catalogue() []Kind { return slices.Clone(catalogue) }
 const (
 	needsRule    = NeedsAttempt | NeedsDuration | NeedsShare
 	needsSession = NeedsSMTP | NeedsAttempt
-	needsWebhook = NeedsHTTP | NeedsReports | needsRule
+	needsWebhook = NeedsPipeline | NeedsHTTP | NeedsReports | needsRule
 	needsSMS     = NeedsPipeline | NeedsSMS | NeedsAttempt | NeedsDuration
 	needsOutage  = NeedsServers | NeedsDuration
 )
@@ -396,6 +397,10 @@ var catalogue = []Kind{
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(554).Text("transaction failed")),
 	},
 	{
+		Name: "account-blocked", Text: "the mail server rejects the emails of all domains with a 554 whose words no provider is known for",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupInTurn, Make: accountBlocked,
+	},
+	{
 		Name: "refuse-rcpt", Text: "the mail server answers every RCPT with 451",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
@@ -446,9 +451,18 @@ var catalogue = []Kind{
 		Make: ruled(script.On(resendapi.StageRequest, script.Reply).Code(422)),
 	},
 	{
+		Name: "api-answers-oddly", Text: "once each, the mail API sends and answers with no body, no id, half its JSON or half its head; and it answers 408, 409 and 503",
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt, Group: GroupList, Make: eachOnce(oddAnswers()...),
+	},
+	{
+		Name: "api-list-fails", Text: "only the API's list can tell what became of two emails, and it answers with 500, {}, half its JSON, and garbage",
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt | NeedsList, Group: GroupList, Make: listFails,
+	},
+	{
 		Name: "provider-log-fails", Text: "the mail server's log answers with 429, 500, an error, half a line, or without saying how complete it is",
 		Harm: ev.Breaking(ev.Rejects), Used: InSchedules, Needs: NeedsPipeline | NeedsReports | NeedsUnknown | NeedsDuration, Group: GroupAfterSending,
-		Make: providerLogFails,
+		Check: "lookups-wait",
+		Make:  providerLogFails,
 	},
 	{
 		Name: "emails-bounce", Text: "emails bounce at once or later, fail, are suppressed, are delayed, or get a complaint",
@@ -494,8 +508,12 @@ var catalogue = []Kind{
 			smsReply(providers.StageRequest, 503), smsReply(providers.StageRequest, 422))),
 	},
 	{
-		Name: "sms-unconfirmed", Text: "the SMS provider fails before or after it has sent, and its callbacks are lost: only its list can tell",
-		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS | NeedsReports, Group: GroupAfterSending, Make: ofSMS(smsUnconfirmed),
+		Name: "sms-answers-oddly", Text: "the same as api-answers-oddly for the SMS provider",
+		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS &^ NeedsDuration, Group: GroupList, Make: ofSMS(eachOnce(oddAnswers()...)),
+	},
+	{
+		Name: "sms-unconfirmed", Text: "the SMS provider fails before or after it has sent, and its callbacks are lost: only its list can tell, which fails at first",
+		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS&^NeedsDuration | NeedsReports, Group: GroupAfterSending, Make: ofSMS(smsUnconfirmed),
 	},
 	{
 		Name: "sms-undelivered", Text: "SMS do not reach the phone, at once or later, and some callbacks have a wrong signature",
@@ -548,6 +566,22 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.Postgres, true),
 	},
 	{
+		Name: "row-rejects-changes", Text: "Postgres rejects every change of one email's row until the system has raised an alert; the other emails must stay fast",
+		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsDesk, Group: GroupDamage,
+		Settings: map[string]string{"NOTIFYD_TICKET_PREFETCH": "2"}, // what its consumer has prefetched waits with it
+		Make:     damaged(targets.EmailUpdate(), repairOnAlert),
+	},
+	{
+		Name: "row-rejected", Text: "Postgres rejects the row of one email until its event is parked; an operator repairs that, and replays the event",
+		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupDamage,
+		Make: damaged(targets.EmailInsert(), repairAndReplay),
+	},
+	{
+		Name: "status-rejected", Text: "the same for the status that the booking service stores about one email",
+		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupDamage,
+		Make: damaged(targets.StatusInsert(), repairAndReplay),
+	},
+	{
 		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its answer is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO outbox", Count: 10}),
@@ -597,12 +631,21 @@ var catalogue = []Kind{
 	{
 		Name: "kafka-partition-down", Text: "one partition has too few replicas, so clients keep its events and try again; the others work",
 		Harm: ev.Breaking(ev.Down, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupNested,
-		Make: partitionAnswers(kerr.NotEnoughReplicas),
+		Make: partitionAnswers((*proxy.Proxy).FailPartition, kerr.NotEnoughReplicas),
 	},
 	{
 		Name: "kafka-partition-fails", Text: "one partition answers with an error after which clients give up its events; the others work",
 		Harm: ev.Breaking(ev.Rejects, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupLease,
-		Make: partitionAnswers(kerr.UnknownServerError),
+		Make: partitionAnswers((*proxy.Proxy).FailPartition, kerr.UnknownServerError),
+	},
+	{
+		Name: "kafka-rejects-all", Text: "every partition answers with that error",
+		Harm: ev.Breaking(ev.Rejects, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn,
+		Make: partitionAnswers((*proxy.Proxy).FailAllPartitions, kerr.UnknownServerError),
+	},
+	{
+		Name: "kafka-topic-recreated", Text: "the topic of the mail events is read to its end, deleted, and made again; Kafka stores nothing meanwhile",
+		Harm: ev.Breaking(ev.Down, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline, Group: GroupInTurn, Make: mailTopicRecreated,
 	},
 	{
 		Name: "kafka-connections-cut", Text: "all connections to Kafka are reset, twice",
@@ -657,6 +700,28 @@ var catalogue = []Kind{
 	{
 		Name: "rabbitmq-unreachable", Text: "nothing passes between the system and RabbitMQ; then the connections end",
 		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupBroker, Make: stalls(ev.RabbitMQ, true),
+	},
+	{
+		Name: "rabbitmq-stalled", Text: "nothing passes between the system and RabbitMQ, for longer than a confirm may take; then all of it does",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Settings: shortConfirm,
+		Make: stalls(ev.RabbitMQ, false),
+	},
+	{
+		Name: "rabbitmq-connections-silent", Text: "the open connections to RabbitMQ never pass anything again, and stay open; new ones work",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.Silent),
+	},
+	{
+		Name: "rabbitmq-confirms-nothing", Text: "the open connections to RabbitMQ lose each message from now on, and never confirm it; new ones work",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Settings: shortConfirm,
+		Make: spoils(proxy.Unconfirmed),
+	},
+	{
+		Name: "rabbitmq-refuses-messages", Text: "the same, but each message gets a nack",
+		Harm: ev.Breaking(ev.Rejects, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.Refusing),
+	},
+	{
+		Name: "rabbitmq-channels-closed", Text: "the broker closes each channel at its next publish or ack; the connections stay open",
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.ClosingChannels),
 	},
 	{
 		Name: "rabbitmq-connections-cut", Text: "all connections to RabbitMQ are reset, twice",
@@ -720,6 +785,7 @@ var catalogue = []Kind{
 	{
 		Name: "event-refused", Text: "Kafka rejects one event until the relay gives it up; an operator revives it, and it is given up again",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline, Group: GroupOperators, Make: operates(reviveRefused),
+		Settings: map[string]string{"BOOKINGD_RELAY_MAX_REJECTIONS": "3"},
 	},
 	{
 		Name: "events-re-emitted", Text: "an operator publishes the events of the latest bookings again, and traces one",
@@ -781,24 +847,24 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "lists-submitted", Text: "a marketer checks and sends lists in many formats and encodings, with invalid lines, and campaigns that must be refused",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.SubmitLists),
+		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.SubmitLists),
 	},
 	{
 		Name: "suppressions-imported", Text: "an operator imports whole audiences, lifts a suppression and erases a reader; then a campaign names them all",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Check: "unsubscribe-is-honoured",
+		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Check: "unsubscribe-is-honoured",
 		Make: byHand(people.ImportSuppressions),
 	},
 	{
 		Name: "wrong-requests", Text: "a service asks for messages and bookings with one mistake each, and then correctly",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.MakeRequests),
+		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.MakeRequests),
 	},
 	{
 		Name: "wrong-settings", Text: "an operator checks settings and templates with mistakes, and previews emails",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupSettings, Make: byHand(people.ChangeSettings),
+		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsDesk, Group: GroupSettings, Make: byHand(people.ChangeSettings),
 	},
 	{
 		Name: "sent-again", Text: "an operator sends emails again, with and without a note, erases a customer, and gives commands that must be refused",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.SendAgain),
+		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.SendAgain),
 	},
 	{
 		Name: "unknown-decided", Text: "the replies to two emails are lost, and an operator says that they have arrived",

@@ -63,7 +63,8 @@ func SMSRules(name string, provider MailServer, rules []script.Rule) *MailRules 
 func smsUnconfirmed(s Site, p Params) Outage {
 	const numbers = "*[0-4]"
 	silent := &MailRules{Server: s.Mail, Rules: []script.Rule{script.On(providers.StageWebhook, script.Drop).To(numbers).ID(p.ID).Rule()}}
-	o := oneOf(script.On(providers.StageStored, script.Drop).To(numbers).First(1), smsReply(providers.StageReserved, 500).To(numbers).First(1))(s, p)
+	sent, unsent := script.On(providers.StageStored, script.Drop).To(numbers), smsReply(providers.StageReserved, 500).To(numbers)
+	o := eachOnce(slices.Concat([]script.Builder{sent, unsent}, brokenLists(), []script.Builder{sent})...)(s, p)
 	o.Prepare = silent.Inject // it stays: a callback may come after the fault
 	return o
 }

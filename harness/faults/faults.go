@@ -72,6 +72,8 @@ type Witness struct {
 	Keys  []string // emails that it affected, when it affects single emails
 	// Held and Refused: see [evidence.Fault].
 	Held, Refused []evidence.Span
+	// Early: see [evidence.Fault].
+	Early int
 	// Rejected are the addresses that the mail server refuses permanently: see [evidence.RejectedAddress].
 	Rejected []string
 	// Silence is set if a connection still waits for an answer: see [evidence.WaitingEmail].
@@ -190,7 +192,7 @@ func (r *Run) Witness(ctx context.Context) error {
 		return onlyPanic(err)
 	}
 	r.record.Witness, r.record.Count, r.record.Keys = w.Text, w.Count, w.Keys
-	r.record.Held, r.record.Refused = w.Held, w.Refused
+	r.record.Held, r.record.Refused, r.record.Early = w.Held, w.Refused, w.Early
 	return nil
 }
 

@@ -28,6 +28,8 @@ type Kind struct {
 	Interrupts Part
 	// Check is a check that must also hold in a schedule with this fault.
 	Check string
+	// Settings are variables that the system has in such a schedule.
+	Settings map[string]string
 	// Certain faults always have a witness. Without one, the tested system has failed.
 	Certain bool
 	// Unready says that a process must report that it is not ready meanwhile.
@@ -57,7 +59,7 @@ const (
 )
 
 // Needs is a set of things without which a fault of a schedule cannot work.
-type Needs uint16
+type Needs uint32
 
 const (
 	NeedsPipeline Needs = 1 << iota // a booking service or a broker, which monolithd has not
@@ -74,6 +76,9 @@ const (
 	NeedsSMS      // the system sends SMS
 	NeedsDesk     // it is the work of a person: the system has the harness's templates, and its sweeper
 	NeedsOAuth    // the system logs in to the SMTP server with a token
+
+	// NeedsList: the system looks UNKNOWN emails up in the list of a mail API, which takes seconds for each.
+	NeedsList Needs = 1 << 16 // behind those of applications
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -98,6 +103,9 @@ const (
 	GroupByHand
 	GroupEachStep
 	GroupSettings // they touch no server
+	GroupInTurn   // each would hide the others, so they come one after the other
+	GroupDamage
+	GroupList
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.

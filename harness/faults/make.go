@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"mailproof/fakes/script"
@@ -66,13 +65,7 @@ func domainStalls(s Site, p Params) Outage {
 	const domain = "stalled.test"
 	rule := script.On(smtp.StageDot, script.Delay).For(DomainStall).To("*@" + domain).ID(p.ID).Rule()
 	o := (&MailRules{Server: s.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(DomainStall)
-	stall := o.Inject
-	o.Inject = func(ctx context.Context) (Witness, error) {
-		var booking sync.WaitGroup
-		defer booking.Wait()
-		booking.Go(func() { s.Users.Book(ctx, p.ID, 40, domain) })
-		return stall(ctx)
-	}
+	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, 40, domain) })
 	return o
 }
 

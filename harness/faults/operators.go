@@ -86,6 +86,8 @@ func discardThenReplay(o *operator, _ Site, _ Params) Witness {
 		if i == 0 {
 			o.run("notifyd", "dlq", "inspect", key)
 			o.run("notifyd", "dlq", "replay", "--all", "--dry-run", "--actor", "mailproof")
+			o.run("notifyd", slices.Concat([]string{"dlq", "discard", "--all", "--dry-run"}, audited)...)
+			o.run("notifyd", "dlq", "list", "--limit", "1")
 		}
 		o.run("notifyd", slices.Concat([]string{"dlq", "replay", "--key", key, fmt.Sprintf("--render-anew=%t", i == 1)}, audited)...)
 	}

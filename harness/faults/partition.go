@@ -5,14 +5,16 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"mailproof/harness/faults/proxy"
 )
 
-// partitionAnswers lets one partition of Kafka store nothing, and answer with an error.
-func partitionAnswers(cause *kerr.Error) maker {
+// partitionAnswers lets the partitions of Kafka that fail chooses store nothing, and answer with an error.
+func partitionAnswers(fail func(*proxy.Proxy, *kerr.Error) *proxy.FailedPartition, cause *kerr.Error) maker {
 	return func(s Site, p Params) Outage {
 		kafka := s.Proxies.Kafka
 		return Outage{Target: "a partition of Kafka", Inject: func(ctx context.Context) (Witness, error) {
-			failed := kafka.FailPartition(cause)
+			failed := fail(kafka, cause)
 			defer kafka.RepairPartition()
 			if !sleep(ctx, p.Lasts) {
 				return Witness{}, ctx.Err()
@@ -21,7 +23,7 @@ func partitionAnswers(cause *kerr.Error) maker {
 			if n == 0 {
 				return Witness{}, nil
 			}
-			return Witness{Text: fmt.Sprintf("partition %d answered %d times with %s", partition, n, cause.Message), Count: n}, nil
+			return Witness{Text: fmt.Sprintf("Kafka answered %d times with %s, first for partition %d", n, cause.Message, partition), Count: n}, nil
 		}}
 	}
 }

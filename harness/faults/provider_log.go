@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -57,6 +58,8 @@ type ProviderLog struct {
 	source  string
 	failing atomic.Int32 // faults that are in place
 	failed  atomic.Int64
+	waits   sync.Map // connection → until when it was asked to wait
+	early   atomic.Int64
 }
 
 // StartProviderLog serves the log that has the address source.
@@ -69,6 +72,9 @@ func StartProviderLog(source string) (*ProviderLog, error) {
 func (l *ProviderLog) Close() error { return l.server.Close() }
 
 func (l *ProviderLog) answer(w http.ResponseWriter, r *http.Request) {
+	if until, asked := l.waits.LoadAndDelete(r.RemoteAddr); asked && time.Now().Before(until.(time.Time)) {
+		l.early.Add(1)
+	}
 	resp, body, err := request(r.Context(), http.MethodGet, l.source+"?"+r.URL.RawQuery, http.Header{}, nil)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
@@ -76,7 +82,9 @@ func (l *ProviderLog) answer(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Log-Reach", resp.Header.Get("Log-Reach"))
 	if l.failing.Load() > 0 {
-		brokenAnswers[int(l.failed.Add(1))%len(brokenAnswers)](w)
+		if brokenAnswers[int(l.failed.Add(1))%len(brokenAnswers)](w); w.Header().Get("Retry-After") != "" {
+			l.waits.Store(r.RemoteAddr, time.Now().Add(time.Second)) // the answer leaves when this function returns
+		}
 		return
 	}
 	w.WriteHeader(resp.StatusCode)
@@ -104,11 +112,14 @@ var brokenAnswers = []func(w http.ResponseWriter){
 
 func providerLogFails(s Site, p Params) Outage {
 	return Outage{Target: "log of the mail server", Inject: func(ctx context.Context) (Witness, error) {
-		before := s.Log.failed.Load()
+		before, early := s.Log.failed.Load(), s.Log.early.Load()
 		s.Log.failing.Add(1)
 		defer s.Log.failing.Add(-1)
+		within(ctx, p.Wait, func() bool { return s.Log.failed.Load() > before })
 		err := For(p.Lasts)(ctx)
-		return counted(int(s.Log.failed.Load()-before), "questions got a broken answer"), err
+		w := counted(int(s.Log.failed.Load()-before), "questions got a broken answer")
+		w.Early = int(s.Log.early.Load() - early)
+		return w, err
 	}}
 }
 

@@ -23,6 +23,7 @@ type Site struct {
 	Vhost         string   // of its queues
 	Brokers       []string // Kafka
 	Topic, Group  string   // the events, and the consumer group that reads them
+	MailTopic     string   // the events about emails
 	Users         Users
 	Runbook       Runbook
 	// Log and Webhooks tell the system what became of its emails.

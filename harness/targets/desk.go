@@ -30,6 +30,9 @@ func (p *Pipeline) Desk() Desk { return Desk{p, "notifyd", "tickets@example.test
 // Desk returns the desk of monolithd.
 func (m *Monolith) Desk() Desk { return Desk{m.p, "monolithd", "orders@example.test", monolithDB} }
 
+// Bookings returns the desk of the pipeline's booking service.
+func (d Desk) Bookings() Desk { return Desk{d.p, "bookingd", d.from, bookingDB} }
+
 // Command runs a command of the service in its environment. settings change that, by their names without the
 // prefix. The error of a command that fails is the end of its standard error.
 func (d Desk) Command(ctx context.Context, settings map[string]string, args ...string) ([]byte, error) {

@@ -81,8 +81,8 @@ func (p *Pipeline) Ticket(booking string) *evidence.Email {
 }
 
 // Ticket returns the email that the customer of an order must get.
-func (*Monolith) Ticket(order string) *evidence.Email {
-	return ticket("orders@example.test", true, order)
+func (m *Monolith) Ticket(order string) *evidence.Email {
+	return ticket("orders@example.test", m.p.cfg.ResendURL == "", order)
 }
 
 func ticket(from string, smtp bool, booking string) *evidence.Email {

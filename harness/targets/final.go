@@ -474,8 +474,10 @@ func (p *Pipeline) removeOwn(ctx context.Context) error {
 	if len(p.programs) == 0 || p.vhost == "" {
 		return err // there are no queues and topics, or they may not exist
 	}
-	return errors.Join(err, p.cfg.Stack.RabbitMQ().DeleteVhost(ctx, p.vhost),
-		kafka.DeleteTopics(ctx, p.cfg.Stack.Kafka().Brokers(), p.topic, p.MailTopic()))
+	if err = errors.Join(err, p.cfg.Stack.RabbitMQ().DeleteVhost(ctx, p.vhost)); p.topic == "" {
+		return err
+	}
+	return errors.Join(err, kafka.DeleteTopics(ctx, p.cfg.Stack.Kafka().Brokers(), p.topic, p.MailTopic()))
 }
 
 func (p *Pipeline) dropDatabases(ctx context.Context) error {

@@ -11,7 +11,7 @@ import (
 )
 
 // Monolith is monolithd as a [Target]: one program and one Postgres, without brokers.
-type Monolith struct{ p *Pipeline } // which has no topic and no virtual host
+type Monolith struct{ p *Pipeline } // which has no topic
 
 var _ Target = (*Monolith)(nil)
 
@@ -19,16 +19,25 @@ var _ Target = (*Monolith)(nil)
 const monolithDB = "orders"
 
 // StartMonolith makes a database for the run, starts the processes, NotifydCount of them, and
-// returns when all of them are ready. It uses the fields of cfg that concern Postgres, SMTP and
+// returns when all of them are ready. It uses the fields of cfg that concern Postgres, the mail server and
 // the processes. On an error nothing is left running.
 func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 	cfg = cfg.withDefaults()
-	if cfg.Stack == nil || cfg.Stack.Postgres() == nil || !namePattern.MatchString(cfg.Name) || cfg.SMTPAddr == "" || cfg.LogDir == "" {
-		return nil, errors.New("monolith: needs a Stack with Postgres, a Name, an SMTPAddr and a LogDir")
+	if cfg.Stack == nil || cfg.Stack.Postgres() == nil || !namePattern.MatchString(cfg.Name) || cfg.SMTPAddr+cfg.ResendURL == "" || cfg.LogDir == "" {
+		return nil, errors.New("monolith: needs a Stack with Postgres, a Name, an SMTPAddr or a ResendURL, and a LogDir")
+	}
+	if cfg.WakeUps && cfg.Stack.RabbitMQ() == nil {
+		return nil, errors.New("monolith: WakeUps need a Stack with RabbitMQ")
 	}
 	p, err := start(ctx, cfg, true, func(p *Pipeline) error {
 		if err := errors.Join(p.cfg.writeTemplates(), p.createDatabase(ctx, monolithDB)); err != nil {
 			return err
+		}
+		if cfg.WakeUps {
+			if err := cfg.Stack.RabbitMQ().CreateVhost(ctx, cfg.Name); err != nil {
+				return err
+			}
+			p.vhost = cfg.Name
 		}
 		var addresses []func() string
 		for i := range cfg.NotifydCount {
@@ -51,6 +60,12 @@ func (p *Pipeline) monolithdEnv() map[string]string {
 		"MONOLITHD_DATABASE_URL": p.serviceURL(p.databaseURL(monolithDB)),
 		"MONOLITHD_SMTP_ADDR":    p.cfg.SMTPAddr,
 		"MONOLITHD_HTTP_ADDR":    "127.0.0.1:0",
+	}
+	if p.cfg.ResendURL != "" {
+		env["MONOLITHD_TRANSPORT"], env["MONOLITHD_RESEND_URL"], env["MONOLITHD_RESEND_API_KEY"] = "resend", p.cfg.ResendURL, "re_harness"
+	}
+	if p.vhost != "" {
+		env["MONOLITHD_AMQP_URLS"] = each(p.cfg.Stack.RabbitMQ().URLs(p.vhost), p.serviceURL)
 	}
 	if p.cfg.Policy != "" {
 		env["MONOLITHD_POLICY"] = p.cfg.Policy

@@ -47,6 +47,8 @@ type PipelineConfig struct {
 	// TwilioURL is that of an SMS provider which takes any key; "": the system sends no SMS. SMSPolicy is
 	// at-least-once or at-most-once.
 	TwilioURL, SMSPolicy string
+	// WakeUps lets monolithd wake its workers over RabbitMQ.
+	WakeUps bool
 	// OwnTemplates gives the system the templates that a [Notification] needs.
 	OwnTemplates bool
 	// LogDir receives one log per process. Required.

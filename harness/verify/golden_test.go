@@ -876,6 +876,10 @@ func goldens() []golden {
 			m.op(evidence.OpCommand, evidence.OpUnknown).Err = "the manual says otherwise"
 			m.delivered()
 		})},
+		{invariant: "lookups-wait", name: "the log is asked again at once", mode: hold, text: "3 requests", build: one(func(m *mail) {
+			m.delivered()
+			m.w.fault("provider-log-fails", "log of the mail server", time.Second).Early = 3
+		})},
 		{invariant: "mistakes-are-refused", name: "a NUL in a name", mode: hold, text: "was accepted", build: one(func(m *mail) {
 			m.op("refusal", evidence.OpOK)
 			m.op("refusal", evidence.OpFail).Err = "name was accepted"

@@ -130,7 +130,7 @@ func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Se
 			return true
 		}
 	}
-	return e.namedByFault(m)
+	return e.namedByFault(m) || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
 }
 
 // DelayedBy reports whether the fault may delay the email: see [evidence.Fault.Delays].
@@ -153,7 +153,8 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 	}
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
 	since := tr.At - w.lasted.Nanoseconds()
-	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil {
+	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil &&
+		e.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}

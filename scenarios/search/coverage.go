@@ -108,7 +108,7 @@ func meets(fault, state string) bool {
 	if scenarios.FaultNeeds(fault, faults.NeedsUnknown) {
 		return state == "UNKNOWN"
 	}
-	if scenarios.FaultNeeds(fault, faults.NeedsDesk) { // a person has emails of their own
+	if scenarios.FaultNeeds(fault, faults.NeedsDesk|faults.NeedsList) { // it has emails of its own
 		return state == "PENDING"
 	}
 	if state == "FAILED" && scenarios.FaultNeeds(fault, faults.NeedsHTTP) {

@@ -37,6 +37,8 @@ const (
 type Plan struct {
 	Seed     uint64 // of the next schedule
 	Monolith bool
+	// RabbitMQ runs, so monolithd can use it.
+	RabbitMQ bool
 	// Planned is what earlier searches have visited, and what the schedules so far are to visit.
 	Planned Coverage
 	drawn   int
@@ -53,8 +55,6 @@ func (p *Plan) Next() scenarios.Schedule {
 		switch met = nil; {
 		case p.drawn < len(groups):
 			s, met = p.drawGroup(r, groups[p.drawn])
-		case p.drawn%25 == 19 && !p.Monolith:
-			s, met = drawByList(r)
 		case p.drawn%10 == 8:
 			s, met = p.drawGroup(r, group{faults.GroupEachStep, []string{"at-least-once", "at-most-once", "idempotent-http", "at-most-once-http"}[r.IntN(4)], 0})
 		case p.drawn%5 == 4:
@@ -66,12 +66,13 @@ func (p *Plan) Next() scenarios.Schedule {
 			s, met = p.draw(t, r)
 		}
 		reconcile(r, &s)
-		s.Login = !s.HTTP() && s.Marketing < fullFlood && p.drawn%3 == 0
+		s.Login = !s.HTTP() && s.Marketing < fullFlood && (p.drawn%3 == 0 || has(s, faults.GroupOperators))
+		s.WakeUps = p.Monolith && p.RabbitMQ && p.drawn%3 == 1
 		if s.Needs(faults.NeedsOAuth) || !s.HTTP() && s.Marketing < fullFlood && p.drawn%4 == 2 {
 			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
 		}
 		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk)
-		rate := min(perSecond, customers/nestsLast(s).Seconds())
+		rate := min(perSecond, customers/max(nestsLast(s), turnsLast(s)).Seconds())
 		if s.Marketing == fullFlood {
 			rate = customers / floodLasts.Seconds()
 		}
@@ -117,16 +118,19 @@ var groups = []group{
 	{faults.GroupInputs, "idempotent-http", 0},
 	{faults.GroupAnswers, "at-most-once", 0},
 	{faults.GroupKills, "at-least-once", smallFlood},
-	{faults.GroupReplies, "at-most-once", 0},
+	{faults.GroupReplies, "at-most-once", smallFlood},
 	{faults.GroupBroker, "at-least-once", 0},
 	{faults.GroupAfterSending, "at-most-once-http", 0},
 	{faults.GroupEachStep, "at-least-once", 0},
 	{faults.GroupLease, "at-least-once", 0},
 	{faults.GroupOutages, "idempotent", 0},
-	{faults.GroupStalls, "at-least-once", 0},
+	{faults.GroupInTurn, "at-least-once", 0},
+	{faults.GroupStalls, "at-least-once", smallFlood},
 	{faults.GroupOperators, "at-least-once", 0},
-	{faults.GroupNested, "at-most-once", 0},
+	{faults.GroupNested, "at-most-once", smallFlood},
 	{faults.GroupLimits, "at-least-once", 0},
+	{faults.GroupDamage, "at-least-once", 0},
+	{faults.GroupList, "at-most-once-http", 0},
 }
 
 // has lets people work also while each step is broken, because most statements are only theirs.
@@ -145,7 +149,7 @@ func kind(name string) faults.Kind {
 func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []field) {
 	s = scenarios.Schedule{Variant: g.variant, Marketing: g.marketing, NoSweeper: true}
 	if p.Monolith {
-		s = scenarios.Schedule{Variant: strings.TrimSuffix(g.variant, "-http"), Monolith: true}
+		s = scenarios.Schedule{Variant: g.variant, Monolith: true}
 	}
 	if g.faults == faults.GroupNested {
 		return p.drawNestedGroup(r, s)
@@ -182,6 +186,8 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
 		case g.faults == faults.GroupAfterSending:
 			at.state, f = afterSending(name)
+		case g.faults == faults.GroupInTurn:
+			f = inTurn(s, name)
 		case g.faults == faults.GroupLease && kind(name).Effect == evidence.Paused:
 			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // past the lease
 		case g.faults == faults.GroupLease:
@@ -192,12 +198,35 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 	return s, met
 }
 
+// inTurn begins a fault when those of the schedule are over. A stall lasts until a client gives its node up.
+func inTurn(s scenarios.Schedule, name string) scenarios.Scheduled {
+	lasts := 2 * time.Second
+	if kind(name).Effect == evidence.Stalled {
+		lasts = 9 * time.Second
+	}
+	return scenarios.Scheduled{Name: name, After: scenarios.Duration(turnsLast(s) + time.Second), Lasts: scenarios.Duration(lasts)}
+}
+
+// turnsLast is when the last fault of [faults.GroupInTurn] ends.
+func turnsLast(s scenarios.Schedule) (end time.Duration) {
+	for _, f := range s.Faults {
+		if kind(f.Name).Group == faults.GroupInTurn {
+			end = max(end, f.After.D()+f.Lasts.D())
+		}
+	}
+	return end
+}
+
+func has(s scenarios.Schedule, g faults.Group) bool {
+	return slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return kind(f.Name).Group == g })
+}
+
 // draw also returns the fields that the schedule is to visit.
 func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field) {
 	s = scenarios.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
-	variants := []string{"at-least-once", "at-most-once", "idempotent"}
+	variants := []string{"at-least-once", "at-most-once", "idempotent", "idempotent-http", "at-most-once-http"}
 	if !p.Monolith {
-		variants, s.NoSweeper = append(variants, "idempotent-http", "at-most-once-http"), rapid.Bool().Draw(t, "no sweeper")
+		s.NoSweeper = rapid.Bool().Draw(t, "no sweeper")
 	}
 	n := 1
 	if p.drawn%3 == 2 || len(p.Planned.empty(p.Monolith)) == 0 {
@@ -217,11 +246,17 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field
 		met, variants = append(met, f), f.variants(variants)
 		s.Faults = append(s.Faults, drawFaults(r, f, within)...)
 		possible = slices.DeleteFunc(possible, func(next field) bool {
-			return clash(kind(f.fault), kind(next.fault)) || len(next.variants(variants)) == 0
+			return f.clashes(next) || len(next.variants(variants)) == 0
 		})
 	}
 	s.Variant = rapid.SampledFrom(variants).Draw(t, "variant")
 	return s, met
+}
+
+// clashes also counts the faults that lead emails to the states.
+func (f field) clashes(other field) bool {
+	a, b := kind(f.fault), kind(other.fault)
+	return clash(a, b) || (a.Needs|b.Needs)&faults.NeedsList != 0 && leads[f.state]+leads[other.state] != ""
 }
 
 // clash reports two faults that one schedule must not have.
@@ -230,14 +265,19 @@ func clash(a, b faults.Kind) bool {
 	stops := func(a, b faults.Kind) bool {
 		return (a.Needs&faults.NeedsRabbitMQ != 0 || changesNodes(a)) && changesNodes(b)
 	}
-	return a.Name == b.Name || stops(a, b) || stops(b, a)
+	// The list is too slow for the UNKNOWN emails of another fault.
+	floods := func(a, b faults.Kind) bool {
+		return a.Needs&faults.NeedsList != 0 && (b.Breaks(evidence.MailServer) || b.Needs&faults.NeedsReports != 0)
+	}
+	return a.Name == b.Name || stops(a, b) || stops(b, a) || floods(a, b) || floods(b, a)
 }
 
 // variants returns those of all in which the field can be visited.
 func (f field) variants(all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(variant string) bool {
 		s := scenarios.Schedule{Variant: variant}
-		return !s.Allows(f.fault) || !s.Allows(leads[f.state]) || f.state == "UNKNOWN" && !strings.HasPrefix(variant, "at-most-once")
+		return !s.Allows(f.fault) || !s.Allows(leads[f.state]) ||
+			(f.state == "UNKNOWN" || scenarios.FaultNeeds(f.fault, faults.NeedsList)) && !strings.HasPrefix(variant, "at-most-once")
 	})
 }
 

@@ -38,6 +38,8 @@ type Search struct {
 	// execute runs a schedule. Tests replace it.
 	execute func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error)
 
+	rabbitMQ bool // runs
+
 	machine sync.RWMutex // locked by a schedule that runs alone
 
 	mu        sync.Mutex // guards Coverage and what follows
@@ -92,9 +94,12 @@ func (f *Found) Check() string { return f.Result.Findings[0].Invariant }
 
 // New returns a search on the servers of a launcher.
 func New(on scenarios.Launcher) *Search {
-	return &Search{Apart: customers / perSecond * time.Second / 2, execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
-		return run(ctx, on, schedule, dir)
-	}}
+	return &Search{
+		Apart: customers / perSecond * time.Second / 2, rabbitMQ: on.Versions().RabbitMQ != "",
+		execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
+			return run(ctx, on, schedule, dir)
+		},
+	}
 }
 
 // Run runs schedules until one fails or the time is over, and returns the one that failed. It leaves out
@@ -107,7 +112,7 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 		return nil, err
 	}
 	end := time.Now().Add(length)
-	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, Planned: s.Coverage.clone()}
+	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.rabbitMQ, Planned: s.Coverage.clone()}
 	err := until(ctx, end, s.Parallel, func(n int) func(context.Context) error {
 		schedule := plan.Next()
 		if schedule.Marketing == fullFlood && time.Until(end) < floodTakes {

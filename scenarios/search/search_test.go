@@ -93,7 +93,7 @@ func TestDrawnTimesAreSpread(t *testing.T) {
 			require.Greater(t, last, floodLasts/2)
 			continue
 		}
-		require.Less(t, last, floodLasts/2)
+		require.Less(t, last, max(floodLasts/2, 2*turnsLast(s)))
 		for _, f := range s.Faults {
 			if f.When == "" || f.Share == 0.2 {
 				continue // it leads to another
@@ -111,6 +111,30 @@ func TestDrawnTimesAreSpread(t *testing.T) {
 	require.InDelta(t, 0.45, float64(early)/float64(faults), 0.05)
 	require.InDelta(t, 0.37, float64(pastLease)/float64(pauses), 0.05)
 	require.InDelta(t, 65, floods, 30)
+}
+
+func TestFaultsThatHideEachOtherComeInTurnWhileCustomersBook(t *testing.T) {
+	t.Parallel()
+	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupInTurn })}
+	s := plan.Next()
+	require.Greater(t, len(s.Faults), 1)
+	for i, f := range s.Faults[1:] {
+		require.Greater(t, f.After, s.Faults[i].After+s.Faults[i].Lasts)
+	}
+	require.Greater(t, s.Customers[len(s.Customers)-1].At, s.Faults[len(s.Faults)-1].After)
+}
+
+func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
+	t.Parallel()
+	for _, runs := range []bool{false, true} {
+		plan, uses := Plan{Monolith: true, RabbitMQ: runs, Planned: Coverage{}}, false
+		for range 3 {
+			scenario, err := plan.Next().Scenario("schedule")
+			require.NoError(t, err)
+			uses = uses || !scenarios.NeedPostgresOnly([]scenarios.Scenario{scenario})
+		}
+		require.Equal(t, runs, uses)
+	}
 }
 
 func TestEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {

@@ -2,19 +2,23 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/system/contract"
+	"mailproof/system/pgsession"
 )
 
 // LeaseOver turns SENDING rows past their lease that nobody may claim into
 // UNKNOWN (or SENT when a late 250 was flagged), at most limit of them.
 func (s *Store) LeaseOver(ctx context.Context, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlLeaseOverBatch, limit, s.cfg.Lease, s.resendable)
+	rows, err := s.sweep(ctx, sqlLeaseOverBatch, limit, s.cfg.Lease, s.resendable)
 	if err != nil {
 		return nil, fmt.Errorf("lease over: %w", err)
 	}
@@ -30,18 +34,42 @@ func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.D
 	if limit <= 0 {
 		return nil, nil
 	}
-	waiting, err := s.rows(ctx, sqlOverdue, limit, grace, string(t))
+	waiting, err := s.sweep(ctx, sqlOverdue, limit, grace, string(t))
 	if err != nil {
 		return nil, fmt.Errorf("overdue %s: %w", t, err)
 	}
 	if len(waiting) >= limit {
 		return waiting, nil
 	}
-	leases, err := s.rows(ctx, sqlOverdueLease, limit-len(waiting), s.cfg.Lease, s.resendable, grace, string(t))
+	leases, err := s.sweep(ctx, sqlOverdueLease, limit-len(waiting), s.cfg.Lease, s.resendable, grace, string(t))
 	if err != nil {
 		return nil, fmt.Errorf("overdue leases of %s: %w", t, err)
 	}
 	return append(waiting, leases...), nil
+}
+
+// sweep runs a statement that changes up to limit rows, which is its $1. One row that Postgres rejects must not
+// keep the others waiting, so they are then taken one by one. It returns the error only if it changed none.
+func (s *Store) sweep(ctx context.Context, sql string, limit int, args ...any) ([]Row, error) {
+	rows, err := s.rows(ctx, sql, append([]any{limit}, args...)...)
+	next := strings.Replace(sql, "LIMIT $1", "OFFSET $1 LIMIT 1", 1)
+	for passed := 0; rejects(err) && len(rows)+passed < limit; {
+		one, failed := s.rows(ctx, next, append([]any{passed}, args...)...)
+		if rows = append(rows, one...); rejects(failed) {
+			passed++
+		} else if len(one) == 0 {
+			break
+		}
+	}
+	if len(rows) > 0 {
+		return rows, nil
+	}
+	return nil, err
+}
+
+func rejects(err error) bool {
+	_, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && !pgsession.Disconnected(err)
 }
 
 // CountDue counts the waiting rows of one type that are due now.

@@ -68,6 +68,7 @@ func TestEachMethodFailsOnce(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { _ = server.Close() }()
 		require.NoError(t, server.SetDeadline(time.Now().Add(time.Minute)))
+		method = append([]byte(protocolHead), method...)
 		_, err = client.Write(method)
 		require.NoError(t, err)
 		_, err = io.ReadFull(server, make([]byte, len(method)))

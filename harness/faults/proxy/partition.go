@@ -12,6 +12,7 @@ import (
 // FailedPartition is a partition of Kafka that stores nothing, while the others work.
 type FailedPartition struct {
 	code   int16
+	all    bool
 	number atomic.Int32 // -1 until a client produces
 	failed atomic.Int64
 }
@@ -19,7 +20,15 @@ type FailedPartition struct {
 // FailPartition chooses the partition that a client next produces to. From then on, each produce to
 // the partition of that number, in any topic, stores nothing and is answered with cause.
 func (p *Proxy) FailPartition(cause *kerr.Error) *FailedPartition {
-	f := &FailedPartition{code: cause.Code}
+	return p.fail(&FailedPartition{code: cause.Code})
+}
+
+// FailAllPartitions is [Proxy.FailPartition] for every number.
+func (p *Proxy) FailAllPartitions(cause *kerr.Error) *FailedPartition {
+	return p.fail(&FailedPartition{code: cause.Code, all: true})
+}
+
+func (p *Proxy) fail(f *FailedPartition) *FailedPartition {
 	f.number.Store(-1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +48,7 @@ func (f *FailedPartition) Failed() (partition int32, times int) {
 	return f.number.Load(), int(f.failed.Load())
 }
 
-// nowhere is the number of a partition that no topic has.
+// nowhere, added to the number of a partition, gives one that no topic has.
 const nowhere = 1 << 30
 
 // divert addresses the records of a failed partition to one that does not exist. So the broker
@@ -60,8 +69,8 @@ func (p *Proxy) divert(r request, whole []byte) ([]byte, *FailedPartition, error
 	}
 	for _, t := range produce.(*kmsg.ProduceRequest).Topics {
 		for i := range t.Partitions {
-			if f.number.CompareAndSwap(-1, t.Partitions[i].Partition); t.Partitions[i].Partition == f.number.Load() {
-				t.Partitions[i].Partition = nowhere
+			if f.number.CompareAndSwap(-1, t.Partitions[i].Partition); f.all || t.Partitions[i].Partition == f.number.Load() {
+				t.Partitions[i].Partition += nowhere
 			}
 		}
 	}
@@ -81,8 +90,8 @@ func (r request) withFailure(whole []byte) ([]byte, error) {
 	}
 	for _, t := range decoded.(*kmsg.ProduceResponse).Topics {
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Partition == nowhere {
-				p.Partition, p.ErrorCode, p.ErrorMessage = r.failed.number.Load(), r.failed.code, nil
+			if p := &t.Partitions[i]; p.Partition >= nowhere {
+				p.Partition, p.ErrorCode, p.ErrorMessage = p.Partition-nowhere, r.failed.code, nil
 				r.failed.failed.Add(1)
 			}
 		}

@@ -40,6 +40,27 @@ func TestOnePartitionFails(t *testing.T) {
 	ends.Each(func(end kadm.ListedOffset) { require.EqualValues(t, 1, end.Offset, "partition %d", end.Partition) })
 }
 
+func TestAllPartitionsFail(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "events"))
+	require.NoError(t, err)
+	defer cluster.Close()
+	p, err := proxy.Start(proxy.Kafka, cluster.ListenAddrs()[0])
+	require.NoError(t, err)
+	defer func() { require.NoError(t, p.Close()) }()
+	through, _ := p.Addr(cluster.ListenAddrs()[0])
+	client, err := kgo.NewClient(kgo.SeedBrokers(through), kgo.DefaultProduceTopic("events"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, err)
+	defer client.Close()
+
+	p.FailAllPartitions(kerr.UnknownServerError)
+	for _, r := range client.ProduceSync(t.Context(), &kgo.Record{Partition: 0}, &kgo.Record{Partition: 2}) {
+		require.ErrorIs(t, r.Err, kerr.UnknownServerError)
+	}
+	ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "events")
+	require.NoError(t, err)
+	ends.Each(func(end kadm.ListedOffset) { require.Zero(t, end.Offset, "partition %d", end.Partition) })
+}
+
 func TestOnlyTheNamedDatabaseStalls(t *testing.T) {
 	p, through, _ := start(t)
 	conn := connect(t, through)

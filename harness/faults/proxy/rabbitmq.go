@@ -3,61 +3,78 @@ package proxy
 import (
 	"bufio"
 	"encoding/binary"
+	"io"
 )
 
 // Confirm is the [Order] that loses confirms of publishes to RabbitMQ.
 const Confirm = "confirm"
 
 const (
+	// protocolHead is what a client sends before its first frame.
+	protocolHead = 8
 	// frameHead is type, channel and size; one byte ends the frame.
 	frameHead   = 7
 	methodFrame = 1
-	// basicAck is class 60, method 80. A server sends it only as a confirm.
-	basicAck = 60<<16 | 80
+)
+
+// A method is its class, and its number in that.
+const (
+	connectionClass = 10
+	basicPublish    = 60<<16 | 40
+	basicAck        = 60<<16 | 80 // a server sends it only as a confirm
+	basicNack       = 60<<16 | 120
 )
 
 // RabbitMQ is the protocol of one connection to RabbitMQ, AMQP 0-9-1.
-func RabbitMQ(s *session) {
-	s.both(s.copyFromClient, func() {
-		in := bufio.NewReaderSize(s.server, buffer)
-		for {
-			frame, err := readSized(in, frameHead, 3, frameHead+1)
-			if err != nil {
-				return
-			}
-			if isConfirm(frame) {
-				if loss := s.proxy.arm(Confirm, nil); loss != nil {
-					loss.settle(true, "basic.ack")
-					return
-				}
-			}
-			if !s.passAnswer() {
-				return
-			}
-			if _, err := s.client.Write(frame); err != nil {
-				return
-			}
-		}
-	})
+func RabbitMQ(s *session) { s.both(s.framesFromClient, s.framesFromServer) }
+
+func readFrame(in *bufio.Reader) ([]byte, error) { return readSized(in, frameHead, 3, frameHead+1) }
+
+// methodOf is 0 for a frame of another kind.
+func methodOf(frame []byte) uint32 {
+	if frame[0] != methodFrame || len(frame) <= frameHead+4 {
+		return 0
+	}
+	return binary.BigEndian.Uint32(frame[frameHead:])
 }
 
-func (s *session) copyFromClient() {
-	chunk := make([]byte, buffer)
-	for {
-		n, err := s.client.Read(chunk)
+func (s *session) framesFromClient() {
+	in, out := bufio.NewReaderSize(s.client, buffer), bufio.NewWriterSize(s.server, buffer)
+	if _, err := io.CopyN(out, in, protocolHead); err != nil {
+		return
+	}
+	for in.Buffered() > 0 || s.passRequest() && out.Flush() == nil {
+		frame, err := readFrame(in)
 		if err != nil || !s.passRequest() {
 			return
 		}
-		// A client writes a method by itself, or first. Class 10 opens and closes the connection.
-		if n > frameHead+4 && chunk[0] == methodFrame && chunk[frameHead+1] != 10 && s.proxy.cutting.Load().cuts(string(chunk[frameHead:frameHead+4])) {
+		if m := methodOf(frame); m != 0 && m>>16 != connectionClass && s.proxy.cutting.Load().cuts(string(frame[frameHead:frameHead+4])) {
 			return
 		}
-		if _, err := s.server.Write(chunk[:n]); err != nil {
+		if _, err := out.Write(s.spoiled.Load().request(s, frame)); err != nil {
 			return
 		}
 	}
 }
 
-func isConfirm(frame []byte) bool {
-	return frame[0] == methodFrame && len(frame) > frameHead+4 && binary.BigEndian.Uint32(frame[frameHead:]) == basicAck
+func (s *session) framesFromServer() {
+	in := bufio.NewReaderSize(s.server, buffer)
+	for {
+		frame, err := readFrame(in)
+		if err != nil {
+			return
+		}
+		if methodOf(frame) == basicAck {
+			if loss := s.proxy.arm(Confirm, nil); loss != nil {
+				loss.settle(true, "basic.ack")
+				return
+			}
+		}
+		if !s.passAnswer() {
+			return
+		}
+		if _, err := s.client.Write(s.spoiled.Load().answer(s, frame)); err != nil {
+			return
+		}
+	}
 }

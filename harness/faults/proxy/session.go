@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"mailproof/harness/internal/wire"
 )
@@ -16,6 +17,7 @@ type session struct {
 	proxy          *Proxy
 	client, server net.Conn
 	database       string // of Postgres
+	spoiled        atomic.Pointer[Spoiled]
 	once           sync.Once
 	gone           chan struct{}
 }

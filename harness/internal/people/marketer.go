@@ -34,6 +34,19 @@ func SubmitLists(ctx context.Context, p *Person) {
 		}
 	}
 	p.refusedLists(ctx)
+	p.warnedLists(ctx)
+}
+
+// warnedLists are accepted with a warning. A second call for a reader changes no email.
+func (p *Person) warnedLists(ctx context.Context) {
+	id := p.ID + ".warned"
+	for body, warning := range map[string]string{"ann@localhost": "no dot", "email,name\nANN,Zo\ufffd": "U+FFFD"} {
+		p.expect(ctx, p.submit(id, refusedList{body: body}.list(id), true, true), done(warning))
+	}
+	first := reader{address: id + "@readers.test", headline: "Half price", text: "Tonight only."}
+	p.expect(ctx, p.submit(id, refusedList{body: "ANN"}.list(id), false, false), done(), p.offers(id, "offer", time.Time{}, []reader{first})...)
+	p.expect(ctx, p.submit(id, refusedList{body: "ANN", query: "text=Tomorrow"}.list(id), false, false), done("another text"))
+	p.expect(ctx, p.submit(id, refusedList{body: "ANN", query: "expires_at=2100-01-01T00:00:00Z"}.list(id), false, false), done("another time"))
 }
 
 func (p *Person) submit(id string, l list, dryRun, byCommand bool) step {

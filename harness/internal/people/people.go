@@ -143,9 +143,11 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // command is one of the service that sends.
-func (p *Person) command(args ...string) step {
+func (p *Person) command(args ...string) step { return commandAt(p.Desk, args...) }
+
+func commandAt(desk targets.Desk, args ...string) step {
 	return step{strings.Join(args, " "), func(ctx context.Context) answer {
-		out, err := p.Desk.Command(ctx, nil, args...)
+		out, err := desk.Command(ctx, nil, args...)
 		if err != nil {
 			return answer{text: string(out) + err.Error()}
 		}

@@ -100,6 +100,7 @@ func wrongFields() []wrongField {
 		{"attachments", file("", "%PDF"), "filename"},
 		{"attachments", file(strings.Repeat("f", 256), "%PDF"), "filename"},
 		{"attachments", file("a.pdf", ""), "attachment"},
+		{"attachments", []object{{"filename": "a.pdf", "content_type": "pdf", "content": []byte("%PDF")}}, "content_type"},
 	}
 	for _, to := range []any{
 		nil, "ann", "ann@", "Ann <ann@customers.test>", "ann b@customers.test", "ann\r\nBcc: bob@customers.test", "ann..b@customers.test",
@@ -170,6 +171,19 @@ func (p *Person) wrongBookings(ctx context.Context) {
 	p.expect(ctx, p.request(http.MethodPost, path, object{"id": p.ID, "recipient": "other-" + to}), refused(http.StatusConflict))
 	p.expect(ctx, p.request(http.MethodPost, path+"/"+p.ID+"/confirm", object{"generation": -1}), refused(http.StatusBadRequest, "generation"))
 	p.expect(ctx, p.request(http.MethodPost, path+"/"+p.ID+"/confirm", object{"generation": 2}), refused(http.StatusConflict))
+	p.expect(ctx, p.request(http.MethodPost, path+"/"+p.ID+"/confirm", []byte("{")), refused(http.StatusBadRequest))
+	p.expect(ctx, p.request(http.MethodPost, path+"/no%20id!/confirm", nil), refused(http.StatusNotFound))
+	p.expect(ctx, p.request(http.MethodGet, path+"/no%20id!", nil), refused(http.StatusNotFound))
+	p.expect(ctx, p.request(http.MethodPost, path, object{"recipient": to}), done(`"id":"`, `"NEW"`))
+	p.expect(ctx, p.request(http.MethodPost, path, object{"id": p.ID + ".sms", "channel": "sms", "recipient": "+99930000001"}), done(`"channels":["SMS"]`, `"phone":"+99930000001"`))
+	const noEvent = "0198c5a2-7c1e-7000-8000-000000000000"
+	for named, args := range map[string][]string{
+		"no id!": {"re-emit", "no id!"}, p.ID + ".none": {"re-emit", p.ID + ".none"},
+		"b1": {"outbox", "revive", "b1"}, noEvent: {"outbox", "revive", noEvent},
+	} {
+		p.expect(ctx, commandAt(p.Desk.Bookings(), args...), refused(0, named))
+	}
+	p.expect(ctx, commandAt(p.Desk.Bookings(), "re-emit", p.ID), done()) // it was never confirmed, so no email may follow
 }
 
 func (p *Person) pipeline() bool { return p.Desk.Service == "notifyd" }

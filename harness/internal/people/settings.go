@@ -28,6 +28,15 @@ func wrongSettings() []wrongSetting {
 		{"TRANSPORT=resend RESEND_API_KEY=", "RESEND_API_KEY"},
 		{resend + "RESEND_URL=http://api.example.test", "http"},
 		{resend + "RESEND_URL=https://api.example.test/?a=1", "URL"},
+		{resend + "RESEND_URL=api.example.test", "https://"},
+		{resend + "RESEND_URL=https://%zz", "URL"},
+		{resend + "RESEND_API_KEY=re_é", "API"},
+		{"MAIL_FROM=Shop>Opera<shop@example.test>", "MAIL_FROM"},
+		{"TEMPLATES=/no/such/folder", "/no/such/folder"},
+		{smtp + "SMTP_ADDR=", "SMTP_ADDR"},
+		{smtp + "SMTP_ADDR=127.0.0.1", "port"},
+		{oauth + "SMTP_USER=", "SMTP_USER"},
+		{oauth + "SMTP_PASSWORD=secret", "SMTP_PASSWORD"},
 		{"PROVIDER_LOG_URL=ftp://logs.example.test", "http"},
 		{smtp + "SMTP_HELO=no_name! SMTP_USER=ann", "SMTP_HELO"},
 		{smtp + "SMTP_PASSWORD=secret", "user and password"},
@@ -42,6 +51,9 @@ func wrongSettings() []wrongSetting {
 func wrongPipelineSettings() []wrongSetting {
 	return []wrongSetting{
 		{"UNSUBSCRIBE_URL=ftp://shop.example.test", "UNSUBSCRIBE_URL"},
+		{"TWILIO_URL=https://api.example.test TWILIO_ACCOUNT_SID=shop", "TWILIO_ACCOUNT_SID"},
+		{"TWILIO_URL=https://api.example.test TWILIO_FROM=0151-1234-5678", "TWILIO_FROM"},
+		{"KAFKA_SASL=SCRAM-SHA-512 KAFKA_USER=ann", "KAFKA_PASSWORD"},
 		{"KAFKA_SASL=ROT13", "KAFKA_SASL"},
 		{"KAFKA_SASL=PLAIN KAFKA_USER=ann KAFKA_PASSWORD=secret", "KAFKA_TLS"},
 		{"KAFKA_SASL=SCRAM-SHA-256", "KAFKA_USER"},
@@ -67,7 +79,13 @@ func wrongTemplates() []wrongTemplate {
 		{"f.en.html", "<p>no plain text</p>"},
 		{"g.en.txt", body(strings.Repeat("x", 513<<10))},
 		{"h.en.txt", body("x") + `{{define "resend-note"}}{{.code}}{{end}}`},
+		{"i.en.txt", body(`{{template "footer" .}}`)},
+		{"j.en.txt", body(`{{template "footer"}}`) + `{{define "footer"}}{{.shop}}{{end}}`},
+		{"good.EN.txt", body("x")},
 		{"good.en.html", `<a href="{{.link}}`},
+		{"good.en.html", `{{define "body"}}<p>x</p>{{end}}`},
+		{"good.en.html", `<p>{{.code</p>`},
+		{"ticket-confirmed.en.txt", body("{{index .Seats 0}}")},
 		{"ticket-confirmed.en.txt", body("{{.Sets}}")},
 		{"offer.en.txt", body("no link to unsubscribe")},
 		{"ticket_confirmed.en.txt", body("x")},
@@ -80,6 +98,8 @@ func ChangeSettings(ctx context.Context, p *Person) {
 	all := wrongSettings()
 	if p.pipeline() {
 		all = append(all, wrongPipelineSettings()...)
+	} else {
+		all = append(all, wrongSetting{"SMTP_ADRESS=127.0.0.1:25", "SMTP_ADRESS"}) // notifyd only warns
 	}
 	for _, wrong := range all {
 		settings := map[string]string{}
@@ -89,14 +109,20 @@ func ChangeSettings(ctx context.Context, p *Person) {
 		}
 		p.expect(ctx, p.offline(settings, "config"), refused(0, wrong.named))
 	}
-	p.expect(ctx, p.offline(map[string]string{"MAIL_FROM": "Shop, Inc. <shop@example.test>"}, "config"), done("Shop, Inc."))
+	right := map[string]string{"MAIL_FROM": "Shop, Inc. <shop@example.test>", "SMTP_HELO": "shop.example.test", "POLICY": ""}
+	if p.pipeline() {
+		delete(right, "POLICY")
+	}
+	p.expect(ctx, p.offline(right, "config"), done("Shop, Inc."))
 	if !p.pipeline() {
 		return // monolithd reads templates with the same code, and has no preview
 	}
 	for _, wrong := range wrongTemplates() {
 		name, _, _ := strings.Cut(wrong.name, ".")
-		p.expect(ctx, p.preview(wrong), refused(0, name+"."))
+		p.expect(ctx, p.preview(map[string]string{wrong.name: wrong.content, "good.en.txt": body("x")}), refused(0, name+"."))
 	}
+	p.expect(ctx, p.preview(map[string]string{}), refused(0, "has no file"))
+	p.previewOwn(ctx)
 	email, request := p.Desk.Ticket(fmt.Sprint("b", p.Rand.Uint32()))
 	p.expect(ctx, p.offline(nil, "preview", "ticket-confirmed", "--data", marshal(request, false)), done(email.Headers["Subject"], email.Text))
 	v := p.invoice("preview")
@@ -106,14 +132,15 @@ func ChangeSettings(ctx context.Context, p *Person) {
 	p.expect(ctx, p.offline(nil, "preview", "code", "--channel", "sms", "--data", marshal(object{"name": name, "code": "1"}, false)), done(name+": your code is 1."))
 }
 
-// preview reads a folder that has the wrong file beside good ones.
-func (p *Person) preview(wrong wrongTemplate) step {
-	return step{"preview of a folder with " + wrong.name, func(ctx context.Context) answer {
-		folder, err := p.Desk.Folder(map[string]string{wrong.name: wrong.content, "good.en.txt": body("x"), "README.txt": "{{", "good.en.txt~": "{{"})
+// preview reads a folder that has these files, beside some that are no templates.
+func (p *Person) preview(files map[string]string, args ...string) step {
+	return step{fmt.Sprintf("preview %q of the files %.200q", args, files), func(ctx context.Context) answer {
+		files["README.txt"], files["good.en.txt~"] = "{{", "{{"
+		folder, err := p.Desk.Folder(files)
 		if err != nil {
 			return answer{text: err.Error()}
 		}
-		return p.offline(nil, "preview", "--templates", folder).do(ctx)
+		return p.offline(nil, append([]string{"preview", "--templates", folder}, args...)...).do(ctx)
 	}}
 }
 
