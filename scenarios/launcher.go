@@ -276,13 +276,6 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 	if err != nil {
 		return nil, err
 	}
-	// The command line overrides the scenario, because a planted defect may need the sweeper off.
-	env := map[string]string{}
-	if n := spec.System.ticketPrefetch(); n > 0 {
-		env["NOTIFYD_TICKET_PREFETCH"] = strconv.Itoa(n)
-	}
-	maps.Copy(env, spec.System.Env)
-	maps.Copy(env, l.env)
 	if spec.System.Proxies {
 		if c.proxies, err = faults.StartProxies(l.stack); err != nil {
 			return nil, err
@@ -295,7 +288,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,
 		ReconcileEvery: spec.System.ReconcileEvery,
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
-		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: env, Record: spec.Record, Release: spec.Variant.Release,
+		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: l.envOf(spec.System), Record: spec.Record, Release: spec.Variant.Release,
 		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates, WakeUps: spec.System.WakeUps,
 	}
 	if err := errors.Join(c.startServer(&cfg), c.startSMS(&cfg)); err != nil {
@@ -331,6 +324,20 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		running.InTransit = c.inTransit
 	}
 	return running, nil
+}
+
+// envOf lets the command line override the scenario, because a planted defect may need the sweeper off.
+func (l *InfraLauncher) envOf(s System) map[string]string {
+	env := map[string]string{}
+	if n := s.ticketPrefetch(); n > 0 {
+		env["NOTIFYD_TICKET_PREFETCH"] = strconv.Itoa(n)
+	}
+	maps.Copy(env, s.Env)
+	maps.Copy(env, l.env)
+	if s.NeedsSweeper { // or its own faults would fail a correct system
+		delete(env, "NOTIFYD_SWEEPER")
+	}
+	return env
 }
 
 func (c *variantInfra) startSystem(ctx context.Context, cfg targets.PipelineConfig) error {

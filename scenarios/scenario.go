@@ -147,6 +147,8 @@ type System struct {
 	// SweepGrace is how long a row must have been due before its wake-up message
 	// counts as lost.
 	SweepGrace time.Duration
+	// NeedsSweeper keeps it on, whatever the command line or a planted defect says.
+	NeedsSweeper bool
 	// ReconcileEvery is how often emails that are UNKNOWN are looked up in the mail
 	// server's log; 0 gives the system no log.
 	ReconcileEvery time.Duration

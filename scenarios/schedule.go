@@ -217,11 +217,8 @@ func (s Schedule) problem() error {
 	if s.WakeUps && !s.Monolith {
 		return errors.New(`wake_ups needs "monolith": the pipeline always has RabbitMQ`)
 	}
-	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem()); err != nil {
+	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem()); err != nil {
 		return err
-	}
-	if s.NoSweeper && s.Needs(faults.NeedsDesk) {
-		return errors.New("commands by hand need the sweeper: one that is interrupted leaves its email to it")
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
 		return fmt.Errorf("marketing is %d, and must be from 0 to %d", s.Marketing, mostMarketing)
@@ -230,17 +227,23 @@ func (s Schedule) problem() error {
 		if f.Share < 0 || f.Share > 1 {
 			return fmt.Errorf("fault %d (%s): share is %g, and must be from 0 to 1", i+1, f.Name, f.Share)
 		}
-		if !s.Allows(f.Name) {
-			return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, f.Name)
-		}
-		if !slices.Contains(ScheduledFaults(s.Monolith), f.Name) {
-			return fmt.Errorf("no fault is called %q; there are %s", f.Name, strings.Join(ScheduledFaults(s.Monolith), ", "))
+		if err := s.faultProblem(f.Name); err != nil {
+			return err
 		}
 		if err := s.nestingProblem(i); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
 			return fmt.Errorf("no email is ever %q; there are %s", f.When, strings.Join(States(s.Monolith), ", "))
+		}
+	}
+	return nil
+}
+
+func (s Schedule) stepsProblem() error {
+	for _, b := range s.Customers {
+		if s.Monolith && (b.Overtaken || slices.ContainsFunc(b.Then, func(step Step) bool { return !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) })) {
+			return fmt.Errorf("customer %q: monolithd has no overtaken, and only the steps %s, %s and %s", b.ID, Confirm, Cancel, Ask)
 		}
 	}
 	return nil
@@ -317,7 +320,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			})
 		}
 	}
-	if s.Needs(faults.NeedsDesk) {
+	if system.NeedsSweeper = s.Needs(faults.NeedsDesk); system.NeedsSweeper {
 		scenario.Checks = append(scenario.Checks, "commands-are-true")
 	}
 	if s.Marketing > 0 {

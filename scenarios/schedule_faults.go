@@ -40,6 +40,25 @@ func ScheduledFaults(monolith bool) (names []string) {
 	return names
 }
 
+// faultProblem says why the schedule cannot have this fault.
+func (s Schedule) faultProblem(name string) error {
+	all := ScheduledFaults(s.Monolith)
+	switch k := scheduledKind(name); {
+	case k.Name == "":
+		if meant := nearest(name, slices.Values(all)); meant != "" {
+			return fmt.Errorf("no fault is called %q; did you mean %q?", name, meant)
+		}
+		return fmt.Errorf("no fault is called %q; there are %s", name, strings.Join(all, ", "))
+	case !slices.Contains(all, name):
+		return fmt.Errorf("the fault %s needs the pipeline, and this schedule runs on monolithd", name)
+	case !s.Allows(name):
+		return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, name)
+	case s.NoSweeper && k.Needs&faults.NeedsDesk != 0:
+		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
+	}
+	return nil
+}
+
 // scheduledKind is zero for a name that no schedule can have.
 func scheduledKind(name string) faults.Kind {
 	k, _ := faults.Find(faults.InSchedules, name)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
@@ -97,7 +99,7 @@ func firstMistake(body []byte) (offset int64, err error) {
 				return offset, fmt.Errorf("%s: %w", field, err)
 			}
 		case nil:
-			if meant := nearest(field, known); meant != "" {
+			if meant := nearest(field, maps.Keys(known)); meant != "" {
 				return offset, fmt.Errorf("no field is called %q; did you mean %q?", field, meant)
 			}
 			_ = in.Decode(new(json.RawMessage)) // valid JSON
@@ -118,7 +120,7 @@ func fieldTypes(structs ...any) map[string]reflect.Type {
 }
 
 // nearest returns the first known name that has one letter more, less or different, "" for none.
-func nearest(word string, known map[string]reflect.Type) string {
+func nearest(word string, known iter.Seq[string]) string {
 	var near []string
 	for name := range known {
 		a, b := strings.ToLower(word), name

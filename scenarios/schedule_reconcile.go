@@ -20,7 +20,7 @@ func (s Schedule) reconcileProblem() error {
 	case s.Reconcile != "" && s.Reconcile != ByLog && s.Reconcile != ByList:
 		return fmt.Errorf("reconcile is %q, and must be %s or %s", s.Reconcile, ByLog, ByList)
 	case s.Reconcile == ByList && !s.HTTP():
-		return errors.New("only a mail API has a list to reconcile by")
+		return errors.New("only a mail API has a list to reconcile by: use the variant at-most-once-http")
 	}
 	for _, f := range s.Faults {
 		if s.Reconcile != ByLog && FaultNeeds(f.Name, faults.NeedsUnknown) || s.Reconcile == "" && FaultNeeds(f.Name, faults.NeedsReports) {

@@ -38,14 +38,28 @@ func TestAFaultWaitsForAState(t *testing.T) {
 func TestAScheduleThatCannotBeRun(t *testing.T) {
 	t.Parallel()
 	for text, s := range map[string]Schedule{
-		`no variant is called "exactly-once"`: {Variant: "exactly-once"},
-		`no fault is called "earthquake"`:     {Variant: "at-least-once", Faults: []Scheduled{{Name: "earthquake"}}},
-		`wake_ups needs "monolith"`:           {Variant: "at-least-once", WakeUps: true},
-		`needs "reconcile": "list"`:           {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
-		`no email is ever "LOST"`:             {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},
+		`no variant is called "exactly-once"`:   {Variant: "exactly-once"},
+		`no fault is called "earthquake"`:       {Variant: "at-least-once", Faults: []Scheduled{{Name: "earthquake"}}},
+		`did you mean "row-rejected"`:           {Variant: "at-least-once", Faults: []Scheduled{{Name: "row-rejcted"}}},
+		`kafka-killed needs the pipeline`:       {Variant: "at-least-once", Monolith: true, Faults: []Scheduled{{Name: "kafka-killed"}}},
+		`sent-again cannot run with no_sweeper`: {Variant: "at-least-once", NoSweeper: true, Faults: []Scheduled{{Name: "sent-again"}}},
+		`customer "b1": monolithd has no`:       {Variant: "at-least-once", Monolith: true, Customers: []Booking{{ID: "b1", Then: []Step{{Do: Reopen}}}}},
+		`wake_ups needs "monolith"`:             {Variant: "at-least-once", WakeUps: true},
+		`needs "reconcile": "list"`:             {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
+		`no email is ever "LOST"`:               {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},
 	} {
 		_, err := s.Scenario("schedule")
 		require.ErrorContains(t, err, text)
+	}
+}
+
+func TestWorkByHandKeepsItsSweeperUnderAPlantedDefect(t *testing.T) {
+	t.Parallel()
+	launcher := newLauncher(InfraConfig{Env: []string{"NOTIFYD_SWEEPER=off"}})
+	for fault, want := range map[string]string{"sent-again": "", "reply-lost": "off"} {
+		s, err := Schedule{Variant: "at-least-once", Faults: []Scheduled{{Name: fault}}}.Scenario("schedule")
+		require.NoError(t, err)
+		require.Equal(t, want, launcher.envOf(s.System)["NOTIFYD_SWEEPER"], fault)
 	}
 }
 

@@ -3,8 +3,10 @@ package faults
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,9 +79,23 @@ func table(in Use) string {
 	where := map[Use]string{InScenarios: "chaos", InSchedules: "search", BuiltIn: "chaos, search", InApplications: "test"}
 	rows := []string{"| fault | what happens | server | effect | may excuse | used by |\n|---|---|---|---|---|---|\n"}
 	for _, k := range Kinds(in) {
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", k.Name, k.Text, commas(k.Servers), k.Effect, commas(k.Excuses), where[k.Used]))
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", k.Name, k.Text, commas(k.Servers), k.Effect, commas(k.Excuses), where[k.Used]+inASchedule(k)))
 	}
 	return strings.Join(rows, "")
+}
+
+func inASchedule(k Kind) string {
+	words := map[Needs]string{NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`"}
+	var has []string
+	for _, need := range slices.Sorted(maps.Keys(words)) {
+		if k.Needs&need != 0 && k.Used&InSchedules != 0 {
+			has = append(has, words[need])
+		}
+	}
+	if len(has) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(has, ", ") + ")"
 }
 
 func commas[S ~string](all []S) string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"sync"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
@@ -13,7 +14,11 @@ import (
 
 // Proxies stand between the system under test and its servers. The harness itself goes to
 // the servers. A proxy is nil if its server does not run.
-type Proxies struct{ Postgres, RabbitMQ, Kafka *proxy.Proxy }
+type Proxies struct {
+	Postgres, RabbitMQ, Kafka *proxy.Proxy
+
+	spoiling sync.Mutex // a connection is spoiled in one way at a time
+}
 
 // StartProxies starts a proxy in front of each server of the stack.
 func StartProxies(stack infra.Stack) (_ *Proxies, err error) {

@@ -155,7 +155,12 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 		return p.drawNestedGroup(r, s)
 	}
 	s.OneSender = g.faults == faults.GroupKills // so that each kill meets the bridge and the workers
-	for _, name := range scenarios.ScheduledFaults(p.Monolith) {
+	names := scenarios.ScheduledFaults(p.Monolith)
+	if g.faults == faults.GroupInTurn { // stalls come first: after one, the system has left every broken connection
+		stalls := func(name string) bool { return kind(name).Effect == evidence.Stalled }
+		names = slices.Concat(scheduled(p.Monolith, func(k faults.Kind) bool { return stalls(k.Name) }), slices.DeleteFunc(names, stalls))
+	}
+	for _, name := range names {
 		if !g.has(kind(name)) || !s.Allows(name) {
 			continue
 		}
