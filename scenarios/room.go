@@ -46,6 +46,21 @@ func MachineHasRoom(ctx context.Context) bool {
 	return all > 0 && float64(all-busy) >= roomShare*float64(all)
 }
 
+// inOrder puts the longest variants first, so that none runs on when all others have ended. Before them come
+// those of which no two fit together, while small ones can fill the room beside them. That is left out
+// if the variants that mostly wait begin with much load: a crowded start would make them run twice.
+func (r *Runner) inOrder(places, waiting []place) []place {
+	var taken float64
+	for _, p := range waiting {
+		taken += p.scenario.cost()
+	}
+	large := func(p place) int { return btoi(r.Cores > 0 && taken <= r.Cores/4 && p.scenario.cost() > r.Cores/2) }
+	slices.SortStableFunc(places, func(a, b place) int {
+		return cmp.Or(large(b)-large(a), cmp.Compare(b.scenario.Expect, a.scenario.Expect))
+	})
+	return places
+}
+
 // runTogether runs the variants in parallel, as far as their costs fit the machine. A variant's
 // cost counts from its start, before its load has built up, until it calls loadEnded.
 func (r *Runner) runTogether(ctx context.Context, places []place, run func(p place, loadEnded func())) {
@@ -53,12 +68,6 @@ func (r *Runner) runTogether(ctx context.Context, places []place, run func(p pla
 		cores    float64
 		variants int
 	}
-	// Those of which no two fit together come first, while small ones can fill the room beside them. Then the
-	// longest, so that none runs on when all others have ended.
-	large := func(p place) int { return btoi(r.Cores > 0 && p.scenario.cost() > r.Cores/2) }
-	slices.SortStableFunc(places, func(a, b place) int {
-		return cmp.Or(large(b)-large(a), cmp.Compare(b.scenario.Expect, a.scenario.Expect))
-	})
 	var used share
 	freed := make(chan share, 2*len(places))
 	fits := func(p place) bool {

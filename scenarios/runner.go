@@ -178,7 +178,7 @@ func (r *Runner) runAll(ctx context.Context, places []place, run func(p place, l
 	for _, p := range turns[throughout] {
 		waiting.Go(func() { run(p, func() {}) })
 	}
-	r.runTogether(ctx, turns[withOthers], run)
+	r.runTogether(ctx, r.inOrder(turns[withOthers], turns[throughout]), run)
 	for _, p := range turns[alone] {
 		run(p, func() {})
 	}
