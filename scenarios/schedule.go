@@ -243,7 +243,7 @@ func (s Schedule) problem() error {
 func (s Schedule) stepsProblem() error {
 	for _, b := range s.Customers {
 		if s.Monolith && (b.Overtaken || slices.ContainsFunc(b.Then, func(step Step) bool { return !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) })) {
-			return fmt.Errorf("customer %q: monolithd has no overtaken, and only the steps %s, %s and %s", b.ID, Confirm, Cancel, Ask)
+			return fmt.Errorf("customer %q: monolithd has no field overtaken, and only the steps %s, %s and %s", b.ID, Confirm, Cancel, Ask)
 		}
 	}
 	return nil

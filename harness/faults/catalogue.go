@@ -397,7 +397,7 @@ var catalogue = []Kind{
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(554).Text("transaction failed")),
 	},
 	{
-		Name: "account-blocked", Text: "the mail server rejects the emails of all domains with a 554 whose words no provider is known for",
+		Name: "account-blocked", Text: "the mail server rejects the emails of all domains with a 554 whose text is not in the table of replies",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupInTurn, Make: accountBlocked,
 	},
 	{
@@ -451,7 +451,7 @@ var catalogue = []Kind{
 		Make: ruled(script.On(resendapi.StageRequest, script.Reply).Code(422)),
 	},
 	{
-		Name: "api-answers-oddly", Text: "once each, the mail API sends and answers with no body, no id, half its JSON or half its head; and it answers 408, 409 and 503",
+		Name: "api-answers-oddly", Text: "the mail API sends four emails and answers with no body, no id, half its JSON or half its headers; it rejects three more with 408, 409 and 503",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt, Group: GroupList, Make: eachOnce(oddAnswers()...),
 	},
 	{
@@ -512,7 +512,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS &^ NeedsDuration, Group: GroupList, Make: ofSMS(eachOnce(oddAnswers()...)),
 	},
 	{
-		Name: "sms-unconfirmed", Text: "the SMS provider fails before or after it has sent, and its callbacks are lost: only its list can tell, which fails at first",
+		Name: "sms-unconfirmed", Text: "the SMS provider fails before or after it has sent, and its callbacks are lost: only its list can tell, and four requests for that list fail",
 		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: InSchedules, Needs: needsSMS&^NeedsDuration | NeedsReports, Group: GroupAfterSending, Make: ofSMS(smsUnconfirmed),
 	},
 	{
@@ -577,7 +577,7 @@ var catalogue = []Kind{
 		Make: damaged(targets.EmailInsert(), repairAndReplay),
 	},
 	{
-		Name: "status-rejected", Text: "the same for the status that the booking service stores about one email",
+		Name: "status-rejected", Text: "Postgres rejects the status of one email in the booking service until its event is parked; an operator repairs that, and replays the event",
 		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupDamage,
 		Make: damaged(targets.StatusInsert(), repairAndReplay),
 	},
@@ -639,7 +639,7 @@ var catalogue = []Kind{
 		Make: partitionAnswers((*proxy.Proxy).FailPartition, kerr.UnknownServerError),
 	},
 	{
-		Name: "kafka-rejects-all", Text: "every partition answers with that error",
+		Name: "kafka-rejects-all", Text: "every partition answers with an error after which clients give up its events",
 		Harm: ev.Breaking(ev.Rejects, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn,
 		Make: partitionAnswers((*proxy.Proxy).FailAllPartitions, kerr.UnknownServerError),
 	},
@@ -716,7 +716,7 @@ var catalogue = []Kind{
 		Make: spoils(proxy.Unconfirmed),
 	},
 	{
-		Name: "rabbitmq-refuses-messages", Text: "the same, but each message gets a nack",
+		Name: "rabbitmq-refuses-messages", Text: "the open connections to RabbitMQ lose each message from now on, and answer it with a nack; new ones work",
 		Harm: ev.Breaking(ev.Rejects, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.Refusing),
 	},
 	{

@@ -9,7 +9,7 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-// partitionAnswers lets the partitions of Kafka that fail chooses store nothing, and answer with an error.
+// partitionAnswers lets partitions of Kafka store nothing, and answer with an error. The function fail says which ones.
 func partitionAnswers(fail func(*proxy.Proxy, *kerr.Error) *proxy.FailedPartition, cause *kerr.Error) maker {
 	return func(s Site, p Params) Outage {
 		kafka := s.Proxies.Kafka

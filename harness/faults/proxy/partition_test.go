@@ -12,17 +12,23 @@ import (
 	"mailproof/harness/faults/proxy"
 )
 
-func TestOnePartitionFails(t *testing.T) {
+// throughKafka returns a proxy in front of a topic with three partitions, and a client that uses it.
+func throughKafka(t *testing.T) (*proxy.Proxy, *kgo.Client) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "events"))
 	require.NoError(t, err)
-	defer cluster.Close()
+	t.Cleanup(cluster.Close)
 	p, err := proxy.Start(proxy.Kafka, cluster.ListenAddrs()[0])
 	require.NoError(t, err)
-	defer func() { require.NoError(t, p.Close()) }()
+	t.Cleanup(func() { require.NoError(t, p.Close()) })
 	through, _ := p.Addr(cluster.ListenAddrs()[0])
 	client, err := kgo.NewClient(kgo.SeedBrokers(through), kgo.DefaultProduceTopic("events"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, err)
-	defer client.Close()
+	t.Cleanup(client.Close)
+	return p, client
+}
+
+func TestOnePartitionFails(t *testing.T) {
+	p, client := throughKafka(t)
 	to := func(partition int32) *kgo.Record { return &kgo.Record{Partition: partition} }
 
 	failed := p.FailPartition(kerr.UnknownServerError)
@@ -41,16 +47,7 @@ func TestOnePartitionFails(t *testing.T) {
 }
 
 func TestAllPartitionsFail(t *testing.T) {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "events"))
-	require.NoError(t, err)
-	defer cluster.Close()
-	p, err := proxy.Start(proxy.Kafka, cluster.ListenAddrs()[0])
-	require.NoError(t, err)
-	defer func() { require.NoError(t, p.Close()) }()
-	through, _ := p.Addr(cluster.ListenAddrs()[0])
-	client, err := kgo.NewClient(kgo.SeedBrokers(through), kgo.DefaultProduceTopic("events"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	defer client.Close()
+	p, client := throughKafka(t)
 
 	p.FailAllPartitions(kerr.UnknownServerError)
 	for _, r := range client.ProduceSync(t.Context(), &kgo.Record{Partition: 0}, &kgo.Record{Partition: 2}) {

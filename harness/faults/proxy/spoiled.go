@@ -30,7 +30,7 @@ type Spoiled struct {
 	spared bool
 }
 
-// Spoil lasts for as long as a connection does that has noticed it: only a client that leaves it can go on.
+// Spoil breaks the connections that are open. One that is affected stays broken until its client closes it.
 func (p *Proxy) Spoil(how Spoilage) *Spoiled {
 	spoiled := &Spoiled{how: how, met: map[*session][]uint16{}}
 	p.mu.Lock()
