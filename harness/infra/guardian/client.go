@@ -19,6 +19,7 @@ type Guardian struct {
 	log      string
 	requests *os.File // its end is the guardian's order to clean up
 	calls    *rpc.Client
+	emptied  chan struct{} // closed when it has hung up: the processes that it started have ended
 	done     chan struct{} // closed when the guardian has ended
 	exitErr  error         // how it ended; read after done
 	left     leftovers     // removed from here only if the guardian was killed
@@ -78,7 +79,7 @@ func start(logPath string) (*Guardian, error) {
 		return nil, err
 	}
 	connection := newPipes(repliesR, requestsW)
-	g := &Guardian{pid: cmd.Process.Pid, log: logPath, requests: requestsW, calls: rpc.NewClient(connection), done: make(chan struct{})}
+	g := &Guardian{pid: cmd.Process.Pid, log: logPath, requests: requestsW, calls: rpc.NewClient(connection), emptied: connection.gone, done: make(chan struct{})}
 	go func() {
 		<-connection.gone // the last reply was read
 		g.exitErr = cmd.Wait()
@@ -219,13 +220,19 @@ func lastLines(path string) string {
 }
 
 // Stop ends every process, removes the directories and ends the guardian. A
-// second call waits for the first and returns the same.
+// second call waits for the first and returns the same. ctx limits only the wait
+// for the processes: a busy disk may need minutes to remove the data, and that is no failure.
 func (g *Guardian) Stop(ctx context.Context) error {
 	_ = g.requests.Close() // a second close is an error that means nothing
 	select {
 	case <-ctx.Done():
+	case <-g.emptied:
+	}
+	select {
+	case <-g.emptied:
+		<-g.done
+	default:
 		return fmt.Errorf("wait for the guardian to end: %w", ctx.Err())
-	case <-g.done:
 	}
 	if g.exitErr != nil {
 		return errors.Join(fmt.Errorf("the guardian process failed, see %s: %w", g.log, g.exitErr), g.left.remove())

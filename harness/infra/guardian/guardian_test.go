@@ -2,6 +2,7 @@ package guardian
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 // setup starts a guardian whose log is shown when the test fails.
@@ -123,6 +125,42 @@ func TestStopEndsAllAndRemovesDirectories(t *testing.T) {
 	require.NoError(t, g.Stop(t.Context()), "a second stop")
 	_, err = g.Launch(t.Context(), sh("exit 0"))
 	require.ErrorIs(t, err, ErrGone)
+}
+
+// Shared memory that is in use keeps the guardian removing for two seconds, as a slow disk does.
+func TestStopWaitsForASlowRemoval(t *testing.T) {
+	t.Parallel()
+	g := setup(t)
+	memory, err := segment(t.Context(), g, t.TempDir())
+	require.NoError(t, err)
+	id, err := strconv.Atoi(memory)
+	require.NoError(t, err)
+	used, err := unix.SysvShmAttach(id, 0, 0)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		_, err := unix.SysvShmCtl(id, unix.IPC_RMID, nil)
+		require.NoError(t, errors.Join(err, unix.SysvShmDetach(used)))
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		<-g.emptied
+		cancel()
+	}()
+
+	require.NoError(t, g.Stop(ctx))
+	requireGone(t, g.PID())
+}
+
+func TestStopGivesUpOnAGuardianThatIsStuck(t *testing.T) {
+	t.Parallel()
+	g := setup(t)
+	require.NoError(t, syscall.Kill(g.PID(), syscall.SIGSTOP))
+	t.Cleanup(func() { require.NoError(t, syscall.Kill(g.PID(), syscall.SIGCONT)) })
+	require.Eventually(t, func() bool { return stopped(g.PID()) }, patience, time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+
+	require.ErrorIs(t, g.Stop(ctx), context.DeadlineExceeded)
 }
 
 func TestStopSignalLetsProcessEndByItself(t *testing.T) {
