@@ -217,7 +217,7 @@ func (s Schedule) problem() error {
 	if s.WakeUps && !s.Monolith {
 		return errors.New(`wake_ups needs "monolith": the pipeline always has RabbitMQ`)
 	}
-	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem()); err != nil {
+	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -247,6 +247,29 @@ func (s Schedule) stepsProblem() error {
 		}
 	}
 	return nil
+}
+
+// sharingProblem finds an id or a recipient that is used twice. The checks would take its second message for a duplicate.
+func (s Schedule) sharingProblem() (err error) {
+	ids, owners := map[string]int{}, map[string]string{}
+	gets := func(who, at string) {
+		if first := owners[at]; first != "" && at != "" && err == nil {
+			err = fmt.Errorf("%s and %s both get their messages at %q; each needs its own", first, who, at)
+		}
+		owners[at] = who
+	}
+	for i, b := range s.Customers {
+		if first := ids[b.ID]; first > 0 {
+			return fmt.Errorf("customers %d and %d have the id %q; a repeat is a step", first, i+1, b.ID)
+		}
+		ids[b.ID] = i + 1
+		gets(fmt.Sprint("customer ", i+1), b.Recipient)
+		gets(fmt.Sprint("customer ", i+1), b.Phone)
+	}
+	for i, n := range s.Notifications {
+		gets(fmt.Sprint("notification ", i+1), n.To)
+	}
+	return err
 }
 
 // HTTP reports that the emails go to a mail API, and not to an SMTP server.

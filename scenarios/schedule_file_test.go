@@ -49,6 +49,10 @@ func TestAMistakeInAScheduleIsNamed(t *testing.T) {
 		`no fault is called "reply"`:            with("reply-lost", "reply"),
 		"fault 1 (reply-lost): share is 50":     with("0.5", "50"),
 		"marketing is -1":                       with(`"why"`, `"marketing": -1, "why"`),
+		`customers 1 and 2 have the id "a"`:     with(`"0s"}`, `"0s"}, {"id": "a", "recipient": "b@customers.test", "at": "0s"}`),
+		`customer 1 and customer 2 both get their messages at "a@customers.test"`: with(`"0s"}`, `"0s"}, {"id": "b", "recipient": "a@customers.test", "at": "0s"}`),
+		`customer 1 and notification 1 both get their messages at "+15005550006"`: with(`"0s"}]`,
+			`"0s", "phone": "+15005550006"}], "notifications": [{"key": "k", "to": "+15005550006", "sms": true, "at": "0s"}]`),
 	} {
 		name := scheduleFile(t, text)
 		_, err := LoadSchedule(name)

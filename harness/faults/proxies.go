@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"sync"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
@@ -16,8 +15,6 @@ import (
 // the servers. A proxy is nil if its server does not run.
 type Proxies struct {
 	Postgres, RabbitMQ, Kafka *proxy.Proxy
-
-	spoiling sync.Mutex // a connection is spoiled in one way at a time
 }
 
 // StartProxies starts a proxy in front of each server of the stack.

@@ -18,8 +18,8 @@ var shortConfirm = map[string]string{"NOTIFYD_CONFIRM_TIMEOUT": "1s"}
 func spoils(how proxy.Spoilage) maker {
 	return func(s Site, p Params) Outage {
 		return Outage{Target: "connections to RabbitMQ", Inject: func(ctx context.Context) (Witness, error) {
-			s.Proxies.spoiling.Lock()
-			defer s.Proxies.spoiling.Unlock()
+			s.Proxies.RabbitMQ.Spoiling.Lock()
+			defer s.Proxies.RabbitMQ.Spoiling.Unlock()
 			spoiled := s.Proxies.RabbitMQ.Spoil(how)
 			sleep(ctx, p.Lasts)
 			within(ctx, p.Wait, func() bool { met, _ := spoiled.Met(); return met > 0 })

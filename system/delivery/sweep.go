@@ -51,10 +51,10 @@ func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.D
 // sweep runs a statement that changes up to limit rows, which is its $1. One row that Postgres rejects must not
 // keep the others waiting, so they are then taken one by one. It returns the error only if it changed none.
 func (s *Store) sweep(ctx context.Context, sql string, limit int, args ...any) ([]Row, error) {
-	rows, err := s.rows(ctx, sql, append([]any{limit}, args...)...)
-	next := strings.Replace(sql, "LIMIT $1", "OFFSET $1 LIMIT 1", 1)
+	rows, err := s.attempt(ctx, sql, append([]any{limit}, args...))
+	next := strings.Replace(s.statement(sql), "LIMIT $1", "OFFSET $1 LIMIT 1", 1)
 	for passed := 0; rejects(err) && len(rows)+passed < limit; {
-		one, failed := s.rows(ctx, next, append([]any{passed}, args...)...)
+		one, failed := s.attempt(ctx, next, append([]any{passed}, args...))
 		if rows = append(rows, one...); rejects(failed) {
 			passed++
 		} else if len(one) == 0 {
@@ -65,6 +65,18 @@ func (s *Store) sweep(ctx context.Context, sql string, limit int, args ...any) (
 		return rows, nil
 	}
 	return nil, err
+}
+
+// attempt runs a statement whose failure must not end the caller's transaction.
+func (s *Store) attempt(ctx context.Context, sql string, args []any) (rows []Row, err error) {
+	if _, inside := s.db.(pgx.Tx); !inside {
+		return s.rows(ctx, sql, args...)
+	}
+	err = s.atomically(ctx, func(s *Store) error {
+		rows, err = s.rows(ctx, sql, args...)
+		return err
+	})
+	return rows, err
 }
 
 func rejects(err error) bool {
@@ -114,7 +126,7 @@ func (s *Store) MarkDLQPublished(ctx context.Context, rows []Row) error {
 // Expire ends waiting rows past their expires_at, at most limit of them:
 // EXPIRED, or UNKNOWN when an attempt is unresolved.
 func (s *Store) Expire(ctx context.Context, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlExpireBatch, limit)
+	rows, err := s.sweep(ctx, sqlExpireBatch, limit)
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
 	}

@@ -10,13 +10,17 @@ import (
 	"mailproof/system/contract"
 )
 
+func (b bench) damageBooking42() {
+	b.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'index is corrupted'; END $$`)
+	b.exec(`CREATE TRIGGER reject BEFORE UPDATE ON notifications FOR EACH ROW WHEN (NEW.booking_id = '42') EXECUTE FUNCTION reject()`)
+}
+
 func TestARowThatRejectsChangesKeepsNoOtherFromTheSweeper(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	first, damaged, last := b.ticket("41"), b.ticket("42"), b.ticket("43")
 	b.exec(`UPDATE notifications SET next_attempt_at = now() - interval '1 hour', created_at = now() - interval '1 hour', changed_at = now() - interval '1 hour'`)
-	b.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'index is corrupted'; END $$`)
-	b.exec(`CREATE TRIGGER reject BEFORE UPDATE ON notifications FOR EACH ROW WHEN (NEW.booking_id = '42') EXECUTE FUNCTION reject()`)
+	b.damageBooking42()
 	overdue := func() ([]Row, error) { return b.OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10) }
 
 	require.ElementsMatch(t, []uuid.UUID{first, last}, ids(must(overdue())(t)))
@@ -25,4 +29,35 @@ func TestARowThatRejectsChangesKeepsNoOtherFromTheSweeper(t *testing.T) {
 
 	b.exec(`DROP TRIGGER reject ON notifications`)
 	require.Equal(t, []uuid.UUID{damaged}, ids(must(overdue())(t)))
+}
+
+func TestLeasesBesideADamagedRowEndWithTheirEvents(t *testing.T) {
+	t.Parallel()
+	b := eventsBench(t, AtLeastOnce)
+	all := []uuid.UUID{b.ticket("41"), b.ticket("42"), b.ticket("43")}
+	for _, id := range all {
+		b.claim(id)
+		b.leaseRunsOut(id)
+	}
+	b.exec(`UPDATE notifications SET late_accepted = true, late_provider_id = 'p' || booking_id`)
+	b.damageBooking42()
+
+	require.Equal(t, []uuid.UUID{all[0], all[2]}, ids(must(b.LeaseOver(t.Context(), 10))(t)))
+	require.Equal(t, []contract.MailEventType{contract.EmailSent, contract.EmailSent}, b.told())
+}
+
+// The sweeper expires emails and raises their alerts in one transaction, which must outlive the rejection.
+func TestEmailsBesideADamagedRowExpireWithTheirEvents(t *testing.T) {
+	t.Parallel()
+	b := eventsBench(t, AtLeastOnce)
+	first, _, last := b.ticket("41"), b.ticket("42"), b.ticket("43")
+	b.exec(`UPDATE notifications SET expires_at = clock_timestamp()`)
+	b.damageBooking42()
+
+	tx := b.begin()
+	require.ElementsMatch(t, []uuid.UUID{first, last}, ids(must(b.On(tx).Expire(t.Context(), 10))(t)))
+	require.NoError(t, tx.Commit(t.Context()))
+	require.Equal(t, []contract.MailEventType{contract.EmailFailed, contract.EmailFailed}, b.told())
+	_, err := b.Expire(t.Context(), 10)
+	require.ErrorContains(t, err, "index is corrupted")
 }

@@ -40,6 +40,9 @@ type Protocol func(*session)
 
 // Proxy stands between clients and one server or cluster.
 type Proxy struct {
+	// Spoiling lets the callers of [Proxy.Spoil] take turns: a connection is spoiled in one way at a time.
+	Spoiling sync.Mutex
+
 	protocol  Protocol
 	listeners map[string]net.Listener // by the server behind it
 
