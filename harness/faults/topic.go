@@ -169,7 +169,8 @@ func allRead(ctx context.Context, brokers []string, topic string) error {
 }
 
 // GroupLag is the number of records of topic that consumer groups have not
-// committed yet, and the number of groups that read it.
+// committed yet, and the number of groups that read it. If no group has committed, all records
+// count: Kafka deletes the offsets together with a topic.
 func GroupLag(ctx context.Context, brokers []string, topic string) (lag int64, groups int, err error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
 	if err != nil {
@@ -201,6 +202,9 @@ func GroupLag(ctx context.Context, brokers []string, topic string) (lag int64, g
 			}
 			lag += max(0, end.Offset-at)
 		}
+	}
+	if groups == 0 {
+		ends.Each(func(end kadm.ListedOffset) { lag += max(0, end.Offset) })
 	}
 	return lag, groups, nil
 }

@@ -65,6 +65,10 @@ func TestGroupLagCountsWhatIsNotCommitted(t *testing.T) {
 	require.Zero(t, groups)
 	require.Zero(t, lag)
 	produce(t, client, 4, 0)
+	lag, groups, err = GroupLag(t.Context(), brokers, topic)
+	require.NoError(t, err)
+	require.Zero(t, groups)
+	require.EqualValues(t, 4, lag, "a reader without its first commit has not finished")
 	readAll(t, client)
 	produce(t, client, 3, 4)
 	require.Eventually(t, func() bool {
