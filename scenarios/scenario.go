@@ -245,7 +245,7 @@ func everyEmail() []string {
 		"retry-discipline", "on-time", "single-flight", "dot-within-lease", "terminal-is-final", "legal-transitions", "one-row-per-key",
 		"key-discipline", "content-and-recipient", "provider-id-is-own",
 		"outbox-atomicity", "relay-complete", "queue-conservation", "quorum-queues", "sweeper-explained", "messages-have-a-reason",
-		"repeats-explained", "row-is-true", "cancel-was-asked", "reported-status-is-true", "answers-are-kept", "mistakes-are-refused", "no-crash", "logs-name-nobody", "counters-are-true",
+		"repeats-explained", "row-is-true", "cancel-was-asked", "reported-status-is-true", "answers-are-kept", "mistakes-are-refused", "no-crash", "logs-name-nobody", "counters-are-true", "alerts-are-true",
 	}
 }
 

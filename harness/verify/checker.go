@@ -35,7 +35,7 @@ func Checkers() []Checker {
 		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,
 		outboxAtomicity, relayComplete, repeatsExplained, queueConservation, quorumQueues, sweeperExplained, messagesHaveAReason,
-		reportedStatusIsTrue, answersAreKept, mistakesAreRefused, commandsAreTrue, lookupsWait, noCrash, logsNameNobody, countersAreTrue,
+		reportedStatusIsTrue, answersAreKept, mistakesAreRefused, commandsAreTrue, lookupsWait, noCrash, logsNameNobody, countersAreTrue, alertsAreTrue,
 		providerBreach,
 	}
 }

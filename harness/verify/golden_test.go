@@ -848,6 +848,14 @@ func goldens() []golden {
 			invariant: "logs-name-nobody", name: "an address in a log", mode: hold, text: "holds a recipient's address",
 			build: delivered, edit: func(w *world) { w.final.Logs[0].Addresses = []string{"sent to b1@customers.test"} },
 		},
+		// alerts-are-true
+		{invariant: "alerts-are-true", name: "an email that was never UNKNOWN", mode: hold, text: "it is UNKNOWN, and it never was", build: one(func(m *mail) {
+			m.delivered().alerts = []string{"mail-unknown"}
+		})},
+		{
+			invariant: "alerts-are-true", name: "a campaign of which nothing expired", mode: hold, text: "it is EXPIRED, and it never was",
+			build: delivered, edit: func(w *world) { w.final.Alerts = []evidence.Alert{{Kind: "mail-expired", Key: "campaign:spring"}} },
+		},
 		// answers-are-kept
 		{invariant: "answers-are-kept", name: "an acknowledged cancel that changed nothing", mode: hold, text: "the booking ends CONFIRMED", build: one(func(m *mail) {
 			m.delivered().op("cancel", evidence.OpOK)

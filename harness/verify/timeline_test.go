@@ -120,7 +120,7 @@ func TestMissingEvidenceIsSkipped(t *testing.T) {
 	}
 	require.Contains(t, skipped["relay-complete"], "topic")
 	require.Contains(t, skipped["queue-conservation"], "queues")
-	require.Len(t, skipped, 22)
+	require.Len(t, skipped, 23)
 
 	w.meta.Invariants = []string{"nothing-lost", "single-flight", "relay-complete", "queue-conservation"}
 	require.Equal(t, verify.Invalid, w.evaluate().Verdict, "named, so it must be evaluated")

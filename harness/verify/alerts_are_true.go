@@ -1,0 +1,83 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// Alerts of a lane that was stopped.
+const (
+	alertUnavailable = "server-unavailable"
+	alertRejected    = "sender-rejected"
+)
+
+// outageAfter is how many attempts must fail before the mail server counts as unavailable (ADR 0007).
+const outageAfter = 5
+
+// alertsAreTrue leaves the alerts of dead emails to dead-justified.
+var alertsAreTrue = rule{
+	name: "alerts-are-true",
+	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED was so. " +
+		"The sender is reported as rejected only after a failed attempt, and the mail server as unavailable only after five.",
+	needs: needsWAL,
+	rare:  true,
+	check: func(e *Evidence, r *report) {
+		var ofLanes []*evidence.Alert
+		e.mails(func(m *Mail) {
+			for _, a := range m.Alerts {
+				switch kind := alertKind(a); kind {
+				case alertUnavailable, alertRejected:
+					ofLanes = append(ofLanes, a)
+				case alertUnknown, alertExpired:
+					if r.looked(1); !e.everIn(m, strings.ToUpper(kind)) {
+						r.breach(m.Key, "an alert says that it is %s, and it never was", strings.ToUpper(kind))
+					}
+				}
+			}
+		})
+		checkLaneAlerts(e, ofLanes, r)
+	},
+}
+
+// everIn reports that the email had a status at some time. For a campaign, one of its emails is enough.
+func (e *Evidence) everIn(subject *Mail, status string) (had bool) {
+	has := func(m *Mail) bool {
+		return slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return tr.To == status || tr.From == status })
+	}
+	if !strings.HasPrefix(subject.Key, campaignName("")) || len(subject.Transitions) > 0 {
+		return has(subject)
+	}
+	e.mails(func(m *Mail) { had = had || campaignName(m.Campaign) == subject.Key && has(m) })
+	return had
+}
+
+func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {
+	if len(alerts) == 0 {
+		return
+	}
+	// A failure counts from its claim on, because the alert may be stored before the outcome. Both times are the database's.
+	var failed []time.Time
+	e.mails(func(m *Mail) {
+		for _, c := range e.claims(m) {
+			if c.next != stSent || !slices.ContainsFunc(c.attempts, accepted) {
+				failed = append(failed, c.CommitAt)
+			}
+		}
+	})
+	slices.SortFunc(failed, time.Time.Compare)
+	// A lane that is stopped for its sender reports the first failure of a test attempt.
+	stopped := slices.ContainsFunc(alerts, func(a *evidence.Alert) bool { return alertKind(a) == alertRejected })
+	for _, a := range alerts {
+		needed := outageAfter
+		if stopped {
+			needed = 1
+		}
+		r.looked(1)
+		if before, _ := slices.BinarySearchFunc(failed, a.At, time.Time.Compare); before < needed {
+			r.breach("", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
+		}
+	}
+}

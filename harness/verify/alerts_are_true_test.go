@@ -1,0 +1,47 @@
+package verify_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+)
+
+func TestAnAlertOfALaneNeedsEarlierFailures(t *testing.T) {
+	t.Parallel()
+	const worker, unavailable, rejected = "notifyd-1.w1", "mail-server-unavailable", "sender-rejected"
+	for name, c := range map[string]struct {
+		failures int
+		kinds    []string
+		want     verify.Verdict
+	}{
+		"an outage":                      {5, []string{unavailable}, verify.Pass},
+		"less than an outage":            {4, []string{unavailable}, verify.Fail},
+		"a rejection":                    {1, []string{rejected}, verify.Pass},
+		"no rejection":                   {0, []string{rejected}, verify.Fail},
+		"an outage of a lane that waits": {2, []string{rejected, unavailable}, verify.Pass},
+	} {
+		w := newWorld("at-least-once", "plain")
+		w.meta.Invariants = []string{"alerts-are-true"}
+		w.mail("first").delivered()
+		m := w.mail("b1").confirmed()
+		fail := func(times int) {
+			for range times {
+				m.claimed(worker).cannotConnect().spared(0).after(5 * time.Millisecond)
+			}
+		}
+		fail(c.failures)
+		raised := w.wall()
+		fail(5)
+		m.claimed(worker).try().sent()
+		w.rest()
+		for _, kind := range c.kinds {
+			w.final.Alerts = append(w.final.Alerts, evidence.Alert{Kind: kind, Key: "ticket", At: raised})
+		}
+		res := w.evaluate()
+		require.Equal(t, c.want, res.Verdict, "%s: %s", name, explain(res))
+	}
+}
