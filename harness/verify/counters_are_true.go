@@ -45,10 +45,22 @@ var countersAreTrue = rule{
 		if len(e.Final.Pending) > 0 {
 			return // alerts may have been raised between the two readings
 		}
+		raised := e.alertsInLog()
 		for _, kind := range slices.Sorted(maps.Keys(alerts)) {
-			e.checkCounter(r, "alerts_total", fmt.Sprintf("kind=%q", kind), alerts[kind], alerts[kind])
+			e.checkCounter(r, "alerts_total", fmt.Sprintf("kind=%q", kind), alerts[kind], max(alerts[kind], raised[kind]))
 		}
 	},
+}
+
+// alertsInLog counts the alerts of each kind. The log also has those that were raised after the table was read, and before the counters.
+func (e *Evidence) alertsInLog() map[string]int {
+	raised := map[string]int{}
+	for i := range e.Changes {
+		if c := &e.Changes[i]; c.Table == "public.alerts" && c.Op == "INSERT" {
+			raised[c.New["kind"]]++
+		}
+	}
+	return raised
 }
 
 // checkCounter checks that the sum of all series with the label lies in [least, most].

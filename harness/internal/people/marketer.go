@@ -136,6 +136,7 @@ func refusedLists() []refusedList {
 		{"email,name\nANN,\xc0\xed\xed\xe0\n", "", "not UTF-8"},
 		{"email,name\nANN," + strings.Repeat("n", 1<<20), "", "longer than"},
 		{`{"to":"ANN","data":{"name":"Zo` + "\xeb" + `"}}`, "", "not UTF-8"},
+		{`["Zo` + "\xeb" + `.ANN"]`, "", "not UTF-8"},
 		{`{"to":"ANN"} {"to":"ANN"}`, "", "more than one"},
 		{`[{"to":"ANN"`, "", "middle of the JSON"},
 		{`[{"to":"ANN",}]`, "", "entry 1"},
