@@ -48,6 +48,8 @@ func TestAttachmentsArriveAsTheyWereGiven(t *testing.T) {
 	}
 	given = append(given, contract.Attachment{Filename: "old", ContentType: "message/rfc822", Content: []byte("Subject: x")})
 	want = append(want, contract.Attachment{Filename: "old", ContentType: "application/octet-stream", Content: []byte("Subject: x")})
+	given = append(given, contract.Attachment{Filename: "one.pdf", ContentType: `application/pdf; name="other.exe"`, Content: []byte("%PDF")})
+	want = append(want, contract.Attachment{Filename: "one.pdf", ContentType: "application/pdf", Content: []byte("%PDF")})
 
 	text := textFile("s", "{{.note}}")
 	for _, f := range []files{{"reset.en.txt": text}, {"reset.en.txt": text, "reset.en.html": "{{.note}}"}} {

@@ -484,6 +484,18 @@ func TestTwoProcessesShareTheEmails(t *testing.T) {
 	require.Equal(t, orders, one[int](s, `SELECT sum(attempts)::int FROM notifications`))
 }
 
+func TestNoStartBeforeTheMigrationsSucceed(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	s.exec(`DELETE FROM goose_delivery WHERE version_id > 0`)
+	ctx, cancel := context.WithCancel(t.Context())
+	prepared := make(chan error, 1)
+	go func() { prepared <- s.prepare(ctx) }()
+	s.eventually("the error is logged", func() bool { return strings.Contains(s.log.String(), "already exists") })
+	cancel()
+	require.Error(t, <-prepared)
+}
+
 func TestConfigurationIsChecked(t *testing.T) {
 	t.Parallel()
 	_, err := Load(map[string]string{"MONOLITHD_WORKER": "8"})

@@ -242,6 +242,23 @@ func TestDependencyUnavailableForLong(t *testing.T) {
 	})
 }
 
+func TestAStopThatWasNotStoredIsAnError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		w.away = map[string]int{"stop": 1 << 30}
+		err := w.service(func(c *Config) { c.Retry.Backoff = retry.Default() }).Stop(t.Context(), "spring")
+		require.ErrorContains(t, err, "stop campaign")
+		require.NotContains(t, w.log.String(), "campaign stopped")
+	})
+}
+
+func TestAnAddressInAnArrayMustBeUTF8(t *testing.T) {
+	t.Parallel()
+	_, err := newWorld().service().Send(t.Context(), request("[\"zo\xeb@x\"]"))
+	require.ErrorContains(t, err, "not UTF-8")
+}
+
 func TestBadLines(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ line, reason string }{
