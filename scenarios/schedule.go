@@ -242,8 +242,13 @@ func (s Schedule) problem() error {
 
 func (s Schedule) stepsProblem() error {
 	for _, b := range s.Customers {
-		if s.Monolith && (b.Overtaken || slices.ContainsFunc(b.Then, func(step Step) bool { return !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) })) {
-			return fmt.Errorf("customer %q: monolithd has no field overtaken, and only the steps %s, %s and %s", b.ID, Confirm, Cancel, Ask)
+		if s.Monolith && b.Overtaken {
+			return fmt.Errorf("customer %q: monolithd has no field overtaken", b.ID)
+		}
+		for _, step := range b.Then {
+			if s.Monolith && !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) {
+				return fmt.Errorf("customer %q: monolithd has no step %s; it has %s, %s and %s", b.ID, step.Do, Confirm, Cancel, Ask)
+			}
 		}
 	}
 	return nil
@@ -253,14 +258,18 @@ func (s Schedule) stepsProblem() error {
 func (s Schedule) sharingProblem() (err error) {
 	ids, owners := map[string]int{}, map[string]string{}
 	gets := func(who, at string) {
-		if first := owners[at]; first != "" && at != "" && err == nil {
+		key := strings.ToLower(strings.TrimSpace(at))
+		if !strings.Contains(key, "@") { // a phone number
+			key = strings.NewReplacer(" ", "", "(", "", ")", "", "-", "", ".", "").Replace(key)
+		}
+		if first := owners[key]; first != "" && at != "" && err == nil {
 			err = fmt.Errorf("%s and %s both get their messages at %q; each needs its own", first, who, at)
 		}
-		owners[at] = who
+		owners[key] = who
 	}
 	for i, b := range s.Customers {
 		if first := ids[b.ID]; first > 0 {
-			return fmt.Errorf("customers %d and %d have the id %q; a repeat is a step", first, i+1, b.ID)
+			return fmt.Errorf("customers %d and %d have the id %q; to repeat a confirmation, use a step in then", first, i+1, b.ID)
 		}
 		ids[b.ID] = i + 1
 		gets(fmt.Sprint("customer ", i+1), b.Recipient)

@@ -20,8 +20,8 @@ const outageAfter = 5
 // alertsAreTrue leaves the alerts of dead emails to dead-justified.
 var alertsAreTrue = rule{
 	name: "alerts-are-true",
-	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED was so. " +
-		"The sender is reported as rejected only after a failed attempt, and the mail server as unavailable only after five.",
+	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
+		"The sender is reported as rejected only after a failed attempt, and the mail server as unavailable only after five failed attempts.",
 	needs: needsWAL,
 	rare:  true,
 	check: func(e *Evidence, r *report) {

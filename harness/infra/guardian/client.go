@@ -19,7 +19,7 @@ type Guardian struct {
 	log      string
 	requests *os.File // its end is the guardian's order to clean up
 	calls    *rpc.Client
-	emptied  chan struct{} // closed when it has hung up: the processes that it started have ended
+	emptied  chan struct{} // closed when the guardian has closed its pipe: the processes that it started have ended
 	done     chan struct{} // closed when the guardian has ended
 	exitErr  error         // how it ended; read after done
 	left     leftovers     // removed from here only if the guardian was killed
