@@ -27,6 +27,7 @@ type release struct {
 var releases = []release{
 	{"c153e2a", []string{"./fakes/smtp", "./fakes/resendapi"}},
 	{"3ee7648", []string{"./..."}},
+	{"d26ea514", []string{"./..."}},
 }
 
 func main() {
