@@ -53,6 +53,10 @@ func (i *installation) install(ctx context.Context, packages []string) (err erro
 	if err := i.privileged(ctx, i.out, "apt-get", "update", "-q"); err != nil {
 		return err
 	}
+	// The plan was made with older package lists, or with none.
+	if why := i.conflict(ctx, packages); why != "" {
+		return fmt.Errorf("%w: %s", ErrMissing, why)
+	}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
@@ -65,7 +69,7 @@ func (i *installation) install(ctx context.Context, packages []string) (err erro
 	}
 	apt := append([]string{
 		"env", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1",
-		"apt-get", "install", "-q", "-y", "--no-install-recommends", "--no-upgrade",
+		"apt-get", "install", "-q", "-y", "--no-install-recommends", "--no-upgrade", "--no-remove",
 	}, packages...)
 	if err := i.privileged(working, i.out, apt...); err != nil {
 		return err
@@ -79,6 +83,23 @@ func (i *installation) install(ctx context.Context, packages []string) (err erro
 	default:
 		return ctx.Err()
 	}
+}
+
+var removal = regexp.MustCompile(`(?m)^(?:Remv|Purg) (\S+)`)
+
+// conflict names the packages that apt would remove to install these, and what to do instead; "" if there are none.
+func (m *machine) conflict(ctx context.Context, packages []string) string {
+	simulate := append([]string{"apt-get", "--simulate", "install", "--no-install-recommends", "--no-upgrade"}, packages...)
+	var removed []string
+	for _, match := range removal.FindAllStringSubmatch(m.text(ctx, simulate...), -1) {
+		removed = append(removed, match[1])
+	}
+	if len(removed) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("to install %s, apt would remove %s. mailproof never removes a package, so it installed nothing.\n"+
+		"Put another build of the server on the PATH, or run mailproof in a container. An application can also bring its server in a compose file",
+		strings.Join(packages, ", "), strings.Join(removed, ", "))
 }
 
 // keepServicesDown puts both files in place. The undo is valid, and needed, also

@@ -135,7 +135,7 @@ func aptFix(pkg string) []string {
 	if os.Geteuid() == 0 {
 		as = ""
 	}
-	return []string{as + "apt-get install --no-install-recommends " + pkg}
+	return []string{as + "apt-get install --no-remove --no-install-recommends " + pkg}
 }
 
 // say runs a program and returns what it prints, "" when it fails: a version is

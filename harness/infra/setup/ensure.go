@@ -60,6 +60,9 @@ func (m *machine) ensure(ctx context.Context, o Options, look func(context.Conte
 
 // offer shows the plan, and follows it if that is agreed to.
 func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
+	if p.conflict != "" {
+		return fmt.Errorf("%w: %s", ErrMissing, p.conflict)
+	}
 	fmt.Fprintln(o.Out, p)
 	if p.Refused != "" {
 		return p.missing(p.Refused)

@@ -33,6 +33,7 @@ type Plan struct {
 	Commands []string
 
 	sudo, password bool
+	conflict       string
 }
 
 // packageOf is Debian's names for what holds a server.
@@ -65,6 +66,7 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 		p.sudo, p.password, p.Refused = m.rights(ctx)
 		if m.debian {
 			p.DownloadMB, p.OnDiskMB = m.measure(ctx, p.Packages)
+			p.conflict = m.conflict(ctx, p.Packages)
 		}
 	}
 	p.Commands = p.byHand(m.debian)
@@ -100,7 +102,7 @@ func (p Plan) byHand(debian bool) []string {
 			"# keeps the servers from starting; if the file exists already, put it aside first",
 			`printf '#!/bin/sh\nexit 101\n' | sudo tee `+policyFile+" > /dev/null && sudo chmod 755 "+policyFile,
 			"sudo mkdir -p "+clusterDir+" && echo 'create_main_cluster = false' | sudo tee "+clusterDir+"/"+clusterFile,
-			"sudo apt-get install --no-install-recommends "+strings.Join(p.Packages, " "),
+			"sudo apt-get install --no-remove --no-install-recommends "+strings.Join(p.Packages, " "),
 			"sudo rm "+policyFile+" "+clusterDir+"/"+clusterFile,
 			"# and where systemd runs, so that they do not start at the next boot either",
 			"sudo systemctl disable postgresql rabbitmq-server epmd.socket",
