@@ -8,6 +8,9 @@ SHELL := /bin/bash
 
 GO    ?= go
 BIN   := bin
+# Go's build cache is keyed by these two. "make install" and the builds of the scenarios use the same.
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+export CGO_ENABLED := 0
 # The race detector needs a C compiler; a machine with only Go runs without it,
 # and the first line of "make test" says so.
 RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
@@ -36,7 +39,8 @@ deps: build ## look for Postgres, RabbitMQ, Java and Kafka's jars; offer to inst
 	@$(BIN)/mailproof setup
 
 build: ## build the binaries into bin/
-	$(GO) build -o $(BIN)/ ./cmd/... $(if $(filter linux,$(shell $(GO) env GOOS)),./system/cmd/...)
+	@echo "building mailproof and its services into $(BIN)/ (a few minutes with an empty build cache)"
+	@$(GO) build -ldflags=-w -o $(BIN)/ ./cmd/... $(if $(filter linux,$(shell $(GO) env GOOS)),./system/cmd/...)
 
 install: ## install mailproof and its services below PREFIX (~/.local; for root /usr/local)
 	@GO="$(GO)" bash packaging/build.sh install
@@ -60,7 +64,7 @@ test: build ## run unit and integration tests on real servers
 	@$(BIN)/mailproof setup
 	@$(if $(RACE),,echo "no C compiler here: the tests run without the race detector";) true
 	@# Without this setting, each process that has the race detector sleeps for a second when it ends.
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
+	$(if $(RACE),CGO_ENABLED=1) GORACE="atexit_sleep_ms=0 $$GORACE" $(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each
 	@$(SETUP)

@@ -52,14 +52,17 @@ licences() {
 build() {
   local os=${1%/*} arch=${1#*/} tree=$2 packages=./cmd/mailproof programs=mailproof name
   local lib=$tree/lib/mailproof doc=$tree/share/doc/mailproof
-  echo "building mailproof $version for $1"
+  echo "building mailproof $version for $1 (a few minutes with an empty build cache)"
   case $os in
   linux) for name in $services; do packages+=" ./system/cmd/$name" programs+=" $name"; done ;;
   windows) lib=$tree doc=$tree ;;
   esac
   mkdir -p "$lib" "$doc"
   GOOS=$os GOARCH=$arch "$GO" build -ldflags "-s -w -X main.release=$version" -o "$lib/" $packages
-  if [ "$os" = linux ]; then "$GO" run -exec "env GOARCH=$arch" ./packaging/internal/instrument "$lib/instrumented"; fi
+  if [ "$os" = linux ]; then
+    echo "building the services again, with the crash points and the shiftable clock that some scenarios need"
+    "$GO" run -exec "env GOARCH=$arch" ./packaging/internal/instrument "$lib/instrumented"
+  fi
   cp -R README.md CHANGELOG.md LICENSE docs "$doc/"
   GOOS=$os GOARCH=$arch licences $packages >"$doc/THIRD-PARTY-LICENSES"
   [ "$os" != windows ] || return 0

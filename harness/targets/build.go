@@ -65,7 +65,7 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 	}
 	cmd := exec.CommandContext(ctx, "go", c.args(dir)...)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "GOTMPDIR="+half)
+	cmd.Env = append(os.Environ(), withoutCgo, "GOTMPDIR="+half)
 	if c.ShiftableClock {
 		useLinkedRoot(cmd, half)
 	}
@@ -80,9 +80,12 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 // giveUp is how long an interrupted build may take to clean up.
 const giveUp = 5 * time.Second
 
+// withoutCgo and -trimpath are the Makefile's settings. With others, Go compiles every package again.
+const withoutCgo = "CGO_ENABLED=0"
+
 func (c BuildConfig) args(dir string) []string {
 	// Without debug information, linking is faster.
-	args := []string{"build", "-ldflags=-w", "-o", dir + string(filepath.Separator)}
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w", "-o", dir + string(filepath.Separator)}
 	if len(c.Tags) > 0 {
 		args = append(args, "-tags="+strings.Join(c.Tags, ","))
 	}

@@ -69,7 +69,7 @@ func buildCommit(ctx context.Context, root, commit, dir string) error {
 		return err
 	}
 	built := filepath.Join(source, "built")
-	if err := runIn(ctx, source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", built+"/", "./system/cmd/bookingd", "./system/cmd/notifyd"); err != nil {
+	if err := runIn(ctx, source, "go", BuildConfig{}.args(built)...); err != nil {
 		return err
 	}
 	if err := os.Rename(built, dir); !errors.Is(err, os.ErrExist) { // else another run was faster
@@ -80,7 +80,7 @@ func buildCommit(ctx context.Context, root, commit, dir string) error {
 
 func runIn(ctx context.Context, dir, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), withoutCgo, "GOWORK=off")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = giveUp
 	if out, err := cmd.CombinedOutput(); err != nil {

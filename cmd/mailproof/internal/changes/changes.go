@@ -112,8 +112,8 @@ func (c Change) compiles(ctx context.Context, root string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay="+b.Overlay, "./"+path.Dir(c.File.Path))
-	cmd.Dir = root
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay="+b.Overlay, "./"+path.Dir(c.File.Path))
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0") // as the system is built, so that the cache serves both
 	out, err := cmd.CombinedOutput()
 	if err != nil && !strings.Contains(string(out), path.Base(c.File.Path)) { // the change is not the cause
 		return false, errors.Join(context.Cause(ctx), fmt.Errorf("compile %s: %w: %s", c.File.Package(), err, out))
