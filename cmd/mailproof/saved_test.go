@@ -62,7 +62,7 @@ func TestSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
 	t.Parallel()
 	for name, verdict := range map[string]verify.Verdict{
 		"c153e2a-chaos": verify.Invalid, "c153e2a-gate": verify.Invalid, "c153e2a-fail": verify.Fail,
-		"3ee7648-chaos": verify.Pass,
+		"3ee7648-chaos": verify.Pass, "d26ea514-chaos": verify.Pass,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -125,6 +125,22 @@ func TestSavedRunsOfTestShowTheirResult(t *testing.T) {
 	require.Equal(t, verify.Fail.ExitCode(), code, out)
 	require.Contains(t, out, "rejected-once")
 	require.Equal(t, before, contentsOf(t, dir))
+}
+
+func TestSavedRunsOfTestKeepTheirVerdictsWhenEvaluatedAgain(t *testing.T) {
+	t.Parallel()
+	dir := savedRun(t, "d26ea514-test")
+	var saved, again reports.Application
+	require.NoError(t, readSummary(dir, &saved))
+	code, out := exitOf(t, "check", dir)
+	require.Equal(t, verify.Fail.ExitCode(), code, out)
+	require.FileExists(t, filepath.Join(dir, "index.html"), "it is written only from the records")
+	require.NoError(t, readSummary(dir, &again))
+	require.Len(t, again.Faults, len(saved.Faults))
+	for i, then := range saved.Faults {
+		now := again.Faults[i]
+		require.Equal(t, []any{then.Name, then.Verdict, then.Arrived, then.Lost}, []any{now.Name, now.Verdict, now.Arrived, now.Lost})
+	}
 }
 
 func TestSavedRunsThatCannotBeReadStayAsTheyAre(t *testing.T) {
