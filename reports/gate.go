@@ -122,7 +122,7 @@ func (c Criterion) Said() string {
 
 func markdownGate(b *strings.Builder, s Summary) {
 	g := s.Gate
-	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. Seed %d, %.0f s; %s.\n\n", g.Verdict, g.Passed(), len(g.Criteria), s.Seed, s.Seconds, Infrastructure(s.Versions))
+	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. %s\n\n", g.Verdict, g.Passed(), len(g.Criteria), s.origin())
 	if g.Short {
 		fmt.Fprintf(b, "> **Note.** %s\n\n", ShortNote)
 	}

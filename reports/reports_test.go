@@ -3,7 +3,6 @@ package reports
 import (
 	"encoding/json"
 	"encoding/xml"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -188,32 +187,17 @@ func TestForeignTextStaysText(t *testing.T) {
 	require.NotRegexp(t, "[\x1b\u009b\u202e]", lines.String())
 }
 
-func TestFaultsOfOneFamilyAreOneWord(t *testing.T) {
-	t.Parallel()
-	words := faultWords([]FaultResult{
-		{Name: "crash a kill", Witness: "w", Count: 1},
-		{Name: "lose-250", Witness: "w", Count: 7},
-		{Name: "crash b kill", Witness: "w", Count: 2},
-		{Name: "crash c pause", Outcome: "installed"},
-	})
-	require.Equal(t, []string{"crash ×3 (1 without a witness)", "lose-250 ×7"}, words)
-	require.Equal(t, []string{"kill-at-random (no witness)"}, faultWords([]FaultResult{{Name: "kill-at-random", Outcome: "indeterminate"}}))
-	require.Empty(t, faultWords(nil))
-}
-
 func TestTableHasARowPerVariant(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	Table(&b, red(), false, 0)
-	require.Contains(t, b.String(), "kill-while-held ×24")
-	require.Contains(t, b.String(), "kill-at-random (no witness)")
 	require.NotContains(t, b.String(), "\x1b", "no colours where none are asked for")
-	for _, row := range []string{"kill-mid-send/at-most-once +fail", "kill-mid-send/at-least-once +invalid", "duplicate-events +pass"} {
+	for _, row := range []string{"fail kill-mid-send/at-most-once", "invalid kill-mid-send/at-least-once", "pass duplicate-events"} {
 		require.Regexp(t, "(?m)^"+row+" ", b.String(), "the policy is left out where the run has only one")
 	}
 }
 
-// TestTableFits: with long names, a long verdict and many faults no line is wider
+// TestTableFits: with long names and a long verdict no line is wider
 // than the terminal, or than a log's page where there is none, and nothing is cut.
 func TestTableFits(t *testing.T) {
 	t.Parallel()
@@ -221,18 +205,12 @@ func TestTableFits(t *testing.T) {
 		Name: "crash-session", Policy: "idempotent", Verdict: verify.HarnessError, Seconds: 1234,
 		Counts: Counts{Confirmed: 50549, Due: 50549, Delivered: 50550, Unknown: 1234, Dead: 5678},
 	}}}
-	for i := range 40 {
-		s.Scenarios[0].Faults = append(s.Scenarios[0].Faults, FaultResult{Name: fmt.Sprintf("fault-%d", i), Witness: "seen", Count: 100})
-	}
 	for width, bound := range map[int]int{80: 80, 120: 120, 0: plainWidth} {
 		for _, colours := range []bool{false, true} {
 			var b strings.Builder
 			Table(&b, s, colours, width)
 			require.LessOrEqual(t, text.LongestLineLen(b.String()), bound, "width %d:\n%s", width, b.String())
-			for _, f := range s.Scenarios[0].Faults {
-				require.Contains(t, b.String(), f.Name+" ×100")
-			}
-			require.Contains(t, b.String(), "50549")
+			require.Contains(t, b.String(), "50,549")
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (s *Search) Line() string {
 		return oneLine(s.Reason)
 	}
 	words := []string{
-		fmt.Sprintf("%d schedules with %d emails and %d faults", s.Schedules, s.Emails, s.Faults),
+		fmt.Sprintf("%s with %s emails and %s", quantity(s.Schedules, "schedule", "schedules"), number(s.Emails), quantity(s.Faults, "fault", "faults")),
 		fmt.Sprintf("%d of %d kinds of fault were tried", len(s.Tried), len(s.Tried)+len(s.NotTried)),
 	}
 	if n := len(s.Repeated); n > 0 {

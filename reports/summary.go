@@ -3,6 +3,7 @@
 package reports
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -24,6 +25,8 @@ type Summary struct {
 	Versions infra.Versions `json:"versions"`
 	RunID    string         `json:"run_id"`
 	Command  string         `json:"command"` // runs it again
+	// Program is the version and commit of the mailproof that began the run; "" up to d26ea514.
+	Program string `json:"program,omitempty"`
 	// NotRun says why no variant was run, "" for a run that got so far.
 	NotRun string `json:"not_run,omitempty"`
 	// Left is how many variants an interrupted run has not finished. Args are the
@@ -49,6 +52,16 @@ func Infrastructure(v infra.Versions) string {
 	return fmt.Sprintf("%s, RabbitMQ %s, Kafka %s", postgresName(v.Postgres), v.RabbitMQ, v.Kafka)
 }
 
+// origin says in Markdown how, and by which commit, the run was made.
+func (s Summary) origin() string {
+	servers := Infrastructure(s.Versions)
+	if s.NotRun != "" && s.Verdict == verify.Undecided {
+		servers = "interrupted before the servers were ready"
+	}
+	program := cmp.Or(s.Program, "a release that did not record its commit")
+	return Markdown(fmt.Sprintf("Seed %d, %.0f s, %s. Run by %s.", s.Seed, s.Seconds, servers, program))
+}
+
 // Scenario is the result of one scenario under one policy.
 type Scenario struct {
 	Name      string           `json:"name"`
@@ -64,6 +77,13 @@ type Scenario struct {
 	Latency   Latency          `json:"latency_ms"`
 	Measured  []Measurement    `json:"measured,omitempty"`
 	Command   string           `json:"command"` // runs this one again
+	// Outcomes are what the tables show, and Marketing the same for campaigns.
+	Outcomes  verify.Outcomes `json:"outcomes,omitzero"`
+	Marketing verify.Outcomes `json:"marketing,omitzero"`
+	// Kills is how often a process of the system was killed.
+	Kills int `json:"kills,omitempty"`
+	// Flood is nil unless tickets were delivered behind a full flood.
+	Flood *Flood `json:"flood,omitempty"`
 	// Invariants that evaluated it, with how many pieces of evidence each looked at.
 	Invariants []Checked             `json:"invariants"`
 	Queues     []evidence.QueueState `json:"queues,omitempty"`
@@ -85,6 +105,12 @@ type Scenario struct {
 	First *Scenario `json:"first,omitempty"`
 
 	chart chart // for the page, from the history
+}
+
+// Flood is the latency of the delivered tickets while at least Waiting marketing emails waited.
+type Flood struct {
+	Waiting int     `json:"waiting"`
+	Tickets Latency `json:"tickets_ms"`
 }
 
 // Chart is what the page draws; summary.json does not hold it.

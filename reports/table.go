@@ -1,70 +1,88 @@
 package reports
 
 import (
-	"fmt"
 	"io"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 )
 
 // plainWidth is the width of the output without a terminal. A CI log shows it without wrapping.
 const plainWidth = 100
 
-// Table writes the closing table: the faults of each variant, then its figures.
-// Colours are for terminals; no line is wider than width, 0 means there is no
-// terminal.
+// Table writes the closing table: what became of the emails of each variant, and of all marketing.
+// Colours are for terminals. It fits a width of 80 or more; 0 means there is no terminal.
 func Table(w io.Writer, s Summary, colours bool, width int) {
 	if width <= 0 {
 		width = plainWidth
 	}
-	faultLines(w, s, width)
-	fmt.Fprintln(w, figures(s, colours, width))
-}
-
-// figures returns the widest form of the table that fits.
-func figures(s Summary, colours bool, width int) string {
-	whole := table.Row{"scenario", "verdict", "must", "delivered", "duplicates", "lost", "unknown", "dead", "p95", "seconds"}
-	short := table.Row{"scenario", "verdict", "must", "deliv", "dup", "lost", "unkn", "dead", "p95", "s"}
-	out := ""
-	for _, form := range []struct {
-		head table.Row
-		gap  string
-	}{{whole, "  "}, {short, "  "}, {short, " "}, {short[:len(short)-1], " "}} {
-		out = drawFigures(s, form.head, form.gap, colours)
-		if text.LongestLineLen(out) <= width {
-			break
-		}
-	}
-	return out
-}
-
-func drawFigures(s Summary, head table.Row, gap string, colours bool) string {
-	style := table.StyleLight
-	style.Options = table.Options{SeparateHeader: true}
-	style.Format.Header = text.FormatDefault
-	style.Box.PaddingLeft, style.Box.PaddingRight = "", gap
-	t := table.NewWriter()
-	t.SetStyle(style)
-	t.SuppressTrailingSpaces()
-	t.AppendHeader(head)
-	var right []table.ColumnConfig
-	for i := 3; i <= len(head); i++ {
-		right = append(right, table.ColumnConfig{Number: i, Align: text.AlignRight, AlignHeader: text.AlignRight})
-	}
-	t.SetColumnConfigs(right)
+	s = withOutcomes(s)
+	shown := columns(s)
+	rows := []tableRow{{"     variant", headings(shown, true)}}
 	for _, sc := range s.Scenarios {
-		c := sc.Counts
-		row := table.Row{
-			s.variant(sc), paint(sc.Verdict, colours), c.Due, c.Delivered, c.Duplicates, c.Lost,
-			c.Unknown, c.Dead, p95(sc), fmt.Sprintf("%.0f", sc.Seconds),
-		}
-		t.AppendRow(row[:len(head)])
+		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), figures(shown, sc.Outcomes)})
 	}
-	return t.Render()
+	if _, marketing := s.totals(); marketing.Confirmed > 0 {
+		rows = append(rows, tableRow{"     marketing beside them", figures(shown, marketing)})
+	}
+	all, key := len(rows[0].cells), legend(s)
+	table, fits := layOut(rows, all, width)
+	if !fits {
+		rows[0].cells = headings(shown, false)
+		table, fits = layOut(rows, all, width)
+	}
+	if !fits {
+		table, _ = layOut(rows, all-1, width)
+		key = strings.TrimSuffix(key, p95Meaning)
+	}
+	for line := range strings.Lines(text.WrapSoft(key, width)) {
+		table += strings.TrimSpace(line) + "\n"
+	}
+	_, _ = io.WriteString(w, table)
+}
+
+type tableRow struct {
+	name  string
+	cells []string
+}
+
+// layOut aligns the first n cells of each row. Names and first cells share their room, which a table
+// library cannot do. A name that does not fit gets a line of its own.
+func layOut(rows []tableRow, n, width int) (table string, fits bool) {
+	size := text.StringWidthWithoutEscSequences
+	widths := make([]int, n)
+	for _, r := range rows {
+		widths[0] = max(widths[0], size(r.name+" "+r.cells[0]))
+		for i := 1; i < n; i++ {
+			widths[i] = max(widths[i], 1+size(r.cells[i]))
+		}
+	}
+	spare := width
+	for _, w := range widths {
+		spare -= w
+	}
+	widths[0] += min(spare, 0)
+	for _, i := range []int{n - 1, n - 2, 0}[:min(max(spare, 0), 3)] {
+		widths[i]++
+	}
+	var b strings.Builder
+	for _, r := range rows {
+		b.WriteString(r.name)
+		used := size(r.name)
+		if used+size(r.cells[0]) >= widths[0] {
+			b.WriteString("\n")
+			used = 0
+		}
+		for i, w := range widths {
+			b.WriteString(strings.Repeat(" ", max(0, w-used-size(r.cells[i]))) + r.cells[i])
+			used = 0
+		}
+		b.WriteString("\n")
+	}
+	return b.String(), spare >= 0
 }
 
 // variant names a result; the policy is left out where the run has only one of the
@@ -76,83 +94,6 @@ func (s Summary) variant(sc Scenario) string {
 		}
 	}
 	return sc.Name
-}
-
-// faultLines writes the faults of each variant, in as many lines as they need.
-func faultLines(w io.Writer, s Summary, width int) {
-	column := len("faults")
-	for _, sc := range s.Scenarios {
-		column = max(column, len(s.variant(sc)))
-	}
-	name := "faults"
-	for _, sc := range s.Scenarios {
-		words := faultWords(sc.Faults)
-		if len(words) == 0 {
-			continue
-		}
-		if name != "" {
-			fmt.Fprintln(w, name)
-		}
-		name = s.variant(sc)
-		for _, line := range lines(words, width-column-2) {
-			fmt.Fprintf(w, "%-*s  %s\n", column, name, line)
-			name = ""
-		}
-	}
-	if name == "" {
-		fmt.Fprintln(w)
-	}
-}
-
-// lines joins words with commas into lines of a width. It never splits a word.
-func lines(words []string, width int) []string {
-	var all []string
-	line := ""
-	for i, word := range words {
-		if i < len(words)-1 {
-			word += ","
-		}
-		switch {
-		case line == "":
-			line = word
-		case text.StringWidth(line)+1+text.StringWidth(word) <= width:
-			line += " " + word
-		default:
-			all = append(all, line)
-			line = word
-		}
-	}
-	return append(all, line)
-}
-
-// faultWords names the faults and how often each took effect. Faults with the same first word
-// ("crash worker.after-ack kill") are counted together.
-func faultWords(all []FaultResult) []string {
-	var order []string
-	injections, unseen := map[string]int{}, map[string]int{}
-	for _, f := range all {
-		first, _, _ := strings.Cut(f.Name, " ")
-		if _, known := injections[first]; !known {
-			order = append(order, first)
-		}
-		injections[first] += f.Count
-		if f.Witness == "" {
-			injections[first] -= f.Count
-			unseen[first]++
-		}
-	}
-	words := make([]string, len(order))
-	for i, first := range order {
-		switch n := unseen[first]; {
-		case n == 0:
-			words[i] = fmt.Sprintf("%s ×%d", first, injections[first])
-		case injections[first] == 0 && n == 1:
-			words[i] = first + " (no witness)"
-		default:
-			words[i] = fmt.Sprintf("%s ×%d (%d without a witness)", first, injections[first], n)
-		}
-	}
-	return words
 }
 
 func paint(v verify.Verdict, colours bool) string {

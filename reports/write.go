@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -23,7 +24,7 @@ func Write(dir string, s Summary) error {
 		{"summary.json", jsonReport},
 		{"summary.md", markdownReport},
 		{"junit.xml", junitReport},
-		{"index.html", htmlReport},
+		{"index.html", func(s Summary) ([]byte, error) { return htmlReport(dir, s) }},
 	} {
 		body, err := f.make(s)
 		if err == nil {
@@ -97,21 +98,17 @@ func whole(s Summary) Summary {
 func markdownReport(s Summary) ([]byte, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# mailproof: %s\n\n", s.Verdict)
-	fmt.Fprintf(&b, "Seed %d, %.0f s, %s.\n", s.Seed, s.Seconds, Infrastructure(s.Versions))
-	if s.NotRun != "" {
-		fmt.Fprintf(&b, "No variant was run: %s\n", Markdown(oneLine(s.NotRun)))
+	for _, sentence := range s.Conclusion() {
+		b.WriteString(Markdown(oneLine(sentence)) + "\n")
 	}
+	b.WriteString("\n" + s.origin() + "\n")
 	fmt.Fprintf(&b, "Run it again: `%s`\n\n", s.Command)
 	markdownOpenings(&b, s)
 	if s.Gate != nil {
 		markdownGate(&b, s)
 	}
-	b.WriteString("| scenario | policy | verdict | confirmed | delivered | duplicates | lost | unknown | dead | p95 | seconds |\n")
-	b.WriteString("|---|---|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
-	for _, sc := range s.Scenarios {
-		c := sc.Counts
-		fmt.Fprintf(&b, "| %s | %s | **%s** | %d | %d | %d | %d | %d | %d | %s | %.0f |\n", sc.Name, sc.Policy, sc.Verdict,
-			c.Confirmed, c.Delivered, c.Duplicates, c.Lost, c.Unknown, c.Dead, p95(sc), sc.Seconds)
+	if len(s.Scenarios) > 0 {
+		markdownTable(&b, withOutcomes(s))
 	}
 	for _, sc := range s.Scenarios {
 		markdownScenario(&b, sc)
@@ -120,6 +117,21 @@ func markdownReport(s Summary) ([]byte, error) {
 		markdownSearch(&b, s.Search)
 	}
 	return []byte(visible.Text(b.String())), nil
+}
+
+func markdownTable(b *strings.Builder, s Summary) {
+	row := func(cells ...[]string) { b.WriteString("| " + strings.Join(slices.Concat(cells...), " | ") + " |\n") }
+	shown := columns(s)
+	head := headings(shown, true)
+	row([]string{"scenario", "policy", "verdict"}, head, []string{"seconds"})
+	b.WriteString("|---|---|---|" + strings.Repeat("--:|", len(head)+1) + "\n")
+	for _, sc := range s.Scenarios {
+		row([]string{sc.Name, sc.Policy, "**" + string(sc.Verdict) + "**"}, figures(shown, sc.Outcomes), []string{fmt.Sprintf("%.0f", sc.Seconds)})
+		if sc.Marketing.Confirmed > 0 {
+			row([]string{"↳ its marketing", "", ""}, figures(shown, sc.Marketing), []string{""})
+		}
+	}
+	b.WriteString("\n" + legend(s) + "\n")
 }
 
 func markdownScenario(b *strings.Builder, sc Scenario) {
@@ -132,7 +144,7 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(sc.FirstRun()))
 	}
 	for _, f := range sc.Faults {
-		fmt.Fprintf(b, "- fault %s, %s: %s\n", f.Name, f.Outcome, Markdown(witness(f)))
+		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, f.Outcome, Markdown(witness(f)))
 	}
 	for _, m := range sc.Measured {
 		fmt.Fprintf(b, "- %s: %s\n", m.Name, Markdown(measured(m)))
@@ -173,13 +185,6 @@ func capital(s string) string {
 		return s
 	}
 	return strings.ToUpper(string(r)) + s[n:]
-}
-
-func p95(sc Scenario) string {
-	if sc.Latency.N == 0 {
-		return "–"
-	}
-	return milliseconds(sc.Latency.P95)
 }
 
 func witness(f FaultResult) string {

@@ -43,12 +43,21 @@ func stayUndecided(now *reports.Scenario, then reports.Scenario) {
 		return
 	}
 	now.Verdict, now.Counts = verify.Undecided, then.Counts
+	stillPending(&now.Outcomes, then.Counts.Lost)
+	if c := then.Counts.Campaign; c != nil {
+		stillPending(&now.Marketing, c.Lost)
+	}
 	for i, f := range now.Findings {
 		if f.Verdict == verify.Fail && (f.Invariant == "nothing-lost" || f.Invariant == "quiesced") {
 			now.Findings[i].Verdict = verify.Undecided
 		}
 		now.Verdict = verify.Worse(now.Verdict, now.Findings[i].Verdict)
 	}
+}
+
+func stillPending(o *verify.Outcomes, lostThen int) {
+	waited := max(0, o.Lost-lostThen)
+	o.Lost, o.Pending = o.Lost-waited, o.Pending+waited
 }
 
 // quoteOwnChecks adds to now what only the scenario's own checks had found and measured.

@@ -40,7 +40,11 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
+		Outcomes: checked.Outcomes, Marketing: checked.Marketing,
 		Measured: found.Measured, Headline: found.headline, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
+	}
+	if checked.Marketing.Confirmed >= floodMails {
+		result.Flood = floodFigure(e)
 	}
 	for _, f := range found.withVerdicts(e) {
 		result.Verdict = verify.Worse(result.Verdict, f.Verdict)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ type chaosFlags struct {
 	overlay    string
 	env        []string
 	search     time.Duration
+	verbose    bool
+	// decide completes the summary before it is saved for the last time. May be nil.
+	decide func(*reports.Summary)
 	// then runs after the scenarios, on the same servers. May be nil.
 	then afterScenarios
 	// command that runs it again, or some variants of it; nil: the chaos command.
@@ -109,6 +113,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
 	flags.StringVar(&f.provider, "provider", provider.Auto, "processes, containers (by a Docker engine), or auto: containers only where the servers are missing")
 	flags.DurationVar(&f.search, "search", 0, "after the scenarios, search for this long, as \"mailproof search\" does")
+	verboseFlag(cmd, &f.verbose)
 	systemFlags(cmd, &f.overlay, &f.env)
 	return cmd
 }
@@ -121,8 +126,8 @@ func systemFlags(cmd *cobra.Command, overlay *string, env *[]string) {
 
 // resume runs what an interrupted run has left, with its arguments.
 func resume(cmd *cobra.Command, binary string, f *chaosFlags) error {
-	if cmd.Flags().NFlag() > 1 {
-		return usage(errors.New("--resume uses the flags of the interrupted run; leave out all others"))
+	if n := cmd.Flags().NFlag(); n > 2 || n == 2 && !cmd.Flags().Changed("verbose") {
+		return usage(errors.New("--resume uses the flags of the interrupted run; leave out all others but --verbose"))
 	}
 	dir, err := filepath.EvalSymlinks(f.resume)
 	if err != nil {
@@ -224,17 +229,25 @@ func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []sce
 	})
 }
 
-// runChosen runs the scenarios for chaos and gate. report gets the summary before the
-// infrastructure is stopped.
-func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum reports.Summary) error) (dir string, err error) {
+// runChosen runs the scenarios for chaos and gate. report gets the summary after the servers have
+// stopped, so that its lines are the last.
+func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum reports.Summary) error) (string, error) {
 	began := evidence.Now()
-	dir, soFar, err := f.folder(binary)
+	show := newProgress(out, chosen).watch(ctx, f.verbose)
+	defer show.end()
+	if f.decide == nil {
+		f.decide = func(*reports.Summary) {}
+	}
+	dir, soFar, err := f.folder(binary, show)
 	if err != nil {
 		return "", err
 	}
-	show := newProgress(out, chosen)
-	show.after = f.search
-	show.start(f.seed, dir, f.again(binary))
+	show.line("seed %d, evidence in %s", f.seed, dir)
+	show.line("the same again: %s", f.again(binary))
+	if f.resume == "" {
+		show.line("on an idle machine this takes about %.0f min", max(1, (expected(chosen)+f.search).Minutes()))
+	}
+	show.changingStep(show.starting)
 	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
 		Monolith:   scenarios.NeedPostgresOnly(chosen),
@@ -246,17 +259,17 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 			return "", f.notResumed(binary, err)
 		}
 		sum := notRun(dir, f.seed, began, err)
-		sum.Command = f.again(binary)
+		sum.Command, sum.Program = f.again(binary), version()
+		f.decide(&sum)
 		return "", errors.Join(report(dir, sum), err)
 	}
-	defer func() { err = errors.Join(err, stopInfra(ctx, infra)) }()
 	if f.resume != "" { // only now, because it removes what the unfinished variants left
+		show.step(evaluatingSaved)
 		if soFar, err = scenarios.Resume(dir, chosen); err != nil {
-			show.end()
-			return "", err
+			return "", errors.Join(err, show.stopServers(ctx, infra))
 		}
 	}
-	soFar.System = infra.System()
+	soFar.System, soFar.Program = infra.System(), cmp.Or(soFar.Program, version())
 	if f.command == nil {
 		soFar.Args = f.args()
 	}
@@ -269,18 +282,22 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
+	show.changingStep(show.variants)
 	sum, err := runner.Run(ctx, chosen)
 	if err == nil && f.then != nil {
 		err = f.then(ctx, infra, dir, &sum, show)
 	}
-	show.end()
+	f.decide(&sum)
+	runner.Save(sum) // a second Ctrl-C may come while the servers stop
+	err = errors.Join(err, show.stopServers(ctx, infra))
 	return dir, errors.Join(report(dir, sum), err)
 }
 
 // folder returns the run's folder, a new one or that of the run to resume, and what
 // the run has shown so far.
-func (f chaosFlags) folder(binary string) (string, reports.Summary, error) {
+func (f chaosFlags) folder(binary string, show *progress) (string, reports.Summary, error) {
 	if f.resume != "" {
+		show.step(evaluatingSaved)
 		soFar, err := resumable(f.resume)
 		return f.resume, soFar, f.notResumed(binary, err)
 	}
@@ -309,6 +326,13 @@ func notRun(dir string, seed uint64, began int64, err error) reports.Summary {
 }
 
 const stopTimeout = time.Minute
+
+// stopServers is the last step of a run.
+func (p *progress) stopServers(ctx context.Context, infra *scenarios.InfraLauncher) error {
+	defer p.end()
+	p.step("stopping the servers and removing their data")
+	return stopInfra(ctx, infra)
+}
 
 func stopInfra(ctx context.Context, infra *scenarios.InfraLauncher) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)

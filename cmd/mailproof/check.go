@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,8 @@ import (
 )
 
 func checkCommand() *cobra.Command {
-	return &cobra.Command{
+	var verbose bool
+	cmd := &cobra.Command{
 		Use:   "check RUN",
 		Short: "Evaluate a finished run again from its saved evidence",
 		Long: `Reads the evidence in the folder of a run of chaos, gate or test, evaluates it, and writes
@@ -43,20 +45,27 @@ leaves every file as it is.`,
 			if err != nil {
 				return err
 			}
-			return checkRun(cmd.OutOrStdout(), args[0], saved)
+			return checkRun(cmd.Context(), cmd.OutOrStdout(), args[0], saved, verbose)
 		},
 	}
+	verboseFlag(cmd, &verbose)
+	return cmd
 }
 
-func checkRun(out io.Writer, dir string, saved reports.Summary) error {
+const evaluatingSaved = "evaluating the saved evidence"
+
+func checkRun(ctx context.Context, out io.Writer, dir string, saved reports.Summary, verbose bool) error {
+	show := newProgress(out, nil).watch(ctx, verbose)
+	show.step(evaluatingSaved)
 	sum, err := scenarios.EvaluateAgain(dir)
+	show.end()
 	if err != nil {
 		return err
 	}
 	files := notWritten
 	switch lost := lostEvidence(saved, sum); {
 	case lost != nil:
-		printSummary(out, sum, "no report was written")
+		lastScreen{Summary: sum, files: "no report was written", verbose: true}.print(out)
 		return lost
 	case saved.OfFirstRelease():
 		_, _ = fmt.Fprintln(out, "the first release saved this run: the checks of single scenarios are quoted from its summary")
@@ -73,12 +82,7 @@ func checkRun(out io.Writer, dir string, saved reports.Summary) error {
 	if sum.Gate != nil {
 		return decision(out, dir, sum, files)
 	}
-	printSummary(out, sum, files)
-	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
-		return nil
-	}
-	_, _ = fmt.Fprintf(out, "run it again: %s\n", sum.Command)
-	return verdictError{sum.Verdict}
+	return lastScreen{Summary: sum, files: files, verbose: verbose}.conclude(out, "run it again: "+sum.Command)
 }
 
 // checkTest evaluates a run of "mailproof test" again.

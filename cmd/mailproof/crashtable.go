@@ -23,7 +23,7 @@ type crashTableFlags struct {
 	out, write             string
 	from, notes            []string
 	resume, noRun          bool
-	list                   bool
+	list, verbose          bool
 }
 
 func crashTableCommand(binary string) *cobra.Command {
@@ -59,6 +59,7 @@ taken over. Writes the table as Markdown.
 	flags.BoolVar(&f.noRun, "no-run", false, "run nothing")
 	flags.BoolVar(&f.list, "list", false, "list the crash points and stop")
 	noteFlag(flags, &f.notes)
+	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
 
@@ -150,7 +151,7 @@ func runCrashTable(ctx context.Context, binary string, f crashTableFlags, table 
 		fmt.Fprintln(out, "nothing to run")
 		return "", nil
 	}
-	return runScenarios(ctx, binary, chaosFlags{seed: f.seed, out: f.out, command: func(...string) string { return f.again(binary) }}, chosen, out)
+	return runScenarios(ctx, binary, chaosFlags{seed: f.seed, out: f.out, verbose: f.verbose, command: func(...string) string { return f.again(binary) }}, chosen, out)
 }
 
 func listCrashPoints(out io.Writer) error {

@@ -37,5 +37,6 @@ and more memory, goroutines or files.`,
 	cmd.Flags().DurationVar(&length, "for", length, "how long random input is made")
 	seedFlag(cmd, &f.seed, "seed of the input and the customers (default: a new one)")
 	cmd.Flags().StringVar(&f.out, "out", "runs", "folder of all runs")
+	verboseFlag(cmd, &f.verbose)
 	return cmd
 }

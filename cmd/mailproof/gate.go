@@ -17,10 +17,11 @@ import (
 )
 
 type gateFlags struct {
-	seed  uint64
-	out   string
-	only  []string
-	short bool
+	seed    uint64
+	out     string
+	only    []string
+	short   bool
+	verbose bool
 }
 
 func gateCommand(binary string) *cobra.Command {
@@ -61,6 +62,7 @@ say for each criterion why it was not evaluated.`,
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "gate"), "folder of the gate's runs")
 	flags.StringSliceVar(&f.only, "only", nil, "criteria to decide, such as AC5,AC7 (default: all)")
 	flags.BoolVar(&f.short, "short", false, "shortened retry delays: AC4 and AC8 are then not decided")
+	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
 
@@ -78,7 +80,7 @@ func gate(ctx context.Context, binary string, f gateFlags, out io.Writer) error 
 	}
 	f.only = idsOf(criteria, len(f.only) > 0)
 	chosen := scenarios.GateScenarios(scenarios.All(scenarios.Draw{RealDelays: !f.short}), criteria)
-	run := chaosFlags{seed: f.seed, out: f.out, realDelays: !f.short}
+	run := chaosFlags{seed: f.seed, out: f.out, realDelays: !f.short, verbose: f.verbose}
 	chaosAgain := run
 	run.command = func(variants ...string) string {
 		if len(variants) == 0 {
@@ -86,11 +88,11 @@ func gate(ctx context.Context, binary string, f gateFlags, out io.Writer) error 
 		}
 		return chaosAgain.again(binary, variants...)
 	}
-	_, err = runChosen(ctx, binary, run, chosen, out, func(dir string, sum reports.Summary) error {
-		g := scenarios.DecideGate(sum, criteria, func(id string) string { return f.again(binary, id) })
+	run.decide = func(sum *reports.Summary) {
+		g := scenarios.DecideGate(*sum, criteria, func(id string) string { return f.again(binary, id) })
 		g.Only, sum.Gate = f.only, &g
-		return settleGate(out, dir, sum)
-	})
+	}
+	_, err = runChosen(ctx, binary, run, chosen, out, func(dir string, sum reports.Summary) error { return settleGate(out, dir, sum) })
 	return err
 }
 
@@ -126,8 +128,8 @@ func decision(out io.Writer, dir string, sum reports.Summary, files string) erro
 	if len(g.Only) > 0 {
 		only = ", the others were not decided"
 	}
-	fmt.Fprintf(out, "\n%s  %d of %d criteria passed%s; seed %d, %.0f s, %s\n%s\n",
-		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions), files)
+	fmt.Fprintf(out, "\n%s  %d of %d criteria passed%s; %s\n%s\n",
+		t.paint(g.Verdict), g.Passed(), len(g.Criteria), only, circumstances(sum), files)
 	red := g.Red()
 	if len(red) == 0 {
 		return nil

@@ -137,7 +137,7 @@ func TestCtrlCWhileServersStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			out := filepath.Join(t.TempDir(), "runs")
-			where := []string{"--out", out}
+			where := []string{"--out", out, "--verbose"}
 			if name == "bench" {
 				where = []string{"--out", filepath.Join(out, "doc.md"), "--logs", out}
 			}
@@ -169,7 +169,7 @@ func TestCtrlCWhileServersStart(t *testing.T) {
 // TestASecondCtrlCLeavesAtOnce: it does not wait for a stop in good order; the
 // guardian ends every server all the same.
 func TestASecondCtrlCLeavesAtOnce(t *testing.T) {
-	c := startCommand(t, "chaos", "--provider", "processes", "--scenario", "duplicate-events", "--seed", "7", "--out", filepath.Join(t.TempDir(), "runs"))
+	c := startCommand(t, "chaos", "--verbose", "--provider", "processes", "--scenario", "duplicate-events", "--seed", "7", "--out", filepath.Join(t.TempDir(), "runs"))
 	c.sees(t, "postgres ready")
 	resume := c.pauseGuardian(t) // so that the stop in good order cannot end first
 	c.interrupt(t)

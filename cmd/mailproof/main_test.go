@@ -190,38 +190,6 @@ func TestLastLineOfAnInterruptedRunResumesIt(t *testing.T) {
 	require.ErrorContains(t, err, "every variant of the run")
 }
 
-// A terminal that has understood every line keeps one line for each variant that
-// runs, and none when all have ended.
-func TestProgressRedrawsALineForEachVariantThatRuns(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), []string{"lost-reply"})
-	require.NoError(t, err)
-	p := newProgress(&out, chosen)
-	p.screen = screen{live: true, width: 60}
-	for i, c := range chosen[0].Variants[:2] {
-		p.Begin(i+1, 4, chosen[0], c)
-	}
-	for range 3 {
-		p.Status(scenarios.Status{Scenario: "lost-reply", Policy: "at-most-once", Phase: "faults", Pending: map[string]string{"ticket:1": strings.Repeat("long ", 20)}})
-		p.Status(scenarios.Status{Scenario: "lost-reply", Policy: "idempotent", Phase: "quiesce"})
-	}
-	live := func() []string {
-		shown := strings.Split(out.String()[strings.LastIndex(out.String(), "\x1b[J")+3:], "\n")
-		for _, line := range shown {
-			require.Less(t, len(line), 60)
-		}
-		return shown
-	}
-	require.Len(t, live(), 3)
-	require.Contains(t, live()[1], "lost-reply idempotent  quiesce")
-	require.Contains(t, live()[2], "lost-reply at-most-once  faults")
-	require.Equal(t, 5, strings.Count(out.String(), "\r"+strings.Repeat("\x1b[A", 2)+"\x1b[J"), "it goes up to the first of the lines before it draws them again")
-	p.Done(reports.Scenario{Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Pass})
-	p.end()
-	require.True(t, strings.HasSuffix(out.String(), "dead\n"), "no live line is left")
-}
-
 func TestLinesFitTheTerminal(t *testing.T) {
 	t.Parallel()
 	line := "fail kill-mid-send/at-most-once nothing-lost ticket:0c6d: the email of a confirmed booking is neither delivered nor visible as DEAD"
@@ -232,28 +200,4 @@ func TestLinesFitTheTerminal(t *testing.T) {
 		require.LessOrEqual(t, len(l), 40, narrow)
 	}
 	require.Equal(t, strings.Fields(line), strings.Fields(narrow), "no word is lost or parted")
-}
-
-func TestProgressTellsVariantsThatRunInParallelApart(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{RealDelays: true}), []string{"duplicate-events", "smtp-rejects-all"})
-	require.NoError(t, err)
-	p := newProgress(&out, chosen)
-	p.start(7, "runs/x", "again")
-	p.Begin(2, 2, chosen[1], chosen[1].Variants[0])
-	p.Begin(1, 2, chosen[0], chosen[0].Variants[0])
-	for range 2 {
-		p.Status(scenarios.Status{Scenario: "smtp-rejects-all", Policy: "at-least-once", Phase: "faults"})
-		p.Status(scenarios.Status{Scenario: "duplicate-events", Policy: "at-least-once", Phase: "faults"})
-	}
-	p.Done(reports.Scenario{Name: "duplicate-events", Policy: "at-least-once", Verdict: verify.Pass})
-	p.Status(scenarios.Status{Scenario: "smtp-rejects-all", Policy: "at-least-once", Phase: "evaluate"})
-	text := out.String()
-	require.Equal(t, 1, strings.Count(text, "[1/2] duplicate-events at-least-once  faults"), "each variant's phase is told once: %s", text)
-	require.Equal(t, 1, strings.Count(text, "[2/2] smtp-rejects-all at-least-once  faults"), text)
-	require.Contains(t, text, "[1/2] duplicate-events at-least-once  PASS")
-	require.NotContains(t, text, "\x1b", "there is no terminal")
-	require.Contains(t, text, "[2/2] smtp-rejects-all at-least-once  evaluate")
-	require.Contains(t, text, "about 8 min", "the longest one beside the others decides: %s", text)
 }

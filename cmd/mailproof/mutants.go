@@ -27,6 +27,7 @@ import (
 )
 
 type mutantsFlags struct {
+	verbose     bool
 	check, list bool
 	resume      bool
 	only        []string
@@ -92,6 +93,7 @@ overlay. Run it from the root of the repository.`,
 	flags.IntVar(&f.draw, "draw", 0, fmt.Sprintf("with --search: draw this many small changes by the seed, in place of the known defects; at most %d", mostDrawn))
 	flags.StringVar(&f.target, "target", both, "with --draw: whose code is changed: pipeline, monolith or both")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "mutants"), "folder of the runs")
+	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
 
@@ -227,6 +229,9 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 			return err
 		}
 	}
+	show := newProgress(out, nil).watch(ctx, f.verbose)
+	show.step("building and running the planted defects")
+	p.out = show
 	var running errgroup.Group
 	running.SetLimit(defectsAtOnce)
 	for _, i := range others {
@@ -242,8 +247,9 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		err = errors.Join(err, p.run(ctx, chosen[i], i))
 	}
 	if p.infra != nil {
-		err = errors.Join(err, stopInfra(ctx, p.infra))
+		err = errors.Join(err, show.stopServers(ctx, p.infra))
 	}
+	show.end()
 	if ctx.Err() != nil {
 		fmt.Fprintf(out, "\nresume with: %s --resume\n", f.again(binary, f.only...))
 		return context.Cause(ctx)
@@ -285,7 +291,7 @@ func startServers(ctx context.Context, f mutantsFlags, postgresAlone bool, out i
 	if err != nil {
 		return nil, err
 	}
-	show := newProgress(out, nil)
+	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
 	return scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: dir, Monolith: postgresAlone, Progress: show.Server})
 }
@@ -363,14 +369,14 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 	}
 	defer func() { _ = os.RemoveAll(work) }()
 	run := chaosFlags{
-		scenarios: []string{m.Scenario}, seed: p.flags.seed, out: filepath.Join(p.flags.out, m.Name), env: envOf(m),
+		scenarios: []string{m.Scenario}, seed: p.flags.seed, out: filepath.Join(p.flags.out, m.Name), env: envOf(m), verbose: p.flags.verbose,
 		command: func(...string) string { return p.flags.again(p.binary, m.Name) },
 	}
 	if run.overlay, err = m.Overlay(".", work); err != nil {
 		return reports.Summary{}, err
 	}
 	show := newProgress(out, []scenarios.Scenario{scenario})
-	defer show.end()
+	show.verbose = p.flags.verbose
 	infra, err := p.infra.WithSystem(ctx, scenarios.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Server})
 	if err != nil {
 		return reports.Summary{}, fmt.Errorf("with its defect: %w", err)
@@ -381,7 +387,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 		return reports.Summary{}, err
 	}
 	runner := scenarios.Runner{
-		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true,
+		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: reports.Summary{Program: version()},
 		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})

@@ -115,11 +115,14 @@ func (s *searcher) run(ctx context.Context, all []defect) (err error) {
 	if s.infra, err = startServers(ctx, s.flags, !brokers, s.out); err != nil {
 		return err
 	}
+	show := newProgress(s.out, nil).watch(ctx, s.flags.verbose)
+	show.step("building the planted defects and searching for them")
+	s.out = show
 	if s.flags.quick {
 		err = s.each(ctx, all, schedulesAtOnce(), s.tryLikely)
 	}
 	// A search runs several schedules at a time.
-	return errors.Join(err, s.each(ctx, all, 1, s.searchFor), stopInfra(ctx, s.infra))
+	return errors.Join(err, s.each(ctx, all, 1, s.searchFor), show.stopServers(ctx, s.infra))
 }
 
 // look fills in the result of one defect, whose run has the folder dir. It may leave the verdict empty.

@@ -176,8 +176,8 @@ func (x searchResults) markdown(f mutantsFlags) string {
 			fmt.Fprintf(&details, "\n  ````diff\n  %s````\n\n", strings.ReplaceAll(r.Diff, "\n", "\n  "))
 		}
 	}
-	return fmt.Sprintf("# A search of %s for each defect, seed %d\n\n%s.\n\n%s\n\n## What was found\n\n%s",
-		f.search, f.seed, x.conclusion(), t.RenderMarkdown(), &details)
+	return fmt.Sprintf("# A search of %s for each defect, seed %d\n\n%s. Run by %s.\n\n%s\n\n## What was found\n\n%s",
+		f.search, f.seed, x.conclusion(), version(), t.RenderMarkdown(), &details)
 }
 
 func (x searchResults) save(f mutantsFlags) error { return saveMutantSummary(f.out, x.markdown(f)) }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"mailproof/fakes/visible"
@@ -22,11 +24,11 @@ import (
 )
 
 const (
-	// plainEvery is the pause between two lines of a phase where there is no
-	// terminal.
-	plainEvery = 15 * time.Second
-	// startExpected is how long the infrastructure takes to start on two cores.
-	startExpected = 40 * time.Second
+	// A log names a new step after announceAfter of silence, and any step after aliveEvery.
+	announceAfter, aliveEvery = 10 * time.Second, 30 * time.Second
+	// verboseEvery is the pause between two lines about one phase of a variant.
+	verboseEvery = 15 * time.Second
+	redrawEvery  = 500 * time.Millisecond
 )
 
 // screen is what is known of where the output goes.
@@ -34,6 +36,7 @@ type screen struct {
 	live    bool // a terminal that can redraw a line
 	colours bool
 	width   int // 0: unbounded
+	height  int // 0: unbounded
 }
 
 func terminal(out io.Writer) screen {
@@ -41,12 +44,12 @@ func terminal(out io.Writer) screen {
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return screen{}
 	}
-	width, _, err := term.GetSize(int(f.Fd()))
+	width, height, err := term.GetSize(int(f.Fd()))
 	if err != nil || width < 20 {
 		width = 80
 	}
 	dumb := os.Getenv("TERM") == "dumb" || os.Getenv("CI") != ""
-	return screen{live: !dumb, colours: !dumb && os.Getenv("NO_COLOR") == "", width: width}
+	return screen{live: !dumb, colours: !dumb && os.Getenv("NO_COLOR") == "", width: width, height: height}
 }
 
 func (s screen) paint(v verify.Verdict) string {
@@ -83,176 +86,174 @@ func trimmedLines(s string) string {
 	return strings.Join(all, "\n")
 }
 
-// progress shows the progress of a run. In a terminal it redraws one line per running variant.
-// Elsewhere it prints plain lines.
-type progress struct {
-	out    io.Writer
-	screen screen
-	after  time.Duration // how long the run goes on after its variants
-
-	mu       sync.Mutex
-	began    time.Time
-	variants []*variantProgress
-	drawn    int // live lines that stand on the screen
-	servers  map[string]string
+func verboseFlag(cmd *cobra.Command, verbose *bool) {
+	cmd.Flags().BoolVar(verbose, "verbose", false, "print each step as it happens, and every variant at the end")
 }
 
-// variantProgress is a variant that was chosen, and how far it is.
+// progress prints a line for each finished variant. Below these, a terminal shows what goes on now. A
+// log gets that only after a silence.
+type progress struct {
+	out     io.Writer
+	screen  screen
+	verbose bool
+	began   time.Time
+	// end removes the live lines, and nothing is drawn after it.
+	end func()
+
+	mu          sync.Mutex
+	interrupted <-chan struct{}
+	doing       func() string // the current step
+	announced   bool          // the log has named it
+	printed     time.Time
+	servers     map[string]string // that are not ready, and their state
+	running     []*variantProgress
+	done, total int // variants
+	drawn       int // live lines on the screen
+}
+
 type variantProgress struct {
-	id       string // "kill-mid-send/at-most-once"
-	scenario scenarios.Scenario
-	place    string    // "[3/7] kill-mid-send at-most-once"
-	began    time.Time // zero: not yet
-	ended    bool
-	phase    string
-	printed  time.Time
-	said     string // what its status says, for the live line
+	id             string // "kill-mid-send/at-most-once"
+	status         scenarios.Status
+	began, printed time.Time
 }
 
 func newProgress(out io.Writer, chosen []scenarios.Scenario) *progress {
-	p := &progress{out: out, screen: terminal(out), began: time.Now(), servers: map[string]string{}}
+	p := &progress{out: out, screen: terminal(out), began: time.Now(), printed: time.Now(), servers: map[string]string{}}
 	for _, s := range chosen {
-		for _, c := range s.Variants {
-			p.variants = append(p.variants, &variantProgress{id: variantID(s.Name, c.Name()), scenario: s, place: s.Name + " " + c.Name()})
-		}
+		p.total += len(s.Variants)
 	}
+	p.doing, p.end = p.starting, func() {}
+	return p
+}
+
+// watch keeps the display up to date until end is called.
+func (p *progress) watch(ctx context.Context, verbose bool) *progress {
+	p.verbose, p.interrupted = verbose, ctx.Done()
+	quit := make(chan struct{})
+	var ticking sync.WaitGroup
+	ticking.Go(func() {
+		for tick := time.Tick(redrawEvery); ; {
+			select {
+			case <-tick:
+				p.refresh()
+			case <-quit:
+				return
+			}
+		}
+	})
+	p.end = sync.OnceFunc(func() {
+		close(quit)
+		ticking.Wait()
+		_, _ = p.Write(nil)
+	})
 	return p
 }
 
 func variantID(scenario, policy string) string { return scenario + "/" + policy }
 
-func (p *progress) start(seed uint64, dir, again string) {
-	p.line("seed %d, evidence in %s", seed, dir)
-	p.line("the same again: %s", again)
-	p.line("about %s", rough(p.left()+startExpected))
+// step says what the program does from now on.
+func (p *progress) step(text string) { p.changingStep(func() string { return text }) }
+
+// changingStep is a step whose text is made each time that it is shown.
+func (p *progress) changingStep(text func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doing, p.announced = text, p.verbose
+	p.detailLocked("%s", text())
 }
+
+// starting is the step in which servers start and the system is built.
+func (p *progress) starting() string {
+	var building string
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(p.servers)) {
+		if p.servers[name] == "building" {
+			building = "building the " + name + "; "
+		} else {
+			names = append(names, name)
+		}
+	}
+	switch {
+	case len(names) > 0:
+		return building + "starting " + strings.Join(names, ", ")
+	case building != "":
+		return strings.TrimSuffix(building, "; ")
+	default:
+		return "preparing the servers"
+	}
+}
+
+// variants is the step in which they run.
+func (p *progress) variants() string { return fmt.Sprintf("%d of %d variants done", p.done, p.total) }
 
 // Server shows the state of a server that is starting.
 func (p *progress) Server(server, state string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.servers[server] = state
-	if p.screen.live && !strings.HasPrefix(state, "ready") {
-		words := make([]string, 0, len(p.servers))
-		for _, name := range slices.Sorted(maps.Keys(p.servers)) {
-			words = append(words, name+" "+p.servers[name])
-		}
-		p.draw("starting  " + strings.Join(words, "  "))
-		return
+	if p.servers[server] = state; strings.HasPrefix(state, "ready") {
+		delete(p.servers, server)
 	}
-	p.lineLocked("%s %s", server, state)
+	p.detailLocked("%s %s", server, state)
 }
 
-func (p *progress) Begin(i, n int, s scenarios.Scenario, c scenarios.Variant) {
+func (p *progress) Begin(_, _ int, s scenarios.Scenario, v scenarios.Variant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.find(variantID(s.Name, c.Name()))
-	if r == nil {
-		return
-	}
-	what := s.Title
-	if !r.began.IsZero() {
-		what = "again, alone"
-	}
-	r.place, r.began, r.ended = fmt.Sprintf("[%d/%d] %s %s", i, n, s.Name, c.Name()), time.Now(), false
-	p.lineLocked("%s: %s", r.place, what)
+	id := variantID(s.Name, v.Name())
+	p.running = append(p.running, &variantProgress{id: id, began: time.Now(), status: scenarios.Status{Phase: "start"}})
+	p.detailLocked("%s: %s", id, s.Title)
 }
 
 // Status comes a few times per second.
 func (p *progress) Status(s scenarios.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.find(variantID(s.Scenario, s.Policy))
-	if r == nil {
-		return
-	}
-	r.said = describe(s)
-	left := "about " + rough(p.left()) + " left"
-	if p.screen.live {
-		lines := []string{left}
-		for _, r := range p.variants {
-			if !r.began.IsZero() && !r.ended {
-				lines = append(lines, r.place+"  "+r.said)
-			}
+	for _, r := range p.running {
+		if r.id != variantID(s.Scenario, s.Policy) {
+			continue
 		}
-		p.draw(lines...)
-		return
-	}
-	if s.Phase != r.phase || time.Since(r.printed) >= plainEvery {
-		r.phase, r.printed = s.Phase, time.Now()
-		p.lineLocked("%s  %s  %s", r.place, r.said, left)
-	}
-}
-
-func (p *progress) find(id string) *variantProgress {
-	i := slices.IndexFunc(p.variants, func(c *variantProgress) bool { return c.id == id })
-	if i < 0 {
-		return nil
-	}
-	return p.variants[i]
-}
-
-func describe(s scenarios.Status) string {
-	words := []string{s.Phase, fmt.Sprintf("%d/%d confirmed", s.Confirmed, s.Bookings), fmt.Sprintf("%d kept", s.Stored)}
-	if s.Injections > 0 {
-		words = append(words, fmt.Sprintf("%s %d/%d", s.Fault, s.Injected, s.Injections))
-	}
-	if n := len(s.Pending); n > 0 {
-		key := slices.Min(slices.Collect(maps.Keys(s.Pending)))
-		words = append(words, fmt.Sprintf("%d pending, %s: %s", n, key, s.Pending[key]))
-	}
-	return strings.Join(words, "  ")
-}
-
-// left is an estimate from what each variant takes on two cores.
-func (p *progress) left() time.Duration {
-	var shared, longest, alone, waits time.Duration
-	for _, c := range p.variants {
-		rest := c.left()
-		switch s := c.scenario; {
-		case s.Alone || s.Exclusive:
-			alone += rest
-		case s.Waits:
-			waits = max(waits, rest)
-		default:
-			shared, longest = shared+rest, max(longest, rest)
+		if p.verbose && (s.Phase != r.status.Phase || time.Since(r.printed) >= verboseEvery) {
+			r.printed = time.Now()
+			p.lineLocked("%s: %s", r.id, visible.Text(describe(s, true)))
 		}
-	}
-	atOnce := min(variantsAtOnce, max(1, 1.3*scenarios.MachineCores()))
-	return max(max(time.Duration(float64(shared)/atOnce), longest)+alone, waits, 5*time.Second) + p.after
-}
-
-func (c *variantProgress) left() time.Duration {
-	switch {
-	case c.ended:
-		return 0
-	case c.began.IsZero():
-		return c.scenario.Expect
-	default:
-		return max(c.scenario.Expect-time.Since(c.began), 0)
+		r.status = s
 	}
 }
 
 func (p *progress) Done(r reports.Scenario) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	place := r.Name + " " + r.Policy
-	if c := p.find(variantID(r.Name, r.Policy)); c != nil {
-		place, c.ended = c.place, true
+	id := variantID(r.Name, r.Policy)
+	p.running = slices.DeleteFunc(p.running, func(v *variantProgress) bool { return v.id == id })
+	switch {
+	case r.First != nil && r.Dir == "":
+		p.lineLocked("%s has no verdict beside others, and will run again alone", id)
+		p.detailLocked("%s", visible.Text(r.FirstRun()))
+	case r.Verdict == verify.Undecided && r.Evidence == "":
+		p.lineLocked("%s was interrupted", id)
+	default:
+		p.done++
+		p.lineLocked("[%d/%d] %s %s, %.0f s: %s", p.done, p.total, p.screen.paint(r.Verdict), id, r.Seconds, r.Line())
 	}
-	if r.First != nil && r.Dir == "" {
-		p.lineLocked("%s  will run again alone: %s", place, visible.Text(r.FirstRun()))
-		return
-	}
-	c := r.Counts
-	p.lineLocked("%s  %s in %.0f s: %d confirmed, %d delivered, %d duplicates, %d lost, %d unknown, %d dead",
-		place, p.screen.paint(r.Verdict), r.Seconds, c.Confirmed, c.Delivered, c.Duplicates, c.Lost, c.Unknown, c.Dead)
 }
 
-func (p *progress) end() {
+func (p *progress) refresh() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.clear()
+	if p.screen.live {
+		p.draw()
+		return
+	}
+	if silent := time.Since(p.printed); silent < announceAfter || p.announced && silent < aliveEvery {
+		return
+	}
+	text := p.doing()
+	if len(p.running) > 0 {
+		oldest := p.running[0]
+		text += fmt.Sprintf(", %d running; %s: %s", len(p.running), oldest.id, phaseWords(oldest.status.Phase))
+	}
+	p.announced = true
+	p.lineLocked("%s", text)
 }
 
 func (p *progress) line(format string, args ...any) {
@@ -261,38 +262,67 @@ func (p *progress) line(format string, args ...any) {
 	p.lineLocked(format, args...)
 }
 
-func (p *progress) lineLocked(format string, args ...any) {
-	p.clear()
-	if !p.screen.live {
-		fmt.Fprintf(p.out, "%5.0fs  ", time.Since(p.began).Seconds())
+// detail prints a line under --verbose.
+func (p *progress) detail(format string, args ...any) {
+	if p.verbose {
+		p.line(format, args...)
 	}
-	fmt.Fprintf(p.out, format+"\n", args...)
 }
 
-// draw replaces the live lines, each cut to the terminal's width so that it never
-// wraps.
-func (p *progress) draw(lines ...string) {
-	p.clear()
-	for i, line := range lines {
-		whole := []rune(line)
-		lines[i] = string(whole[:min(len(whole), p.screen.width-1)])
+func (p *progress) detailLocked(format string, args ...any) {
+	if p.verbose {
+		p.lineLocked(format, args...)
 	}
-	fmt.Fprint(p.out, strings.Join(lines, "\n"))
+}
+
+func (p *progress) lineLocked(format string, args ...any) {
+	p.printed = time.Now()
+	_, _ = fmt.Fprintf(p.out, "%s%5s  %s\n", p.erase(), minutes(time.Since(p.began)), fmt.Sprintf(format, args...))
+}
+
+// Write prints whole lines above the live ones.
+func (p *progress) Write(lines []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.printed = time.Now()
+	_, _ = io.WriteString(p.out, p.erase())
+	return p.out.Write(lines)
+}
+
+// draw replaces the live lines. They are cut to the terminal's size, because a line that wraps or scrolls
+// away cannot be erased.
+func (p *progress) draw() {
+	if now := terminal(p.out); now.live {
+		p.screen = now
+	}
+	lines, names := []string{fmt.Sprintf("%5s  %s", minutes(time.Since(p.began)), p.doing())}, 0
+	for _, r := range p.running {
+		names = max(names, len(r.id))
+	}
+	for _, r := range p.running {
+		lines = append(lines, fmt.Sprintf("       %-*s %5s  %s", names, r.id, minutes(time.Since(r.began)), describe(r.status, false)))
+	}
+	if p.screen.height > 0 {
+		lines = lines[:min(len(lines), p.screen.height)]
+	}
+	for i, line := range lines {
+		lines[i] = text.Snip(line, p.screen.width-1, "…")
+	}
+	_, _ = io.WriteString(p.out, p.erase()+strings.Join(lines, "\n"))
 	p.drawn = len(lines)
 }
 
-// clear goes up to the first live line and erases all below.
-func (p *progress) clear() {
-	if p.drawn > 0 {
-		fmt.Fprint(p.out, "\r"+strings.Repeat("\x1b[A", p.drawn-1)+"\x1b[J")
-		p.drawn = 0
+// erase returns the codes that remove the live lines.
+func (p *progress) erase() string {
+	drawn := p.drawn
+	p.drawn = 0
+	select {
+	case <-p.interrupted: // the message about Ctrl-C stands below them, and must stay
+		p.interrupted, drawn = nil, 0
+	default:
 	}
-}
-
-// rough rounds a duration to 5 s or to minutes.
-func rough(d time.Duration) string {
-	if d < 90*time.Second {
-		return fmt.Sprintf("%d s", int(d.Round(5*time.Second).Seconds()))
+	if drawn == 0 {
+		return ""
 	}
-	return fmt.Sprintf("%d min", int((d + 30*time.Second).Minutes()))
+	return "\r" + strings.Repeat("\x1b[A", drawn-1) + "\x1b[J"
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,6 +30,8 @@ func schedulesAtOnce() int { return min(3, max(1, int(scenarios.MachineCores()/0
 // shrinkFor is the default of --shrink.
 const shrinkFor = 5 * time.Minute
 
+const shrinkingStep = "shrinking the schedule that fails"
+
 type searchFlags struct {
 	length, shrink time.Duration
 	seed           uint64
@@ -37,6 +40,7 @@ type searchFlags struct {
 	overlay        string
 	env            []string
 	coverage       bool
+	verbose        bool
 	shrinkSchedule bool      // --shrink was given
 	test           testFlags // for an application
 }
@@ -107,6 +111,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 	flags.StringVar(&f.target, "target", pipeline, "pipeline; monolith: monolithd, which needs Postgres alone; or both: monolithd gets a fifth of the time")
 	flags.BoolVar(&f.coverage, "coverage", false, "list the code of the services that no schedule ran; makes both the default of --target")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "search"), "folder of all searches")
+	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
 
@@ -150,7 +155,7 @@ func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Write
 		return usage(err)
 	}
 	run := chaosFlags{
-		seed: schedule.Seed, out: f.out, overlay: f.overlay, env: f.env,
+		seed: schedule.Seed, out: f.out, overlay: f.overlay, env: f.env, verbose: f.verbose,
 		command: func(...string) string { return f.scheduleCommand(binary, f.schedule) },
 	}
 	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error {
@@ -160,6 +165,7 @@ func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Write
 		s, result := search.New(on), sum.Scenarios[0]
 		s.Dir, s.Parallel = dir, schedulesAtOnce()
 		found := &search.Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}
+		show.step(shrinkingStep)
 		story, err := shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
 		show.line("%srun the smallest again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
 		return err
@@ -179,38 +185,40 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	if err != nil {
 		return err
 	}
-	show := newProgress(out, nil)
+	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
 	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
 	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	var code *countedCode
 	if f.coverage {
+		show.step("adding counters to the source")
 		if code, err = countCode(ctx, f.target, &cfg); err != nil {
 			return err
 		}
 		defer code.remove()
 	}
+	show.changingStep(show.starting)
 	infra, err := scenarios.StartInfra(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, stopInfra(ctx, infra)) }()
 	result, err := parts[0].search(ctx, binary, infra, dir, parts[0].visited, show)
 	if len(parts) > 1 && err == nil && result.Verdict != verify.Fail {
 		var next *reports.Search
 		next, err = parts[1].search(ctx, binary, infra, filepath.Join(dir, monolith), parts[1].visited, show)
 		result.Add(next, monolith)
 	}
-	show.end()
 	if code != nil {
 		err = errors.Join(err, code.save(dir, result))
 	}
 	again := typed("--for", f.length.String(), "--target", f.target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
 	sum := reports.Summary{
-		Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
+		Program: version(), Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
 		Seconds: time.Duration(evidence.Now() - began).Seconds(), Command: binary + " search " + strings.Join(again, " "),
 	}
-	return errors.Join(report(out, chaosFlags{}, binary, dir, sum), err)
+	_ = save(dir, sum) // a second Ctrl-C may come while the servers stop; report says what went wrong
+	err = errors.Join(err, show.stopServers(ctx, infra))
+	return errors.Join(report(out, chaosFlags{verbose: f.verbose}, binary, dir, sum), err)
 }
 
 // searchPart is the search of one target.
@@ -252,19 +260,21 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	s := search.New(on)
 	s.Monolith = f.target == monolith
 	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce(), coverage, f.coverageFile()
-	var last search.Progress
+	var last atomic.Pointer[search.Progress]
+	last.Store(&search.Progress{})
 	s.Progress = func(p search.Progress) {
-		if p.Last != last.Last {
-			show.line("undecided %s", visible.Text(p.Last))
+		if p.Last != last.Swap(&p).Last {
+			show.detail("undecided %s", visible.Text(p.Last))
 		}
-		last = p
-		show.line("%d schedules, %d emails, %d faults; %d of %d moments visited", p.Schedules, p.Emails, p.Faults, p.Visited, p.Of)
+		show.detail("%d schedules, %d emails, %d faults; %d of %d moments visited", p.Schedules, p.Emails, p.Faults, p.Visited, p.Of)
 	}
+	show.changingStep(func() string { return searching(*last.Load(), f.length-time.Since(began)) })
 	found, err := s.Run(ctx, f.length)
 	result := s.Report()
 	switch {
 	case found != nil:
 		show.line("%s fails: %s", found.Check(), found.Schedule)
+		show.step(shrinkingStep)
 		var shrinking error
 		result.Story, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
 		result.Command, err = f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)), errors.Join(err, shrinking)
@@ -275,6 +285,15 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	}
 	result.Seconds = time.Since(began).Seconds()
 	return &result, errors.Join(err, context.Cause(ctx))
+}
+
+// searching is the step of a search. Schedules that have begun run on after its time.
+func searching(p search.Progress, left time.Duration) string {
+	text := fmt.Sprintf("searching: %d schedules done, %d emails, %d faults; ", p.Schedules, p.Emails, p.Faults)
+	if left < time.Second {
+		return text + "waiting for the last schedules"
+	}
+	return text + "new ones start for another " + minutes(left)
 }
 
 // searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.

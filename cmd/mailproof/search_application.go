@@ -26,7 +26,7 @@ import (
 func misplacedFlag(cmd *cobra.Command, file bool) error {
 	names, why := []string{"network", "jobs", "within"}, "needs the file of an application: mailproof search mailproof.yaml"
 	if file {
-		names, why = []string{"target", "coverage", "overlay", "env"}, "is for the notification system, not for the file of an application"
+		names, why = []string{"target", "coverage", "overlay", "env", "verbose"}, "is for the notification system, not for the file of an application"
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -20,14 +19,17 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary
 	if err := save(dir, sum); err != nil {
 		return err
 	}
-	printSummary(out, sum, reportLine(filepath.Join(filepath.Dir(dir), "latest")))
-	if sum.Verdict == verify.Pass || sum.Verdict == verify.SkippedRun {
-		return nil
+	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose}
+	return last.conclude(out, f.nextSteps(binary, dir, sum)...)
+}
+
+// conclude prints the screen and returns the verdict. Only a run that is not green gets the next steps.
+func (l lastScreen) conclude(out io.Writer, next ...string) (err error) {
+	if l.Verdict != verify.Pass && l.Verdict != verify.SkippedRun {
+		l.next, err = next, verdictError{l.Verdict}
 	}
-	for _, line := range f.nextSteps(binary, dir, sum) {
-		_, _ = fmt.Fprintln(out, line)
-	}
-	return verdictError{sum.Verdict}
+	l.print(out)
+	return err
 }
 
 // nextSteps returns the commands for a run that is not green.
@@ -38,11 +40,11 @@ func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []
 		return []string{"the search is left; resume the run: " + resumeCommand(binary, dir)}
 	}
 	var variants []string
-	for _, sc := range sum.Scenarios {
+	for _, sc := range worstFirst(sum.Scenarios) {
 		if sc.Verdict != verify.Pass && sc.Verdict != verify.SkippedRun {
 			variants = append(variants, sc.Name+"/"+sc.Policy)
 		}
-		if sc.Verdict == verify.Fail && sc.Schedule != "" {
+		if sc.Verdict == verify.Fail && sc.Schedule != "" && len(lines) == 0 {
 			schedule := searchFlags{overlay: f.overlay, env: f.env}.scheduleCommand(binary, filepath.Join(dir, sc.Dir, sc.Schedule))
 			lines = append(lines, "make its schedule smaller: "+schedule+" --shrink 30m")
 		}
@@ -51,6 +53,8 @@ func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []
 		lines = append(lines, "run it again: "+sum.Search.Command)
 	}
 	switch {
+	case len(variants) > shownFindings:
+		lines = append(lines, "run it again: "+f.again(binary))
 	case len(variants) > 0:
 		lines = append(lines, "run it again: "+f.again(binary, variants...))
 	case len(lines) == 0:
@@ -71,40 +75,13 @@ func save(dir string, sum reports.Summary) error {
 // reportLine says where the report of a run is.
 func reportLine(dir string) string { return "report: " + filepath.Join(dir, "index.html") }
 
-// printSummary prints the table, the first findings, the search, the verdict, and a line about the files.
-func printSummary(out io.Writer, sum reports.Summary, files string) {
-	t := terminal(out)
-	say := func(line string) { _, _ = fmt.Fprintln(out, line) }
-	if len(sum.Scenarios) > 0 {
-		say("")
-		reports.Table(out, sum, t.colours, t.width)
-	}
-	for _, sc := range sum.Scenarios {
-		for _, line := range remarks(sc) {
-			say(t.fit(visible.Text(line)))
-		}
-	}
-	if s := sum.Search; s != nil {
-		say("\n" + visible.Text(s.Story) + t.fit("search  "+t.paint(s.Verdict)+"  "+visible.Text(s.Line())))
-		if s.Code != nil {
-			say(t.fit("code    " + s.Code.Line()))
-			say(t.fit(visible.Text("        not run: " + s.Code.Largest() + "; every branch is in " + notRunName + " and in the report")))
-		}
-	}
-	say("\n" + t.fit(fmt.Sprintf("%s  seed %d, %.0f s, %s", t.paint(sum.Verdict), sum.Seed, sum.Seconds, reports.Infrastructure(sum.Versions))))
-	if sum.NotRun != "" {
-		say(t.fit(visible.Text("no variant was run: " + sum.NotRun)))
-	}
-	say(files)
-}
-
 // maxFindingLines of one variant are printed; the report has them all.
 const maxFindingLines = 5
 
 // remarks returns what the table does not say of a variant.
-func remarks(sc reports.Scenario) (lines []string) {
+func remarks(sc reports.Scenario, verbose bool) (lines []string) {
 	id := sc.Name + "/" + sc.Policy
-	if sc.Headline != "" {
+	if verbose && sc.Headline != "" {
 		lines = append(lines, id+": "+sc.Headline)
 	}
 	if sc.First != nil {
@@ -122,7 +99,11 @@ func remarks(sc reports.Scenario) (lines []string) {
 		if i == maxFindingLines {
 			return append(lines, fmt.Sprintf("  … and %d more findings in %s", len(sc.Findings)-i, id))
 		}
-		lines = append(lines, fmt.Sprintf("%s %s %s: %s", finding.Verdict, id, strings.TrimSpace(finding.Invariant+" "+finding.Key), finding.Text))
+		lines = append(lines, findingLine(sc, finding))
 	}
 	return lines
+}
+
+func findingLine(sc reports.Scenario, f verify.Finding) string {
+	return fmt.Sprintf("%s %s %s: %s", f.Verdict, variantID(sc.Name, sc.Policy), strings.TrimSpace(f.Invariant+" "+f.Key), f.Text)
 }

@@ -9,6 +9,7 @@ import (
 )
 
 // Counts are the emails of bookings, by outcome. Marketing emails are counted separately, in Campaign.
+// They overlap: a delivered email may be UNKNOWN too. [Outcomes] add up.
 type Counts struct {
 	Confirmed  int `json:"confirmed"`     // asked for, and acknowledged
 	Due        int `json:"due,omitempty"` // must be delivered, as the scenario states
@@ -98,6 +99,11 @@ func LatencyBetween(e *Evidence, from, to int64) Latency {
 		samples = append(samples, delay(m, o))
 	})
 	slices.SortFunc(samples, cmp.Compare[float64])
+	return percentiles(samples)
+}
+
+// percentiles of sorted samples.
+func percentiles(samples []float64) Latency {
 	return Latency{
 		N: len(samples), P50: percentile(samples, 0.50), P95: percentile(samples, 0.95),
 		P99: percentile(samples, 0.99), Max: percentile(samples, 1),

@@ -12,8 +12,8 @@ var duplicatesExplained = rule{
 			if len(copies) < 2 {
 				return
 			}
-			if policy := e.policy(m); policy != "at-least-once" || e.server(m) != "plain" {
-				r.breach(m.Key, "%d copies were kept; under policy %s and a %s mail server it may be 1", len(copies), policy, e.server(m))
+			if !e.mayDuplicate(m) {
+				r.breach(m.Key, "%d copies were kept; under policy %s and a %s mail server it may be 1", len(copies), e.policy(m), e.server(m))
 				return
 			}
 			checkExtraCopies(e, m, copies, r)
@@ -26,12 +26,20 @@ var duplicatesExplained = rule{
 func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *report) {
 	for i := 1; i < len(copies); i++ {
 		before, extra := copies[i-1], copies[i]
-		if e.unresolved(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != "" {
+		if e.hasCause(m, before, extra) {
 			continue
 		}
 		r.breachUnlessSlow(e, m, before, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)",
 			i+1, len(copies), extra.ID, before.ID, replyOf(before))
 	}
+}
+
+func (e *Evidence) mayDuplicate(m *Mail) bool {
+	return e.policy(m) == "at-least-once" && e.server(m) == "plain"
+}
+
+func (e *Evidence) hasCause(m *Mail, before, extra *evidence.Attempt) bool {
+	return e.unresolved(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != ""
 }
 
 // overtaken says why an attempt arrived after another worker had taken over. Its process was

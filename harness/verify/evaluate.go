@@ -16,6 +16,9 @@ type Result struct {
 	Checked   []Checked `json:"checked"`
 	Counts    Counts    `json:"counts"`
 	Latency   Latency   `json:"latency_ms"`
+	// Outcomes are of all messages but those of campaigns, which are in Marketing.
+	Outcomes  Outcomes `json:"outcomes"`
+	Marketing Outcomes `json:"marketing,omitzero"`
 }
 
 type Checked struct {
@@ -49,6 +52,8 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 	res.Guarantee = Guarantee(*h.Meta)
 	res.Counts = countMails(e)
 	res.Latency = latency(e)
+	res.Outcomes = e.Outcomes(func(m *Mail) bool { return m.Campaign == "" })
+	res.Marketing = e.Outcomes(func(m *Mail) bool { return m.Campaign != "" })
 	chosen, strangers := choose(h.Meta.Invariants, more)
 	for _, c := range chosen {
 		if c.Name() != wellFormedHistory.name {

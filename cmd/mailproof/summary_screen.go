@@ -1,0 +1,212 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"mailproof/fakes/visible"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+const (
+	// screenLines leaves one of 30 lines to the error message of make.
+	screenLines, screenWidth = 29, 100
+	// shownFindings are on the last screen, each in findingLines at most.
+	shownFindings, findingLines = 3, 2
+)
+
+// lastScreen is what a run prints at its end.
+type lastScreen struct {
+	reports.Summary
+	files   string   // a line about the report
+	next    []string // "what for: command"
+	verbose bool     // every variant and its remarks, however long that is
+}
+
+func (l lastScreen) print(out io.Writer) {
+	t := terminal(out)
+	t.width = min(cmp.Or(t.width, screenWidth), screenWidth)
+	room := screenLines
+	if t.width < screenWidth { // wrapped lines are no reason to show less
+		room += screenLines / 3
+	}
+	var whole string
+	for n := shownFindings; n > 0; n-- {
+		below := strings.Join(slices.Concat(l.findings(t, n), l.closing(t)), "\n") + "\n"
+		if whole = l.table(t, room-strings.Count(below, "\n")) + below; strings.Count(whole, "\n") <= room {
+			break
+		}
+	}
+	_, _ = io.WriteString(out, "\n"+whole)
+}
+
+// table returns the most detailed table that has room.
+func (l lastScreen) table(t screen, room int) (table string) {
+	if len(l.Scenarios) == 0 {
+		return ""
+	}
+	forms := foldings(l.Scenarios)
+	for i, rows := range forms {
+		if len(rows) > room && !l.verbose && i < len(forms)-1 {
+			continue
+		}
+		var b strings.Builder
+		reports.Table(&b, reports.Summary{Scenarios: rows}, t.colours, t.width)
+		if table = b.String() + "\n"; l.verbose || strings.Count(table, "\n") <= room {
+			break
+		}
+	}
+	return table
+}
+
+// foldings returns ever shorter lists of rows with the same sums. First the variants that passed share a
+// row for each policy, then one row, and then all but the worst variants do.
+func foldings(all []reports.Scenario) [][]reports.Scenario {
+	sorted, red := worstFirst(all), 0
+	byPolicy, policies := map[string][]reports.Scenario{}, []string{"idempotent", "at-least-once", "at-most-once", ""}
+	for i, sc := range sorted {
+		if sorted[i].Name, sorted[i].Policy = variantID(sc.Name, sc.Policy), ""; sc.Verdict != verify.Pass {
+			red++
+			continue
+		}
+		policy := policies[slices.IndexFunc(policies, func(p string) bool { return strings.HasPrefix(sc.Policy, p) })]
+		byPolicy[policy] = append(byPolicy[policy], sorted[i])
+	}
+	rows := slices.Clone(sorted[:red])
+	for _, policy := range policies {
+		rows = append(rows, fold(byPolicy[policy], cmp.Or(policy, "other"))...)
+	}
+	forms := [][]reports.Scenario{all, rows}
+	for n := red; n >= 0; n-- {
+		forms = append(forms, slices.Concat(sorted[:n], fold(sorted[n:red], "more"), fold(sorted[red:], "other")))
+	}
+	return forms
+}
+
+// fold returns one row for the variants, with the verdict of the first.
+func fold(variants []reports.Scenario, kind string) []reports.Scenario {
+	if len(variants) < 2 {
+		return variants
+	}
+	row := reports.Scenario{Name: fmt.Sprintf("%d %s variants", len(variants), kind), Verdict: variants[0].Verdict}
+	for _, sc := range variants {
+		row.Outcomes, row.Marketing = row.Outcomes.Plus(sc.Outcomes), row.Marketing.Plus(sc.Marketing)
+	}
+	return []reports.Scenario{row}
+}
+
+func worstFirst(all []reports.Scenario) []reports.Scenario {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b reports.Scenario) int {
+		switch a.Verdict {
+		case b.Verdict:
+			return 0
+		case verify.Worse(a.Verdict, b.Verdict):
+			return -1
+		}
+		return 1
+	})
+}
+
+// findings returns the first finding of the n worst variants. A run of one variant, or of a search alone, has
+// room for its details.
+func (l lastScreen) findings(t screen, n int) (lines []string) {
+	if l.verbose || len(l.Scenarios) <= 1 {
+		return l.details(t)
+	}
+	var first []string
+	all := 0
+	for _, sc := range worstFirst(l.Scenarios) {
+		if all += len(sc.Findings); len(sc.Findings) > 0 && len(first) < n {
+			first = append(first, findingLine(sc, sc.Findings[0]))
+		}
+	}
+	if l.Search != nil && l.Search.Story != "" {
+		head, _, _ := strings.Cut(l.Search.Story, "\n")
+		first, all = append(first, fmt.Sprintf("%s search: %s", l.Search.Verdict, head)), all+1
+	}
+	for _, text := range first {
+		lines = append(lines, t.excerpt(text, findingLines))
+	}
+	if all > len(first) {
+		lines = append(lines, fmt.Sprintf("… and %d more in the report", all-len(first)))
+	}
+	return lines
+}
+
+func (l lastScreen) details(t screen) (lines []string) {
+	for _, sc := range l.Scenarios {
+		for _, line := range remarks(sc, l.verbose) {
+			lines = append(lines, t.fit(visible.Text(line)))
+		}
+	}
+	if l.Search == nil {
+		return lines
+	}
+	if story := l.Search.Story; story != "" {
+		lines = append(lines, visible.Text(story))
+	}
+	if code := l.Search.Code; code != nil {
+		lines = append(lines, t.fit("code: "+code.Line()),
+			t.fit(visible.Text("not run: "+code.Largest()+"; every branch is in "+notRunName+" and in the report")))
+	}
+	return lines
+}
+
+func (l lastScreen) closing(t screen) []string {
+	lines := []string{l.files, t.fit(t.paint(l.Verdict) + "  " + circumstances(l.Summary))}
+	for _, sentence := range l.Conclusion() {
+		if l.verbose || len(l.Scenarios) == 0 {
+			lines = append(lines, t.fit(visible.Text(sentence)))
+		} else {
+			lines = append(lines, t.excerpt(sentence, findingLines))
+		}
+	}
+	for _, step := range l.next {
+		lines = append(lines, commandLines(visible.Text(step)))
+	}
+	return lines
+}
+
+// circumstances names the seed, the time and, if they became ready, the servers.
+func circumstances(sum reports.Summary) string {
+	text := fmt.Sprintf("seed %d, %.0f s", sum.Seed, sum.Seconds)
+	if sum.Versions.Postgres != "" {
+		text += ", " + visible.Text(reports.Infrastructure(sum.Versions))
+	}
+	return text
+}
+
+// excerpt wraps untrusted text, and cuts it after n lines.
+func (s screen) excerpt(text string, n int) string {
+	const more = " …"
+	text = strings.Join(strings.Fields(visible.Text(text)), " ")
+	if whole := s.fit(text); strings.Count(whole, "\n") < n {
+		return whole
+	}
+	s.width -= len([]rune(more))
+	lines := strings.Split(s.fit(text), "\n")
+	return strings.Join(lines[:min(n, len(lines))], "\n") + more
+}
+
+// commandLines breaks "what for: command" where a shell still reads it as one command.
+func commandLines(step string) string {
+	purpose, command, _ := strings.Cut(step, ": ")
+	if len(step) <= screenWidth || strings.Contains(command, "'") {
+		return step
+	}
+	parts := strings.Split(command, " --")
+	text, line := purpose+":\n", "  "+parts[0]
+	for i, part := range parts[1:] {
+		if len(line+" --"+part+` \`) > screenWidth && (i > 0 || len(parts) > 2) {
+			text, line = text+line+" \\\n", "   "
+		}
+		line += " --" + part
+	}
+	return text + line
+}

@@ -1,0 +1,100 @@
+//go:build linux
+
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"mailproof/harness/infra"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+	"mailproof/scenarios"
+)
+
+// passedRun has the variants of these scenarios, of all if there are none, and a search.
+func passedRun(t require.TestingT, names []string) reports.Summary {
+	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), names)
+	require.NoError(t, err)
+	sum := reports.Summary{
+		Verdict: verify.Pass, Seed: 4123456789, Seconds: 611, Versions: infra.Versions{Postgres: "15.14", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
+		Search: &reports.Search{Verdict: verify.Pass, Schedules: 15, Emails: 24_000, Faults: 61, Tried: make([]string, 30), Repeated: make([]reports.Repeated, 1)},
+	}
+	latency := reports.Latency{N: 1, P95: 12_300}
+	for _, s := range chosen {
+		for _, v := range s.Variants {
+			sum.Scenarios = append(sum.Scenarios, reports.Scenario{
+				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Kills: 9, Dir: "marketing-flood-idempotent-http", Schedule: "schedule.json",
+				Outcomes:  verify.Outcomes{Confirmed: 1200, Delivered: 1000, Alerted: 200, SMS: 9, Duplicates: 120, LostReplies: 90, Latency: latency},
+				Marketing: verify.Outcomes{Confirmed: 4000, Cancelled: 4000}, Flood: &reports.Flood{Waiting: 52_000, Tickets: latency},
+			})
+		}
+	}
+	return sum
+}
+
+func screenOf(t require.TestingT, sum reports.Summary) string {
+	var out strings.Builder
+	next := chaosFlags{seed: sum.Seed}.nextSteps("bin/mailproof", "runs/20261227-062000-4123456789", sum)
+	_ = lastScreen{Summary: sum, files: reportLine("runs/latest")}.conclude(&out, next...)
+	shown := strings.TrimPrefix(out.String(), "\n")
+	require.Less(t, strings.Count(shown, "\n"), 30, shown)
+	require.LessOrEqual(t, text.LongestLineLen(shown), 100, shown)
+	return shown
+}
+
+func TestLastScreenOfMakeChaosHasEveryVariant(t *testing.T) {
+	t.Parallel()
+	sum := passedRun(t, scenarios.ShortOf(7))
+	shown := screenOf(t, sum)
+	require.Equal(t, len(sum.Scenarios), strings.Count(shown, "12.3 s\n"), shown)
+}
+
+func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {
+	t.Parallel()
+	row := regexp.MustCompile(`(\d+) +\d+000 +0 +\d+ +0 `)
+	runs := []reports.Summary{passedRun(t, nil), passedRun(t, scenarios.ShortOf(7))}
+	rapid.Check(t, func(t *rapid.T) {
+		sum := runs[rapid.IntRange(0, 1).Draw(t, "run")]
+		sum.Scenarios, sum.Search = slices.Clone(sum.Scenarios), new(*sum.Search)
+		long := strings.Repeat(rapid.SampledFrom([]string{"word ", "xxxxx", "line\n"}).Draw(t, "text"), 50)
+		for _, i := range rapid.SliceOf(rapid.IntRange(0, len(sum.Scenarios)-1)).Draw(t, "not passed") {
+			sc := &sum.Scenarios[i]
+			sc.Verdict = rapid.SampledFrom([]verify.Verdict{verify.Fail, verify.HarnessError, verify.Invalid, verify.Undecided}).Draw(t, "verdict")
+			sc.Findings = append(sc.Findings, verify.Finding{Verdict: sc.Verdict, Invariant: "nothing-lost", Text: long})
+			sc.Outcomes.Forbidden, sum.Verdict = 12, verify.Worse(sum.Verdict, sc.Verdict)
+		}
+		if rapid.Bool().Draw(t, "the search fails") {
+			sum.Verdict, sum.Search.Verdict, sum.Search.Story = verify.Fail, verify.Fail, long
+			sum.Search.Command = "bin/mailproof search --schedule runs/search/20261227-062000-4123456789/found/schedule.json"
+		}
+		shown, confirmed := screenOf(t, sum), 0
+		for _, cells := range row.FindAllStringSubmatch(strings.ReplaceAll(shown, ",", ""), -1) {
+			n, _ := strconv.Atoi(cells[1])
+			confirmed += n
+		}
+		require.Equal(t, 1200*len(sum.Scenarios), confirmed, shown)
+		if worst := worstFirst(sum.Scenarios)[0]; worst.Verdict != verify.Pass {
+			require.Contains(t, shown, variantID(worst.Name, worst.Policy))
+		}
+	})
+}
+
+func TestLastScreenOfASavedRunAddsUp(t *testing.T) {
+	t.Parallel()
+	dir := savedRun(t, "d26ea514-chaos")
+	_, out := exitOf(t, "check", dir)
+	require.Regexp(t, `at-most-once +330 +330 +0 +0 +0 +0 `, out, "its UNKNOWN emails have all arrived")
+	require.Regexp(t, `at-least-once +330 +330 +0 +0 +0 +\d+ allowed`, out)
+
+	resumed, err := scenarios.Resume(savedRun(t, "d26ea514-chaos"), nil)
+	require.NoError(t, err)
+	require.Equal(t, 330, resumed.Scenarios[0].Outcomes.Delivered)
+}

@@ -1,0 +1,114 @@
+package verify
+
+import (
+	"math"
+	"slices"
+
+	"mailproof/harness/evidence"
+)
+
+// Outcomes say what became of the confirmed messages: tickets, requests, reminders and SMS. Unlike
+// in [Counts], each message has exactly one outcome.
+type Outcomes struct {
+	// Confirmed is the sum of the six outcomes below. A message whose request got no response is
+	// counted only if the system stored the request and then lost it.
+	Confirmed int `json:"confirmed"`
+	Delivered int `json:"delivered"` // whatever state the system has for it
+	Cancelled int `json:"cancelled"`
+	Alerted   int `json:"alerted"` // not delivered: it waits for an operator, with an alert
+	Lost      int `json:"lost"`
+	Pending   int `json:"pending"`   // the system still worked on it at the time limit
+	Discarded int `json:"discarded"` // the provider accepted it and threw it away
+
+	// SMS is how many of Confirmed are no emails.
+	SMS int `json:"sms"`
+	// Duplicates are the copies after the first. Forbidden of them are not allowed by the policy.
+	Duplicates int `json:"duplicates"`
+	Forbidden  int `json:"forbidden_duplicates"`
+	// LostReplies are the attempts that the provider read whole, and whose sender got no reply.
+	LostReplies int `json:"lost_replies"`
+	// Latency is of the delivered messages, from the time at which each was due.
+	Latency Latency `json:"latency_ms"`
+}
+
+// Plus returns the sum of both. It has no latency, because percentiles cannot be added.
+func (o Outcomes) Plus(p Outcomes) Outcomes {
+	return Outcomes{
+		Confirmed: o.Confirmed + p.Confirmed, Delivered: o.Delivered + p.Delivered, Cancelled: o.Cancelled + p.Cancelled,
+		Alerted: o.Alerted + p.Alerted, Lost: o.Lost + p.Lost, Pending: o.Pending + p.Pending, Discarded: o.Discarded + p.Discarded,
+		SMS: o.SMS + p.SMS, Duplicates: o.Duplicates + p.Duplicates, Forbidden: o.Forbidden + p.Forbidden,
+		LostReplies: o.LostReplies + p.LostReplies,
+	}
+}
+
+// Outcomes counts the chosen messages. The history must be well-formed.
+func (e *Evidence) Outcomes(chosen func(*Mail) bool) Outcomes {
+	var o Outcomes
+	var delays []float64
+	e.mails(func(m *Mail) {
+		if !chosen(m) {
+			return
+		}
+		o.addAttempts(e, m)
+		column := o.columnOf(e, m)
+		if column == nil {
+			return
+		}
+		*column++
+		o.Confirmed++
+		if m.SMS() {
+			o.SMS++
+		}
+		if m.Delivered() {
+			due := evidence.Op{Intended: e.dueFrom(m, m.request().Intended)}
+			delays = append(delays, math.Max(0, delay(m, &due)))
+		}
+	})
+	slices.Sort(delays)
+	o.Latency = percentiles(delays)
+	return o
+}
+
+// columnOf returns the count that the message belongs to, nil if it was not confirmed.
+func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
+	lost, _ := e.lost(m)
+	switch state := m.State(); {
+	case lost:
+		return &o.Lost
+	case !m.Confirmed():
+		return nil
+	case m.Delivered():
+		return &o.Delivered
+	case m.discarded():
+		return &o.Discarded
+	case e.waiting(m), state == dead && !m.Alerted(alertDead), state == unknown && !m.Alerted(alertUnknown):
+		return &o.Pending
+	case state == cancelled, state == "" && m.MayBeCancelled():
+		return &o.Cancelled
+	default: // without an alert it would be lost
+		return &o.Alerted
+	}
+}
+
+func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
+	stored := 0
+	for _, a := range m.Attempts {
+		if a.Stored {
+			stored++
+		}
+		if a.DotAt != 0 && !answered(a) {
+			o.LostReplies++
+		}
+	}
+	if stored < 2 {
+		return
+	}
+	allowed, copies := 0, m.Copies()
+	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
+		if e.hasCause(m, copies[i-1], copies[i]) {
+			allowed++
+		}
+	}
+	o.Duplicates += stored - 1
+	o.Forbidden += stored - 1 - allowed
+}

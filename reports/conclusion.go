@@ -1,0 +1,117 @@
+package reports
+
+import (
+	"fmt"
+	"strings"
+
+	"mailproof/harness/verify"
+)
+
+// Conclusion says in sentences what the run has shown.
+func (s Summary) Conclusion() []string {
+	if s.NotRun != "" {
+		return []string{"No variant was run: " + s.NotRun}
+	}
+	var sentences []string
+	if len(s.Scenarios) > 0 {
+		sentences = append(sentences, s.verdicts())
+	}
+	if own, marketing := withOutcomes(s).totals(); own.Confirmed+marketing.Confirmed > 0 {
+		sentences = append(sentences, s.exposure(own, marketing), harm(own.Plus(marketing)))
+	}
+	if f := s.slowestFlood(); f != nil {
+		sentences = append(sentences, fmt.Sprintf("Behind %s waiting marketing emails, the p95 of the delivered tickets was %s.", number(f.Waiting), p95(f.Tickets)))
+	}
+	if s.Search != nil {
+		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
+	}
+	return sentences
+}
+
+func ended(v verify.Verdict) string {
+	switch v {
+	case verify.Pass:
+		return "passed"
+	case verify.Fail:
+		return "failed"
+	default:
+		return "ended as " + string(v)
+	}
+}
+
+func (s Summary) verdicts() string {
+	count, again := map[verify.Verdict]int{}, 0
+	for _, sc := range s.Scenarios {
+		if count[sc.Verdict]++; sc.First != nil && sc.Dir != "" {
+			again++
+		}
+	}
+	text := quantity(count[verify.Pass], "variant", "variants") + " passed"
+	for _, v := range []verify.Verdict{verify.Fail, verify.HarnessError, verify.Undecided, verify.Invalid, verify.SkippedRun} {
+		if count[v] > 0 {
+			text += fmt.Sprintf(", %d %s", count[v], ended(v))
+		}
+	}
+	if again > 0 {
+		text += fmt.Sprintf("; %d ran a second time, alone", again)
+	}
+	return text + "."
+}
+
+func (s Summary) exposure(own, marketing verify.Outcomes) string {
+	kills, counted := 0, true
+	for _, sc := range s.Scenarios {
+		kills += sc.Kills
+		counted = counted && sc.Outcomes.Confirmed >= sc.Counts.Confirmed
+	}
+	text, and := quantity(own.Confirmed-own.SMS, "email", "emails"), " and "
+	if own.SMS > 0 && marketing.Confirmed > 0 {
+		and = ", "
+	}
+	if own.SMS > 0 {
+		text += and + number(own.SMS) + " SMS"
+	}
+	if marketing.Confirmed > 0 {
+		text += " and " + quantity(marketing.Confirmed, "marketing email", "marketing emails")
+	}
+	replies := own.LostReplies + marketing.LostReplies
+	if !counted || kills+replies == 0 {
+		return "The system confirmed " + text + "."
+	}
+	return fmt.Sprintf("%s went through %s and %s.", text, quantity(kills, "kill", "kills"), quantity(replies, "lost reply", "lost replies"))
+}
+
+func harm(o verify.Outcomes) string {
+	text := "None was lost"
+	if o.Lost > 0 {
+		text = quantity(o.Lost, "was lost", "were lost")
+	}
+	parts := []string{text}
+	if o.Alerted > 0 {
+		parts = append(parts, quantity(o.Alerted, "waits", "wait")+" for an operator")
+	}
+	if o.Pending > 0 {
+		parts = append(parts, quantity(o.Pending, "was", "were")+" still pending")
+	}
+	if o.Discarded > 0 {
+		parts = append(parts, "the provider discarded "+number(o.Discarded))
+	}
+	text = strings.Join(parts, "; ") + ". "
+	switch arrived := quantity(o.Duplicates, "duplicate", "duplicates") + " arrived"; {
+	case o.Duplicates == 0:
+		return text + "None arrived twice."
+	case o.Forbidden == 0:
+		return text + arrived + ", which at-least-once allows."
+	default:
+		return text + arrived + "; the policy forbids " + number(o.Forbidden) + "."
+	}
+}
+
+func (s Summary) slowestFlood() (slowest *Flood) {
+	for _, sc := range s.Scenarios {
+		if f := sc.Flood; f != nil && (slowest == nil || f.Tickets.P95 > slowest.Tickets.P95) {
+			slowest = f
+		}
+	}
+	return slowest
+}

@@ -1,0 +1,167 @@
+package reports
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"mailproof/harness/verify"
+)
+
+// column is one outcome of a confirmed email. The terminal, the page and the Markdown have the same.
+type column struct {
+	Name, meaning string
+	rare          bool // left out if no row has it
+	of            func(verify.Outcomes) int
+}
+
+// Count is the column's cell of a row.
+func (c column) Count(o verify.Outcomes) string { return number(c.of(o)) }
+
+// columns add up to the confirmed emails of each row.
+func columns(s Summary) []column {
+	own, marketing := s.totals()
+	return slices.DeleteFunc([]column{
+		{"delivered", "", false, func(o verify.Outcomes) int { return o.Delivered }},
+		{"cancelled", "", false, func(o verify.Outcomes) int { return o.Cancelled }},
+		{"alerted", "not delivered, waiting for an operator with an alert", false, func(o verify.Outcomes) int { return o.Alerted }},
+		{"pending", "still in progress at the time limit", true, func(o verify.Outcomes) int { return o.Pending }},
+		{"discarded", "accepted and thrown away by the provider", true, func(o verify.Outcomes) int { return o.Discarded }},
+		{"lost", "", false, func(o verify.Outcomes) int { return o.Lost }},
+	}, func(c column) bool { return c.rare && c.of(own.Plus(marketing)) == 0 })
+}
+
+// headings are those of [figures]. With signs they read as an equation.
+func headings(shown []column, signs bool) []string {
+	head, sign := []string{"confirmed"}, "= "
+	for _, c := range shown {
+		if !signs {
+			sign = ""
+		}
+		head, sign = append(head, sign+c.Name), "+ "
+	}
+	return append(head, "duplicates", "p95")
+}
+
+func figures(shown []column, o verify.Outcomes) []string {
+	cells := []string{number(o.Confirmed)}
+	for _, c := range shown {
+		cells = append(cells, c.Count(o))
+	}
+	return append(cells, duplicates(o), p95(o.Latency))
+}
+
+const p95Meaning = "p95: latency of the delivered."
+
+func legend(s Summary) string {
+	var b strings.Builder
+	for _, c := range columns(s) {
+		if c.meaning != "" {
+			b.WriteString(c.Name + ": " + c.meaning + ". ")
+		}
+	}
+	return b.String() + p95Meaning
+}
+
+func (s Summary) totals() (own, marketing verify.Outcomes) {
+	for _, sc := range s.Scenarios {
+		own, marketing = own.Plus(sc.Outcomes), marketing.Plus(sc.Marketing)
+	}
+	return own, marketing
+}
+
+// withOutcomes completes the variants that have only counts: an earlier release saved them, and
+// their evidence was not evaluated again.
+func withOutcomes(s Summary) Summary {
+	s.Scenarios = slices.Clone(s.Scenarios)
+	for i := range s.Scenarios {
+		sc := &s.Scenarios[i]
+		if sc.Outcomes != (verify.Outcomes{}) || sc.Marketing != (verify.Outcomes{}) {
+			continue
+		}
+		explained := !slices.ContainsFunc(sc.Findings, func(f verify.Finding) bool { return f.Invariant == "duplicates-explained" })
+		if sc.Outcomes = fromCounts(sc.Counts, explained); sc.Latency.Max >= 0 {
+			sc.Outcomes.Latency = sc.Latency
+		}
+		if c := sc.Counts.Campaign; c != nil {
+			sc.Marketing = fromCounts(*c, false)
+		}
+	}
+	return s
+}
+
+// fromCounts gives each confirmed email to the first of the overlapping counts that has room for it.
+func fromCounts(c Counts, duplicatesAllowed bool) verify.Outcomes {
+	o := verify.Outcomes{Confirmed: max(c.Confirmed, c.Lost), Duplicates: c.Duplicates}
+	left := o.Confirmed
+	take := func(n int) int {
+		n = min(n, left)
+		left -= n
+		return n
+	}
+	o.Lost, o.Delivered, o.Cancelled, o.Alerted = take(c.Lost), take(c.Delivered), take(c.Cancelled), take(c.Unknown+c.Dead+c.Expired)
+	if o.Pending = left; !duplicatesAllowed {
+		o.Forbidden = c.Duplicates
+	}
+	return o
+}
+
+func duplicates(o verify.Outcomes) string {
+	switch {
+	case o.Duplicates == 0:
+		return "0"
+	case o.Forbidden == 0:
+		return number(o.Duplicates) + " allowed"
+	case o.Forbidden == o.Duplicates:
+		return number(o.Duplicates) + " forbidden"
+	default:
+		return number(o.Forbidden) + " of " + number(o.Duplicates) + " forbidden"
+	}
+}
+
+func p95(l Latency) string {
+	switch {
+	case l.N == 0:
+		return "–"
+	case l.P95 < 1000:
+		return fmt.Sprintf("%.0f ms", l.P95)
+	default:
+		return milliseconds(l.P95)
+	}
+}
+
+// number groups the digits: 50,000.
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
+
+func quantity(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return number(n) + " " + many
+}
+
+// Line says what became of the variant's confirmed emails, marketing aside.
+func (s Scenario) Line() string {
+	sum := withOutcomes(Summary{Scenarios: []Scenario{s}})
+	o := sum.Scenarios[0].Outcomes
+	var parts []string
+	for _, c := range columns(sum) {
+		if c.of(o) > 0 {
+			parts = append(parts, c.Count(o)+" "+c.Name)
+		}
+	}
+	if len(parts) == 0 {
+		return "no email was evaluated"
+	}
+	line := strings.Join(parts, ", ")
+	if o.Duplicates > 0 {
+		line += "; duplicates: " + duplicates(o)
+	}
+	return line
+}

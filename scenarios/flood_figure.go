@@ -1,0 +1,26 @@
+package scenarios
+
+import (
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// floodFigure measures the tickets that were confirmed while the campaign waited, those that a fault
+// touched included. It returns nil for a run without such tickets.
+func floodFigure(e *verify.Evidence) *reports.Flood {
+	asked, stopped := floodOps(e.History)
+	if asked == nil || stopped == nil {
+		return nil
+	}
+	tickets := map[string]bool{}
+	for _, o := range e.Ops {
+		if o.Name == "confirm" && o.Intended >= asked.Return && o.Intended < stopped.Call {
+			tickets[o.Key] = true
+		}
+	}
+	latency := e.Outcomes(func(m *verify.Mail) bool { return tickets[m.Key] }).Latency
+	if latency.N == 0 {
+		return nil
+	}
+	return &reports.Flood{Waiting: leastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
+}
