@@ -37,17 +37,7 @@ func decodeFields(data contract.Fields) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mapTexts(object, func(s string) any { return visible(s) }), nil
-}
-
-// withBreaks makes the line breaks of the fields visible in HTML.
-func withBreaks(fields map[string]any) map[string]any {
-	return mapTexts(fields, func(s string) any {
-		if !strings.Contains(s, "\n") {
-			return s
-		}
-		return htmltemplate.HTML(strings.ReplaceAll(htmltemplate.HTMLEscapeString(s), "\n", "<br>\n"))
-	})
+	return mapTexts(object, func(s string) any { return trimLink(visible(s)) }), nil
 }
 
 // mapTexts copies an object with each text changed.

@@ -53,14 +53,14 @@ func joinTexts(l list) (string, error) {
 	return l.String(), nil
 }
 
-// guard adds guardFunc to the actions of a list. within names the range or with around them.
-func guard(nodes *parse.ListNode, within string) {
+// eachAction visits the actions of a list. within names the range or with around them.
+func eachAction(nodes *parse.ListNode, within string, visit func(n *parse.ActionNode, name string)) {
 	if nodes == nil {
 		return
 	}
 	branch := func(n parse.BranchNode, inside string) {
-		guard(n.List, inside)
-		guard(n.ElseList, within)
+		eachAction(n.List, inside, visit)
+		eachAction(n.ElseList, within, visit)
 	}
 	for _, node := range nodes.Nodes {
 		switch n := node.(type) {
@@ -71,7 +71,7 @@ func guard(nodes *parse.ListNode, within string) {
 		case *parse.RangeNode:
 			branch(n.BranchNode, " in {{range "+n.Pipe.String()+"}}"+within)
 		case *parse.ActionNode:
-			guardAction(n, n.String()+within)
+			visit(n, n.String()+within)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (tr *translation) parse(f templateFile) error {
 // guard leaves out the files whose fields have known types.
 func (f templateFile) guard(tree *parse.Tree) {
 	if tree != nil && !f.builtIn && f.template != contract.TemplateTicketConfirmed {
-		guard(tree.Root, "")
+		eachAction(tree.Root, "", guardAction)
 	}
 }
 
@@ -89,7 +89,7 @@ func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Tem
 	}
 	source := conditionalComment.ReplaceAllStringFunc(f.source, func(mark string) string { return fmt.Sprintf("{{keep %q}}", mark) })
 	keep := map[string]any{"keep": func(mark string) htmltemplate.HTML { return htmltemplate.HTML(mark) }} // no file can call it: it was parsed without
-	markup, err := htmltemplate.New(f.path).Funcs(templateFuncs()).Funcs(keep).Option("missingkey=error").Parse(source)
+	markup, err := htmltemplate.New(f.path).Funcs(templateFuncs()).Funcs(keep).Funcs(contextFuncs).Option("missingkey=error").Parse(source)
 	if err != nil {
 		return nil, plainError(err)
 	}
@@ -100,6 +100,11 @@ func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Tem
 	bad, ok := errors.AsType[*htmltemplate.Error](markup.Execute(io.Discard, map[string]any{}))
 	switch {
 	case !ok:
+		for _, t := range markup.Templates() {
+			if t.Tree != nil {
+				fitToContext(t.Tree.Root)
+			}
+		}
 		return markup, nil
 	case bad.ErrorCode == htmltemplate.ErrEndContext:
 		return nil, fmt.Errorf("%s:%d: the file ends inside a tag, a quotation or a comment", f.path, 1+strings.Count(strings.TrimRight(f.source, "\n"), "\n"))
@@ -132,7 +137,7 @@ func (tr *translation) execute(fields map[string]any) (parts, error) {
 		err = tr.text.ExecuteTemplate(&text, "body", fields)
 	}
 	if err == nil && tr.markup != nil {
-		err = tr.markup.Execute(&markup, withBreaks(fields))
+		err = tr.markup.Execute(&markup, fields)
 	}
 	if err != nil {
 		return parts{}, plainError(err)

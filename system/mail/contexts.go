@@ -1,0 +1,45 @@
+package mail
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"text/template/parse"
+)
+
+var paddedLink = regexp.MustCompile(`^\s*([A-Za-z][A-Za-z0-9+.-]*://\S+)\s*$`)
+
+// trimLink removes the white space around a value that is one link, such as a line read from a file.
+func trimLink(s string) string { return paddedLink.ReplaceAllString(s, "$1") }
+
+// contextFuncs are called by the actions that [fitToContext] has changed.
+var contextFuncs = map[string]any{
+	"inText": func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
+	"inURL": func(value any) any {
+		if s, ok := value.(string); ok {
+			return strings.Trim(s, "\n")
+		}
+		return value
+	},
+}
+
+// fitToContext makes the line breaks of a value <br> in text, and drops those around it in a URL.
+// The list must be escaped already: html/template shows an action's context only by the escapers that it adds.
+func fitToContext(nodes *parse.ListNode) {
+	eachAction(nodes, "", func(n *parse.ActionNode, _ string) {
+		insert := func(at int, name string) {
+			call := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: []parse.Node{parse.NewIdentifier(name).SetPos(n.Pos)}}
+			n.Pipe.Cmds = slices.Insert(n.Pipe.Cmds, at, call)
+		}
+		for i, cmd := range n.Pipe.Cmds {
+			switch cmd.Args[0].String() {
+			case "_html_template_htmlescaper":
+				insert(i+1, "inText")
+				return
+			case "_html_template_urlfilter", "_html_template_urlnormalizer", "_html_template_urlescaper":
+				insert(i, "inURL")
+				return
+			}
+		}
+	})
+}
