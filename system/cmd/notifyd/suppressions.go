@@ -163,7 +163,8 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, also if other lines are invalid. Those are named, and the command exits with 1.\n" +
-			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the reader has left.",
+			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the reader has left.\n" +
+			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := checkReason(cmp.Or(reason, "empty"), delivery.ReasonImported, delivery.ReasonBounced, delivery.ReasonUnsubscribed, delivery.ReasonComplained)
@@ -198,6 +199,10 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	}
 	in.flags(cmd)
 	cmd.Flags().StringVar((*string)(&reason), "reason", string(reason), "imported, bounced, unsubscribed or complained")
+	cmd.Flags().Func("ignore-column", "`name` of a column that does not say who is subscribed, although it looks so; may be repeated", func(name string) error {
+		in.list.IgnoreColumns += name + "\n"
+		return nil
+	})
 	cmd.Flags().BoolVar(&result.DryRun, "dry-run", false, "name every invalid line, and change nothing; needs no server")
 	return cmd
 }

@@ -107,6 +107,8 @@ type Config struct {
 	Batch, Window int
 	// Templates that a campaign may use. nil: the built-in ones.
 	Templates *mail.Templates
+	// Warning about the service's settings is added to the report of each call. Empty: none.
+	Warning string
 	// Now is the clock, default time.Now.
 	Now func() time.Time
 }
@@ -153,6 +155,7 @@ type Request struct {
 	templates     *mail.Templates
 	onlyAddresses bool // see [AddressList]
 	anyStatus     bool
+	ignoreColumns string
 }
 
 // justExpired is how long ago an expiry may be: clocks differ, and a call may be repeated.
@@ -201,6 +204,9 @@ type Receipt struct {
 // for the sweeper, and repeating the call finishes them.
 func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	r.templates = s.cfg.Templates
+	if s.cfg.Warning != "" && r.Report != nil {
+		r.Report.Warnings = append(r.Report.Warnings, s.cfg.Warning)
+	}
 	if r.DryRun {
 		return check(ctx, r, s.cfg.Now(), s.cfg.Suppressions)
 	}

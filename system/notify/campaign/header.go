@@ -233,13 +233,12 @@ func (t *table) useColumns(to int, r Request) error {
 	c.fields = make([]field, len(c.names))
 	for _, name := range c.names {
 		c.keys = append(c.keys, key(name))
-		if !r.anyStatus {
-			c.status = append(c.status, readerOf(name))
-		}
+		c.status = append(c.status, readerOf(name))
 	}
-	c.fields[to] = fieldTo
+	c.fields[to], c.status[to] = fieldTo, nil
 	if r.onlyAddresses {
-		return c.useOwnFields(nil)
+		c.own = make([]string, len(c.names))
+		return t.useImportStatus(to, r)
 	}
 	for _, wantExact := range []bool{true, false} {
 		before := slices.Clone(c.fields)

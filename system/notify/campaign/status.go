@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // consent is what a cell says about its reader.
@@ -13,16 +14,17 @@ type consent int
 const (
 	unclear  consent = iota // its value is not known
 	unmarked                // a column that marks those who have left is empty
+	silent                  // the cell is about something else
 	subscribed
 	left // or never agreed
 )
 
 // Columns and values of Mailchimp, Shopify and others, as [key] writes them.
 var (
-	leftAtColumn     = oneOf(`unsubtime cleantime unsubscribedat unsubscribedate abgemeldetam`)
+	leftAtColumn     = oneOf(`(unsub(scribed?)?|opt(ed)?out)(at|on|date|time) dateunsubscribed cleantime abgemeldetam`)
 	leftColumn       = oneOf(`(is)?unsubscribed optout optedout abgemeldet`)
-	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet`)
-	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado)`)
+	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet newsletter (email)?(marketing|newsletter)?(consent|opt(ed)?in)`)
+	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado) subscription`)
 
 	yesValue        = oneOf(`yes y true 1 x ja wahr oui si`)
 	noValue         = oneOf(`no n false 0 nein falsch non`)
@@ -45,10 +47,10 @@ func readerOf(column string) statusReader {
 	switch k := key(column); {
 	case leftAtColumn.MatchString(k):
 		return func(cell string) consent {
-			if !filled(cell) || key(cell) == "null" {
-				return unmarked
+			if strings.ContainsAny(cell, "123456789") { // not 0000-00-00, N/A or never
+				return left
 			}
-			return left
+			return yesOrNo(cell, left, unmarked, unmarked)
 		}
 	case leftColumn.MatchString(k):
 		return func(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
@@ -104,11 +106,12 @@ func checkLeft(statuses []status) error {
 		switch s.says {
 		case subscribed:
 			return fmt.Errorf("%s, so this reader is subscribed: remove the row", s)
+		case silent:
 		case left:
 			hasLeft = true
 		default:
 			doubt = cmp.Or(doubt, fmt.Errorf("%s, which is not known to mean that the reader has left: "+
-				"remove the row or, if all readers of the list have left, the column", s))
+				"remove the row or, if all readers of the list have left, add --ignore-column %.60q", s, s.column))
 		}
 	}
 	if hasLeft {
@@ -138,14 +141,23 @@ func (t *table) checkStatus(cells []string, line int) error {
 		if read == nil {
 			continue
 		}
-		cell := "" // a short row
-		if i < len(cells) {
-			cell = cells[i]
-		}
+		cell := statusCell(cells, i)
 		statuses = append(statuses, status{t.columns.names[i], cell, read(cell)})
 	}
 	if t.onlyAddresses {
 		return checkLeft(statuses)
 	}
 	return checkSubscribed(statuses, t.notes, line)
+}
+
+// statusCell returns cell i in UTF-8, or "" of a short row.
+func statusCell(cells []string, i int) string {
+	if i >= len(cells) {
+		return ""
+	}
+	if utf8.ValidString(cells[i]) {
+		return cells[i]
+	}
+	cell, _ := western(cells[i]) // if that is wrong, it is no known value
+	return cell
 }

@@ -1,0 +1,120 @@
+package campaign
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// An import must not suppress a subscriber, so it also looks at the columns that [readerOf] does not know.
+var (
+	statusHint = regexp.MustCompile(`statu[st]|estado|consent|subscri|unsub|opt(ed)?(in|out)|newsletter|marketing|permission|gdpr|dsgvo|` +
+		`donot|mailable|contactable|suppress|bl[ao]cklist|einwillig|zustimm|werbung|abonn|a[bn](ge)?meld|inscri|suscri|nieuwsbrief|^(is)?a[ck]tive?$`)
+	otherChannel = regexp.MustCompile(`sms|phone|push|whatsapp`)
+	// noStatus has values that may look like one: the id 1, the country NO, the name Si.
+	noStatus = oneOf(`(subscriber|contact|customer|member|user|list|group)?(id|key|hash|number) nr no row index created \w*(name|count|total|rating|score)
+		country(code)? land`)
+	reasonColumn = oneOf(`(bounce|suppression)?(reason|type|error|code) grund`)
+	postalColumn = oneOf(`city country(code)? zip(code)? post(al)?code street`)
+	stateCode    = regexp.MustCompile(`^[A-Z]{2,3}$`)
+	stateValue   = oneOf(`subscriber inactive inaktiv enabled disabled pending unconfirmed cancell?ed granted denied revoked on off`)
+)
+
+// looksLikeStatus judges a column by its name, some of its cells and the names beside it.
+func looksLikeStatus(name string, cells, beside []string) bool {
+	k := key(name[strings.LastIndex(strings.TrimRight(name, "."), ".")+1:]) // of a nested member
+	if f, _ := fieldOf(k, Request{}); f != unused || noStatus.MatchString(k) {
+		return false
+	}
+	cells = slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return !filled(cell) || key(cell) == "null" })
+	switch {
+	case slices.ContainsFunc(cells, func(cell string) bool { return byWord(cell) == subscribed }):
+		return true
+	case reasonColumn.MatchString(k):
+		return false
+	case k == "state" && !every(cells, stateCode.MatchString) && !slices.ContainsFunc(beside, matches(postalColumn)):
+		return true
+	}
+	return statusHint.MatchString(key(name)) || slices.ContainsFunc(cells, matches(leftValue, stateValue)) || every(cells, matches(yesValue, noValue))
+}
+
+func matches(patterns ...*regexp.Regexp) func(string) bool {
+	return func(text string) bool {
+		k := key(text)
+		return slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(k) })
+	}
+}
+
+// every is false without cells.
+func every(cells []string, is func(string) bool) bool {
+	return len(cells) > 0 && !slices.ContainsFunc(cells, func(cell string) bool { return !is(cell) })
+}
+
+// column of a list to import, with its first cells.
+type column struct {
+	name  string
+	cells []string
+}
+
+// importReaders returns the reader of each column, or nil. If none is known by its name, one that
+// looks like a status is an error, unless all its cells say "has left".
+func (r Request) importReaders(columns []column) ([]statusReader, error) {
+	readers, names, known := make([]statusReader, len(columns)), make([]string, len(columns)), false
+	for i, c := range columns {
+		if names[i] = c.name; !r.ignores(c.name) {
+			readers[i] = readerOf(c.name)
+			known = known || readers[i] != nil
+		}
+	}
+	for i, c := range columns {
+		switch {
+		case known, r.ignores(c.name):
+		case !looksLikeStatus(c.name, c.cells, names):
+			readers[i] = func(cell string) consent { // for the rows further down
+				if byWord(cell) == subscribed {
+					return subscribed
+				}
+				return silent
+			}
+		case every(c.cells, matches(leftValue)) && !otherChannel.MatchString(key(c.name)):
+			readers[i] = byWord
+		default:
+			return nil, fmt.Errorf("column %.60q may say who is still subscribed, and is not understood. If it does, rename it to Status, "+
+				"Subscribed or Unsubscribed. If all readers of the list have left, add --ignore-column %.60[1]q", c.name)
+		}
+	}
+	return readers, nil
+}
+
+func (r Request) ignores(name string) bool {
+	for ignored := range strings.Lines(r.ignoreColumns) {
+		if key(ignored) == key(name) {
+			return true
+		}
+	}
+	return r.anyStatus
+}
+
+// useImportStatus sets the readers of all columns but that of the addresses.
+func (t *table) useImportStatus(to int, r Request) error {
+	columns := make([]column, len(t.columns.names))
+	for i, name := range t.columns.names {
+		columns[i].name = name
+	}
+	for _, row := range t.head {
+		cells, err := t.cells(row, t.seps)
+		if err != nil || !strings.Contains(row.text, "@") { // it is refused or skipped in its turn
+			continue
+		}
+		for i := range columns {
+			columns[i].cells = append(columns[i].cells, statusCell(cells, i))
+		}
+	}
+	readers, err := r.importReaders(slices.Delete(columns, to, to+1))
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	t.columns.status = slices.Insert(readers, to, nil)
+	return nil
+}
