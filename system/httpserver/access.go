@@ -9,24 +9,30 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"mailproof/system/internal/sendtoken"
 )
 
 // authorised lets a request through if all of this is true:
 //
 //   - No web page of another site sent it (http.CrossOriginProtection).
-//   - With a token: it has the header "Authorization: Bearer TOKEN".
+//   - With a token: it has the header "Authorization: Bearer TOKEN". A send token counts only
+//     on a route that accepts those.
 //   - Without a token: it comes from this machine, not through a proxy, and names a
 //     loopback address as its host. A web page whose own host name leads to this
 //     machine (DNS rebinding) names that host.
 func (s *Server) authorised(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sender, isSender := s.senderOf(r)
 		switch {
 		case s.origins.Check(r) != nil:
 			s.cfg.Refuse(w, http.StatusForbidden, "web pages of other sites must not call this service")
 		case s.cfg.Token == "" && !local(r):
 			s.cfg.Refuse(w, http.StatusForbidden, "without a token, only programs on this machine may call, at a loopback address: set "+
 				s.cfg.TokenName+" and send the header Authorization: Bearer TOKEN")
-		case s.cfg.Token != "" && !s.hasToken(r):
+		case isSender && !sendtoken.Admit(r, sender):
+			s.cfg.Refuse(w, http.StatusForbidden, "the token of "+sender.Name+" can only post, read and cancel notifications")
+		case !isSender && s.cfg.Token != "" && !hasToken(r, s.cfg.Token):
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			s.cfg.Refuse(w, http.StatusUnauthorized, "the token is missing or wrong: send the header Authorization: Bearer TOKEN with the value of "+s.cfg.TokenName)
 		default:
@@ -35,9 +41,18 @@ func (s *Server) authorised(h http.Handler) http.Handler {
 	})
 }
 
-func (s *Server) hasToken(r *http.Request) bool {
+func (s *Server) senderOf(r *http.Request) (sendtoken.Caller, bool) {
+	for secret, caller := range s.senders { // a lookup would not take constant time
+		if hasToken(r, secret) {
+			return caller, true
+		}
+	}
+	return sendtoken.Caller{}, false
+}
+
+func hasToken(r *http.Request, secret string) bool {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(s.cfg.Token)) // of equal length
+	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(secret)) // of equal length
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && strings.EqualFold(scheme, "Bearer")
 }
 

@@ -25,10 +25,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strconv"
 	"syscall"
 	"time"
 	"unicode/utf8"
 
+	"mailproof/system/internal/sendtoken"
 	"mailproof/system/terminal"
 )
 
@@ -64,6 +66,8 @@ type Config struct {
 	Token string
 	// TokenName is the variable that sets Token; refused callers read it.
 	TokenName string
+	// SendTokens, as "NAME:PREFIX:TOKEN,…", reach only the routes of notifications, with keys of their prefix.
+	SendTokens string
 	// AtOnce is how many requests are processed at once, default 300. Where each needs a
 	// database connection, it is the size of the pool.
 	AtOnce int
@@ -80,10 +84,15 @@ type Server struct {
 	requests chan struct{} // one element for each request that is processed
 	timeout  time.Duration // of a request
 	origins  http.CrossOriginProtection
+	senders  map[string]sendtoken.Caller // by token
 }
 
 // Listen binds the address.
 func Listen(ctx context.Context, cfg Config) (*Server, error) {
+	senders, err := sendtoken.Parse(cfg.SendTokens, cfg.Token)
+	if err != nil {
+		return nil, fmt.Errorf("send tokens: %w", err)
+	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", cfg.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("http: %w", err)
@@ -97,7 +106,7 @@ func Listen(ctx context.Context, cfg Config) (*Server, error) {
 		cfg.Log.Warn("without a token, only programs on this machine may call", "addr", l.Addr().String(), "set", cfg.TokenName)
 	}
 	return &Server{
-		cfg: cfg, requests: make(chan struct{}, cmp.Or(cfg.AtOnce, maxRequests)), timeout: requestTimeout,
+		cfg: cfg, requests: make(chan struct{}, cmp.Or(cfg.AtOnce, maxRequests)), timeout: requestTimeout, senders: senders,
 		listener: &listener{TCPListener: l.(*net.TCPListener), most: connections(), open: map[*conn]time.Time{}},
 	}, nil
 }
@@ -156,12 +165,14 @@ func (s *Server) Public(h http.Handler) http.Handler {
 func (s *Server) Private(h http.Handler) http.Handler { return s.authorised(s.Public(h)) }
 
 // Stream is Private for a body of any length, which the handler reads while it
-// arrives.
+// arrives. It may answer before the end.
 func (s *Server) Stream(h http.Handler) http.Handler {
-	return s.authorised(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Body = stream{r.Body, s, connOf(r)}
+	return readingRest(s.authorised(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b := r.Body.(*body)
+		b.patient = true
+		r.Body = stream{b, s}
 		s.process(w, r, h)
-	}))
+	})))
 }
 
 // takePlace waits for one of the places of the handlers.
@@ -200,19 +211,13 @@ func (f failing) Read([]byte) (int, error) { return 0, f.error }
 // stream is a body whose client may take any time, but not be silent. While it waits,
 // another request is processed.
 type stream struct {
-	io.ReadCloser
+	*body
 	server *Server
-	conn   *conn
 }
 
 func (s stream) Read(p []byte) (int, error) {
 	<-s.server.requests
-	s.conn.waits()
-	_ = s.conn.SetReadDeadline(time.Now().Add(silenceTimeout)) // fails only on a closed connection
-	n, err := s.ReadCloser.Read(p)
-	if errors.Is(err, io.EOF) {
-		s.conn.complete()
-	}
+	n, err := s.body.Read(p)
 	s.server.requests <- struct{}{}
 	s.conn.works()
 	return n, err
@@ -221,9 +226,12 @@ func (s stream) Read(p []byte) (int, error) {
 // JSON answers with body. Characters that control a terminal are escaped, because
 // operators read answers there.
 func JSON(w http.ResponseWriter, status int, body any) {
+	var text bytes.Buffer
+	_ = json.NewEncoder(terminal.Writer(&text)).Encode(body) // the services' own types
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(text.Len())) // the response is whole while the request still arrives
 	w.WriteHeader(status)
-	_ = json.NewEncoder(terminal.Writer(w)).Encode(body) // the client has gone
+	_, _ = text.WriteTo(w) // the client has gone
 }
 
 // ReadJSON reads exactly one JSON value. It refuses text that is not UTF-8, because
