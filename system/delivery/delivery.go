@@ -129,6 +129,8 @@ type Config struct {
 	// outbox of the same database; the caller migrates that table and runs its
 	// relay. Empty: none are written.
 	Events string
+	// RequestEvents is the same for requests without a booking.
+	RequestEvents string
 }
 
 // Validate names everything that is wrong with the configuration.
@@ -194,7 +196,7 @@ type Store struct {
 func New(pool *pgxpool.Pool, cfg Config) *Store {
 	return &Store{
 		db: pool, cfg: cfg, resendable: cfg.typesWith(Idempotent, AtLeastOnce),
-		withEvent: statementsWithEvent(cfg.Events), tooLate: cancelTooLate(cfg.Events), bounced: bounced(cfg.Events),
+		withEvent: statementsWithEvent(cfg.topicOfRow()), tooLate: cancelTooLate(cfg.topicOfRow()), bounced: bounced(cfg.topicOfRow()),
 	}
 }
 
@@ -592,7 +594,7 @@ func (s *Store) Found(ctx context.Context, id uuid.UUID, providerID string) (Out
 }
 
 // Bounced writes the event EmailBounced for a SENT email. The row keeps its state, and the email is
-// not sent again. It does nothing for a row in another state or without a booking, or if the event
+// not sent again. It does nothing for a row in another state or without a topic, or if the event
 // exists already.
 func (s *Store) Bounced(ctx context.Context, key string) error {
 	if s.bounced == "" {

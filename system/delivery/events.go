@@ -20,30 +20,43 @@ import (
 //	EXPIRED, then cancelled       EmailCancelled, of the same version
 //	SENT, then bounced            EmailBounced, of the same version
 //
-// UNKNOWN has no event, because its outcome is not known yet. Emails without a booking
-// have nobody who waits for their events.
+// UNKNOWN has no event, because its outcome is not known yet. Requests without a booking have
+// theirs in Config.RequestEvents, because the readers of the first topic refuse them. Marketing has none.
+
+// topicOfRow is an expression for the topic of row m, NULL if it has none. It is "" if no row has one.
+func (c Config) topicOfRow() string {
+	if c.Events == "" && c.RequestEvents == "" {
+		return ""
+	}
+	return fmt.Sprintf(`nullif(CASE WHEN m.booking_id <> '' THEN '%s' WHEN starts_with(m.dedupe_key, 'request:') THEN '%s' END, '')`,
+		c.Events, c.RequestEvents)
+}
+
+// callersKey is the key that a service gave its request, also of a second sending.
+const callersKey = `split_part(substr(m.dedupe_key, length('request:') + 1), ':resend:', 1)`
 
 // mailEventID derives from the row, so a cancellation that is delivered twice causes one event. It
 // is a UUIDv7 with the row's time, so that new ids share index pages.
 const mailEventID = `encode(overlay(uuid_send(m.id) PLACING substring(decode(md5(m.version || ' ' || m.told), 'hex') FROM 1 FOR 7) FROM 10), 'hex')::uuid`
 
-// writeEvents is a format: its arguments are the query for the rows and the topic.
+// writeEvents is a format: its arguments are the query for the rows and [Config.topicOfRow].
 const writeEvents = `INSERT INTO outbox (event_id, topic, key, event_type, payload)
-SELECT ` + mailEventID + `, '%[2]s', m.booking_id, m.told, jsonb_build_object(
+SELECT ` + mailEventID + `, %[2]s, coalesce(nullif(m.booking_id, ''), ` + callersKey + `), m.told, jsonb_build_object(
   'event_id', ` + mailEventID + `, 'event_type', m.told, 'schema', 1, 'version', m.version, 'occurred_at', m.changed_at,
   'dedupe_key', m.dedupe_key, 'booking_id', m.booking_id, 'generation', m.generation,
   'attempts', m.attempts, 'provider_id', coalesce(m.provider_msg_id, ''))
   || CASE WHEN m.status = 'PENDING' THEN '{"replayed": true}' ELSE '{}' END::jsonb
-FROM (%[1]s) m
+  || CASE WHEN m.booking_id = '' THEN jsonb_build_object('key', ` + callersKey + `) ELSE '{}' END
+FROM (%[1]s) m WHERE %[2]s IS NOT NULL
 ON CONFLICT (event_id) DO NOTHING`
 
 const movedAtAnEnd = `SELECT n.*, CASE n.status
     WHEN 'CANCELLED' THEN 'EmailCancelled'
     WHEN 'SENT' THEN CASE WHEN n.cancel_requested THEN 'EmailCancelTooLate' ELSE 'EmailSent' END
     ELSE 'EmailFailed' END AS told
-  FROM moved n WHERE n.status IN ('SENT', 'CANCELLED', 'DEAD', 'EXPIRED') AND n.booking_id <> ''`
+  FROM moved n WHERE n.status IN ('SENT', 'CANCELLED', 'DEAD', 'EXPIRED')`
 
-const movedByReplay = `SELECT n.*, 'EmailFailed' AS told FROM moved n WHERE n.booking_id <> ''`
+const movedByReplay = `SELECT n.*, 'EmailFailed' AS told FROM moved n`
 
 const endedBeforeCancel = `SELECT n.*, CASE n.status WHEN 'SENT' THEN 'EmailCancelTooLate' ELSE 'EmailCancelled' END AS told
   FROM notifications n WHERE n.booking_id = $1 AND n.generation <= $2 AND n.status IN ('SENT', 'EXPIRED') AND n.booking_id <> ''`
@@ -90,7 +103,7 @@ func cancelTooLate(topic string) string {
 }
 
 const bouncedAfterSent = `SELECT n.*, 'EmailBounced' AS told
-  FROM notifications n WHERE n.dedupe_key = $1 AND n.status = 'SENT' AND n.booking_id <> ''`
+  FROM notifications n WHERE n.dedupe_key = $1 AND n.status = 'SENT'`
 
 // bounced writes the event for an email that bounced after it was SENT. A repetition writes no second event.
 func bounced(topic string) string {
@@ -103,11 +116,12 @@ func bounced(topic string) string {
 // topicPattern is what Kafka accepts. It also makes the topic safe in an SQL literal.
 var topicPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 
-// ValidateEvents checks the topic of the mail events alone.
+// ValidateEvents checks the topics of the mail events alone.
 func (c Config) ValidateEvents() error {
-	topic := c.Events
-	if topic != "" && !topicPattern.MatchString(topic) {
-		return errors.New("topic of the mail events must match " + topicPattern.String())
+	for _, topic := range []string{c.Events, c.RequestEvents} {
+		if topic != "" && !topicPattern.MatchString(topic) {
+			return errors.New("topic of the mail events must match " + topicPattern.String())
+		}
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ type OutboxEvent struct {
 // MailEventsOf lists the mail events of a row that the outbox still has. The store
 // must be one that writes them: else there may be no such table.
 func (s *Store) MailEventsOf(ctx context.Context, r Row) ([]OutboxEvent, error) {
-	if s.cfg.Events == "" {
+	if s.cfg.topicOfRow() == "" {
 		return nil, nil
 	}
 	return timelineOf[OutboxEvent](ctx, s, "mail events of "+r.DedupeKey, sqlMailEventsOf, r.ID)
