@@ -11,6 +11,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/sendtoken"
 	"mailproof/system/mail"
 )
 
@@ -58,10 +59,11 @@ type Config struct {
 
 	Poll      time.Duration `env:"POLL" envDefault:"1s" doc:"how often idle workers look without a wake-up: for retries, lost wake-ups, and emails whose worker died"`
 	Sweep     time.Duration `env:"SWEEP" envDefault:"1m" doc:"how often to look for emails that no worker may send, and for missing alerts"`
-	Retention time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long the rows of finished emails are kept"`
+	Retention time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long the rows of finished emails are kept, and the content of discarded ones"`
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"orders, health and metrics"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send; empty: only programs on this machine may call"`
+	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	Instance     string     `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, in Postgres, and for the mail server"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
@@ -111,6 +113,8 @@ func (c Config) problems() []error {
 	bad(err != nil, "TEMPLATES: %w", err)
 	err = httpserver.CheckToken(c.HTTPToken)
 	bad(err != nil, "HTTP_TOKEN: %w", err)
+	_, err = sendtoken.Parse(c.SendTokens, c.HTTPToken)
+	bad(err != nil, "SEND_TOKENS: %w", err)
 	err = c.delivery().Validate()
 	bad(err != nil, "RETRY_DELAYS, MAX_ATTEMPTS, POLICY: %w", err)
 	bad(c.ResendList != "on" && c.ResendList != "off", "RESEND_LIST: is %q, must be on or off", c.ResendList)

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/erase"
+	"mailproof/system/internal/purge"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
@@ -87,4 +88,9 @@ func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error)
 // Erase removes one person's data from the emails and the orders.
 func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
 	return erase.Run(ctx, o.s.pool, o.s.emails, p, erase.Options{DryRun: dryRun, Monolith: true})
+}
+
+// Purger deletes the content of discarded emails.
+func (o Operator) Purger() purge.Purger {
+	return purge.Purger{DB: o.s.pool, Retention: o.s.cfg.Retention, Timeout: o.s.cfg.StatementTimeout}
 }

@@ -4,6 +4,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/mail"
 	"mailproof/system/notify/request"
+	"mailproof/system/notify/webhook"
 )
 
 // newRequests serves POST /notifications: emails that belong to no order, such as a password reset.
@@ -11,6 +12,7 @@ func (s *Service) newRequests(templates *mail.Templates) *request.Service {
 	return request.New(request.Config{
 		Store: s.emails, Templates: templates, NoSMS: "monolithd sends no SMS: use notifyd", Wake: func(contract.MailType) { s.wake() },
 		Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Reports: webhook.Reports{DB: s.pool},
 	})
 }
 

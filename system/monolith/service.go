@@ -167,7 +167,7 @@ func (s *Service) works(ctx context.Context) error {
 func (s *Service) Run(ctx context.Context) error {
 	defer s.close()
 	server, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, TokenName: Prefix + "HTTP_TOKEN", Log: s.log,
+		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, SendTokens: s.cfg.SendTokens, TokenName: Prefix + "HTTP_TOKEN", Log: s.log,
 		AtOnce: int(s.cfg.Pool) / 2, // the workers need the others, to record what they sent
 		Refuse: func(w http.ResponseWriter, status int, why string) { refuse(w, &Error{status, "refused", why}) },
 	})
@@ -199,6 +199,9 @@ func (s *Service) Run(ctx context.Context) error {
 		background(func() { retry.Rounds(ctx, s.cfg.Poll, wake, nil) })
 		background(func() {
 			retry.Rounds(ctx, s.cfg.Sweep, s.sweeper.Round, func(err error) { s.log.Warn("sweep failed, the next one continues", "error", err) })
+		})
+		background(func() {
+			retry.Rounds(ctx, s.cfg.Sweep, Operator{s}.Purger().Round, func(err error) { s.log.Warn("purge failed, the next one continues", "error", err) })
 		})
 		if s.cfg.ReconcilerInterval > 0 {
 			all := func(ctx context.Context) error { _, err := s.reconcile(ctx, ""); return err }

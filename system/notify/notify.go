@@ -33,6 +33,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/purge"
 	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
@@ -178,7 +179,9 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 		return err
 	}
 	side, err := admin.Listen(ctx, admin.Config{
-		HTTP:     httpserver.Config{Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log},
+		HTTP: httpserver.Config{
+			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log,
+		},
 		Requests: s.requests,
 		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
 		Webhooks: s.sideWebhooks,
@@ -243,6 +246,9 @@ func (s *service) runPipeline(ctx context.Context) error {
 	if s.cfg.Sweeper == "on" {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })
 	}
+	purger := purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout, Parked: true}
+	g.Go(func() error { s.rounds(ctx, "purge", s.cfg.SweeperInterval, purger.Round); return nil })
+	g.Go(func() error { s.warnOfLinks(ctx); return nil })
 	unreadable, syncer := 0, s.syncer()
 	g.Go(func() error {
 		s.rounds(ctx, "dead-letter queue", s.cfg.DLQInterval, func(ctx context.Context) (err error) {
@@ -623,7 +629,7 @@ func (s *service) operator() dlq.Operator {
 func (s *service) campaigns() *campaign.Service {
 	return campaign.New(campaign.Config{
 		Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
-		Templates: s.renderer.Templates(), Suppressions: s.marketingStore,
+		Templates: s.renderer.Templates(), Suppressions: s.marketingStore, Warning: unsubscribe.Guessed(s.cfg.UnsubscribeURL),
 		// Two confirm timeouts leave time to repeat a publish once.
 		Step: 2 * s.cfg.ConfirmTimeout,
 	})

@@ -77,3 +77,21 @@ func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) htt
 		}
 	})
 }
+
+// warnOfLinks logs what is wrong with the unsubscribe links: at the start, and of unsigned ones each day.
+func (s *service) warnOfLinks(ctx context.Context) {
+	if warning := unsubscribe.Guessed(s.cfg.UnsubscribeURL); warning != "" && s.cfg.MarketingConsumers > 0 {
+		s.log.Warn(warning)
+	}
+	unsigned := func(ctx context.Context) error {
+		return s.retry.Do(ctx, "check unsigned links", nil, func(ctx context.Context) error {
+			warning, err := s.links.Overdue(ctx)
+			if warning != "" {
+				s.log.Warn(warning)
+			}
+			return err
+		})
+	}
+	_ = unsigned(ctx) // fails only when ctx ends
+	s.rounds(ctx, "unsigned links", 24*time.Hour, unsigned)
+}

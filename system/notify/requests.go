@@ -6,6 +6,7 @@ import (
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/request"
 	"mailproof/system/notify/schedule"
+	"mailproof/system/notify/webhook"
 	"mailproof/system/notify/worker"
 )
 
@@ -80,6 +81,7 @@ func (s *service) newRequests() (*request.Service, []schedule.Config) {
 	}
 	cfg := request.Config{
 		Store: s.store, Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Reports: webhook.Reports{DB: s.pool},
 		Wake: func(t contract.MailType) {
 			select {
 			case wake[t] <- struct{}{}:

@@ -79,7 +79,7 @@ ORDER BY id
 LIMIT $3`
 
 	decideSQL = `
-UPDATE parked_events SET decision = $2, decided_at = clock_timestamp(), actor = $3, why = $4
+UPDATE parked_events SET decision = $2, decided_at = clock_timestamp(), actor = $3, why = $4, content = 'expires'
 WHERE id = $1 AND decided_at IS NULL`
 )
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/mail"
 	"mailproof/system/notify"
 	"mailproof/system/notify/campaign"
@@ -102,7 +103,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		if err != nil {
 			return fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 		}
-		cfg := campaign.Config{Templates: templates}
+		cfg := campaign.Config{Templates: templates, Warning: unsubscribe.Guessed(os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"))}
 		// Only the count of the suppressed addresses needs a server.
 		if url := os.Getenv(config.Prefix + "DATABASE_URL"); url != "" {
 			pool, err := notify.Pool(signalled, config.Config{DatabaseURL: url, Instance: "dry-run", Pool: 1})

@@ -136,6 +136,7 @@ func newPlaceOn(t *testing.T, database string, opt smtp.Options) *place {
 			"NOTIFYD_KAFKA_GROUP":           name,
 			"NOTIFYD_MAIL_EVENTS_TOPIC":     name + ".mail",
 			"NOTIFYD_KAFKA_SESSION_TIMEOUT": "6s",
+			"NOTIFYD_UNSUBSCRIBE_URL":       "https://example.test/unsubscribe",
 			"NOTIFYD_SMTP_ADDR":             server.Addr(),
 			"NOTIFYD_RETRY_DELAYS":          "200ms,400ms,800ms",
 			// Off: no test here needs the net, and none may be saved by it.

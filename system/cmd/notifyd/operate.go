@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"io"
+	"log/slog"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
 	"mailproof/system/internal/erase"
 	"mailproof/system/internal/mailcmd"
+	"mailproof/system/internal/purge"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/dlq"
@@ -30,12 +32,21 @@ func mailCommands(out io.Writer) []*cobra.Command {
 		Erase: func(cmd *cobra.Command, do func(context.Context, mailcmd.Eraser) error) error {
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error { return do(ctx, store) })
 		},
+		Purge: func(cmd *cobra.Command, do func(context.Context, purge.Purger) error) error {
+			return operate(cmd, withPurger, do)
+		},
 		NotErased: "the bookings of bookingd, events in Kafka, messages in RabbitMQ",
 	}.Commands()
 }
 
 func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
 	return erase.Run(ctx, s.pool, s.Store, p, erase.Options{DryRun: dryRun})
+}
+
+func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, purge.Purger) error) error {
+	return withRowStore(ctx, cfg, log, func(ctx context.Context, s rowStore) error {
+		return do(ctx, purge.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true})
+	})
 }
 
 func outboxCommand(out io.Writer) *cobra.Command {

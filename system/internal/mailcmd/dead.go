@@ -123,7 +123,7 @@ func (p Program) replayCommand() *cobra.Command {
 func (p Program) discardCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
-		Use: "discard", Short: "Give dead emails up: their rows stay, but lists and replays leave them out", Args: cobra.NoArgs,
+		Use: "discard", Short: "Give dead emails up: lists and replays leave them out, and $PROGRAM_RETENTION later their content is deleted", Args: cobra.NoArgs,
 		Example: `  $program dlq discard --key ticket:b1 --why "test booking"`,
 		RunE:    operation(p, &r, dlq.Operator.Discard),
 	}

@@ -1,5 +1,5 @@
 // Package mailcmd has the commands for operators that notifyd and monolithd share: dlq, send-again,
-// unknown, trace and erase. Results go to [Program.Out].
+// unknown, trace, erase and purge. Results go to [Program.Out].
 //
 // It must not read a configuration or open a connection: the [Program] does.
 package mailcmd
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/purge"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
@@ -43,15 +44,16 @@ type Program struct {
 	Unknown Open[Unknowns]
 	Trace   Open[Tracer]
 	Erase   Open[Eraser]
+	Purge   Open[purge.Purger]
 	// NotErased names the places of its own that erase does not reach.
 	NotErased string
 	// DeadLetters is set if it has a dead-letter queue, which dlq sync repairs.
 	DeadLetters bool
 }
 
-// Commands returns dlq, send-again, unknown, trace and erase.
+// Commands returns dlq, send-again, unknown, trace, erase and purge.
 func (p Program) Commands() []*cobra.Command {
-	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand(), p.eraseCommand()}
+	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand(), p.eraseCommand(), p.purgeCommand()}
 	p.name(commands)
 	return commands
 }

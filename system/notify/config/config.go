@@ -25,6 +25,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/sendtoken"
 	"mailproof/system/kafka"
 	smtp "mailproof/system/mail"
 )
@@ -113,7 +114,8 @@ type Config struct {
 
 	DLQInterval time.Duration `env:"DLQ_INTERVAL" envDefault:"1m" doc:"how often to check that the dead-letter queue has no more messages than there are dead emails"`
 
-	MailEventsTopic string `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"Kafka topic for the status of each booking's email; off: no events are published"`
+	MailEventsTopic    string `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"Kafka topic for the status of each booking's email; off: no events are published"`
+	RequestEventsTopic string `env:"REQUEST_EVENTS_TOPIC" doc:"Kafka topic for the outcome of each request without a booking, such as notification.events; empty or off: none are published"`
 
 	Reconciler         string        `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
 	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" doc:"time between two rounds, and before the first new attempt of an UNKNOWN email under the same key"`
@@ -122,10 +124,11 @@ type Config struct {
 	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
 
 	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert; cancellations are never stale"`
-	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept; above the retention of the topic"`
+	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept, and the content of what was discarded; above the retention of the topic"`
 
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
+	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
 	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: links to unsubscribe, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
@@ -243,8 +246,17 @@ func (c Config) checkAddresses(bad report) {
 	if err := (delivery.Config{Events: c.MailEventsTopic}).ValidateEvents(); err != nil {
 		bad("MAIL_EVENTS_TOPIC", "%q: %v", c.MailEventsTopic, err)
 	}
+	if t := c.requestEvents(); t != "" && (t == c.KafkaTopic || t == c.MailEventsTopic) {
+		bad("REQUEST_EVENTS_TOPIC", "is %q, whose readers would park these events: use a topic of its own", t)
+	}
+	if err := (delivery.Config{RequestEvents: c.RequestEventsTopic}).ValidateEvents(); err != nil {
+		bad("REQUEST_EVENTS_TOPIC", "%q: %v", c.RequestEventsTopic, err)
+	}
 	if err := httpserver.CheckToken(c.HTTPToken); err != nil {
 		bad("HTTP_TOKEN", "%w", err)
+	}
+	if _, err := sendtoken.Parse(c.SendTokens, c.HTTPToken); err != nil {
+		bad("SEND_TOKENS", "%w", err)
 	}
 	if err := c.CheckLogin(); err != nil {
 		bad("KAFKA_SASL", "%w", err)
@@ -371,12 +383,19 @@ func (c Config) Delivery() delivery.Config {
 			contract.TextMessage:        c.SMSPolicy,
 			contract.UrgentTextMessage:  c.SMSPolicy,
 		},
-		Events: c.mailEvents(),
+		Events: c.mailEvents(), RequestEvents: c.requestEvents(),
 	}
 }
 
 // PublishesMailEvents reports whether mail events are written and published.
-func (c Config) PublishesMailEvents() bool { return c.mailEvents() != "" }
+func (c Config) PublishesMailEvents() bool { return c.mailEvents() != "" || c.requestEvents() != "" }
+
+func (c Config) requestEvents() string {
+	if c.RequestEventsTopic == "off" {
+		return ""
+	}
+	return c.RequestEventsTopic
+}
 
 func (c Config) mailEvents() string {
 	if c.MailEventsTopic == "off" {

@@ -13,6 +13,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/purge"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/pgsession"
@@ -131,8 +132,8 @@ func (o Operator) Inspect(ctx context.Context, r Request) (*Case, error) {
 }
 
 // Discard marks dead emails as given up. Their rows stay DEAD, lists leave them
-// out, and their dead letters are removed. A replay that names the email undoes it.
-// The report is nil if nothing was done.
+// out, and their dead letters are removed. A replay that names the email undoes it, until
+// the content is deleted after the retention. The report is nil if nothing was done.
 func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 	f, err := r.selection()
 	if err == nil {
@@ -182,8 +183,10 @@ func (o Operator) discardAll(ctx context.Context, r Request, f delivery.DeadFilt
 
 func (o Operator) discard(ctx context.Context, row delivery.Row, r Request) (done bool, err error) {
 	err = o.transaction(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		done, err = writeAudit(ctx, tx, "discard", row, r)
-		return err
+		if done, err = writeAudit(ctx, tx, "discard", row, r); !done {
+			return err
+		}
+		return purge.Schedule(ctx, tx, row)
 	})
 	return done, err
 }

@@ -12,6 +12,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/purge"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/wakeup"
 )
@@ -22,6 +23,8 @@ const (
 	fpReplayPublished = "replay.after-publish"
 	fpReplaySynced    = "replay.after-letters"
 )
+
+var errPurged = invalid("the email was discarded, and %s: it cannot be replayed; ask for it again under a new key", purge.Reason)
 
 // replay is one replay in progress.
 type replay struct {
@@ -82,6 +85,10 @@ func (p replay) run(ctx context.Context, f delivery.DeadFilter) error {
 			return err
 		}
 		chosen := p.report.choose(rows, p.request.Key != "")
+		if len(chosen) == 1 && purge.Done(chosen[0]) { // only its key selects a discarded email
+			p.report.Refused++
+			return errPurged
+		}
 		if p.request.DryRun {
 			continue
 		}
@@ -129,6 +136,9 @@ func (p replay) move(ctx context.Context, r delivery.Row) (out delivery.Outcome,
 		store := p.Store.On(tx)
 		if out, err = store.Replay(ctx, r.ID, p.request.Attempts); err != nil || !out.Applied {
 			return err
+		}
+		if purge.Done(out.Row) { // since it was listed
+			return errPurged
 		}
 		if p.request.RenderAnew {
 			if err := store.ForgetMail(ctx, r.ID); err != nil {

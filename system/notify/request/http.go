@@ -5,24 +5,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/purge"
+	"mailproof/system/internal/sendtoken"
+	"mailproof/system/notify/logging"
 )
 
 // Routes adds the routes to mux. server decides who may call them.
 func (s *Service) Routes(mux *http.ServeMux, server *httpserver.Server) {
-	mux.Handle("POST /notifications", server.Stream(http.HandlerFunc(s.servePost)))
-	mux.Handle("GET /notifications/{key}", server.Private(http.HandlerFunc(s.serveGet)))
-	mux.Handle("POST /notifications/{key}/cancel", server.Private(http.HandlerFunc(s.serveCancel)))
+	mux.Handle("POST /notifications", sendtoken.Accept(server.Stream(http.HandlerFunc(s.servePost))))
+	mux.Handle("GET /notifications/{key}", sendtoken.Accept(server.Private(http.HandlerFunc(s.serveGet))))
+	mux.Handle("POST /notifications/{key}/cancel", sendtoken.Accept(server.Private(http.HandlerFunc(s.serveCancel))))
 }
 
 // atOnce limits three things, each by itself: usual requests in the database, urgent ones and
-// cancellations there, and large bodies in memory. So a flood of requests leaves connections to the
+// cancellations there, and large bodies that have arrived. So a flood of requests leaves connections to the
 // workers, and makes no urgent request wait.
 const atOnce = 4
 
@@ -49,6 +51,9 @@ func (p places) take(ctx context.Context) (leave func(), err error) {
 
 // inPlace runs do in a place. It goes on if the caller hangs up, so that no connection is lost for that.
 func (s *Service) inPlace(r *http.Request, p places, key string, do func(context.Context) (delivery.Requested, error)) (state, error) {
+	if err := sendtoken.CheckKey(r, key); err != nil {
+		return state{}, err
+	}
 	leave, err := p.take(r.Context())
 	if err != nil {
 		return state{}, err
@@ -62,7 +67,30 @@ func (s *Service) inPlace(r *http.Request, p places, key string, do func(context
 	}
 	out := stateOf(key, got)
 	out.Reason = s.whyCancelled(ctx, got.Row)
-	return out, nil
+	if c := sendtoken.Of(r); c.Name != "" && r.Method == http.MethodPost {
+		s.cfg.Log.Info("send token used", "caller", c.Name, "route", r.Pattern, logging.DedupeKey, out.DedupeKey)
+	}
+	out.Reports, err = s.reportsOf(ctx, got.Row)
+	return out, err
+}
+
+// report is what the provider said about a message after it had accepted it.
+type report struct {
+	Event      string    `json:"event"`
+	ProviderID string    `json:"provider_id"`
+	Reason     string    `json:"reason,omitempty"`
+	ReportedAt time.Time `json:"reported_at"`
+}
+
+func (s *Service) reportsOf(ctx context.Context, r delivery.Row) (out []report, err error) {
+	if r.Token == 0 || s.cfg.Reports.DB == nil { // token 0: no attempt was made
+		return nil, nil
+	}
+	stored, err := s.cfg.Reports.Of(ctx, r.ID)
+	for _, one := range stored {
+		out = append(out, report{one.Event, one.ProviderID, logging.Mask(one.Reason), one.ReportedAt.UTC()})
+	}
+	return out, err
 }
 
 // whyCancelled names the cancellation of the booking, which the caller may not know of. Without
@@ -85,43 +113,27 @@ var errTooLarge = fmt.Errorf("%w: the body has more than %d bytes", contract.Err
 func (s *Service) read(r *http.Request) (asked contract.Request, done func(), err error) {
 	done = func() {}
 	if r.ContentLength > contract.MaxRequestBytes {
-		if r.Header.Get("Expect") == "" { // else the client waits for this answer
-			discard(r)
-		}
 		return asked, done, errTooLarge
 	}
-	const small = 512 << 10 // the fields fit: only attachments wait for a place
-	body, err := io.ReadAll(io.LimitReader(r.Body, small))
-	if err == nil && len(body) == small {
-		leave, busy := s.large.take(r.Context())
-		if busy != nil {
-			discard(r)
-			return asked, done, busy
-		}
-		var rest []byte
-		rest, err = io.ReadAll(io.LimitReader(r.Body, contract.MaxRequestBytes-small+1))
-		body, done = append(body, rest...), leave
-	}
+	body, free, err := s.uploads.read(r.Context(), r.Body, r.ContentLength)
+	defer free()
 	switch {
+	case errors.Is(err, errBusy):
+		return asked, done, err
 	case err != nil:
 		return asked, done, &Refusal{Reason: "the body did not arrive whole: " + err.Error()}
 	case len(body) > contract.MaxRequestBytes:
-		discard(r)
 		return asked, done, errTooLarge
+	}
+	if len(body) >= smallBody {
+		if done, err = s.large.take(r.Context()); err != nil {
+			return asked, func() {}, err
+		}
 	}
 	if asked, err = contract.DecodeRequest(body); err != nil && !errors.Is(err, contract.ErrTooLarge) {
 		err = &Refusal{Reason: err.Error()}
 	}
 	return asked, done, err
-}
-
-// discard reads a refused body, up to a limit. A client that still writes would see a broken
-// connection, and not the answer.
-func discard(r *http.Request) {
-	const most = 64 << 20
-	if r.ContentLength <= most {
-		_, _ = io.CopyN(io.Discard, r.Body, most)
-	}
 }
 
 func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
@@ -195,6 +207,8 @@ func (s *Service) fail(w http.ResponseWriter, err error) {
 		status = http.StatusConflict
 	case refused:
 		status = http.StatusBadRequest
+	case errors.Is(err, sendtoken.ErrForbidden):
+		status = http.StatusForbidden
 	case errors.Is(err, contract.ErrTooLarge):
 		status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, delivery.ErrNoRow):
@@ -227,6 +241,7 @@ type state struct {
 	CancelRequested bool             `json:"cancel_requested,omitempty"`
 	ProviderID      *string          `json:"provider_id,omitempty"`
 	LastError       *string          `json:"last_error,omitempty"`
+	Reports         []report         `json:"provider_reports,omitempty"`
 	CreatedAt       time.Time        `json:"created_at"`
 	ChangedAt       time.Time        `json:"changed_at"`
 	SendAfter       time.Time        `json:"send_after,omitzero"`
@@ -242,7 +257,7 @@ func stateOf(key string, got delivery.Requested) state {
 	out := state{
 		Key: key, DedupeKey: r.DedupeKey, Status: r.Status, BookingID: r.BookingID, CancelRequested: r.CancelAsked,
 		ProviderID: r.ProviderMsgID, LastError: r.LastError, CreatedAt: r.CreatedAt.UTC(), ChangedAt: r.ChangedAt.UTC(),
-		ExpiresAt: inUTC(r.ExpiresAt), SentAt: inUTC(r.SentAt), Deleted: got.Deleted, isNew: got.New,
+		ExpiresAt: inUTC(r.ExpiresAt), SentAt: inUTC(r.SentAt), Deleted: got.Deleted || purge.Done(r), isNew: got.New,
 	}
 	if !got.Deleted {
 		out.Attempts = &r.Attempts

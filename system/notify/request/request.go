@@ -22,6 +22,7 @@ import (
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/metrics"
+	"mailproof/system/notify/webhook"
 )
 
 // Crash points: committed → answered.
@@ -39,6 +40,8 @@ type Alerts interface {
 type Config struct {
 	Store     *delivery.Store
 	Templates *mail.Templates
+	// Reports of the provider are part of a request's state. Zero: it has none.
+	Reports webhook.Reports
 	// NoSMS is the reason why an SMS is refused; empty if SMS are sent.
 	NoSMS string
 	// Wake is called when a row of this type is due. It must not block.
@@ -55,12 +58,16 @@ type Service struct {
 	cfg Config
 	// Places for callers over HTTP: see http.go.
 	usual, urgent, large places
+	uploads              uploads
 }
 
 // New returns a service.
 func New(cfg Config) *Service {
 	cfg.Metrics.StartRequests(accepted, repeated, cancelled, invalid, conflict)
-	return &Service{cfg: cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce)}
+	return &Service{
+		cfg: cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
+		uploads: uploads{places: make(places, maxUploads)},
+	}
 }
 
 // Results, as the metric names them.

@@ -67,9 +67,20 @@ func (s *selection) choose(ctx context.Context, o parked.Operator, args []string
 	}
 	events, err := parked.List(ctx, o.DB, s.Selection)
 	if err == nil && len(events) < len(args) {
-		err = fmt.Errorf("%d of %d events are not parked any more, or never were", len(args)-len(events), len(args))
+		err = fmt.Errorf("%d of %d events are not parked any more, or never were%s", len(args)-len(events), len(args), decisions(ctx, o, s.IDs))
 	}
 	return events, err
+}
+
+const decisionsSQL = `
+SELECT coalesce(string_agg(format('; event %s was %s on %s%s', id, decision, to_char(decided_at AT TIME ZONE 'UTC', 'YYYY-MM-DD'),
+  CASE content WHEN 'deleted' THEN ', and ' || reason END), '' ORDER BY id), '')
+FROM parked_events WHERE id = ANY($1) AND decided_at IS NOT NULL`
+
+// decisions says what became of events. It is empty if the database does not answer.
+func decisions(ctx context.Context, o parked.Operator, ids []int64) (text string) {
+	_ = o.DB.QueryRow(ctx, decisionsSQL, ids).Scan(&text)
+	return text
 }
 
 func listCommand(out io.Writer, open Open) *cobra.Command {
