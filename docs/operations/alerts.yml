@@ -135,6 +135,18 @@ groups:
         annotations:
           summary: "{{ $value }} ticket emails were accepted and then {{ $labels.event }}. These customers have no ticket."
           runbook: docs/runbooks/README.md
+      - alert: MessagesReturned
+        expr: sum by (lane) (increase(notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"}[15m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} messages of lane {{ $labels.lane }} were accepted and then not delivered. The table provider_reports has the reasons."
+          runbook: docs/runbooks/README.md
+      - alert: SMSCapReached
+        expr: sum(increase(notifyd_alerts_total{kind="sms-cap"}[15m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The daily cap on SMS is reached, and further SMS are DEAD. Look for abuse before you raise it."
+          runbook: docs/runbooks/README.md
       - alert: MarketingMailsReturned
         # The provider stops senders above 4 %. Below 20 emails, a percentage says little.
         expr: >-

@@ -98,6 +98,8 @@ type Options struct {
 
 	// DeliverAfter is how long after it was sent an SMS is delivered; default 0.
 	DeliverAfter time.Duration
+	// SegmentRate is how many segments a second leave the queue of each sender of SMS; default no limit.
+	SegmentRate int
 	// AuthToken signs Twilio's status callbacks; default the password of the request that sent the SMS.
 	AuthToken string
 	// CallbackAddr is the host and port that gets the callbacks over plain HTTP, whatever their URL.
@@ -140,7 +142,7 @@ func Start(opt Options) (*Server, error) {
 
 func (s *Server) serve(dialects []*dialect.Dialect, opt Options) (err error) {
 	s.set, err = dialect.NewSet(s.core, dialects, dialect.Options{
-		KeyHeader: opt.KeyHeader, KeepMails: opt.KeepMails, DeliverAfter: opt.DeliverAfter,
+		KeyHeader: opt.KeyHeader, KeepMails: opt.KeepMails, DeliverAfter: opt.DeliverAfter, SegmentRate: opt.SegmentRate,
 		AuthToken: opt.AuthToken, CallbackAddr: opt.CallbackAddr, RemoteWebhooks: opt.RemoteWebhooks,
 	})
 	if err == nil && opt.RateLimit != 0 {

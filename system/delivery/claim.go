@@ -16,7 +16,8 @@ import (
 
 type Claim struct {
 	// Row is set when the claim was won: the caller holds the row until
-	// LeaseLeft has passed since the call was made.
+	// LeaseLeft has passed since the call was made. It lacks the stored bytes of an email
+	// with large attachments: [Store.Get] and [Store.StoreRendered] return them.
 	Row       *Row
 	LeaseLeft time.Duration
 	// Otherwise Status is the row's state and Wait the time until asking again

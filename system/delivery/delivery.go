@@ -542,7 +542,7 @@ func (s *Store) refused(ctx context.Context, what string, id uuid.UUID) (Outcome
 func (s *Store) StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error) {
 	stored, err := s.bytes(ctx, sqlStoreMail, id, token, mail)
 	if err == nil {
-		return stored, nil
+		return mail, nil
 	}
 	if errors.Is(err, pgx.ErrNoRows) {
 		stored, err = s.bytes(ctx, sqlStoreMailLook, id, token)

@@ -125,6 +125,10 @@ const (
 
 	mailColumn = `(SELECT m.mail FROM notification_mails m WHERE m.notification_id = n.id)`
 
+	// claimedMail leaves out an email with large attachments: a worker loads it when it has the memory.
+	claimedMail = `(SELECT m.mail FROM notification_mails m
+  WHERE m.notification_id = n.id AND (octet_length(m.mail) <= 512 * 1024 OR n.payload->'attachments' IS NULL))`
+
 	// waitColumn: until the row is due.
 	waitColumn = `coalesce(greatest(n.next_attempt_at, n.send_after) - ` + clock + `, interval '0')`
 )
@@ -178,7 +182,7 @@ WHERE n.id = $1
   AND ` + sendable + `
   AND (` + waiting + ` AND ` + due + `
     OR ` + takeover + `)
-RETURNING ` + columns + `, ` + mailColumn
+RETURNING ` + columns + `, ` + claimedMail
 
 // sqlClaimBatch is claim for a lane without a broker (A1-05): first rows whose lease is over,
 // because they have waited for longer, then due rows in order. Rows that another transaction
@@ -187,7 +191,7 @@ const sqlClaimBatch = `-- claim_batch
 ` + picked + `
 UPDATE notifications n SET claim_id = $5, ` + setClaimed + `
 FROM picked WHERE n.id = picked.id
-RETURNING ` + columns + `, ` + mailColumn
+RETURNING ` + columns + `, ` + claimedMail
 
 // sqlDue finds the rows that claim_batch would claim.
 const sqlDue = `-- due
@@ -232,7 +236,7 @@ RETURNING ` + columns + `, ` + mailColumn
 // nobody may claim does not wait for ever. 'own': the caller won this row before, and the reply was
 // lost.
 const sqlClaimLook = `-- claim_look
-SELECT ` + columns + `, ` + mailColumn + `,
+SELECT ` + columns + `, ` + claimedMail + `,
   CASE
     WHEN ` + own + ` THEN 'own'
     WHEN ` + waiting + ` AND ` + unwanted + ` OR ` + leaseOver + ` AND NOT n.cancel_requested AND ` + unwanted + ` THEN 'stopped'
@@ -257,7 +261,7 @@ INSERT INTO notification_mails AS m (notification_id, mail)
 SELECT n.id, $3 FROM notifications n
 WHERE n.id = $1 AND n.status = 'SENDING' AND n.token = $2
 ON CONFLICT (notification_id) DO NOTHING
-RETURNING m.mail`
+RETURNING NULL::bytea`
 
 // sqlStoreMailGroup is store_mail for several rows, each with its own token. Ordered, so that two
 // holders of the same rows cannot deadlock.

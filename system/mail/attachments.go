@@ -93,6 +93,11 @@ func attach(email []byte, files []file, id string) []byte {
 	}
 	boundary := "=_" + id // neither quoted-printable nor base64 has "=_"
 	fmt.Fprintf(&out, "Content-Type: multipart/mixed;\r\n boundary=%q\r\n\r\n--%[1]s\r\n%s\r\n%s", boundary, ofContent.Bytes(), body)
+	size := 0
+	for _, f := range files {
+		size += len(f.Content)/57*78 + 2048 // with its headers
+	}
+	out.Grow(size) // doubling would allocate three times as much
 	for _, f := range files {
 		fmt.Fprintf(&out, "\r\n--%s\r\nContent-Type: %s\r\nContent-Disposition: %s\r\nContent-Transfer-Encoding: base64\r\n", boundary, f.ContentType, f.disposition())
 		for line := range slices.Chunk(f.Content, 57) { // 76 characters

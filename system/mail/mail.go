@@ -32,6 +32,8 @@ type Message struct {
 	To             string
 	IdempotencyKey string // the dedupe key, for a provider that knows keys
 	Bytes          []byte // RFC 5322 with CRLF, the JSON request of an HTTP API, or the text of an SMS
+	// Expires is when the provider must drop an SMS that is still queued; zero: never.
+	Expires time.Time
 }
 
 // EmailSender sends emails to one mail server (M6-09).

@@ -214,8 +214,8 @@ func (p parts) boundary(id string) string {
 	return "part-" + id
 }
 
-// tokenHeaders hold one word each, which mail servers compare literally.
-var tokenHeaders = []string{string(gomail.HeaderMessageID), contract.MailHeaderDedupeKey, contract.MailHeaderResendIdempotencyKey}
+// tokenHeaders hold one word each, which mail servers compare literally or sign (DKIM).
+var tokenHeaders = []string{string(gomail.HeaderMessageID), contract.MailHeaderDedupeKey, contract.MailHeaderResendIdempotencyKey, "List-Unsubscribe"}
 
 // unfoldTokens puts the value of each token header on the line of its name.
 // go-mail keeps lines within 76 characters and so folds before a word that is

@@ -18,7 +18,9 @@ type row struct {
 	ofAddress bool
 	// reconnect: a new connection may pass at once.
 	reconnect bool
-	source    string
+	// ofShortCode: the row holds only for an SMS from a short code.
+	ofShortCode bool
+	source      string
 }
 
 // stages says where a row holds.
@@ -72,6 +74,16 @@ var replyTable = []row{
 		what: "Exchange Online: the sender's own mailbox is full, lacks a right or is blocked (also 5.2.251 to 5.2.255)", at: fromMail, about: AboutAccount,
 		match:  anyOf(`storedrv\.submission.*(quotaexceeded|sendasdenied|outboundspam|license)`, enhanced(`2\.25[1-5]`)),
 		source: "https://learn.microsoft.com/en-us/Exchange/mail-flow-best-practices/continuous-error-throttling-smtp-auth-submissions",
+	},
+	{
+		what: "IONOS: the sender's limit, although the reply begins with \"mailbox unavailable\"", at: fromMail, about: AboutAccount, limit: LimitQuota,
+		match:  anyOf(`\bsend limit (is |was )?(exceeded|reached)`),
+		source: "IONOS's help on mass mailing limits",
+	},
+	{
+		what: "Azure, Exchange Online: excessive message rate (also 4.5.127)", at: anySMTP, about: AboutRate,
+		match:  anyOf(`\bexcessive (\w+ )?rate\b`, `\b4\.5\.127 `),
+		source: "logs in public projects",
 	},
 	{
 		what: "one mailbox is full, or receives too much", at: fromRcpt, ofAddress: true,

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,7 +33,7 @@ func NewTwilioSender(settings TwilioSettings, userAgents []string, timeout time.
 	if err := errors.Join(settings.problems()...); err != nil {
 		return nil, err
 	}
-	s := &TwilioSender{api: api{url: settings.TwilioMessagesURL(), timeout: timeout, classify: classifyTwilio}, settings: settings}
+	s := &TwilioSender{api: api{url: settings.TwilioMessagesURL(), timeout: timeout, classify: settings.classify}, settings: settings}
 	if err := s.connect("Twilio", userAgents); err != nil {
 		return nil, err
 	}
@@ -46,11 +47,32 @@ func (s *TwilioSender) Send(ctx context.Context, m Message, beforeCommit func() 
 	if err = cmp.Or(err, checkKey(m.IdempotencyKey), checkSMS(string(m.Bytes))); err != nil {
 		return "", &PermanentError{Failure{Stage: StageRender, Err: err}}
 	}
+	if !m.Expires.IsZero() && time.Until(m.Expires) < time.Second { // the shortest ValidityPeriod
+		return "", notTried(errExpires)
+	}
 	form := []byte(s.form(m).Encode())
 	return s.send(ctx, http.Header{
 		"Authorization": {s.settings.TwilioAuthorization()}, "Content-Type": {"application/x-www-form-urlencoded"},
 		contract.MailHeaderDedupeKey: {m.IdempotencyKey}, // for the log of a proxy; Twilio does not read it
-	}, &requestBody{rest: form, held: len(form), beforeCommit: beforeCommit})
+	}, &requestBody{rest: form, held: len(form), beforeCommit: m.unlessExpired(beforeCommit)})
+}
+
+var errExpires = errors.New("the SMS expires before Twilio could send it")
+
+// maxValidity is the longest ValidityPeriod, and Twilio's default.
+const maxValidity = 10 * time.Hour
+
+// unlessExpired adds a check to beforeCommit, because connecting may have used up the SMS's time.
+func (m Message) unlessExpired(beforeCommit func() error) func() error {
+	return func() (err error) {
+		if beforeCommit != nil {
+			err = beforeCommit()
+		}
+		if err == nil && !m.Expires.IsZero() && time.Now().After(m.Expires) {
+			return errExpires
+		}
+		return err
+	}
 }
 
 func (s *TwilioSender) form(m Message) url.Values {
@@ -59,6 +81,9 @@ func (s *TwilioSender) form(m Message) url.Values {
 		form.Set("MessagingServiceSid", from)
 	} else {
 		form.Set("From", from)
+	}
+	if left := time.Until(m.Expires); !m.Expires.IsZero() && left < maxValidity {
+		form.Set("ValidityPeriod", strconv.Itoa(max(1, int(left.Seconds()))))
 	}
 	if at := s.settings.TwilioCallbackURL; at != "" {
 		// No proxy spells base64url in another way, which would break the signature. The fragment makes Twilio repeat
@@ -106,9 +131,14 @@ var twilioTable = []row{
 		source: "https://www.twilio.com/docs/api/errors",
 	},
 	{
-		what: "the sender, the messaging service or the callback's URL is wrong: 21212, 21601, 21603, 21606, 21609, 21659, 21660, 21701, 21704, 21705", at: atTwilio, about: AboutAccount,
-		match:  anyOf(`^4\d\d 21(212|60[1369]|659|660|70[145])$`),
+		what: "21606, 21659 if the sender is a short code: it cannot send to the number's country", at: atTwilio, ofAddress: true,
+		match: anyOf(`^4\d\d 21(606|659)$`), ofShortCode: true,
 		source: twilioErrors("21606", "21659"),
+	},
+	{
+		what: "the sender, the messaging service or the callback's URL is wrong: 21212, 21267, 21601, 21603, 21606, 21609, 21659, 21660, 21661, 21701, 21704, 21705, 21790", at: atTwilio, about: AboutAccount,
+		match:  anyOf(`^4\d\d 21(212|267|60[1369]|659|66[01]|70[145]|790)$`),
+		source: twilioErrors("21606", "21659", "21661"),
 	},
 	{
 		what: "401, 403; 10001, 20005, 30002: the login is wrong, or the account is not active", at: atTwilio, about: AboutAccount,
@@ -122,9 +152,9 @@ var twilioTable = []row{
 	},
 }
 
-func twilioRow(status, code int) row {
+func (s TwilioSettings) rowOf(status, code int) row {
 	for _, r := range twilioTable {
-		if r.match.MatchString(fmt.Sprint(status, code)) {
+		if r.match.MatchString(fmt.Sprint(status, code)) && (!r.ofShortCode || shortCode.MatchString(s.TwilioFrom)) {
 			return r
 		}
 	}
@@ -134,9 +164,9 @@ func twilioRow(status, code int) row {
 // phoneNumber finds the recipient in the text of an error, which is logged and stored.
 var phoneNumber = regexp.MustCompile(`\b(\d{2})\d{3,11}(\d{2})\b`)
 
-// classifyTwilio says what an answer means for the SMS. Of the 5xx, only Twilio's own 503 says that it was not
+// classify says what an answer means for the SMS. Of the 5xx, only Twilio's own 503 says that it was not
 // accepted: a proxy may give one after it has passed the request on.
-func classifyTwilio(status int, h http.Header, body []byte, whole bool) (string, error) {
+func (s TwilioSettings) classify(status int, h http.Header, body []byte, whole bool) (string, error) {
 	var said struct {
 		SID     string `json:"sid"`
 		Code    int    `json:"code"`
@@ -148,7 +178,7 @@ func classifyTwilio(status int, h http.Header, body []byte, whole bool) (string,
 		text = fmt.Sprintf("error %d: %s", said.Code, oneLine(phoneNumber.ReplaceAllString(said.Message, "$1***$2")))
 	}
 	f := Failure{Stage: StageResponse, Code: status, Err: errors.New(text), RetryAfter: retryAfter(h)}
-	switch r := twilioRow(status, said.Code); {
+	switch r := s.rowOf(status, said.Code); {
 	case status/100 == 2 && whole && strings.TrimSpace(said.SID) != "":
 		return said.SID, nil
 	case status/100 == 2 && whole:

@@ -16,15 +16,17 @@ type TwilioSettings struct {
 	TwilioAPIKey      string  `env:"TWILIO_API_KEY" doc:"an API key, SK…, to log in with instead of the auth token"`
 	TwilioAPISecret   string  `env:"TWILIO_API_SECRET" secret:"all" doc:"the password of that key"`
 	TwilioFrom        string  `env:"TWILIO_FROM" doc:"sender of SMS: a number (+15005550006), a short code, a name of at most 11 characters, or a messaging service (MG…)"`
+	TwilioUrgentFrom  string  `env:"TWILIO_URGENT_FROM" doc:"another sender for urgent SMS, so that they do not wait in the queue that Twilio keeps for each sender; empty: TWILIO_FROM"`
 	TwilioCallbackURL string  `env:"TWILIO_CALLBACK_URL" doc:"the URL at which Twilio reaches /webhooks/twilio of WEBHOOK_ADDR; empty: no status callbacks"`
 	TwilioList        string  `env:"TWILIO_LIST" envDefault:"on" doc:"on looks UNKNOWN SMS up in Twilio's list of messages; off for a key that may only send, or if messages are deleted there"`
-	TwilioRate        float64 `env:"TWILIO_RATE" envDefault:"0" zero:"allowed" doc:"requests per second to Twilio, for all processes together; 0: it is found from Twilio's replies"`
+	TwilioRate        float64 `env:"TWILIO_RATE" envDefault:"0" zero:"allowed" doc:"segments per second that Twilio sends for one sender, for all processes together; set it, or urgent SMS wait in Twilio's queue; 0: only 429s slow sending down"`
 }
 
 var (
 	accountSID       = regexp.MustCompile(`^AC[0-9A-Za-z]{1,32}$`)
 	messagingService = regexp.MustCompile(`^MG[0-9a-fA-F]{32}$`)
-	shortCodeOrName  = regexp.MustCompile(`^\d{3,8}$|^[ -~]{0,10}[A-Za-z][ -~]{0,10}$`)
+	shortCode        = regexp.MustCompile(`^\d{3,8}$`)
+	senderName       = regexp.MustCompile(`^[ -~]{0,10}[A-Za-z][ -~]{0,10}$`)
 )
 
 // SendsSMS reports whether an account is set.
@@ -54,9 +56,14 @@ func (s TwilioSettings) problems() (out []error) {
 	check((s.TwilioAPIKey == "") == (s.TwilioAPISecret == ""), "API_SECRET", "must be set together with the API key")
 	check(!strings.ContainsFunc(s.TwilioAuthToken, notInKey), "AUTH_TOKEN", "must be printable ASCII without spaces")
 	check(!strings.ContainsFunc(s.TwilioAPIKey+s.TwilioAPISecret, notInKey), "API_KEY", "it and its secret must be printable ASCII without spaces")
-	from := s.TwilioFrom
-	check(e164.MatchString(from) || messagingService.MatchString(from) || len(from) <= 11 && shortCodeOrName.MatchString(from),
-		"FROM", "is %q, must be a number such as +15005550006, a short code, a name of at most 11 characters, or MG…", from)
+	checkSender := func(name, from string) {
+		check(e164.MatchString(from) || messagingService.MatchString(from) || shortCode.MatchString(from) || len(from) <= 11 && senderName.MatchString(from),
+			name, "is %q, must be a number such as +15005550006, a short code, a name of at most 11 characters, or MG…", from)
+	}
+	checkSender("FROM", s.TwilioFrom)
+	if s.TwilioUrgentFrom != "" {
+		checkSender("URGENT_FROM", s.TwilioUrgentFrom)
+	}
 	if at := s.TwilioCallbackURL; at != "" {
 		u, err := parseAPIURL("callback", at)
 		check(err == nil && u.Path != "" && !strings.ContainsAny(at, "?# "), "CALLBACK_URL",

@@ -51,6 +51,8 @@ type Config struct {
 	DotTimeout   time.Duration   `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot; the lease is extended meanwhile"`
 	Lease        time.Duration   `env:"LEASE" envDefault:"1m" doc:"how long a claim holds a row; longer than SEND_DEADLINE by a third at least"`
 
+	AttachmentMemory int `env:"ATTACHMENT_MEMORY" envDefault:"128" doc:"MiB for the emails with large attachments that are being sent; further ones wait, and a quarter is kept for urgent ones"`
+
 	KeyLifetime        time.Duration `env:"KEY_LIFETIME" envDefault:"23h" doc:"with policy idempotent, and always over Resend: an email whose outcome is unknown is not sent again later than this after its first claim; the mail server must remember keys for longer than this plus a lease (Resend: 24h)"`
 	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" zero:"allowed" doc:"how often UNKNOWN emails are looked up, and the time before the first new attempt under the same key; 0: only by monolithd unknown reconcile"`
 	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: there is none"`

@@ -20,6 +20,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/memory"
 	"mailproof/system/mail"
 	"mailproof/system/migrate"
 	"mailproof/system/notify/alerts"
@@ -125,7 +126,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		Account: worker.NewAccount(s.budget),
 		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(cfg.render(renderer)), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
-		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
+		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments, Memory: memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}),
 	})
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,

@@ -33,6 +33,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/memory"
 	"mailproof/system/internal/purge"
 	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/kafka"
@@ -110,7 +111,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 		var ok bool
 		err := pool.QueryRow(ctx, `SELECT to_regclass('notifications') IS NOT NULL AND to_regclass('alerts') IS NOT NULL
 			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL
-			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
+			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL AND to_regclass('sms_attempts') IS NOT NULL
 			AND to_regclass('notification_requests') IS NOT NULL
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
@@ -150,8 +151,8 @@ type service struct {
 	precedence         worker.Precedence
 	budget             *budget.Budget
 	account            *worker.Account
-	smsBudget          *budget.Budget
-	smsAccount         *worker.Account
+	smsOrigins         []smsOrigin
+	memory             *memory.Limit
 	renderer           *mail.Renderer
 	links              *unsubscribe.Links
 	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
@@ -233,7 +234,9 @@ func (s *service) runPipeline(ctx context.Context) error {
 	g.Go(func() error { return s.bridgeConsumer.Run(ctx) })
 	g.Go(func() error { s.rounds(ctx, "parked cancellations", holdEvery, s.holdRest); return nil })
 	g.Go(func() error { s.budget.Run(ctx, s.alerts, s.metrics); return nil })
-	g.Go(func() error { s.smsBudget.Run(ctx, s.alerts, s.metrics); return nil })
+	for _, o := range s.smsOrigins {
+		g.Go(func() error { o.budget.Run(ctx, s.alerts, s.metrics); return nil })
+	}
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
@@ -377,8 +380,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	s.budget = s.newBudget()
 	s.account = worker.NewAccount(s.budget)
-	s.smsBudget = s.newSMSBudget()
-	s.smsAccount = worker.NewAccount(s.smsBudget)
+	s.smsOrigins = s.newSMSOrigins()
+	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
 	s.requests, s.schedules = s.newRequests()
 	s.bridgeConsumer = s.newBridge()
@@ -539,6 +542,7 @@ func (s *service) addLane(l laneSpec) error {
 		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
+		Memory: s.memory, Caps: s.smsCaps(),
 	})
 	retryQueues := make([]string, len(s.cfg.RetryDelays))
 	for i, d := range s.cfg.RetryDelays {

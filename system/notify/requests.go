@@ -58,11 +58,7 @@ func (s *service) addRequestLanes(like laneSpec) error {
 // senderOf makes the sender of a lane, and returns the account whose budget it uses.
 func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
 	if t.Channel() == contract.SMS {
-		sender, err := s.smsSender(t.Lane(), connections)
-		if err == nil {
-			s.smsBudget.OnConnectionLimit(sender)
-		}
-		return sender, s.smsAccount, err
+		return s.smsSender(t, connections)
 	}
 	sender, err := newSender(s.cfg, t, connections)
 	if err == nil {

@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/webhook"
 )
@@ -21,6 +22,9 @@ func (s *service) recordReturned(ctx context.Context, row delivery.Row, provider
 	fresh, err := webhook.Reports{DB: s.pool}.Write(ctx, row.ID, webhook.Report{Event: event, ProviderID: providerID})
 	if err == nil && fresh {
 		s.metrics.ProviderReport(row.Type.Lane(), event)
+	}
+	if err == nil && row.Channel == contract.SMS {
+		return s.smsEnded(ctx, row, false, "")
 	}
 	return err
 }

@@ -1,24 +1,87 @@
 package notify
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/smscap"
 	"mailproof/system/mail"
+	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/webhook"
+	"mailproof/system/notify/worker"
 )
 
-// smsSender makes the sender of one lane of SMS.
-func (s *service) smsSender(lane string, connections int) (mail.EmailSender, error) {
-	return mail.NewTwilioSender(s.cfg.TwilioSettings, connectionNames(s.cfg, lane, connections), s.cfg.SendDeadline)
+// smsOrigin is one sender of SMS. Twilio has a queue and a rate for each.
+type smsOrigin struct {
+	settings mail.TwilioSettings
+	budget   *budget.Budget
+	account  *worker.Account
 }
 
-func (s *service) newSMSBudget() *budget.Budget {
-	return budget.New(budget.Config{
-		Limits: budget.Limits{Rate: s.cfg.TwilioRate}, SMS: true,
-		Account: "twilio " + s.cfg.TwilioAccountSID, Store: budget.Postgres{Pool: s.pool}, Log: s.log,
+// newSMSOrigins returns the usual sender, and after it that of urgent SMS if they have their own.
+func (s *service) newSMSOrigins() []smsOrigin {
+	origin := func(from, suffix string) smsOrigin {
+		o := smsOrigin{settings: s.cfg.TwilioSettings, budget: budget.New(budget.Config{
+			Limits: budget.Limits{Rate: s.cfg.TwilioRate}, SMS: true,
+			Account: "twilio " + s.cfg.TwilioAccountSID + suffix, Store: budget.Postgres{Pool: s.pool}, Log: s.log,
+		})}
+		o.settings.TwilioFrom, o.account = from, worker.NewAccount(o.budget)
+		return o
+	}
+	origins := []smsOrigin{origin(s.cfg.TwilioFrom, "")}
+	if from := s.cfg.TwilioUrgentFrom; from != "" && from != s.cfg.TwilioFrom {
+		origins = append(origins, origin(from, " urgent"))
+	}
+	return origins
+}
+
+func (s *service) smsOriginOf(t contract.MailType) smsOrigin {
+	if t.IsUrgent() {
+		return s.smsOrigins[len(s.smsOrigins)-1]
+	}
+	return s.smsOrigins[0]
+}
+
+// smsSender makes the sender of one lane of SMS.
+func (s *service) smsSender(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
+	o := s.smsOriginOf(t)
+	sender, err := mail.NewTwilioSender(o.settings, connectionNames(s.cfg, t.Lane(), connections), s.cfg.SendDeadline)
+	if err == nil {
+		o.budget.OnConnectionLimit(sender)
+	}
+	return sender, o.account, err
+}
+
+func (s *service) smsCaps() smscap.Caps {
+	return smscap.Caps{DB: s.pool, Countries: s.cfg.SMSCountries, Total: s.cfg.SMSDailyCap, PerRecipient: s.cfg.SMSDailyCapPerRecipient}
+}
+
+// senderErrors are Twilio's late errors about the sender: a messaging service without senders, a full queue, a
+// suspended account, and a sender that is not registered with the carriers.
+var senderErrors = []string{"21704", "30001", "30002", "30024", "30032", "30034"}
+
+// smsEnded takes the final status of an SMS that Twilio had accepted. Failures raise one alert an hour for each error.
+func (s *service) smsEnded(ctx context.Context, row delivery.Row, delivered bool, code string) error {
+	b := s.smsOriginOf(row.Type).budget
+	if delivered {
+		b.Delivered()
+		return nil
+	}
+	if slices.Contains(senderErrors, code) {
+		b.SenderFailed(row.Recipient)
+	}
+	cause := "error " + cmp.Or(code, "unknown")
+	return s.alerts.Raise(ctx, alerts.Alert{
+		Kind: alerts.SMSFailed, Subject: cause, Occurrence: time.Now().UTC().Format("2006-01-02T15"), EventID: row.EventIDText(), Attempts: row.Attempts,
+		Detail: fmt.Sprintf("Twilio accepted %s, and could not deliver it (%s). Table provider_reports lists further ones", row.DedupeKey, cause),
 	})
 }
 
@@ -31,7 +94,7 @@ func (s *service) newSMSReconciler() (r *reconciler.Reconciler, done func()) {
 	}
 	list := reconciler.NewTwilioList(reconciler.TwilioListConfig{
 		URL: s.cfg.TwilioMessagesURL(), Authorization: s.cfg.TwilioAuthorization(), UserAgent: "notifyd-" + s.cfg.Instance + ".reconciler",
-		Rows: s.store, Bounds: cfg.Bounds, Retention: s.cfg.Retention, Wrap: s.smsBudget.Lookups,
+		Rows: s.store, Bounds: cfg.Bounds, Retention: s.cfg.Retention, Wrap: s.smsOrigins[0].budget.Lookups,
 	})
 	cfg.Provider = list
 	return reconciler.New(cfg), list.Close
@@ -40,7 +103,7 @@ func (s *service) newSMSReconciler() (r *reconciler.Reconciler, done func()) {
 // twilioCallbacks answers POST /webhooks/twilio.
 func (s *service) twilioCallbacks() http.Handler {
 	return webhook.Twilio{
-		AuthToken: s.cfg.TwilioAuthToken, URL: s.cfg.TwilioCallbackURL, KeyOf: mail.TwilioCallbackKey,
+		AuthToken: s.cfg.TwilioAuthToken, URL: s.cfg.TwilioCallbackURL, KeyOf: mail.TwilioCallbackKey, OnFinal: s.smsEnded,
 		Store: s.store, Reports: webhook.Reports{DB: s.pool}, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 	}
 }

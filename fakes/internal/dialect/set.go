@@ -18,6 +18,7 @@ type Options struct {
 	KeyHeader      string
 	KeepMails      int64
 	DeliverAfter   time.Duration
+	SegmentRate    int
 	RemoteWebhooks bool
 	CallbackAddr   string
 	AuthToken      string

@@ -78,7 +78,8 @@ type carrier struct {
 	mu      sync.Mutex
 	all     []planned // only appended to, so that it can be read without the lock
 	bySID   map[string]int
-	ctx     context.Context // ends the callbacks of all
+	freeAt  map[string]time.Time // when the queue of each sender is empty
+	ctx     context.Context      // ends the callbacks of all
 	stop    context.CancelFunc
 	moved   chan struct{} // closed and replaced when the clock is moved
 	waiting int           // SMS with callbacks to come
@@ -88,7 +89,7 @@ type carrier struct {
 func newCarrier(core *httpcore.Server, opt Options) *carrier {
 	k := &carrier{
 		core: core, opt: opt, client: httpcore.NewClient(opt.RemoteWebhooks, callbackTimeout),
-		slots: make(chan struct{}, parallelCallbacks), bySID: map[string]int{}, moved: make(chan struct{}),
+		slots: make(chan struct{}, parallelCallbacks), bySID: map[string]int{}, freeAt: map[string]time.Time{}, moved: make(chan struct{}),
 	}
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	core.OnAdvance(func() {
@@ -101,20 +102,36 @@ func newCarrier(core *httpcore.Server, opt Options) *carrier {
 }
 
 // accept keeps an SMS, and asks the rules what becomes of it. callback is a URL, or "".
-func (k *carrier) accept(r *request, t SMS, callback string) {
+func (k *carrier) accept(r *request, t SMS, callback string, validity time.Duration) {
 	a := script.Action{Kind: Deliver}
 	if faults := k.core.Engine.Decide(r.Event(httpcore.StageLifecycle)); len(faults) > 0 {
 		r.Note(faults[len(faults)-1])
 		a = faults[len(faults)-1].Action
 	}
-	p := planned{t, changesOf(a, t.Created, k.opt.DeliverAfter)}
 	k.mu.Lock()
+	p := planned{t, k.enqueue(t, a, validity)}
 	k.bySID[t.SID], k.all = len(k.all), append(k.all, p)
 	k.mu.Unlock()
 	if callback != "" {
 		_, password, _ := r.R.BasicAuth()
 		k.follow(p, callback, cmp.Or(k.opt.AuthToken, password))
 	}
+}
+
+// enqueue puts an SMS behind the others of its sender. One that would wait too long fails. The caller holds k.mu.
+func (k *carrier) enqueue(t SMS, a script.Action, validity time.Duration) []change {
+	sender := t.Account + " " + cmp.Or(t.From, t.Service)
+	wait := max(k.freeAt[sender].Sub(t.Created), 0)
+	changes := changesOf(a, t.Created.Add(wait), k.opt.DeliverAfter)
+	switch {
+	case wait > twilioQueue:
+		return []change{{t.Created, "failed", 30001}}
+	case validity > 0 && changes[0].at.Sub(t.Created) > validity:
+		return []change{{t.Created.Add(validity), "failed", 30036}}
+	case k.opt.SegmentRate > 0:
+		k.freeAt[sender] = t.Created.Add(wait + time.Duration(segments(t.Body))*time.Second/time.Duration(k.opt.SegmentRate))
+	}
+	return changes
 }
 
 func changesOf(a script.Action, now time.Time, usual time.Duration) []change {
@@ -177,6 +194,7 @@ func (k *carrier) forget() {
 	k.stop()
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	k.all, k.bySID, k.log = nil, map[string]int{}, nil
+	clear(k.freeAt)
 }
 
 func (k *carrier) close() {

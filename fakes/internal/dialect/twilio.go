@@ -15,16 +15,19 @@ import (
 const (
 	twilioName    = "twilio"
 	twilioVersion = "2010-04-01"
-	twilioBody    = 1600 // characters
+	twilioBody    = 1600           // characters
+	twilioQueue   = 10 * time.Hour // the longest ValidityPeriod
 )
 
 var (
 	twilioPath = regexp.MustCompile(`^/2010-04-01/Accounts/([^/]+)/Messages(?:/([^/]+))?\.json$`)
 	e164       = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
+	usNumber   = regexp.MustCompile(`^1?([2-9]\d{9})$`)
 	// twilioTestNumbers are the recipients that Twilio publishes for tests, and the error of each.
 	twilioTestNumbers = map[string]string{
 		"+15005550001": "21211", "+15005550002": "21612", "+15005550003": "21408", "+15005550004": "21610", "+15005550009": "21614",
 	}
+	twilioTestSenders = map[string]string{"+15005550001": "21212", "+15005550007": "21606", "+15005550008": "21611"}
 )
 
 func twilio() *Dialect {
@@ -52,6 +55,23 @@ func twilio() *Dialect {
 			{400, "21612", "Message cannot be sent with the current combination of 'To' and/or 'From' parameters"},
 			{400, "21614", "'To' number {to} is not a valid mobile number"},
 			{400, "21617", "The concatenated message body exceeds the 1600 character limit."},
+			{400, "21624", "ValidityPeriod must be a whole number from 1 to 36000."},
+			{400, "21267", "A trial account cannot send from an alphanumeric sender ID."},
+			{400, "21601", "The 'From' number cannot receive SMS."},
+			{400, "21606", "The 'From' number cannot send messages to this destination."},
+			{400, "21608", "A trial account cannot send to the unverified number {to}."},
+			{400, "21659", "'From' is not a Twilio number, or a short code of another country."},
+			{400, "21660", "The 'From' number belongs to another account."},
+			{400, "21661", "The 'From' number cannot send SMS."},
+			{400, "21701", "The messaging service does not exist."},
+			{400, "21704", "The messaging service has no senders."},
+			{400, "21705", "The messaging service SID is invalid."},
+			{400, "21790", "The sender cannot be used."},
+			{400, "30002", "The account is suspended."},
+			{401, "10001", "The account is not active."},
+			{403, "20005", "The account is not active."},
+			{429, "21611", "The queue of the 'From' number is full."},
+			{429, "63038", "The account has exceeded its daily message limit."},
 		},
 		refuse: func(_ *request, f failure, _ time.Duration) answer {
 			code, _ := strconv.Atoi(f.name)
@@ -80,7 +100,7 @@ func routeTwilio(r *request) endpoint {
 }
 
 // phoneNumber drops the spaces, dashes and brackets that people write, and keeps a channel such as "whatsapp:".
-// A plus that was not escaped has become a space: the number is then wrong.
+// A US number needs no +1. A plus that was not escaped has become a space: the number is then wrong.
 func phoneNumber(s string) (number string, ok bool) {
 	i := strings.IndexByte(s, ':') + 1
 	digits := strings.Map(func(c rune) rune {
@@ -89,6 +109,9 @@ func phoneNumber(s string) (number string, ok bool) {
 		}
 		return c
 	}, s[i:])
+	if i == 0 && !strings.HasPrefix(s, " ") {
+		digits = usNumber.ReplaceAllString(digits, "+1$1")
+	}
 	if !e164.MatchString(digits) {
 		return s, false
 	}
@@ -122,7 +145,7 @@ func readTwilio(r *request, account string, body []byte) (*send, *failure) {
 			t.SID, t.Created = "SM"+hex.EncodeToString(r.set.core.Random.Bytes(16)), r.set.core.Wall()
 			return t.SID
 		},
-		stored: func(*Message) { r.set.carrier.accept(r, t, form.Get("StatusCallback")) },
+		stored: func(*Message) { r.set.carrier.accept(r, t, form.Get("StatusCallback"), validityOf(form)) },
 		reply:  func() answer { return asJSON(http.StatusCreated, t.resource()) },
 	}, nil
 }
@@ -146,8 +169,19 @@ func checkTwilio(t SMS, form url.Values) string {
 	case form.Get("StatusCallback") != "" &&
 		(err != nil || callback.Host == "" || callback.Scheme != "http" && callback.Scheme != "https" || len(callback.String()) > 2048):
 		return "21609"
+	case form.Get("ValidityPeriod") != "" && validityOf(form) == 0:
+		return "21624"
 	}
-	return twilioTestNumbers[t.To]
+	return cmp.Or(twilioTestSenders[t.From], twilioTestNumbers[t.To])
+}
+
+// validityOf is how long an SMS may be queued; 0 if the form has no valid period.
+func validityOf(form url.Values) time.Duration {
+	seconds, err := strconv.ParseUint(form.Get("ValidityPeriod"), 10, 16)
+	if period := time.Duration(seconds) * time.Second; err == nil && period <= twilioQueue {
+		return period
+	}
+	return 0
 }
 
 // resource is the SMS as the API writes it.

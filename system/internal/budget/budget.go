@@ -60,6 +60,10 @@ const (
 	Refused              // for another reason than a limit
 	Throttled
 	TooManyConnections
+
+	// Later reports about an accepted SMS.
+	delivered
+	senderFailed
 )
 
 // Reply is what became of a request.
@@ -69,6 +73,8 @@ type Reply struct {
 	Text       string // of a throttle, for the alert
 	// Again: this email was throttled before. Suspect: while others were accepted.
 	Again, Suspect bool
+	// Segments of an SMS. A stated rate counts each of them.
+	Segments int
 }
 
 // hold is at most a minute, because an account that is silent for hours would be an outage of its own.

@@ -33,14 +33,14 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 	var throttles int
 	var last time.Time
 	raised := map[string]string{}
-	raise := func(subject, detail string) {
+	raise := func(kind alerts.Kind, subject, detail string) {
 		_, occurrence := b.Incident(ctx, subject, subject, incidentGap)
 		if raised[subject] == occurrence {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		if to.Raise(ctx, alerts.Alert{Kind: alerts.ProviderLimit, Subject: subject, Occurrence: occurrence, Detail: detail}) == nil {
+		if to.Raise(ctx, alerts.Alert{Kind: kind, Subject: subject, Occurrence: occurrence, Detail: detail}) == nil {
 			raised[subject] = occurrence // else the next round repeats it
 		}
 	}
@@ -58,19 +58,23 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 				raise(b.rateAlert())
 			}
 		}
+		if s.Failing.paused() {
+			raise(alerts.SMSFailed, "sender", fmt.Sprintf("SMS to %d numbers in a row failed because of the sender: one is sent every %s until one is delivered, and the others wait",
+				failingRun, failingProbeGap))
+		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
-			raise("daily quota", fmt.Sprintf("%d of %d emails were sent in the last 24 hours: marketing waits, the last %d are kept for tickets",
+			raise(alerts.ProviderLimit, "daily quota", fmt.Sprintf("%d of %d emails were sent in the last 24 hours: marketing waits, the last %d are kept for tickets",
 				s.Day.sum(), b.cfg.DailyQuota, b.cfg.reserve()))
 		}
 		_ = retry.Sleep(ctx, refreshEvery)
 	}
 }
 
-func (b *Budget) rateAlert() (subject, detail string) {
+func (b *Budget) rateAlert() (kind alerts.Kind, subject, detail string) {
 	if b.cfg.SMS {
-		return "SMS rate", "Twilio limits the rate: sending slows down, urgent SMS go first, and none loses an attempt" + b.quote()
+		return alerts.ProviderLimit, "SMS rate", "Twilio limits the rate: sending slows down, urgent SMS go first, and none loses an attempt" + b.quote()
 	}
-	return "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt" + b.quote()
+	return alerts.ProviderLimit, "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt" + b.quote()
 }
 
 // quote is the provider's last throttle, for the end of an alert.
@@ -88,7 +92,7 @@ func (b *Budget) quote() string {
 func (b *Budget) refresh() (s state, throttles int, waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.clock() < b.used+activeFor || b.busy != [classes]int{} || b.cfg.DailyQuota > 0 {
+	if b.clock() < b.used+activeFor || b.busy != [classes]int{} || b.cfg.DailyQuota > 0 || b.view.Failing.paused() {
 		b.kick()
 	}
 	throttles, b.throttles = b.throttles, 0

@@ -51,6 +51,7 @@ type state struct {
 	Closure          closure
 	TicketsFreeUntil instant // see uselessCuts
 	Peers            map[string]peer
+	Failing          failing `json:",omitzero"`
 }
 
 // peer is what one process does.
@@ -67,7 +68,8 @@ func (s state) clone() state {
 
 // limited reports whether requests must take turns.
 func (s *state) limited(l Limits) bool {
-	return l.Rate > 0 || l.DailyQuota > 0 || s.Pace.Limit > 0 || s.Connections.Limit > 0 || s.ClosedAt > 0 || s.Closure.Highest > 0
+	return l.Rate > 0 || l.DailyQuota > 0 || s.Pace.Limit > 0 || s.Connections.Limit > 0 || s.ClosedAt > 0 || s.Closure.Highest > 0 ||
+		s.Failing.paused()
 }
 
 // age forgets what is too old to be true.
@@ -85,6 +87,7 @@ func (s *state) age(now instant) {
 	if now > max(s.ThrottledAt, s.Hold)+3*mostProbeGap {
 		s.ClosedAt, s.Closure = 0, closure{}
 	}
+	s.Failing.age(now)
 	s.Accepted = s.Accepted.recent(now)
 	s.Day = slices.DeleteFunc(s.Day, func(c cell) bool { return now > c.At+dayCell+day })
 	maps.DeleteFunc(s.Peers, func(_ string, p peer) bool { return now > p.Seen+peerLife })
@@ -135,6 +138,9 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 	at := max(s.Hold, s.turn(class, l))
 	if s.ClosedAt > 0 {
 		at = max(at, s.ProbeAt[class])
+	}
+	if s.Failing.paused() && class != Lookup {
+		at = max(at, s.Last+failingProbeGap)
 	}
 	busy, yields, second := own.Busy, class != Ticket && own.Waiting[Ticket] > 0, false
 	for name, p := range s.Peers {
@@ -203,13 +209,21 @@ type event struct {
 	gap       time.Duration // since the request before it
 	waited    bool          // a limit held it back
 	counted   bool          // by [state.take]
+	recipient uint16        // see [failing]
 }
 
 func (s *state) apply(e event, l Limits) {
 	if e.counted && e.Kind != Accepted && e.Kind != Unknown {
 		s.count(e.at, e.class, l, -1)
 	}
+	if l.Rate > 0 && e.Segments > 1 {
+		s.Next += time.Duration(e.Segments-1) * s.interval(l)
+	}
 	switch e.Kind {
+	case delivered:
+		s.Failing = failing{}
+	case senderFailed:
+		s.Failing.add(e.at, e.recipient)
 	case Accepted:
 		s.accepted(e)
 	case Throttled:

@@ -44,11 +44,15 @@ const (
 	MailServerUnavailable Kind = "mail-server-unavailable"
 	// ProviderLimit: sending is slowed down to the provider's rate, or marketing has used its daily quota.
 	ProviderLimit Kind = "provider-limit"
+	// SMSFailed: Twilio accepted an SMS, and then could not deliver it.
+	SMSFailed Kind = "sms-failed"
+	// SMSCap: the daily cap on all SMS is reached.
+	SMSCap Kind = "sms-cap"
 )
 
 func Kinds() []string {
 	var out []string
-	for _, k := range []Kind{MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead, SenderRejected, MailServerUnavailable, ProviderLimit} {
+	for _, k := range []Kind{MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead, SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap} {
 		out = append(out, string(k))
 	}
 	return out

@@ -26,6 +26,7 @@ import (
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/sendtoken"
+	"mailproof/system/internal/smscap"
 	"mailproof/system/kafka"
 	smtp "mailproof/system/mail"
 )
@@ -98,6 +99,12 @@ type Config struct {
 	TransactionalConsumers int             `env:"TRANSACTIONAL_CONSUMERS" envDefault:"4" doc:"other emails of POST /notifications sent in parallel"`
 	SMSConsumers           int             `env:"SMS_CONSUMERS" envDefault:"4" doc:"SMS sent in parallel, without the urgent ones"`
 	SMSPolicy              delivery.Policy `env:"SMS_POLICY" envDefault:"at-most-once" doc:"when the outcome of an attempt to send an SMS is unknown: at-most-once, which looks it up at Twilio first, or at-least-once"`
+
+	SMSCountries            []string `env:"SMS_COUNTRIES" doc:"country calling codes that SMS may go to, such as +49,+43; an SMS to another is DEAD at once; empty: all"`
+	SMSDailyCap             int      `env:"SMS_DAILY_CAP" envDefault:"0" zero:"allowed" doc:"SMS in any 24 hours, for all processes together; further ones are DEAD at once, with the alert sms-cap; 0: no cap"`
+	SMSDailyCapPerRecipient int      `env:"SMS_DAILY_CAP_PER_RECIPIENT" envDefault:"0" zero:"allowed" doc:"SMS to one number in any 24 hours; further ones are DEAD at once; 0: no cap"`
+
+	AttachmentMemory int `env:"ATTACHMENT_MEMORY" envDefault:"128" doc:"MiB for the emails with large attachments that are being sent; further ones wait, and a quarter is kept for urgent ones"`
 
 	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
@@ -287,6 +294,9 @@ func (c Config) checkLanes(bad report) {
 	}
 	if c.ProviderDailyReserve > 0 && c.ProviderDailyReserve >= c.ProviderDailyQuota {
 		bad("PROVIDER_DAILY_RESERVE", "is %d, must be below %sPROVIDER_DAILY_QUOTA = %d", c.ProviderDailyReserve, Prefix, c.ProviderDailyQuota)
+	}
+	if err := smscap.CheckCountries(c.SMSCountries); err != nil {
+		bad("SMS_COUNTRIES", "%w", err)
 	}
 	if c.ResendList != "on" && c.ResendList != "off" {
 		bad("RESEND_LIST", "is %q, must be on or off", c.ResendList)

@@ -40,6 +40,9 @@ type Twilio struct {
 	Count     Counter
 	Log       *slog.Logger
 	Timeout   time.Duration // of the statements of one request
+	// OnFinal, if set, learns that an SMS was delivered, or failed with Twilio's error code. It may be called again
+	// for the same SMS. After an error, Twilio repeats the callback.
+	OnFinal func(ctx context.Context, row delivery.Row, delivered bool, code string) error
 }
 
 // smsReports are the statuses of an SMS that did not reach the phone, and their names among [Events].
@@ -71,7 +74,7 @@ func (t Twilio) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), t.Timeout+attemptEnds)
 	defer cancel()
 	at := []any{logging.DedupeKey, key, logging.ProviderID, report.ProviderID, "type", r.PostForm.Get("MessageStatus")}
-	switch res, err := t.record(ctx, key, report); {
+	switch res, err := t.record(ctx, key, report, r.PostForm); {
 	case err != nil:
 		h.done(w, Failing, http.StatusServiceUnavailable, "callback not recorded", append(at, "error", err)...)
 	case res == NotYet:
@@ -81,7 +84,7 @@ func (t Twilio) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (t Twilio) record(ctx context.Context, key string, report Report) (Result, error) {
+func (t Twilio) record(ctx context.Context, key string, report Report, form url.Values) (Result, error) {
 	row, err := t.Store.ByKey(ctx, key)
 	if errors.Is(err, delivery.ErrNoRow) || err == nil && (row.Channel != contract.SMS || row.Token == 0) {
 		return Ignored, nil
@@ -98,6 +101,11 @@ func (t Twilio) record(ctx context.Context, key string, report Report) (Result, 
 		}
 		if row = out.Row; out.Applied {
 			res = Found
+		}
+	}
+	if delivered := form.Get("MessageStatus") == "delivered"; t.OnFinal != nil && (delivered || report.Event != "") {
+		if err := t.OnFinal(ctx, row, delivered, form.Get("ErrorCode")); err != nil {
+			return Failing, err
 		}
 	}
 	switch {

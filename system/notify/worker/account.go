@@ -141,9 +141,11 @@ func (w *Worker) weigh(row delivery.Row, res *result) budget.Reply {
 	f, replied := mail.FailureOf(res.err)
 	switch {
 	case res.outcome == accepted:
-		return budget.Reply{Kind: budget.Accepted, Again: w.cfg.Account.pass(row.ID)}
+		w.suspects.clear()
+		return budget.Reply{Kind: budget.Accepted, Again: w.cfg.Account.pass(row.ID), Segments: res.segments}
 	case res.outcome == ambiguous:
-		return budget.Reply{Kind: budget.Unknown}
+		w.weighLostReply(row, res)
+		return budget.Reply{Kind: budget.Unknown, Segments: res.segments}
 	case !replied:
 		return budget.Reply{}
 	case !res.throttled && res.outcome != senderRejected:
@@ -155,6 +157,7 @@ func (w *Worker) weigh(row delivery.Row, res *result) budget.Reply {
 	}
 	if !res.throttled {
 		w.weighRejection(f, r, res)
+		w.weighRecipient(row, f, r, res)
 		return budget.Reply{Kind: budget.Refused}
 	}
 	if res.keep = keep && f.RetryAfter <= keepFor; res.keep {
@@ -178,7 +181,7 @@ func (w *Worker) weighRejection(f mail.Failure, r refusals, res *result) {
 	case w.class() == budget.Marketing:
 	case f.Inferred: // the content of a campaign may be the cause
 		res.server, res.alert = nothing, alerts.SenderRejected
-	case f.Limit == mail.LimitQuota || f.Stage == mail.StageRcpt || f.Stage == mail.StageData || f.Stage == mail.StageDot:
+	case f.Limit == mail.LimitQuota || mayBeOfRecipient(f):
 		res.server = rejectsForNow // unlike a wrong password, it does no harm to ask again soon
 	}
 }

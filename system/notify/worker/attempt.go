@@ -11,6 +11,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/memory"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
@@ -27,7 +28,9 @@ type result struct {
 	throttled  bool     // the server asked the client to wait
 	keep       bool     // the worker claims the email again, without a retry queue
 	alert      alerts.Kind
-	unstored   []byte // the bytes of a failed attempt that are not in the database yet
+	unstored   []byte      // the bytes of a failed attempt that are not in the database yet
+	segments   int         // of an SMS
+	awaits     memory.Need // the worker waits for this memory, and claims the email again
 }
 
 const (
@@ -42,7 +45,7 @@ const (
 // attempt makes one attempt for a claimed row, records the outcome and acks. again
 // means that the row was no longer this worker's, or that it was throttled and is due again.
 func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
-	res, err := w.send(ctx, d, row, &held, permit)
+	res, err := w.sendWithinLimits(ctx, d, row, &held, permit)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		w.logOf(row).Warn("claim lost before sending, reading the row again")
@@ -69,14 +72,20 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 		log.Warn("claim lost while sending, reading the row again", "error", res.err)
 		return true, nil
 	}
-	if res.err != nil {
+	switch {
+	case errors.Is(res.err, errNoMemory):
+		log.Debug("postponed", "error", res.err)
+	case res.err != nil:
 		log.Warn("not sent", "error", res.err, "wait", out.Wait.String())
-	} else {
+	default:
 		log.Info("sent")
 	}
 	failpoint.At(fpAfterSettle)
 	if permit.kept = res.keep && !out.Row.Status.Settled(); permit.kept {
 		return true, w.awaitDue(ctx, out.Wait)
+	}
+	if res.awaits.Files > 0 && !out.Row.Status.Settled() && w.awaitMemory(ctx, d, res.awaits) {
+		return true, nil
 	}
 	return false, w.finish(ctx, d, out, res)
 }
@@ -137,7 +146,7 @@ func (w *Worker) finish(ctx context.Context, d *amqp.Delivery, out delivery.Outc
 
 // send renders the email at the first claim and hands the stored bytes to the
 // sender. An error means that nothing was sent: the claim was lost, or ctx ended.
-func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, held *held, permit *permit) (result, error) {
+func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, held *held, permit *permit, room *memory.Reservation) (result, error) {
 	defer w.cfg.Metrics.Begin(w.lane)()
 	if w.keyOver(row) {
 		// This attempt has sent nothing. Recorded as a permanent failure it leaves the
@@ -148,13 +157,7 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 		return otherChannel(row), nil
 	}
 	if wait := w.awaitRoom(ctx, domainOf(row.Recipient)); wait > 0 {
-		r := resultOf(postponed, errSlowDomain)
-		r.refusal.Free, r.refusal.RetryAfter = true, wait
-		w.cfg.Metrics.Postponed(w.lane)
-		if w.cfg.Limit != nil {
-			w.cfg.Limit.Return()
-		}
-		return r, nil
+		return w.postpone(errSlowDomain, wait), nil
 	}
 	bytes, err := w.rendered(ctx, row)
 	switch {
@@ -163,12 +166,13 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	case err != nil:
 		return result{}, err
 	}
+	room.Shrink(cap(bytes))
 	failpoint.At(fpAfterRender)
 	// extendWhileSlow changes held in the background, so the check below reads a copy.
 	began, leaseEnd := w.cfg.Now(), held.until
 	defer w.extendWhileSlow(ctx, d, row, held, permit)()
 	id, err := w.cfg.Sender.Send(ctx, mail.Message{
-		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: bytes,
+		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)
 		if !w.cfg.Now().Before(leaseEnd) {
@@ -192,7 +196,21 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	if err != nil && w.cfg.StoreLate && len(row.Rendered) == 0 {
 		res.unstored = bytes
 	}
+	if row.Channel == contract.SMS {
+		res.segments, _ = mail.Segments(string(bytes))
+	}
 	return res, nil
+}
+
+// postpone is the result for an email that must wait, and loses no attempt.
+func (w *Worker) postpone(why error, wait time.Duration) result {
+	r := resultOf(postponed, why)
+	r.refusal.Free, r.refusal.RetryAfter = true, wait
+	w.cfg.Metrics.Postponed(w.lane)
+	if w.cfg.Limit != nil {
+		w.cfg.Limit.Return()
+	}
+	return r
 }
 
 // otherChannel is the result for a row that this lane cannot send. An earlier release publishes every

@@ -17,7 +17,7 @@ import (
 // test attempt. Only an email that the server answers opens the lane: an email that could
 // not be rendered proves nothing.
 //
-// One rejection is enough to stop the lane. A server that is unavailable stops it after
+// One rejection is enough to stop the lane, but see [suspects]. A server that is unavailable stops it after
 // [outageAfter] failures in a row: one that fails for every second connection still
 // accepts most emails.
 type circuitBreaker struct {
@@ -68,6 +68,8 @@ type permit struct {
 	probe bool // it is the test attempt of a stopped lane
 	place *budget.Place
 	kept  bool // its email was throttled, and stays with the worker
+	// polled: there is no broker, and any worker claims a row as soon as it is due.
+	polled bool
 }
 
 // valid reports that the lane has not been stopped since the permit was given.
@@ -169,6 +171,12 @@ func (p *permit) endTest() {
 func (g *circuitBreaker) broadcast() {
 	close(g.changed)
 	g.changed = make(chan struct{})
+}
+
+func (g *circuitBreaker) stopped() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.pauses > 0
 }
 
 // left is the rest of the pause.

@@ -40,6 +40,7 @@ func (w *Worker) next(ctx context.Context, claim ClaimNext, leave func()) (found
 		return false, err
 	}
 	defer permit.giveBack()
+	permit.polled = true
 	var won delivery.Claim
 	var asked time.Time
 	err = w.cfg.Retry.Do(ctx, "claim", nil, func(ctx context.Context) error {

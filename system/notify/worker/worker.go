@@ -18,7 +18,10 @@
 //   - An email is claimed only when the account's budget has a place for it. A throttled
 //     email loses no attempt, and waits for the next place without a lease (OB-10).
 //   - While the mail server is unavailable or rejects the sender, the lane pauses, and
-//     no email loses an attempt.
+//     no email loses an attempt. An error that may belong to one recipient pauses it only when
+//     another recipient gets one too.
+//   - Emails with large attachments stay within [Config.Memory], and wait for it without a
+//     lease or a worker.
 //   - An email that is throttled or rejected again and again while others pass does lose its
 //     attempts, and ends.
 //   - A mail server that is slow for some emails does not stop the others. The lease of
@@ -49,6 +52,8 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/memory"
+	"mailproof/system/internal/smscap"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -135,6 +140,10 @@ type Config struct {
 	Precedence *Precedence
 	// Attachments returns the files that Render gets in the row. nil: no row has any.
 	Attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
+	// Memory is shared by the lanes of a process; nil: no limit.
+	Memory *memory.Limit
+	// Caps apply to SMS.
+	Caps smscap.Caps
 	// Account is shared by the lanes of a process; nil means one for this lane alone.
 	Account *Account
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
@@ -155,6 +164,9 @@ type Worker struct {
 	lane    string
 	breaker *circuitBreaker
 	slow    *slowSends
+
+	suspects suspects
+	reserved reservations
 
 	stopping context.Context
 	// Stop ends the waits for a token and for the mail server: their deliveries have claimed
@@ -206,6 +218,7 @@ func (w *Worker) handle(ctx context.Context, d *amqp.Delivery) error {
 	if err != nil {
 		return w.unreadable(ctx, d, err)
 	}
+	defer func() { w.reserved.take(d).Release() }()
 	for {
 		again, err := w.claimAndSend(ctx, d, id)
 		if err != nil || !again {

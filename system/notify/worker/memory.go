@@ -1,0 +1,88 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"mailproof/system/amqp"
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/memory"
+)
+
+var errNoMemory = errors.New("postponed: other emails with large attachments are being sent")
+
+// reservations holds the memory that deliveries have waited for, until their next claim.
+type reservations struct{ byDelivery sync.Map }
+
+func (r *reservations) take(d *amqp.Delivery) *memory.Reservation {
+	value, _ := r.byDelivery.LoadAndDelete(d)
+	room, _ := value.(*memory.Reservation)
+	return room
+}
+
+// sendWithinLimits is [Worker.send] within the caps of an SMS, or the memory of an email.
+func (w *Worker) sendWithinLimits(ctx context.Context, d *amqp.Delivery, row delivery.Row, held *held, permit *permit) (result, error) {
+	room := w.reserved.take(d)
+	defer func() { room.Release() }()
+	send := func() (result, error) { return w.send(ctx, d, row, held, permit, room) }
+	if row.Channel == contract.SMS {
+		return w.withinCaps(ctx, row, send)
+	}
+	if w.cfg.Memory == nil || w.cfg.Attachments == nil {
+		return send()
+	}
+	need, rendered := memory.Need{Urgent: row.Type.IsUrgent()}, false
+	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
+		need.Files, rendered, err = w.cfg.Memory.Size(ctx, row)
+		return err
+	})
+	if err != nil {
+		return result{}, err
+	}
+	if room == nil {
+		if room = w.cfg.Memory.Try(need); room == nil {
+			return w.withoutMemory(need, permit), nil
+		}
+	}
+	if rendered && len(row.Rendered) == 0 { // too large to come with the claim
+		err = w.cfg.Retry.Do(ctx, "read row", nil, func(ctx context.Context) error {
+			whole, err := w.cfg.Store.Get(ctx, row.ID)
+			row.Rendered = whole.Rendered
+			return err
+		})
+		if err != nil {
+			return result{}, err
+		}
+	}
+	return send()
+}
+
+// withoutMemory gives the claim back. A retry queue takes seconds, in which the memory would lie idle, so
+// some emails wait in the process, in up to half of the places for slow attempts.
+func (w *Worker) withoutMemory(need memory.Need, permit *permit) result {
+	if permit.polled || 2*len(w.slow.places) >= cap(w.slow.places) {
+		return w.postpone(errNoMemory, w.cfg.Memory.Turn(need, w.cfg.Now()))
+	}
+	res := w.postpone(errNoMemory, time.Microsecond)
+	res.awaits = need
+	return res
+}
+
+// awaitMemory reserves memory for the next claim of d, while its worker handles other emails.
+func (w *Worker) awaitMemory(ctx context.Context, d *amqp.Delivery, need memory.Need) (reserved bool) {
+	if !w.leavePlace(d) {
+		return false
+	}
+	defer func() { <-w.slow.places }()
+	ctx, cancel := context.WithTimeout(ctx, keepFor)
+	defer cancel()
+	defer context.AfterFunc(w.stopping, cancel)()
+	room := w.cfg.Memory.Wait(ctx, need)
+	if room != nil {
+		w.reserved.byDelivery.Store(d, room)
+	}
+	return room != nil
+}

@@ -1,0 +1,39 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"mailproof/system/delivery"
+	"mailproof/system/internal/smscap"
+	"mailproof/system/notify/alerts"
+)
+
+// withinCaps calls send, unless the SMS is over a cap: that is a permanent failure.
+func (w *Worker) withinCaps(ctx context.Context, row delivery.Row, send func() (result, error)) (result, error) {
+	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.cfg.Caps.Reserve(ctx, row) })
+	switch {
+	case errors.Is(err, smscap.ErrTotal):
+		day := row.ChangedAt.UTC().Format(time.DateOnly)
+		return resultOf(permanent, err), w.raise(ctx, alerts.Alert{Kind: alerts.SMSCap, Subject: "daily cap", Occurrence: day, Detail: err.Error()})
+	case smscap.Refused(err):
+		return resultOf(permanent, err), nil
+	case err != nil:
+		return result{}, err
+	}
+	res, err := send()
+	if res.outcome != accepted && res.outcome != ambiguous {
+		// If this fails, the attempt stays counted, which exceeds no cap.
+		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.cfg.Caps.Release(ctx, row) })
+	}
+	return res, err
+}
+
+// expiry translates a row's expires_at to this process's clock, by the end of its lease, which both clocks know.
+func expiry(row delivery.Row, leaseEnd time.Time) time.Time {
+	if row.ExpiresAt == nil || row.LockedUntil == nil {
+		return time.Time{}
+	}
+	return leaseEnd.Add(row.ExpiresAt.Sub(*row.LockedUntil))
+}
