@@ -84,3 +84,9 @@ func TestImportIgnoresOnlyTheNamedColumns(t *testing.T) {
 		assert.Equal(t, want == "", strings.Contains(said, "--ignore-column"), said)
 	}
 }
+
+func TestRowWithoutAnAddressIsNotBlamedOnItsStatus(t *testing.T) {
+	t.Parallel()
+	_, said := imported(AddressList{}, "email,Status\na@x.test,cleaned\nTotal,")
+	assert.Contains(t, said, "malformed email address")
+}
