@@ -18,13 +18,14 @@ RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
 PKGS  ?= ./harness/infra/processes ./system/delivery ./scenarios/apptest ./system/cmd/notifyd ./...
 # Tests wait for servers much of their time, so more run than there are cores. "make lint" runs go vet.
 TESTFLAGS ?= -p 4 -timeout 20m -vet=off
+run-tests = GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
 
 # Servers in containers need no packages on this machine. Some tests always need them.
 SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
+.PHONY: docs help deps build install uninstall dist test test-long lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -63,8 +64,12 @@ chaos-all: build ## run every failure scenario; an interrupted run can be resume
 test: build ## run unit and integration tests on real servers
 	@$(BIN)/mailproof setup
 	@$(if $(RACE),,echo "no C compiler here: the tests run without the race detector";) true
-	@# Without this setting, each process that has the race detector sleeps for a second when it ends.
-	$(if $(RACE),CGO_ENABLED=1) GORACE="atexit_sleep_ms=0 $$GORACE" $(GO) tool gotestsum --format pkgname -- $(RACE) $(TESTFLAGS) $(PKGS)
+	@$(call run-tests,short)
+
+test-long: RACE :=
+test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
+	@$(BIN)/mailproof setup
+	@$(call run-tests,long)
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each
 	@$(SETUP)

@@ -47,6 +47,7 @@ jobs:
       # MariaDB and Redis, for the tests of "mailproof test".
       - run: make build && bin/mailproof setup harness/targets/application/testdata/services.yaml
       - run: make test
+      - run: make test-long
 
   gate:
     name: acceptance gate

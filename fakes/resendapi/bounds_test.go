@@ -14,6 +14,9 @@ import (
 
 // TestLongListsCostNoMemory: a request that is refused because a list in it is too long may not cost many times its size.
 func TestLongListsCostNoMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for name, tc := range map[string]struct{ path, before, element, after string }{
 		"recipients":  {"/emails", `{"from":"a@x.test","subject":"s","text":"t","to":[`, `"b@x.test"`, `]}`},
 		"tags":        {"/emails", `{"from":"a@x.test","to":"b@x.test","subject":"s","text":"t","tags":[`, `{}`, `]}`},

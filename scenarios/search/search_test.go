@@ -78,7 +78,10 @@ func TestOwnMessagesComeInTheFirstSchedules(t *testing.T) {
 	require.Subset(t, names, []string{"sms-provider-down", "sms-fails", "readers-unsubscribe", "urgent-behind-backlog"})
 }
 
-func TestDrawnTimesAreSpread(t *testing.T) {
+func TestLongDrawnTimesAreSpread(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	plan := Plan{Planned: full()}
 	var early, faults, pastLease, pauses, floods int
@@ -137,7 +140,10 @@ func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
 	}
 }
 
-func TestEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
+func TestLongEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	for _, monolith := range []bool{false, true} {
 		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(scenarios.ScheduledFaults(monolith))

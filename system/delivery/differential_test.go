@@ -41,7 +41,17 @@ type diffEvent struct {
 	group func(ctx context.Context, g *BatchingStore, r Row) (applied bool, err error)
 }
 
-func TestStatementsAgreeWithTheModel(t *testing.T) {
+func TestStatementsAgreeWithASampleOfTheModel(t *testing.T) { compareWithTheModel(t, 17) }
+
+func TestLongStatementsAgreeWithTheModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	compareWithTheModel(t, 1)
+}
+
+// compareWithTheModel takes one state in stride, and other ones under each policy.
+func compareWithTheModel(t *testing.T, stride int) {
 	t.Parallel()
 	// Each session plans each statement anew for each event, so: few sessions, and one plan each.
 	sessions, err := pgxpool.ParseConfig(servers.NewDatabase(t))
@@ -64,7 +74,7 @@ func TestStatementsAgreeWithTheModel(t *testing.T) {
 		m := rowmodel.Model{Policy: string(policy), Attempts: diffLimit}
 		var states []rowmodel.Row
 		for n, state := range diffStates() {
-			if (n+i)%3 < policiesPerState {
+			if (n+i)%stride == 0 {
 				states = append(states, state)
 			}
 		}

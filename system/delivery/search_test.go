@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"flag"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -29,10 +30,9 @@ import (
 
 // maxAttempts bounds the attempts of one email over all replays, throttles and
 // proofs of absence; a new row may be tried modelLimit times.
-const (
-	maxAttempts = 5 - fewerAttempts
-	modelLimit  = 3
-)
+var maxAttempts = flag.Int("attempts", 3, "search all states with at most so many attempts of one email; 5 takes minutes")
+
+const modelLimit = 3
 
 // workerState is where a worker is in one attempt.
 type workerState uint8
@@ -502,7 +502,7 @@ func (s *search) crash(w world, i int, out []step) []step {
 }
 
 func (s *search) claimSteps(w world, i int, out []step) []step {
-	if i == 1 && w.workers[0].state == idle || w.serial == maxAttempts {
+	if i == 1 && w.workers[0].state == idle || int(w.serial) == *maxAttempts {
 		return out
 	}
 	r, ok := s.Claim(w.row)
@@ -610,7 +610,10 @@ func newSearch(p Policy, f flags, off ...rowmodel.Guard) *search {
 	return s
 }
 
-func TestSearchFindsNoViolation(t *testing.T) {
+func TestLongSearchFindsNoViolation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	begin, total := time.Now(), 0
 	steps, statuses := map[string]int{}, map[string]int{}
@@ -762,7 +765,10 @@ func removals() []removal {
 	}
 }
 
-func TestEachGuardTakenAwayBringsAViolation(t *testing.T) {
+func TestLongEachGuardTakenAwayBringsAViolation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	for _, r := range removals() {
 		t.Run(fmt.Sprint(r.guards, " ", r.policy), func(t *testing.T) {

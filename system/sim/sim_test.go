@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var most = flag.Int("faults", fewFaults, "try all schedules of one customer with at most so many faults")
+var most = flag.Int("faults", 2, "try all schedules of one customer with at most so many faults")
 
 func init() { _ = flag.Set("rapid.checks", "3000") } // the command line may say more
 
@@ -26,13 +26,22 @@ func TestEmailsArriveWithoutFaults(t *testing.T) {
 	}
 }
 
-// TestEveryScheduleWithFewFaults tries all schedules of one customer, those with the fewest
+func TestEveryScheduleWithOneFault(t *testing.T) { everySchedule(t, 1) }
+
+func TestLongEveryScheduleWithFewFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	everySchedule(t, *most)
+}
+
+// everySchedule tries all schedules of one customer, those with the fewest
 // faults first: what fails needs no shrinking.
-func TestEveryScheduleWithFewFaults(t *testing.T) {
+func everySchedule(t *testing.T, most int) {
 	began, n := time.Now(), 0
 	for _, events := range []string{"c", "cx"} {
 		for _, policy := range policies {
-			n += every(t, schedule{Policy: policy, Customers: []string{events}}, *most)
+			n += every(t, schedule{Policy: policy, Customers: []string{events}}, most)
 			t.Logf("%d schedules, %s", n, time.Since(began))
 		}
 	}

@@ -17,7 +17,10 @@ func TestMain(m *testing.M) {
 
 // Needs a container engine and images that are there or can be pulled: a machine
 // without one says so and runs the same suite against plain processes.
-func TestConformance(t *testing.T) {
+func TestLongConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if err := Available(ctx); err != nil {

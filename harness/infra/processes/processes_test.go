@@ -55,7 +55,10 @@ func belongings(t *testing.T, tmp string) []string {
 	return found
 }
 
-func TestConformance(t *testing.T) {
+func TestLongConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	tmp := tempFolder(t)
 	t.Setenv("TMPDIR", tmp)
 	paths := setup.Locate()

@@ -169,7 +169,7 @@ type process struct {
 
 func (p *place) command(tag string, extra map[string]string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary(p.t, tag), args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
 	for _, vars := range []map[string]string{p.env, extra} {
 		for k, v := range vars {
 			cmd.Env = append(cmd.Env, k+"="+v)

@@ -12,7 +12,10 @@ import (
 
 // All times are those of a bubble, so the figures do not depend on the machine. They vary a little
 // with the order of goroutines, so the bounds are wider than the goals of 85 % and 1.5 s.
-func TestLimitsAreFound(t *testing.T) {
+func TestLongLimitsAreFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	const s, m = time.Second, time.Minute
 	type goal struct {

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# The test runs of "make test" (short) and "make test-long" (long), as one stream of JSON for gotestsum.
+# Usage: test.sh short|long PACKAGES [flags of go test]
+set -uo pipefail
+cd "$(dirname "$0")/.."
+GO=${GO:-go}
+length=$1
+read -ra patterns <<<"$2"
+shift 2
+
+# The race detector makes code five to ten times slower, and has nothing to find in one goroutine.
+concurrent() { # directory
+  [[ $1 != */system/sim ]] && # its goroutines take turns
+    grep -qE '^\s*go \w|"sync|/sync/|/httptest"|AfterFunc' "$1"/*.go
+}
+
+packages=$("$GO" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' "${patterns[@]}") || exit
+plain=() raced=()
+while read -r package dir; do
+  if [ -z "$package" ] || { [ "$length" = long ] && ! grep -q '^func TestLong' "$dir"/*_test.go; }; then
+    continue
+  elif [ -n "${RACE:-}" ] && concurrent "$dir"; then
+    raced+=("$package")
+  else
+    plain+=("$package")
+  fi
+done <<<"$packages"
+
+selection=-short failed=0
+if [ "$length" = long ]; then selection=-run=^TestLong; fi
+if ((${#plain[@]})); then
+  "$GO" test -json "$selection" "$@" "${plain[@]}" || failed=1
+fi
+if ((${#raced[@]})); then
+  # Without this setting, each process that has the race detector sleeps for a second when it ends.
+  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "$selection" "$@" "${raced[@]}" || failed=1
+fi
+exit $failed
