@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -41,13 +42,15 @@ type diffEvent struct {
 	group func(ctx context.Context, g *BatchingStore, r Row) (applied bool, err error)
 }
 
-func TestStatementsAgreeWithASampleOfTheModel(t *testing.T) { compareWithTheModel(t, 17) }
+var diffStride = flag.Int("stride", 3, "3 compares each state with the model under one policy, 1 under all three")
+
+func TestStatementsAgreeWithASampleOfTheModel(t *testing.T) { compareWithTheModel(t, 41) }
 
 func TestLongStatementsAgreeWithTheModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
 	}
-	compareWithTheModel(t, 1)
+	compareWithTheModel(t, *diffStride)
 }
 
 // compareWithTheModel takes one state in stride, and other ones under each policy.

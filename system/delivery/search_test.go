@@ -30,7 +30,7 @@ import (
 
 // maxAttempts bounds the attempts of one email over all replays, throttles and
 // proofs of absence; a new row may be tried modelLimit times.
-var maxAttempts = flag.Int("attempts", 3, "search all states with at most so many attempts of one email; 5 takes minutes")
+var maxAttempts = flag.Int("attempts", 3, "search all states with at most so many attempts of one email")
 
 const modelLimit = 3
 
