@@ -37,6 +37,9 @@ const claimRounds = 5
 // message is needed.
 const minWait = time.Millisecond
 
+// heldWait is when a row is looked at again whose cancellation is held: an operator may discard that.
+const heldWait = time.Second
+
 // claimBriefly is claim that waits for a row lock for at most a second: long enough for a concurrent
 // statement. For a transaction that a person left open, the few workers must not wait.
 var claimBriefly = strings.Replace(sqlClaim, "WHERE ", "WHERE set_config('lock_timeout', '1s', true) <> '' AND ", 1)
@@ -174,6 +177,9 @@ func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer 
 	answer = Claim{Status: row.Status, Token: row.Token, Attempts: row.Attempts}
 	switch verdict {
 	case "settled", "postponed":
+		return answer, true, nil
+	case "held":
+		answer.Wait = max(wait, heldWait)
 		return answer, true, nil
 	case "wait":
 		answer.Wait = wait

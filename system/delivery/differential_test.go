@@ -199,18 +199,21 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	sms.SMS, stopped.Stopped, later.Later = true, true, true
 	out = append(out, sms, stopped, later)
 	if r.Attempts == 1 && !r.Status.Finished() { // the claim has another reason to refuse the others
-		r.Suppressed = true
-		out = append(out, r)
+		held, stored := r, r
+		r.Suppressed, held.Held, stored.Stored = true, true, true
+		out = append(out, r, held, stored)
 	}
 	return out
 }
 
-const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails`
+const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails, cancelled_bookings, cancellation_holds`
 
 // restoreTable brings back what fillTable made last.
 func restoreTable(t *testing.T, pool *pgxpool.Pool, s *Store) {
 	t.Helper()
-	_, err := pool.Exec(t.Context(), emptyTables+`; INSERT INTO notifications TABLE filled`)
+	_, err := pool.Exec(t.Context(), emptyTables+`; INSERT INTO notifications TABLE filled;
+INSERT INTO cancelled_bookings SELECT booking_id, generation FROM filled WHERE booking_id LIKE '%stored:true%';
+INSERT INTO cancellation_holds SELECT 'booking:' || booking_id, '', generation, false FROM filled WHERE booking_id LIKE '%held:true%'`)
 	require.NoError(t, err)
 	require.NoError(t, s.StopCampaign(t.Context(), "stopped"))
 	must(s.Suppress(t.Context(), ReasonUnsubscribed, "a@example.com"))(t) // only marketing cares
@@ -229,7 +232,7 @@ func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row
 	for i, r := range states {
 		ids[i] = uuid.New()
 		values[i] = []any{
-			ids[i], fmt.Sprintf("key-%d", i), fmt.Sprintf("booking-%d", i), when(r.Stopped, "stopped"), fmt.Sprintf("event-%d", i),
+			ids[i], fmt.Sprintf("key-%d", i), fmt.Sprintf("booking-%d-held:%t-stored:%t", i, r.Held, r.Stored), when(r.Stopped, "stopped"), fmt.Sprintf("event-%d", i),
 			typeOf(r), channelOf(r), "a@example.com", []byte(`{}`),
 			rowmodel.Names[r.Status], diffGeneration, r.Attempts, r.Limit, r.Token, r.Unresolved, r.Cancel,
 			r.Late, when(r.Late, "late"),
@@ -306,7 +309,7 @@ func abstract(r Row, was rowmodel.Row) rowmodel.Row {
 		Attempts: uint8(r.Attempts), Limit: uint8(r.AttemptLimit), Token: uint8(r.Token), Unresolved: uint8(r.Unresolved),
 		Cancel: r.CancelAsked, Late: r.LateAccepted, DLQPublished: r.DLQPublishedAt != nil, Old: passed(r.ExpiresAt),
 		Over: passed(r.LockedUntil), SMS: was.SMS, Stopped: was.Stopped, Suppressed: was.Suppressed,
-		Later: r.SendAfter != nil && !passed(r.SendAfter),
+		Later: r.SendAfter != nil && !passed(r.SendAfter), Held: was.Held, Stored: was.Stored,
 	}
 	for m, s := range rowmodel.Names {
 		if s == string(r.Status) {

@@ -11,8 +11,8 @@
 //
 //	statement        from, guard                                          to
 //	insert           absent                                               PENDING (EXPIRED when the event came too late)
-//	claim            W, due, sendable                                     SENDING; token, attempts, unsettled +1
-//	                 SENDING, takeover, sendable                          SENDING; token, attempts, unsettled +1
+//	claim            W, due, sendable, no cancellation                    SENDING; token, attempts, unsettled +1
+//	                 SENDING, takeover, sendable, no cancellation         SENDING; token, attempts, unsettled +1
 //	extend           SENDING, own token                                   unchanged; its lease ends one lease from now
 //	accepted         SENDING, own token                                   SENT
 //	accepted_late    W or UNKNOWN                                         SENT
@@ -29,6 +29,7 @@
 //	                 SENT, EXPIRED, or a key of a newer generation        unchanged
 //	cancel_booking   the booking's other keys                             as cancel
 //	cancel_campaign  refused claim, campaign stopped or suppressed        as cancel
+//	                 refused claim, cancellation stored                   as cancel
 //	insert_suppressed  absent, suppressed                                 as cancel
 //	erase_cancel     the rows of one person                               as cancel; erase then empties them
 //	expire           W past expires_at                                    EXPIRED (UNKNOWN with unsettled > 0)
@@ -37,7 +38,7 @@
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1
 //	ask_again        UNKNOWN, own token, idempotent, key alive, sendable      PENDING; limit ≥ attempts + 1; unsettled kept
-//	send_again       SENT, EXPIRED or UNKNOWN, booking not cancelled      (its row stays) a PENDING row under "<key>:resend:<n>"
+//	send_again       SENT, EXPIRED or UNKNOWN, no cancellation            (its row stays) a PENDING row under "<key>:resend:<n>"
 //	hold, release    the emails of a booking whose cancellation is parked  unchanged; send_after (package bridge)
 //	stamp_dlq        DEAD, the version of the confirmed dead letter       marked as published
 //
@@ -65,6 +66,11 @@
 //	resendable  the type's policy is idempotent or at-least-once
 //	takeover    lease over, resendable, not postponed
 //	own token   the row's token is the one that the claim gave
+//
+// A cancellation names a booking up to a generation, or a request, whatever rows they have or get. It is
+// held from when it is received (package holds), and then stored. The function cancellation_of
+// reads both, and its trigger refuses the claim of any statement and any release (migration 00014).
+// Only an operator who discards a parked cancellation ends a hold in another way.
 //
 // unsettled counts the attempts whose outcome is not durably known. A claim adds one; a definite
 // refusal by the token's holder takes it back; a lost reply, a crash and a takeover leave it. It is

@@ -116,10 +116,9 @@ SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
     WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') THEN 'its data was erased'
     WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
-    WHEN n.cancel_requested AND (n.booking_id = '' OR n.dedupe_key LIKE 'request:%') THEN 'it is cancelled'
-    WHEN n.cancel_requested OR n.status = 'CANCELLED' OR EXISTS (
-      SELECT FROM cancelled_bookings c WHERE c.booking_id = n.booking_id AND c.generation >= n.generation)
-      THEN 'the booking is cancelled'
+    WHEN n.cancel_requested OR n.status = 'CANCELLED' OR ` + cancellation + ` = 'stored'
+      THEN CASE WHEN n.booking_id = '' OR n.dedupe_key LIKE 'request:%' THEN 'it is cancelled' ELSE 'the booking is cancelled' END
+    WHEN ` + cancellation + ` = 'held' THEN 'its cancellation is in progress or parked'
     WHEN n.status = 'DEAD' THEN 'it is dead: replay it'
     WHEN n.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
     WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("n") + `)

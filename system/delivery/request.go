@@ -27,6 +27,11 @@ INSERT INTO notification_requests (dedupe_key, digest) VALUES ($1, $2) ON CONFLI
 	sqlCompareKey = `-- compare_key
 UPDATE notification_requests SET digest = coalesce(digest, $2) WHERE dedupe_key = $1 RETURNING digest`
 
+	// sqlNoteCancelKey remembers the cancelled key itself, in place of its holds.
+	sqlNoteCancelKey = `-- note_cancel_key
+WITH stored AS (DELETE FROM cancellation_holds WHERE subject = $1)
+UPDATE notification_requests SET cancelled_at = coalesce(cancelled_at, ` + clock + `) WHERE dedupe_key = $1`
+
 	sqlGetRequest = `-- get_request
 SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1`
 
@@ -94,7 +99,7 @@ func (s *Store) Request(ctx context.Context, r contract.Request, now time.Time, 
 func (s *Store) compareKey(ctx context.Context, key string, digest []byte) error {
 	res, _ := s.db.Query(ctx, sqlCompareKey, key, digest) // CollectExactlyOneRow returns its error
 	first, err := pgx.CollectExactlyOneRow(res, pgx.RowTo[[]byte])
-	if err == nil && digest != nil && !bytes.Equal(first, digest) {
+	if err == nil && !bytes.Equal(first, digest) {
 		return ErrOtherRequest
 	}
 	return err
@@ -176,18 +181,18 @@ func (s *Store) CancelRequested(ctx context.Context, key string) (out Requested,
 	return out, nil
 }
 
-// toCancel locks the key, and returns the rows to cancel. Finished ones are left out, because
+// toCancel stores the cancellation under the key's lock, and returns the rows to cancel. Finished ones are left out, because
 // retention locks them first and their key second.
 func (s *Store) toCancel(ctx context.Context, key string) ([]Row, error) {
 	taken, err := s.db.Exec(ctx, sqlTakeKey, key, nil)
 	if err != nil {
 		return nil, err
 	}
+	if _, err := s.db.Exec(ctx, sqlNoteCancelKey, key); err != nil {
+		return nil, err
+	}
 	if taken.RowsAffected() == 1 {
 		return []Row{{DedupeKey: key, Type: contract.Transactional}}, nil
-	}
-	if err := s.compareKey(ctx, key, nil); err != nil {
-		return nil, err
 	}
 	return s.rows(ctx, sqlUnfinished, key)
 }

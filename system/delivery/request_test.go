@@ -164,6 +164,7 @@ func runRequests(t *testing.T, s *Store) {
 	key := contract.RequestKey(r.Key)
 	explainOnly(t, s, sqlTakeKey, key, []byte("digest"))
 	explainOnly(t, s, sqlCompareKey, "request:1", []byte("digest"))
+	explainOnly(t, s, sqlNoteCancelKey, "request:1")
 	require.NoError(t, s.insertRequest(ctx, r, time.Now(), false))
 	must(s.Requested(ctx, "1"))(t)
 	must(s.rows(ctx, sqlUnfinished, key))(t)

@@ -89,6 +89,7 @@ type flags struct {
 	suppress bool // the address may be suppressed, and that may be lifted
 	expiry   bool // the email may expire
 	sms      bool // the channel has no sender
+	held     bool // a cancellation may be held, and then stored or discarded
 	later    bool // the email may be postponed
 }
 
@@ -240,7 +241,7 @@ func (s *search) movesOn(r rowmodel.Row) bool {
 	if r.Status == rowmodel.Absent || r.Status.Finished() || r.Status == rowmodel.Unknown {
 		return true // UNKNOWN is listed, and ends by found or proven_absent
 	}
-	r.Due, r.Over, r.Later = r.Status.Waiting(), r.Status == rowmodel.Sending, false
+	r.Due, r.Over, r.Later, r.Held = r.Status.Waiting(), r.Status == rowmodel.Sending, false, false
 	_, claim := s.Claim(r)
 	_, over := s.LeaseOver(r)
 	_, expire := s.Expire(r)
@@ -335,6 +336,14 @@ func (s *search) clockSteps(w world, out []step) []step {
 		c := w
 		c.row.Later = !w.row.Later
 		out = append(out, step{name: "postponed, or released", to: c})
+	}
+	if s.held && !w.row.Stored {
+		c := w
+		c.row.Held = !w.row.Held
+		out = append(out, step{name: "a cancellation is held, or discarded", to: c})
+		if c.row.Stored = w.row.Held; c.row.Stored {
+			out = append(out, step{name: "the cancellation is stored", to: c})
+		}
 	}
 	if s.expiry && !w.row.Old {
 		c := w
@@ -522,6 +531,8 @@ func (s *search) claimSteps(w world, i int, out []step) []step {
 		st.wrong = "cancel not honoured: claimed after it was on record"
 	case w.row.Old:
 		st.wrong = "stale: claimed past expires_at"
+	case w.row.Held, w.row.Stored:
+		st.wrong = "cancel not honoured: claimed after it was received"
 	case w.row.Stopped:
 		st.wrong = "cancel not honoured: claimed after the campaign was stopped"
 	case w.row.Suppressed:
@@ -663,6 +674,7 @@ func worlds() []namedWorld {
 		{"hold, campaign that may be stopped", AtMostOnce, flags{campaign: true}},
 		{"resend, email that may expire", AtLeastOnce, flags{expiry: true}},
 		{"hold, email that may expire", AtMostOnce, flags{expiry: true}},
+		{"resend, cancellation that may be held", AtLeastOnce, flags{held: true}},
 		{"resend, email that may be postponed", AtLeastOnce, flags{later: true}},
 		{"a channel without a sender", AtLeastOnce, flags{sms: true, expiry: true}},
 	}
@@ -701,6 +713,8 @@ func removals() []removal {
 		{[]rowmodel.Guard{rowmodel.ClaimLater}, AtLeastOnce, flags{later: true}, "not spaced"},
 		{[]rowmodel.Guard{rowmodel.ClaimOld}, AtLeastOnce, flags{expiry: true}, "stale"},
 		{[]rowmodel.Guard{rowmodel.ClaimSuppressed}, AtLeastOnce, flags{suppress: true}, "cancel not honoured"},
+		{[]rowmodel.Guard{rowmodel.ClaimHeld}, AtLeastOnce, flags{held: true}, "cancel not honoured"},
+		{[]rowmodel.Guard{rowmodel.ClaimStored}, AtLeastOnce, flags{held: true}, "cancel not honoured"},
 		{[]rowmodel.Guard{rowmodel.ClaimStopped}, AtLeastOnce, flags{campaign: true}, "cancel not honoured"},
 
 		one(rowmodel.ExtendToken, AtLeastOnce, "untrue: DEAD"),

@@ -46,6 +46,9 @@ const (
 	// hasSender: an SMS needs the type of a lane that sends SMS.
 	hasSender = `(n.channel = 'EMAIL' OR n.type IN ('SMS', 'URGENT_SMS'))`
 
+	// cancellation is 'stored', 'held' or 'none'. A trigger refuses each claim unless it is 'none' (migration 00014).
+	cancellation = `CASE WHEN n.campaign_id IS NULL THEN cancellation_of(n.booking_id, n.generation, n.dedupe_key) ELSE 'none' END`
+
 	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
@@ -201,6 +204,7 @@ SELECT id FROM picked`
 const picked = `WITH due AS (
   SELECT n.id FROM notifications n
   WHERE n.type = $4 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND ` + due + ` AND ` + sendable + `
+    AND ` + cancellation + ` NOT IN ('stored', 'held')
   ORDER BY ` + dueSince + `
   LIMIT $1 FOR UPDATE SKIP LOCKED
 ), over AS (
@@ -244,6 +248,7 @@ SELECT ` + columns + `, ` + claimedMail + `,
     WHEN ` + waiting + ` AND NOT ` + hasSender + ` THEN 'unsupported'
     WHEN ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `) THEN 'lease over'
     WHEN ` + waiting + ` AND ` + postponed + ` AND ` + unannounced + ` THEN 'postponed'
+    WHEN (` + waiting + ` OR n.status = 'SENDING') AND ` + cancellation + ` = 'held' THEN 'held'
     WHEN ` + waiting + ` OR n.status = 'SENDING' THEN 'wait'
     ELSE 'settled'
   END,
@@ -419,8 +424,9 @@ ON CONFLICT (dedupe_key) DO UPDATE SET ` + setCancelled + `
 WHERE n.generation <= EXCLUDED.generation AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlNoteCancel remembers the cancelled booking itself. Its lock is explained in late.go.
+// sqlNoteCancel remembers the cancelled booking itself, in place of its holds. Its lock is explained in late.go.
 const sqlNoteCancel = `-- note_cancel
+WITH stored AS (DELETE FROM cancellation_holds h WHERE h.subject = 'booking:' || $1::text AND h.generation <= $2::integer)
 INSERT INTO cancelled_bookings AS c (booking_id, generation)
 SELECT $1::text, $2::integer FROM pg_advisory_xact_lock(` + bookingLocks + `, hashtext($1))
 ON CONFLICT (booking_id) DO UPDATE SET generation = greatest(c.generation, EXCLUDED.generation), cancelled_at = ` + clock
@@ -431,8 +437,8 @@ UPDATE notifications n SET ` + setCancelled + `
 WHERE n.booking_id = $1 AND n.booking_id <> '' AND n.generation <= $2 AND n.dedupe_key <> $3 AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlCancelCampaign is cancel by the flag of the row's campaign (C-14) or by a suppression
-// of its address, for a row that a claim was refused for.
+// sqlCancelCampaign is cancel by the flag of the row's campaign (C-14), by a suppression of its address
+// or by a stored cancellation that has not reached it, for a row that a claim was refused for.
 const sqlCancelCampaign = `-- cancel_campaign
 UPDATE notifications n SET ` + setUnwanted + `
 WHERE n.id = $1 AND ` + unwanted + ` AND (` + waitingByID + ` OR ` + leaseOver + ` AND NOT n.cancel_requested)
@@ -560,6 +566,7 @@ WITH late AS (
   WHERE n.type = $3 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` - $2::interval
     AND greatest(` + dueSince + `, n.rescued_at) <= ` + clock + ` - $2::interval * power(2, least(n.rescues, 10))
     AND NOT ` + pastExpiry + ` AND (n.send_after IS NULL OR n.published_at >= n.send_after)
+    AND ` + cancellation + ` <> 'held'
   ORDER BY ` + dueSince + `
   LIMIT $1 FOR UPDATE SKIP LOCKED
 )

@@ -51,7 +51,7 @@ const (
     WHEN n.dedupe_key LIKE 'campaign:%' THEN split_part(n.dedupe_key, ':', 3)
     ELSE left(encode(sha256(convert_to(lower(btrim(n.recipient)), 'UTF8')), 'hex'), 32) END), false))`
 
-	unwanted = `(` + stopped + ` OR ` + suppressed + `)`
+	unwanted = `(` + stopped + ` OR ` + suppressed + ` OR ` + cancellation + ` = 'stored')`
 
 	// setUnwanted keeps the error of an attempt that may have delivered.
 	setUnwanted = `last_error = CASE WHEN n.unsettled = 0 AND ` + suppressed + ` THEN '` + SuppressedError + `' ELSE n.last_error END,

@@ -31,6 +31,9 @@ type Handler struct {
 	Finish func(ctx context.Context) error
 	// Retry waits between the attempts. [NewConsumer] takes it from its Config.
 	Retry retry.Retrier
+	// Begin gets the whole batch before Handle gets any of it, and is repeated until it succeeds. It
+	// limits its own time, and may be nil.
+	Begin func(ctx context.Context, records []*kgo.Record) error
 }
 
 // proofs is how often in a row a record must fail while the dependencies work, until it is
@@ -46,6 +49,9 @@ const worksWithin = time.Second
 // ends.
 func (h Handler) Process(ctx context.Context, records []*kgo.Record) error {
 	h.Retry.Timeout = 0
+	if err := h.begin(ctx, records); err != nil {
+		return err
+	}
 	proven := 0
 	err := h.Retry.Do(ctx, "handle events", nil, func(ctx context.Context) error {
 		failed, err := h.isolate(ctx, records)
@@ -71,6 +77,15 @@ func (h Handler) Process(ctx context.Context, records []*kgo.Record) error {
 	}
 	return h.Retry.Do(ctx, "finish events", nil, func(ctx context.Context) error {
 		return retry.Safely(func() error { return h.Finish(ctx) })
+	})
+}
+
+func (h Handler) begin(ctx context.Context, records []*kgo.Record) error {
+	if h.Begin == nil {
+		return nil
+	}
+	return h.Retry.Do(ctx, "handle events", nil, func(ctx context.Context) error {
+		return retry.Safely(func() error { return h.Begin(ctx, records) })
 	})
 }
 

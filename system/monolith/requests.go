@@ -11,8 +11,8 @@ import (
 func (s *Service) newRequests(templates *mail.Templates) *request.Service {
 	return request.New(request.Config{
 		Store: s.emails, Templates: templates, NoSMS: "monolithd sends no SMS: use notifyd", Wake: func(contract.MailType) { s.wake() },
-		Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 		Reports: webhook.Reports{DB: s.pool},
+		Alerts:  s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Holds: s.pool,
 	})
 }
 

@@ -204,6 +204,9 @@ func (s *Service) Run(ctx context.Context) error {
 		background(func() {
 			retry.Rounds(ctx, s.cfg.Sweep, Operator{s}.Purger().Round, func(err error) { s.log.Warn("purge failed, the next one continues", "error", err) })
 		})
+		background(func() {
+			retry.Rounds(ctx, s.cfg.Sweep, s.requests.FinishCancellations, func(err error) { s.log.Warn("cancellation failed again, its email waits", "error", err) })
+		})
 		if s.cfg.ReconcilerInterval > 0 {
 			all := func(ctx context.Context) error { _, err := s.reconcile(ctx, ""); return err }
 			background(func() {

@@ -33,6 +33,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/holds"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/purge"
 	"mailproof/system/internal/unsubscribe"
@@ -90,6 +91,9 @@ func Migrate(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 		return err
 	}
 	if err := parked.Migrate(ctx, cfg.DatabaseURL); err != nil {
+		return err
+	}
+	if err := holds.Adopt(ctx, pool); err != nil {
 		return err
 	}
 	return migrations.Up(ctx, pool)
@@ -233,6 +237,10 @@ func (s *service) runPipeline(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.bridgeConsumer.Run(ctx) })
 	g.Go(func() error { s.rounds(ctx, "parked cancellations", holdEvery, s.holdRest); return nil })
+	g.Go(func() error {
+		s.rounds(ctx, "failed cancellations", holdEvery, s.requests.FinishCancellations)
+		return nil
+	})
 	g.Go(func() error { s.budget.Run(ctx, s.alerts, s.metrics); return nil })
 	for _, o := range s.smsOrigins {
 		g.Go(func() error { o.budget.Run(ctx, s.alerts, s.metrics); return nil })
@@ -446,7 +454,7 @@ func (s *service) newBridge() *kafka.Consumer {
 		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Topic: s.cfg.KafkaTopic, Group: s.cfg.KafkaGroup, Member: "notifyd-" + s.cfg.Instance,
 		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention,
 		SessionTimeout: s.cfg.KafkaSessionTimeout, Committed: b.Committed, Retry: s.retry, Log: s.log,
-		Handler: kafka.Handler{Handle: handle, Works: s.canWrite(s.pool, s.store), Park: b.Park, Finish: finish},
+		Handler: kafka.Handler{Begin: s.holdCancelled, Handle: handle, Works: s.canWrite(s.pool, s.store), Park: b.Park, Finish: finish},
 	})
 	s.metrics.Registry.MustRegister(observe.Busy("notifyd_bridge_batch_seconds", consumer.Busy))
 	return consumer

@@ -15,6 +15,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/holds"
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/wakeup"
@@ -90,10 +91,15 @@ func (s *service) mayReplay(ctx context.Context, r *kgo.Record) error {
 	return err
 }
 
-// holdEvery is short because the worker may send such an email as soon as its row is repaired.
+// holdCancelled is the first step of each batch of events.
+func (s *service) holdCancelled(ctx context.Context, records []*kgo.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	return holds.PutRecords(ctx, s.pool, records)
+}
+
 const holdEvery = 5 * time.Second
 
-// holdRest holds the emails that the bridge could not hold.
 func (s *service) holdRest(ctx context.Context) error {
 	again := s.retry
 	again.Timeout = time.Minute // for all bookings

@@ -78,6 +78,7 @@ func (s *service) newRequests() (*request.Service, []schedule.Config) {
 	cfg := request.Config{
 		Store: s.store, Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 		Reports: webhook.Reports{DB: s.pool},
+		Holds:   s.pool,
 		Wake: func(t contract.MailType) {
 			select {
 			case wake[t] <- struct{}{}:

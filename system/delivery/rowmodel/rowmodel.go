@@ -26,6 +26,8 @@ type Row struct {
 	SMS          bool  // a channel without a sender
 	Stopped      bool  // its campaign was stopped
 	Suppressed   bool  // marketing to a suppressed address
+	Held         bool  // a cancellation of its booking or request was received
+	Stored       bool  // that is stored, and may not have reached the row
 }
 
 type Status uint8
@@ -81,6 +83,8 @@ const (
 	ClaimOld            Guard = "claim: not past expires_at"
 	ClaimStopped        Guard = "claim: campaign not stopped"
 	ClaimSuppressed     Guard = "claim: address not suppressed"
+	ClaimHeld           Guard = "claim: no cancellation held"
+	ClaimStored         Guard = "claim: no cancellation stored"
 	ClaimWaiting        Guard = "claim: W, not a settled state"
 	ClaimLeaseOver      Guard = "claim: lease over"
 	ClaimResendable     Guard = "claim: resendable"
@@ -141,7 +145,7 @@ func (m Model) Insert(r Row) (Row, bool) {
 	if r.Status != Absent && m.on(InsertAbsent) {
 		return r, false
 	}
-	return Row{Status: Pending, Limit: m.Attempts, Due: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed}, true
+	return Row{Status: Pending, Limit: m.Attempts, Due: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed, Held: r.Held, Stored: r.Stored}, true
 }
 
 func (m Model) sendable(r Row) bool {
@@ -158,7 +162,7 @@ func (m Model) sendable(r Row) bool {
 func (m Model) Claim(r Row) (Row, bool) {
 	first := r.Status.Waiting() && (r.Due || !m.on(ClaimDue)) || r.Status.Finished() && !m.on(ClaimWaiting)
 	takeover := r.Status == Sending && (r.Over || !m.on(ClaimLeaseOver)) && (m.Resendable() || !m.on(ClaimResendable))
-	if !m.sendable(r) || !first && !takeover || r.Later && m.on(ClaimLater) {
+	if !m.sendable(r) || !first && !takeover || r.Later && m.on(ClaimLater) || r.Held && m.on(ClaimHeld) || r.Stored && m.on(ClaimStored) {
 		return r, false
 	}
 	r.Status = Sending
@@ -326,7 +330,7 @@ func (m Model) Cancel(r Row) (Row, bool) {
 		if !m.on(CancelTombstone) {
 			return r, false
 		}
-		return Row{Status: Cancelled, Limit: m.Attempts, Cancel: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed}, true
+		return Row{Status: Cancelled, Limit: m.Attempts, Cancel: true, Later: r.Later, Old: r.Old, SMS: r.SMS, Stopped: r.Stopped, Suppressed: r.Suppressed, Held: r.Held, Stored: r.Stored}, true
 	}
 	return m.CancelRow(r)
 }
@@ -357,9 +361,9 @@ func (m Model) CancelOld(r Row) (Row, bool) {
 	return m.CancelRow(r)
 }
 
-// CancelCampaign: a refused claim finds the campaign's flag, or a suppression.
+// CancelCampaign: a refused claim finds the campaign's flag, a suppression, or a stored cancellation.
 func (m Model) CancelCampaign(r Row) (Row, bool) {
-	if !r.Stopped && !r.Suppressed || !r.Status.Waiting() && (r.Status != Sending || !r.Over || r.Cancel) {
+	if !r.Stopped && !r.Suppressed && !r.Stored || !r.Status.Waiting() && (r.Status != Sending || !r.Over || r.Cancel) {
 		return r, false
 	}
 	return m.CancelRow(r)
@@ -435,7 +439,7 @@ func (m Model) AskAgain(r Row, token uint8) (Row, bool) {
 	if r.Status != Unknown && m.on(AskUnknown) || r.Status == Absent || r.Token != token {
 		return r, false
 	}
-	if m.Policy != "idempotent" && m.on(AskPolicy) || r.Cancel && m.on(AskCancel) || r.SMS || r.Old || r.Stopped || r.Suppressed {
+	if m.Policy != "idempotent" && m.on(AskPolicy) || r.Cancel && m.on(AskCancel) || r.SMS || r.Old || r.Stopped || r.Suppressed || r.Stored {
 		return r, false
 	}
 	if m.on(AskLimit) {

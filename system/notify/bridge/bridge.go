@@ -1,6 +1,6 @@
 // Package bridge carries events from Kafka to the row store and RabbitMQ.
 //
-// For each batch the order is: apply the cancellations → insert the rows → publish
+// For each batch the order is: hold what it cancels → apply the cancellations → insert the rows → publish
 // their wake-up messages (confirmed and mandatory) → mark the rows as published →
 // commit the offsets. After a crash between two steps the batch is read again: the
 // insert finds the rows, and only unmarked rows are published again (M6-18, A2-10,
@@ -13,8 +13,8 @@
 //   - An event that is malformed, or that fails while others succeed (see
 //     [kafka.Handler]), is parked with its reason and an alert; the partition goes on
 //     (A2-12, TRAP-2-5, TRAP-2-6).
-//   - A cancellation is stored before the emails that were read with it, unless it
-//     alone fails. While it is parked, the emails of its booking wait ([Holds]).
+//   - Nothing that a cancellation names is claimed once its batch has begun, also if the
+//     cancellation then fails, waits for a lock or is parked (package holds).
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
@@ -30,7 +30,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +40,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/holds"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
@@ -75,7 +75,7 @@ type Store interface {
 type Parker interface {
 	Park(ctx context.Context, events ...parked.Event) error
 	// Hold lets the emails of those bookings wait that have a parked cancellation, and
-	// returns the ids of their rows.
+	// returns the ids of their rows. The bridge does not call it: their claims are refused.
 	Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error)
 }
 
@@ -118,9 +118,8 @@ func New(cfg Config) *Bridge {
 	return &Bridge{cfg: cfg, messages: map[uuid.UUID]amqp.Message{}}
 }
 
-// batch holds the records of one poll by what they ask for. Inserts run first, then
-// the cancellations of each booking in their order. That is safe when a booking was reopened, because a
-// cancellation changes only its own generation and older ones.
+// batch holds the records of one poll by what they ask for. Their order does not matter, also when a
+// booking was reopened, because a cancellation changes only its own generation and older ones.
 type batch struct {
 	parked   []parked.Event
 	mails    []mailEvent
@@ -146,7 +145,6 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	if err := b.park(ctx, batch.parked...); err != nil {
 		return err
 	}
-	// First, because the sweeper sends a row without its wake-up message, also if the rest of the batch fails.
 	if err := b.cancelAll(ctx, batch.cancels); err != nil {
 		return err
 	}
@@ -161,15 +159,7 @@ func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 		return err
 	}
 	failpoint.At(fpAfterInsert)
-	return b.cancelAll(ctx, slices.DeleteFunc(batch.cancels, func(e contract.Event) bool { return !batch.hasOtherKey(e) }))
-}
-
-// hasOtherKey reports a new email that a cancellation covers and does not name, so that it left no tombstone for it.
-func (b batch) hasOtherKey(cancel contract.Event) bool {
-	return slices.ContainsFunc(b.mails, func(m mailEvent) bool {
-		return m.row.BookingID == cancel.BookingID && m.row.Generation <= cancel.Generation &&
-			(m.row.DedupeKey != cancel.DedupeKey || !slices.Contains(cancel.TicketChannels(), contract.Email))
-	})
+	return nil
 }
 
 // trustClock is how long one reading of the database's clock is used.
@@ -260,23 +250,15 @@ func (b *Bridge) newRow(e contract.Event, now time.Time) (delivery.NewRow, error
 // putAside returns a record as an event to park.
 func putAside(r *kgo.Record, reason string) parked.Event {
 	e := parked.Of(r, logging.Plain(reason, 1000))
-	e.BookingID, e.Generation = cancelled(r)
+	if h, ok := holds.OfRecord(r); ok {
+		e.BookingID, e.Generation = h.Booking, h.Generation
+	}
 	return e
 }
 
-// errStillSendable means that the events are parked and have their alerts, but the emails of
-// their bookings may still be sent.
-var errStillSendable = errors.New("emails of a parked cancellation are not held")
-
-// Park puts one record aside, with an alert. If its emails cannot be held, [Holds.HoldRest]
-// holds them later, and the next records continue.
+// Park puts one record aside, with an alert.
 func (b *Bridge) Park(ctx context.Context, r *kgo.Record, reason string) error {
-	err := b.park(ctx, putAside(r, reason))
-	if errors.Is(err, errStillSendable) && ctx.Err() == nil {
-		b.cfg.Log.Warn("cancellation parked, but its emails do not wait yet", "partition", r.Partition, "offset", r.Offset, "error", err)
-		return nil
-	}
-	return err
+	return b.park(ctx, putAside(r, reason))
 }
 
 func (b *Bridge) park(ctx context.Context, events ...parked.Event) error {
@@ -287,40 +269,21 @@ func (b *Bridge) park(ctx context.Context, events ...parked.Event) error {
 		return err
 	}
 	failpoint.At(fpAfterPark)
-	var bookings []string
 	raised := make([]alerts.Alert, len(events))
 	for i, e := range events {
 		raised[i] = alerts.Alert{
 			Kind: alerts.EventParked, Subject: fmt.Sprintf("%s/%d/%d", e.Topic, e.Partition, e.Offset),
 			Occurrence: parked.Digest(e.Body), Detail: e.Reason,
 		}
-		if e.BookingID != "" {
-			bookings = append(bookings, e.BookingID)
-			raised[i].Detail = fmt.Sprintf("cancellation of booking %s, its emails wait for your decision (notifyd parked list): %s", e.BookingID, e.Reason)
+		if h, ok := holds.OfParked(e); ok {
+			raised[i].Detail = fmt.Sprintf("cancellation of %s, its emails wait for your decision (notifyd parked list): %s", h, e.Reason)
 		}
 	}
 	if err := b.raise(ctx, raised...); err != nil {
 		return err
 	}
 	b.cfg.Metrics.Bridge("parked", len(events))
-	if err := b.hold(ctx, bookings); err != nil {
-		return fmt.Errorf("%w: %w", errStillSendable, err)
-	}
 	return nil
-}
-
-// hold makes the emails of parked cancellations wait, and drops their wake-up messages.
-func (b *Bridge) hold(ctx context.Context, bookings []string) error {
-	if len(bookings) == 0 {
-		return nil
-	}
-	return b.limited(ctx, func(ctx context.Context) error {
-		ids, err := b.cfg.Parker.Hold(ctx, bookings)
-		for _, id := range ids {
-			delete(b.messages, id)
-		}
-		return err
-	})
 }
 
 // limited makes one database call with a time limit.
@@ -341,9 +304,8 @@ func (b *Bridge) insertBy(ctx context.Context, insert func(context.Context, []de
 		return nil
 	}
 	rows := make([]delivery.NewRow, len(mails))
-	bookings := make([]string, len(mails))
 	for i, m := range mails {
-		rows[i], bookings[i] = m.row, m.row.BookingID
+		rows[i] = m.row
 	}
 	var found []delivery.Inserted
 	err := b.limited(ctx, func(ctx context.Context) (err error) {
@@ -359,7 +321,7 @@ func (b *Bridge) insertBy(ctx context.Context, insert func(context.Context, []de
 			return err
 		}
 	}
-	return b.hold(ctx, bookings) // only those whose cancellation is parked
+	return nil
 }
 
 func (b *Bridge) handleInserted(ctx context.Context, m mailEvent, f delivery.Inserted) error {

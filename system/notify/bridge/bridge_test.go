@@ -163,12 +163,7 @@ func (w *world) Publish(_ context.Context, msgs []amqp.Message) []error {
 	return errs
 }
 
-func (w *world) Hold(_ context.Context, bookings []string) ([]uuid.UUID, error) {
-	if slices.Contains(w.broken, "hold "+bookings[0]) {
-		return nil, errors.New("index is corrupted")
-	}
-	return nil, nil
-}
+func (*world) Hold(context.Context, []string) ([]uuid.UUID, error) { return nil, nil }
 
 func (w *world) Park(_ context.Context, p ...parked.Event) error {
 	if err := w.step("park"); err != nil {
@@ -287,13 +282,6 @@ func TestNoStepLeavesACancelledEmailWaiting(t *testing.T) {
 	}
 }
 
-func TestCancellationAlsoFollowsAnEmailThatItDoesNotName(t *testing.T) {
-	t.Parallel()
-	w := newWorld()
-	require.NoError(t, w.process(t, []*kgo.Record{event(t, 1, contract.BookingConfirmed, "b1"), event(t, 2, contract.BookingCancelled, "b1", generation(2))}))
-	require.Equal(t, []string{"cancel ticket:b1:v2", "insert", "cancel ticket:b1:v2"}, w.steps[:3])
-}
-
 // With a slow database, 16 cancellations once held up the tickets of their batch for 12 s.
 func TestCancellationsDoNotHoldUpTickets(t *testing.T) {
 	t.Parallel()
@@ -359,11 +347,11 @@ func TestRowThatCannotBeMarkedStopsNobody(t *testing.T) {
 	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
 }
 
-func TestCancellationIsParkedAlsoIfItsEmailsCannotBeHeld(t *testing.T) {
+func TestCancellationThatFailsIsParkedAlone(t *testing.T) {
 	t.Parallel()
 	for _, version := range []int{1, 2} { // 2 is malformed
 		w := newWorld()
-		w.broken = []string{"cancel ticket:b1", "hold b1"}
+		w.broken = []string{"cancel ticket:b1"}
 		require.NoError(t, w.process(t, []*kgo.Record{
 			event(t, 1, contract.BookingCancelled, "b1", func(e *contract.Event) { e.Version = version }),
 			event(t, 2, contract.BookingConfirmed, "b2"),

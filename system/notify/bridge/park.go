@@ -1,9 +1,7 @@
 package bridge
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,16 +10,16 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/holds"
 	"mailproof/system/parked"
 )
 
-// Holds keeps parked events in Postgres. While a cancellation is parked, the emails of its
-// booking wait: also those whose confirmation arrives later, and those that are being sent,
-// if the attempt fails.
+// Holds keeps parked events in Postgres. While a cancellation is parked, no claim of what it names
+// succeeds (package holds). The emails of a booking are also postponed, as every release does it, so
+// that they need no wake-up messages and do not count as late.
 type Holds struct{ Pool *pgxpool.Pool }
 
 // heldUntil is the send_after of an email that waits for a decision. It is finite, because the wait
@@ -79,7 +77,16 @@ RETURNING n.id`
 
 // Park implements [Parker].
 func (h Holds) Park(ctx context.Context, events ...parked.Event) error {
-	return parked.Park(ctx, h.Pool, events...)
+	if err := parked.Park(ctx, h.Pool, events...); err != nil {
+		return err
+	}
+	var all []holds.Hold
+	for _, e := range events {
+		if hold, ok := holds.OfParked(e); ok {
+			all = append(all, hold)
+		}
+	}
+	return holds.Put(ctx, h.Pool, all...)
 }
 
 // Hold implements [Parker].
@@ -87,10 +94,12 @@ func (h Holds) Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error)
 	return ids(ctx, h.Pool, holdSQL, bookings, heldUntil)
 }
 
-// HoldRest holds emails that the bridge could not hold, because Postgres rejected the change or
-// somebody had locked the row. It lets those go that wait for no decision any more; the sweeper
-// publishes their wake-up messages.
+// HoldRest postpones the emails of parked cancellations. It lets those go that wait for no decision
+// any more; the sweeper publishes their wake-up messages.
 func (h Holds) HoldRest(ctx context.Context) error {
+	if err := errors.Join(holds.Adopt(ctx, h.Pool), holds.Release(ctx, h.Pool)); err != nil {
+		return err
+	}
 	rows, err := h.Pool.Query(ctx, unheldSQL, heldUntil)
 	if err != nil {
 		return fmt.Errorf("find emails of parked cancellations: %w", err)
@@ -107,6 +116,9 @@ func (h Holds) HoldRest(ctx context.Context) error {
 
 // Release lets the emails of a booking be sent, and returns the ids of their rows.
 func Release(ctx context.Context, tx pgx.Tx, booking string) ([]uuid.UUID, error) {
+	if err := holds.Release(ctx, tx); err != nil {
+		return nil, err
+	}
 	return ids(ctx, tx, releaseSQL, booking, heldUntil)
 }
 
@@ -122,31 +134,6 @@ func ids(ctx context.Context, db delivery.DB, sql string, args ...any) ([]uuid.U
 	return out, nil
 }
 
-// cancelled returns the booking and generation that a record cancels, also if the rest of
-// its body is malformed; "" if it is no cancellation. The relay repeats the type in a header,
-// and the booking is the record's key.
-func cancelled(r *kgo.Record) (booking string, generation int) {
-	var e struct {
-		EventType  contract.EventType `json:"event_type"`
-		BookingID  string             `json:"booking_id"`
-		Generation int32              `json:"generation"`
-	}
-	_ = json.Unmarshal(r.Value, &e) // fills what it can read
-	for _, h := range r.Headers {
-		if h.Key == "event_type" && e.EventType == "" {
-			e.EventType = contract.EventType(h.Value)
-		}
-	}
-	booking = cmp.Or(e.BookingID, string(r.Key))
-	if e.EventType != contract.BookingCancelled || !contract.ValidID(booking) {
-		return "", 0 // no email can have an invalid id
-	}
-	if e.Generation < 1 {
-		e.Generation = 1<<31 - 1 // not known: all emails of the booking wait
-	}
-	return booking, int(e.Generation)
-}
-
 // largePayload makes a row as large as Postgres keeps in one piece (2 KB). On a full disk, a small
 // row still finds room where that of an event does not.
 var largePayload = []byte(`{"name":"` + strings.Repeat("x", 1500) + `"}`)
@@ -160,9 +147,6 @@ func Works(ctx context.Context, pool *pgxpool.Pool, store *delivery.Store) error
 			Payload: largePayload,
 		}})
 		if err != nil {
-			return err
-		}
-		if _, err := ids(ctx, tx, holdSQL, []string{id}, heldUntil); err != nil {
 			return err
 		}
 		_, err = store.On(tx).Cancel(ctx, delivery.CancelRequest{BookingID: id, DedupeKey: id, Generation: 1})

@@ -67,18 +67,12 @@ func (b *Bridge) applyRequests(ctx context.Context, requests []*requestEvent) er
 		return err
 	}
 	var refused []parked.Event
-	var bookings []string
 	for _, r := range requests {
 		if r.reason != "" {
 			refused = append(refused, putAside(r.record, r.reason))
-		} else if id := r.event.Notification.BookingID; id != "" {
-			bookings = append(bookings, id)
 		}
 	}
-	if err := b.park(ctx, refused...); err != nil {
-		return err
-	}
-	return b.hold(ctx, bookings) // only those whose cancellation is parked
+	return b.park(ctx, refused...)
 }
 
 // keysAtOnce limits the keys whose events are applied at the same time: half of the database

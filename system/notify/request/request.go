@@ -17,6 +17,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/holds"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -25,8 +26,9 @@ import (
 	"mailproof/system/notify/webhook"
 )
 
-// Crash points: committed → answered.
+// Crash points, each after a commit.
 const (
+	fpAfterHold   = "request.after-hold"
 	fpAfterInsert = "request.after-insert"
 	fpAfterCancel = "request.after-cancel"
 )
@@ -51,6 +53,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Timeout limits the database calls of one request.
 	Timeout time.Duration
+	// Holds is the database of Store. If it is nil, a cancellation that fails over HTTP stops nothing.
+	Holds delivery.DB
 }
 
 // Service is safe for concurrent use.
@@ -97,7 +101,7 @@ func (s *Service) Apply(ctx context.Context, e contract.RequestEvent, staleAfter
 	defer cancel()
 	r := e.Notification
 	if e.EventType == contract.NotificationCancelled {
-		_, err := s.cancel(ctx, r.Key)
+		_, err := s.storeCancel(ctx, r.Key)
 		return err
 	}
 	now, err := s.cfg.Store.Now(ctx)
@@ -177,7 +181,33 @@ func (s *Service) store(ctx context.Context, r contract.Request, now time.Time, 
 	return got, nil
 }
 
+// cancel is for a caller that waits. An event has its hold from the bridge.
 func (s *Service) cancel(ctx context.Context, key string) (delivery.Requested, error) {
+	if s.cfg.Holds != nil {
+		if err := holds.Put(ctx, s.cfg.Holds, holds.Hold{Key: key}); err != nil {
+			return delivery.Requested{}, err
+		}
+	}
+	failpoint.At(fpAfterHold)
+	return s.storeCancel(ctx, key)
+}
+
+// FinishCancellations repeats those that failed over HTTP. If their callers do not, the messages would wait for ever.
+func (s *Service) FinishCancellations(ctx context.Context) error {
+	if s.cfg.Holds == nil {
+		return nil
+	}
+	finding, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	keys, err := holds.Abandoned(finding, s.cfg.Holds, s.cfg.Timeout)
+	for _, key := range keys {
+		e := contract.RequestEvent{EventType: contract.NotificationCancelled, Notification: contract.Request{Key: key}}
+		err = errors.Join(err, s.Apply(ctx, e, 0))
+	}
+	return err
+}
+
+func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Requested, error) {
 	got, err := s.cfg.Store.CancelRequested(ctx, key)
 	if err != nil {
 		return got, err

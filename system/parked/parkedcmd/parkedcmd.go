@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/system/internal/holds"
 	"mailproof/system/parked"
 	"mailproof/system/terminal"
 )
@@ -112,12 +113,12 @@ func printEvents(out io.Writer, events []parked.Event) error {
 	return w.Flush()
 }
 
-// onHold names the booking whose emails wait for the decision.
+// onHold names the booking or the request whose messages wait for the decision.
 func onHold(e parked.Event) string {
-	if e.BookingID == "" {
-		return "-"
+	if h, ok := holds.OfParked(e); ok {
+		return short(h.String(), 48)
 	}
-	return "booking " + short(e.BookingID, 40)
+	return "-"
 }
 
 // short returns the first line of a text that others wrote, cut after `most` characters.
@@ -231,7 +232,7 @@ func each(
 	failed := 0
 	for _, e := range events {
 		result := done
-		if e.BookingID != "" {
+		if _, ok := holds.OfParked(e); ok {
 			result += ": cancellation of " + onHold(e) + ", " + effect
 		}
 		if err := decide(e); err != nil {
