@@ -265,7 +265,10 @@ func (c *session) body(ctx context.Context, mail []byte, beforeCommit func() err
 // dotStuff doubles each dot at the start of a line (RFC 5321 4.5.2). It omits the
 // last line end, which go-smtp writes together with the dot.
 func dotStuff(mail []byte) []byte {
-	out := bytes.ReplaceAll(bytes.TrimSuffix(mail, []byte("\r\n")), []byte("\r\n."), []byte("\r\n.."))
+	out := bytes.TrimSuffix(mail, []byte("\r\n"))
+	if bytes.Contains(out, []byte("\r\n.")) { // ReplaceAll always copies
+		out = bytes.ReplaceAll(out, []byte("\r\n."), []byte("\r\n.."))
+	}
 	if bytes.HasPrefix(out, []byte{'.'}) {
 		out = append([]byte{'.'}, out...)
 	}

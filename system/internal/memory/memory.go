@@ -4,7 +4,9 @@ package memory
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -26,8 +28,9 @@ type Limit struct {
 }
 
 type share struct {
-	size int64
-	free *semaphore.Weighted
+	size    int64
+	free    *semaphore.Weighted
+	garbage atomic.Int64 // bytes released since the last collection
 
 	mu   sync.Mutex
 	next time.Time // the turn of the email that was postponed last
@@ -58,7 +61,17 @@ func (l *Limit) shareOf(n Need) *share {
 
 // reservation is at most the whole share: a larger email is prepared alone.
 func (s *share) reservation(n Need) *Reservation {
-	return &Reservation{of: s.free, bytes: min(copies*n.Files, s.size)}
+	return &Reservation{of: s, bytes: min(copies*n.Files, s.size)}
+}
+
+// release collects the garbage before much of it piles up: with notifyd's GOGC, the heap would grow to five
+// times the limit. That is cheap, because the emails hold no pointers.
+func (s *share) release(bytes int64) {
+	if s.garbage.Add(bytes) >= s.size/2 {
+		s.garbage.Store(0)
+		runtime.GC()
+	}
+	s.free.Release(bytes)
 }
 
 // Try reserves memory if it is free now, and nobody waits for it. Otherwise it returns nil.
@@ -67,7 +80,7 @@ func (l *Limit) Try(n Need) *Reservation {
 		return &Reservation{}
 	}
 	for _, s := range []*share{&l.common, l.shareOf(n)} {
-		if r := s.reservation(n); r.of.TryAcquire(r.bytes) {
+		if r := s.reservation(n); r.of.free.TryAcquire(r.bytes) {
 			return r
 		}
 	}
@@ -76,7 +89,7 @@ func (l *Limit) Try(n Need) *Reservation {
 
 // Wait reserves memory in the order of the calls. It returns nil if ctx ends first.
 func (l *Limit) Wait(ctx context.Context, n Need) *Reservation {
-	if r := l.shareOf(n).reservation(n); r.of.Acquire(ctx, r.bytes) == nil {
+	if r := l.shareOf(n).reservation(n); r.of.free.Acquire(ctx, r.bytes) == nil {
 		return r
 	}
 	return nil
@@ -94,14 +107,14 @@ func (l *Limit) Turn(n Need, now time.Time) time.Duration {
 
 // Reservation is the memory of one email. A nil one holds nothing.
 type Reservation struct {
-	of    *semaphore.Weighted
+	of    *share
 	bytes int64
 }
 
 // Shrink gives back all but so many bytes.
 func (r *Reservation) Shrink(to int) {
 	if r != nil && r.bytes > int64(to) {
-		r.of.Release(r.bytes - int64(to))
+		r.of.release(r.bytes - int64(to))
 		r.bytes = int64(to)
 	}
 }
