@@ -22,7 +22,9 @@ func (s Summary) Conclusion() []string {
 	if f := s.slowestFlood(); f != nil {
 		sentences = append(sentences, fmt.Sprintf("Behind %s waiting marketing emails, the p95 of the delivered tickets was %s.", number(f.Waiting), p95(f.Tickets)))
 	}
-	if s.Search != nil {
+	if s.Search != nil && s.Search.Left {
+		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
+	} else if s.Search != nil {
 		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
 	}
 	return sentences
@@ -51,6 +53,9 @@ func (s Summary) verdicts() string {
 		if count[v] > 0 {
 			text += fmt.Sprintf(", %d %s", count[v], ended(v))
 		}
+	}
+	if s.Left > 0 {
+		text += "; " + quantity(s.Left, "is", "are") + " left to run"
 	}
 	if again > 0 {
 		text += fmt.Sprintf("; %d ran a second time, alone", again)

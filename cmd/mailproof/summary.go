@@ -35,7 +35,7 @@ func (l lastScreen) conclude(out io.Writer, next ...string) (err error) {
 // nextSteps returns the commands for a run that is not green.
 func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []string) {
 	if resumable := f.command == nil; resumable && sum.Left > 0 {
-		return []string{fmt.Sprintf("%d variants are left; resume the run: %s", sum.Left, resumeCommand(binary, dir))}
+		return []string{"resume the run: " + resumeCommand(binary, dir)}
 	} else if resumable && searchLeft(sum) && len(sum.Args) > 0 {
 		return []string{"the search is left; resume the run: " + resumeCommand(binary, dir)}
 	}

@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	// screenLines leaves one of 30 lines to the error message of make.
-	screenLines, screenWidth = 29, 100
+	screenLines, screenWidth = 30, 100
 	// shownFindings are on the last screen, each in findingLines at most.
 	shownFindings, findingLines = 3, 2
 )
@@ -33,6 +32,9 @@ func (l lastScreen) print(out io.Writer) {
 	t := terminal(out)
 	t.width = min(cmp.Or(t.width, screenWidth), screenWidth)
 	room := screenLines
+	if l.Verdict != verify.Pass {
+		room-- // for the error message of make
+	}
 	if t.width < screenWidth { // wrapped lines are no reason to show less
 		room += screenLines / 3
 	}
@@ -127,8 +129,8 @@ func (l lastScreen) findings(t screen, n int) (lines []string) {
 		}
 	}
 	if l.Search != nil && l.Search.Story != "" {
-		head, _, _ := strings.Cut(l.Search.Story, "\n")
-		first, all = append(first, fmt.Sprintf("%s search: %s", l.Search.Verdict, head)), all+1
+		heads := slices.DeleteFunc(strings.Split(l.Search.Story, "\n"), func(line string) bool { return line == "" || line[0] == ' ' })
+		first, all = append(first, fmt.Sprintf("%s search: %s", l.Search.Verdict, strings.Join(heads, ": "))), all+1
 	}
 	for _, text := range first {
 		lines = append(lines, t.excerpt(text, findingLines))

@@ -24,7 +24,7 @@ func passedRun(t require.TestingT, names []string) reports.Summary {
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), names)
 	require.NoError(t, err)
 	sum := reports.Summary{
-		Verdict: verify.Pass, Seed: 4123456789, Seconds: 611, Versions: infra.Versions{Postgres: "15.14", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
+		Verdict: verify.Pass, Seed: 4123456789, Seconds: 611, Versions: infra.Versions{Postgres: "15.18 (Debian 15.18-0+deb12u1)", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
 		Search: &reports.Search{Verdict: verify.Pass, Schedules: 15, Emails: 24_000, Faults: 61, Tried: make([]string, 30), Repeated: make([]reports.Repeated, 1)},
 	}
 	latency := reports.Latency{N: 1, P95: 12_300}
@@ -45,7 +45,7 @@ func screenOf(t require.TestingT, sum reports.Summary) string {
 	next := chaosFlags{seed: sum.Seed}.nextSteps("bin/mailproof", "runs/20261227-062000-4123456789", sum)
 	_ = lastScreen{Summary: sum, files: reportLine("runs/latest")}.conclude(&out, next...)
 	shown := strings.TrimPrefix(out.String(), "\n")
-	require.Less(t, strings.Count(shown, "\n"), 30, shown)
+	require.LessOrEqual(t, strings.Count(shown, "\n"), 30, shown)
 	require.LessOrEqual(t, text.LongestLineLen(shown), 100, shown)
 	return shown
 }
