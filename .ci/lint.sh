@@ -38,7 +38,12 @@ imports() {
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/(scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
+    $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
+    $1 ~ /apptest\/(judge|record|baseline)$/ && $2 !~ /^mailproof\/(internal\/apptest\/record|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
+    $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
+  # A verdict is a function of the records.
+  git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- internal/apptest/judge ':!*_test.go' | sed 's/$/: the judge must not look at the machine/'
+  return 0
 }
 shell_syntax() { local f; for f in $(git ls-files "*.sh") .ci/run; do bash -n "$f"; done; }
 # The fakes are for the tests of any Go program, and mailproof has some of its commands everywhere.

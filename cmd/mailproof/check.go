@@ -15,9 +15,9 @@ import (
 
 	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
 	"mailproof/scenarios"
-	"mailproof/scenarios/apptest"
 )
 
 func checkCommand() *cobra.Command {

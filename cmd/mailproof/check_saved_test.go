@@ -14,8 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/judge"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 func rewrite(t *testing.T, path, pattern, with string) {
@@ -93,7 +94,7 @@ func runOfTest(t *testing.T, name string) (string, reports.Application) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), body, 0o644))
 	}
-	result := apptest.Conclude(run.Learned, run.Records)
+	result := judge.Conclude(run.Learned, run.Records)
 	require.NoError(t, reports.WriteApplication(dir, result))
 	return dir, result
 }

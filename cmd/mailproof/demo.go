@@ -21,8 +21,8 @@ import (
 	"mailproof/cmd/mailproof/internal/shop"
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 const (

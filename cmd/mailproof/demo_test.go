@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 // demoIn is "mailproof demo" in dir, with nothing on its PATH.

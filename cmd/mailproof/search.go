@@ -18,9 +18,9 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
 	"mailproof/scenarios"
-	"mailproof/scenarios/apptest"
 	"mailproof/scenarios/search"
 )
 

@@ -17,8 +17,9 @@ import (
 	"mailproof/fakes/cli"
 	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 	"mailproof/scenarios/search"
 )
 
@@ -50,7 +51,7 @@ func (f searchFlags) searchApplication(ctx context.Context, binary, path string,
 	c, err := f.test.config(binary, path)
 	var given apptest.Schedule
 	if err == nil && f.schedule != "" {
-		given, err = apptest.LoadSchedule(f.schedule)
+		given, err = record.LoadSchedule(f.schedule)
 		f.seed = given.Seed
 	}
 	if err == nil && (f.length <= 0 || f.shrink < 0) {

@@ -20,8 +20,8 @@ import (
 	"mailproof/fakes/visible"
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 type testFlags struct {

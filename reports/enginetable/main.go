@@ -19,8 +19,9 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 func main() {
@@ -103,12 +104,12 @@ func read(file string) (result reports.Application, err error) {
 		if f.Lost == 0 || f.OrdersFailed == 0 {
 			continue
 		}
-		var record apptest.Record
-		if err := decode(filepath.Join(filepath.Dir(file), f.Name, "record.json"), &record); err != nil {
+		var saved apptest.Record
+		if err := decode(filepath.Join(filepath.Dir(file), f.Name, "record.json"), &saved); err != nil {
 			return result, err
 		}
 		for _, m := range f.Emails {
-			failed := slices.ContainsFunc(record.Orders, func(o apptest.Order) bool { return o.Email == m.Recipient && o.Failed != "" })
+			failed := slices.ContainsFunc(saved.Orders, func(o record.Order) bool { return o.Email == m.Recipient && o.Failed != "" })
 			if failed && m.What == reports.MailNotArrived {
 				f.Lost--
 			}

@@ -10,8 +10,9 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 func TestGapIsOnlyThatOfTheProcessThatTakesTheOrder(t *testing.T) {
@@ -40,7 +41,7 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, data, 0o666))
 		return file
 	}
-	save("service-restarted/record.json", apptest.Record{Orders: []apptest.Order{{Email: "a"}, {Email: "b", Failed: "500"}}})
+	save("service-restarted/record.json", apptest.Record{Orders: []record.Order{{Email: "a"}, {Email: "b", Failed: "500"}}})
 	result, err := read(save("summary.json", reports.Application{Faults: []reports.ApplicationFault{{
 		Name: faults.ServiceRestarted, Verdict: verify.Fail, Lost: 2, OrdersFailed: 1,
 		Emails: []reports.ApplicationMail{{Recipient: "a", What: reports.MailNotArrived}, {Recipient: "b", What: reports.MailNotArrived}},

@@ -16,6 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -128,18 +131,12 @@ var cases = []struct {
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }
 
-// saved is all that a verdict needs.
-type saved struct {
-	Learned Learned
-	Records []Record
-}
-
 func TestCases(t *testing.T) {
 	for _, c := range cases {
 		want, only := map[string]string{}, []string(nil)
 		for _, line := range c.faults {
 			fault, pattern, _ := strings.Cut(line, ": ")
-			want[fault], only = pattern, append(only, strings.Replace(fault, noFault, "reply-lost", 1))
+			want[fault], only = pattern, append(only, strings.Replace(fault, judge.NoFault, "reply-lost", 1))
 		}
 		for seed := 1; seed == 1 || c.racy && seed <= 5; seed++ {
 			name := strings.ReplaceAll(c.file, "/", ".") + map[bool]string{true: ".fixed"}[c.fixed]
@@ -149,9 +146,9 @@ func TestCases(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				path := filepath.Join("testdata", "records", name+".json.gz")
-				var s saved
+				var s fixture.Saved
 				if *binary == "" {
-					s = readCase(t, path)
+					s = fixture.ReadCase(t, path)
 				} else {
 					s = runCase(t, c.file, c.fixed, seed, only)
 				}
@@ -161,7 +158,7 @@ func TestCases(t *testing.T) {
 				result := Conclude(s.Learned, s.Records)
 				require.Len(t, result.Faults, len(want), "%+v", result)
 				for _, f := range result.Faults {
-					require.Regexp(t, "^"+want[f.Name]+"$", counts(f), "%s: %s", f.Name, f.Said())
+					require.Regexp(t, "^"+want[f.Name]+"$", fixture.Counts(f), "%s: %s", f.Name, f.Said())
 				}
 				require.Equal(t, c.verdict, result.Verdict)
 				require.Contains(t, fmt.Sprint(result), c.says)
@@ -170,17 +167,7 @@ func TestCases(t *testing.T) {
 	}
 }
 
-func readCase(t *testing.T, path string) (s saved) {
-	t.Helper()
-	data, err := os.ReadFile(path)
-	require.NoError(t, err)
-	r, err := gzip.NewReader(bytes.NewReader(data))
-	require.NoError(t, err)
-	require.NoError(t, json.NewDecoder(r).Decode(&s))
-	return s
-}
-
-func saveCase(t *testing.T, path string, s saved) {
+func saveCase(t *testing.T, path string, s fixture.Saved) {
 	t.Helper()
 	var data bytes.Buffer
 	w := gzip.NewWriter(&data)
@@ -195,7 +182,7 @@ func caseFile(file string) string {
 }
 
 // runCase requires that the records lead to the exit code of the command.
-func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s saved) {
+func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s fixture.Saved) {
 	t.Helper()
 	out := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), *binary, "test", caseFile(file), "--out", out,
@@ -210,7 +197,7 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	s.Learned, err = ReadLearned(dir)
 	require.NoError(t, err)
 	for _, f := range result.Faults {
-		if f.Name != noFault {
+		if f.Name != judge.NoFault {
 			r, err := ReadRecord(dir, f.Name)
 			require.NoError(t, err)
 			s.Records = append(s.Records, r)
@@ -237,17 +224,38 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"format": 1, "runs": [{`: "unexpected EOF", `{"format": 2}`: "has format 2", `{"format": 1}`: "no run without a fault",
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, learnedFile), []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, record.LearnedFile), []byte(text), 0o600))
 		_, err = Check(dir)
 		require.ErrorContains(t, err, want)
 	}
 }
 
-// requireChecked requires that the saved records give the same result.
-func requireChecked(t *testing.T, dir string, result reports.Application) {
+// containerCase returns the result of the shop in containers. Like the other cases, it is run only with -mailproof.
+func containerCase(t *testing.T, name string, fixed bool, only ...string) reports.Application {
 	t.Helper()
-	again, err := Check(dir)
-	require.NoError(t, err)
-	require.Equal(t, result.Verdict, again.Verdict)
-	require.Equal(t, result.Faults, again.Faults)
+	path := filepath.Join("testdata", "records", name+".json.gz")
+	var s fixture.Saved
+	if *binary == "" {
+		s = fixture.ReadCase(t, path)
+	} else {
+		fixture.NeedImages(t, "python:3.13", "postgres:17-alpine", "redis:8-alpine")
+		s = runCase(t, "dual-write/containers", fixed, 1, only)
+	}
+	if *update {
+		saveCase(t, path, s)
+	}
+	require.Equal(t, []string{"db", "queue"}, s.Learned.Servers)
+	return Conclude(s.Learned, s.Records)
+}
+
+func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {
+	result := containerCase(t, "containers", false, "killed-before-step")
+	require.Equal(t, verify.Fail, result.Verdict)
+	require.Contains(t, fmt.Sprint(result), "web-1 is killed between COMMIT and Redis LPUSH")
+}
+
+func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
+	result := containerCase(t, "containers-fixed", true, judge.ServiceFaults...)
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
 }

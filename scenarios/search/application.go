@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 // Subject is an application that runs schedules: an [apptest.Session].

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
-	"mailproof/scenarios/apptest"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 )
 
 // mostChains are those of a drawn schedule. More would save starts of the application, but a later
@@ -16,7 +17,7 @@ const mostChains = 5
 // DrawFor draws a schedule for an application. It depends on the seed and the menu alone.
 func DrawFor(m apptest.Menu, seed uint64) apptest.Schedule {
 	r := rand.New(rand.NewPCG(seed, 0))
-	s := apptest.Schedule{Format: apptest.ScheduleFormat, Seed: seed}
+	s := apptest.Schedule{Format: record.ScheduleFormat, Seed: seed}
 	if m.Copies && r.IntN(3) == 0 {
 		s.Copies = 2
 	}

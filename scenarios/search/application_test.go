@@ -13,8 +13,9 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-	"mailproof/scenarios/apptest"
 )
 
 func fullMenu() apptest.Menu {
@@ -32,7 +33,7 @@ func TestEachDrawnScheduleOfAnApplicationCanBeSavedAndRun(t *testing.T) {
 		require.Equal(t, s, DrawFor(m, seed))
 		require.NoError(t, m.Fits(s))
 		require.NoError(t, writeJSON(path, s))
-		loaded, err := apptest.LoadSchedule(path)
+		loaded, err := record.LoadSchedule(path)
 		require.NoError(t, err)
 		require.Equal(t, s, loaded)
 		for _, l := range s.Links() {
@@ -97,7 +98,7 @@ func TestTheSearchOfAnApplicationKeepsOnlyTheTwoFaultsThatMatter(t *testing.T) {
 		return verify.Pass
 	}})
 	require.Equal(t, verify.Fail, result.Verdict)
-	saved, err := apptest.LoadSchedule(result.Search.Command)
+	saved, err := record.LoadSchedule(result.Search.Command)
 	require.NoError(t, err)
 	require.Equal(t, "rejected-once + killed-after-step", saved.String())
 	require.Contains(t, result.Search.Story, "10 of 10")

@@ -1,0 +1,266 @@
+// Package apptest finds out what the customers of an application receive when something breaks
+// while it sends: which emails are lost, which arrive twice without need, and which nobody should get.
+//
+// It runs the application twice without a fault, to learn which emails it sends, and then once
+// with each fault, always on a fresh system. Each run leaves a [Record], and the verdict is a
+// function of the records alone.
+//
+// Guarantees:
+//
+//   - A fault without evidence that it took effect never passes.
+//   - A missing email is awaited for all of within, counted from the end of the fault.
+//   - A duplicate is called unavoidable only if the sender could not know that the email had
+//     arrived, and the mail server removes no duplicates.
+//   - A finding that moving the clock may have caused counts only if a second run has it too: see
+//     [judge.Model.ClockMayBeToBlame].
+package apptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"mailproof/fakes/ledger"
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+	"mailproof/reports"
+)
+
+// The evidence.
+type (
+	Record   = record.Record
+	Learned  = record.Learned
+	Schedule = record.Schedule
+	row      = ledger.Attempt
+)
+
+// Config describes a test.
+type Config struct {
+	File application.File
+	// Dir receives the logs, a folder for each run.
+	Dir  string
+	Seed uint64
+	// Only these faults; all if empty.
+	Only []string
+	// Step is the only step or service that is broken, as the crash table names it; all if empty.
+	Step string
+	// Within is the value of --within, 0 if it was not given. File has it too; only here does it also
+	// shorten the wait behind a silent connection.
+	Within time.Duration
+	// Begin is called before each run, Progress during it, and Done with its result.
+	Begin    func(name, text string)
+	Progress func(text string)
+	Done     func(reports.ApplicationFault)
+	// Again is the command that runs one fault again.
+	Again func(fault string) string
+}
+
+// ErrNotTestable is returned if the runs without a fault do not show what to expect.
+var ErrNotTestable = errors.New("the application cannot be tested yet")
+
+type tester struct {
+	Config
+	machine *application.Machine
+	learned Learned
+	model   *judge.Model
+	// For the faults.
+	usual    []row         // the customers' stored attempts of a run without a fault, by time
+	workload time.Duration // the longest
+	// For the message about a run that shows nothing.
+	printed string   // by expect, the last time
+	said    []string // what was seen at the mail server, and what each process said last
+}
+
+func newTester(c Config, machine *application.Machine, l Learned) *tester {
+	m := judge.ModelOf(l)
+	t := &tester{Config: c, machine: machine, learned: l, model: m, workload: m.Workload}
+	t.File.Plain = l.Plain
+	if l.Clock {
+		t.File.Extra = machine.Clock.Env()
+	}
+	if len(l.Runs) == 0 {
+		return t
+	}
+	t.usual = m.Arrivals(judge.Run(l.Runs[0]).Unswept())
+	return t
+}
+
+// RunFault runs the application with one fault on a fresh system, and saves the record in the
+// fault's folder below c.Dir. A machine has one clock, so it takes one run at a time.
+func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault) (Record, error) {
+	if why := c.unbreakable(f, l); why != "" {
+		return c.withoutRun(f, why)
+	}
+	t := newTester(c, m, l)
+	r, err := t.run(ctx, &f, hurried)
+	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
+		c.Progress("runs again, and waits before the clock is moved")
+		first := r.Seconds
+		if r, err = t.run(ctx, &f, patient); err == nil {
+			r.Seconds += first
+		}
+	}
+	if err != nil {
+		return Record{}, err
+	}
+	r.Command = c.Again(f.Name)
+	return Record(*r), record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
+}
+
+// manner is the purpose of a run.
+type manner int
+
+const (
+	hurried  manner = iota // with a fault
+	patient                // the same, but the clock stands until within is over
+	learning               // without a fault
+)
+
+// systems numbers them: each needs a database of its own.
+var systems atomic.Int64
+
+// run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
+func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *judge.Run, err error) {
+	began := time.Now()
+	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
+		return nil, err
+	}
+	system, err := t.starter(f)(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
+	if err != nil {
+		return nil, t.unlessPlainer(system, how, err)
+	}
+	defer func() { err = errors.Join(err, system.Close(context.WithoutCancel(ctx))) }()
+	live := &trial{System: system, tester: t, how: how, record: judge.Run{
+		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
+		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
+	}}
+	unconnected := system.FailedConnections()
+	if err := t.unlessPlainer(system, how, live.work(ctx, f)); err != nil {
+		return nil, err
+	}
+	r = live.snapshot()
+	r.Unconnected, r.Seconds, t.said = max(0, system.FailedConnections()-unconnected), time.Since(began).Seconds(), system.Seen()
+	for _, p := range system.Processes() {
+		t.said = append(t.said, p.Said())
+	}
+	r.Slept = len(r.Steps) > 0 && system.Wakeups() == live.wakeups && !r.StartedSince(r.Steps[len(r.Steps)-1].At)
+	r.Unanswered = system.Unanswered()
+	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
+	if why := live.run.skipped; why != nil {
+		r.Skipped, r.Inapplicable = whySkipped(why.Error(), t.File), errors.As(why, new(faults.Inapplicable))
+	}
+	return r, nil
+}
+
+// putAside keeps the folder of a run that is repeated, so that the next one begins with an empty $RUN_DIR.
+func putAside(dir string) error {
+	for n := 1; ; n++ {
+		switch err := os.Rename(dir, fmt.Sprintf("%s.%d", dir, n)); {
+		case errors.Is(err, os.ErrNotExist):
+			return nil
+		case !errors.Is(err, os.ErrExist):
+			return err
+		}
+	}
+}
+
+// trial is a run that is in progress.
+type trial struct {
+	*application.System
+	tester  *tester
+	how     manner
+	run     effect
+	desk    *desk  // nil unless the fault places orders
+	wakeups uint64 // at the last step
+
+	mu     sync.Mutex
+	record judge.Run
+}
+
+// effect is what a fault tells about itself. It sets all of it before it reports its end;
+// witness also when it is removed.
+type effect struct {
+	witness string
+	skipped error // why it was not injected: [faults.Skipped] or [faults.Inapplicable]
+	excused []string
+	silence *record.Silence
+}
+
+// update changes the record.
+func (t *trial) update(change func(r *judge.Run)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change(&t.record)
+}
+
+// snapshot is the record up to this moment.
+func (t *trial) snapshot() *judge.Run {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.record
+	r.Closed, r.Rows, r.Events = evidence.Now(), nil, t.Events()
+	for i, server := range []interface {
+		Ledger() []row
+		Mail(id int64) ([]byte, bool)
+	}{t.SMTP, t.Resend} {
+		for _, a := range server.Ledger() {
+			id := a.ID
+			// Both servers count from 1.
+			a.ID, a.Session = a.ID+int64(i)<<32, a.Session+int64(i)<<32
+			if _, read := r.Contents[a.ID]; a.Stored && !read {
+				if raw, kept := server.Mail(id); kept {
+					r.Contents[a.ID] = record.ContentOf(raw)
+				}
+			}
+			r.Rows = append(r.Rows, t.Shown(a))
+		}
+	}
+	for _, s := range t.SMTP.Sessions() {
+		if strings.EqualFold(s.Last, "QUIT") {
+			r.Quit = append(r.Quit, s.ID)
+		}
+	}
+	r.Contents, r.Followers, r.Orders = maps.Clone(r.Contents), maps.Clone(r.Followers), slices.Clone(r.Orders)
+	r.Cancels = slices.Clone(r.Cancels)
+	return &r
+}
+
+// missing counts the emails that have not arrived, also those that are not ordered yet.
+func (t *trial) missing() int {
+	r := t.snapshot()
+	r.Excused = t.run.excused
+	return t.tester.model.Missing(r)
+}
+
+// work injects the fault, places the orders, and waits for the emails.
+func (t *trial) work(ctx context.Context, f *Fault) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	ended := make(chan error, 1)
+	remove, err := f.inject(ctx, t, ended)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	if f.floods() {
+		return t.flood(ctx, ended)
+	}
+	if err := t.orderWhile(ctx, ended); err != nil || t.run.skipped != nil {
+		return err
+	}
+	if t.how == learning && t.snapshot().NothingOrdered() {
+		return nil
+	}
+	return t.settle(ctx)
+}

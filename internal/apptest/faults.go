@@ -1,0 +1,155 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+)
+
+// Fault is one way to break the system while it sends: an entry of [faults.Catalogue].
+type Fault struct {
+	Name, Text string
+	kind       faults.Kind // zero for a run without a fault
+	schedule   *Schedule   // nil for a fault of the catalogue
+}
+
+// Faults lists all of them, in the order in which they are reported.
+func Faults() (all []Fault) {
+	for _, k := range faults.Kinds(faults.InApplications) {
+		all = append(all, Fault{Name: k.Name, Text: k.Text, kind: k})
+	}
+	return all
+}
+
+// kills reports that the fault ends or pauses the process that sends.
+func (f *Fault) kills() bool {
+	return !f.watched() && slices.Contains([]evidence.Effect{evidence.Killed, evidence.Stopped, evidence.Paused}, f.kind.Effect)
+}
+
+func choose(only []string) ([]Fault, error) {
+	all := Faults()
+	if len(only) == 0 {
+		return all, nil
+	}
+	var known []string
+	for _, f := range all {
+		known = append(known, f.Name)
+	}
+	for _, name := range only {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("fault %q is none of %s", name, strings.Join(known, ", "))
+		}
+	}
+	return slices.DeleteFunc(all, func(f Fault) bool { return !slices.Contains(only, f.Name) }), nil
+}
+
+// site is the run as faults reach it.
+func (t *trial) site() faults.Site {
+	a := &faults.Application{
+		System: t.System, HTTP: mainChannel(t.tester.usual).HTTP(), Compose: t.tester.File.Compose != "", Seed: t.tester.Seed, Quiet: t.tester.File.Quiet,
+		Usual: addressed(t.tester.usual), Staff: t.tester.model.Staff(), SameCustomers: true, Missing: t.missing,
+		Customers: shoppers{t},
+	}
+	for _, r := range t.tester.learned.Runs {
+		seen := map[string]bool{}
+		for _, attempt := range r.Rows {
+			seen[application.Addressee(attempt)] = true
+		}
+		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual row) bool { return !seen[usual.Recipient] })
+		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
+	}
+	t.lendOrders(a)
+	return faults.Site{Application: a}
+}
+
+// inject arms the fault; done gets its end. remove takes back what is left of it.
+func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove func(), err error) {
+	o := faults.Outage{Unavailable: faults.Skipped("no customer got an email without a fault")}
+	switch {
+	case f.kind.Make == nil:
+		o.Unavailable = nil
+	case len(t.tester.usual) > 0:
+		site := t.site()
+		if t.tester.looksForCommits(f) {
+			site.Application.OnChange(t.noteCommit)
+		}
+		o = f.kind.Outage(site, faults.Params{ID: f.Name, Wait: t.tester.workload + t.tester.File.Within, Patience: t.tester.Within})
+	}
+	if o.Inject == nil {
+		t.run.skipped = o.Unavailable
+		t.desk.release()
+		done <- nil
+		return func() {}, nil
+	}
+	if err := o.Prepare(ctx); err != nil {
+		return nil, err
+	}
+	go func() {
+		defer t.desk.release()
+		w, err := o.Inject(ctx)
+		for i, recipient := range w.Rejected {
+			w.Rejected[i] = t.Customer(recipient)
+		}
+		done <- t.run.note(f.kind.Harm, w, err)
+	}()
+	return func() {
+		if o.Later != nil {
+			t.run.witness = o.Later().Text
+		}
+		_ = o.Cleanup(ctx) // the whole system ends next
+	}, nil
+}
+
+// note keeps what a fault has returned, and of its excuses those that the catalogue grants it.
+func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
+	switch {
+	case errors.As(err, new(faults.Skipped)), errors.As(err, new(faults.Inapplicable)):
+		e.skipped = err
+		return nil
+	case errors.Is(err, faults.ErrNoMoment): // so there is no witness
+		return nil
+	}
+	e.witness = w.Text
+	if harm.MayExcuse(evidence.RejectedAddress) {
+		e.excused = w.Rejected
+	}
+	if harm.MayExcuse(evidence.WaitingEmail) {
+		e.silence = w.Silence
+	}
+	return err
+}
+
+// wait waits for d and reports whether ctx is still alive.
+func wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// addressed returns attempts with the recipients that the mail server has read.
+func addressed(rows []row) []row {
+	rows = slices.Clone(rows)
+	for i := range rows {
+		rows[i].Recipient = application.Addressee(rows[i])
+	}
+	return rows
+}
+
+// mainChannel is that of the first email, or else of the first text message.
+func mainChannel(usual []row) row {
+	if len(usual) == 0 {
+		return row{}
+	}
+	return usual[max(0, slices.IndexFunc(usual, func(a row) bool { return !judge.IsSMS(a.Subject) }))]
+}

@@ -1,0 +1,226 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"time"
+
+	"mailproof/harness/targets/application"
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/judge"
+	"mailproof/reports"
+)
+
+// Jobs says how [RunJobs] runs faults side by side.
+type Jobs struct {
+	// Most faults at the same time; 0 chooses by what the runs without a fault needed.
+	Most int
+	// Say gets a sentence on how the faults are run.
+	Say func(text string)
+}
+
+// Run runs the whole test in this process, one fault at a time. After an error, the result holds
+// the faults that were evaluated.
+func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
+
+func inProcess(c Config) *schedule {
+	t := &schedule{Config: c, Jobs: Jobs{Most: 1, Say: func(string) {}}}
+	t.newRunner = func(services string, _ bool) (runner, error) {
+		return &localRunner{config: c, services: services}, nil
+	}
+	return t
+}
+
+// RunJobs is [Run] with faults side by side. Each job is a copy of this program with the same
+// arguments, and has a network and services of its own: see [IsJob].
+func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, error) {
+	return inJobs(c, jobs).run(ctx)
+}
+
+func inJobs(c Config, jobs Jobs) *schedule {
+	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
+	t.newRunner = func(services string, beside bool) (runner, error) {
+		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
+	}
+	return t
+}
+
+// schedule decides when each fault of a test runs.
+type schedule struct {
+	Config
+	Jobs
+	newRunner func(services string, beside bool) (runner, error)
+	load      func() load // since the last call
+
+	first   runner // has the runs that nothing may disturb
+	learned Learned
+	records map[string]Record
+	alone   map[string]string // why a fault was repeated
+	most    int               // runs at the same time
+}
+
+// tick is the time between two readings of the load, and so between the beginnings of two runs.
+const tick = 250 * time.Millisecond
+
+func (s *schedule) run(ctx context.Context) (result reports.Application, err error) {
+	began := time.Now()
+	defer func() { result.Seconds = time.Since(began).Seconds() }()
+	result = reports.Application{Seed: s.Seed, Verdict: verify.HarnessError}
+	chosen, err := choose(s.Only)
+	if err == nil {
+		chosen, err = offered(chosen, s.File, s.Only)
+	}
+	if err != nil {
+		return result, err
+	}
+	if s.first, err = s.newRunner("services", false); err != nil {
+		return result, err
+	}
+	defer func() { err = errors.Join(err, s.first.close()) }()
+	s.Begin("no fault", "two runs, to learn which emails the application sends")
+	needed, err := s.learn(ctx, s.Most == 0 && len(chosen) > 1)
+	if err != nil {
+		return result, err
+	}
+	result = judge.Conclude(s.learned, nil)
+	for _, finding := range result.Faults {
+		s.Done(finding)
+	}
+	if result.Verdict != verify.Pass { // what is wrong without a fault would be blamed on each fault
+		result.NotTested = append(result.NotTested, "any fault (first mend what is wrong without one)")
+		return result, nil
+	}
+	s.records, s.alone, s.most = map[string]Record{}, map[string]string{}, 1
+	err = s.runFaults(ctx, chosen, s.jobsFor(len(chosen), needed))
+	result = s.conclude(chosen)
+	switch {
+	case ctx.Err() != nil:
+		result.Verdict, err = verify.Worse(result.Verdict, verify.Undecided), context.Cause(ctx)
+	case err != nil:
+		result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
+	}
+	return result, err
+}
+
+// learn has the runs without a fault made, and measures them if asked to.
+func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err error) {
+	opened, done := make(chan struct{}), make(chan outcome, 1)
+	open := sync.OnceFunc(func() { close(opened) })
+	var used meter
+	used.read()
+	cpu, began := used.cpu, time.Now()
+	go func() {
+		done <- s.first.do(ctx, task{}, func(text string) {
+			if text == servicesStarted {
+				open()
+			}
+			s.Progress(text)
+		})
+	}()
+	var ticks <-chan time.Time
+	if measure {
+		ticks = time.Tick(tick)
+	}
+	separate := append(application.TemporaryFolders(), realPath(s.File.Dir), realPath(s.Dir))
+	for opening := opened; ; {
+		select {
+		case <-opening:
+			used.read()
+			needed.services, began, opening = used.cpu-cpu, time.Now(), nil
+		case <-ticks:
+			used.read()
+			needed.memory = max(needed.memory, used.memory)
+			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
+		case o := <-done:
+			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2
+			return needed, o.err
+		}
+	}
+}
+
+func realPath(path string) string {
+	path, _ = filepath.Abs(path)
+	resolved, _ := filepath.EvalSymlinks(path)
+	return cmp.Or(resolved, path)
+}
+
+// jobsFor chooses how many of the faults run at the same time, and says it.
+func (s *schedule) jobsFor(faults int, needed cost) int {
+	if s.Most > 0 || faults == 1 {
+		return min(faults, max(1, s.Most))
+	}
+	n, why := needed.jobs(faults, runtime.GOMAXPROCS(0), freeMemory())
+	switch n {
+	case faults:
+		s.Say(fmt.Sprintf("%d faults, side by side as far as the CPU allows", faults))
+	case 1:
+		s.Say(fmt.Sprintf("%d faults, one at a time: %s (--jobs changes it)", faults, why))
+	default:
+		s.Say(fmt.Sprintf("%d faults, at most %d side by side: %s (--jobs changes it)", faults, n, why))
+	}
+	return n
+}
+
+// runFaults runs them side by side, and then one at a time those that are left.
+func (s *schedule) runFaults(ctx context.Context, faults []Fault, jobs int) error {
+	var ended error
+	if jobs > 1 {
+		ended = s.sideBySide(ctx, faults, jobs)
+	}
+	for _, f := range faults {
+		if _, done := s.records[f.Name]; done || ctx.Err() != nil {
+			continue
+		}
+		if err := s.runAlone(ctx, f); err != nil {
+			return errors.Join(fmt.Errorf("fault %s: %w", f.Name, err), ended)
+		}
+	}
+	return ended
+}
+
+func (s *schedule) runAlone(ctx context.Context, f Fault) error {
+	if why := s.alone[f.Name]; why != "" {
+		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, why))
+	}
+	s.Begin(f.Name, f.Text)
+	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned}, s.Progress)
+	if o.err == nil && ctx.Err() == nil {
+		s.keep(f, o.Record)
+	}
+	return o.err
+}
+
+func (s *schedule) keep(f Fault, record Record) {
+	s.records[f.Name] = record
+	s.Done(judge.Judge(s.learned, record))
+}
+
+// conclude judges the faults that have a record, in their usual order.
+func (s *schedule) conclude(faults []Fault) reports.Application {
+	var records []Record
+	var left []string
+	for _, f := range faults {
+		if record, ok := s.records[f.Name]; ok {
+			records = append(records, record)
+		} else {
+			left = append(left, f.Name)
+		}
+	}
+	result := judge.Conclude(s.learned, records)
+	for i, f := range result.Faults {
+		result.Faults[i].Alone = s.alone[f.Name]
+	}
+	if len(left) > 0 {
+		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (the test ended early)", len(left), len(faults)))
+		if result.Verdict != verify.Fail {
+			result.Summary = "" // it speaks of a whole test
+		}
+	}
+	result.Jobs = s.most
+	return result
+}

@@ -1,0 +1,173 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/judge"
+	"mailproof/reports"
+)
+
+// attempt is the run of a fault beside others.
+type attempt struct {
+	fault   Fault
+	runner  runner
+	outcome outcome
+	crowded []bool // at each tick of the run
+}
+
+// sideBySide begins the next fault whenever the CPU has room, with at most so many at a time. A
+// fault whose result cannot be believed gets no record, and a reason in s.alone. The error is that
+// of ending the jobs.
+func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) error {
+	pool := runners{start: s.newRunner}
+	waiting, running, ended := slowFirst(faults), map[string]*attempt{}, make(chan *attempt)
+	ticks := time.Tick(tick)
+	s.load()
+	s.Begin("faults", "")
+	for len(running) > 0 || len(waiting) > 0 && ctx.Err() == nil {
+		select {
+		case <-ticks:
+			now := s.load()
+			count(running, now)
+			if len(waiting) > 0 && ctx.Err() == nil && (len(running) == 0 || len(running) < jobs && now.hasRoom()) {
+				a := &attempt{fault: waiting[0]}
+				waiting, running[a.fault.Name] = waiting[1:], a
+				s.most = max(s.most, len(running))
+				s.begin(ctx, a, &pool, ended)
+			}
+			s.Progress(fmt.Sprintf("%d of %d done, running: %s", len(s.records), len(faults), strings.Join(slices.Sorted(maps.Keys(running)), " ")))
+		case a := <-ended:
+			delete(running, a.fault.Name)
+			pool.giveBack(a.runner, a.outcome.err == nil && len(waiting) > 0)
+			if ctx.Err() == nil {
+				pool.note(s.settle(a))
+			}
+		}
+	}
+	return pool.close()
+}
+
+func count(running map[string]*attempt, now load) {
+	for _, a := range running {
+		a.crowded = append(a.crowded, len(running) > 1 && now.crowded())
+	}
+}
+
+// slowFirst puts the faults with a long wait before the others, which then run during that wait.
+func slowFirst(faults []Fault) []Fault {
+	slow := slices.Concat([]string{"refused", "paused", "slow-reply"}, judge.ServiceFaults, judge.StepFaults, []string{"silent-connection"}) // the slowest last
+	return slices.SortedStableFunc(slices.Values(faults), func(a, b Fault) int {
+		return cmp.Compare(slices.Index(slow, b.Name), slices.Index(slow, a.Name))
+	})
+}
+
+func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended chan<- *attempt) {
+	a.runner, a.outcome.err = pool.take()
+	go func() {
+		if a.outcome.err == nil {
+			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned}, func(string) {})
+		}
+		ended <- a
+	}()
+}
+
+// settle keeps the record of an attempt, or makes room for a run alone.
+func (s *schedule) settle(a *attempt) error {
+	why := s.doubted(a)
+	if why == "" {
+		s.keep(a.fault, a.outcome.Record)
+		return nil
+	}
+	s.alone[a.fault.Name] = why
+	dir := filepath.Join(s.Dir, a.fault.Name)
+	if err := os.Rename(dir, dir+".beside"); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// doubt says why the other runs may have caused a result, "" if they cannot have. By leaving no CPU
+// they can make a fault miss its moment, and emails miss the end of the wait. A duplicate, an
+// unexpected email and one that did not come with the clock moved forward are facts, which a second
+// run could hide.
+func doubt(f reports.ApplicationFault, crowded []bool, within time.Duration) string {
+	part, least := "the run", 0.2
+	switch {
+	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
+		return ""
+	case f.Avoidable+f.Again+f.Unexpected > 0, f.Lost > 0 && f.ClockMoved:
+		return ""
+	case f.Verdict == verify.Invalid:
+	case f.Verdict == verify.Fail && f.Lost+f.Late+f.Delayed == 0: // more unavoidable duplicates than allowed
+		return ""
+	default:
+		part, least, crowded = "the wait", 0.5, crowded[max(0, len(crowded)-int(within/tick)):]
+	}
+	busy := slices.DeleteFunc(slices.Clone(crowded), func(is bool) bool { return !is })
+	share := float64(len(busy)) / float64(max(1, len(crowded)))
+	if share < least {
+		return ""
+	}
+	return fmt.Sprintf("beside the others it ended with %s, while the CPU was fully used for %.0f %% of %s", strings.ToUpper(string(f.Verdict)), 100*share, part)
+}
+
+// runners keeps those that have finished a fault for the next one, because services are slow to start.
+type runners struct {
+	start   func(services string, beside bool) (runner, error)
+	started int
+	idle    []runner
+	closing sync.WaitGroup
+
+	mu  sync.Mutex
+	err error
+}
+
+func (p *runners) take() (runner, error) {
+	if len(p.idle) > 0 {
+		r := p.idle[0]
+		p.idle = p.idle[1:]
+		return r, nil
+	}
+	p.started++
+	r, err := p.start(filepath.Join("services", fmt.Sprintf("job-%d", p.started)), true)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (p *runners) giveBack(r runner, needed bool) {
+	switch {
+	case r == nil:
+	case needed:
+		p.idle = append(p.idle, r)
+	default:
+		p.closing.Go(func() { p.note(r.close()) })
+	}
+}
+
+func (p *runners) note(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.err = errors.Join(p.err, err)
+}
+
+func (p *runners) close() error {
+	for _, r := range p.idle {
+		p.giveBack(r, false)
+	}
+	p.closing.Wait()
+	return p.err
+}

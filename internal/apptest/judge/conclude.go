@@ -1,0 +1,151 @@
+package judge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// Conclude judges a whole test. What is wrong without any fault comes first, as the fault
+// "no-fault". It reads nothing but its arguments.
+func Conclude(l Learned, records []Record) reports.Application {
+	m := ModelOf(l)
+	usual := m.withoutFault(l)
+	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, m.notes(l, usual), providerNotes(l, records))}
+	if usual.Verdict != verify.Pass {
+		result.Faults = append(result.Faults, usual)
+	}
+	for _, r := range records {
+		result.Faults = append(result.Faults, m.judge((*Run)(&r)))
+	}
+	applied := false
+	for _, f := range result.Faults {
+		if !f.NotApplicable {
+			result.Verdict, applied = verify.Worse(result.Verdict, f.Verdict), true
+		}
+	}
+	if len(records) > 0 && !applied {
+		result.Verdict = verify.SkippedRun
+	}
+	if why := m.notKilled(records); why != "" {
+		result.NotTested = append(result.NotTested, why)
+	}
+	addCrashTable(&result, records)
+	if result.Verdict == verify.Fail {
+		result.Summary = m.summary(result.Faults)
+	}
+	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
+		result.Notes = append(result.Notes, note)
+	}
+	return result
+}
+
+// withoutFault judges the runs without a fault, and returns the worse one.
+func (m *Model) withoutFault(l Learned) (worst reports.ApplicationFault) {
+	for i, r := range l.Runs {
+		if f := m.judge(Run(r).Unswept()); i == 0 || verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict {
+			worst = f
+		}
+	}
+	worst.Name, worst.Text = NoFault, "nothing is broken"
+	return worst
+}
+
+// notKilled says what was not tested if no fault could end the process that sends.
+func (m *Model) notKilled(records []Record) string {
+	i := slices.IndexFunc(records, func(r Record) bool { return r.Kills && r.Skipped != "" && !r.Inapplicable })
+	if i < 0 || slices.ContainsFunc(records, func(r Record) bool { return r.Kills && r.Skipped == "" && r.Fault != "killed-at-random" }) {
+		return ""
+	}
+	why := records[i].Skipped
+	if m.Serves && !m.Order {
+		why += "; write order instead of workload, and remove kill: no"
+	}
+	return fmt.Sprintf("what a kill or a deployment of the sending process does (%s)", why)
+}
+
+// summary says in one sentence what the failures have shown.
+func (m *Model) summary(faults []reports.ApplicationFault) string {
+	var shown []string
+	add := func(text string, has func(f reports.ApplicationFault) bool) {
+		if slices.ContainsFunc(faults, func(f reports.ApplicationFault) bool { return f.Verdict == verify.Fail && has(f) }) {
+			shown = append(shown, text)
+		}
+	}
+	add("get emails that they should not get", func(f reports.ApplicationFault) bool { return m.Allow.Unexpected.Exceeded(f.Unexpected) })
+	// Not "lose": a timer in memory may still send them.
+	missing := "do not get emails within " + About(m.Within)
+	if slices.ContainsFunc(faults, func(f reports.ApplicationFault) bool { return f.ClockMoved && f.Lost > 0 }) {
+		missing += " (nor a day later by its clock)"
+	}
+	add(missing, func(f reports.ApplicationFault) bool {
+		return f.FloodP95Seconds == 0 && m.Allow.Lost.Exceeded(f.Lost+f.Late)
+	})
+	add("wait for their emails behind bulk emails", func(f reports.ApplicationFault) bool { return f.FloodP95Seconds > m.Allow.MostP95().Seconds() })
+	add("get emails twice without need", func(f reports.ApplicationFault) bool { return m.Allow.Avoidable.Exceeded(f.Avoidable + f.Again) })
+	add("get more emails twice than allow permits", func(f reports.ApplicationFault) bool { return m.Allow.Unavoidable.Exceeded(f.Unavoidable) })
+	if len(shown) == 0 {
+		return ""
+	}
+	when := "When something breaks"
+	if faults[0].Name == NoFault {
+		when = "Even without a fault"
+	}
+	return fmt.Sprintf("%s, customers of this application %s.", when, strings.Join(shown, ", and "))
+}
+
+// notes say what was learned that a user might not expect.
+func (m *Model) notes(l Learned, usual reports.ApplicationFault) (notes []string) {
+	subjects := func(kinds []kind) string {
+		var all []string
+		for _, k := range kinds {
+			all = append(all, fmt.Sprintf("%q", strings.ReplaceAll(string(k), anyWords, "…")))
+		}
+		return Some(slices.Compact(slices.Sorted(slices.Values(all))))
+	}
+	listed := maps.Clone(m.staff)
+	for _, e := range usual.Others {
+		if m.usual[e.Recipient] == nil {
+			listed[e.Recipient] = true
+		}
+	}
+	if len(listed) > 0 {
+		notes = append(notes, fmt.Sprintf("Emails to %s are not checked: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
+	}
+	if len(m.merged) > 0 {
+		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.merged)))
+	}
+	if len(m.later) > 0 {
+		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails are no finding.", subjects(m.later)))
+	}
+	if usual.OrdersFailed > 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d orders failed without any fault.", usual.OrdersFailed, len(l.Runs[0].Orders)))
+	}
+	if usual.Verdict == verify.Pass {
+		notes = append(notes, usual.Notes...)
+	}
+	return notes
+}
+
+// clockNote says why missing emails could only be awaited in real time.
+func clockNote(l Learned) string {
+	if !l.Clock {
+		return `The application's clock was not moved, so a retry after minutes looks like a lost email. That needs libfaketime ("mailproof setup" offers it), and does not work in containers.`
+	}
+	var deaf []string
+	for _, r := range l.Runs {
+		for name, follows := range r.Followers {
+			if !follows {
+				deaf = append(deaf, name)
+			}
+		}
+	}
+	if slices.Sort(deaf); len(deaf) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The clock of %s cannot be moved (a Go or static program, or its parent does not pass on LD_PRELOAD and FAKETIME_*), so a retry after minutes looks like a lost email.", Some(slices.Compact(deaf)))
+}

@@ -1,0 +1,104 @@
+package judge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/reports"
+)
+
+func TestAnEmailThatHasLostItsTextFails(t *testing.T) {
+	third := func(text string) func(*story) {
+		return func(s *story) {
+			s.orders()
+			if s.confirmAll(3); s.broken() {
+				s.send(customer(3), "Order 3", text)
+			}
+		}
+	}
+	plots{
+		"it is empty":     {"fail unexpected=1", third(" \r\n")},
+		"it only differs": {"pass", third("Sorry for the delay")},
+		"the second copy is empty": {"fail unexpected=1", func(s *story) {
+			s.orders()
+			if s.confirmAll(); s.broken() {
+				s.loseReply()
+				s.send(customer(customers), fmt.Sprint("Order ", customers), "")
+			}
+		}},
+		"it never has a text": {"pass", func(s *story) {
+			s.orders()
+			s.confirmAll()
+			s.each(func(n int) { s.send(customer(n), "Your code is "+s.code(), "") })
+		}},
+		"a notice of another kind is empty": {"pass others=1", func(s *story) {
+			s.orders()
+			if s.confirmAll(); s.broken() {
+				s.send(customer(3), "Something went wrong", "")
+			}
+		}},
+	}.judge(t, Settings{})
+	require.Contains(t, Judge(tell(1, Settings{}, third("Sorry"))).Notes[0], "1 email had a text that was not seen")
+}
+
+func TestEachFindingHasItsOwnEvidence(t *testing.T) {
+	l, r := tell(1, Settings{WithinWritten: true}, func(s *story) {
+		s.orders()
+		if s.confirmAll(3, 5); s.broken() {
+			s.confirm(4)
+			s.pass(2 * time.Minute)
+			s.confirm(5)
+			s.confirm(5)
+		}
+	})
+	var got []string
+	for _, found := range Conclude(l, []Record{r}).Distinct() {
+		f := found.Example
+		require.Equal(t, "1 of 8 not arrived, 2 avoidable duplicates, 1 arrived late", found.Faults[0].Counts())
+		got = append(got, fmt.Sprintf("%d %s, advice %d, longer %t", len(f.Emails), f.Groups()[0].What, len(f.Advice), f.LongerCommand+f.Reason != ""))
+	}
+	require.Equal(t, []string{
+		"1 not arrived, advice 1, longer true", "2 duplicated, avoidable, advice 1, longer false", "1 arrived late, advice 1, longer false",
+	}, got)
+}
+
+func TestASlowFirstAttemptIsNotBlamedOnRetries(t *testing.T) {
+	l, r := tell(1, Settings{WithinWritten: true}, func(s *story) {
+		s.orders()
+		s.pass(2 * time.Minute)
+		s.confirmAll()
+	})
+	result := Conclude(l, []Record{r})
+	require.Equal(t, []string{sendFaster}, result.Faults[0].Advice)
+	require.Equal(t, []string{sendSooner}, result.Faults[1].Advice, "after a fault, the job may have waited for a dead worker")
+}
+
+func TestTheEmailsOfAFindingAddUp(t *testing.T) {
+	f := reports.ApplicationFault{Emails: []reports.ApplicationMail{{Detail: "a"}, {Detail: "a"}, {Detail: "b"}}}
+	require.Contains(t, reports.ApplicationFinding{Example: f}.Rest(), "1 more with another timeline, 3 in all")
+}
+
+func TestAdviceNamesARefusalBesideAnAcceptedRecipient(t *testing.T) {
+	for to, partial := range map[string]bool{"archive@shop.test," + customer(3): true, customer(3): false} {
+		f := Judge(tell(1, Settings{}, func(s *story) {
+			s.orders()
+			if s.confirmAll(3); s.broken() {
+				a := s.send(to, "Order 3", "x")
+				a.Stored, a.DotAt, a.Code = false, 0, 451
+			}
+		}))
+		require.Equal(t, partial, strings.Contains(strings.Join(f.Advice, " "), "raise no error"), to)
+	}
+}
+
+func TestAFindingWithoutAFaultSpeaksOfWhatTheFileHas(t *testing.T) {
+	l, _ := tell(1, Settings{}, func(s *story) { s.orders(); s.confirm(1) })
+	f := Conclude(l, nil).Faults[0]
+	require.Empty(t, f.Emails[0].Name)
+	require.Equal(t, "No fault was injected.", f.Circumstances())
+	require.Contains(t, strings.Join(f.Advice, " "), "set expect")
+}

@@ -1,0 +1,79 @@
+package judge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/ledger"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+)
+
+func TestEachFaultOfAChainExcusesOneDuplicate(t *testing.T) {
+	at := func(s float64) int64 { return int64(s * float64(time.Second)) }
+	sent := func(s float64, answered bool) row {
+		return row{Recipient: "a@x", Subject: "Order", Transport: "smtp", Stored: true, ReplyWritten: answered, From: at(s), To: at(s + 0.1)}
+	}
+	own := faults.Case{Label: "relay: DELETE", Customers: []string{"a@x"}, From: at(1), To: at(1)}
+	other := faults.Case{Label: "worker: UPDATE", From: at(9), To: at(9)}
+	paused := []application.Event{{At: at(2.2), Process: "worker", What: application.Paused}, {At: at(8.5), Process: "worker", What: application.Resumed}}
+	for name, c := range map[string]struct {
+		rows    []row
+		cases   []faults.Case
+		events  []application.Event
+		excused bool // the last copy
+	}{
+		"two faults before the first copy":   {rows: []row{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own, own}, excused: true},
+		"one fault for two duplicates":       {rows: []row{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own}},
+		"a lost reply uses up no fault":      {rows: []row{sent(2, false), sent(3, true), sent(4, true)}, cases: []faults.Case{own}, excused: true},
+		"a fault long after the email":       {rows: []row{sent(2, true), sent(10, true)}, cases: []faults.Case{other}},
+		"the same, but its sender was held":  {rows: []row{sent(2, true), sent(10, true)}, cases: []faults.Case{other}, events: paused, excused: true},
+		"a duplicate from before the faults": {rows: []row{sent(0.1, true), sent(0.5, true)}, cases: []faults.Case{own}},
+	} {
+		h := newHistory(c.rows, c.events)
+		h.cases, h.chained = c.cases, true
+		require.Equal(t, c.excused, h.unavoidable(c.rows[len(c.rows)-2], c.rows[len(c.rows)-1]), name)
+	}
+}
+
+func TestTheGraceDoesNotPassWhileAStepIsHeld(t *testing.T) {
+	events := []application.Event{{At: 2, Process: "worker: COMMIT", What: faults.StepHeld}, {At: 7, Process: "worker: COMMIT", What: faults.StepGoesOn}}
+	require.Equal(t, time.Duration(5), Healthy(events, 0, 10))
+}
+
+func TestWhoCouldNotKnowThatTheEmailHadArrived(t *testing.T) {
+	second := int64(time.Second)
+	answered := ledger.Attempt{From: second, To: 2 * second, Stored: true, ReplyWritten: true}
+	noReply := ledger.Attempt{From: second, To: 2 * second, Stored: true}
+	left := ledger.Attempt{From: second, To: 2 * second, Stored: true, PeerGone: true}
+	withoutKey := ledger.Attempt{Transport: "resend", From: second, To: 2 * second, Stored: true}
+	again := ledger.Attempt{From: 10 * second, To: 11 * second, Stored: true}
+	other := ledger.Attempt{From: 2*second + 1, To: 3 * second}
+	event := func(at int64, what string) application.Event {
+		return application.Event{At: at, Process: "worker", What: what}
+	}
+	for name, c := range map[string]struct {
+		first  ledger.Attempt
+		more   []ledger.Attempt
+		events []application.Event
+		want   bool
+	}{
+		"the reply was lost on purpose":                      {first: noReply, want: true},
+		"the same, but a key would have avoided it":          {first: withoutKey},
+		"the reply was read":                                 {first: answered},
+		"the sender left before the reply":                   {first: left},
+		"killed while it waited for the reply":               {first: left, events: []application.Event{event(second+1, application.Killed)}, want: true},
+		"killed right after the reply":                       {first: answered, events: []application.Event{event(2*second+1, application.Killed)}, want: true},
+		"killed long after the reply":                        {first: answered, events: []application.Event{event(5*second, application.Killed)}},
+		"killed after it had begun the next email":           {first: answered, more: []ledger.Attempt{other}, events: []application.Event{event(2*second+2, application.Killed)}},
+		"killed before the email was sent":                   {first: answered, events: []application.Event{event(1, application.Killed)}},
+		"another one took over while it was paused":          {first: answered, events: []application.Event{event(second+1, application.Paused), event(20*second, application.Resumed)}, want: true},
+		"it sent again itself when it was continued":         {first: answered, events: []application.Event{event(second+1, application.Paused), event(9*second, application.Resumed)}},
+		"it got SIGTERM, and left without reading the reply": {first: left, events: []application.Event{event(second+1, application.Terminated)}},
+	} {
+		h := newHistory(append([]ledger.Attempt{c.first, again}, c.more...), c.events)
+		require.Equal(t, c.want, h.unavoidable(c.first, again), name)
+	}
+}

@@ -1,0 +1,126 @@
+package judge
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/faults"
+	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/record"
+	"mailproof/reports"
+)
+
+func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
+	t.Parallel()
+	at := func(second int) int64 { return int64(time.Duration(second) * time.Second) }
+	web := faults.Case{Label: "web: COMMIT", Customers: []string{"own@x"}, From: at(10), To: at(11)}
+	worker := web
+	worker.Label, worker.Sends = "worker: COMMIT", true
+	broker := faults.Case{Label: "rabbitmq", Sends: true, Queues: 2, From: at(10), To: at(11)}
+	for name, c := range map[string]struct {
+		faults.Case
+		to, transport string
+		copies        []int
+		excused       []bool
+	}{
+		"its own customer, once":            {web, "own@x", "smtp", []int{12, 13, 14}, []bool{true, false}},
+		"another, in the affected process":  {worker, "other@x", "smtp", []int{9, 13, 14}, []bool{true, false}},
+		"another, in another process":       {web, "other@x", "smtp", []int{9, 13}, []bool{false}},
+		"one that was sent long before":     {worker, "other@x", "smtp", []int{5, 13}, []bool{false}},
+		"one that was first sent later":     {worker, "other@x", "smtp", []int{12, 13}, []bool{false}},
+		"a duplicate from before the fault": {worker, "own@x", "smtp", []int{8, 9}, []bool{false}},
+		"two queues in a row":               {broker, "other@x", "smtp", []int{9, 30, 31, 32}, []bool{true, true, false}},
+		"two queues, and sent long before":  {broker, "other@x", "smtp", []int{5, 12, 13}, []bool{false, false}},
+		"an API that removes duplicates":    {worker, "own@x", "resend", []int{9, 13}, []bool{false}},
+	} {
+		var rows []row
+		for _, second := range c.copies {
+			rows = append(rows, row{Recipient: c.to, Transport: c.transport, Stored: true, ReplyWritten: true, From: at(second), To: at(second) + 1})
+		}
+		h := newHistory(rows, nil)
+		h.cases = []faults.Case{c.Case}
+		for i, want := range c.excused {
+			require.Equal(t, want, h.unavoidable(rows[i], rows[i+1]), "%s, duplicate %d", name, i+1)
+			if c.Queues > 0 && c.excused[0] {
+				require.Equal(t, want, h.excusedByOneOf(rows[i], rows[i+1]), "%s, duplicate %d in a schedule", name, i+1)
+			}
+		}
+	}
+}
+
+func TestTheCrashTableMarksTheGap(t *testing.T) {
+	t.Parallel()
+	s := fixture.ReadCase(t, "../../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	result := Conclude(s.Learned, s.Records)
+	table := result.CrashTables()[0].String()
+	require.Regexp(t, `web: COMMIT +ok +MISSING +- +ok +- +INSERT orders\n`, table)
+	require.Regexp(t, `web: Redis LPUSH +MISSING +ok +- +MISSING`, table)
+	found := result.Distinct()[0]
+	require.Len(t, found.Faults, 2, "a kill after one step and one before the next are one finding")
+	require.Contains(t, found.Example.Command, "--only killed-before-step --step 'web: Redis LPUSH'")
+	require.Regexp(t, `--within \d+m --step 'web: Redis LPUSH'$`, found.Example.LongerCommand)
+	require.Contains(t, found.Example.Advice, useOutbox)
+
+	dir := t.TempDir()
+	result.Steps[0].Detail = "<script>"
+	require.NoError(t, reports.WriteApplication(dir, result))
+	page, err := os.ReadFile(filepath.Join(dir, "index.html"))
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)>COMMIT<small>&lt;script&gt;.*class="gap fail"[^>]*>web is killed between COMMIT and Redis LPUSH.*>Redis LPUSH<`, string(page))
+}
+
+func TestRunsThatLearnedDifferentStepsShareOneTable(t *testing.T) {
+	t.Parallel()
+	step := func(name, detail string) faults.Step { return faults.Step{Process: "shop", Name: name, Detail: detail} }
+	order, claim := step("COMMIT", "INSERT orders"), step("COMMIT #2", "UPDATE emails")
+	run := func(fault string, steps ...faults.Step) Record {
+		return Record{Fault: fault, Orders: []record.Order{{}}, Breaks: &record.Breaks{Steps: steps}}
+	}
+	result := reports.Application{Faults: []reports.ApplicationFault{
+		{Name: faults.StepSlow, Cases: []reports.ApplicationCase{{Label: "shop: COMMIT", Result: reports.CaseMissing}}},
+	}}
+	untested := addStepRows(&result, []Record{
+		run(faults.KilledBeforeStep, order, claim, step("INSERT metrics", "")), run(faults.StepFails, order, claim), run(faults.StepSlow, step("COMMIT", "UPDATE emails")),
+	})
+	require.Len(t, result.Steps, 2, "the timer's write is left out")
+	require.Equal(t, reports.CaseUntried, result.Steps[0].Cells[4].Result)
+	require.Equal(t, reports.CaseMissing, result.Steps[1].Cells[4].Result, "that run's COMMIT is the claim")
+	require.Equal(t, []string{"step-slow at shop: COMMIT (that run did not see this step)"}, untested)
+}
+
+func TestStepsThatWereNotTriedAreSaidOnce(t *testing.T) {
+	t.Parallel()
+	var (
+		breaks record.Breaks
+		cases  []reports.ApplicationCase
+	)
+	for _, name := range []string{"A", "B", "C", "D", "E"} {
+		breaks.Steps = append(breaks.Steps, faults.Step{Process: "worker", Name: name})
+		cases = append(cases, reports.ApplicationCase{Label: "worker: " + name, Result: reports.CaseUntried, Why: faults.NoCustomerLeft})
+	}
+	result := reports.Application{Faults: []reports.ApplicationFault{{Name: faults.StepFails, Cases: cases}, {Name: faults.StepSlow, Cases: cases}}}
+	orders := make([]record.Order, 12)
+	require.Equal(t, []string{
+		"step-fails, step-slow at worker: A, worker: B, worker: C, and 2 more (no customer was left; raise orders to at least 17)",
+		"cancelled-at-step at worker: E (the order did not reach this step)",
+	}, addStepRows(&result, []Record{
+		{Fault: faults.StepFails, Orders: orders, Breaks: &breaks},
+		{Fault: faults.StepSlow, Orders: orders, Breaks: &breaks},
+		{Fault: faults.CancelledAtStep, Orders: orders, Breaks: &record.Breaks{Uncancelled: []string{"worker: E: the order did not reach this step"}}},
+	}))
+}
+
+func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
+	t.Parallel()
+	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer}}
+	at := func(fault string, i int) string {
+		return place{Case: faults.Case{Sends: true}, fault: fault, steps: steps, at: i}.remedy(false, "")
+	}
+	require.Equal(t, useOutbox, at(faults.KilledAfterStep, 0))
+	require.Equal(t, useOutbox, at(faults.StepFails, 1))
+	require.Equal(t, keepUntilSent, at(faults.KilledAfterStep, 2))
+}

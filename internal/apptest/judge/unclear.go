@@ -1,0 +1,68 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/harness/verify"
+)
+
+// Unclear returns an error if nothing says whether what the runs show is right or wrong.
+func Unclear(l Learned) error {
+	m := ModelOf(l)
+	if m.Order || m.Expect || len(l.Runs) < 2 {
+		return nil
+	}
+	if len(m.uneven[0])+len(m.uneven[1]) > 0 {
+		return m.runsDiffer()
+	}
+	var twice [2][]delivery
+	for i := range twice {
+		twice[i] = slices.DeleteFunc(m.count(Run(l.Runs[i]).Unswept()).deliveries, func(d delivery) bool {
+			return d.email == nil || len(d.copies) < 2 || d.copies[0].MessageID != "" && d.copies[0].MessageID == d.copies[1].MessageID
+		})
+	}
+	same := slices.EqualFunc(twice[0], twice[1], func(a, b delivery) bool { return a.promise == b.promise && len(a.copies) == len(b.copies) })
+	if len(twice[0]) == 0 || !same || m.SameEmail || m.withoutFault(l).Verdict == verify.Pass {
+		return nil
+	}
+	d := twice[0][0]
+	return fmt.Errorf(`in both runs without a fault, %s got %q %d times, with the same text.
+If these are different emails, set same-email to a header that tells them apart (not for Resend), or use order, which gives each
+order its own customer. If not, the application sends emails twice`, d.promise.recipient, d.email.subject, len(d.copies))
+}
+
+func (m *Model) runsDiffer() error {
+	var emails, recipients [2][]string
+	everybody := true
+	for i, promises := range m.uneven {
+		for _, p := range promises {
+			emails[i], recipients[i] = append(emails[i], fmt.Sprintf("%s %q", p.recipient, p.subject)), append(recipients[i], p.recipient)
+			everybody = everybody && !slices.ContainsFunc(m.usual[p.recipient], func(q promise) bool { return !slices.Contains(promises, q) })
+		}
+	}
+	if everybody && len(emails[0]) > 0 && len(emails[1]) > 0 {
+		return fmt.Errorf(`the recipients differ between two runs without a fault
+  only the first:  %s
+  only the second: %s
+Write order instead of workload: it gets its recipient in $EMAIL. Or set expect to a command that prints the recipients of a run`,
+			Some(slices.Compact(recipients[0])), Some(slices.Compact(recipients[1])))
+	}
+	return fmt.Errorf(`two runs without a fault sent different emails
+  only the first:  %s
+  only the second: %s
+Either the workload differs from run to run, or the application loses emails without any fault. To find out, write order
+instead of workload, or set expect to a command that prints the recipients of a run`, Some(emails[0]), Some(emails[1]))
+}
+
+func Some(all []string) string {
+	const most = 3
+	switch {
+	case len(all) == 0:
+		return "none"
+	case len(all) > most:
+		return fmt.Sprintf("%s, and %d more", strings.Join(all[:most], ", "), len(all)-most)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,190 @@
+package apptest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+// Learn runs the application twice without a fault, and saves what it has learned in c.Dir.
+func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
+	s := &study{Config: c, machine: m}
+	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
+	err := s.study(ctx)
+	if err == nil {
+		err = judge.Unclear(s.Learned)
+	}
+	if err != nil {
+		return Learned{}, fmt.Errorf("%w: %w", ErrNotTestable, err)
+	}
+	s.Servers = m.Servers()
+	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
+}
+
+// study is learning in progress.
+type study struct {
+	Learned
+	Config  Config
+	machine *application.Machine
+}
+
+func (s *study) study(ctx context.Context) error {
+	first, err := s.first(ctx)
+	if err != nil {
+		return err
+	}
+	s.Runs = []Record{Record(*first)}
+	m := judge.ModelOf(s.Learned)
+	if m.Missing(first.Unswept()) > 0 {
+		return nil // a second run would only wait as long again
+	}
+	second, err := s.run(ctx, 2)
+	if err != nil {
+		return err
+	}
+	if m.Fewer(first.Unswept(), second.Unswept()) { // the first run may have ended too early
+		first, s.Runs = second, []Record{Record(*second)}
+		if second, err = s.run(ctx, 3); err != nil {
+			return err
+		}
+	}
+	s.Runs = []Record{Record(*first), Record(*second)}
+	return nil
+}
+
+// first makes the first run. It leaves out what the application turns out not to work with.
+func (s *study) first(ctx context.Context) (*judge.Run, error) {
+	r, err := s.runUnlessClash(ctx)
+	for range 2 {
+		if plainer := new(needsPlainer); errors.As(err, plainer) {
+			s.Plain = plainer.Plain
+			r, err = s.runUnlessClash(ctx)
+		}
+	}
+	if s.Plain.String() != s.Config.File.Plain.String() {
+		s.Notes = append(s.Notes, s.Plain.String())
+	}
+	if err == nil || !s.Clock || ctx.Err() != nil {
+		return r, err
+	}
+	s.Config.Progress("runs again, without libfaketime")
+	s.Clock = false
+	s.Notes = append(s.Notes, "The application did not work with libfaketime, so its clock is not moved.")
+	return s.run(ctx, 1)
+}
+
+var errClash = errors.New("libfaketime clashes with another library")
+
+// runUnlessClash makes a first run, and ends it if libfaketime reports a clash. A program with
+// jemalloc, such as redis-cli, then hangs for ever.
+func (s *study) runUnlessClash(ctx context.Context) (*judge.Run, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	dir := filepath.Join(s.Config.Dir, judge.NoFault+"-1")
+	go func() {
+		for wait(ctx, time.Second) {
+			if clashIn(dir) {
+				cancel(errClash)
+			}
+		}
+	}()
+	r, err := s.run(ctx, 1)
+	if err == nil && clashIn(dir) {
+		err = errClash
+	}
+	return r, err
+}
+
+// clashIn reads the beginning of each log in a folder.
+func clashIn(dir string) bool {
+	entries, _ := os.ReadDir(dir) // the run may not have begun
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		if filepath.Ext(e.Name()) != ".log" {
+			return false
+		}
+		log, err := os.Open(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return false
+		}
+		defer func() { _ = log.Close() }()
+		text, _ := io.ReadAll(io.LimitReader(log, 1<<20))
+		return bytes.Contains(text, []byte("libfaketime: Cannot recover"))
+	})
+}
+
+// needsPlainer ends a first run that must be repeated with less.
+type needsPlainer struct{ application.Plain }
+
+func (p needsPlainer) Error() string { return p.String() }
+
+// unlessPlainer returns err, or that the first run must be repeated.
+func (t *tester) unlessPlainer(system *application.System, how manner, err error) error {
+	if how != learning || len(t.learned.Runs) > 0 {
+		return err
+	}
+	if file, ok := system.Plainer(); ok {
+		return needsPlainer{file.Plain}
+	}
+	return err
+}
+
+// run returns an error unless an email has arrived at a customer.
+func (s *study) run(ctx context.Context, n int) (*judge.Run, error) {
+	t := newTester(s.Config, s.machine, s.Learned)
+	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", judge.NoFault, n)}, learning)
+	if err != nil {
+		return nil, err
+	}
+	said := strings.Join(t.said, "\n\n")
+	received := r.Recipients()
+	switch {
+	case r.WorkloadFailed != "":
+		return nil, fmt.Errorf("the workload failed without a fault: %s\n\n%s", r.WorkloadFailed, said)
+	case r.NothingOrdered():
+		return nil, fmt.Errorf("no order succeeded without a fault. The first: %s\n\n%s", r.Orders[0].Failed, said)
+	case len(received) == 0:
+		return nil, fmt.Errorf("%s The logs are in %s\n\n%s", nothingArrived(r, s.Settings.Within), s.Config.Dir, said)
+	case s.Settings.Expect && len(r.Listed) == 0:
+		return nil, noRecipient(t.printed, r.Stored())
+	}
+	return r, s.wrongCustomers(r, received)
+}
+
+// wrongCustomers returns an error if the file and the application speak of different things.
+func (s *study) wrongCustomers(r *judge.Run, received []string) error {
+	if !judge.ModelOf(Learned{Settings: s.Settings}).AllMissing(r) {
+		return nil
+	}
+	if !s.Settings.Expect {
+		return fmt.Errorf(`no email arrived at $EMAIL, such as %s, but at %s.
+Let order use $EMAIL. If the application always sends to the same address, write workload instead of order`, r.Orders[0].Email, judge.Some(received))
+	}
+	a := r.Rows[slices.IndexFunc(r.Rows, func(a row) bool { return a.Stored })]
+	return fmt.Errorf(`none of the emails that expect printed arrived, but others did.
+Each line must hold a recipient, and may hold the subject behind a space.
+  expect printed: %s
+  arrived:        %s`, strings.TrimSpace(r.Listed[0].Recipient+" "+r.Listed[0].Name), a.Recipient+" "+a.Subject)
+}
+
+func settingsOf(f application.File) record.Settings {
+	s := record.Settings{
+		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten,
+		Order: f.Order != "", Expect: f.Expect != "", Pending: f.Pending != "", SameEmail: f.SameEmail != "",
+		Processes: len(f.Processes) > 0 || f.Compose != "", Grace: f.Grace,
+	}
+	for _, p := range f.Processes {
+		s.Again, s.Serves = max(s.Again, p.Again), s.Serves || p.Ready != ""
+	}
+	return s
+}

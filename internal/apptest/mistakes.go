@@ -1,0 +1,60 @@
+package apptest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+)
+
+// nothingArrived says first what the mail server has seen: if it saw an email, its address is right.
+func nothingArrived(r *judge.Run, within time.Duration) string {
+	if i := slices.IndexFunc(r.Rows, func(a row) bool { return a.Code >= 400 }); i >= 0 {
+		return fmt.Sprintf("the mail server refused an email with %q, and none arrived within %s.", r.Rows[i].Reply, within)
+	}
+	switch {
+	case slices.ContainsFunc(r.Rows, func(a row) bool { return a.Stage == "mail" }):
+		return fmt.Sprintf(`the application reached the mail server, but named no valid recipient, so no email arrived within %s.
+The mail server refuses a recipient that is no address with 501. Check the recipient: a shell does not replace $EMAIL in single quotes.`, within)
+	case len(r.Rows) > 0:
+		return fmt.Sprintf("the application reached the mail server, but finished no email within %s.", within)
+	}
+	text := fmt.Sprintf(`no email arrived within %s, neither at $SMTP_HOST:$SMTP_PORT nor at the API of a provider.
+Check that env gives the application the address of its mail server.`, within)
+	if len(r.Orders) > 0 && strings.HasSuffix(r.Orders[0].Email, "example.com") {
+		text += "\nSome applications send nothing to addresses that end with example.com. Then add this line to the file: domain: shop.example"
+	}
+	return text
+}
+
+// noRecipient explains an output of expect of which no line begins with an address.
+func noRecipient(printed string, arrived int) error {
+	if printed == "" {
+		return fmt.Errorf("expect printed nothing, but %s arrived", judge.Emails(arrived))
+	}
+	lines := strings.Split(printed, "\n")
+	i := max(0, slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "@") }))
+	return fmt.Errorf(`no line that expect printed begins with a recipient: line %d is %.200q.
+Print the address in the first column, and behind it nothing or the subject`, i+1, strings.TrimSpace(lines[i]))
+}
+
+// whySkipped names what in the file may have sent an email, if none of its processes did.
+func whySkipped(why string, f application.File) string {
+	const stranger = "the email was not sent by one of the processes"
+	if !strings.HasPrefix(why, stranger) {
+		return why
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Processes)) {
+		if run := strings.TrimSpace(f.Processes[name].Run); strings.HasSuffix(run, "&") && !strings.HasSuffix(run, `\&`) {
+			return fmt.Sprintf("%s: the command of process %s ends with &, so its program runs where no fault reaches it. Remove the &", stranger, name)
+		}
+	}
+	if f.Order != "" {
+		return strings.Replace(why, "the workload", "order", 1)
+	}
+	return why
+}

@@ -1,0 +1,205 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+const (
+	// turn is the least time for which an order may hold up the next one.
+	turn = 2 * time.Second
+	// breather follows an order that failed, so that a short outage does not use up all orders.
+	breather = 500 * time.Millisecond
+)
+
+var errCutOff = errors.New("cut off")
+
+// orderWhile places the orders, or runs the workload, and returns when that and the fault have ended.
+// Some time after the fault it ends them: they may wait for an email that is lost.
+func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
+	ordering, cut := context.WithCancelCause(ctx)
+	defer cut(nil)
+	limit := t.tester.workload + t.tester.File.Within
+	if t.tester.File.Order != "" {
+		limit += time.Duration(t.tester.File.Orders) * t.turn()
+	}
+	orders := make(chan error, 1)
+	t.update(func(r *judge.Run) { r.Began = evidence.Now() })
+	go func() { orders <- t.place(ordering) }()
+	var err error
+	for orders != nil || fault != nil {
+		select {
+		case failed := <-fault:
+			fault, err = nil, cmp.Or(err, failed)
+			t.update(func(r *judge.Run) { r.Repaired = evidence.Now() })
+			if failed != nil || t.run.skipped != nil {
+				cut(errCutOff)
+			} else if t.how != learning {
+				defer time.AfterFunc(limit, func() { cut(errCutOff) }).Stop()
+			}
+		case failed := <-orders:
+			orders, err = nil, cmp.Or(err, failed)
+			if context.Cause(ordering) == errCutOff && t.tester.File.Order == "" {
+				t.update(func(r *judge.Run) { r.WorkloadFailed, r.CutOff = "", limit })
+			}
+			if err == nil && t.tester.model.Delay > 0 {
+				err = t.makeDue(ordering)
+			}
+		}
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// makeDue moves the clock for an application that sends nothing before that: the fault waits for its emails.
+func (t *trial) makeDue(ctx context.Context) error {
+	if !wait(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(judge.RecipientOf(a)) }) {
+		return nil
+	}
+	return cmp.Or(t.readExpect(ctx), t.step(t.tester.model.Delay))
+}
+
+func (t *trial) place(ctx context.Context) error {
+	defer t.update(func(r *judge.Run) { r.Ordered = evidence.Now() })
+	if t.tester.File.Order != "" {
+		return t.placeOrders(ctx)
+	}
+	t.tester.Progress("workload runs")
+	if err := t.Run(ctx, "workload", t.tester.File.Workload); err != nil {
+		t.update(func(r *judge.Run) { r.WorkloadFailed = err.Error() })
+	}
+	return nil
+}
+
+func (t *trial) turn() time.Duration { return max(turn, 3*t.tester.model.LongestOrder) }
+
+// placeOrders places one after the other. One that takes unusually long goes on beside the next.
+func (t *trial) placeOrders(ctx context.Context) error {
+	var open sync.WaitGroup
+	defer open.Wait()
+	placed, ended := t.desk.takeOver(ctx)
+	defer ended()
+	for n := placed + 1; n <= t.tester.File.Orders && ctx.Err() == nil; n++ {
+		t.tester.Progress(fmt.Sprintf("order %d of %d", n, t.tester.File.Orders))
+		done := make(chan record.Order, 1)
+		open.Go(func() { done <- t.placeOrder(ctx, n) })
+		var slow <-chan time.Time
+		if t.how != learning {
+			slow = time.After(t.turn())
+		}
+		select {
+		case <-slow:
+		case o := <-done:
+			if o.Hung && t.how == learning && ctx.Err() == nil {
+				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.File.Within, o.Failed)
+			}
+			if o.Failed != "" {
+				t.awaitPorts(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
+	if t.how == learning {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.tester.File.Within)
+		defer cancel()
+	}
+	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
+	t.update(func(r *judge.Run) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
+	end, err := t.RunWith(ctx, "order", t.tester.File.Order, t.tester.File.CustomerVariables(n))
+	switch o.To = evidence.Now(); {
+	case err != nil:
+		o.Failed, o.Hung = strings.TrimSpace(err.Error()+"\n"+end.Said), ctx.Err() != nil
+	case end.Status != 0:
+		o.Failed = cmp.Or(end.Said, "failed")
+	}
+	t.update(func(r *judge.Run) { r.Orders[at] = o })
+	return o
+}
+
+// awaitPorts gives a server that was killed the time to start again.
+func (t *trial) awaitPorts(ctx context.Context) {
+	wait(ctx, breather)
+	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within/2)
+	defer cancel()
+	for _, p := range t.Processes() {
+		at, err := url.Parse(p.Ready)
+		if err != nil || at.Host == "" || t.how == learning {
+			continue
+		}
+		for !listens(ctx, net.JoinHostPort(at.Hostname(), cmp.Or(at.Port(), "80"))) && wait(ctx, breather) {
+		}
+	}
+}
+
+func listens(ctx context.Context, address string) bool {
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	return err == nil && c.Close() == nil
+}
+
+// readExpect asks the application which emails it has to send. After the clock was moved, orders may
+// have expired, so the answer only adds emails that may arrive.
+func (t *trial) readExpect(ctx context.Context) error {
+	if t.tester.File.Expect == "" {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, t.tester.File.Within)
+	defer cancel()
+	out, err := t.LoggedOutput(limited, "expect", t.tester.File.Expect)
+	first := t.snapshot().Listed == nil
+	for err != nil && first && t.how != learning && wait(limited, time.Second) { // the process that it asks may have been killed
+		out, err = t.LoggedOutput(limited, "expect", t.tester.File.Expect)
+	}
+	switch {
+	case err == nil:
+		t.update(func(r *judge.Run) { t.tester.printed = out; r.List(ofCustomers(linesOf(out), t.tester.File)) })
+	case first:
+		return fmt.Errorf("expect: %w", err)
+	}
+	return nil
+}
+
+// linesOf reads a recipient on each line, and behind it what else names the email. Database clients
+// put a tab or a bar between the two.
+func linesOf(out string) []record.Line {
+	lines := []record.Line{}
+	for line := range strings.Lines(strings.TrimPrefix(out, "\ufeff")) {
+		recipient, name := strings.TrimSpace(line), ""
+		if at := strings.IndexAny(recipient, " \t|"); at >= 0 {
+			recipient, name = recipient[:at], strings.TrimPrefix(strings.TrimSpace(recipient[at:]), "|")
+		}
+		if strings.Contains(recipient, "@") || phoneNumber.MatchString(recipient) { // not a heading, or a line that a framework logs
+			lines = append(lines, record.Line{Recipient: strings.ToLower(strings.Trim(recipient, "<>")), Name: strings.TrimSpace(name)})
+		}
+	}
+	return lines
+}
+
+// phoneNumber is a recipient that expect may print.
+var phoneNumber = regexp.MustCompile(`^(whatsapp:)?\+[1-9]\d{6,14}$`)
+
+// ofCustomers names the text messages that expect lists as the ledger does.
+func ofCustomers(lines []record.Line, f application.File) []record.Line {
+	for i, line := range lines {
+		if phoneNumber.MatchString(line.Recipient) {
+			lines[i] = record.Line{Recipient: f.Customer(line.Recipient), Name: application.SMS + line.Name}
+		}
+	}
+	return lines
+}

@@ -1,0 +1,137 @@
+package apptest
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+// ladder is how far the clock is moved, step by step, since something last happened. A run without a
+// fault only needs to see what the steps cause.
+var (
+	ladder = []time.Duration{
+		10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 15 * time.Minute,
+		30 * time.Minute, time.Hour, 5 * time.Hour, judge.Horizon,
+	}
+	learningSweep = []time.Duration{time.Hour, judge.Horizon}
+)
+
+const (
+	// farthest limits the sum of all steps.
+	farthest = 4 * judge.Horizon
+	// leastFirstQuiet is for the first run, which does not know yet what is missing.
+	leastFirstQuiet = 5 * time.Second
+	// The limits of the time that the application gets to act on a step.
+	leastDwell, mostDwell = 500 * time.Millisecond, 15 * time.Second
+)
+
+// pace decides when the clock is moved, and when a run is over.
+type pace struct {
+	record.Settings
+	how   manner
+	clock bool
+	first bool          // the first run of all
+	dwell time.Duration // after a step
+	began int64
+
+	stepped  int64           // when the clock was last moved
+	step     int             // index of the next step in ladder
+	base     time.Duration   // from which the ladder counts
+	progress int64           // of the view, when the ladder was begun
+	sweep    []time.Duration // the steps that are left for when nothing is awaited
+}
+
+func newPace(m *judge.Model, how manner, clock bool, now int64) *pace {
+	p := &pace{Settings: m.Settings, how: how, clock: clock, first: m.Transport == "", began: now, base: m.Delay, sweep: []time.Duration{judge.Horizon}}
+	// An application that took a while to see an order takes as long to see the new time.
+	p.dwell = application.ClockLag + min(max(leastDwell, 2*m.Latency), mostDwell)
+	if m.Again > time.Second { // a cron job
+		p.Quiet = max(p.Quiet, min(m.Again+time.Second, p.Within/2))
+		p.dwell = max(p.dwell, min(m.Again+time.Second, mostDwell))
+	}
+	switch {
+	case how == learning && p.first:
+		// Only silence ends it, and a busy machine can be silent for longer than a short quiet.
+		p.sweep, p.Quiet = nil, max(p.Quiet, leastFirstQuiet)
+	case how == learning:
+		p.sweep = learningSweep
+	}
+	return p
+}
+
+// move is what to do next; the zero value is to wait.
+type move struct {
+	end   bool
+	ahead time.Duration // set the clock
+	sweep bool          // although nothing is awaited
+}
+
+// calm reports whether nothing has happened for a while.
+func (p *pace) calm(v judge.View, now int64) bool {
+	return !v.Busy && judge.Since(now, max(v.Active, p.began)) >= p.Quiet
+}
+
+// deadline is the end of within. The default also waits for an application that is slow but gets on.
+func (p *pace) deadline(v judge.View) int64 {
+	if p.WithinWritten {
+		return v.Ended + p.Within.Nanoseconds()
+	}
+	return max(v.Ended, v.Progress) + p.Within.Nanoseconds()
+}
+
+func (p *pace) next(v judge.View, now int64) move {
+	over := now >= p.deadline(v)
+	if !p.calm(v, now) || !v.Asked {
+		// An application that never comes to rest has no moment for a step.
+		late := judge.Since(now, max(p.deadline(v), p.stepped))
+		return move{end: late > 2*p.Quiet+p.dwell && !v.Busy || late > judge.LongestAttempt}
+	}
+	if v.Silence {
+		return move{end: true}
+	}
+	if judge.Since(now, p.stepped) < p.dwell {
+		return move{}
+	}
+	idle := judge.Since(now, max(v.Active, p.began))
+	awaited := v.Missing || v.Fewer || v.Pending > 0 || v.Doubt == judge.Unanswered && (v.Pending < 0 || idle < 3*p.Quiet)
+	if awaited {
+		if ahead, ok := p.climb(v, over); ok {
+			p.stepped = now
+			return move{ahead: ahead}
+		}
+		if !over {
+			return move{}
+		}
+	}
+	if p.clock && v.Follows && len(p.sweep) > 0 && !v.Missing && v.Ahead < judge.Horizon {
+		m := move{ahead: p.base + p.sweep[0], sweep: true}
+		p.stepped, p.sweep = now, p.sweep[1:]
+		return m
+	}
+	return move{end: over || v.Doubt == judge.Sure || idle >= max(2*p.Quiet, 5*time.Second)}
+}
+
+// climb returns the next step while something is awaited, if one is due.
+func (p *pace) climb(v judge.View, over bool) (ahead time.Duration, ok bool) {
+	if !p.clock || !v.Follows || p.how == learning && (!v.Missing || !over && v.Ahead == 0) || p.how == patient && !over {
+		return 0, false
+	}
+	if last := max(v.Progress, v.Ended); last > p.progress { // the next email will need about the same step
+		p.progress, p.base, p.step = last, v.Ahead, max(0, p.step-2)
+	}
+	if over && v.Ahead == p.base { // so much has passed by itself
+		p.step = max(p.step, slices.IndexFunc(ladder, func(d time.Duration) bool { return d >= p.Within }))
+	}
+	if p.step == len(ladder) || v.Ahead >= farthest {
+		return 0, false
+	}
+	ahead = p.base + ladder[p.step]
+	if most := v.AheadAtEnd + p.Within - judge.RealEnd; p.WithinWritten && v.Missing && !over && ahead > most {
+		return most, most-v.Ahead >= time.Second
+	}
+	p.step++
+	return ahead, ahead > v.Ahead
+}

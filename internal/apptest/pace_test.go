@@ -1,0 +1,91 @@
+package apptest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+// paced runs a pace against an application whose missing emails come one after the other, each due
+// after the one before: on the clock that is moved, or else on a timer in memory.
+type paced struct {
+	settings record.Settings
+	how      manner
+	noClock  bool
+	view     judge.View
+	missing  int
+	due      time.Duration
+	inMemory bool
+}
+
+// run returns how long it took in real time, how far the clock was moved, and how many emails are still missing.
+func (c paced) run() (took, ahead time.Duration, missing int) {
+	c.settings.Quiet = 2 * time.Second
+	if c.settings.Within == 0 {
+		c.settings.Within = time.Minute
+	}
+	const began = int64(time.Hour)
+	p, v := newPace(&judge.Model{Settings: c.settings, Transport: "smtp"}, c.how, !c.noClock, began), c.view
+	v.Ended, v.Asked, v.Follows = began, true, true
+	var last time.Duration
+	for ; ; took += glance {
+		now, own := began+took.Nanoseconds(), took
+		if !c.inMemory {
+			own += v.Ahead
+		}
+		if c.missing > 0 && c.due > 0 && own-last >= c.due {
+			c.missing, last, v.Active, v.Progress = c.missing-1, own, now, now
+		}
+		v.Missing = c.missing > 0
+		switch next := p.next(v, now); {
+		case next.end:
+			return took, v.Ahead, c.missing
+		case next.ahead > 0:
+			v.Ahead = next.ahead
+		}
+	}
+}
+
+func TestWhenARunEnds(t *testing.T) {
+	const s = time.Second
+	written := func(within time.Duration) record.Settings {
+		return record.Settings{Within: within, WithinWritten: true}
+	}
+	unknown := judge.View{Pending: -1}
+	for name, c := range map[string]struct {
+		paced
+		least, most time.Duration // of simulated time
+		left        int
+	}{
+		"soon after all emails have arrived":          {paced{view: unknown}, 2 * s, 4 * s, 0},
+		"a little later after a kill":                 {paced{view: judge.View{Pending: -1, Doubt: judge.Interrupted}}, 5 * s, 6 * s, 0},
+		"after within, if a reply was lost":           {paced{view: judge.View{Pending: -1, Doubt: judge.Unanswered}}, 60 * s, 61 * s, 0},
+		"unless nothing is pending":                   {paced{view: judge.View{Doubt: judge.Unanswered}}, 6 * s, 10 * s, 0},
+		"pending does not shorten the wait":           {paced{missing: 1}, 60 * s, 61 * s, 1},
+		"a retry after five minutes takes seconds":    {paced{missing: 1, due: 5 * time.Minute}, 8 * s, 13 * s, 0},
+		"also twenty of them, one after the other":    {paced{missing: 20, due: 5 * time.Minute}, 0, 120 * s, 0},
+		"also with a long within":                     {paced{settings: written(time.Hour), missing: 1, due: 5 * time.Minute}, 8 * s, 13 * s, 0},
+		"a short within passes in real time":          {paced{settings: written(30 * s), missing: 1, due: 20 * s}, 22 * s, 24 * s, 0},
+		"and then the clock shows what is only late":  {paced{settings: written(30 * s), missing: 1, due: 5 * time.Minute}, 30 * s, 40 * s, 0},
+		"a second run does not move the clock early":  {paced{how: patient, missing: 1, due: 5 * time.Minute}, 60 * s, 70 * s, 0},
+		"a timer in memory gets all of within":        {paced{missing: 1, due: 55 * s, inMemory: true}, 55 * s, 60 * s, 0},
+		"a slow application that gets on is awaited":  {paced{noClock: true, missing: 20, due: 10 * s}, 200 * s, 203 * s, 0},
+		"without a clock, within is the end":          {paced{noClock: true, missing: 1, due: 5 * time.Minute}, 60 * s, 61 * s, 1},
+		"the silent connection has done the waiting":  {paced{view: judge.View{Silence: true}, missing: 5}, 2 * s, 3 * s, 5},
+		"an attempt that never ends does not hold it": {paced{view: judge.View{Busy: true}, missing: 1}, 60 * s, 181 * s, 1},
+	} {
+		took, ahead, left := c.run()
+		require.Equal(t, c.left, left, name)
+		require.GreaterOrEqual(t, took, c.least, name)
+		require.LessOrEqual(t, took, c.most, name)
+		if c.noClock || c.view.Busy || c.view.Silence {
+			require.Zero(t, ahead, name)
+		} else {
+			require.GreaterOrEqual(t, ahead, min(judge.Horizon, 5*time.Minute), name)
+		}
+	}
+}

@@ -1,0 +1,222 @@
+// Package record defines, saves and reads the evidence of "mailproof test". Each later release must read what
+// it saves, and its types are public through scenarios/apptest: add only optional fields.
+package record
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"mailproof/fakes/ledger"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+)
+
+const (
+	Format      = 1 // of both files
+	LearnedFile = "learned.json"
+	RecordFile  = "record.json"
+	mostSaved   = 256 << 20 // bytes of each
+)
+
+// Settings are the parts of mailproof.yaml on which a verdict depends.
+type Settings struct {
+	Allow  application.Allow `json:"allow"`
+	Quiet  time.Duration     `json:"quiet"`
+	Within time.Duration     `json:"within"`
+	// WithinWritten is false for the default: then an email may take as long as it wants.
+	WithinWritten bool `json:"within_written,omitempty"`
+	// Which fields the file has.
+	Order     bool `json:"order,omitempty"`
+	Expect    bool `json:"expect,omitempty"`
+	Pending   bool `json:"pending,omitempty"`
+	SameEmail bool `json:"same_email,omitempty"`
+	Processes bool `json:"processes,omitempty"` // or compose
+	Serves    bool `json:"serves,omitempty"`    // a process has ready
+	// Again is the longest pause before a process is started again.
+	Again time.Duration `json:"again,omitempty"`
+	// Grace is for how long after a cancellation an attempt may begin.
+	Grace time.Duration `json:"grace,omitempty"`
+}
+
+// Learned is what the runs without a fault have shown.
+type Learned struct {
+	Format   int      `json:"format"`
+	Seed     uint64   `json:"seed"`
+	Settings Settings `json:"settings"`
+	// Runs without a fault: two, or one that already has a finding.
+	Runs []Record `json:"runs"`
+	// Plain is what the application does not work with; each run leaves it out.
+	Plain application.Plain `json:"plain"`
+	// Clock is true if the processes get a clock that can be moved.
+	Clock bool     `json:"clock"`
+	Notes []string `json:"notes,omitempty"`
+	// Servers are the databases and queues among the services of a compose file.
+	Servers []string `json:"servers,omitempty"`
+}
+
+// Record is what was observed in one run. Its instants are those of the ledger.
+type Record struct {
+	Format  int     `json:"format"`
+	Fault   string  `json:"fault"`
+	Text    string  `json:"text,omitempty"`
+	Command string  `json:"command,omitempty"`
+	Seconds float64 `json:"seconds"`
+
+	// Witness is the evidence that the fault took effect.
+	Witness string `json:"witness,omitempty"`
+	// Skipped says why the fault was not injected; if Inapplicable, it cannot happen to this application.
+	Skipped      string `json:"skipped,omitempty"`
+	Inapplicable bool   `json:"inapplicable,omitempty"`
+	// Kills is true for a fault that ends or pauses the sending process.
+	Kills bool `json:"kills,omitempty"`
+	// Copies is how many there were of each worker, 0 for one.
+	Copies int `json:"copies,omitempty"`
+	// Excused recipients are refused permanently, so they need not get their emails.
+	Excused []string `json:"excused,omitempty"`
+	Silence *Silence `json:"silence,omitempty"`
+	Breaks  *Breaks  `json:"breaks,omitempty"`
+	// Schedule is set for a run of a search.
+	Schedule *Schedule `json:"schedule,omitempty"`
+	// The fault's own advice, for what the evidence does not explain.
+	IfLost      string `json:"if_lost,omitempty"`
+	IfAvoidable string `json:"if_avoidable,omitempty"`
+
+	Orders  []Order  `json:"orders,omitempty"`
+	Cancels []Cancel `json:"cancels,omitempty"`
+	Flood   *Flood   `json:"flood,omitempty"`
+	// Committed are the customers whose address a service stored during their order, if that was looked for.
+	Committed []string `json:"committed,omitempty"`
+	// WorkloadFailed is the error of the workload. CutOff is the time after which it was killed.
+	WorkloadFailed string        `json:"workload_failed,omitempty"`
+	CutOff         time.Duration `json:"cut_off,omitempty"`
+	// Listed is what expect printed last, nil before it was asked. Unlisted is what it printed only
+	// at another time: such an email may arrive or not.
+	Listed   []Line `json:"listed"`
+	Unlisted []Line `json:"unlisted,omitempty"`
+	// Pending is what pending printed last, nil if it was not asked.
+	Pending *int `json:"pending,omitempty"`
+
+	Rows []ledger.Attempt `json:"rows"`
+	// Contents of the stored rows, by their ID.
+	Contents map[int64]Content   `json:"contents,omitempty"`
+	Events   []application.Event `json:"events,omitempty"`
+	// Quit lists the sessions that their sender has ended with QUIT.
+	Quit []int64 `json:"quit,omitempty"`
+	// Unanswered names the requests that the fake of the APIs could not serve.
+	Unanswered []string `json:"unanswered,omitempty"`
+	// Unconnected counts the connections that the application could not open.
+	Unconnected int `json:"unconnected,omitempty"`
+
+	Steps []Step `json:"steps,omitempty"`
+	// Followers says for each program of the application whether its clock follows the steps.
+	Followers map[string]bool `json:"followers,omitempty"`
+	// Slept is true if no program has woken up after the last step.
+	Slept bool `json:"slept,omitempty"`
+
+	// Began is when the first order was placed, Ordered when the last one had ended. Repaired is when
+	// the fault said that it had ended. Swept is when the clock was moved although nothing was awaited.
+	Began    int64 `json:"began"`
+	Ordered  int64 `json:"ordered"`
+	Repaired int64 `json:"repaired"`
+	Swept    int64 `json:"swept,omitempty"`
+	Closed   int64 `json:"closed"`
+}
+
+// Silence is a connection that never got an answer, and that was still open when its fault ended.
+type Silence = faults.Silence
+
+// Order is one run of the command order.
+type Order struct {
+	Email string `json:"email"`
+	From  int64  `json:"from"`
+	To    int64  `json:"to"` // 0 while it runs
+	// Failed says how it ended, "" for exit status 0: the promise.
+	Failed string `json:"failed,omitempty"`
+	Hung   bool   `json:"hung,omitempty"` // mailproof ended it
+}
+
+// Line is one that expect has printed.
+type Line struct {
+	Recipient string `json:"recipient"`
+	Name      string `json:"name,omitempty"` // the subject, or the value of same-email
+}
+
+// Step put the application's clock Ahead of the real one.
+type Step struct {
+	At    int64         `json:"at"`
+	Ahead time.Duration `json:"ahead"`
+}
+
+// ReadLearned reads what a test has saved.
+func ReadLearned(dir string) (l Learned, err error) {
+	path := filepath.Join(dir, LearnedFile)
+	if err = read(path, &l, &l.Format); err == nil && len(l.Runs) == 0 {
+		err = fmt.Errorf("%s holds no run without a fault", path)
+	}
+	return l, err
+}
+
+// ReadRecord reads what a test has saved.
+func ReadRecord(dir, fault string) (r Record, err error) {
+	err = read(filepath.Join(dir, fault, RecordFile), &r, &r.Format)
+	return r, err
+}
+
+func read(path string, into any, version *int) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	if info, err := file.Stat(); err == nil && info.Size() > mostSaved {
+		return fmt.Errorf("%s is larger than %d MiB", path, mostSaved>>20)
+	}
+	if err := json.NewDecoder(io.LimitReader(file, mostSaved)).Decode(into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if *version < 1 || *version > Format {
+		return fmt.Errorf("%s has format %d; this mailproof reads up to format %d", path, *version, Format)
+	}
+	return nil
+}
+
+func Save(path string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(path+".next", data, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(path+".next", path)
+}
+
+// Cancel is one run of the command cancel.
+type Cancel struct {
+	Email string `json:"email"`
+	// Step is set if a step was held meanwhile: "before worker: COMMIT".
+	Step string `json:"step,omitempty"`
+	From int64  `json:"from"`
+	To   int64  `json:"to"` // 0 while it runs
+	// Failed says how it ended, "" for exit status 0: the application has acknowledged the cancellation.
+	Failed string `json:"failed,omitempty"`
+	// Broken is true if the command could not be run, or did not end.
+	Broken bool `json:"broken,omitempty"`
+}
+
+// Flood is what was observed of the command flood. The orders before From were placed while the
+// application was idle.
+type Flood struct {
+	From int64 `json:"from"` // 0 if it was not started
+	// Failed says how it ended, "" for exit status 0 and for one that still ran at the end.
+	Failed string `json:"failed,omitempty"`
+	// FreeCPU is the mean number of cores that were unused while the orders waited behind it.
+	FreeCPU float64 `json:"free_cpu"`
+}
+
+// Breaks is what a fault that breaks steps or services has seen and done.
+type Breaks = faults.Breaks

@@ -1,0 +1,165 @@
+package apptest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+// Why steps cannot be broken.
+const (
+	noServers  = "no container was recognised as a database or a queue; SQLite and files have no connection"
+	noServices = "the file names no services; SQLite and files have no connection"
+)
+
+// unbreakable says why a fault needs no run, "" if it needs one.
+func (c Config) unbreakable(f Fault, l Learned) string {
+	switch {
+	case !judge.Watched(f.Name):
+		return ""
+	case c.File.Compose != "" && len(l.Servers) == 0:
+		return noServers
+	case c.File.Compose == "" && len(c.File.Services) == 0:
+		return noServices
+	case c.File.Order == "" && slices.Contains(judge.StepFaults, f.Name) && !slices.ContainsFunc(slices.Collect(maps.Values(c.File.Processes)), faults.IsWorker):
+		return judge.NoOrder
+	}
+	return ""
+}
+
+// withoutRun saves the record of a fault that cannot be injected.
+func (c Config) withoutRun(f Fault, why string) (Record, error) {
+	r := Record{Format: record.Format, Fault: f.Name, Text: f.Text, Command: c.Again(f.Name), Skipped: why, Inapplicable: true}
+	if err := os.MkdirAll(filepath.Join(c.Dir, f.Name), 0o777); err != nil {
+		return Record{}, err
+	}
+	return r, record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
+}
+
+func (t *tester) starter(f *Fault) func(context.Context, application.File, string, string, uint64, int) (*application.System, error) {
+	if f.watched() || t.looksForCommits(f) {
+		return t.machine.StartWatched
+	}
+	return t.machine.Start
+}
+
+// looksForCommits reports whether only the proxies can show that an order exists which another fault has
+// made fail: there is no expect to ask.
+func (t *tester) looksForCommits(f *Fault) bool {
+	return f.kind.Make != nil && !f.watched() && !f.floods() && t.File.Order != "" && t.File.Expect == "" && t.File.Compose == "" && len(t.File.Services) > 0
+}
+
+// noteCommit marks the orders in progress whose address a service has stored.
+func (t *trial) noteCommit(data []byte) {
+	t.update(func(r *judge.Run) {
+		for _, o := range r.Orders {
+			if o.To == 0 && bytes.Contains(data, []byte(o.Email)) && !slices.Contains(r.Committed, o.Email) {
+				r.Committed = append(r.Committed, o.Email)
+			}
+		}
+	})
+}
+
+// desk places the orders of a run in which the fault decides when.
+type desk struct {
+	placed int
+	open   sync.WaitGroup
+	free   chan struct{} // closed when the fault has ended; the other customers order then
+	stop   []context.CancelCauseFunc
+}
+
+var errOrderKilled = errors.New("killed by mailproof")
+
+// lendOrders lets a fault place orders, and note what it has broken.
+func (t *trial) lendOrders(a *faults.Application) {
+	m := t.tester.model
+	a.OnlyStep, a.Workload = t.tester.Step, t.tester.workload
+	a.Broken = func(b record.Breaks) { t.update(func(r *judge.Run) { r.Breaks = &b }) }
+	a.Ordered = func() (ended bool) { t.update(func(r *judge.Run) { ended = r.Ordered > 0 }); return ended }
+	if !judge.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
+		return
+	}
+	t.desk = &desk{free: make(chan struct{})}
+	// A customer who gets no email without a fault shows nothing.
+	next := func() int {
+		n := t.desk.placed + 1
+		for n <= t.tester.File.Orders && !m.IsCustomer(t.tester.File.Address(n)) {
+			n++
+		}
+		return n
+	}
+	a.NextCustomer = func() string {
+		if n := next(); n <= t.tester.File.Orders {
+			return t.tester.File.Address(n)
+		}
+		return ""
+	}
+	a.Order = func(ctx context.Context) faults.Placed {
+		for n := next(); t.desk.placed+1 < n; {
+			done := t.beginOrder(ctx).Done
+			limited, cancel := context.WithTimeout(ctx, t.turn())
+			select {
+			case <-done:
+			case <-limited.Done():
+			}
+			cancel()
+		}
+		return t.beginOrder(ctx)
+	}
+	a.Served = func(customer string) bool {
+		got := slices.DeleteFunc(t.Ledger(), func(a row) bool { return !a.Stored || judge.RecipientOf(a) != customer })
+		return m.Delay > 0 || len(got) >= m.Due(customer)
+	}
+}
+
+func (t *trial) beginOrder(ctx context.Context) faults.Placed {
+	t.desk.placed++
+	n, done := t.desk.placed, make(chan struct{})
+	ctx, stop := context.WithCancelCause(ctx)
+	t.desk.stop = append(t.desk.stop, stop)
+	t.tester.Progress(fmt.Sprintf("order %d of %d", n, t.tester.File.Orders))
+	t.desk.open.Go(func() {
+		defer close(done)
+		o := t.placeOrder(ctx, n)
+		if o.Failed == "" || context.Cause(ctx) != errOrderKilled {
+			return
+		}
+		t.update(func(r *judge.Run) {
+			killed := &r.Orders[slices.IndexFunc(r.Orders, func(other record.Order) bool { return other.Email == o.Email })]
+			killed.Failed, killed.Hung = errOrderKilled.Error(), false
+		})
+	})
+	return faults.Placed{Email: t.tester.File.Address(n), Done: done, Kill: func() { stop(errOrderKilled); <-done }}
+}
+
+// takeOver waits until the fault has placed its orders, and returns how many. wait returns when they
+// have ended; the end of ctx ends them.
+func (d *desk) takeOver(ctx context.Context) (placed int, wait func()) {
+	if d == nil {
+		return 0, func() {}
+	}
+	<-d.free
+	forget := context.AfterFunc(ctx, func() {
+		for _, stop := range d.stop {
+			stop(errCutOff)
+		}
+	})
+	return d.placed, func() { d.open.Wait(); forget() }
+}
+
+func (d *desk) release() {
+	if d != nil {
+		close(d.free)
+	}
+}

@@ -1,0 +1,147 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+// glance is the time between two looks at a run.
+const glance = 100 * time.Millisecond
+
+// settle returns when the emails have arrived and then nothing has happened for a while, or when
+// the time is up. [pace] decides that; this is what it sees and does.
+func (t *trial) settle(ctx context.Context) error {
+	if err := t.readExpect(ctx); err != nil {
+		return err
+	}
+	p := newPace(t.tester.model, t.how, t.tester.learned.Clock, evidence.Now())
+	var (
+		seen   judge.View
+		totals any
+		asked  int64 // when the application was last asked
+		failed error // how pending did the last time: the process that it asks may have been killed
+	)
+	for wait(ctx, glance) {
+		if now := [2]any{t.SMTP.Totals(), t.Resend.Totals()}; totals != now || seen.Busy {
+			totals, seen = now, t.view()
+			t.tester.Progress(fmt.Sprintf("%d emails arrived", t.SMTP.Totals().Stored+t.Resend.Totals().Stored))
+		}
+		if now := evidence.Now(); p.calm(seen, now) && time.Duration(now-asked) > time.Second {
+			if failed = t.ask(ctx, asked < max(seen.Active, p.began)); t.how == learning {
+				if err := cmp.Or(failed, t.tester.unlessPlainer(t.System, t.how, t.fails())); err != nil {
+					return err
+				}
+			}
+			asked, seen = evidence.Now(), t.view()
+		}
+		now := evidence.Now()
+		seen.Asked = asked > seen.Active && failed == nil
+		switch next := p.next(seen, now); {
+		case next.end:
+			return cmp.Or(failed, t.readExpectAfterSteps(ctx))
+		case next.ahead > 0:
+			if next.sweep {
+				t.update(func(r *judge.Run) { r.Swept = cmp.Or(r.Swept, now) })
+			}
+			if err := t.step(next.ahead); err != nil {
+				return err
+			}
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// readExpectAfterSteps also learns of an order that was stored late.
+func (t *trial) readExpectAfterSteps(ctx context.Context) error {
+	if t.how == learning {
+		return nil
+	}
+	return t.readExpect(ctx)
+}
+
+// ask finds out what the application says and runs. news is true if something has happened since the last time.
+func (t *trial) ask(ctx context.Context, news bool) error {
+	if news {
+		t.lookAtPrograms()
+		if t.snapshot().Swept == 0 {
+			if err := t.readExpect(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	if t.tester.File.Pending == "" || t.snapshot().Swept > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within)
+	defer cancel()
+	out, err := t.Output(ctx, t.tester.File.Pending)
+	if err != nil {
+		return fmt.Errorf("pending: %w", err)
+	}
+	left, err := strconv.Atoi(out)
+	if err != nil {
+		return fmt.Errorf("pending printed %q, not a number", out)
+	}
+	t.update(func(r *judge.Run) { r.Pending = &left })
+	return nil
+}
+
+func (t *trial) lookAtPrograms() {
+	if t.tester.learned.Clock {
+		found := t.tester.machine.Clock.Followers(t.System)
+		t.update(func(r *judge.Run) { maps.Copy(r.Followers, found) })
+	}
+}
+
+// step moves the application's clock.
+func (t *trial) step(ahead time.Duration) error {
+	if len(t.snapshot().Followers) == 0 { // a cron job may not have run at the last look
+		t.lookAtPrograms()
+	}
+	ahead, t.wakeups = ahead.Truncate(time.Second), t.Wakeups()
+	t.update(func(r *judge.Run) { r.Steps = append(r.Steps, record.Step{At: evidence.Now(), Ahead: ahead}) })
+	t.tester.Progress("clock moved forward by " + judge.About(ahead))
+	return t.tester.machine.Clock.Set(ahead)
+}
+
+// mostEnds is how often a process may end with an error before it counts as broken.
+const mostEnds = 3
+
+// fails returns an error for a process that ends with an error again and again, although nothing
+// was broken yet.
+func (t *trial) fails() error {
+	if t.snapshot().Swept > 0 {
+		return nil
+	}
+	ends := map[string]int{}
+	for _, e := range t.Events() {
+		if strings.HasPrefix(e.What, application.Ended) {
+			ends[e.Process]++
+		}
+	}
+	for _, p := range t.Processes() {
+		if ends[p.Name()] >= mostEnds {
+			return fmt.Errorf("a process ends with an error again and again: %s", p.Said())
+		}
+	}
+	return nil
+}
+
+func (t *trial) view() judge.View {
+	r := t.snapshot()
+	r.Excused, r.Silence = t.run.excused, t.run.silence
+	if t.how == learning {
+		return t.tester.model.LearningView(r, t.tester.learned.Runs)
+	}
+	return t.tester.model.View(r)
+}
