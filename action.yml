@@ -3,10 +3,13 @@ name: mailproof test
 description: Breaks your application while it sends emails, and fails if customers lose emails or get them twice.
 inputs:
   file:
-    description: The application's mailproof.yaml, or its folder
+    description: The application's mailproof.yaml, or its folder. A mailproof-baseline.yaml beside it names the findings that do not fail
     default: mailproof.yaml
   only:
     description: The faults to inject, with commas between them. Empty means all
+    default: ""
+  skip:
+    description: The faults to leave out, with commas between them
     default: ""
   seed:
     description: The seed of what is drawn. Empty means a new one
@@ -96,6 +99,7 @@ runs:
       env:
         MAILPROOF_INPUT_FILE: ${{ inputs.file }}
         MAILPROOF_INPUT_ONLY: ${{ inputs.only }}
+        MAILPROOF_INPUT_SKIP: ${{ inputs.skip }}
         MAILPROOF_INPUT_SEED: ${{ inputs.seed }}
         MAILPROOF_INPUT_WITHIN: ${{ inputs.within }}
         MAILPROOF_INPUT_JOBS: ${{ inputs.jobs }}
@@ -107,6 +111,7 @@ runs:
         flags=(--out "$work/runs")
         flag() { if [ -n "$2" ]; then flags+=("--$1=$2"); fi; }
         flag only "${MAILPROOF_INPUT_ONLY//[[:space:]]/}"
+        flag skip "${MAILPROOF_INPUT_SKIP//[[:space:]]/}"
         flag seed "$MAILPROOF_INPUT_SEED"
         flag within "$MAILPROOF_INPUT_WITHIN"
         flag jobs "$MAILPROOF_INPUT_JOBS"

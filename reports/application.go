@@ -69,10 +69,11 @@ type ApplicationFault struct {
 	LongerCommand string `json:"longer_command,omitempty"`
 	// NotApplicable is set for a skipped fault that cannot happen to this application.
 	NotApplicable bool `json:"not_applicable,omitempty"`
-	// Findings has a sentence for each, without counts or addresses: equal ones of several faults are shown once.
+	// Findings has a sentence for each, without counts or addresses.
 	Findings []string `json:"findings,omitempty"`
-	// Causes has the emails and the advice of each finding. They are not saved: Emails and Advice have those of all.
-	Causes []ApplicationCause `json:"-"`
+	// Causes are the findings with their ids. Accepted are those that the baseline or allow accepts.
+	Causes   []ApplicationCause `json:"causes,omitempty"`
+	Accepted []ApplicationCause `json:"accepted,omitempty"`
 	// Notes are facts that are no failure.
 	Notes []string `json:"notes,omitempty"`
 	// Logs are files below the folder of the report.
@@ -139,7 +140,7 @@ func (a Application) Headline() string {
 	}
 	switch {
 	case a.Search != nil && a.Verdict == verify.Pass:
-		return "No schedule made the application lose an email, or send one without need."
+		return "No schedule made the application lose an email, or send one without need, beyond what allow accepts."
 	case a.Search != nil && a.Verdict != verify.Fail:
 		return "Not every schedule could be evaluated."
 	}
@@ -195,12 +196,19 @@ func WriteApplication(dir string, a Application) error {
 func applicationJUnit(a Application) ([]byte, error) {
 	suite := junitSuite{Name: a.File, junitCounts: junitCounts{Time: junitTime(a.Seconds)}}
 	for _, f := range a.Faults {
-		suite.add(junitCase{Name: f.Name, Class: "mailproof.test", Time: junitTime(f.Seconds)}, f.Verdict, &junitFault{
-			Message: visible.Text(fmt.Sprintf("%s: %s", f.Verdict, f.Said())), Text: visible.Text(f.details()),
+		verdict := f.Verdict
+		if f.Outcome() == known { // as test runners report an expected failure
+			verdict = verify.SkippedRun
+		}
+		suite.add(junitCase{Name: f.Name, Class: "mailproof.test", Time: junitTime(f.Seconds)}, verdict, &junitFault{
+			Message: visible.Text(fmt.Sprintf("%s: %s", f.Outcome(), f.Said())), Text: visible.Text(f.details()),
 		})
 	}
 	if a.Search != nil && len(a.Faults) == 0 {
 		suite.add(junitCase{Name: "search", Class: "mailproof.test", Time: junitTime(a.Seconds)}, a.Verdict, &junitFault{Message: visible.Text(a.Search.Line())})
+	}
+	if a.Verdict.ExitCode() != 0 && suite.Failures+suite.Errors == 0 { // it ended early
+		suite.add(junitCase{Name: "test", Class: "mailproof.test", Time: junitTime(0)}, a.Verdict, &junitFault{Message: visible.Text(a.Headline())})
 	}
 	all := junitSuites{Name: "mailproof test", junitCounts: junitCounts{Time: junitTime(a.Seconds)}}
 	all.include(suite)
@@ -221,7 +229,11 @@ func (f ApplicationFault) Said() string {
 }
 
 func (f ApplicationFault) details() string {
-	lines := slices.Concat(f.Findings, f.Remarks(), f.Advice)
+	lines := slices.Clone(f.Findings)
+	for _, c := range f.known() {
+		lines = append(lines, strings.TrimSpace("known: "+c.Finding+" "+c.Reason))
+	}
+	lines = slices.Concat(lines, f.Remarks(), f.Advice)
 	for _, g := range f.Groups() {
 		lines = append(lines, g.Lines()...)
 	}

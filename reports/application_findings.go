@@ -18,14 +18,27 @@ type ApplicationFinding struct {
 	// Example is the fault that shows it with the fewest other findings. It has only the emails and the
 	// advice of this finding.
 	Example ApplicationFault
+	// ID, Place and Reason are those of [ApplicationCause]. A run that could not be evaluated has no ID.
+	ID, Place, Reason string
+
+	harm int
 }
 
 // ApplicationCause is the part of a run that shows one finding.
 type ApplicationCause struct {
-	Finding string
-	Advice  []string
-	Emails  []ApplicationMail
-	Command string // that repeats only this finding, "" if that of the fault does
+	Finding string            `json:"finding"`
+	Advice  []string          `json:"advice,omitempty"`
+	Emails  []ApplicationMail `json:"-"`                 // the fault has those of all
+	Command string            `json:"command,omitempty"` // that repeats only this finding, "" if that of the fault does
+	// ID and Place identify the finding. Place is a process or a service, "" if the run does not show it.
+	ID      string         `json:"id"`
+	Place   string         `json:"place,omitempty"`
+	Verdict verify.Verdict `json:"verdict"`
+	// Harm orders the findings of one report: more is worse.
+	Harm int `json:"harm"`
+	// Known is true if the baseline accepts it, for this Reason.
+	Known  bool   `json:"known,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }
 
 // Missing reports whether its emails have not arrived.
@@ -34,12 +47,7 @@ func (c ApplicationCause) Missing() bool {
 }
 
 // about leaves out what belongs to the other findings of a run.
-func (f ApplicationFault) about(finding string) ApplicationFault {
-	i := slices.IndexFunc(f.Causes, func(c ApplicationCause) bool { return c.Finding == finding })
-	if i < 0 {
-		return f
-	}
-	c := f.Causes[i]
+func (f ApplicationFault) about(c ApplicationCause) ApplicationFault {
 	if step, ok := strings.CutPrefix(c.Command, f.Command); ok && f.LongerCommand != "" {
 		f.LongerCommand += step
 	}
@@ -76,43 +84,94 @@ func (f ApplicationFault) Circumstances() string {
 	return fmt.Sprintf("In %s, %s.", f.Name, f.Text)
 }
 
-// Distinct lists each finding once, failures first.
-func (a Application) Distinct() []ApplicationFinding {
-	var all []ApplicationFinding
+// Distinct lists each finding once that is not accepted: failures first, and among them the most harmful.
+func (a Application) Distinct() []ApplicationFinding { return a.group(ApplicationFault.findings) }
+
+// Known lists the findings that the baseline accepts, the most harmful first.
+func (a Application) Known() []ApplicationFinding { return a.group(ApplicationFault.known) }
+
+// group puts together the causes with one id and one place. One without a place joins the last with its id.
+func (a Application) group(causes func(ApplicationFault) []ApplicationCause) (all []ApplicationFinding) {
+	places := map[string]string{}
 	for _, f := range a.Faults {
-		for _, text := range f.findings() {
-			i := slices.IndexFunc(all, func(known ApplicationFinding) bool { return known.Text == text })
-			if i < 0 {
-				i, all = len(all), append(all, ApplicationFinding{Text: text, Verdict: f.Verdict, Example: f.about(text)})
+		for _, c := range causes(f) {
+			places[c.ID] = cmp.Or(c.Place, places[c.ID])
+		}
+	}
+	index, merits := map[[2]string]int{}, map[int][]int{}
+	for _, f := range a.Faults {
+		for _, c := range causes(f) {
+			key := [2]string{cmp.Or(c.ID, c.Finding), cmp.Or(c.Place, places[c.ID])}
+			i, seen := index[key]
+			if !seen {
+				i, index[key] = len(all), len(all)
+				all = append(all, ApplicationFinding{ID: c.ID, Place: key[1], harm: c.Harm})
 			}
 			found := &all[i]
-			found.Faults, found.Verdict = append(found.Faults, f), verify.Worse(found.Verdict, f.Verdict)
-			if len(f.findings()) < len(found.Example.findings()) {
-				found.Example = f.about(text)
+			if n := len(found.Faults); n == 0 || found.Faults[n-1].Name != f.Name {
+				found.Faults = append(found.Faults, f)
+			}
+			found.Reason = cmp.Or(found.Reason, c.Reason)
+			// The best example is certain, shows the place, and has few other findings.
+			if merit := []int{gravity(c.Verdict), min(1, len(c.Place)), -len(causes(f))}; slices.Compare(merit, merits[i]) > 0 {
+				merits[i], found.Text, found.Verdict, found.Example = merit, c.Finding, c.Verdict, f.about(c)
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b ApplicationFinding) int {
-		switch {
-		case a.Verdict == b.Verdict:
-			return 0
-		case verify.Worse(a.Verdict, b.Verdict) == a.Verdict:
-			return -1
-		}
-		return 1
-	})
+	slices.SortStableFunc(all, func(a, b ApplicationFinding) int { return cmp.Or(gravity(b.Verdict)-gravity(a.Verdict), b.harm-a.harm) })
 	return all
 }
 
-// findings are none for a fault that passed or was skipped, and at least one for any other.
-func (f ApplicationFault) findings() []string {
-	switch {
-	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
+func gravity(v verify.Verdict) int {
+	return slices.Index([]verify.Verdict{verify.Invalid, verify.Undecided, verify.HarnessError, verify.Fail}, v)
+}
+
+// findings are none for a fault that passed or was skipped, and at least one for any other. A result of an
+// earlier release has only their sentences.
+func (f ApplicationFault) findings() []ApplicationCause {
+	if f.Verdict == verify.Pass || f.Verdict == verify.SkippedRun {
 		return nil
-	case len(f.Findings) > 0:
-		return f.Findings
 	}
-	return []string{capital(f.Said())}
+	all, texts := slices.Clone(f.Causes), f.Findings
+	if len(all)+len(texts) == 0 {
+		texts = []string{capital(f.Said())}
+	}
+	if len(all) == 0 {
+		for _, text := range texts {
+			all = append(all, ApplicationCause{Finding: text, Advice: f.Advice, Emails: f.Emails})
+		}
+	}
+	for i := range all {
+		all[i].Verdict = cmp.Or(all[i].Verdict, f.Verdict)
+	}
+	return all
+}
+
+func (f ApplicationFault) known() []ApplicationCause {
+	return slices.DeleteFunc(slices.Clone(f.Accepted), func(c ApplicationCause) bool { return !c.Known })
+}
+
+const known = "known"
+
+// Outcome is the verdict as it is shown: "known" for a run that passes with findings of the baseline.
+func (f ApplicationFault) Outcome() string {
+	if f.Verdict == verify.Pass && len(f.known()) > 0 {
+		return known
+	}
+	return string(f.Verdict)
+}
+
+// ShownBy names the finding as a baseline does, and its faults.
+func (found ApplicationFinding) ShownBy() string {
+	var names []string
+	for _, f := range found.Faults {
+		names = append(names, f.Name)
+	}
+	name := found.ID
+	if found.Place != "" {
+		name += " in " + found.Place
+	}
+	return strings.TrimPrefix(name+", shown by ", ", ") + strings.Join(names, ", ")
 }
 
 // Counts names the counts that are not 0, such as "3 of 20 not arrived, 1 avoidable duplicate".

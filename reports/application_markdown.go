@@ -31,7 +31,7 @@ func applicationMarkdown(a Application) ([]byte, error) {
 			continue
 		}
 		fmt.Fprintf(&b, "| %s | %s | %d of %d | %d | %d | %d | %d | %d |\n",
-			cellCode(f.Name), strong(shout(f.Verdict), f.Verdict != verify.Pass), f.Arrived, f.Expected, f.Lost, f.Late, f.Unexpected, f.Avoidable, f.Unavoidable)
+			cellCode(f.Name), strong(strings.ToUpper(f.Outcome()), f.Verdict != verify.Pass), f.Arrived, f.Expected, f.Lost, f.Late, f.Unexpected, f.Avoidable, f.Unavoidable)
 	}
 	for _, table := range a.CrashTables() {
 		table.markdown(&b)
@@ -42,6 +42,10 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	}
 	if more := len(found) - maxFindings; more > 0 {
 		fmt.Fprintf(&b, "\nThe report has %d more findings.\n", more)
+	}
+	accepted := a.Known()
+	for _, finding := range accepted[:min(len(accepted), mostRows)] {
+		fmt.Fprintf(&b, "\n### Known finding\n\n%s", block([]string{finding.Text, finding.ShownBy(), finding.Reason}))
 	}
 	remarks := append(strings.SplitAfter(a.Untested(), "; "), a.Remarks()...)
 	fmt.Fprintf(&b, "\n### About this test\n\n%s", block(append([]string{"run it again: " + a.Command}, remarks...)))
@@ -65,7 +69,7 @@ func (t ApplicationCrashTable) markdown(b *strings.Builder) {
 // lines are a finding with its advice, and the timeline of one email.
 func (found ApplicationFinding) lines() []string {
 	f := found.Example
-	lines := []string{sentence(found.Text), f.Circumstances(), f.Reason}
+	lines := []string{sentence(found.Text), found.ShownBy(), f.Circumstances(), f.Reason}
 	for _, advice := range f.Advice {
 		lines = append(lines, "→ "+advice)
 	}

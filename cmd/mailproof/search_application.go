@@ -98,7 +98,7 @@ func (f searchFlags) searchApplication(ctx context.Context, binary, path string,
 func (f searchFlags) runApplication(ctx context.Context, s *search.Application, given apptest.Schedule) (result reports.Application, err error) {
 	if s.Subject.Conclude().Verdict != verify.Pass { // it would be blamed on each schedule
 		result = s.Report()
-		result.NotTested = []string{"any fault (first mend what is wrong without one)"}
+		result.NotTested = []string{"any fault (first fix what is wrong without one)"}
 		return result, nil
 	}
 	if f.schedule != "" {

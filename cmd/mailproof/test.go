@@ -21,11 +21,16 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/baseline"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
 type testFlags struct {
 	only    []string
+	skip    []string
+	update  bool
 	step    string
 	seed    uint64
 	network string
@@ -68,6 +73,7 @@ error, 64 a mistake in the command line or in the file.`,
 		Example: `  mailproof init                        write mailproof.yaml for the application in this folder
   mailproof test                        every fault
   mailproof test --only reply-lost      one fault
+  mailproof test --update-baseline      accept today's findings; from then on only new ones fail
   mailproof test shop/mailproof.yaml    a file elsewhere; its commands run in its folder`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -87,6 +93,8 @@ error, 64 a mistake in the command line or in the file.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
+	flags.StringSliceVar(&f.skip, "skip", nil, "faults to leave out")
+	flags.BoolVar(&f.update, "update-baseline", false, "accept the findings of this test: write them to "+baseline.Name+" beside the file")
 	flags.StringVar(&f.step, "step", "", `the only step or service to break, as the crash table names it, such as "web: COMMIT"`)
 	flags.Uint64Var(&f.seed, "seed", 0, "seed of what is drawn (default: a new one)")
 	f.runFlags(cmd)
@@ -114,19 +122,49 @@ func (f testFlags) check(file application.File) error {
 	case file.Compose != "" && f.network != "none":
 		return errors.New("--network is not for a compose file: its containers cannot leave their network")
 	}
-	var known []string
-	for _, fault := range apptest.Faults() {
-		known = append(known, fault.Name)
-	}
-	for _, name := range f.only {
-		if !slices.Contains(known, name) {
-			return fmt.Errorf("--only: fault %q is none of %s", name, strings.Join(known, ", "))
+	known := faultNames(apptest.Faults())
+	for flag, names := range map[string][]string{"--only": f.only, "--skip": f.skip} {
+		if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
+			return fmt.Errorf("%s: fault %q is none of %s", flag, names[i], strings.Join(known, ", "))
 		}
 	}
 	if err := apptest.CheckFields(file, f.only); err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
+	if len(f.chosen(file)) == 0 {
+		return errors.New("--skip leaves no fault to inject")
+	}
 	return nil
+}
+
+func faultNames(faults []apptest.Fault) (names []string) {
+	for _, fault := range faults {
+		names = append(names, fault.Name)
+	}
+	return names
+}
+
+// chosen lists the faults that --only and --skip leave.
+func (f testFlags) chosen(file application.File) []string {
+	return slices.DeleteFunc(faultNames(apptest.FaultsOf(file)), func(name string) bool {
+		return slices.Contains(f.skip, name) || len(f.only) > 0 && !slices.Contains(f.only, name)
+	})
+}
+
+// useBaseline reads the one beside the application's file.
+func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) {
+	path := filepath.Join(c.File.Dir, baseline.Name)
+	if f.update {
+		c.UpdateBaseline = func(entries []record.Known) error {
+			if err := baseline.Write(path, entries); err != nil {
+				return err
+			}
+			say(fmt.Sprintf("\nwrote %s (entries: %d)", path, len(entries)))
+			return nil
+		}
+	}
+	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), judge.NoFault))
+	return err
 }
 
 // config reads the file. It leaves out the folder, and where the results are shown.
@@ -140,6 +178,9 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 	}
 	again := func(fault string) string {
 		words := typed("--seed", f.seed, "--only", cmp.Or(fault, strings.Join(f.only, ",")), "--network", strings.TrimPrefix(f.network, "none"))
+		if fault == "" {
+			words = append(words, typed("--skip", strings.Join(f.skip, ","))...)
+		}
 		if f.step != "" {
 			words = append(words, "--step", shellWord(f.step))
 		}
@@ -148,7 +189,7 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 		}
 		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 	}
-	return apptest.Config{File: file, Seed: f.seed, Only: f.only, Step: f.step, Within: f.within, Again: again}, err
+	return apptest.Config{File: file, Seed: f.seed, Only: f.chosen(file), Step: f.step, Within: f.within, Again: again}, err
 }
 
 // serve is the life of a job that the test has started with the same command line.
@@ -184,6 +225,10 @@ func (f testFlags) ownNetworks(c apptest.Config, say func(string)) *apptest.Jobs
 
 func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) error {
 	c, err := f.config(binary, path)
+	show := newTestScreen(out)
+	if err == nil {
+		err = f.useBaseline(&c, show.say)
+	}
 	if err != nil {
 		return usage(err)
 	}
@@ -191,7 +236,6 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if err != nil {
 		return err
 	}
-	show := newTestScreen(out)
 	c.Dir, c.Begin, c.Progress, c.Done = dir, show.begin, show.progress, show.done
 	result, err := f.test(ctx, c, show.say)
 	show.clear()
@@ -205,9 +249,11 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		}
 		return err
 	}
-	all, chosen := len(apptest.FaultsOf(c.File)), len(slices.Compact(slices.Sorted(slices.Values(f.only))))
-	if 0 < chosen && chosen < all && result.Jobs > 0 {
+	all, chosen := len(apptest.FaultsOf(c.File)), len(c.Only)
+	if len(f.only) > 0 && chosen < all && result.Jobs > 0 {
 		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
+	} else if len(f.skip) > 0 {
+		result.NotTested = append(result.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
 	}
 	if f.step != "" {
 		result.NotTested = append(result.NotTested, "other steps and services (--step)")

@@ -5,6 +5,8 @@ package main
 import (
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +25,7 @@ type testScreen struct {
 	headed  bool      // the table has its head
 	live    bool      // a line that is to be replaced
 	printed time.Time // the last line
+	noted   []string  // the notes that were printed, without their numbers
 }
 
 func newTestScreen(out io.Writer) *testScreen {
@@ -81,27 +84,65 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 	}
 	// The colour codes of a verdict would break the column.
 	verdict := s.screen.paint(f.Verdict) + strings.Repeat(" ", max(0, 9-len(f.Verdict)))
+	if outcome := f.Outcome(); outcome != string(f.Verdict) {
+		verdict = strings.ToUpper(outcome)
+	}
 	if f.Verdict == verify.SkippedRun {
 		s.line(fmt.Sprintf("%-21s %s %s", f.Name, verdict, visible.Text(f.Reason)))
 		return
 	}
+	failed := ""
+	if f.OrdersFailed > 0 {
+		failed = fmt.Sprintf("  failed orders: %d", f.OrdersFailed)
+	}
 	s.line(fmt.Sprintf(testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected), fmt.Sprint(f.Lost), fmt.Sprint(f.Late),
-		fmt.Sprint(f.Unexpected), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds)))
+		fmt.Sprint(f.Unexpected), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds)) + failed)
 	for _, remark := range f.Remarks() {
-		s.indented(2, remark)
+		s.note(2, remark)
+	}
+}
+
+var noteNumbers = regexp.MustCompile(`\d+( emails?| s\b| min\b| h\b)?`)
+
+// note prints a note unless one like it was printed. The report has each.
+func (s *testScreen) note(indent int, text string) {
+	if key := noteNumbers.ReplaceAllString(text, "#"); !slices.Contains(s.noted, key) {
+		s.noted = append(s.noted, key)
+		s.indented(indent, text)
+	}
+}
+
+// These limits keep the last screen for one finding within 40 lines.
+const mostTableRows, mostTimelineLines = 8, 9
+
+// table leaves out rows of a long one, first those in which nothing went wrong.
+func (s *testScreen) table(t reports.ApplicationCrashTable) {
+	all := len(t.Rows)
+	t.Rows = slices.Clone(t.Rows)
+	for i := all - 1; i >= 0 && len(t.Rows) > mostTableRows; i-- {
+		if !slices.ContainsFunc(t.Rows[i].Cells, func(c reports.ApplicationCase) bool { return c.Tone() == "fail" || c.Tone() == "undecided" }) {
+			t.Rows = slices.Delete(t.Rows, i, i+1)
+		}
+	}
+	t.Rows = t.Rows[:min(len(t.Rows), mostTableRows)]
+	s.line("\n" + t.String())
+	if len(t.Rows) < all {
+		s.line(fmt.Sprintf("… the report has all %d rows", all))
 	}
 }
 
 // end prints the findings, and last the verdict with what it does not cover. dir has the report.
 func (s *testScreen) end(result reports.Application, files string) {
 	for _, table := range result.CrashTables() {
-		s.line("\n" + table.String())
+		s.table(table)
 	}
 	for i, found := range result.Distinct() {
-		s.line(fmt.Sprintf("\n%d. %s  %s", i+1, s.screen.paint(found.Verdict), visible.Text(found.Text)))
-		for _, f := range found.Faults {
-			s.indented(3, f.Name+": "+f.Counts())
+		number := "" // a run that could not be evaluated is no finding
+		if found.ID != "" || found.Verdict == verify.Fail {
+			number = fmt.Sprintf("%d. ", i+1)
 		}
+		s.line(fmt.Sprintf("\n%s%s  %s", number, s.screen.paint(found.Verdict), visible.Text(found.Text)))
+		s.indented(3, found.ShownBy())
 		s.explain(found)
 		for _, advice := range found.Example.Advice {
 			s.indented(3, "→ "+advice)
@@ -111,6 +152,13 @@ func (s *testScreen) end(result reports.Application, files string) {
 		}
 		if longer := found.Example.LongerCommand; longer != "" {
 			s.indented(3, "wait longer: "+longer)
+		}
+	}
+	for _, found := range result.Known() {
+		s.say("\nKNOWN  " + found.Text)
+		s.indented(3, found.ShownBy())
+		if found.Reason != "" {
+			s.indented(3, "reason: "+strings.TrimSpace(found.Reason))
 		}
 	}
 	s.line("")
@@ -130,7 +178,11 @@ func (s *testScreen) explain(found reports.ApplicationFinding) {
 		s.indented(3, f.Reason)
 	}
 	if groups := f.Groups(); len(groups) > 0 {
-		s.indented(3, strings.Join(groups[0].Lines(), "\n"))
+		lines := groups[0].Lines()
+		if len(lines) > mostTimelineLines {
+			lines = slices.Replace(lines, mostTimelineLines-3, len(lines)-2, "  …")
+		}
+		s.indented(3, strings.Join(lines, "\n"))
 	}
 	if rest := found.Rest(); rest != "" {
 		s.indented(3, rest)

@@ -46,6 +46,8 @@ type Breaks struct {
 type Case struct {
 	// Label is that of the step, or the name of the service.
 	Label string `json:"label"`
+	// OfService is true if a whole service was broken.
+	OfService bool `json:"of_service,omitempty"`
 	// Customers are those whose orders met it. Of the Committed ones, a service had stored something.
 	Customers []string `json:"customers,omitempty"`
 	Committed []string `json:"committed,omitempty"`
@@ -205,6 +207,9 @@ func eachStep(way string) maker {
 						return err
 					}
 				}
+				if left := len(slices.DeleteFunc(slices.Clone(w.breaks.Steps[i+1:]), func(s Step) bool { return !w.breakable(s, way) })); left > 0 && !stuck {
+					stuck = !w.drained(ctx, c, step, left)
+				}
 				w.locked(func() { w.breaks.Cases = append(w.breaks.Cases, c) })
 			}
 			return ctx.Err()
@@ -275,6 +280,51 @@ func (w *stepWatch) try(ctx context.Context, i int, t *trap) (c Case, stuck bool
 	w.within(ctx, again+2*time.Second, served)
 	sleep(ctx, afterwards)
 	return c, !w.recovered(ctx), t.err
+}
+
+// drained waits until the job of a case can no longer spring the next trap, as it would after a slow start of
+// its worker. The surest sign is the email of a later order. If the steps that are left need all customers, the
+// process must repeat a request of its usual work. drained is false if the application has stopped sending.
+func (w *stepWatch) drained(ctx context.Context, c Case, step Step, left int) bool {
+	if len(c.Committed) == 0 || w.Served(c.Customers[0]) {
+		return true
+	}
+	all, next := w.Customers.Addresses(), w.NextCustomer()
+	if at := slices.Index(all, next); at >= 0 && len(all)-at > left {
+		w.turn(next, nil)
+		order := w.Order(ctx)
+		served := w.within(ctx, w.Wait, func() bool { return closed(order.Done) && w.Served(next) })
+		sleep(ctx, afterwards)
+		_, succeeded := w.Customers.Order(next)
+		return served || !succeeded
+	}
+	if !slices.ContainsFunc(w.Processes(), func(p *application.Process) bool { return p.Name() == step.Process && (c.Sends || p.Ready == "") }) {
+		return true
+	}
+	served := func() bool { return w.Served(c.Customers[0]) }
+	w.within(ctx, w.Wait, func() (works bool) {
+		w.locked(func() { works = w.worked[step.Process] > c.To })
+		return works || served()
+	})
+	w.within(ctx, 2*time.Second, served)
+	sleep(ctx, afterwards)
+	return true
+}
+
+// noteWork learns the usual requests. Between two traps, it notes who makes one.
+func (w *stepWatch) noteWork(s wire.Step) {
+	request, usual := call{service: string(s.Protocol), name: s.Name}, false
+	w.locked(func() {
+		if len(w.breaks.Steps) > 0 {
+			usual = w.requests[request] && (w.trap == nil || w.trap.taken)
+		} else if len(w.requests) < mostKept {
+			w.requests[request] = true
+		}
+	})
+	if usual {
+		process := nameOf(w.owner(s.Conn))
+		w.locked(func() { w.worked[process] = evidence.Now() })
+	}
 }
 
 // recovered reports whether the processes that serve a port answer again.

@@ -231,7 +231,8 @@ func (c *chain) conclude(affected []string) {
 			label += ": " + s.Name
 		}
 		c.breaks.Cases = append(c.breaks.Cases, Case{
-			Label: label, Customers: affected, Committed: committed, From: s.From, To: s.To, Sends: true, Backlog: c.Order == nil, Queues: c.queuesOf(label),
+			Label: label, OfService: aim == AtService,
+			Customers: affected, Committed: committed, From: s.From, To: s.To, Sends: true, Backlog: c.Order == nil, Queues: c.queuesOf(label),
 		})
 	}
 }

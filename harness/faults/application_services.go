@@ -71,7 +71,7 @@ func (w *stepWatch) holdOne(ctx context.Context, held map[int64]bool) (h script.
 }
 
 func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way string, held map[int64]bool) (c Case, err error) {
-	c = Case{Label: s.Name, Sends: true}
+	c = Case{Label: s.Name, OfService: true, Sends: true}
 	var h script.Hold
 	if h, c.Untried, err = w.holdOne(ctx, held); err != nil || c.Untried != "" {
 		return c, err

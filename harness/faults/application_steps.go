@@ -85,6 +85,9 @@ type stepWatch struct {
 	owners   map[wire.Conn]*application.Process
 	trap     *trap
 	breaks   Breaks
+	// requests are those seen while the steps were learned; worked is when each process last made one.
+	requests map[call]bool
+	worked   map[string]int64
 	// publishers are the processes that have handed a message to a broker.
 	publishers []call
 	// holding counts the steps that wait while their process is looked for.
@@ -92,7 +95,10 @@ type stepWatch struct {
 }
 
 func newStepWatch(r *armed) *stepWatch {
-	return &stepWatch{armed: r, polls: map[call]bool{}, owners: map[wire.Conn]*application.Process{}}
+	return &stepWatch{
+		armed: r, polls: map[call]bool{}, owners: map[wire.Conn]*application.Process{},
+		requests: map[call]bool{}, worked: map[string]int64{},
+	}
 }
 
 func (w *stepWatch) hooks() wire.Hooks {
@@ -192,6 +198,7 @@ func (w *stepWatch) after(ctx context.Context, s wire.Step) wire.Action {
 
 func (w *stepWatch) before(ctx context.Context, s wire.Step) wire.Action {
 	w.notePublisher(s)
+	w.noteWork(s)
 	if _, foreign := w.whose(s); foreign {
 		return wire.Pass
 	}

@@ -58,6 +58,10 @@ type Config struct {
 	// Within is the value of --within, 0 if it was not given. File has it too; only here does it also
 	// shorten the wait behind a silent connection.
 	Within time.Duration
+	// Baseline has the findings that are accepted. If UpdateBaseline is set, the test accepts its own findings too,
+	// and calls it with the new entries, unless it ends early.
+	Baseline       []record.Known
+	UpdateBaseline func([]record.Known) error
 	// Begin is called before each run, Progress during it, and Done with its result.
 	Begin    func(name, text string)
 	Progress func(text string)
@@ -134,13 +138,13 @@ var systems atomic.Int64
 func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *judge.Run, err error) {
 	began := time.Now()
 	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
-		return nil, err
+		return nil, ofHarness(err)
 	}
 	system, err := t.starter(f)(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
 	if err != nil {
 		return nil, t.unlessPlainer(system, how, err)
 	}
-	defer func() { err = errors.Join(err, system.Close(context.WithoutCancel(ctx))) }()
+	defer func() { err = errors.Join(err, ofHarness(system.Close(context.WithoutCancel(ctx)))) }()
 	live := &trial{System: system, tester: t, how: how, record: judge.Run{
 		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
 		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
@@ -161,6 +165,13 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *judge.Run, e
 		r.Skipped, r.Inapplicable = whySkipped(why.Error(), t.File), errors.As(why, new(faults.Inapplicable))
 	}
 	return r, nil
+}
+
+func ofHarness(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", application.ErrHarness, err)
 }
 
 // putAside keeps the folder of a run that is repeated, so that the next one begins with an empty $RUN_DIR.
@@ -256,8 +267,14 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	if f.floods() {
 		return t.flood(ctx, ended)
 	}
-	if err := t.orderWhile(ctx, ended); err != nil || t.run.skipped != nil {
+	if err := t.orderWhile(ctx, ended); err != nil {
 		return err
+	}
+	if t.run.skipped != nil { // the run goes on only for an email that is already overdue
+		r := t.snapshot()
+		if r.Skipped = t.run.skipped.Error(); t.tester.model.Awaited(r) == 0 {
+			return nil
+		}
 	}
 	if t.how == learning && t.snapshot().NothingOrdered() {
 		return nil

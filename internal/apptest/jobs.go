@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -81,10 +84,23 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 	if s.first, err = s.newRunner("services", false); err != nil {
 		return result, err
 	}
-	defer func() { err = errors.Join(err, s.first.close()) }()
+	defer func() {
+		if err = errors.Join(err, s.first.close()); err != nil && ctx.Err() == nil {
+			result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
+			result.Summary = strings.TrimSpace("The test ended with an error. " + result.Summary)
+		}
+	}()
 	s.Begin("no fault", "two runs, to learn which emails the application sends")
 	needed, err := s.learn(ctx, s.Most == 0 && len(chosen) > 1)
 	if err != nil {
+		return result, err
+	}
+	baseline := s.Baseline
+	if s.UpdateBaseline != nil { // so that the faults run
+		s.learned.Baseline = nil
+		baseline = slices.Concat(baseline, judge.Baseline(s.learned, nil))
+	}
+	if err := s.judgeWith(baseline); err != nil {
 		return result, err
 	}
 	result = judge.Conclude(s.learned, nil)
@@ -92,19 +108,40 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		s.Done(finding)
 	}
 	if result.Verdict != verify.Pass { // what is wrong without a fault would be blamed on each fault
-		result.NotTested = append(result.NotTested, "any fault (first mend what is wrong without one)")
+		result.NotTested = append(result.NotTested, "any fault (first fix what is wrong without one)")
 		return result, nil
 	}
 	s.records, s.alone, s.most = map[string]Record{}, map[string]string{}, 1
 	err = s.runFaults(ctx, chosen, s.jobsFor(len(chosen), needed))
+	if err == nil && ctx.Err() == nil && s.UpdateBaseline != nil {
+		err = s.update(chosen)
+	}
 	result = s.conclude(chosen)
-	switch {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		result.Verdict, err = verify.Worse(result.Verdict, verify.Undecided), context.Cause(ctx)
-	case err != nil:
-		result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
 	}
 	return result, err
+}
+
+// judgeWith saves the baseline with the evidence, so that [Check] agrees.
+func (s *schedule) judgeWith(baseline []record.Known) error {
+	s.learned.Baseline = baseline
+	return record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
+}
+
+// update accepts the findings of this test.
+func (s *schedule) update(faults []Fault) error {
+	var records []Record
+	for _, f := range faults {
+		records = append(records, s.records[f.Name])
+	}
+	before := s.learned
+	before.Baseline = s.Baseline
+	entries := judge.Baseline(before, records)
+	if err := s.UpdateBaseline(entries); err != nil {
+		return err
+	}
+	return s.judgeWith(entries)
 }
 
 // learn has the runs without a fault made, and measures them if asked to.
@@ -217,9 +254,6 @@ func (s *schedule) conclude(faults []Fault) reports.Application {
 	}
 	if len(left) > 0 {
 		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (the test ended early)", len(left), len(faults)))
-		if result.Verdict != verify.Fail {
-			result.Summary = "" // it speaks of a whole test
-		}
 	}
 	result.Jobs = s.most
 	return result

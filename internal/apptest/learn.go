@@ -25,10 +25,13 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 	if err == nil {
 		err = judge.Unclear(s.Learned)
 	}
+	if errors.Is(err, application.ErrHarness) {
+		return Learned{}, err
+	}
 	if err != nil {
 		return Learned{}, fmt.Errorf("%w: %w", ErrNotTestable, err)
 	}
-	s.Servers = m.Servers()
+	s.Servers, s.Baseline, s.OnlyStep = m.Servers(), c.Baseline, c.Step
 	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
 }
 
@@ -75,7 +78,7 @@ func (s *study) first(ctx context.Context) (*judge.Run, error) {
 	if s.Plain.String() != s.Config.File.Plain.String() {
 		s.Notes = append(s.Notes, s.Plain.String())
 	}
-	if err == nil || !s.Clock || ctx.Err() != nil {
+	if err == nil || !s.Clock || errors.Is(err, application.ErrHarness) || ctx.Err() != nil {
 		return r, err
 	}
 	s.Config.Progress("runs again, without libfaketime")

@@ -83,7 +83,7 @@ func scalar(text string, kind reflect.Type) (value, tag, wanted string) {
 			return "", "", "a time such as 30s, 5m or 1h"
 		}
 		return d.String(), "!!str", ""
-	case kind == reflect.TypeFor[Limit]():
+	case kind == reflect.TypeFor[Limit](), kind == reflect.TypeFor[*Limit]():
 		return word, "!!str", ""
 	case kind.Kind() == reflect.Int:
 		number, err := strconv.Atoi(word)

@@ -114,6 +114,8 @@ type Allow struct {
 	Unexpected  Limit `yaml:"unexpected"`
 	Avoidable   Limit `yaml:"avoidable"`
 	Unavoidable Limit `yaml:"unavoidable"`
+	// FailedOrders limits those that fail because the mail server does; nil means any number.
+	FailedOrders *Limit `yaml:"failed-orders" json:",omitempty"`
 	// P95 limits the time from an order to its emails behind a flood: see [Allow.MostP95].
 	P95 time.Duration `yaml:"p95" json:",omitempty"`
 }

@@ -67,6 +67,9 @@ type Event struct {
 	What    string // "started", "killed" …
 }
 
+// ErrHarness marks a failure of mailproof or of the machine, for which the application is not to blame.
+var ErrHarness = errors.New("mailproof itself failed")
+
 // Start makes a new system below dir: mail servers, services, prepare, processes. copies is how
 // many there are of each process that may be killed and serves no port.
 func (m *Machine) Start(ctx context.Context, f File, name, dir string, seed uint64, copies int) (s *System, err error) {
@@ -81,7 +84,11 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	if err := os.MkdirAll(s.keptData(), 0o777); err != nil {
 		return nil, err
 	}
+	own := f.Compose == "" // nothing of the application has been started or read
 	defer func() {
+		if err != nil && own {
+			err = fmt.Errorf("%w: %w", ErrHarness, err)
+		}
 		if err != nil {
 			err = errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 		}
@@ -109,6 +116,7 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			return s, err
 		}
 	}
+	own = false
 	if err := s.setEnvironment(services); err != nil {
 		return s, err
 	}

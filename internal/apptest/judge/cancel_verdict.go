@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/harness/verify"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -106,74 +105,6 @@ func (t *tally) afterGrace(c record.Cancel, wanted purpose) []row {
 	})
 }
 
-// countCancelled counts the emails that were tried too late as unexpected.
-func (j *judgement) countCancelled() {
-	late := cause{finding: "Emails are sent after their order was cancelled.", advice: checkEachAttempt}
-	var acknowledged, inTime, reminded int
-	for _, c := range j.record.Cancels {
-		if !Acknowledged(c) {
-			continue
-		}
-		acknowledged++
-		own, seen := j.history.of[c.Email], map[string]bool{}
-		for _, a := range j.afterGrace(c, forOrder) {
-			if !seen[a.Subject] {
-				seen[a.Subject] = true
-				detail := fmt.Sprintf("an attempt began more than the grace of %s after the cancellation was acknowledged", j.Grace)
-				if c.Step != "" {
-					detail = "the customer cancelled " + c.Step + "; " + detail
-					j.found(cause{finding: late.finding, advice: writeIfUnchanged})
-				}
-				attempts := slices.DeleteFunc(slices.Clone(own), func(b row) bool {
-					return b.DotAt != 0 && (b.Subject != a.Subject || j.purposeOf(b, c) == forNotice)
-				})
-				j.foundUnexpected(late, j.mail(reports.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), detail, attempts))
-			}
-		}
-		if len(seen) == 0 && slices.ContainsFunc(own, func(a row) bool { return a.StoredAt > c.To && !j.reminder(a) && j.purposeOf(a, c) == forOrder }) {
-			inTime++
-		}
-		if slices.ContainsFunc(own, func(a row) bool { return a.Stored && j.reminder(a) }) {
-			reminded++
-		}
-	}
-	if acknowledged > 0 {
-		j.note("Cancellations that the application acknowledged: %d of %d.", acknowledged, len(j.record.Cancels))
-	}
-	if inTime > 0 {
-		j.note("%s arrived after the cancellation. That is allowed: the attempt began before the grace of %s was over.", Emails(inTime), j.Grace)
-	}
-	if reminded > 0 {
-		j.note("%d of the customers who had cancelled got a reminder when the clock was moved. mailproof cannot tell whether they should.", reminded)
-	}
-}
-
-// decideCancels takes PASS away from a run that has shown nothing about cancellations.
-func (j *judgement) decideCancels() {
-	r := j.record
-	if len(r.Cancels) == 0 || j.Verdict != verify.Pass {
-		return
-	}
-	if !slices.ContainsFunc(r.Cancels, Acknowledged) && r.Schedule == nil { // there, another fault may be the cause
-		j.Verdict, j.Reason = verify.Invalid, "cancel failed for each customer, so nobody had cancelled: "+r.Cancels[0].Failed
-		if !slices.ContainsFunc(r.Cancels, func(c record.Cancel) bool { return c.Broken || c.Step == "" && !j.underWay(c) }) {
-			j.Verdict, j.NotApplicable = verify.SkippedRun, true
-			j.Reason = "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)"
-		}
-		return
-	}
-	for _, c := range r.Cancels {
-		if unclear := j.afterGrace(c, forEither); len(unclear) > 0 {
-			j.Verdict = verify.Undecided
-			j.Reason = fmt.Sprintf("%s was sent %q after the cancellation and its grace. Neither the subject nor the text shows whether that is "+
-				"the email of the order or a notice of the cancellation", c.Email, unclear[0].Subject)
-		} else if Acknowledged(c) && j.Verdict == verify.Pass && Healthy(r.Events, c.To, r.Closed) <= j.Grace {
-			j.Verdict = verify.Undecided
-			j.Reason = fmt.Sprintf("the grace of %s had not passed at the end of the run: a process or service of the application was not healthy", j.Grace)
-		}
-	}
-}
-
 // underWay reports whether an email of the customer had arrived, or was being sent, when the cancellation was answered.
 func (t *tally) underWay(c record.Cancel) bool {
 	return slices.ContainsFunc(t.history.of[c.Email], func(a row) bool { return a.From < c.To && (a.Stored || a.To == 0 || a.To > c.From) })
@@ -181,3 +112,80 @@ func (t *tally) underWay(c record.Cancel) bool {
 
 // tenths rounds a time for a sentence.
 func tenths(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+// checkCancelled finds the emails that were tried too long after a cancellation.
+func (t *tally) checkCancelled() (all []finding) {
+	for _, c := range t.record.Cancels {
+		late := because(afterCancel, fmt.Sprintf("an attempt began more than the grace of %s after the cancellation was acknowledged", t.Grace), checkEachAttempt)
+		if c.Step != "" {
+			late.detail, late.advice = "the customer cancelled "+c.Step+"; "+late.detail, writeIfUnchanged+" "+late.advice
+		}
+		seen := map[string]bool{}
+		for _, a := range t.afterGrace(c, forOrder) {
+			if seen[a.Subject] {
+				continue
+			}
+			seen[a.Subject] = true
+			attempts := slices.DeleteFunc(slices.Clone(t.history.of[c.Email]), func(b row) bool {
+				return b.DotAt != 0 && (b.Subject != a.Subject || t.purposeOf(b, c) == forNotice)
+			})
+			all = append(all, t.found(unwanted, late, reports.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), attempts))
+		}
+	}
+	return all
+}
+
+func (t *tally) cancelNotes() (notes []string) {
+	var acknowledged, inTime, reminded int
+	for _, c := range t.record.Cancels {
+		if !Acknowledged(c) {
+			continue
+		}
+		acknowledged++
+		own := t.history.of[c.Email]
+		if len(t.afterGrace(c, forOrder)) == 0 && slices.ContainsFunc(own, func(a row) bool { return a.StoredAt > c.To && !t.reminder(a) && t.purposeOf(a, c) == forOrder }) {
+			inTime++
+		}
+		if slices.ContainsFunc(own, func(a row) bool { return a.Stored && t.reminder(a) }) {
+			reminded++
+		}
+	}
+	if acknowledged > 0 {
+		notes = append(notes, fmt.Sprintf("Cancellations that the application acknowledged: %d of %d.", acknowledged, len(t.record.Cancels)))
+	}
+	if inTime > 0 {
+		notes = append(notes, fmt.Sprintf("%s arrived after the cancellation. That is allowed: the attempt began before the grace of %s was over.", Emails(inTime), t.Grace))
+	}
+	if reminded > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the customers who had cancelled got a reminder when the clock was moved. mailproof cannot tell whether they should.", reminded))
+	}
+	return notes
+}
+
+func (t *tally) cancelFailed() (string, bool) {
+	r := t.record
+	if len(r.Cancels) == 0 || slices.ContainsFunc(r.Cancels, Acknowledged) || r.Schedule != nil { // there, another fault may be the cause
+		return "", false
+	}
+	return "cancel failed for each customer, so nobody had cancelled: " + r.Cancels[0].Failed, true
+}
+
+func (t *tally) cancelRefused() (string, bool) {
+	_, failed := t.cancelFailed()
+	return "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)",
+		failed && !slices.ContainsFunc(t.record.Cancels, func(c record.Cancel) bool { return c.Broken || c.Step == "" && !t.underWay(c) })
+}
+
+func (t *tally) cancelUnclear() (string, bool) {
+	r := t.record
+	for _, c := range r.Cancels {
+		if unclear := t.afterGrace(c, forEither); len(unclear) > 0 {
+			return fmt.Sprintf("%s was sent %q after the cancellation and its grace. Neither the subject nor the text shows whether that is "+
+				"the email of the order or a notice of the cancellation", c.Email, unclear[0].Subject), true
+		}
+		if Acknowledged(c) && Healthy(r.Events, c.To, r.Closed) <= t.Grace {
+			return fmt.Sprintf("the grace of %s had not passed at the end of the run: a process or service of the application was not healthy", t.Grace), true
+		}
+	}
+	return "", false
+}

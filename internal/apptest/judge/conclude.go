@@ -14,13 +14,14 @@ import (
 // "no-fault". It reads nothing but its arguments.
 func Conclude(l Learned, records []Record) reports.Application {
 	m := ModelOf(l)
-	usual := m.withoutFault(l)
-	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, m.notes(l, usual), providerNotes(l, records))}
-	if usual.Verdict != verify.Pass {
+	all := m.judgeAll(l, records)
+	usual := all.withoutFault()
+	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, m.notes(l, usual), providerNotes(l, records), all.goneNotes())}
+	if usual.Verdict != verify.Pass || len(usual.Accepted) > 0 {
 		result.Faults = append(result.Faults, usual)
 	}
-	for _, r := range records {
-		result.Faults = append(result.Faults, m.judge((*Run)(&r)))
+	for _, j := range all.runs[len(l.Runs):] {
+		result.Faults = append(result.Faults, j.report())
 	}
 	applied := false
 	for _, f := range result.Faults {
@@ -35,19 +36,18 @@ func Conclude(l Learned, records []Record) reports.Application {
 		result.NotTested = append(result.NotTested, why)
 	}
 	addCrashTable(&result, records)
-	if result.Verdict == verify.Fail {
-		result.Summary = m.summary(result.Faults)
-	}
+	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
 		result.Notes = append(result.Notes, note)
 	}
 	return result
 }
 
-// withoutFault judges the runs without a fault, and returns the worse one.
-func (m *Model) withoutFault(l Learned) (worst reports.ApplicationFault) {
-	for i, r := range l.Runs {
-		if f := m.judge(Run(r).Unswept()); i == 0 || verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict {
+// withoutFault reports the worse of the runs without a fault.
+func (t test) withoutFault() (worst reports.ApplicationFault) {
+	for i, j := range t.runs[:len(t.Runs)] {
+		f := j.report()
+		if i == 0 || verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict || f.Verdict == worst.Verdict && len(f.Accepted) > len(worst.Accepted) {
 			worst = f
 		}
 	}
@@ -66,36 +66,6 @@ func (m *Model) notKilled(records []Record) string {
 		why += "; write order instead of workload, and remove kill: no"
 	}
 	return fmt.Sprintf("what a kill or a deployment of the sending process does (%s)", why)
-}
-
-// summary says in one sentence what the failures have shown.
-func (m *Model) summary(faults []reports.ApplicationFault) string {
-	var shown []string
-	add := func(text string, has func(f reports.ApplicationFault) bool) {
-		if slices.ContainsFunc(faults, func(f reports.ApplicationFault) bool { return f.Verdict == verify.Fail && has(f) }) {
-			shown = append(shown, text)
-		}
-	}
-	add("get emails that they should not get", func(f reports.ApplicationFault) bool { return m.Allow.Unexpected.Exceeded(f.Unexpected) })
-	// Not "lose": a timer in memory may still send them.
-	missing := "do not get emails within " + About(m.Within)
-	if slices.ContainsFunc(faults, func(f reports.ApplicationFault) bool { return f.ClockMoved && f.Lost > 0 }) {
-		missing += " (nor a day later by its clock)"
-	}
-	add(missing, func(f reports.ApplicationFault) bool {
-		return f.FloodP95Seconds == 0 && m.Allow.Lost.Exceeded(f.Lost+f.Late)
-	})
-	add("wait for their emails behind bulk emails", func(f reports.ApplicationFault) bool { return f.FloodP95Seconds > m.Allow.MostP95().Seconds() })
-	add("get emails twice without need", func(f reports.ApplicationFault) bool { return m.Allow.Avoidable.Exceeded(f.Avoidable + f.Again) })
-	add("get more emails twice than allow permits", func(f reports.ApplicationFault) bool { return m.Allow.Unavoidable.Exceeded(f.Unavoidable) })
-	if len(shown) == 0 {
-		return ""
-	}
-	when := "When something breaks"
-	if faults[0].Name == NoFault {
-		when = "Even without a fault"
-	}
-	return fmt.Sprintf("%s, customers of this application %s.", when, strings.Join(shown, ", and "))
 }
 
 // notes say what was learned that a user might not expect.

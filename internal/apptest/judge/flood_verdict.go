@@ -107,42 +107,45 @@ func those(all []timing, are func(timing) bool) []timing {
 	return slices.DeleteFunc(slices.Clone(all), func(t timing) bool { return !are(t) })
 }
 
-// decideFlood compares the time from an order to its emails with allow.p95.
-func (j *judgement) decideFlood() {
-	if j.record.Flood == nil {
-		return
-	}
-	idle, behind := j.timings()
-	verdict, reason := j.judgeTimes(idle, behind)
-	if verdict == verify.Fail {
-		j.foundSlow(behind)
-	}
-	if j.Verdict != verify.Fail && verdict != verify.Pass {
-		j.Verdict, j.Reason = verdict, reason
-	}
+// floodTimes compares the time from an order to its emails with allow.p95. It is zero for a run without a flood.
+type floodTimes struct {
+	verdict      verify.Verdict
+	said         string
+	idle, behind time.Duration // p95
+	missing      int
 }
 
-func (j *judgement) judgeTimes(idle, behind []timing) (verify.Verdict, string) {
-	flood, most := j.record.Flood, j.Allow.MostP95()
+func (t *tally) timeFlood() (f floodTimes) {
+	if t.record.Flood == nil {
+		return f
+	}
+	idle, behind := t.timings()
+	f.verdict, f.said = t.judgeTimes(idle, behind)
+	if len(idle) > 0 && len(behind) > 0 && t.record.Flood.Failed == "" {
+		f.idle, f.behind, f.missing = p95(idle, timing.time), p95(behind, timing.time), len(those(behind, timing.missing))
+	}
+	return f
+}
+
+func (t *tally) judgeTimes(idle, behind []timing) (verify.Verdict, string) {
+	flood, most := t.record.Flood, t.Allow.MostP95()
 	switch {
 	case len(idle) == 0, slices.ContainsFunc(idle, timing.missing):
-		return verify.Invalid, fmt.Sprintf("before the flood, the orders failed or their emails had not arrived within %s", About(j.Within))
+		return verify.Invalid, fmt.Sprintf("before the flood, the orders failed or their emails had not arrived within %s", About(t.Within))
 	case flood.Failed != "":
 		return verify.Invalid, "the command failed: " + flood.Failed
 	case len(behind) == 0:
-		return verify.Invalid, fmt.Sprintf("no order could be timed behind the flood: no bulk email came within %s, or the orders failed (see flood.log and order.log)", About(j.Within))
+		return verify.Invalid, fmt.Sprintf("no order could be timed behind the flood: no bulk email came within %s, or the orders failed (see flood.log and order.log)", About(t.Within))
 	}
 	before, after := p95(idle, timing.time), p95(behind, timing.time)
 	missing := len(those(behind, timing.missing))
-	j.IdleP95Seconds, j.FloodP95Seconds = before.Seconds(), after.Seconds()
-	j.Expected, j.Late = j.Expected+missing, j.Late+missing
 	said := fmt.Sprintf("p95 from an order to its emails: %s idle, %s%s behind the bulk emails; allowed: %s",
 		tenths(before), map[bool]string{true: "more than "}[missing > 0], tenths(after), most)
 	// On any machine, the orders wait for as long as the mail server takes for the bulk emails in front of them.
-	certain := p95(behind, func(t timing) time.Duration {
-		return time.Duration(t.ahead) * faults.FloodDelay / time.Duration(j.history.parallel)
+	certain := p95(behind, func(o timing) time.Duration {
+		return time.Duration(o.ahead) * faults.FloodDelay / time.Duration(t.history.parallel)
 	})
-	waited := func(t timing) bool { return t.took > most && (t.ahead > 0 || t.overtook) }
+	waited := func(o timing) bool { return o.took > most && (o.ahead > 0 || o.overtook) }
 	switch {
 	case after > most && certain <= most && flood.FreeCPU < leastFreeCPU:
 		return verify.Invalid, said + ". Not judged: the machine was too busy to time emails"
@@ -152,24 +155,26 @@ func (j *judgement) judgeTimes(idle, behind []timing) (verify.Verdict, string) {
 		return verify.Fail, said
 	case after > most, missing > 0:
 		return verify.Invalid, said + ". Not judged: the flood was not waiting, or the run ended at its limit of emails"
-	case 2*len(those(behind, func(t timing) bool { return t.overtook })) < len(behind):
+	case 2*len(those(behind, func(o timing) bool { return o.overtook })) < len(behind):
 		return verify.Invalid, fmt.Sprintf("%s. Not judged: the flood was over too soon. "+largerFlood, said, faults.FloodDelay)
 	}
-	j.note("%s.", said)
-	return verify.Pass, ""
+	return verify.Pass, said
 }
 
-func (j *judgement) foundSlow(behind []timing) {
-	slow := cause{finding: "The emails of orders wait behind bulk emails.", advice: ownQueue}
-	for _, t := range those(behind, func(t timing) bool { return t.took > j.Allow.MostP95() }) {
-		m := j.mail(reports.MailDelayed, t.Email, j.usual[t.Email][0].subject, "it took longer than allow.p95, while bulk emails were sent", nil)
-		end := reports.ApplicationMoment{Seconds: t.took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", t.ahead)}
-		if !t.arrived {
-			m.What, m.Detail = reports.MailNotArrived, "it still waited behind the bulk emails when the run ended"
-			end.Kind, end.Text = reports.MomentEvent, fmt.Sprintf("not arrived, after %d bulk emails", t.ahead)
-		}
-		m.SetMoments([]reports.ApplicationMoment{{Kind: reports.MomentEvent, Text: "the customer ordered"}, end})
-		j.found(slow, m)
-		j.Emails = append(j.Emails, m)
+func (t *tally) checkFlood() (all []finding) {
+	if t.timeFlood().verdict != verify.Fail {
+		return nil
 	}
+	_, behind := t.timings()
+	for _, o := range those(behind, func(o timing) bool { return o.took > t.Allow.MostP95() }) {
+		f := t.found(slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent", ownQueue), reports.MailDelayed, o.Email, t.usual[o.Email][0].subject, nil)
+		end := reports.ApplicationMoment{Seconds: o.took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.ahead)}
+		if !o.arrived {
+			f.mail.What, f.mail.Detail = reports.MailNotArrived, "it still waited behind the bulk emails when the run ended"
+			end.Kind, end.Text = reports.MomentEvent, fmt.Sprintf("not arrived, after %d bulk emails", o.ahead)
+		}
+		f.mail.SetMoments([]reports.ApplicationMoment{{Kind: reports.MomentEvent, Text: "the customer ordered"}, end})
+		all = append(all, f)
+	}
+	return all
 }

@@ -14,6 +14,11 @@ import (
 // Model is what follows from the runs without a fault: who gets which emails, and what is usual.
 type Model struct {
 	Settings
+	baseline []record.Known
+	// inRequest is true if each order ends only after an email of its customer has arrived.
+	inRequest bool
+	// turns says for each run when a recipient's first email began.
+	turns map[string][2]int64
 	// usual are the emails of each customer. typical is their number for a customer whom no run
 	// without a fault had.
 	usual   map[string][]promise
@@ -72,7 +77,8 @@ func anyEmail(recipient string) promise { return promise{recipient: recipient, k
 // ModelOf works with no, one or two runs.
 func ModelOf(l Learned) *Model {
 	m := &Model{
-		Settings: l.Settings, usual: map[string][]promise{}, typical: 1,
+		Settings: l.Settings, baseline: l.Baseline, inRequest: l.Settings.Order, turns: map[string][2]int64{},
+		usual: map[string][]promise{}, typical: 1,
 		staff: map[string]bool{}, cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}
 	if len(l.Runs) == 0 {
@@ -83,6 +89,7 @@ func ModelOf(l Learned) *Model {
 		r := runsOf(l.Runs)[min(i, len(l.Runs)-1)].Unswept()
 		m.measure(r)
 		runs[i] = m.emailsOf(r)
+		m.noteTurns(i, r, runs[i])
 	}
 	m.texts = textsOf(l.Runs)
 	m.findStaff(runs)
@@ -126,6 +133,17 @@ func (r *Run) split() (awaited, later []row) {
 		}
 	}
 	return awaited, later
+}
+
+func (m *Model) noteTurns(run int, r *Run, emails map[string][]*email) {
+	for recipient, own := range emails {
+		first, turns := own[0].copies[0], m.turns[recipient]
+		turns[run] = first.From
+		m.turns[recipient] = turns
+		if o, ordered := r.orderOf(recipient); ordered && first.DotAt > o.To {
+			m.inRequest = false
+		}
+	}
 }
 
 // measure notes the times of a run.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"mailproof/harness/targets/application"
-	"mailproof/harness/verify"
 	"mailproof/internal/apptest/record"
 )
 
@@ -33,13 +32,6 @@ func misled(a row) bool { return a.HTTP() && a.Stored && a.Code >= 500 }
 
 // failedInBatch reports whether an email failed inside a reply with status 200.
 func failedInBatch(a row) bool { return a.HTTP() && a.Code >= 400 && strings.HasPrefix(a.Reply, "200") }
-
-func missingFromBatch(then string) cause {
-	return cause{
-		"its batch got status 200, with an error for this email; " + then, "Emails do not arrive that failed inside a batch with status 200.",
-		"The reply to a batch has a result for each email, and most SDKs raise no error. Read each result, and send again only the emails that failed.",
-	}
-}
 
 // whoRepeated says what the ledger shows about the sender of a duplicate, "" if nothing.
 func whoRepeated(first, second row) string {
@@ -74,9 +66,9 @@ func overHTTP(c cause, first, second row) cause {
 	if !first.HTTP() {
 		return c
 	}
-	words := strings.NewReplacer("the 250", "the reply", "whose 250", "whose reply")
-	c = cause{words.Replace(c.detail), words.Replace(c.finding), words.Replace(c.advice)}
-	if strings.Contains(c.advice, "RFC 5321") {
+	words := strings.NewReplacer("the 250", "the reply")
+	c.detail, c.advice = words.Replace(c.detail), words.Replace(c.advice)
+	if c.id == shortTimeout && first.PeerGone {
 		c.advice = "This API has no idempotency key, so each request sends an email. Wait longer for the reply. Some SDKs repeat a request by themselves after their own time limit: raise it."
 	}
 	return c
@@ -84,14 +76,14 @@ func overHTTP(c cause, first, second row) cause {
 
 // afterOtherChannel replaces the cause of a duplicate if what failed in between was the same customer's
 // message on another channel.
-func (j *judgement) afterOtherChannel(first, second row, otherwise cause) cause {
-	for _, a := range j.history.rows {
-		failed := a.Fault != "" && (!a.Stored || !j.history.answered(a) || misled(a))
+func (t *tally) afterOtherChannel(first, second row, otherwise cause) cause {
+	for _, a := range t.history.rows {
+		failed := a.Fault != "" && (!a.Stored || !t.history.answered(a) || misled(a))
 		if failed && a.From >= first.From && a.From <= second.From && a.Recipient == first.Recipient && IsSMS(a.Subject) != IsSMS(first.Subject) {
 			return cause{
-				"it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
-				"When one of email and SMS fails, the other is sent again too.",
-				"Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.",
+				id:     channelRepeated,
+				detail: "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
+				advice: "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.",
 			}
 		}
 	}
@@ -135,15 +127,3 @@ func providerNotes(l Learned, records []Record) (notes []string) {
 }
 
 const mostUnanswered = 8
-
-// doubtUnanswered takes back the blame for missing emails if the fake has refused a request that
-// may have been for them. One that is refused in each run, while all emails arrive, was not.
-func (j *judgement) doubtUnanswered() {
-	unbroken := strings.HasPrefix(j.record.Fault, NoFault)
-	i := slices.IndexFunc(j.record.Unanswered, func(s string) bool { return unbroken || !slices.Contains(j.unanswered, s) })
-	if i < 0 || j.absent == 0 || j.Verdict != verify.Fail || j.Unexpected+j.Avoidable > 0 {
-		return
-	}
-	j.Verdict, j.Findings, j.Causes, j.Advice = verify.Invalid, nil, nil, nil
-	j.Reason = fmt.Sprintf("%s did not arrive, but the fake may be to blame. %s", Emails(j.absent), j.record.Unanswered[i])
-}

@@ -146,3 +146,22 @@ func (r *Run) Recipients() []string { return slices.Sorted(maps.Keys(new(Model).
 func (r *Run) StartedSince(at int64) bool {
 	return newHistory(nil, r.Events).happened(at, r.Closed, started)
 }
+
+// unbroken reports whether it is one of the runs without a fault.
+func (r *Run) unbroken() bool { return strings.HasPrefix(r.Fault, NoFault) }
+
+// name is that of its fault, or [NoFault].
+func (r *Run) name() string {
+	if r.unbroken() {
+		return NoFault
+	}
+	return r.Fault
+}
+
+func (r *Run) orderOf(customer string) (record.Order, bool) {
+	i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == customer })
+	if i < 0 {
+		return record.Order{}, false
+	}
+	return r.Orders[i], true
+}

@@ -2,9 +2,9 @@ package judge
 
 import (
 	"slices"
-	"strings"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/apptest/record"
 )
 
 const surviveTwice = "If the application survives each of these faults alone, look at the code that handles the first: " +
@@ -44,22 +44,6 @@ func (r *Run) placeInChain(recipient string) (place, bool) {
 	return p, true
 }
 
-func (j *judgement) whyMissingInChain(recipient string) cause {
-	m, ok := j.record.chainOf(recipient)
-	if !ok {
-		return cause{"it was not ordered during a fault", "After the faults, the emails of other orders do not come.", lookForStopped}
-	}
-	last, _ := faults.Find(faults.InApplications, m.Faults[len(m.Faults)-1].Name)
-	c := cause{m.Story(), m.Story() + ": the email does not come.", last.Advice.Lost}
-	switch {
-	case j.Lost == 0:
-		c.finding, c.advice = m.Story()+": the email waits, and has not come in time.", sendSooner
-	case len(m.Faults) > 1:
-		c.advice = surviveTwice
-	}
-	return c
-}
-
 // excusedByOneOf reports whether each duplicate up to this one has an excuse of its own. Faults that overlap
 // may cause their duplicates in any order, and long after they have ended.
 func (h *history) excusedByOneOf(first, second row) bool {
@@ -87,7 +71,7 @@ func (h *history) excusedByOneOf(first, second row) bool {
 // inProgress reports whether a case met an email. The time in which its sender may note the reply does not
 // pass while something else is broken.
 func (h *history) inProgress(c faults.Case, copies []row) bool {
-	if !strings.Contains(c.Label, ":") { // a service
+	if record.BrokeService(c) {
 		c.To += reconnecting.Nanoseconds()
 	}
 	return met(c, RecipientOf(copies[0])) || slices.ContainsFunc(copies, func(a row) bool {
@@ -95,21 +79,15 @@ func (h *history) inProgress(c faults.Case, copies []row) bool {
 	})
 }
 
-// Broken names the promises of the file that a run has not kept, the worst first.
-func (m *Model) Broken(r *Run) (checks []string) {
-	f := m.judge(r)
-	for _, c := range []struct {
-		name  string
-		fails bool
-	}{
-		{"unexpected emails", m.Allow.Unexpected.Exceeded(f.Unexpected)},
-		{"missing emails", m.Allow.Lost.Exceeded(f.Lost + f.Late)},
-		{"avoidable duplicates", m.Allow.Avoidable.Exceeded(f.Avoidable + f.Again)},
-		{"unavoidable duplicates", m.Allow.Unavoidable.Exceeded(f.Unavoidable)},
-	} {
-		if c.fails {
-			checks = append(checks, c.name)
-		}
+func (t *tally) whyMissingInChain(recipient string) cause {
+	m, ok := t.record.chainOf(recipient)
+	if !ok {
+		return because(lostUnexplained, "it was not ordered during a fault", lookForStopped)
 	}
-	return checks
+	last, _ := faults.Find(faults.InApplications, m.Faults[len(m.Faults)-1].Name)
+	c := cause{id: lostUnexplained, title: m.Story() + ": the email does not come", detail: m.Story(), advice: last.Advice.Lost}
+	if len(m.Faults) > 1 {
+		c.advice = surviveTwice
+	}
+	return c
 }

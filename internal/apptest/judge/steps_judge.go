@@ -1,14 +1,12 @@
 package judge
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -31,7 +29,7 @@ func (h *history) excusedByCase(first, second row) bool {
 	})
 	copies = append(copies, first)
 	return slices.ContainsFunc(h.cases, func(c faults.Case) bool {
-		if !strings.Contains(c.Label, ":") { // a service
+		if record.BrokeService(c) {
 			c.To += reconnecting.Nanoseconds()
 		}
 		at := len(copies) - 1 // the copy that the case has met
@@ -73,12 +71,13 @@ func (t *tally) halfDone() (customers []string) {
 // Remedies for what a broken step shows.
 const (
 	useOutbox = "Write the email into a table of the order's database, in the order's transaction, and let a worker send it or pass it to the queue from there " +
-		"(the outbox pattern). A job queue that lives in that database does the same."
+		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
 	enqueueInside = "The job is in the queue before its order is committed. " + useOutbox
 	keepUntilSent = "A worker took the job, and no worker sent its email afterwards. Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
 		"Give it a time limit after which a worker gets it again."
-	lookForStopped = "Look in the logs for a worker that has stopped or hangs. After an error of a service, it must connect again and go on, or end so that it is started again."
-	addExpect      = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
+	lookForStopped = "Look in the logs for a worker that has stopped or hangs. After an error of a service, it must connect again and go on, or end so that it is started again. " +
+		"A lock or a running job that a dead worker leaves behind must expire."
+	addExpect = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
 )
 
 // place is where a case broke the application.
@@ -145,26 +144,6 @@ func (p place) String() string {
 	return fmt.Sprintf("%s of %s is slow", s.Name, s.Process)
 }
 
-// remedy says what usually keeps the email of this case.
-func (p place) remedy(orderFailed bool, usual string) string {
-	if p.at < 0 {
-		return map[bool]string{true: useOutbox, false: usual}[orderFailed]
-	}
-	s := p.steps[p.at]
-	queue := func(s faults.Step) bool {
-		return !s.InDatabase() && s.Service != faults.TheMailServer
-	}
-	before, _ := p.neighbour(-1)
-	next, _ := p.neighbour(1)
-	switch takesOrders := !p.Backlog && s.Process == p.steps[0].Process; {
-	case takesOrders && queue(p.steps[0]) && (s.InDatabase() && before.Name == p.steps[0].Name || p.at == 0 && next.InDatabase()):
-		return enqueueInside
-	case takesOrders && (orderFailed || !p.Sends || p.beforeQueue()):
-		return useOutbox
-	}
-	return keepUntilSent
-}
-
 // beforeQueue reports whether the case came after the order's write to its database, and before a queue had its job.
 func (p place) beforeQueue() bool {
 	enqueue := slices.IndexFunc(p.steps, func(s faults.Step) bool { return !s.InDatabase() })
@@ -198,178 +177,8 @@ func (r *Run) suspects() []faults.Case {
 	return r.cases()
 }
 
-// whyMissingInCase names the case that met the order, or else the last one before it.
-func (j *judgement) whyMissingInCase(recipient string) cause {
-	r := j.record
-	if p, ok := r.placeOf(recipient); ok && j.Lost == 0 {
-		return cause{p.String(), p.String() + ": its email waits, and has not come in time.", sendSooner}
-	} else if ok {
-		return cause{p.String(), p.String() + ": the order exists, and its email does not come.", p.remedy(r.orderFailed(recipient), r.IfLost)}
-	}
-	if suspects := r.suspects(); len(suspects) == 1 {
-		p := r.place(suspects[0])
-		return cause{p.String(), p.String() + ": an email does not come.", p.remedy(false, r.IfLost)}
-	} else if len(suspects) > 1 {
-		return cause{
-			"nothing shows which of the broken steps or services had it", "Emails do not come after steps or services were broken (" + r.Fault + ").",
-			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.",
-		}
-	}
-	p := r.lastBefore(recipient)
-	return cause{
-		"it was not ordered during a fault; the last one before was: " + p.String(), "After " + p.String() + ", the emails of other orders do not come.",
-		lookForStopped,
-	}
-}
-
-// inCase rewords the cause of an email that should not have come, if a case met its order.
-func (j *judgement) inCase(recipient, what string, c cause) cause {
-	if p, ok := j.record.placeOf(recipient); ok {
-		c.finding = p.String() + ": " + what + "."
-		if p.remedy(true, "") == enqueueInside && j.record.orderFailed(recipient) {
-			c.advice = enqueueInside
-		}
-	}
-	return c
-}
-
-// judgeCases adds the result of each case. It comes after the verdict on the emails.
-func (j *judgement) judgeCases() {
-	r, open := j.record, j.halfDone()
-	for _, customer := range open {
-		const unknown = " order failed after a write was committed, and no email came. If the order exists, its email is lost."
-		c := cause{"a service has stored its address", "An" + unknown, addExpect}
-		if p, ok := r.placeOf(customer); ok {
-			c.detail, c.finding = p.String(), p.String()+": the"+unknown
-		}
-		j.found(c, j.mail(reports.MailNotArrived, customer, "", c.detail, j.history.of[customer]))
-		j.Verdict = verify.Worse(j.Verdict, verify.Undecided)
-	}
-	if r.Breaks == nil || r.Schedule != nil {
-		return
-	}
-	for _, c := range r.Breaks.Cases {
-		result := reports.ApplicationCase{Label: c.Label, Result: reports.CaseUntried, Why: c.Untried}
-		if c.Untried == "" {
-			result.Result, result.Why = j.resultOf(c, open), r.place(c).String()
-		}
-		j.Cases = append(j.Cases, result)
-	}
-	for i, c := range j.Causes {
-		if len(c.Emails) == 0 || r.Command == "" || strings.Contains(r.Command, " --step ") {
-			continue
-		}
-		if p, ok := r.placeOf(c.Emails[0].Recipient); ok {
-			j.Causes[i].Command = withStep(r.Command, p.Label)
-		} else if cancel, _ := r.CancelOf(c.Emails[0].Recipient); cancel.Step != "" {
-			_, label, _ := strings.Cut(cancel.Step, " ") // before or after
-			j.Causes[i].Command = withStep(r.Command, label)
-		}
-	}
-}
-
 func withStep(command, label string) string {
 	return command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
-}
-
-func (j *judgement) resultOf(c faults.Case, open []string) string {
-	has := func(what string) bool {
-		return slices.ContainsFunc(j.Emails, func(m reports.ApplicationMail) bool { return m.What == what && met(c, m.Recipient) })
-	}
-	others := slices.ContainsFunc(j.missing(), func(d delivery) bool {
-		_, known := j.record.placeOf(d.promise.recipient)
-		return !known && (len(j.record.Orders) == 0 || j.record.lastBefore(d.promise.recipient).Label == c.Label)
-	})
-	unclear := others && len(j.record.suspects()) > 1
-	switch {
-	case has(reports.MailUnexpected):
-		return reports.CaseUnexpected
-	case has(reports.MailNotArrived) && j.Lost == 0: // pending counts it
-		return reports.CaseUndecided
-	case has(reports.MailNotArrived), others && !unclear:
-		return reports.CaseMissing
-	case has(reports.MailAvoidable):
-		return reports.CaseAvoidable
-	case unclear, slices.ContainsFunc(open, func(customer string) bool { return met(c, customer) }):
-		return reports.CaseUndecided
-	case has(reports.MailUnavoidable):
-		return reports.CaseTwice
-	}
-	return reports.CaseSafe
-}
-
-// atFinalDot has the faults that break the hand-over of an email, in the order of stepFaults.
-var atFinalDot = []string{"killed-before-storing", "killed-after-storing", "reply-lost", "rejected-after-dot", "slow-reply"}
-
-// addCrashTable puts together the cases of all runs, and says what they have not tested.
-func addCrashTable(result *reports.Application, records []Record) {
-	var steps []faults.Step
-	var services, untested []string
-	for _, r := range records {
-		if Watched(r.Fault) && r.Inapplicable && r.Breaks == nil {
-			untested = append(untested, "the gap between an order and its email ("+r.Skipped+")")
-		}
-		if r.Breaks == nil {
-			continue
-		}
-		if len(r.Orders) == 0 && r.Skipped == "" && r.Schedule == nil {
-			untested = append(untested, "the gap between an order and its email ("+NoOrder+")")
-		}
-		steps = append(steps, r.Breaks.Steps...)
-		for _, why := range r.Breaks.Unseen {
-			untested = append(untested, "steps that the proxy could not read ("+why+")")
-		}
-		for _, c := range r.Breaks.Cases {
-			if c.Untried != "" && (len(r.Breaks.Steps) == 0 || r.Skipped != "") { // the others are in the rows
-				untested = append(untested, fmt.Sprintf("%s at %s (%s)", r.Fault, c.Label, c.Untried))
-			}
-			if slices.Contains(ServiceFaults, r.Fault) && !slices.Contains(services, c.Label) {
-				services = append(services, c.Label)
-			}
-		}
-	}
-	if len(steps) > 0 && slices.ContainsFunc(records, func(r Record) bool { return len(r.Orders) > 0 }) && !slices.ContainsFunc(steps, faults.Step.InDatabase) {
-		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
-	}
-	for _, text := range append(untested, addStepRows(result, records)...) {
-		if !slices.Contains(result.NotTested, text) {
-			result.NotTested = append(result.NotTested, text)
-		}
-	}
-	for _, name := range services {
-		row := reports.ApplicationCrashRow{Name: name}
-		for _, fault := range ServiceFaults {
-			row.Cells = append(row.Cells, cell(result.Faults, fault, name))
-		}
-		result.Services = append(result.Services, row)
-	}
-}
-
-func cell(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
-	for _, f := range all {
-		if i := slices.IndexFunc(f.Cases, func(c reports.ApplicationCase) bool { return c.Label == label }); f.Name == fault && i >= 0 {
-			c := f.Cases[i]
-			c.Fault = fault
-			return c
-		}
-	}
-	return reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
-}
-
-// wholeRun is the cell of a step that a fault of the mail server breaks.
-func wholeRun(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
-	c := reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
-	i := slices.IndexFunc(all, func(f reports.ApplicationFault) bool { return f.Name == fault })
-	if i < 0 || all[i].Verdict == verify.SkippedRun || all[i].Verdict == verify.Invalid {
-		return c
-	}
-	f := all[i]
-	when := func(so bool, result string) string { return map[bool]string{true: result}[so] }
-	c.Fault, c.Why = fault, f.Text
-	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0, reports.CaseMissing),
-		when(f.Avoidable+f.Again > 0, reports.CaseAvoidable), when(f.Verdict == verify.Undecided, reports.CaseUndecided),
-		when(f.Unavoidable > 0, reports.CaseTwice), reports.CaseSafe)
-	return c
 }
 
 var (
@@ -384,3 +193,136 @@ func Watched(fault string) bool {
 
 // NoOrder is why the steps of an order cannot be broken.
 const NoOrder = "it needs order instead of workload"
+
+// process is that of the broken step, "" for a service or a chain.
+func (p place) process() string {
+	if p.at < 0 {
+		return ""
+	}
+	return p.steps[p.at].Process
+}
+
+// cutShort reports whether the case may have kept its process from one of its steps.
+func (p place) cutShort() bool {
+	_, more := p.neighbour(1)
+	return more || p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails || p.steps[p.at].NoReply
+}
+
+// whyMissing explains the loss of an email that met this case; false if the case does not explain it.
+func (p place) whyMissing(orderFailed bool, usual string) (cause, bool) {
+	detail := p.String() + ": the order exists, and its email does not come"
+	switch {
+	case p.at < 0 && orderFailed:
+		return because(dualWrite, detail, useOutbox), true
+	case p.at < 0:
+		return because(lostInOutage, detail, "Which step lost it is not known. "+usual).in(p.Label), true
+	}
+	takesOrders := !p.Backlog && p.process() == p.steps[0].Process
+	switch {
+	case p.fault == faults.StepSlow: // nothing failed, so something was too early
+		return queuedEarly(detail).in(p.process()), takesOrders && p.at > 0 && p.steps[p.at].InDatabase()
+	case takesOrders && (orderFailed || !p.Sends || p.beforeQueue()):
+		return because(dualWrite, detail, useOutbox).in(p.process()), p.cutShort()
+	}
+	return because(jobLost, detail, keepUntilSent).in(p.process()), true
+}
+
+// whyMissingInCase names the case that met the order, or else the last one before it.
+func (t *tally) whyMissingInCase(recipient string) cause {
+	r := t.record
+	p, ok := r.placeOf(recipient)
+	switch suspects := r.suspects(); {
+	case ok:
+	case len(suspects) == 1:
+		p = r.place(suspects[0])
+	case len(suspects) > 1:
+		return because(lostUnexplained, "nothing shows which of the broken steps or services had it",
+			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.")
+	default:
+		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.lastBefore(recipient).String(), lookForStopped)
+	}
+	if c, explains := p.whyMissing(r.orderFailed(recipient), r.IfLost); explains {
+		return c
+	}
+	return t.unexplained(p.String() + ", but nothing shows that this lost the email")
+}
+
+// inCase adds to a cause the case that met its order.
+func (t *tally) inCase(recipient string, c cause) cause {
+	if p, ok := t.record.placeOf(recipient); ok {
+		c.place, c.detail = p.process(), p.String()+": "+c.detail
+	}
+	return c
+}
+
+func (t *tally) checkHalfDone() (all []finding) {
+	c := because(dualWrite, "the order failed after a write was committed, and no email came. If the order exists, its email is lost", addExpect)
+	c.title = "The order may be committed before its email is stored"
+	for _, customer := range t.halfDone() {
+		all = append(all, t.found(open, t.inCase(customer, c), reports.MailNotArrived, customer, "", t.history.of[customer]))
+	}
+	return all
+}
+
+// commandFor repeats only the case of a finding, "" if that of the run does.
+func (t *tally) commandFor(f finding) string {
+	r := t.record
+	if f.mail == nil || r.Schedule != nil || r.Command == "" || strings.Contains(r.Command, " --step ") {
+		return ""
+	}
+	if p, ok := r.placeOf(f.mail.Recipient); ok {
+		return withStep(r.Command, p.Label)
+	}
+	if cancel, _ := r.CancelOf(f.mail.Recipient); cancel.Step != "" {
+		_, label, _ := strings.Cut(cancel.Step, " ") // before or after
+		return withStep(r.Command, label)
+	}
+	return ""
+}
+
+// caseResults are the run's cells of the crash table.
+func (j *judgement) caseResults() (all []reports.ApplicationCase) {
+	r := j.record
+	if r.Breaks == nil || r.Schedule != nil {
+		return nil
+	}
+	for _, c := range r.Breaks.Cases {
+		result := reports.ApplicationCase{Label: c.Label, Result: reports.CaseUntried, Why: c.Untried}
+		if c.Untried == "" {
+			worst := 0
+			for _, f := range j.findings {
+				worst = max(worst, slices.Index(cellOrder, j.cellOf(c, f)))
+			}
+			result.Result, result.Why = cellOrder[worst], r.place(c).String()
+		}
+		all = append(all, result)
+	}
+	return all
+}
+
+// cellOrder has the worst last.
+var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseMissing, reports.CaseUnexpected}
+
+// cellOf is what one finding says about a case.
+func (t *tally) cellOf(c faults.Case, f finding) string {
+	if f.mail == nil || f.id == lostWithoutFault {
+		return reports.CaseSafe
+	}
+	r, customer := t.record, f.mail.Recipient
+	_, placed := r.placeOf(customer)
+	suspected := f.class == absent && !placed && (len(r.Orders) == 0 || r.lastBefore(customer).Label == c.Label)
+	switch {
+	case !met(c, customer) && !suspected:
+	case f.class == open, f.mayCome, suspected && f.id == lostUnexplained:
+		return reports.CaseUndecided
+	case f.class == absent:
+		return reports.CaseMissing
+	case f.class == unwanted:
+		return reports.CaseUnexpected
+	case f.class == avoidable:
+		return reports.CaseAvoidable
+	case f.class == unavoidable:
+		return reports.CaseTwice
+	}
+	return reports.CaseSafe
+}

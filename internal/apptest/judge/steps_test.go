@@ -118,7 +118,8 @@ func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	t.Parallel()
 	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer}}
 	at := func(fault string, i int) string {
-		return place{Case: faults.Case{Sends: true}, fault: fault, steps: steps, at: i}.remedy(false, "")
+		c, _ := place{Case: faults.Case{Sends: true}, fault: fault, steps: steps, at: i}.whyMissing(false, "")
+		return c.advice
 	}
 	require.Equal(t, useOutbox, at(faults.KilledAfterStep, 0))
 	require.Equal(t, useOutbox, at(faults.StepFails, 1))

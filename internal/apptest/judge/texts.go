@@ -46,28 +46,29 @@ func (t *tally) emptied(e *email) bool {
 		slices.ContainsFunc(e.copies, func(a row) bool { return t.record.Contents[a.ID].Shape == noText }) && t.hasText(e.shape)
 }
 
-// countTexts fails for an empty text. Any other text may be right, so it is only noted.
-func (j *judgement) countTexts() {
-	empty := cause{
-		"its text is empty; without a fault, this email always has a text", "Emails arrive with an empty text.",
-		"Make the whole message anew for each attempt. A stream or a file that the first attempt has read is empty in the second.",
-	}
-	differ := 0
-	for _, d := range j.deliveries {
-		switch {
-		case d.email == nil:
-		case j.emptied(d.email):
-			j.foundUnexpected(empty, j.mail(reports.MailUnexpected, d.promise.recipient, d.name(), empty.detail, j.attempts(d)))
-		case d.form != "" && d.content.Shape != "" && j.texts[d.shape] != nil && !slices.Contains(j.texts[d.shape], d.content.Shape):
-			differ++
+// checkTexts finds empty texts. Any other text may be right.
+func (t *tally) checkTexts() (all []finding) {
+	empty := because(emptyText, "its text is empty; without a fault, this email always has a text",
+		"Make the whole message anew for each attempt. A stream or a file that the first attempt has read is empty in the second.")
+	for _, d := range t.arrived() {
+		if t.emptied(d.email) {
+			all = append(all, t.foundIn(d, unwanted, empty, reports.MailUnexpected))
 		}
 	}
-	for _, e := range j.others {
-		if j.emptied(e) {
-			j.foundUnexpected(empty, j.mail(reports.MailUnexpected, e.recipient, e.subject, empty.detail, e.copies))
+	for _, e := range t.others {
+		if t.emptied(e) {
+			all = append(all, t.found(unwanted, empty, reports.MailUnexpected, e.recipient, e.subject, e.copies))
 		}
 	}
-	if differ > 0 {
-		j.note("%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
+	return all
+}
+
+// unusualTexts counts the emails whose text was not seen without a fault.
+func (t *tally) unusualTexts() (n int) {
+	for _, d := range t.arrived() {
+		if !t.emptied(d.email) && d.form != "" && d.content.Shape != "" && t.texts[d.shape] != nil && !slices.Contains(t.texts[d.shape], d.content.Shape) {
+			n++
+		}
 	}
+	return n
 }

@@ -24,7 +24,7 @@ func Unclear(l Learned) error {
 		})
 	}
 	same := slices.EqualFunc(twice[0], twice[1], func(a, b delivery) bool { return a.promise == b.promise && len(a.copies) == len(b.copies) })
-	if len(twice[0]) == 0 || !same || m.SameEmail || m.withoutFault(l).Verdict == verify.Pass {
+	if len(twice[0]) == 0 || !same || m.SameEmail || m.judgeAll(l, nil).withoutFault().Verdict == verify.Pass {
 		return nil
 	}
 	d := twice[0][0]

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"mailproof/fakes/ledger"
@@ -56,6 +57,19 @@ type Learned struct {
 	Notes []string `json:"notes,omitempty"`
 	// Servers are the databases and queues among the services of a compose file.
 	Servers []string `json:"servers,omitempty"`
+	// Baseline is the one with which the test was judged. OnlyStep is the value of --step.
+	Baseline []Known `json:"baseline,omitempty"`
+	OnlyStep string  `json:"only_step,omitempty"`
+}
+
+// Known is an entry of a baseline: a finding that is accepted under some faults.
+type Known struct {
+	ID     string   `json:"id" yaml:"id"`
+	Place  string   `json:"place,omitempty" yaml:"place,omitempty"`
+	Faults []string `json:"faults" yaml:"faults,flow"`
+	// Finding and Reason are for people.
+	Finding string `json:"finding,omitempty" yaml:"finding,omitempty"`
+	Reason  string `json:"reason,omitempty" yaml:"reason"`
 }
 
 // Record is what was observed in one run. Its instants are those of the ledger.
@@ -220,3 +234,6 @@ type Flood struct {
 
 // Breaks is what a fault that breaks steps or services has seen and done.
 type Breaks = faults.Breaks
+
+// BrokeService tells the case of a service from that of a step or a process. Older records show it only in the label.
+func BrokeService(c faults.Case) bool { return c.OfService || !strings.Contains(c.Label, ":") }

@@ -1,0 +1,124 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+)
+
+// defect is the id of something that must be fixed. Baselines hold these ids: never rename or remove one.
+type defect string
+
+const (
+	sendingStops       defect = "sending-stops"
+	wrongRecipient     defect = "wrong-recipient"
+	lostWithoutFault   defect = "lost-without-fault"
+	orderForgotten     defect = "order-forgotten"
+	badAddressBlocks   defect = "bad-address-blocks"
+	keyReused          defect = "idempotency-key-reused"
+	refusedForGood     defect = "request-refused"
+	noTimeout          defect = "no-timeout"
+	notRetried         defect = "not-retried"
+	recipientIgnored   defect = "rejected-recipient-ignored"
+	batchErrorIgnored  defect = "batch-error-ignored"
+	jobLost            defect = "job-not-recovered"
+	dualWrite          defect = "dual-write"
+	lostInOutage       defect = "lost-in-outage"
+	lostUnexplained    defect = "lost-unexplained"
+	emptyText          defect = "empty-text"
+	beforeCommit       defect = "sent-before-commit"
+	afterCancel        defect = "sent-after-cancel"
+	unlisted           defect = "not-expected"
+	ordersHang         defect = "orders-hang"
+	ordersFail         defect = "orders-fail"
+	twoSenders         defect = "two-senders"
+	batchRepeated      defect = "batch-repeated"
+	channelRepeated    defect = "other-channel-repeated"
+	recipientsRepeated defect = "all-recipients-repeated"
+	noKey              defect = "no-idempotency-key"
+	noGracefulStop     defect = "no-graceful-shutdown"
+	shortTimeout       defect = "timeout-too-short"
+	repeatedInOutage   defect = "repeated-in-outage"
+	repeated           defect = "duplicate-unexplained"
+	stillPending       defect = "still-pending"
+	behindBulk         defect = "behind-bulk"
+	tooLate            defect = "late"
+	manyUnavoidable    defect = "unavoidable-duplicates"
+)
+
+type description struct {
+	id    defect
+	title string
+}
+
+// defects has the most harmful to customers first.
+var defects = []description{
+	{sendingStops, "Sending stops after a fault, and later orders get no email"},
+	{wrongRecipient, "Customers get the emails of other customers"},
+	{lostWithoutFault, "Emails go missing without any fault"},
+	{orderForgotten, "Orders are acknowledged that do not exist"},
+	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
+	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},
+	{refusedForGood, "The provider refuses the application's request with a permanent error"},
+	{noTimeout, "One connection that never answers holds up the other emails"},
+	{notRetried, "An email is not retried, or not for long enough, after a temporary error of the mail server"},
+	{recipientIgnored, "A rejected recipient is not retried if another one was accepted"},
+	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},
+	{jobLost, "An email is not picked up again after the process that had it was interrupted"},
+	{dualWrite, "The order is committed before its email is stored"},
+	{lostInOutage, "Emails go missing when a database or a queue is down"},
+	{lostUnexplained, "Emails go missing, and the cause is not known"},
+	{emptyText, "Emails arrive with an empty text"},
+	{beforeCommit, "The email is sent before COMMIT"},
+	{afterCancel, "Emails are sent after their order was cancelled"},
+	{unlisted, "Emails arrive that expect does not list"},
+	{ordersHang, "Orders hang after a fault"},
+	{ordersFail, "Orders fail when the mail server does"},
+	{twoSenders, "Two senders had the same email"},
+	{batchRepeated, "When a batch is interrupted, its emails that had arrived are sent again"},
+	{channelRepeated, "When one of email and SMS fails, the other is sent again too"},
+	{recipientsRepeated, "After one recipient was rejected, an email is sent again to all"},
+	{noKey, "Emails arrive twice, because the attempts have no common Idempotency-Key"},
+	{noGracefulStop, "After SIGTERM, the email in progress is sent again"},
+	{shortTimeout, "A slow attempt counts as failed, and its email is sent again"},
+	{repeatedInOutage, "While a service or a step fails, emails are sent again without need"},
+	{repeated, "An accepted email is sent again, and the cause is not known"},
+	{stillPending, "The application still counts emails as pending that have arrived"},
+	{behindBulk, "The emails of orders wait behind bulk emails"},
+	{tooLate, "Emails arrive later than within allows"},
+	{manyUnavoidable, "More emails arrive twice than allow permits, although their sender could not know"},
+}
+
+// rank is 0 for the most harmful.
+func (d defect) rank() int {
+	return slices.IndexFunc(defects, func(known description) bool { return known.id == d })
+}
+
+// IDs lists those of all findings, the most harmful first.
+func IDs() (ids []string) {
+	for _, d := range defects {
+		ids = append(ids, string(d.id))
+	}
+	return ids
+}
+
+// cause is what the evidence says about one email. id and place identify it; the texts only show it.
+type cause struct {
+	id defect
+	// place is the process or the service that has the defect, "" if the run does not show it. It is no step:
+	// one defect spans several, and their names depend on what a run has learned.
+	place  string
+	title  string // if the evidence allows a better one than that of id
+	detail string // a few words beside the email
+	advice string
+}
+
+func because(id defect, detail, advice string) cause {
+	return cause{id: id, detail: detail, advice: advice}
+}
+
+func (c cause) in(place string) cause {
+	c.place = place
+	return c
+}
+
+func (c cause) sentence() string { return cmp.Or(c.title, defects[c.id.rank()].title) + "." }

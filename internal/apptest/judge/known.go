@@ -1,0 +1,141 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/record"
+)
+
+// atRandom is the fault that strikes somewhere else with each seed.
+const atRandom = "killed-at-random"
+
+// describes reports whether an entry has the id and the place of a cause. A place that is not known fits any.
+func describes(k record.Known, c cause) bool {
+	return k.ID == string(c.id) && (k.Place == c.place || k.Place == "" || c.place == "")
+}
+
+// accepts also compares the fault, unless chance decides: a defect that needs no fault can show in any run.
+func accepts(k record.Known, c cause, r *Run) bool {
+	anyFault := r.Fault == atRandom || c.id == lostWithoutFault || slices.Contains(k.Faults, NoFault)
+	return describes(k, c) && (anyFault || slices.Contains(k.Faults, r.name()))
+}
+
+func knownAs(baseline []record.Known, c cause, r *Run) *record.Known {
+	if i := slices.IndexFunc(baseline, func(k record.Known) bool { return accepts(k, c, r) }); i >= 0 {
+		return &baseline[i]
+	}
+	return nil
+}
+
+// test is the judgements of all runs, first those without a fault.
+type test struct {
+	Learned
+	runs []*judgement
+}
+
+func (m *Model) judgeAll(l Learned, records []Record) test {
+	t := test{Learned: l}
+	for _, r := range l.Runs {
+		t.runs = append(t.runs, m.judge(Run(r).Unswept()))
+	}
+	for _, r := range runsOf(records) {
+		t.runs = append(t.runs, m.judge(r))
+	}
+	return t
+}
+
+// cleared reports whether a fault was tried in full, and has not shown an entry.
+func (t test) cleared(k record.Known, fault string) (ran bool) {
+	for _, j := range t.runs {
+		r := j.record
+		if r.name() != fault {
+			continue
+		}
+		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.Breaks.Cases, func(c faults.Case) bool {
+			return c.Untried != "" && (k.Place == "" || k.Place == cmp.Or(r.place(c).process(), c.Label))
+		}))
+		if partly || j.rule.verdict == verify.Invalid || j.rule.verdict == verify.SkippedRun || r.Skipped != "" || j.has(verify.Invalid) || j.shows(k) {
+			return false
+		}
+		ran = true
+	}
+	return ran
+}
+
+func (j *judgement) shows(k record.Known) bool {
+	return slices.ContainsFunc(j.findings, func(f finding) bool { return describes(k, f.cause) })
+}
+
+// gone reports whether all faults of an entry have run, and no run has shown it.
+func (t test) gone(k record.Known) bool {
+	return !slices.ContainsFunc(k.Faults, func(fault string) bool { return !t.cleared(k, fault) }) &&
+		!slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.shows(k) })
+}
+
+// byChance reports whether a test can miss an entry although its defect is still there.
+func byChance(k record.Known) bool {
+	return k.ID == string(lostWithoutFault) || slices.Equal(k.Faults, []string{atRandom})
+}
+
+// goneNotes name the entries that no longer occur.
+func (t test) goneNotes() (notes []string) {
+	for _, k := range t.Baseline {
+		name, then := k.ID, "--update-baseline removes it."
+		if k.Place != "" {
+			name += " in " + k.Place
+		}
+		if byChance(k) {
+			then = "It depends on chance: remove it yourself once it is fixed."
+		}
+		if t.gone(k) {
+			notes = append(notes, fmt.Sprintf("The baseline's entry %s no longer occurs. %s", name, then))
+		}
+	}
+	return notes
+}
+
+// Baseline returns the entries that accept the findings of a test, the most harmful first. Of l.Baseline it
+// keeps the reasons, and what the test has not tried. It takes nothing from an invalid run.
+func Baseline(l Learned, records []Record) []record.Known {
+	all := slices.Clone(l.Baseline)
+	l.Baseline = nil
+	t := ModelOf(l).judgeAll(l, records)
+	for i, k := range all {
+		all[i].Faults = slices.DeleteFunc(slices.Clone(k.Faults), func(fault string) bool { return !byChance(k) && t.cleared(k, fault) })
+	}
+	for _, placed := range []bool{true, false} { // so that a finding without a place joins one that has it
+		for _, j := range t.runs {
+			for _, f := range j.findings {
+				if (f.place != "") == placed && j.rule.verdict != verify.Invalid && (f.verdict == verify.Fail || f.verdict == verify.Undecided) {
+					all = enter(all, f.cause, j.record.name())
+				}
+			}
+		}
+	}
+	all = slices.DeleteFunc(all, func(k record.Known) bool { return len(k.Faults) == 0 })
+	slices.SortStableFunc(all, func(a, b record.Known) int {
+		return cmp.Or(defect(a.ID).rank()-defect(b.ID).rank(), cmp.Compare(a.Place, b.Place))
+	})
+	return all
+}
+
+// enter adds a fault to the entry of a cause. Of several, that is the one which has the fault, or else the last.
+func enter(all []record.Known, c cause, fault string) []record.Known {
+	at := -1
+	for i, k := range all {
+		if describes(k, c) && (at < 0 || !slices.Contains(all[at].Faults, fault)) {
+			at = i
+		}
+	}
+	if at < 0 {
+		at, all = len(all), append(all, record.Known{ID: string(c.id)})
+	}
+	k := &all[at]
+	k.Place, k.Finding, k.Faults = cmp.Or(k.Place, c.place), cmp.Or(k.Finding, c.sentence()), union(k.Faults, fault)
+	slices.Sort(k.Faults)
+	return all
+}

@@ -1,0 +1,233 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// report puts a judgement into counts and words. It decides nothing.
+func (j *judgement) report() reports.ApplicationFault {
+	r := j.record
+	f := reports.ApplicationFault{
+		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
+		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil,
+		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == ""),
+	}
+	if r.Skipped != "" {
+		if len(j.findings) == 0 {
+			return f
+		}
+		f.Text = "the fault had not been injected yet"
+	}
+	j.addCounts(&f)
+	j.addEmails(&f)
+	j.addCauses(&f)
+	j.addWait(&f)
+	f.Notes, f.Cases = j.notes(f), j.caseResults()
+	return f
+}
+
+func (j *judgement) addCounts(f *reports.ApplicationFault) {
+	count := func(c class) int { return sum(j.findings, of(c)) }
+	flood, waiting := j.timeFlood(), sum(j.findings, func(f finding) bool { return f.waits })
+	f.Arrived = len(slices.DeleteFunc(j.arrived(), func(d delivery) bool { return d.optional }))
+	f.Expected = f.Arrived + count(absent) + flood.missing
+	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
+	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
+	f.IdleP95Seconds, f.FloodP95Seconds = flood.idle.Seconds(), flood.behind.Seconds()
+	if j.record.Skipped == "" {
+		f.OrdersFailed = j.record.ordersFailed()
+	}
+}
+
+func (j *judgement) addEmails(f *reports.ApplicationFault) {
+	for _, found := range j.findings {
+		if found.mail != nil && found.class != open {
+			f.Emails = append(f.Emails, *found.mail)
+		}
+	}
+	ended := j.faultEnded()
+	for _, d := range j.arrived() {
+		late := j.delayOf(d, ended)
+		if late.stepped {
+			f.Delayed, f.DelayedSeconds = f.Delayed+1, max(f.DelayedSeconds, late.took.Seconds())
+		}
+		if late.stepped && !late.overdue {
+			f.Emails = append(f.Emails, j.mail(reports.MailDelayed, d.promise.recipient, d.name(), late.String(), j.attempts(d)))
+		}
+	}
+	for _, e := range slices.Concat(j.strangers, j.others) {
+		if !j.staff[e.recipient] && !j.emptied(e) { // their usual copies are no news
+			f.Others = append(f.Others, j.mail(reports.MailOther, e.recipient, e.subject, "", e.copies))
+		}
+	}
+	slices.SortStableFunc(f.Emails, func(a, b reports.ApplicationMail) int {
+		return cmp.Compare(slices.Index(problems, a.What), slices.Index(problems, b.What))
+	})
+	f.Emails, f.Others = f.Emails[:min(len(f.Emails), mostEmails)], f.Others[:min(len(f.Others), mostEmails)]
+}
+
+// addCauses puts together the findings that have one id and one place.
+func (j *judgement) addCauses(f *reports.ApplicationFault) {
+	for _, found := range j.findings {
+		advice := j.adviceOn(found)
+		f.Advice = union(f.Advice, advice...)
+		switch {
+		case f.Verdict == verify.Invalid, found.verdict == verify.Invalid:
+		case found.verdict != verify.Pass:
+			f.Causes, f.Findings = j.merge(f.Causes, found, advice), union(f.Findings, found.sentence())
+		case found.class != unavoidable || found.known != nil:
+			f.Accepted = j.merge(f.Accepted, found, advice)
+		}
+	}
+}
+
+func (j *judgement) merge(all []reports.ApplicationCause, f finding, advice []string) []reports.ApplicationCause {
+	i := slices.IndexFunc(all, func(c reports.ApplicationCause) bool { return c.ID == string(f.id) && c.Place == f.place })
+	if i < 0 {
+		i, all = len(all), append(all, reports.ApplicationCause{
+			ID: string(f.id), Place: f.place, Finding: f.sentence(), Harm: len(defects) - f.id.rank(), Verdict: f.verdict, Command: j.commandFor(f),
+		})
+	}
+	c := &all[i]
+	c.Verdict, c.Advice = verify.Worse(c.Verdict, f.verdict), union(c.Advice, advice...)
+	if f.known != nil {
+		c.Known, c.Reason = true, f.known.Reason
+	}
+	if f.mail != nil {
+		c.Emails = append(c.Emails, *f.mail)
+	}
+	return all
+}
+
+// union appends the texts that are neither empty nor there.
+func union(list []string, texts ...string) []string {
+	for _, text := range texts {
+		if text != "" && !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// adviceOn adds to the advice for a cause what else may explain a missing email.
+func (j *judgement) adviceOn(f finding) []string {
+	r, advice := j.record, []string{f.advice}
+	switch {
+	case f.verdict == verify.Invalid && r.WorkloadFailed != "":
+		return []string{useOrder}
+	case f.verdict == verify.Invalid:
+		return nil
+	case f.class != absent, r.Silence != nil, f.id.final():
+	case f.mayCome:
+		advice = append(advice, "pending counts a job, which may be this one. Wait longer to see whether a timer sends it.")
+	case r.clockMoved() && j.pending(r) == 0:
+	case j.Processes:
+		advice = append(advice, "A timer of the application may still send the missing emails. Wait longer to find out.")
+	default:
+		advice = append(advice, "The file names no processes. If a worker or a cron job would send the missing emails later, add it, or wait longer.")
+	}
+	if f.class == absent && j.Serves && !j.Order && !j.Expect {
+		advice = append(advice, useOrder)
+	}
+	return advice
+}
+
+// addWait says what is known about the missing emails: not that they are lost.
+func (j *judgement) addWait(f *reports.ApplicationFault) {
+	r, longer := j.record, sum(j.findings, hangs) > 0
+	say := func(text string) { f.Reason = strings.TrimPrefix(f.Reason+"; "+text, "; ") }
+	if f.Verdict != verify.Invalid && (j.has(verify.Fail, absent) || j.has(verify.Undecided, absent)) {
+		waited, said := j.waited()
+		say(said)
+		f.WaitedSeconds, f.ClockMoved = waited.Seconds(), r.clockMoved()
+		longer = r.Silence == nil || r.Silence.Lasted < r.Silence.Allowed
+	}
+	if r.CutOff > 0 {
+		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
+	}
+	if command, _, _ := strings.Cut(r.Command, " --within "); longer && command != "" {
+		f.LongerCommand = fmt.Sprintf("%s --within %.0fm", command, max(10*time.Minute, 5*j.Within).Minutes())
+	}
+}
+
+func (j *judgement) waited() (time.Duration, string) {
+	r, missing := j.record, Emails(sum(j.findings, of(absent)))
+	waited, said := j.Within, missing+": not arrived within "+About(j.Within)
+	switch {
+	case r.Silence != nil:
+		return r.Silence.Lasted, fmt.Sprintf("%s had not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
+			missing, About(r.Silence.Lasted), About(r.Silence.Allowed))
+	case r.clockMoved():
+		waited = r.passed(j.faultEnded(), r.Closed)
+		said += ", nor when the application's clock was moved forward by " + About(r.ahead(r.Closed))
+	case r.Slept && j.Processes:
+		said += "; the application slept, and did not look at its moved clock"
+	}
+	if n := j.pending(r); n > 0 {
+		said += fmt.Sprintf("; pending still counts %d, of any customer", n)
+	}
+	return waited, said
+}
+
+// notes are the facts about a run that are no finding.
+func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
+	r := j.record
+	note := func(so bool, format string, values ...any) {
+		if so {
+			notes = append(notes, fmt.Sprintf(format, values...))
+		}
+	}
+	missing, differ, flood, theirs := len(j.missing()), j.unusualTexts(), j.timeFlood(), "their emails may arrive or not"
+	if j.Expect {
+		theirs = "expect decides about their emails"
+	}
+	note(r.Silence != nil && missing > 0 && f.Lost == 0, "%s still waited on the silent connection; the others arrived.", Emails(missing))
+	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps; in real time it may be sooner.",
+		Emails(f.Delayed), About(seconds(f.DelayedSeconds)))
+	note(differ > 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
+	note(f.OrdersFailed > 0 && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
+		f.OrdersFailed, len(r.Orders), theirs)
+	note(flood.verdict == verify.Pass, "%s.", flood.said)
+	return append(notes, j.cancelNotes()...)
+}
+
+// mostEmails limits the timelines per fault.
+const mostEmails = 200
+
+// problems has the worst first.
+var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
+
+func (t *tally) mail(what, recipient, name, detail string, attempts []row) reports.ApplicationMail {
+	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: detail}
+	m.SetMoments(t.timeline(recipient, attempts, what == reports.MailNotArrived))
+	return m
+}
+
+// name is the subject, as far as it is known.
+func (d delivery) name() string {
+	switch {
+	case d.email != nil:
+		return d.email.subject
+	case d.fixed:
+		return d.promise.subject
+	case !d.kind.telling():
+		return ""
+	}
+	return strings.ReplaceAll(string(d.kind), anyWords, "…")
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func Emails(n int) string {
+	if n == 1 {
+		return "1 email"
+	}
+	return fmt.Sprintf("%d emails", n)
+}

@@ -1,0 +1,168 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"mailproof/harness/targets/application"
+	"mailproof/harness/verify"
+)
+
+// rule gives a run its verdict. It also returns the reason, unless the findings are the reason.
+type rule struct {
+	name    string
+	verdict verify.Verdict
+	applies func(*judgement) (reason string, so bool)
+}
+
+// rules decide the verdict of a run: the first one that applies.
+var rules = []rule{
+	{"loss", verify.Fail, (*judgement).lost},
+	{"not-injected", verify.SkippedRun, (*judgement).notInjected},
+	{"finding", verify.Fail, (*judgement).failed},
+	{"flood-not-timed", verify.Invalid, floodIs(verify.Invalid)},
+	{"no-witness", verify.Invalid, (*judgement).noWitness},
+	{"no-recipient", verify.Invalid, (*judgement).noRecipient},
+	{"loss-in-doubt", verify.Invalid, (*judgement).lossInDoubt},
+	{"slow-without-flood", verify.Undecided, floodIs(verify.Undecided)},
+	{"open-finding", verify.Undecided, (*judgement).undecided},
+	{"strangers", verify.Invalid, (*judgement).strangersGotEmails},
+	{"cancel-refused", verify.SkippedRun, (*judgement).cancelRefused},
+	{"cancel-failed", verify.Invalid, (*judgement).cancelFailed},
+	{"cancel-unclear", verify.Undecided, (*judgement).cancelUnclear},
+	{"nothing-found", verify.Pass, func(*judgement) (string, bool) { return "", true }},
+}
+
+func (j *judgement) decide() (first rule, reason string) {
+	for _, first = range rules {
+		if reason, so := first.applies(j); so {
+			return first, reason
+		}
+	}
+	return first, ""
+}
+
+// limit is how much of some classes a run may have in all.
+type limit struct {
+	name    string
+	most    application.Limit
+	classes []class
+}
+
+// limits has each class once, the worst first.
+func limits(allow application.Allow) []limit {
+	return []limit{
+		{"unexpected emails", allow.Unexpected, []class{unwanted}},
+		{"missing emails", allow.Lost, []class{absent, overdue}},
+		{"avoidable duplicates", allow.Avoidable, []class{avoidable, willRepeat}},
+		{"unavoidable duplicates", allow.Unavoidable, []class{unavoidable}},
+		{"failed orders", *cmp.Or(allow.FailedOrders, new(application.Any)), []class{failedOrder}},
+		{"slow emails", 0, []class{slow}},
+		{"open questions", 0, []class{open}},
+	}
+}
+
+// weigh gives each finding its verdict. The baseline comes first, and allow limits what is left.
+func (j *judgement) weigh() {
+	doubted := j.doubtOfLoss() != ""
+	for i, f := range j.findings {
+		if f.class != absent || !doubted {
+			j.findings[i].known = knownAs(j.baseline, f.cause, j.record)
+		}
+	}
+	for _, l := range limits(j.Allow) {
+		counts := func(f finding) bool { return f.known == nil && slices.Contains(l.classes, f.class) }
+		certain := func(f finding) bool { return counts(f) && !f.mayCome && f.class != open }
+		exceeded, certainly := l.most.Exceeded(sum(j.findings, counts)), l.most.Exceeded(sum(j.findings, certain))
+		for i := range j.findings {
+			switch f := &j.findings[i]; {
+			case !slices.Contains(l.classes, f.class):
+			case f.known != nil, !exceeded:
+				f.verdict = verify.Pass
+			case f.class == absent && doubted:
+				f.verdict = verify.Invalid
+			case certainly && certain(*f):
+				f.verdict = verify.Fail
+			default:
+				f.verdict = verify.Undecided
+			}
+		}
+	}
+}
+
+// has reports whether a finding has this verdict, and one of the classes if any is given.
+func (j *judgement) has(v verify.Verdict, classes ...class) bool {
+	return slices.ContainsFunc(j.findings, func(f finding) bool { return f.verdict == v && (classes == nil || slices.Contains(classes, f.class)) })
+}
+
+// lost needs no witness: a promised email must arrive, whether the fault took effect or not.
+func (j *judgement) lost() (string, bool) { return "", j.has(verify.Fail, absent) }
+
+func (j *judgement) notInjected() (string, bool) {
+	return j.record.Skipped, j.record.Skipped != "" && !j.has(verify.Undecided) && !j.has(verify.Invalid)
+}
+
+func (j *judgement) failed() (reason string, so bool) {
+	switch {
+	case j.has(verify.Fail, willRepeat):
+		reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", j.pending(j.record))
+	case j.has(verify.Fail, slow):
+		reason = j.timeFlood().said
+	case j.has(verify.Fail, failedOrder):
+		reason = fmt.Sprintf("%d of %d orders failed with the mail server, more than allow permits", sum(j.findings, of(failedOrder)), len(j.record.Orders))
+	}
+	_, noEffect := j.noWitness()
+	return reason, j.has(verify.Fail) && !noEffect
+}
+
+func floodIs(v verify.Verdict) func(*judgement) (string, bool) {
+	return func(j *judgement) (string, bool) {
+		times := j.timeFlood()
+		return times.said, times.verdict == v
+	}
+}
+
+func (j *judgement) noWitness() (string, bool) {
+	r := j.record
+	return "the fault had no effect: no email was being sent at that moment", r.Witness == "" && r.Skipped == "" && !r.unbroken()
+}
+
+func (j *judgement) noRecipient() (string, bool) {
+	return "expect printed no recipient, so a lost email would not be noticed", len(j.deliveries) == 0 && j.record.ordersFailed() == 0
+}
+
+func (j *judgement) lossInDoubt() (string, bool) { return j.doubtOfLoss(), j.has(verify.Invalid) }
+
+// doubtOfLoss says why the application may not be to blame for missing emails, "" if it is. A request that
+// the fake refuses in each run, while all emails arrive, was not for them.
+func (t *tally) doubtOfLoss() string {
+	r := t.record
+	if r.WorkloadFailed != "" && t.Processes && !t.Expect {
+		return "the workload failed, so emails may be missing that were never ordered. " + r.WorkloadFailed
+	}
+	for _, request := range r.Unanswered {
+		if r.unbroken() || !slices.Contains(t.unanswered, request) {
+			return fmt.Sprintf("%s did not arrive, but the fake may be to blame. %s", Emails(len(t.missing())), request)
+		}
+	}
+	return ""
+}
+
+func (j *judgement) undecided() (reason string, so bool) {
+	if hung := sum(j.findings, hangs); hung > 0 {
+		reason = fmt.Sprintf("%d orders had not ended long after the fault, and were killed: the application may hang", hung)
+	}
+	return reason, j.has(verify.Undecided)
+}
+
+func hangs(f finding) bool { return f.id == ordersHang && f.verdict != verify.Pass }
+
+func (j *judgement) strangersGotEmails() (string, bool) {
+	if len(j.strangers) == 0 {
+		return "", false
+	}
+	return fmt.Sprintf(`%s arrived at recipients who got none without a fault, such as %s. Nothing says whether they were ordered.
+Write order instead of workload, or set expect to a command that prints the emails of a run. If they only come late, raise quiet (%s)`,
+		Emails(len(j.strangers)), j.strangers[0].recipient, j.Quiet), true
+}

@@ -1,0 +1,86 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// summary is the last line: how many findings there are, the worst, and all that was accepted. It is "" if
+// nothing happened to a customer.
+func (t test) summary(result reports.Application) string {
+	found := slices.DeleteFunc(result.Distinct(), func(f reports.ApplicationFinding) bool { return f.ID == "" })
+	known, noun := result.Known(), "finding"
+	if len(t.Baseline) > 0 {
+		noun = "new finding"
+	}
+	var said []string
+	if len(found) > 0 {
+		said = append(said, worstOf(found, noun))
+	}
+	if len(known) > 0 {
+		said = append(said, "The baseline accepts "+worstOf(known, "known finding"))
+	}
+	if said = union(said, t.allowed(), t.failedOrders()); len(said) == 0 {
+		return ""
+	}
+	switch {
+	case slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool {
+		return len(f.Causes) == 0 && f.Verdict != verify.Pass && f.Verdict != verify.SkippedRun
+	}):
+		said = append(said, "Not every fault could be evaluated.")
+	case len(found) == 0 && len(known) > 0:
+		said = append(said, "No new finding.")
+	}
+	return strings.Join(said, " ")
+}
+
+func worstOf(all []reports.ApplicationFinding, noun string) string {
+	if len(all) == 1 {
+		return fmt.Sprintf("1 %s: %s", noun, all[0].Text)
+	}
+	return fmt.Sprintf("%d %ss. The worst: %s", len(all), noun, all[0].Text)
+}
+
+// allowed counts the findings of some classes that allow has accepted.
+func (j *judgement) allowed(classes ...class) int {
+	return sum(j.findings, func(f finding) bool {
+		return f.verdict == verify.Pass && f.known == nil && slices.Contains(classes, f.class)
+	})
+}
+
+func (t test) allowed() string {
+	var said []string
+	for _, l := range limits(t.Settings.Allow) {
+		n, where := 0, []string(nil)
+		for _, j := range t.runs {
+			if own := j.allowed(l.classes...); own > 0 {
+				n, where = n+own, union(where, j.record.name())
+			}
+		}
+		if n == 1 {
+			l.name = strings.TrimSuffix(l.name, "s")
+		}
+		if n > 0 && l.classes[0] != unavoidable && l.classes[0] != failedOrder {
+			said = append(said, fmt.Sprintf("%d %s (%s)", n, l.name, Some(where)))
+		}
+	}
+	if len(said) == 0 {
+		return ""
+	}
+	return "Accepted by allow: " + strings.Join(said, ", ") + "."
+}
+
+// failedOrders names the run in which the mail server has made most orders fail.
+func (t test) failedOrders() (said string) {
+	most := 0
+	for _, j := range t.runs {
+		if n := j.allowed(failedOrder); n > most {
+			most, said = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.record.Orders), j.record.Fault)
+		}
+	}
+	return said
+}
