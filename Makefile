@@ -25,7 +25,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long lint names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
+.PHONY: docs help deps build install uninstall dist test test-long lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -89,6 +89,10 @@ lint: ## formatting, linters, and that nothing of a release is gone (ONLY="api n
 names: ## add new commands, flags, variables, routes and metrics to .ci/names.txt
 	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./released
 	@$(BIN)/ci/released add
+
+public-names: ## list the new public Go names in .ci/public.txt; each must then be kept for ever
+	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./released
+	@$(BIN)/ci/released list-public
 
 docs: ## write the tables of settings, checks, faults and replies in docs/ from the code
 	$(GO) test ./system/envconfig ./system/mail ./harness/faults ./scenarios -run Docs -update

@@ -112,6 +112,7 @@ step shell shell_syntax
 step contents forbidden
 step other-os other_systems
 step api released api
+step public released public
 step names released names
 step migrations released migrations
 step guards quietly "$GO" -C .ci test ./released

@@ -2,6 +2,8 @@
 // name, a name in .ci/names.txt, or a migration. Run it in the root of the repository.
 //
 //	released api            compare the exported Go names with those of the releases
+//	released public         compare the new exported Go names with .ci/public.txt
+//	released list-public    write them to that file
 //	released migrations     compare the migrations with those of the last release
 //	released names          compare the programs with .ci/names.txt
 //	released add [RELEASE]  add the names of the programs, or of a release, to .ci/names.txt
@@ -50,6 +52,10 @@ func run(args []string) ([]string, error) {
 	switch command := strings.Join(args, " "); {
 	case command == "api":
 		return checkAPI(".", releases)
+	case command == "public":
+		return checkPublic(".", releases[len(releases)-1].commit)
+	case command == "list-public":
+		return nil, listPublic(".", releases[len(releases)-1].commit)
 	case command == "migrations":
 		return checkMigrations(".", releases[len(releases)-1].commit)
 	case command == "names":
@@ -59,5 +65,5 @@ func run(args []string) ([]string, error) {
 	case len(args) == 2 && args[0] == "add":
 		return addNames(".", args[1])
 	}
-	return nil, errors.New("usage: released api | migrations | names | add [RELEASE]")
+	return nil, errors.New("usage: released api | public | list-public | migrations | names | add [RELEASE]")
 }
