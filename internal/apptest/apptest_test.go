@@ -22,6 +22,7 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	_ = flag.Set("test.parallel", "8") // they wait far more than they compute
+	_ = flag.Set("test.parallel", "16") // they wait far more than they compute
 	os.Exit(m.Run())
 }
 
@@ -102,6 +103,14 @@ func confirm(order string) error {
 	return os.WriteFile(strings.TrimSuffix(order, "order")+"sent", nil, 0o600)
 }
 
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs a whole application: make test-long")
+	}
+	t.Parallel()
+}
+
 // fileOf describes a kind of shop.
 func fileOf(t *testing.T, kind string) application.File {
 	t.Helper()
@@ -143,8 +152,8 @@ func tryFile(t *testing.T, file application.File, faults ...string) map[string]r
 	return out
 }
 
-func TestCarefulApplicationPasses(t *testing.T) {
-	t.Parallel()
+func TestLongCarefulApplicationPasses(t *testing.T) {
+	long(t)
 	for _, f := range try(t, "careful", "replies-lost", "killed-after-storing", "killed-at-random", "stopped") {
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
 		require.Equal(t, 12, f.Arrived)
@@ -152,8 +161,8 @@ func TestCarefulApplicationPasses(t *testing.T) {
 	}
 }
 
-func TestExpectAndPendingMayFailWhileAFaultLasts(t *testing.T) {
-	t.Parallel()
+func TestLongExpectAndPendingMayFailWhileAFaultLasts(t *testing.T) {
+	long(t)
 	file := fileOf(t, "careful")
 	once := `case $RUN_DIR in */rejected-once/*) mkdir %s && exit 1; esac; %s`
 	file.Expect, file.Pending = fmt.Sprintf(once, "expect", "seq -f customer%03g@mail.example.com 0 11"), fmt.Sprintf(once, "pending", "echo 0")
@@ -162,8 +171,8 @@ func TestExpectAndPendingMayFailWhileAFaultLasts(t *testing.T) {
 	require.DirExists(t, filepath.Join(file.Dir, "pending"))
 }
 
-func TestOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
-	t.Parallel()
+func TestLongOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
+	long(t)
 	file := fileOf(t, "careful")
 	file.Workload, file.Orders = "", 12
 	file.Order = `case $RUN_DIR.$N in */reply-lost/*.3) exec sleep 1h;; */reply-lost/*.5) exit 22;; */reply-lost/*.7) exit 0; esac
@@ -174,8 +183,8 @@ func TestOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
 	require.Equal(t, "customer7@mail.example.com", f.Emails[0].Recipient)
 }
 
-func TestRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
-	t.Parallel()
+func TestLongRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
+	long(t)
 	_, err := exec.LookPath("python3")
 	if _, ok := setup.Faketime(); !ok || err != nil {
 		t.Skip("needs python3 and libfaketime")
@@ -188,8 +197,8 @@ func TestRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
 	require.Equal(t, "pass delayed=20", fixture.Counts(result.Faults[0]))
 }
 
-func TestApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T) {
-	t.Parallel()
+func TestLongApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T) {
+	long(t)
 	if _, ok := setup.Faketime(); !ok {
 		t.Skip("needs libfaketime")
 	}
@@ -204,8 +213,8 @@ func TestApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T)
 	require.Contains(t, result.Notes[0], "did not work with libfaketime")
 }
 
-func TestEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
-	t.Parallel()
+func TestLongEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
+	long(t)
 	file := fileOf(t, "careful")
 	worker := file.Processes["worker"]
 	worker.Run = "until " + strings.TrimPrefix(worker.Run, "exec ") + "; do rm $(ls $RUN_DIR/*.order | head -n 1); done"
@@ -215,8 +224,8 @@ func TestEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
 	require.Zero(t, faults["killed-before-storing"].Lost, "the parent was killed too")
 }
 
-func TestExpectThatPrintsNothingIsAnError(t *testing.T) {
-	t.Parallel()
+func TestLongExpectThatPrintsNothingIsAnError(t *testing.T) {
+	long(t)
 	file := fileOf(t, "forgetful")
 	file.Expect = "true"
 	_, err := Run(t.Context(), config(t, file, "killed-before-storing"))
@@ -224,8 +233,8 @@ func TestExpectThatPrintsNothingIsAnError(t *testing.T) {
 	require.ErrorContains(t, err, "expect printed nothing")
 }
 
-func TestWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
-	t.Parallel()
+func TestLongWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
+	long(t)
 	file := fileOf(t, "forgetful")
 	file.Workload += "; until [ $(ls $RUN_DIR | grep -c sent) = 12 ]; do sleep 0.1; done"
 	f := tryFile(t, file, "killed-before-storing")["killed-before-storing"]
@@ -235,8 +244,8 @@ func TestWorkloadThatWaitsForALostEmailIsKilled(t *testing.T) {
 	require.Contains(t, f.Reason, "the workload had not ended")
 }
 
-func TestFaultAwaitsTheEmailsOfASlowWorkload(t *testing.T) {
-	t.Parallel()
+func TestLongFaultAwaitsTheEmailsOfASlowWorkload(t *testing.T) {
+	long(t)
 	file := fileOf(t, "careful")
 	file.Workload, file.Within = "sleep 6; "+file.Workload, 5*time.Second
 	require.NotEmpty(t, tryFile(t, file, "killed-before-storing")["killed-before-storing"].Witness)
@@ -251,13 +260,13 @@ func TestStoppedApplicationDoesNotOutliveItsShell(t *testing.T) {
 	require.Equal(t, 1, tryFile(t, file, "stopped")["stopped"].Lost)
 }
 
-func TestDuplicateOfAPausedProcessIsAwaited(t *testing.T) {
-	t.Parallel()
+func TestLongDuplicateOfAPausedProcessIsAwaited(t *testing.T) {
+	long(t)
 	require.Equal(t, 1, try(t, "hasty", "paused")["paused"].Avoidable)
 }
 
-func TestBatchThatIsNotedAtItsEndIsSentAgainWithoutNeed(t *testing.T) {
-	t.Parallel()
+func TestLongBatchThatIsNotedAtItsEndIsSentAgainWithoutNeed(t *testing.T) {
+	long(t)
 	faults := try(t, "clumsy", "killed-at-random", "reply-lost", "stopped")
 	for _, name := range []string{"killed-at-random", "reply-lost", "stopped"} {
 		require.Equal(t, verify.Fail, faults[name].Verdict, name)
@@ -274,4 +283,30 @@ func requireChecked(t *testing.T, dir string, result reports.Application) {
 	require.NoError(t, err)
 	require.Equal(t, result.Verdict, again.Verdict)
 	require.Equal(t, result.Faults, again.Faults)
+}
+
+func TestUpdatingTheBaselineAcceptsAFindingAtARealDatabase(t *testing.T) {
+	t.Parallel()
+	file, err := application.Load("../../scenarios/apptest/testdata/cases/send-before-commit")
+	require.NoError(t, err)
+	file.Orders, file.Quiet, file.RealTime = 4, time.Second, true
+	c := config(t, file, "step-fails")
+	var written []record.Known
+	c.UpdateBaseline = func(entries []record.Known) error { written = entries; return nil }
+	result, err := Run(t.Context(), c)
+	require.NoError(t, err)
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.Len(t, written, 1)
+	require.Equal(t, "sent-before-commit", written[0].ID)
+	requireChecked(t, c.Dir, result)
+}
+
+func TestAFailureOfTheMachineIsNotBlamedOnTheApplication(t *testing.T) {
+	c := config(t, fileOf(t, "careful"), "reply-lost")
+	require.NoError(t, os.Mkdir(filepath.Join(c.Dir, "no-fault-1"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "no-fault-1.1"), nil, 0o600)) // so the folder cannot be put aside
+	result, err := Run(t.Context(), c)
+	require.ErrorIs(t, err, application.ErrHarness)
+	require.NotErrorIs(t, err, ErrNotTestable)
+	require.Equal(t, verify.HarnessError, result.Verdict)
 }

@@ -27,8 +27,8 @@ func tryContainers(t *testing.T, forgetful string, faults ...string) map[string]
 	}, faults...)
 }
 
-func TestCarefulContainersPass(t *testing.T) {
-	t.Parallel()
+func TestLongCarefulContainersPass(t *testing.T) {
+	long(t)
 	for name, f := range tryContainers(t, "", "refused", "killed-after-storing", "killed-at-random", "worker-lost", "stopped") {
 		if name == "worker-lost" { // two workers without a lock send each order twice
 			require.Zero(t, f.Lost, "%+v", f)
@@ -40,8 +40,8 @@ func TestCarefulContainersPass(t *testing.T) {
 	}
 }
 
-func TestEmailOfKilledContainerIsLostIfItWasForgotten(t *testing.T) {
-	t.Parallel()
+func TestLongEmailOfKilledContainerIsLostIfItWasForgotten(t *testing.T) {
+	long(t)
 	lost := tryContainers(t, "1", "killed-before-storing")["killed-before-storing"]
 	require.Equal(t, verify.Fail, lost.Verdict, "%+v", lost)
 	require.Equal(t, 1, lost.Lost)

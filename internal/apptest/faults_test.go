@@ -37,8 +37,8 @@ func tryTwin(t *testing.T, traits string, change func(*application.File), faults
 	return result.Faults
 }
 
-func TestEachEverydayFaultFindsItsDefect(t *testing.T) {
-	t.Parallel()
+func TestLongEachEverydayFaultFindsItsDefect(t *testing.T) {
+	long(t)
 	for _, c := range []struct {
 		fault, traits string
 		verdict       verify.Verdict
@@ -67,8 +67,8 @@ func TestEachEverydayFaultFindsItsDefect(t *testing.T) {
 	}
 }
 
-func TestMendedTwinsPassTheEverydayFaults(t *testing.T) {
-	t.Parallel()
+func TestLongMendedTwinsPassTheEverydayFaults(t *testing.T) {
+	long(t)
 	everyday := []string{"rejected-after-dot", "bad-address", "rate-limited", "idle-closed", "silent-connection", "overlap"}
 	for traits, faults := range map[string][]string{
 		"keeps":                   everyday,
@@ -87,8 +87,8 @@ func TestMendedTwinsPassTheEverydayFaults(t *testing.T) {
 	}
 }
 
-func TestAnAddressIsRejectedForGoodThatDiffersFromRunToRun(t *testing.T) {
-	t.Parallel()
+func TestLongAnAddressIsRejectedForGoodThatDiffersFromRunToRun(t *testing.T) {
+	long(t)
 	f := tryTwin(t, "random-addresses stops-at-rejection", func(file *application.File) {
 		file.Workload += "; ls $RUN_DIR | sed -n 's/.order$/@customers.test/p' > $RUN_DIR/list; touch $RUN_DIR/go"
 		file.Expect = "cat $RUN_DIR/list"
@@ -99,8 +99,8 @@ func TestAnAddressIsRejectedForGoodThatDiffersFromRunToRun(t *testing.T) {
 	require.Equal(t, 9, f.Lost, "%+v", f)
 }
 
-func TestAFaultThatCannotHappenIsNotApplicable(t *testing.T) {
-	t.Parallel()
+func TestLongAFaultThatCannotHappenIsNotApplicable(t *testing.T) {
+	long(t)
 	for _, f := range tryTwin(t, "no-lock", func(file *application.File) {
 		worker := file.Processes["worker"]
 		worker.Single = true
@@ -110,8 +110,8 @@ func TestAFaultThatCannotHappenIsNotApplicable(t *testing.T) {
 	}
 }
 
-func TestASenderThatHasLostItsParentIsStillFound(t *testing.T) {
-	t.Parallel()
+func TestLongASenderThatHasLostItsParentIsStillFound(t *testing.T) {
+	long(t)
 	f := tryTwin(t, "", func(file *application.File) {
 		worker := file.Processes["worker"]
 		worker.Run = "(" + worker.Run + " &); sleep 1000"
@@ -121,8 +121,8 @@ func TestASenderThatHasLostItsParentIsStillFound(t *testing.T) {
 }
 
 // Without a common key, a request that is stored after its sender has left makes a duplicate of the retry.
-func TestSilentAPIStoresNothingForASenderThatGaveUp(t *testing.T) {
-	t.Parallel()
+func TestLongSilentAPIStoresNothingForASenderThatGaveUp(t *testing.T) {
+	long(t)
 	f := tryTwin(t, "http new-keys", nil, "silent-connection")[0]
 	require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
 }

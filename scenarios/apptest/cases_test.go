@@ -27,7 +27,7 @@ import (
 //	go test ./scenarios/apptest -run TestCases -timeout 1h -mailproof $PWD/bin/mailproof -update
 var (
 	binary = flag.String("mailproof", "", "run the cases with this binary, instead of reading their saved records")
-	update = flag.Bool("update", false, "save the records of the cases that were run")
+	update = flag.Bool("update", false, "save the records of the cases that were run, and results.txt")
 )
 
 // excused matches the counts that are no failure after a step or a service was broken.
@@ -73,7 +73,7 @@ var cases = []struct {
 		"cancelled-at-step: fail unexpected=1", "cancelled-in-attempt: pass",
 	}},
 	{file: "claim-undoes-cancel", fixed: true, verdict: verify.Pass, faults: []string{"cancelled-at-step: pass"}},
-	{file: "one-queue", verdict: verify.Fail, says: "wait for their emails behind bulk emails", faults: []string{"flood: fail late=4"}},
+	{file: "one-queue", verdict: verify.Fail, says: "wait behind bulk emails", faults: []string{"flood: fail late=4"}},
 	{file: "one-queue", fixed: true, verdict: verify.Pass, says: "behind the bulk emails; allowed: 3s", faults: []string{"flood: pass"}},
 	{file: "one-queue/small", verdict: verify.Invalid, says: "over too soon", faults: []string{"flood: invalid"}},
 	{file: "code-in-subject", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
@@ -87,7 +87,7 @@ var cases = []struct {
 	}},
 	{file: "recipients-not-cleared/expect", verdict: verify.Fail, says: "emails of other customers", faults: []string{`refused: fail unexpected=\d+`}},
 	{file: "recipients-not-cleared", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1", "refused: pass"}},
-	{file: "rollback-after-send", verdict: verify.Fail, says: "had the 250 and did not record it", faults: []string{"slow-reply: fail avoidable=1", "paused: fail avoidable=1"}},
+	{file: "rollback-after-send", verdict: verify.Fail, says: "the 250 came late", faults: []string{"slow-reply: fail avoidable=1", "paused: fail avoidable=1"}},
 	{file: "rollback-after-send", fixed: true, verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
 	{file: "thread-in-web", verdict: verify.SkippedRun, says: "write order instead of workload", faults: []string{"reply-lost: pass unavoidable=1", "stopped: skipped"}},
 	{file: "thread-in-web/order", racy: true, verdict: verify.Fail, says: "SIGTERM", faults: []string{`stopped: fail lost=\d+( failed=\d+)?`}},
@@ -127,6 +127,16 @@ var cases = []struct {
 	{file: "providers/failover", verdict: verify.Pass, says: "and again over smtp", faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "providers/batch", verdict: verify.Fail, says: "inside a batch", faults: []string{"batch-partly-failed: fail lost=1"}},
 	{file: "providers/batch", fixed: true, verdict: verify.Pass, faults: []string{"batch-partly-failed: pass", "bad-address: pass"}},
+	{file: "send-before-commit", verdict: verify.Fail, says: "1 finding: The email is sent before COMMIT", faults: []string{
+		"reply-lost: fail unexpected=1" + excused, "killed-before-step: fail unexpected=1" + excused, "step-fails: fail unexpected=1" + excused,
+		"service-restarted: fail unexpected=1" + excused, "service-unreachable: fail unexpected=1" + excused,
+	}},
+	{file: "known-finding", verdict: verify.Pass, says: "allow: 6 missing emails", faults: []string{"rejected-once: pass lost=6", "disconnected: pass"}},
+	{file: "all-orders-fail", verdict: verify.Pass, says: "20 of 20 orders failed when the mail server did", faults: []string{"rejected-once: pass failed=20"}},
+	{file: "pending-hides-loss", verdict: verify.Fail, says: "INSERT jobs: the order exists", faults: []string{"killed-before-step: fail lost=1" + excused}},
+	{file: "slow-start", verdict: verify.Fail, says: "between UPDATE jobs and INSERT attempts: the order exists", faults: []string{"killed-before-step: fail lost=1" + excused}},
+	{file: "batch-key-shifts", verdict: verify.Fail, says: "repeat it unchanged", faults: []string{`reply-lost: fail lost=\d+`}},
+	{file: "unanswered", verdict: verify.Invalid, says: "the fake may be to blame", faults: []string{"rejected-once: invalid lost=3"}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }
@@ -258,4 +268,32 @@ func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
 	result := containerCase(t, "containers-fixed", true, judge.ServiceFaults...)
 	require.Equal(t, verify.Pass, result.Verdict)
 	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
+}
+
+// Baselines hold the ids and places, so a change of results.txt needs a line in the changelog.
+func TestSavedRecordsKeepTheirResults(t *testing.T) {
+	paths, err := filepath.Glob("testdata/records/*.json.gz")
+	require.NoError(t, err)
+	got := ""
+	for _, path := range paths {
+		s := fixture.ReadCase(t, path)
+		result := Conclude(s.Learned, s.Records)
+		got += fmt.Sprintln(strings.TrimSuffix(filepath.Base(path), ".json.gz"), result.Verdict)
+		for _, f := range result.Faults {
+			got += "  " + f.Name + ": " + fixture.Counts(f)
+			for _, c := range f.Causes {
+				got += " [" + strings.TrimSpace(c.ID+" "+c.Place) + "]"
+			}
+			for _, c := range f.Cases {
+				got += " " + c.Result
+			}
+			got += "\n"
+		}
+	}
+	if *update {
+		require.NoError(t, os.WriteFile("testdata/results.txt", []byte(got), 0o644))
+	}
+	want, err := os.ReadFile("testdata/results.txt")
+	require.NoError(t, err)
+	require.Equal(t, string(want), got)
 }

@@ -62,7 +62,7 @@ func TestEachFindingHasItsOwnEvidence(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d %s, advice %d, longer %t", len(f.Emails), f.Groups()[0].What, len(f.Advice), f.LongerCommand+f.Reason != ""))
 	}
 	require.Equal(t, []string{
-		"1 not arrived, advice 1, longer true", "2 duplicated, avoidable, advice 1, longer false", "1 arrived late, advice 1, longer false",
+		"1 not arrived, advice 2, longer true", "2 duplicated, avoidable, advice 1, longer false", "1 arrived late, advice 1, longer false",
 	}, got)
 }
 

@@ -60,7 +60,7 @@ func TestTheCrashTableMarksTheGap(t *testing.T) {
 	require.Regexp(t, `web: COMMIT +ok +MISSING +- +ok +- +INSERT orders\n`, table)
 	require.Regexp(t, `web: Redis LPUSH +MISSING +ok +- +MISSING`, table)
 	found := result.Distinct()[0]
-	require.Len(t, found.Faults, 2, "a kill after one step and one before the next are one finding")
+	require.Len(t, found.Faults, 4, "all faults that show one gap are one finding")
 	require.Contains(t, found.Example.Command, "--only killed-before-step --step 'web: Redis LPUSH'")
 	require.Regexp(t, `--within \d+m --step 'web: Redis LPUSH'$`, found.Example.LongerCommand)
 	require.Contains(t, found.Example.Advice, useOutbox)

@@ -555,7 +555,7 @@ func TestClockCountsAsMovedOnlyWithEvidence(t *testing.T) {
 		result := Conclude(l, []Record{r})
 		require.Equal(t, verify.Fail, result.Verdict, name)
 		require.Equal(t, c.want, result.Faults[0].ClockMoved, name)
-		require.Equal(t, c.want, strings.Contains(result.Summary, "a day later"), name)
+		require.Equal(t, c.want, strings.Contains(result.Faults[0].Reason, "moved forward"), name)
 		require.Equal(t, "mailproof test --within 10m", result.Faults[0].LongerCommand, name)
 	}
 }

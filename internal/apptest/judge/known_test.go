@@ -1,0 +1,81 @@
+package judge
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/fixture"
+	"mailproof/reports"
+)
+
+func TestABaselineAcceptsOnlyWhatItLists(t *testing.T) {
+	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
+	l, first := s.Learned, s.Records[0]
+	l.Baseline = Baseline(l, s.Records[:1])
+	require.Equal(t, "known", Judge(l, first).Outcome())
+	require.Equal(t, verify.Fail, Judge(l, s.Records[1]).Verdict, "another fault")
+	l.Baseline[0].Place = "worker"
+	require.Equal(t, verify.Fail, Judge(l, first).Verdict, "another place")
+
+	l.Baseline = Baseline(l, s.Records)
+	require.Len(t, l.Baseline, 1)
+	l.Baseline[0].Finding = "in other words"
+	result, dir := Conclude(l, s.Records), t.TempDir()
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.Contains(t, result.Headline(), result.Known()[0].Text)
+	require.NoError(t, reports.WriteApplication(dir, result))
+	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
+	require.NoError(t, err)
+	require.Equal(t, len(s.Records), strings.Count(string(junit), `<skipped message="known`))
+
+	second := fixture.ReadCase(t, savedRecords+"dual-write.ack-first.json.gz")
+	second.Learned.Baseline = l.Baseline
+	require.Equal(t, verify.Fail, Conclude(second.Learned, second.Records).Verdict, "another defect under a listed fault")
+}
+
+func TestAKnownFindingMayComeAtRandom(t *testing.T) {
+	l, r := tell(1, Settings{}, stories["a job that never moves"].plot)
+	l.Baseline = Baseline(l, []Record{r})
+	r.Fault = atRandom
+	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
+}
+
+func TestABaselineNeverAcceptsAnInvalidRun(t *testing.T) {
+	l, r := tell(1, Settings{}, instead(func(*story) {}))
+	known := Baseline(l, []Record{r})
+	r.Unanswered = []string{"The application asked for /other."}
+	require.Empty(t, Baseline(l, []Record{r}))
+	l.Baseline = known
+	require.Equal(t, verify.Invalid, Judge(l, r).Verdict)
+	require.Equal(t, known, Baseline(l, []Record{r}))
+}
+
+func TestAnEntryGoesOnlyIfItsFaultsRan(t *testing.T) {
+	s, fixed := fixture.ReadCase(t, savedRecords+"dual-write.json.gz"), fixture.ReadCase(t, savedRecords+"dual-write.fixed.json.gz")
+	l := fixed.Learned
+	l.Baseline = Baseline(s.Learned, s.Records)
+	l.Baseline[0].Reason = "an outbox is planned"
+	require.Empty(t, Baseline(l, fixed.Records))
+	require.Contains(t, fmt.Sprint(Conclude(l, fixed.Records).Notes), dualWrite)
+
+	require.NotContains(t, fmt.Sprint(Conclude(l, fixed.Records[:1]).Notes), dualWrite)
+	left := Baseline(l, fixed.Records[:1])[0]
+	require.Len(t, left.Faults, 3)
+	require.Equal(t, l.Baseline[0].Reason, left.Reason)
+	l.OnlyStep = "relay: DELETE outbox"
+	require.Equal(t, l.Baseline, Baseline(l, fixed.Records))
+}
+
+func TestEachIDIsInTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/findings.md")
+	require.NoError(t, err)
+	for _, id := range IDs() {
+		require.Contains(t, string(manual), "`"+id+"`")
+	}
+}
