@@ -149,7 +149,10 @@ func TestCrashPointsHaveNamesOfTheirOwn(t *testing.T) {
 
 // R13: a release build does not even hold the names of the crash points, and a
 // tagged one holds each in the program that passes it.
-func TestReleaseBinariesHoldNoCrashPoints(t *testing.T) {
+func TestLongReleaseBinariesHoldNoCrashPoints(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	release, err := targets.Build(t.Context(), targets.BuildConfig{Dir: t.TempDir()})
 	require.NoError(t, err)

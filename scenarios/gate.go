@@ -183,15 +183,15 @@ func AsksForRealDelays(names []string) bool {
 // decided again. If the run never reached its scenarios, each criterion has the run's
 // verdict and its reason. again returns the command that decides one criterion again.
 func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string) string) reports.Gate {
-	g := reports.Gate{Verdict: verify.Pass}
+	g, all := reports.Gate{Verdict: verify.Pass}, All(Draw{})
 	for _, c := range criteria {
 		if sum.Format == 0 { // the gate of formats 1 and 2 had one scenario for each criterion
 			c.Also = ""
 		}
-		r := c.results(sum)
+		r := c.results(sum, all)
 		decided := c.decide(r)
 		for _, part := range c.parts()[1:] {
-			decided = both(decided, part.decide(part.results(sum)))
+			decided = both(decided, part.decide(part.results(sum, all)))
 		}
 		if sum.NotRun != "" && len(sum.Scenarios) == 0 {
 			decided = reports.Criterion{ID: c.ID, Text: c.Text, Verdict: sum.Verdict, Reason: "not evaluated: " + sum.NotRun}
@@ -226,7 +226,7 @@ type results struct {
 	others  []reports.Scenario // of the same run
 }
 
-func (c Criterion) results(sum reports.Summary) results {
+func (c Criterion) results(sum reports.Summary, all []Scenario) results {
 	var r results
 	there := map[string]bool{}
 	for _, s := range sum.Scenarios {
@@ -237,7 +237,7 @@ func (c Criterion) results(sum reports.Summary) results {
 		r.list = append(r.list, s)
 		there[s.Policy] = true
 	}
-	for _, s := range GateScenarios(All(Draw{}), []Criterion{c}) {
+	for _, s := range GateScenarios(all, []Criterion{c}) {
 		for _, v := range s.Variants {
 			if s.Name == c.Scenario && !there[v.Name()] {
 				r.missing = append(r.missing, s.Name+"/"+v.Name())

@@ -257,10 +257,11 @@ func (s Schedule) stepsProblem() error {
 // sharingProblem finds an id or a recipient that is used twice. The checks would take its second message for a duplicate.
 func (s Schedule) sharingProblem() (err error) {
 	ids, owners := map[string]int{}, map[string]string{}
+	separators := strings.NewReplacer(" ", "", "(", "", ")", "", "-", "", ".", "")
 	gets := func(who, at string) {
 		key := strings.ToLower(strings.TrimSpace(at))
 		if !strings.Contains(key, "@") { // a phone number
-			key = strings.NewReplacer(" ", "", "(", "", ")", "", "-", "", ".", "").Replace(key)
+			key = separators.Replace(key)
 		}
 		if first := owners[key]; first != "" && at != "" && err == nil {
 			err = fmt.Errorf("%s and %s both get their messages at %q; each needs its own", first, who, at)

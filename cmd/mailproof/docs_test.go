@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -185,21 +186,27 @@ func unknownNames(t *testing.T, cell string) (missing []string) {
 	return missing
 }
 
+var (
+	checkNames   = sync.OnceValue(scenarios.CheckNames)
+	allMutants   = sync.OnceValues(mutants.All)
+	allScenarios = sync.OnceValue(func() []scenarios.Scenario { return scenarios.All(scenarios.Draw{}) })
+)
+
 // known reports whether a word in code is a name that a command takes.
 func known(t *testing.T, name string) bool {
 	t.Helper()
 	if m := makePattern.FindStringSubmatch(name); m != nil {
 		return strings.Contains(read(t, "Makefile"), "\n"+m[1]+":")
 	}
-	if slices.Contains(scenarios.CheckNames(), name) {
+	if slices.Contains(checkNames(), name) {
 		return true
 	}
-	planted, err := mutants.All()
+	planted, err := allMutants()
 	require.NoError(t, err)
 	if slices.ContainsFunc(planted, func(m mutants.Mutant) bool { return m.Name == name }) {
 		return true
 	}
-	_, err = scenarios.Select(scenarios.All(scenarios.Draw{}), []string{name})
+	_, err = scenarios.Select(allScenarios(), []string{name})
 	return err == nil
 }
 

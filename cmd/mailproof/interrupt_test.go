@@ -127,9 +127,12 @@ func (c *command) pauseGuardian(t *testing.T) (resume func()) {
 	return nil
 }
 
-// TestCtrlCWhileServersStart: the command says what it does, ends as unknown, keeps
+// TestLongCtrlCWhileServersStart: the command says what it does, ends as unknown, keeps
 // what there is to keep, and leaves no server and no data.
-func TestCtrlCWhileServersStart(t *testing.T) {
+func TestLongCtrlCWhileServersStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for name, args := range map[string][]string{
 		"gate":  {"gate", "--only", "AC1", "--short", "--seed", "7"},
 		"chaos": {"chaos", "--scenario", "duplicate-events", "--seed", "7"},

@@ -58,7 +58,10 @@ func contentsOf(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-func TestSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
+func TestLongSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	t.Parallel()
 	for name, verdict := range map[string]verify.Verdict{
 		"c153e2a-chaos": verify.Invalid, "c153e2a-gate": verify.Invalid, "c153e2a-fail": verify.Fail,

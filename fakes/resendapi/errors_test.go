@@ -60,7 +60,6 @@ func TestErrorTable(t *testing.T) {
 		{name: "51 recipients", body: many(51), status: 422, errName: "validation_error", message: "The email has 51 recipients, the limit is 50."},
 		{name: "bad tag", body: with(`"tags":[{"name":"a b","value":"c"}]`), status: 422, errName: "validation_error", message: "Tags should only contain ASCII letters, numbers, underscores, or dashes, and at most 256 characters."},
 		{name: "long tag", body: with(`"tags":[{"name":"a","value":"` + strings.Repeat("v", 257) + `"}]`), status: 422, errName: "validation_error", message: "Tags should only contain ASCII letters, numbers, underscores, or dashes, and at most 256 characters."},
-		{name: "41 MB of attachments", body: with(`"attachments":[{"filename":"a","content":"` + strings.Repeat("A", 41<<20) + `"}]`), status: 422, errName: "validation_error", message: "The attachments exceed the limit of 40MB after Base64 encoding."},
 		{name: "header injection", body: with(`"headers":{"X-A\r\nBcc":"z@x.test"}`), status: 422, errName: "validation_error", message: "Invalid `headers` field: \"X-A\\r\\nBcc\" is not a header."},
 		{name: "more than 30 days", body: with(`"scheduled_at":"in 31 days"`), status: 422, errName: "validation_error", message: "Invalid `scheduled_at` field: it is more than 30 days in the future."},
 		{name: "not JSON", body: `{"from":`, status: 400, errName: "validation_error", message: "The request body is not valid JSON: unexpected end of JSON input."},
@@ -93,6 +92,19 @@ func TestErrorTable(t *testing.T) {
 			require.Equal(t, before, c.srv.Totals().Stored)
 		})
 	}
+}
+
+func TestLongAttachmentsOver40MBAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	c := start(t, Options{})
+	attachment := `"attachments":[{"filename":"a","content":"` + strings.Repeat("A", 41<<20) + `"}],`
+	r := c.do("POST", "/emails", strings.Replace(mailTo("ann@x.test"), `"subject"`, attachment+`"subject"`, 1))
+	require.NoError(t, r.err)
+	require.Equal(t, 422, r.status)
+	require.Equal(t, `{"statusCode":422,"message":"The attachments exceed the limit of 40MB after Base64 encoding.","name":"validation_error"}`, r.body)
+	require.Zero(t, c.srv.Totals().Stored)
 }
 
 func TestEveryErrorByRule(t *testing.T) {
