@@ -15,7 +15,7 @@ export CGO_ENABLED := 0
 # and the first line of "make test" says so.
 RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
 # The packages that wait longest start first, so that the others are built and run meanwhile.
-PKGS  ?= ./harness/infra/processes ./system/delivery ./internal/apptest ./system/cmd/notifyd ./...
+PKGS  ?= ./system/cmd/notifyd ./harness/infra/processes ./internal/apptest ./cmd/mailproof ./harness/targets/... ./system/amqp ./system/delivery ./system/outbox ./...
 # Tests wait for servers much of their time, so more run than there are cores. "make lint" runs go vet.
 TESTFLAGS ?= -p 4 -timeout 20m -vet=off
 run-tests = GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
