@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -95,13 +96,13 @@ func run(folders []string) error {
 }
 
 // read returns a summary without the lost emails of orders that failed: the queue never had those,
-// and only the column of the gap shows them.
+// and only the column of the gap shows them. In this table, all that the queue still has is late.
 func read(file string) (result reports.Application, err error) {
 	if err := decode(file, &result); err != nil {
 		return result, err
 	}
 	for i, f := range result.Faults {
-		if f.Lost == 0 || f.OrdersFailed == 0 {
+		if f.Lost == 0 || f.Name == judge.NoFault {
 			continue
 		}
 		var saved apptest.Record
@@ -113,6 +114,10 @@ func read(file string) (result reports.Application, err error) {
 			if failed && m.What == reports.MailNotArrived {
 				f.Lost--
 			}
+		}
+		if saved.Pending != nil {
+			queued := max(0, min(f.Lost, *saved.Pending-f.Late))
+			f.Lost, result.Faults[i].Late = f.Lost-queued, f.Late+queued
 		}
 		result.Faults[i].Lost = max(0, f.Lost)
 	}

@@ -48,4 +48,9 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 	}}}))
 	require.NoError(t, err)
 	require.Equal(t, "**1 lost**", cell([]reports.Application{result}, []string{faults.ServiceRestarted}))
+
+	save("service-restarted/record.json", apptest.Record{Pending: new(2)})
+	result, err = read(filepath.Join(dir, "summary.json"))
+	require.NoError(t, err)
+	require.Equal(t, "**2 late**", cell([]reports.Application{result}, []string{faults.ServiceRestarted}))
 }

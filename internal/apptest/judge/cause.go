@@ -29,9 +29,10 @@ func (t *tally) overlap(first, second row) bool {
 	return second.From < first.To && t.history.answered(first) && second.Session != first.Session
 }
 
-func (t *tally) overlapSeen() bool {
+// anyDuplicate reports whether an avoidable duplicate of the run has some evidence.
+func (t *tally) anyDuplicate(has func(first, second row) bool) bool {
 	return slices.ContainsFunc(t.deliveries, func(d delivery) bool {
-		return d.email != nil && len(d.copies) > 1 && t.overlap(d.copies[0], d.copies[1]) && !t.history.unavoidable(d.copies[0], d.copies[1])
+		return d.email != nil && len(d.copies) > 1 && has(d.copies[0], d.copies[1]) && !t.history.unavoidable(d.copies[0], d.copies[1])
 	})
 }
 
@@ -56,10 +57,12 @@ func (t *tally) whyAgain(first, second row) cause {
 		return t.inCase(RecipientOf(first), because(repeatedInOutage,
 			"the fault excuses one duplicate of an email in progress, or one for each queue in a row, and this is another",
 			"Its job was queued or taken again; the evidence does not show which. "+t.record.IfAvoidable))
-	case t.overlap(first, second), h.answered(first) && t.overlapSeen(), t.record.Copies > 1 && !between(application.Killed) && h.answered(first):
+	case t.overlap(first, second), h.answered(first) && t.anyDuplicate(t.overlap), t.record.Copies > 1 && !between(application.Killed) && h.answered(first):
 		return because(twoSenders, "its job was taken twice, or queued twice",
 			"A sender must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED, and for longer than sending can take. "+
 				"A cron job needs a lock. If a process never runs twice at once, say so with single: yes.")
+	case between(application.Terminated) && t.anyDuplicate(t.endedInBatch):
+		return because(batchRepeated, "its sender got SIGTERM, and the whole batch was sent again", faults.NoteAtOnce)
 	case between(application.Terminated):
 		return because(noGracefulStop, "its sender got SIGTERM, and did not note it as sent", finishWhenTold)
 	case !h.answered(first):

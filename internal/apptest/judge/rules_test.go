@@ -69,8 +69,13 @@ var stories = plots{
 		a.Stored, a.DotAt, a.Fault = false, 0, "451"
 		s.confirm(3)
 	})},
-	"a retry that is queued twice":  {"finding duplicate-unexplained", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(3); s.confirm(3) })},
-	"a whole batch again":           {"finding batch-repeated", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(2); s.confirm(3) })},
+	"a retry that is queued twice": {"finding duplicate-unexplained", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(3); s.confirm(3) })},
+	"a whole batch again":          {"finding batch-repeated", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(2); s.confirm(3) })},
+	"a batch again after SIGTERM": {"finding batch-repeated", instead(func(s *story) {
+		s.confirm(3)
+		s.event("worker", application.Terminated)
+		s.confirmAll()
+	})},
 	"again after SIGTERM":           {"finding no-graceful-shutdown", instead(func(s *story) { s.confirm(3); s.event("worker", application.Terminated); s.confirm(3) })},
 	"again in an outage":            {"finding repeated-in-outage", instead(func(s *story) { s.outage(); s.confirm(3); s.confirm(3) })},
 	"again without a key":           {"finding no-idempotency-key", instead(func(s *story) { s.over("resend", 3); s.over("resend", 3) })},
