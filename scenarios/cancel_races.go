@@ -14,18 +14,19 @@ import (
 
 // cancelRaces lets customers cancel and reopen at every moment of an email's life, while
 // others only book. The mail server answers late, so that many cancellations come while
-// their email is sent. Whether each was honoured is for the checks of every scenario (C-12).
+// their email is sent. Messages come in every way, and some cancellations fail or are parked.
+// Whether each was honoured is for the checks of every scenario (C-12).
 func cancelRaces() Scenario {
 	s := Scenario{
 		Name:       "cancel-races",
 		Title:      "customers cancel and reopen at every moment of their email's life",
 		Proves:     []string{"C-01", "C-06", "C-07", "C-08", "C-09", "C-10", "C-12", "A2-14", "LAB-C1", "LAB-C2", "LAB-FLAG", "LAB-TOMB", "TRAP-C2-1", "TRAP-C2-2", "TRAP-C2-3", "TRAP-C2-4", "TRAP-C2-6", "TRAP-C2-7"},
 		Variants:   []Variant{atLeastOnce()},
-		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 1},
+		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
 		Checks:     append(everyEmail(), "cancel-is-honoured", cancelsMeetSends),
 		System:     fast(),
 		Load:       Load{Baseline: 20, Bookings: 500, PerSecond: 25},
-		FaultNames: []string{"replies-late"},
+		FaultNames: []string{"replies-late", faultCancelRejected},
 		Quiesce:    90 * time.Second,
 		Expect:     60 * time.Second,
 		Adjust: func(p *Plan, r *rand.Rand) {
@@ -48,13 +49,15 @@ func cancelRaces() Scenario {
 	s.System.SweepGrace = time.Minute
 	s.Faults = func(env *Env) []faults.Fault {
 		late := script.Duration(lateReply)
+		rejected := env.outage(faultCancelRejected, faults.Params{ID: faultCancelRejected})
+		rejected.Prepare = faults.For(4 * time.Second) // the first cancellations meet no backlog
 		return []faults.Fault{&faults.MailRules{Title: "replies-late", Server: env.Mail, Rules: []script.Rule{
 			{ID: "accepted-late", Match: script.Match{Recipient: "slow*"}, Action: script.Action{Kind: script.Delay, Stage: smtp.StageDot, For: late}},
 			{ID: "rejected-late", Match: script.Match{Recipient: "refused*", Nth: script.First(1)}, Action: script.Action{Kind: script.Delay, Stage: smtp.StageRcpt, For: late}},
 			{ID: "rejected", Match: script.Match{Recipient: "refused*", Nth: script.First(1)}, Action: script.Action{Kind: script.Reply, Stage: smtp.StageDot, Code: 451}},
-		}}}
+		}}, faults.Sequence(evidence.Now, nil, rejected)[0]}
 	}
-	return s
+	return everyWayIn(s, s.Load.Bookings)
 }
 
 // lateReply is longer than the way of a cancellation: outbox, Kafka, bridge.

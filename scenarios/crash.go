@@ -40,13 +40,14 @@ func crashes(d Draw) []Scenario {
 		{"session", "inside the SMTP session", []string{"AC3", "M6-16", "OB-02", "OB-04"}},
 		{"end", "dead letters, replay and sweeper", []string{"M6-04", "M6-18", "AC7", "TRAP-1-2"}},
 		{"campaign", "intake of a campaign", []string{"C-13", "C-14"}},
+		{groupRequest, "requests of other services, and their cancellations", []string{"A2-10", "C-09"}},
 		{"reconciler", "UNKNOWN emails and the server's log", []string{"OB-07"}},
 		{"events", "from the email back to the booking", []string{"A2-14", "C-12"}},
 	}
 	all := make([]Scenario, 0, len(groups))
 	for _, g := range groups {
 		s := crash("crash-"+g.name, g.title, g.proves)
-		s.OnDemand = true
+		s.OnDemand, s.System.OwnTemplates = true, g.name == groupRequest
 		if g.name == "reconciler" {
 			s.System.ReconcileEvery = 300 * time.Millisecond
 			// An abandoned session ends within seconds and is logged immediately. After that, a missing
@@ -371,6 +372,9 @@ func (s *crashCase) key(b Booking) string {
 	if s.point.Path == pathOffer {
 		return s.run.target.CampaignKey(s.campaign(), b.Recipient)
 	}
+	if s.point.Group == groupRequest {
+		return targets.Notification{Key: b.ID}.DedupeKey()
+	}
 	return s.run.target.Key(b.ID, 1)
 }
 
@@ -474,7 +478,7 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.point.Path == pathOffer {
+	if s.point.Path == pathOffer || s.point.Group == groupRequest {
 		return nil // no booking service asked for these
 	}
 	for _, b := range s.customers {

@@ -78,6 +78,8 @@ func (p *batch) past(ctx context.Context) error {
 		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error { return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID) })
 	case pathOffer:
 		return p.offer(ctx)
+	case pathPosted, pathWithdrawn, pathProduced, pathOneBatch:
+		return p.each(ctx, p.request)
 	}
 	return p.confirmAll(ctx)
 }
@@ -96,8 +98,32 @@ func (p *batch) waitsFor(ctx context.Context) (string, error) {
 		return p.unparked(ctx)
 	case pathBroken:
 		return p.undead(ctx)
+	case pathProduced, pathOneBatch:
+		return p.unread(ctx)
 	}
 	return "", nil
+}
+
+// unread names a request that is still in the topic.
+func (p *batch) unread(ctx context.Context) (string, error) {
+	states, err := p.run.target.States(ctx)
+	for _, key := range p.keys() {
+		if states[key] == "" {
+			return key + " has no row", err
+		}
+	}
+	return "", err
+}
+
+// request lets a service ask for a message to the customer.
+func (p *batch) request(ctx context.Context, b Booking) error {
+	path := p.point.Path
+	n := Notification{Key: b.ID, To: b.Recipient, Kafka: path == pathProduced || path == pathOneBatch, OneBatch: path == pathOneBatch}
+	if path == pathWithdrawn {
+		n.SendAfter, n.Then = Duration(crashLease), []Step{{Do: Cancel}}
+	}
+	newClients(p.run.target, evidence.Now, p.run.env.Record).notify(ctx, n, "", 0)
+	return ctx.Err()
 }
 
 func (p *batch) unparked(ctx context.Context) (string, error) {

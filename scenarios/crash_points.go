@@ -77,7 +77,14 @@ const (
 	pathMalformed = "garbage"   // a malformed event
 	pathBroken    = "broken"    // an event that the broker refuses
 	pathOffer     = "offer"     // a campaign's email
+	pathPosted    = "posted"    // a request over HTTP
+	pathWithdrawn = "withdrawn" // the same for later, and at once cancelled
+	pathProduced  = "produced"  // a request over Kafka
+	pathOneBatch  = "one-batch" // the same, with its cancellation in one batch
 )
+
+// groupRequest has services that ask for messages, in place of customers who book.
+const groupRequest = "request"
 
 func atMostOnceOnly() []string  { return []string{"at-most-once"} }
 func atLeastOnceOnly() []string { return []string{"at-least-once"} }
@@ -179,6 +186,16 @@ func CrashPoints() []CrashPoint {
 		CrashPoint{Name: "campaign.after-publish", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "messages confirmed → rows marked as published"},
 		CrashPoint{Name: "campaign.after-stamp", Path: pathOffer, Policies: atLeastOnceOnly(), Between: "rows marked as published → caller answered"},
 	)
+	add(groupRequest, "notifyd", pastLease,
+		CrashPoint{Name: "request.after-insert", Path: pathPosted, Between: "request committed → caller answered, wake-up message published"},
+		CrashPoint{Name: "request.after-hold", Path: pathWithdrawn, Policies: atLeastOnceOnly(), Between: "messages held → cancellation committed"},
+		CrashPoint{Name: "request.after-cancel", Path: pathWithdrawn, Policies: atLeastOnceOnly(), Between: "cancellation committed → caller answered"},
+	)
+	add(groupRequest, "notifyd", pastSession,
+		CrashPoint{Name: "request.after-insert", Path: pathProduced, Between: "request committed → offsets committed"},
+		CrashPoint{Name: "request.after-insert", Path: pathOneBatch, Policies: atLeastOnceOnly(), Between: "request committed → its cancellation committed"},
+		CrashPoint{Name: "request.after-cancel", Path: pathOneBatch, Policies: atLeastOnceOnly(), Between: "cancellation committed → offsets committed"},
+	)
 	add("reconciler", "notifyd", pastLease,
 		CrashPoint{Name: "reconciler.after-lookup", Path: pathLost, Policies: atMostOnceOnly(), Between: "email found in the mail server's log → row SENT"},
 		CrashPoint{Name: "reconciler.after-move", Path: pathOrphan, Policies: atMostOnceOnly(), Between: "email not in the log, row PENDING again → wake-up message"},
@@ -198,8 +215,6 @@ func CrashPoints() []CrashPoint {
 func elsewhere() map[string]string {
 	return map[string]string{
 		"letters.after-publish":    "notifyd.TestDeadMailsAreReplayed: a command is killed, the next one publishes the wake-up message",
-		"request.after-insert":     "notifyd.TestRequestsOverHTTP",
-		"request.after-cancel":     "notifyd.TestRequestsOverHTTP",
 		"send-again.after-insert":  "notifyd.TestSendAgainKilledAtEachStep",
 		"send-again.after-publish": "notifyd.TestSendAgainKilledAtEachStep",
 		"worker.after-dead-letter": "notifyd.TestUnreadableMessageKilledBeforeItsAlert",

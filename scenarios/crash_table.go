@@ -222,8 +222,8 @@ checked. ` + "`make crash-table`" + ` writes this page.
 
 **How to read a cell:** verdict, number of emails, **+n** duplicates, and emails in a final state other than ` + "`SENT`" + `.
 
-- Two bookingd and two notifyd run. For each cell, at least six bookings are sent, until the chosen process reaches the crash
-  point.
+- Two bookingd and two notifyd run. For each cell, at least six bookings or requests are sent, until the chosen process reaches
+  the crash point.
 - A cell is ` + "`invalid`" + ` if there is no proof that the process was there.
 - Every duplicate needs a cause that the policy allows, and the general checks of all scenarios apply too.
 - Crash points exist only in a build with the tag ` + "`failpoint`" + `, not in the release build. At the steps of an SMTP session, the fake

@@ -98,7 +98,7 @@ func (env *Env) Site() faults.Site {
 		Sender: env.Sender(), Front: env.Process("bookingd-1"),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
-		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe,
+		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
 		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
 	}
 }

@@ -39,6 +39,8 @@ const (
 	ticketWorkers    = 8
 	marketingWorkers = 128
 	ticketRate       = 10
+	// requestWorkers is the system's default for the urgent and for the other lane of requests.
+	requestWorkers = 4
 	// slowSends of each lane may have connections beside these.
 	slowSends         = 4
 	marketingPrefetch = 10
@@ -72,6 +74,7 @@ func marketingFlood() Scenario {
 		Faults:     func(env *Env) []faults.Fault { return []faults.Fault{newFullFlood(env, floodMails, besideFlood)} },
 	}
 	s.System.SendDeadline, s.System.Lease = 5*time.Second, 15*time.Second
+	s = everyWayIn(s, s.Minimums.Confirmed)
 	withFlood(&s)
 	return s
 }
@@ -84,6 +87,9 @@ func withFlood(s *Scenario) {
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute
 	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+marketingWorkers+2*slowSends
+	if s.System.OwnTemplates {
+		s.System.Connections += 2 * (requestWorkers + slowSends)
+	}
 	env := map[string]string{}
 	maps.Copy(env, s.System.Env)
 	maps.Copy(env, map[string]string{

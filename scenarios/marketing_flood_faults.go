@@ -58,6 +58,7 @@ func drawFloodSchedule(v Variant, seed uint64) *Schedule {
 			s.Customers[i].Overtaken, s.Customers[i].Then = true, []Step{{After: Duration(lateReply), Do: Cancel}}
 		}
 		s.Faults = drawFloodFaults(t, r, s)
+		s.DrawOwnMessages(r)
 		return s
 	}).Example(int(seed))
 	return &s
@@ -132,7 +133,9 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 	for _, f := range s.Faults {
 		kills += btoi(slices.Contains(floodKills(), f.Name))
 	}
-	scenario.Undelivered = func(v Variant, _ Plan) int { return btoi(!v.Deduplicating) * kills * (ticketWorkers + slowSends) }
+	scenario.Undelivered = func(v Variant, p Plan) int {
+		return btoi(!v.Deduplicating)*kills*(ticketWorkers+slowSends+btoi(s.HasOwnMessages())*requestWorkers) + p.mayExpire()
+	}
 	var lasts time.Duration
 	for _, c := range s.Customers {
 		lasts = max(lasts, c.At.D())

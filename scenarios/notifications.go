@@ -28,13 +28,18 @@ type Notification struct {
 	Attachment int `json:"attachment,omitempty"`
 	// Overtaken cancels it before it is asked for.
 	Overtaken bool `json:"overtaken,omitempty"`
+	// OneBatch writes its cancellation into the Kafka batch of its request.
+	OneBatch bool `json:"one_batch,omitempty"`
 	// Then is what the service does next: [Confirm] repeats the request, and [ConfirmElsewhere] does that
-	// by the other way. It may also [Cancel], [Ask], and make a [Mistake].
+	// by the other way. It may also [Cancel], [Ask], make a [Mistake], and have it sent again ([SendAgain]).
 	Then []Step `json:"then,omitempty"`
 }
 
 // Mistake is a request that must be refused. Only a [Notification] has this step.
 const Mistake Deed = "mistake"
+
+// SendAgain cancels a [Notification] over HTTP, and then lets an operator send it again, which must be refused.
+const SendAgain Deed = "cancel-and-send-again"
 
 func (n Notification) String() string {
 	text := fmt.Sprintf("%s to %s is asked for by %s at %.1f s", n.Key, n.To, n.way(), n.At.D().Seconds())
@@ -48,6 +53,7 @@ func (n Notification) String() string {
 		{n.Late, "expired"},
 		{n.Attachment > 0, "with a file"},
 		{n.Overtaken, "cancelled before"},
+		{n.OneBatch, "cancelled in the same batch"},
 	} {
 		if part.has {
 			text += ", " + part.words
@@ -71,12 +77,14 @@ const mostAttachment = 512 << 10
 
 func (n Notification) problem() error {
 	switch i := slices.IndexFunc(n.Then, func(s Step) bool {
-		return s.Together || !slices.Contains([]Deed{Confirm, ConfirmElsewhere, Cancel, Ask, Mistake}, s.Do)
+		return s.Together || !slices.Contains([]Deed{Confirm, ConfirmElsewhere, Cancel, Ask, Mistake, SendAgain}, s.Do)
 	}); {
 	case n.Key == "" || n.To == "":
 		return fmt.Errorf("key is %q and to is %q, and both must be set", n.Key, n.To)
 	case i >= 0:
-		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, ask or mistake, and not together", i+1)
+		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, cancel-and-send-again, ask or mistake, and not together", i+1)
+	case n.OneBatch && (!n.Kafka || n.Attachment > 0 || slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == ConfirmElsewhere })):
+		return errors.New("one_batch needs kafka, and neither an attachment nor confirm-elsewhere")
 	case n.Attachment < 0 || n.Attachment > mostAttachment || n.Attachment > 0 && n.SMS:
 		return fmt.Errorf("attachment is %d, and must be from 0 to %d, and 0 for an SMS", n.Attachment, mostAttachment)
 	case n.Expires > 0 && n.Expires <= n.SendAfter, n.Late && n.SendAfter+n.Expires > 0:
@@ -109,36 +117,57 @@ func (n Notification) asked(booking string) targets.Notification {
 	if n.Late {
 		terms.ExpiresAt = now.Add(-time.Minute)
 	}
-	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment}
+	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment, OneBatch: n.OneBatch}
 }
 
 // notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.
 func (c *clients) notify(ctx context.Context, n Notification, booking string, intended int64) {
-	target, asked := c.target.(notifier), n.asked(booking)
+	asked := n.asked(booking)
 	steps := append([]Step{{Do: Confirm}}, n.Then...)
 	if n.Overtaken {
 		steps = slices.Insert(steps, 0, Step{Do: Cancel})
 	}
+	if n.OneBatch && booking == "" { // so that the history has the cancellation as an operation too
+		steps = append(steps, Step{Do: Cancel})
+	}
 	for _, s := range steps {
-		if !pause(ctx, s.After.D()) {
-			return
-		}
-		o := evidence.Op{Name: evidence.OpNotify, Key: asked.DedupeKey(), Recipient: n.To, Terms: asked.Terms, Intended: intended}
-		caller, call := c.client, target.Notify
-		switch s.Do {
-		case Cancel:
-			o.Name = string(Cancel)
-		case Ask:
-			o.Name, o.Terms.Way = string(Ask), evidence.ByHTTP
-		case Mistake:
-			o.Name, caller.calls, call = "refusal", 1, target.NotifyWrongly
-		case ConfirmElsewhere:
-			o.Terms.Way = Notification{Kafka: !n.Kafka}.way()
-		}
-		if caller.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { call(ctx, o, asked) }) != nil && s.Do != Mistake {
+		if !pause(ctx, s.After.D()) || c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
 			return
 		}
 		intended = 0
+	}
+}
+
+func (c *clients) notifyStep(ctx context.Context, n targets.Notification, do Deed, intended int64) error {
+	target := c.target.(notifier)
+	o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms, Intended: intended}
+	caller, call := c.client, target.Notify
+	switch do {
+	case Cancel:
+		o.Name = string(Cancel)
+	case Ask:
+		o.Name, o.Terms.Way = string(Ask), evidence.ByHTTP
+	case Mistake:
+		o.Name, caller.calls, call = "refusal", 1, target.NotifyWrongly
+	case ConfirmElsewhere:
+		o.Terms.Way = Notification{Kafka: n.Terms.Way != evidence.ByKafka}.way()
+	case SendAgain:
+		n.Terms.Way = evidence.ByHTTP
+		awaitKnown(ctx, target, n)
+		if err := c.notifyStep(ctx, n, Cancel, 0); err != nil {
+			return err
+		}
+		o.Terms = evidence.Terms{SMS: n.Terms.SMS, Urgent: n.Terms.Urgent, Way: evidence.ByCommand}
+	}
+	return caller.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { call(ctx, o, n) })
+}
+
+// awaitKnown waits until the mail service has read the request, at most for [whenBound].
+func awaitKnown(ctx context.Context, target notifier, n targets.Notification) {
+	ctx, cancel := context.WithTimeout(ctx, whenBound)
+	defer cancel()
+	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && pause(ctx, retryPause); {
+		target.Notify(ctx, &o, n)
 	}
 }
 

@@ -57,20 +57,24 @@ func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
 	switch i % 10 {
 	case 0:
 		n.Kafka, n.Then = false, []Step{{Do: Mistake}, {After: soon, Do: Ask}}
-	case 1, 2:
+	case 1:
 		n.SendAfter, n.Then = delay, []Step{{After: soon, Do: Confirm}}
+	case 2:
+		n.Kafka, n.OneBatch, n.Attachment = true, true, 0
 	case 3:
 		n.SendAfter, n.Then = delay, cancel
 	case 4:
 		n.Expires = Duration(time.Second) + early(r, 3*time.Second)
 	case 5:
-		n.Then = cancel
+		n.Then = append(cancel, Step{Do: SendAgain})
 	case 6:
 		n.Then = []Step{{Do: ConfirmElsewhere}, {After: soon, Do: Confirm}}
 	case 7:
 		n.Overtaken = true
 	case 8:
-		n.Kafka, n.Late = true, true
+		if n.Kafka, n.Late = true, true; i < notifications-10 { // the last one stays as it is
+			n.Then = []Step{{Do: SendAgain}}
+		}
 	default:
 		n.SendAfter, n.Expires = delay, delay+Duration(2*time.Second)
 	}
@@ -142,6 +146,31 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	scenario.Undelivered = func(Variant, Plan) int {
 		return 3*len(s.Customers) + len(s.Notifications) + len(s.Faults)*(backlogEmails+urgentEmails)
 	}
+}
+
+// everyWayIn gives the first customers of a scenario what [Schedule.DrawOwnMessages] draws.
+func everyWayIn(s Scenario, customers int) Scenario {
+	s.System.SMS, s.System.OwnTemplates = true, true
+	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")
+	s.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
+	adjust := s.Adjust
+	s.Adjust = func(p *Plan, r *rand.Rand) {
+		if adjust != nil {
+			adjust(p, r)
+		}
+		drawn := Schedule{Customers: p.DuringFaults[:min(customers, len(p.DuringFaults))]}
+		drawn.DrawOwnMessages(r)
+		p.Notifications = drawn.Notifications
+	}
+	return s
+}
+
+// mayExpire counts the notifications that need not arrive, although nobody cancels them.
+func (p Plan) mayExpire() (count int) {
+	for _, n := range p.Notifications {
+		count += btoi((n.Late || n.Expires > 0) && !slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == Cancel || s.Do == SendAgain }))
+	}
+	return count
 }
 
 // The customers of own-messages come until its last fault has ended.

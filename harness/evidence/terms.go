@@ -17,7 +17,7 @@ type Terms struct {
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// Event is the key that its events have in the outbox and on the topic, if that is not its own.
 	Event string `json:"event,omitempty"`
-	// Reminds is the key of the ticket whose cancellation also stops it.
+	// Reminds is the key of the ticket, or of the first sending, whose cancellation also stops it.
 	Reminds string `json:"reminds,omitempty"`
 }
 
@@ -50,7 +50,12 @@ const (
 	OpCommand = "command"
 	// OpFound is an operator's word that the customer has the email of Key.
 	OpFound = "found"
+	// OpCancelFailed says that Postgres had rejected the cancellation of Key before Call, so the mail service had it.
+	OpCancelFailed = "cancel-failed"
 )
+
+// ProducerOneBatch is the [TopicRecord.Producer] of a request and its cancellation that were written in one batch.
+const ProducerOneBatch = "one-batch"
 
 // TransportSMS is the [Attempt.Transport] of an SMS. Its text is the first of Texts.
 const TransportSMS = "twilio"

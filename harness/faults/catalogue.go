@@ -577,6 +577,10 @@ var catalogue = []Kind{
 		Make: damaged(targets.EmailInsert(), repairAndReplay),
 	},
 	{
+		Name: "cancellation-rejected", Text: "Postgres rejects the cancellations of a booking and of two requests, over Kafka and HTTP, while their messages come in every way; an operator repairs that, and replays the parked events",
+		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: cancellationsRejected,
+	},
+	{
 		Name: "status-rejected", Text: "Postgres rejects the status of one email in the booking service until its event is parked; an operator repairs that, and replays the event",
 		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupDamage,
 		Make: damaged(targets.StatusInsert(), repairAndReplay),

@@ -36,8 +36,9 @@ func damaged(change targets.RejectedChange, mend func(*operator, targets.Damage)
 }
 
 // notices waits until count finds something. After an error it is asked again.
-func (o *operator) notices(count func(context.Context) (int, error)) {
-	within(o.ctx, noticedWithin, func() bool { n, _ := count(o.ctx); return n > 0 })
+func (o *operator) notices(count func(context.Context) (int, error)) (found bool) {
+	within(o.ctx, noticedWithin, func() bool { n, _ := count(o.ctx); found = n > 0; return found })
+	return found
 }
 
 func repairOnAlert(o *operator, d targets.Damage) {
@@ -47,12 +48,17 @@ func repairOnAlert(o *operator, d targets.Damage) {
 
 // repairAndReplay follows docs/runbooks/parked-events.md. The first replay comes before the repair, and must lose nothing.
 func repairAndReplay(o *operator, d targets.Damage) {
-	replay := func() error {
-		_, err := d.Desk.Command(o.ctx, nil, slices.Concat([]string{"parked", "replay", "--reason", d.Reason()}, audited)...)
-		return err
-	}
 	o.notices(d.Parked)
-	_ = replay() // it fails, or the checks find an event that is gone
+	_ = o.replay(d) // it fails, or the checks find an event that is gone
+	replayAfterRepair(o, d)
+}
+
+func (o *operator) replay(d targets.Damage) error {
+	_, err := d.Desk.Command(o.ctx, nil, slices.Concat([]string{"parked", "replay", "--reason", d.Reason()}, audited)...)
+	return err
+}
+
+func replayAfterRepair(o *operator, d targets.Damage) {
 	o.until(func() error { return d.Repair(o.ctx) })
 	sleep(o.ctx, time.Second) // an event that has just failed for the last time is parked now
 	o.until(func() error {
@@ -60,6 +66,6 @@ func repairAndReplay(o *operator, d targets.Damage) {
 		if err != nil || n == 0 {
 			return err
 		}
-		return errors.Join(errors.New("events are parked"), replay())
+		return errors.Join(errors.New("events are parked"), o.replay(d))
 	})
 }

@@ -40,6 +40,21 @@ func StatusInsert() RejectedChange {
 	return RejectedChange{"INSERT ON booking_mails", "EXISTS (SELECT FROM bookings WHERE id = NEW.booking_id AND recipient LIKE %s)", true}
 }
 
+// BookingCancel rejects the cancellation of one booking, whoever its recipient is.
+func BookingCancel(booking string) RejectedChange {
+	return RejectedChange{on: "INSERT ON cancelled_bookings", row: "NEW.booking_id = " + literal(booking)}
+}
+
+// RequestCancel rejects the cancellation of one request, whoever its recipient is.
+func RequestCancel(key string) RejectedChange {
+	return RejectedChange{on: "INSERT ON notification_requests", row: "NEW.digest IS NULL AND NEW.dedupe_key = " + literal(requestKey(key))}
+}
+
+// literal is safe also inside the body of a function.
+func literal(text string) string {
+	return fmt.Sprintf("convert_from(decode('%x', 'hex'), 'UTF8')", text)
+}
+
 // The sequence counts the rejections: no rollback takes its numbers back.
 const (
 	damageSQL = `
@@ -67,7 +82,7 @@ func (d Desk) Damage(ctx context.Context, id string, change RejectedChange) (Dam
 		d = d.Bookings()
 	}
 	damage := Damage{d, strings.ReplaceAll(id, "-", "_")}
-	_, err := d.p.exec(ctx, d.db, fmt.Sprintf(damageSQL, damage.name, fmt.Sprintf(change.row, "'"+id+"-%'"), change.on))
+	_, err := d.p.exec(ctx, d.db, fmt.Sprintf(damageSQL, damage.name, strings.ReplaceAll(change.row, "%s", "'"+id+"-%'"), change.on))
 	return damage, err
 }
 

@@ -26,6 +26,8 @@ type Notification struct {
 	Booking string
 	// Attachment is the size of its file in bytes; 0 for none.
 	Attachment int
+	// OneBatch writes its cancellation, or that of its booking, into the Kafka batch of its request.
+	OneBatch bool
 }
 
 // DedupeKey is the key of its row.
@@ -112,6 +114,10 @@ func (p *Pipeline) Notify(ctx context.Context, o *evidence.Op, n Notification) {
 	case "ask":
 		method, path, body = http.MethodGet, "/notifications/"+n.Key, nil
 	}
+	if o.Terms.Way == evidence.ByCommand {
+		o.Key, o.Terms.Reminds = n.DedupeKey()+":resend:1", n.DedupeKey()
+		path, body = "/admin/mail/send-again", map[string]string{"key": n.DedupeKey(), "actor": "mailproof", "why": "it has not arrived"}
+	}
 	status, said := p.callMailService(ctx, o, method, path, body)
 	switch {
 	case o.Name == "cancel" && status == http.StatusOK:
@@ -126,13 +132,22 @@ func (p *Pipeline) Notify(ctx context.Context, o *evidence.Op, n Notification) {
 	}
 }
 
-func (p *Pipeline) notifyByKafka(ctx context.Context, o *evidence.Op, n Notification) {
+// event is the record of an operation.
+func (n Notification) event(op string) ([]byte, error) {
 	kind, about := "NotificationRequested", n.request()
-	if o.Name == "cancel" {
+	if op == "cancel" {
 		kind, about = "NotificationCancelled", map[string]any{"key": n.Key}
 	}
-	body, err := json.Marshal(map[string]any{"event_type": kind, "version": 1, "notification": about})
-	if err == nil {
+	return json.Marshal(map[string]any{"event_type": kind, "version": 1, "notification": about})
+}
+
+func (p *Pipeline) notifyByKafka(ctx context.Context, o *evidence.Op, n Notification) {
+	body, err := n.event(o.Name)
+	switch {
+	case err != nil:
+	case n.OneBatch && o.Name == evidence.OpNotify:
+		err = p.produceCancelled(ctx, n, body)
+	default:
 		err = p.produce(ctx, n.Key, body)
 	}
 	if o.Outcome = evidence.OpOK; err != nil {

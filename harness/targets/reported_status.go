@@ -141,18 +141,22 @@ func (p *Pipeline) event(ctx context.Context, booking string, t contract.EventTy
 // CancelOvertakes produces a cancellation before the booking's first event, as a relay that
 // does not keep the order could (TRAP-2-7, LAB-TOMB).
 func (p *Pipeline) CancelOvertakes(ctx context.Context, booking, recipient string) error {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return fmt.Errorf("cancellation of %s: %w", booking, err)
-	}
-	body, err := json.Marshal(contract.Event{
-		EventID: id.String(), EventType: contract.BookingCancelled, Version: contract.EventVersion, OccurredAt: time.Now(),
-		BookingID: booking, Generation: 1, DedupeKey: contract.TicketKey(booking, 1), Data: contract.EventData{Recipient: recipient},
-	})
+	body, err := earlyCancellation(booking, recipient)
 	if err != nil {
 		return fmt.Errorf("cancellation of %s: %w", booking, err)
 	}
 	return p.produce(ctx, booking, body)
+}
+
+func earlyCancellation(booking, recipient string) ([]byte, error) {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(contract.Event{
+		EventID: id.String(), EventType: contract.BookingCancelled, Version: contract.EventVersion, OccurredAt: time.Now(),
+		BookingID: booking, Generation: 1, DedupeKey: contract.TicketKey(booking, 1), Data: contract.EventData{Recipient: recipient},
+	})
 }
 
 // produce as the relay does: records of a booking come to one partition.

@@ -114,3 +114,81 @@ func checkInTime(m *Mail, got receipt, r *report) {
 		}
 	}
 }
+
+// checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.
+func checkUnstored(e *Evidence, m *Mail, r *report) {
+	since, how := e.unstoredReceipt(m)
+	if how == "" {
+		return
+	}
+	r.looked(1)
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
+			r.breach(m.Key, "claimed (commit %d), although %s", tr.Order, how)
+			return
+		}
+	}
+}
+
+// unstoredReceipt returns since when the mail service had a cancellation of the message, and what shows it.
+func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
+	if e.readWithItsCancellation(m) {
+		return e.Start, "its cancellation was in the Kafka batch of its request"
+	}
+	if first := slices.IndexFunc(m.Ops, asks); first >= 0 && slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
+		return o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way == evidence.ByHTTP && o.Return < m.Ops[first].Call
+	}) {
+		return e.Start, "the mail service had acknowledged its cancellation before it was asked for"
+	}
+	for _, named := range []*Mail{m, m.reminds, e.Mails[m.terms.Event]} {
+		if named == nil {
+			continue
+		}
+		if i := slices.IndexFunc(named.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpCancelFailed }); i >= 0 {
+			at := named.Ops[i].Call
+			return at + sameInstant, fmt.Sprintf("Postgres had rejected the cancellation of %s by %s", named.Key, e.ms(at))
+		}
+	}
+	return 0, ""
+}
+
+// began is when the statement of a transition began. On a busy machine that is long before its commit.
+func (e *Evidence) began(tr *Transition) int64 {
+	if at, err := parsePGTime(tr.New["changed_at"]); err == nil {
+		return min(tr.At, e.Monotonic(at))
+	}
+	return tr.At
+}
+
+// A consumer takes pollRecords at a time, so behind a backlog it may split a producer's batch.
+const pollRecords = 500
+
+func inOneBatch(rec *evidence.TopicRecord) bool { return rec.Producer == evidence.ProducerOneBatch }
+
+// readWithItsCancellation reports a request that only came in one batch with its cancellation, and behind no backlog.
+func (e *Evidence) readWithItsCancellation(m *Mail) bool {
+	first := m.firstRecord()
+	if first == nil || !inOneBatch(first) || cancelRecord(first) || len(m.Transitions) == 0 {
+		return false
+	}
+	from, to, records := e.readUntil(first), m.Transitions[0].At, 0
+	for i := range e.Final.Topic {
+		if at := e.Final.Topic[i].At; at >= from && at <= to {
+			records++
+		}
+	}
+	// After a fault of a process or of Kafka, old records are read again.
+	return records < pollRecords && !e.brokenBetween(m, first.At, to, serverTopic)
+}
+
+// readUntil returns the time of the latest record in the partition of rec that had its row when rec was written.
+func (e *Evidence) readUntil(rec *evidence.TopicRecord) (at int64) {
+	for i := range e.Final.Topic {
+		other := &e.Final.Topic[i]
+		m := e.Mails[other.Key]
+		if m != nil && other.Partition == rec.Partition && !m.direct() && m.firstRecord() == other && len(m.Transitions) > 0 && m.Transitions[0].At < rec.At {
+			at = max(at, other.At)
+		}
+	}
+	return at
+}

@@ -1,7 +1,9 @@
 package verify_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -64,5 +66,30 @@ func TestTheCommitsSayWhetherACancellationCameInTime(t *testing.T) {
 		cancel()
 		m.try().sent()
 		requirePass(t, w.rest().evaluate())
+	}
+}
+
+func TestACancellationWithoutACommitWasReceivedToo(t *testing.T) {
+	t.Parallel()
+	const rejected, batch = "although Postgres had rejected", "in the Kafka batch of its request"
+	for _, first := range []bool{true, false} {
+		w := newWorld("at-most-once", "plain")
+		m := w.mail("b1").confirmed()
+		if first {
+			m.op(evidence.OpCancelFailed, evidence.OpOK)
+			w.now += int64(time.Second)
+		}
+		m.claimed("notifyd-1.w1").op(evidence.OpCancelFailed, evidence.OpOK)
+		m.try().sent()
+		require.Equal(t, first, strings.Contains(explain(w.rest().evaluate()), rejected))
+	}
+	for _, backlog := range []bool{false, true} {
+		w := newWorld("at-most-once", "plain")
+		w.mail("b1").confirmed().claimed("notifyd-1.w1").try().sent()
+		w.rest().final.Topic[0].Producer = evidence.ProducerOneBatch
+		for i := int64(1); backlog && i <= 500; i++ {
+			w.final.Topic = append(w.final.Topic, evidence.TopicRecord{Partition: 1, Offset: i, Producer: "customer"})
+		}
+		require.Equal(t, !backlog, strings.Contains(explain(w.evaluate()), batch), "behind a backlog, a consumer may split the batch")
 	}
 }

@@ -13,7 +13,7 @@ const cancelBound = 20 * time.Second
 
 var cancelIsHonoured = rule{
 	name:      "cancel-is-honoured",
-	statement: "No attempt begins after the mail service has received a cancellation: the order of the commits and of the topic says when that was. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
+	statement: "No attempt begins after the mail service has received a cancellation: the order of the commits and of the topic says when that was. That includes a cancellation which has failed, is parked, or stands in the Kafka batch of the request, and each message that it names: ticket, SMS, reminder, request or second sending. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
 	needs:     needsWAL,
 	rare:      true, // a schedule may have no cancellation
 	check: func(e *Evidence, r *report) {
@@ -28,6 +28,7 @@ var cancelIsHonoured = rule{
 			checkCancelSeen(e, m, r)
 			checkLateClaims(e, m, r)
 			checkOvertaken(m, r)
+			checkUnstored(e, m, r)
 		})
 	},
 }
@@ -52,7 +53,7 @@ func checkCancelSeen(e *Evidence, m *Mail, r *report) {
 	if m.cancelAcknowledged() == nil {
 		return
 	}
-	if m.Alerted(alertParked) {
+	if m.Alerted(alertParked) && !slices.ContainsFunc(m.Topic, inOneBatch) { // the harness lets Postgres reject that record
 		if unread, why := e.parkedUnread(m); unread {
 			r.breach(m.Key, "%s", why)
 		}

@@ -304,7 +304,8 @@ func (m *Mail) State() string {
 
 // asks says whether an operation asks for an email; a cancellation does not.
 func asks(o *evidence.Op) bool {
-	return !withdraws(o) && o.Name != "replay" && o.Name != "ask" && o.Name != refusal && o.Name != evidence.OpCommand && o.Name != evidence.OpFound
+	return !withdraws(o) && o.Name != "replay" && o.Name != "ask" && o.Name != refusal && o.Name != evidence.OpCommand && o.Name != evidence.OpFound &&
+		o.Name != evidence.OpCancelFailed
 }
 
 // Asked is the best known outcome of the operations that asked for this email,

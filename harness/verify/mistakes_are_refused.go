@@ -12,7 +12,8 @@ var mistakesAreRefused = rule{
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
-			if o.Name == evidence.OpNotify && o.Refused() && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
+			afterCancel := o.Terms.Way == evidence.ByCommand && o.Terms.Reminds != ""
+			if o.Name == evidence.OpNotify && o.Refused() && !afterCancel && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
 				r.breach(o.Key, "a valid request was refused: %s", o.Err)
 			}
 			if o.Name == evidence.OpUnsubscribe && o.Refused() {

@@ -33,7 +33,12 @@ func (e *Evidence) shareEvents() {
 			m.Outbox, m.Topic = slices.Concat(of.Outbox, m.Outbox), slices.Concat(of.Topic, m.Topic)
 		}
 		if m.reminds = e.Mails[m.terms.Reminds]; m.reminds != nil {
-			m.Ops = append(m.Ops, slices.DeleteFunc(slices.Clone(m.reminds.Ops), func(o *evidence.Op) bool { return o.Name != "cancel" })...)
+			for _, o := range m.reminds.Ops {
+				if shared := *o; o.Name == "cancel" {
+					shared.Answer = "" // it was about the other message
+					m.Ops = append(m.Ops, &shared)
+				}
+			}
 		}
 	}
 }

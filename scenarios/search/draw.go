@@ -80,7 +80,7 @@ func (p *Plan) Next() scenarios.Schedule {
 		if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
 			t.Fatal(err)
 		}
-		if !p.Monolith && (s.NeedsSMS() || s.Marketing < fullFlood && p.wantsOwnMessages(r)) {
+		if !p.Monolith && (s.NeedsSMS() || p.wantsOwnMessages()) {
 			s.DrawOwnMessages(r)
 		}
 		return s
@@ -93,13 +93,10 @@ func (p *Plan) Next() scenarios.Schedule {
 	return s
 }
 
-// wantsOwnMessages is true for every second of the later schedules. Of the first ones, it is true for the
+// wantsOwnMessages is true for all later schedules. Of the first ones, it is true for the
 // kills: the others get them with their faults of SMS, or keep all their faults for tickets.
-func (p *Plan) wantsOwnMessages(r *rand.Rand) bool {
-	if p.drawn < len(groups) {
-		return groups[p.drawn].faults == faults.GroupKills
-	}
-	return r.IntN(2) == 0
+func (p *Plan) wantsOwnMessages() bool {
+	return p.drawn >= len(groups) || groups[p.drawn].faults == faults.GroupKills
 }
 
 // group is a schedule with all faults of one [faults.Group].
