@@ -129,7 +129,7 @@ func movedTypes(then, now *apidiff.Module) map[string]string {
 
 var (
 	changedType = regexp.MustCompile(`: changed from (.*) to (.*)$`)
-	typeName    = regexp.MustCompile(`[\w/.-]*\w`)
+	typeName    = regexp.MustCompile(`\w([\w/.-]*\w)?`)
 )
 
 // onlyMoved reports whether a message of apidiff about a package shows nothing but moved types.

@@ -97,6 +97,9 @@ func membersOf(t *types.Named) (members []types.Object) {
 
 // shape writes a type without the names of parameters, and with today's names of moved types.
 func (w *memberWalk) shape(t types.Type) string {
+	if p, ok := t.(*types.Pointer); ok {
+		return "*" + w.shape(p.Elem())
+	}
 	sig, ok := t.(*types.Signature)
 	if !ok {
 		return typeName.ReplaceAllStringFunc(types.Unalias(t).String(), func(name string) string { return cmp.Or(w.moved[name], name) })

@@ -15,12 +15,13 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
 // Subject is an application that runs schedules: an [apptest.Session].
 type Subject interface {
-	Run(ctx context.Context, s apptest.Schedule, dir string) (apptest.Tried, error)
+	Run(ctx context.Context, s record.Schedule, dir string) (apptest.Tried, error)
 	Keep(t *apptest.Tried, name, command string) error
 	Conclude(kept ...apptest.Tried) reports.Application
 }
@@ -41,7 +42,7 @@ type Application struct {
 	report           reports.Search
 	tried            map[string]bool
 	survived         int
-	found, undecided *failing[apptest.Schedule, apptest.Tried]
+	found, undecided *failing[record.Schedule, apptest.Tried]
 	passed           *apptest.Tried // the only schedule
 }
 
@@ -64,7 +65,7 @@ func (a *Application) Run(ctx context.Context, length time.Duration) error {
 }
 
 // Try runs one schedule, and keeps its evidence whatever the result is.
-func (a *Application) Try(ctx context.Context, s apptest.Schedule, path string) error {
+func (a *Application) Try(ctx context.Context, s record.Schedule, path string) error {
 	t, err := a.one(ctx, s, filepath.Join(a.Dir, "schedule"))
 	if t != nil && a.found == nil && a.undecided == nil {
 		a.passed, err = t, a.Subject.Keep(t, "schedule", a.Again(path))
@@ -76,7 +77,7 @@ func (a *Application) Try(ctx context.Context, s apptest.Schedule, path string) 
 }
 
 // run returns no error for a run that was cut short.
-func (a *Application) run(ctx context.Context, s apptest.Schedule, dir string) (apptest.Tried, error) {
+func (a *Application) run(ctx context.Context, s record.Schedule, dir string) (apptest.Tried, error) {
 	t, err := a.Subject.Run(ctx, s, dir)
 	if ctx.Err() != nil {
 		return t, nil
@@ -85,7 +86,7 @@ func (a *Application) run(ctx context.Context, s apptest.Schedule, dir string) (
 }
 
 // one runs a schedule and counts it. It keeps the first that fails, and the first without a verdict.
-func (a *Application) one(ctx context.Context, s apptest.Schedule, dir string) (*apptest.Tried, error) {
+func (a *Application) one(ctx context.Context, s record.Schedule, dir string) (*apptest.Tried, error) {
 	t, err := a.run(ctx, s, dir)
 	switch {
 	case err != nil:
@@ -96,7 +97,7 @@ func (a *Application) one(ctx context.Context, s apptest.Schedule, dir string) (
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	struck := a.count(t, filepath.Base(dir))
-	f := &failing[apptest.Schedule, apptest.Tried]{schedule: s, result: t, failed: 1, runs: 1}
+	f := &failing[record.Schedule, apptest.Tried]{schedule: s, result: t, failed: 1, runs: 1}
 	switch {
 	case t.Result.Verdict == verify.Fail && a.found == nil:
 		a.found = f
@@ -136,7 +137,7 @@ func (a *Application) count(t apptest.Tried, name string) (struck int) {
 }
 
 // keep saves a schedule and its evidence in a folder of this name.
-func (a *Application) keep(f *failing[apptest.Schedule, apptest.Tried], name string) error {
+func (a *Application) keep(f *failing[record.Schedule, apptest.Tried], name string) error {
 	path := filepath.Join(a.Dir, name, FileName)
 	if err := a.Subject.Keep(&f.result, name, a.Again(path)); err != nil {
 		return err
@@ -151,12 +152,12 @@ func (a *Application) Shrink(ctx context.Context, limit time.Duration) error {
 	}
 	check := a.found.result.Broken
 	passed := map[string]int{} // guarded by a.mu
-	s := shrinker[apptest.Schedule, apptest.Tried]{
+	s := shrinker[record.Schedule, apptest.Tried]{
 		dir: a.Dir,
-		candidates: func(f failing[apptest.Schedule, apptest.Tried]) []apptest.Schedule {
-			return slices.DeleteFunc(smallerFor(f), func(s apptest.Schedule) bool { return passed[s.String()] >= most })
+		candidates: func(f failing[record.Schedule, apptest.Tried]) []record.Schedule {
+			return slices.DeleteFunc(smallerFor(f), func(s record.Schedule) bool { return passed[s.String()] >= most })
 		},
-		run: func(ctx context.Context, s apptest.Schedule, dir string) (apptest.Tried, bool, error) {
+		run: func(ctx context.Context, s record.Schedule, dir string) (apptest.Tried, bool, error) {
 			t, err := a.run(ctx, s, dir)
 			fails := t.Result.Verdict == verify.Fail && (len(check) == 0 || slices.Contains(t.Broken, check[0]))
 			a.mu.Lock()
@@ -166,7 +167,7 @@ func (a *Application) Shrink(ctx context.Context, limit time.Duration) error {
 			}
 			return t, fails, err
 		},
-		atOnce:  func(failing[apptest.Schedule, apptest.Tried], apptest.Schedule) int { return max(1, a.Parallel) },
+		atOnce:  func(failing[record.Schedule, apptest.Tried], record.Schedule) int { return max(1, a.Parallel) },
 		seconds: func(t apptest.Tried) float64 { return t.Result.Seconds },
 	}
 	f, err := s.shrink(ctx, *a.found, limit, a.Say)

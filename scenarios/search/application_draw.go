@@ -15,9 +15,9 @@ import (
 const mostChains = 5
 
 // DrawFor draws a schedule for an application. It depends on the seed and the menu alone.
-func DrawFor(m apptest.Menu, seed uint64) apptest.Schedule {
+func DrawFor(m apptest.Menu, seed uint64) record.Schedule {
 	r := rand.New(rand.NewPCG(seed, 0))
-	s := apptest.Schedule{Format: record.ScheduleFormat, Seed: seed}
+	s := record.Schedule{Format: record.ScheduleFormat, Seed: seed}
 	if m.Copies && r.IntN(3) == 0 {
 		s.Copies = 2
 	}
@@ -85,7 +85,7 @@ func drawLink(r *rand.Rand, m apptest.Menu, k faults.Kind, before []faults.Link)
 
 // asItHappened is the schedule without the faults that had no effect, and with the steps that the others met.
 // named are its chains that met an email of a finding.
-func asItHappened(f failing[apptest.Schedule, apptest.Tried]) (s apptest.Schedule, named []faults.Chain) {
+func asItHappened(f failing[record.Schedule, apptest.Tried]) (s record.Schedule, named []faults.Chain) {
 	s = f.schedule
 	s.Chains = nil
 	for i, met := range f.result.Chains {
@@ -104,12 +104,12 @@ func asItHappened(f failing[apptest.Schedule, apptest.Tried]) (s apptest.Schedul
 }
 
 // smallerFor is [candidates] for an application.
-func smallerFor(f failing[apptest.Schedule, apptest.Tried]) (all []apptest.Schedule) {
+func smallerFor(f failing[record.Schedule, apptest.Tried]) (all []record.Schedule) {
 	s, named := asItHappened(f)
 	with := func(copies int, chains ...faults.Chain) {
 		c := s
 		c.Copies, c.Chains = copies, slices.DeleteFunc(slices.Clone(chains), func(c faults.Chain) bool { return len(c.Faults) == 0 })
-		if len(c.Chains) > 0 && size(c) < size(f.schedule) && !slices.ContainsFunc(all, func(other apptest.Schedule) bool { return other.String() == c.String() }) {
+		if len(c.Chains) > 0 && size(c) < size(f.schedule) && !slices.ContainsFunc(all, func(other record.Schedule) bool { return other.String() == c.String() }) {
 			all = append(all, c)
 		}
 	}
@@ -134,7 +134,7 @@ func smallerFor(f failing[apptest.Schedule, apptest.Tried]) (all []apptest.Sched
 	return all
 }
 
-func size(s apptest.Schedule) int {
+func size(s record.Schedule) int {
 	n := max(1, s.Copies)
 	for _, c := range s.Chains {
 		n += len(c.Faults) + max(1, c.Customers)

@@ -21,6 +21,9 @@ func (t test) summary(result reports.Application) string {
 	if len(found) > 0 {
 		said = append(said, worstOf(found, noun))
 	}
+	if len(found) > 0 && slices.ContainsFunc(known, func(k reports.ApplicationFinding) bool { return k.ID == found[0].ID }) {
+		said = append(said, "It is new under "+found[0].Example.Name+".")
+	}
 	if len(known) > 0 {
 		said = append(said, "The baseline accepts "+worstOf(known, "known finding"))
 	}
