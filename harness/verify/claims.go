@@ -142,6 +142,9 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 	if f := e.excusing(evidence.FailedWrite, overlaps(c.At-sameInstant, c.end+sameInstant)); f != nil {
 		return fmt.Sprintf("%s affected %s from %s to %s", f.Name, f.Target, e.ms(f.Start), e.ms(f.End))
 	}
+	if m.SMS() && !m.ExpiresAt.IsZero() && e.Monotonic(m.ExpiresAt) < c.end+int64(time.Second)+sameInstant {
+		return "it had less than a second left, the shortest validity that its provider takes"
+	}
 	if noAddress(m) {
 		return "its recipient is no address"
 	}
