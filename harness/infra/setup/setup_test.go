@@ -123,7 +123,7 @@ func TestInstallUsesSudo(t *testing.T) {
 	i := &installation{machine: m, sudo: true, out: io.Discard}
 	require.NoError(t, i.install(t.Context(), []string{"maven"}))
 	for _, line := range ran {
-		if strings.HasPrefix(line, "dpkg") { // only asks
+		if strings.HasPrefix(line, "dpkg") || strings.Contains(line, "--simulate") { // only asks
 			continue
 		}
 		require.True(t, strings.HasPrefix(line, "sudo -n "), line)
