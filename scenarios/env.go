@@ -67,6 +67,7 @@ type Env struct {
 	// Close stops everything that Open started.
 	Close func(ctx context.Context) error
 
+	changes  *changeLog // may be nil
 	log      *faults.ProviderLog
 	webhooks *faults.Webhooks
 	tokens   *faults.Tokens

@@ -255,6 +255,7 @@ type variantInfra struct {
 	target    system
 	pipeline  *targets.Pipeline // nil: the target is another system
 	logs      []*wal.Collector
+	changes   *changeLog
 	counted   map[string]int64 // what the collectors took, once they have ended
 	unwatch   func()           // ends the measurement of the machine
 }
@@ -264,7 +265,7 @@ type variantInfra struct {
 func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err error) {
 	number := l.opened.Add(1)
 	c := &variantInfra{
-		spec: spec, stack: l.stack,
+		spec: spec, stack: l.stack, changes: &changeLog{record: spec.Record},
 		unwatch: watchMachine(spec.Record, l.watched, containersOf(l.stack)),
 	}
 	defer func() {
@@ -310,7 +311,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 	}
 	running := &Env{
 		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, webhooks: c.webhooks, tokens: c.tokens,
-		Restore: l.stack.Restore, Unready: c.target.Unready,
+		Restore: l.stack.Restore, Unready: c.target.Unready, changes: c.changes,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
@@ -429,15 +430,12 @@ func (c *variantInfra) followLogs(ctx context.Context) error {
 	for _, db := range c.target.Databases() {
 		log, err := wal.Start(ctx, wal.Config{
 			Database: db.Name, URL: db.URL, Tables: db.Tables, Drop: []string{"rendered"}, Identity: "id",
-			Sink: func(ch evidence.Change) error {
-				c.spec.Record(evidence.Record{T: evidence.Now(), Kind: evidence.KindChange, Change: &ch})
-				return nil
-			},
+			Sink: c.changes.add,
 		})
 		if err != nil {
 			return err
 		}
-		c.logs = append(c.logs, log)
+		c.logs, c.changes.syncs = append(c.logs, log), append(c.changes.syncs, log.Sync)
 	}
 	return nil
 }
@@ -499,7 +497,7 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 	c.counted = map[string]int64{}
 	for _, log := range c.logs {
 		errs = append(errs, log.Stop(ctx))
-		c.counted[evidence.CountedChanges+log.Database()] = log.Stats().Changes
+		c.counted[evidence.CountedChanges+log.Database()] = log.Stats().Changes - c.changes.afterEnd(log.Database())
 	}
 	c.logs = nil
 	totals := c.server.Totals() // first, so that an attempt that begins in between does not count as missing

@@ -56,6 +56,7 @@ type variantRun struct {
 	states   states
 	usage    usageMeter
 	restored bool // the infrastructure, after an exclusive variant
+	rested   bool // the system became idle after the faults
 
 	mu      sync.Mutex // guards what the status shows
 	phase   string
@@ -333,7 +334,7 @@ func (x *variantRun) removeFaults(ctx context.Context) error {
 func (x *variantRun) quiesce(ctx context.Context) error {
 	x.loadEnded()
 	waited := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
-	if ctx.Err() != nil || waited.state == idle {
+	if x.rested = waited.state == idle; x.rested || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	_ = x.journal.Note("%s after %s: %s", waited.state, x.quiesceBound(), waited.describe())
@@ -365,7 +366,7 @@ func (x *variantRun) save(ctx context.Context) error {
 		record := f.Record()
 		x.record(evidence.Record{T: x.clock(), Kind: evidence.KindFault, Fault: &record})
 	}
-	final, err := x.env.Target.Final(ctx)
+	final, err := x.snapshot(ctx)
 	errs = append(errs, err)
 	final.Usage = x.usage.last
 	// The ledger comes after the rest was read: a copy that arrived meanwhile

@@ -56,8 +56,7 @@ func query[T any](ctx context.Context, db *pgxpool.Pool, what, sql string, scan 
 	return out, nil
 }
 
-// Final reads all that was left, and empties the dead-letter queue: the run is
-// over. The queues' figures are from before that.
+// Final reads all that was left. It changes nothing, so it can be repeated.
 func (p *Pipeline) Final(ctx context.Context) (evidence.Final, error) {
 	var f evidence.Final
 	var errs []error
@@ -73,7 +72,7 @@ func (p *Pipeline) Final(ctx context.Context) (evidence.Final, error) {
 	read(err)
 	f.Queues, err = p.idleQueues(ctx)
 	read(err)
-	f.DLQ, err = p.drainDLQ(ctx, countDeadLetters(f.Queues))
+	f.DLQ, err = p.readDLQ(ctx, countDeadLetters(f.Queues))
 	read(err)
 	f.Topic, err = p.readTopic(ctx)
 	read(err)
@@ -203,14 +202,14 @@ func countDeadLetters(qs []evidence.QueueState) int {
 	return 0
 }
 
-// drainDLQ reads and acks every dead letter. Requeueing would drop them at the delivery limit.
+// readDLQ reads every dead letter, and leaves it in the queue.
 // It waits for want of them, because the mail service may hold some for a moment.
-func (p *Pipeline) drainDLQ(ctx context.Context, want int) ([]evidence.DeadLetter, error) {
+func (p *Pipeline) readDLQ(ctx context.Context, want int) ([]evidence.DeadLetter, error) {
 	conn, ch, err := p.channel()
 	if err != nil {
 		return nil, fmt.Errorf("dead-letter queue: %w", err)
 	}
-	defer func() { _ = conn.Close() }() // every message was acked one by one
+	defer func() { _ = conn.Close() }() // which gives the messages back
 	out := []evidence.DeadLetter{}
 	for deadline := time.Now().Add(quorumTick + time.Duration(want)*deadLetterTime); ctx.Err() == nil; {
 		d, ok, err := ch.Get(contract.QueueDLQ, false)
@@ -225,9 +224,6 @@ func (p *Pipeline) drainDLQ(ctx context.Context, want int) ([]evidence.DeadLette
 			return out, nil
 		}
 		out = append(out, decodeDeadLetter(d))
-		if err := d.Ack(false); err != nil {
-			return out, fmt.Errorf("dead-letter queue: ack: %w", err)
-		}
 	}
 	return out, fmt.Errorf("dead-letter queue: %w", ctx.Err())
 }

@@ -70,6 +70,7 @@ type Collector struct {
 
 	mu    sync.Mutex
 	stats Stats
+	syncs sync.Map // the content of a mark → what is closed when it has been read
 }
 
 // Start makes the slot and returns: every transaction that commits from now on
@@ -185,7 +186,7 @@ type transaction struct {
 	changes []evidence.Change
 }
 
-const markPrefix = "message: "
+const markPrefix, endMark = "message: ", "end"
 
 // line takes in one line of test_decoding. end is true for the end mark.
 func (c *Collector) line(at lsn, line string) (end bool, err error) {
@@ -197,7 +198,11 @@ func (c *Collector) line(at lsn, line string) (end bool, err error) {
 	case strings.HasPrefix(line, "COMMIT "):
 		return false, c.commit(at, line)
 	case strings.HasPrefix(line, markPrefix):
-		return strings.Contains(line, " prefix: "+c.slot+","), nil
+		_, content, _ := strings.Cut(line, " content:")
+		if read, ok := c.syncs.LoadAndDelete(content); ok {
+			close(read.(chan struct{}))
+		}
+		return content == endMark && strings.Contains(line, " prefix: "+c.slot+","), nil
 	}
 	if !c.follows(line) {
 		return false, nil
@@ -305,26 +310,38 @@ func (c *Collector) Stats() Stats {
 // collector. While Postgres cannot be reached it waits, until ctx ends. An
 // error means that the evidence is not whole, or that the slot may be left.
 func (c *Collector) Stop(ctx context.Context) error {
-	c.begin()
-	err := c.retry(ctx, "write the end mark", c.mark)
-	if err == nil {
-		select {
-		case <-c.done:
-			err = c.failed
-		case <-ctx.Done():
-			err = fmt.Errorf("read up to the end mark: %w", context.Cause(ctx))
-		}
-	}
+	err := c.readTo(ctx, endMark, nil)
 	c.cancel()
 	<-c.done
 	return c.wrap(errors.Join(err, c.retry(ctx, "drop slot", c.dropSlot)))
 }
 
-// mark writes the end mark in a transaction of its own, so that it is flushed
-// and comes in commit order.
-func (c *Collector) mark(ctx context.Context, conn *pgx.Conn) error {
-	_, err := conn.Exec(ctx, "SELECT pg_logical_emit_message(true, $1, 'end')", c.slot)
-	return err
+// Sync returns when the sink has every change that was committed before the call.
+func (c *Collector) Sync(ctx context.Context) error {
+	mark, read := rand.Text(), make(chan struct{})
+	c.syncs.Store(mark, read)
+	return c.wrap(c.readTo(ctx, mark, read))
+}
+
+// readTo writes a mark in a transaction of its own, so that it is flushed and comes in commit
+// order. It waits until read is closed or the reader has ended.
+func (c *Collector) readTo(ctx context.Context, mark string, read <-chan struct{}) error {
+	c.begin()
+	err := c.retry(ctx, "write a mark", func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "SELECT pg_logical_emit_message(true, $1, $2::text)", c.slot, mark)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	select {
+	case <-read:
+		return nil
+	case <-c.done:
+		return c.failed
+	case <-ctx.Done():
+		return fmt.Errorf("read up to the mark: %w", context.Cause(ctx))
+	}
 }
 
 // dropSlot drops the slot if it is there: the answer to an earlier drop may

@@ -75,11 +75,24 @@ func TestCollector(t *testing.T) {
 
 	t.Run("values of every kind", func(t *testing.T) { testValues(t, pg) })
 	t.Run("commit order, rollback, other tables", func(t *testing.T) { testOrder(t, pg) })
+	t.Run("sync waits for what was committed", func(t *testing.T) { testSync(t, pg) })
 	t.Run("table made later", func(t *testing.T) { testLateTable(t, pg) })
 	t.Run("a sink that fails ends it", func(t *testing.T) { testSinkFails(t, pg) })
 	t.Run("a slot that vanished is no whole evidence", func(t *testing.T) { testSlotGone(t, pg) })
 	t.Run("stop gives up with its context", func(t *testing.T) { testStopBounded(t, pg) })
 	t.Run("killed with SIGKILL", func(t *testing.T) { testKilled(t, pg) })
+}
+
+func testSync(t *testing.T, pg infra.Postgres) {
+	conn := connect(t, pg)
+	exec(t, conn, "CREATE TABLE synced (id int)")
+	c, _ := start(t, pg, wal.Config{Tables: []string{"public.synced"}, Late: true})
+	defer stop(t, c)
+	for i := range 2 {
+		exec(t, conn, "INSERT INTO synced SELECT generate_series(1, 5000)")
+		require.NoError(t, c.Sync(t.Context()))
+		require.EqualValues(t, 5000*(i+1), c.Stats().Changes)
+	}
 }
 
 func testValues(t *testing.T, pg infra.Postgres) {
