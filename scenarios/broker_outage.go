@@ -348,7 +348,7 @@ func checkExpiredNotSent(c *checking) {
 		case m.Delivered():
 			c.find(verify.Fail, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			c.find(verify.Fail, key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
+			c.find(c.failUnlessBehind(unfinished(m.State())), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}

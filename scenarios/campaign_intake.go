@@ -224,7 +224,7 @@ func checkEveryReader(c *checking) {
 
 func checkReader(c *checking, m *verify.Mail) {
 	breach := func(format string, args ...any) {
-		c.find(verify.Fail, m.Key, fmt.Sprintf(format, args...))
+		c.find(c.failUnlessBehind(len(m.Rows) == 1 && unfinished(m.State())), m.Key, fmt.Sprintf(format, args...))
 	}
 	if len(m.Rows) != 1 {
 		breach("it has %d rows", len(m.Rows))

@@ -114,6 +114,20 @@ func (c *checking) find(v verify.Verdict, key, text string) {
 	c.out.Findings = append(c.out.Findings, verify.Finding{Invariant: c.name, Verdict: v, Key: key, Text: text})
 }
 
+// failUnlessBehind is the verdict for a wrong final state. behind says that more work could make it
+// right, which proves nothing about a system that was still busy.
+func (c *checking) failUnlessBehind(behind bool) verify.Verdict {
+	if behind && c.Final != nil && c.Final.Busy {
+		return verify.Undecided
+	}
+	return verify.Fail
+}
+
+// unfinished reports the state of an email that has no row yet, or waits for a worker.
+func unfinished(state string) bool {
+	return state == "" || state == "pending" || state == "sending" || state == "failed"
+}
+
 // missed reports a time limit that ran from from and was still missed at to: see
 // [verify.MissedLimit].
 func (c *checking) missed(from, to int64, text string) { c.missedFor("", from, to, text) }

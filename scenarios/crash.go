@@ -486,6 +486,9 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		var reported string
 		err := infra.Until(ctx, 50*time.Millisecond, func() (_ bool, err error) {
 			reported, err = s.run.target.ReportedStatus(ctx, b.ID)
+			if err == nil && !statusFits(states[key], reported) {
+				states, err = s.run.target.States(ctx) // the row may have changed since it was read
+			}
 			return err != nil || statusFits(states[key], reported) || time.Now().After(deadline), err
 		})
 		if err != nil {

@@ -253,12 +253,12 @@ func recipientOf(m *verify.Mail) string {
 
 // checkResponse compares one email with what it must be, and returns how often it was claimed.
 func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
-	breach := func(format string, args ...any) {
-		c.find(verify.Fail, m.Key, f.name+": "+fmt.Sprintf(format, args...))
+	breach := func(behind bool, format string, args ...any) {
+		c.find(c.failUnlessBehind(behind), m.Key, f.name+": "+fmt.Sprintf(format, args...))
 	}
 	seen, claims := f.attempts(c.Meta.MaxAttempts)
 	if n := len(m.Attempts); n != seen {
-		breach("the server saw %d attempts, %d are right", n, seen)
+		breach(n < seen, "the server saw %d attempts, %d are right", n, seen)
 	}
 	waited := false
 	for i := range m.Transitions {
@@ -267,16 +267,16 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 		waited = waited || tr.To == "FAILED"
 	}
 	if claimed != claims {
-		breach("claimed %d times, %d are right", claimed, claims)
+		breach(claimed < claims, "claimed %d times, %d are right", claimed, claims)
 	}
 	if waited && claims == 1 {
-		breach("it waited for another attempt, and none can end otherwise")
+		breach(false, "it waited for another attempt, and none can end otherwise")
 	}
 	if m.State() != f.end() {
-		breach("its state is %q, not %q", m.State(), f.end())
+		breach(unfinished(m.State()), "its state is %q, not %q", m.State(), f.end())
 	}
 	if f.end() == "dead" && (m.DeadLetters != 1 || !m.Alerted("dead")) {
-		breach("%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
+		breach(m.DeadLetters <= 1, "%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
 	}
 	return claimed
 }

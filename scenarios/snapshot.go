@@ -2,15 +2,19 @@ package scenarios
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
 )
 
 const (
-	// snapshotTries bounds the readings of a system that keeps changing although nothing is pending.
-	snapshotTries = 5
+	// sweepSlack is how long after its grace the sweeper may act.
+	sweepSlack = 5 * time.Second
+	// snapshotBound ends the readings while there is time left to save the evidence.
+	snapshotBound = saveBound/2 + sweepSlack
 	// settleAgain is how long the effects of a late change may take to reach every source.
 	settleAgain = 15 * time.Second
 )
@@ -20,12 +24,14 @@ const (
 // until nothing was in transit at its start and no row changed until its end. The recorded changes
 // end at that moment too.
 //
-// A system that never became idle has no such moment. It is read once, and cannot pass.
+// A system that never became idle is read once. If it still works, or if an idle one keeps changing,
+// the state is marked as busy and the run cannot pass.
 func (x *variantRun) snapshot(ctx context.Context) (evidence.Final, error) {
 	changes := x.env.changes
-	if changes == nil || !x.rested {
+	if changes == nil || x.stalled {
 		return x.env.Target.Final(ctx)
 	}
+	began := x.clock()
 	for try := 1; ; try++ {
 		before, err := changes.count(ctx)
 		if err != nil {
@@ -36,16 +42,35 @@ func (x *variantRun) snapshot(ctx context.Context) (evidence.Final, error) {
 		if err != nil {
 			return final, err
 		}
+		waited := time.Duration(x.clock() - began)
+		if x.rested && x.alertMayCome(final, waited) && pause(ctx, time.Second) {
+			continue
+		}
 		after, err := changes.count(ctx)
 		if err != nil || len(moving.pending)+len(moving.between) == 0 && changes.endAt(before) {
 			return final, err
 		}
 		_ = x.journal.Note("reading %d of the final state: %d rows changed meanwhile; %s", try, after-before, moving.describe())
-		if try == snapshotTries {
+		if final.Busy = !x.rested || waited >= snapshotBound; final.Busy {
+			x.findings.find(verify.Undecided, "comes-to-rest", "", "the system was still working while its final state was read")
 			return final, nil
 		}
 		x.awaitIdle(ctx, settleAgain, x.everything)
 	}
+}
+
+// alertMayCome reports an UNKNOWN email without an alert, while the sweeper's grace lasts. If a process
+// dies between the two commits, nothing is pending until the sweeper raises the alert.
+func (x *variantRun) alertMayCome(final evidence.Final, waited time.Duration) bool {
+	grace := max(x.scenario.System.SweepGrace, x.scenario.System.Lease) + sweepSlack // the monolith's is its lease
+	if waited >= grace || grace > snapshotBound {
+		return false
+	}
+	alerted := map[string]bool{}
+	for _, a := range final.Alerts {
+		alerted[a.Key] = alerted[a.Key] || a.Kind == "mail-unknown"
+	}
+	return slices.ContainsFunc(final.Rows, func(r evidence.MailState) bool { return r.State == "unknown" && !alerted[r.Key] })
 }
 
 // changeLog records the changes of a system's rows until [changeLog.endAt] succeeds.

@@ -57,6 +57,7 @@ type variantRun struct {
 	usage    usageMeter
 	restored bool // the infrastructure, after an exclusive variant
 	rested   bool // the system became idle after the faults
+	stalled  bool // it had stopped with work left
 
 	mu      sync.Mutex // guards what the status shows
 	phase   string
@@ -334,6 +335,7 @@ func (x *variantRun) removeFaults(ctx context.Context) error {
 func (x *variantRun) quiesce(ctx context.Context) error {
 	x.loadEnded()
 	waited := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
+	x.stalled = waited.state == stalled
 	if x.rested = waited.state == idle; x.rested || ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -366,6 +366,9 @@ type Final struct {
 	Counted map[string]int64 `json:"counted,omitempty"`
 	// Pending says for each email that is not settled what it waits for.
 	Pending map[string]string `json:"pending,omitempty"`
+	// Busy means that the system was working while it was read. The fields, the log and the ledger
+	// are then of different moments.
+	Busy bool `json:"busy,omitempty"`
 	// Usage of the system's processes over the faults phase: CPU seconds and
 	// wall seconds per process name.
 	Usage map[string]Usage `json:"usage,omitempty"`

@@ -75,7 +75,7 @@ func (e *Evidence) checkCounter(r *report, counter, label string, least, most in
 		return
 	}
 	r.looked(1)
-	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 {
+	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 || e.busy() {
 		least = 0 // what a process counts last dies with it; the log goes on after the counters are read
 	}
 	if int(sum) < least || int(sum) > most {

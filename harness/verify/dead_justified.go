@@ -18,7 +18,7 @@ var deadJustified = rule{
 			// A cancellation leaves the dead letter of an email that had died where it is.
 			buried := m.State() == dead || m.State() == cancelled && m.deaths() > 0
 			if m.DeadLetters > 0 && !buried && !e.waiting(m) {
-				r.breach(m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
+				r.find(e.failUnlessBehind(true), m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
 			}
 			if m.State() == dead {
 				r.looked(1)

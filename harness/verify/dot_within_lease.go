@@ -42,6 +42,9 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 	if a.DotAt == 0 || e.dotWasOnItsWay(a) {
 		return
 	}
+	if e.duringReading(a.From) {
+		return // the log may end before its claim
+	}
 	if len(m.Transitions) == 0 {
 		return // nothing-lost and no-unrequested-email evaluate an email without a row
 	}

@@ -464,7 +464,9 @@ func (e *Evidence) hasWAL() bool {
 
 // waiting reports that the email had not finished when the run ended;
 // checker quiesced evaluates that.
-func (e *Evidence) waiting(m *Mail) bool {
+func (e *Evidence) waiting(m *Mail) bool { return e.readAsPending(m) || e.inFlight(m) }
+
+func (e *Evidence) readAsPending(m *Mail) bool {
 	if e.Final != nil && e.Final.Pending[m.Key] != "" {
 		return true
 	}

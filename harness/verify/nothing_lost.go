@@ -89,7 +89,7 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 
 // stillWorking reports that the system was working off a backlog at the time limit.
 func (e *Evidence) stillWorking() bool {
-	return e.Final != nil && len(e.Final.Pending) > 0 && e.drainedSince(e.bound()-e.stallAfter())
+	return e.Final != nil && (len(e.Final.Pending) > 0 || e.busy()) && e.drainedSince(e.bound()-e.stallAfter())
 }
 
 // cancelledUnasked reports an email that became CANCELLED before the first cancel of

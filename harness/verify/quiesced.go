@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -40,7 +41,7 @@ func (e *Evidence) unfinished(m *Mail) unfinished {
 	bound := e.bound()
 	why := e.Final.Pending[m.Key]
 	if why == "" {
-		why = "its row is " + m.State()
+		why = "its row is " + cmp.Or(m.State(), "missing")
 	}
 	last := e.lastSign(m)
 	switch quiet := bound - e.stallAfter(); {
@@ -96,7 +97,7 @@ func (e *Evidence) latestFinish() int64 {
 	var latest int64
 	for _, key := range e.Keys {
 		m := e.Mails[key]
-		if e.waiting(m) {
+		if e.readAsPending(m) {
 			continue
 		}
 		if n := len(m.Transitions); n > 0 && m.Transitions[n-1].From != m.Transitions[n-1].To {

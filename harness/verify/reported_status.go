@@ -29,7 +29,8 @@ var reportedStatusIsTrue = rule{
 			}
 			r.looked(1)
 			if want := m.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
-				r.breach(m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
+				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && m.State() == sent
+				r.find(e.failUnlessBehind(behind), m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
 					got, m.State(), len(m.storedAll()), strings.Join(want, " or "))
 			}
 		})

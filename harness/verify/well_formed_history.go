@@ -131,6 +131,9 @@ func checkLogEnds(e *Evidence, harness harnessFinding) {
 		return
 	}
 	e.mails(func(m *Mail) {
+		if e.inFlight(m) {
+			return
+		}
 		if len(m.Rows) == 0 && len(m.Transitions) > 0 && m.Transitions[len(m.Transitions)-1].Op != "DELETE" {
 			// No other check would notice that the row of a delivered email was not read.
 			harness(m.Key, "the log leaves a row at %q, and none was read at the end", m.Transitions[len(m.Transitions)-1].To)
