@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 
 	"mailproof/harness/mutants"
 	"mailproof/scenarios"
@@ -108,6 +109,28 @@ func TestEveryPageIsReached(t *testing.T) {
 	for _, page := range pages(t) {
 		if strings.HasPrefix(page, "docs/") && !reached[page] {
 			t.Errorf("no page leads to %s", page)
+		}
+	}
+}
+
+func TestEveryAlertLinksToItsRunbookHeading(t *testing.T) {
+	t.Parallel()
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert       string
+				Annotations struct{ Runbook string }
+			}
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(read(t, "docs/operations/alerts.yml")), &file))
+	require.NotEmpty(t, file.Groups)
+	for _, group := range file.Groups {
+		require.NotEmpty(t, group.Rules)
+		for _, rule := range group.Rules {
+			page, anchor, _ := strings.Cut(rule.Annotations.Runbook, "#")
+			require.Equal(t, strings.ToLower(rule.Alert), anchor, "the runbook link must name the alert's own heading")
+			require.Contains(t, anchors(read(t, page)), anchor, page)
 		}
 	}
 }

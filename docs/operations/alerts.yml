@@ -12,61 +12,61 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A ticket email has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#ticketemailsstuck
       - alert: UrgentMessagesStuck
         expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"urgent|urgent-sms"}) > 60
         labels: {severity: page}
         annotations:
           summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#urgentmessagesstuck
       - alert: MessagesStuck
         expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"transactional|sms"}) > 300
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#messagesstuck
       - alert: OutboxIsBehind
         expr: max(outbox_oldest_unpublished_seconds) > 60 or max(notifyd_outbox_oldest_unpublished_seconds) > 60
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "An event has waited for {{ $value }} s to reach Kafka. Check that Kafka answers and that outbox_relay_leading is 1 in one process."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#outboxisbehind
       - alert: OutboxEventDead
         expr: max(outbox_dead) > 0 or max(notifyd_outbox_dead) > 0
         labels: {severity: page}
         annotations:
           summary: "Kafka rejected an event permanently. Its email is not sent until somebody acts."
-          runbook: docs/adr/0010-skip-rejected-events.md
+          runbook: docs/runbooks/README.md#outboxeventdead
       - alert: NoRelayLeads
         expr: sum(outbox_relay_leading) < 1
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "No bookingd publishes events to Kafka."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#norelayleads
       - alert: BridgeIsBehind
         expr: sum(max by (partition) (notifyd_kafka_lag_events)) > 1000
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} booking events wait in Kafka, and notifyd does not read them fast enough."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#bridgeisbehind
       - alert: LaneHasNoConsumers
         expr: max by (queue) (notifyd_queue_consumers{queue!="q.notify.dlq"}) == 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "No worker consumes the queue {{ $labels.queue }}."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#lanehasnoconsumers
       - alert: LanePaused
         expr: max by (lane) (notifyd_lane_paused) == 1
         for: 2m
         labels: {severity: page}
         annotations:
           summary: "The mail server rejects the sender or is unavailable. All {{ $labels.lane }} emails wait, none is lost. The table alerts has the reason."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#lanepaused
       - alert: MailServerSlow
         # 32 is the default of NOTIFYD_SLOW_SENDS.
         expr: max by (lane) (notifyd_slow_sends) >= 32
@@ -74,79 +74,79 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} {{ $labels.lane }} emails wait for a slow mail server, so further emails wait for a worker. None is lost."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#mailserverslow
       - alert: EmailsFailingPermanently
         expr: sum(increase(notifyd_dead_letters_total[5m])) > 50
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} emails failed permanently within 5 minutes. Check the last deployment."
-          runbook: docs/runbooks/dlq-replay.md
+          runbook: docs/runbooks/README.md#emailsfailingpermanently
       - alert: MailDead
         expr: sum(increase(notifyd_alerts_total{kind="mail-dead"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An email failed permanently: no attempts left, or the mail server rejected it."
-          runbook: docs/runbooks/dlq-replay.md
+          runbook: docs/runbooks/README.md#maildead
       - alert: MailUnknown
         expr: max(notifyd_oldest_unknown_seconds) > 3600
         labels: {severity: ticket}
         annotations:
           summary: "For {{ $value }} s, it has been unknown whether an email was sent."
-          runbook: docs/runbooks/reconcile-unknown.md
+          runbook: docs/runbooks/README.md#mailunknown
       - alert: MailExpired
         expr: sum(increase(notifyd_alerts_total{kind="mail-expired"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An email was not sent, because its event was too old or its campaign had ended. The table alerts names it."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#mailexpired
       - alert: EventParked
         expr: sum(increase(notifyd_alerts_total{kind="event-parked"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An event was parked: it is malformed, or it fails again and again. If it is a cancellation, the emails of its booking wait for you."
-          runbook: docs/runbooks/parked-events.md
+          runbook: docs/runbooks/README.md#eventparked
       - alert: ConsumerStuck
         expr: max(notifyd_bridge_batch_seconds) > 60 or max(booking_mail_events_batch_seconds) > 60
         labels: {severity: page}
         annotations:
           summary: "A service has been processing the same Kafka events for {{ $value }} s. Its log and its /readyz name the cause."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#consumerstuck
       - alert: MessagePutAside
         expr: sum(increase(notifyd_alerts_total{kind=~"message-failed|message-undecodable"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A RabbitMQ message could not be handled, and was put into the dead-letter queue. The table alerts has the reason."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#messageputaside
       - alert: Panicked
         expr: sum by (task) (increase(notifyd_panics_total[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A defect in notifyd ended a message, a request or a round of {{ $labels.task }}. The log has the stack."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#panicked
       - alert: QueueConflict
         expr: sum(increase(notifyd_alerts_total{kind="queue-conflict"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A queue in RabbitMQ has other arguments than notifyd declares. Emails continue. Delete the queue when it is empty: it is declared again."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#queueconflict
       - alert: TicketMailReturned
         expr: sum by (event) (increase(notifyd_provider_reports_total{lane="ticket",event!="complained"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} ticket emails were accepted and then {{ $labels.event }}. These customers have no ticket."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#ticketmailreturned
       - alert: MessagesReturned
         expr: sum by (lane) (increase(notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} messages of lane {{ $labels.lane }} were accepted and then not delivered. The table provider_reports has the reasons."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#messagesreturned
       - alert: SMSCapReached
         expr: sum(increase(notifyd_alerts_total{kind="sms-cap"}[15m])) > 0
         labels: {severity: page}
         annotations:
           summary: "The daily cap on SMS is reached, and further SMS are DEAD. Look for abuse before you raise it."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#smscapreached
       - alert: MarketingMailsReturned
         # The provider stops senders above 4 %. Below 20 emails, a percentage says little.
         expr: >-
@@ -156,7 +156,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} marketing emails returned within an hour, more than 4 %. The provider may stop all emails, tickets too. Check the age of the list."
-          runbook: docs/runbooks/campaigns.md
+          runbook: docs/runbooks/README.md#marketingmailsreturned
       - alert: MarketingComplaints
         # The provider stops senders above 0.08 %.
         expr: >-
@@ -166,25 +166,25 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} recipients marked marketing as spam within a day, more than 0.08 %. Stop the campaign: the provider may stop all emails, tickets too."
-          runbook: docs/runbooks/campaigns.md
+          runbook: docs/runbooks/README.md#marketingcomplaints
       - alert: StaleEvents
         expr: sum(increase(notifyd_bridge_events_total{result="stale"}[5m])) > 10
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} events were too old, so their emails were not sent. Check whether Kafka offsets were reset."
-          runbook: docs/runbooks/kafka-offset-reset.md
+          runbook: docs/runbooks/README.md#staleevents
       - alert: ManyDuplicateEvents
         expr: sum(increase(notifyd_bridge_events_total{result="duplicate"}[5m])) > 1000
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} events arrived again, and caused no emails. Check whether Kafka offsets were reset."
-          runbook: docs/runbooks/kafka-offset-reset.md
+          runbook: docs/runbooks/README.md#manyduplicateevents
       - alert: SweeperRescues
         expr: sum by (cause) (increase(notifyd_sweeper_rescues_total[15m])) > 10
         labels: {severity: ticket}
         annotations:
           summary: "Only the sweeper recovered {{ $value }} emails ({{ $labels.cause }}). If there was no outage, look for a defect."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#sweeperrescues
       - alert: LeaseTooShort
         expr: >-
           histogram_quantile(0.999, sum by (lane, le) (rate(notifyd_claim_seconds_bucket[1d])))
@@ -193,7 +193,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Workers need {{ $value }} s for a {{ $labels.lane }} email (p99.9), close to the lease. Other workers may soon take emails from healthy workers."
-          runbook: docs/adr/0011-lease-from-measured-times.md
+          runbook: docs/runbooks/README.md#leasetooshort
       - alert: DatabasePoolExhausted
         # Not for pool marketing: campaigns are meant to wait at their limit.
         expr: sum by (instance) (rate(notifyd_db_pool_wait_seconds_total{pool="main"}[5m])) > 1
@@ -201,11 +201,11 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Workers wait for database connections, {{ $value }} s per second in total."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#databasepoolexhausted
       - alert: ServiceDown
         expr: up{job=~"bookingd|notifyd"} == 0 or absent(notifyd_limit_seconds) == 1
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} does not answer."
-          runbook: docs/runbooks/README.md
+          runbook: docs/runbooks/README.md#servicedown
