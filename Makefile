@@ -57,7 +57,7 @@ chaos: build ## run the most important failure scenarios, then search for two mi
 	@$(if $(filter --list --help -h,$(ARGS)),true,$(SETUP))
 	@$(BIN)/mailproof chaos $(CHAOS_ARGS) $(if $(SCENARIO)$(ARGS),,--search 2m)
 
-chaos-all: build ## run every failure scenario; an interrupted run can be resumed
+chaos-all: build ## run all scenarios except random-input and the crash table; an interrupted run can be resumed
 	@$(SETUP)
 	@$(BIN)/mailproof chaos --all $(CHAOS_ARGS)
 

@@ -59,15 +59,16 @@ func chaosCommand(binary string) *cobra.Command {
 server that fails on purpose, saves the evidence, and evaluates it. The report is
 runs/latest/index.html.
 
-Without --scenario it runs the most important scenarios; --all runs every scenario. A
-scenario runs once under each of its policies: these are its variants. Several variants
+Without --scenario it runs the most important scenarios; --all runs all except
+random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
+A scenario runs once under each of its policies: these are its variants. Several variants
 run in parallel. One that has no verdict beside others, for example because it missed a
 time limit, runs again alone. --search adds a search on the same servers to the run.
 --resume continues an interrupted run: it keeps the finished variants and runs the others
 with the same seed.`,
 		Example: `  mailproof chaos                               the most important scenarios
   mailproof chaos --search 2m                   the same, then a search: this is "make chaos"
-  mailproof chaos --all                         every scenario
+  mailproof chaos --all                         all but random-input and the crash table
   mailproof chaos --resume runs/latest          resume an interrupted run
   mailproof chaos --scenario kill-mid-send      one scenario, under each of its policies
   mailproof chaos --scenario kill-mid-send/at-most-once --seed 7

@@ -101,13 +101,19 @@ func interruptible(stderr *os.File) (context.Context, func()) {
 func rootCommand(binary string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "mailproof",
-		Short: "Proves from evidence that no email is lost and none is delivered twice",
-		Long: `mailproof runs a complete notification system (outbox, Kafka, RabbitMQ quorum
-queues, workers, SMTP) with a mail server that fails on purpose, injects faults into
-every part of it, and evaluates the evidence.
+		Short: "Find out which emails your application loses or duplicates when something breaks",
+		Long: `mailproof tests your application: it breaks the mail server, kills workers and
+interrupts the database, then shows which emails are lost or arrive twice.
+
+  mailproof demo    see a first finding in a built-in shop
+  mailproof init    write mailproof.yaml for the application in this folder
+  mailproof test    inject the faults and report the findings
+
+"mailproof fake" starts a fake mail server for your own tests. "mailproof chaos"
+tests the notification system that comes with mailproof.
 
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid,
-4 harness error, 64 a mistake in the command line (nothing was started), 130
+4 harness error, 64 an invalid command line or file (nothing was started), 130
 stopped immediately by a second Ctrl-C.`,
 		Version:       version(),
 		SilenceUsage:  true,

@@ -121,7 +121,7 @@ func TestPublishBadHeaderSpoilsOnlyItsMessage(t *testing.T) {
 	require.Len(t, b.take(q), 2)
 }
 
-// brokers.md: of 2,000 publishes on a cut link 576 were stored and reported
+// ADR 0005: of 2,000 publishes on a cut link 576 were stored and reported
 // false. Here the broker's answers are held back, so that every message is in
 // doubt, and then the link is cut.
 func TestCutLinkLeavesPublishesUnknownNotRefused(t *testing.T) {

@@ -41,11 +41,12 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "send ID", Short: "Accept emails from a file or from stdin; safe to repeat", Args: cobra.ExactArgs(1),
 		Long: "The list is CSV or TSV with a column such as email, one address per line, or JSON (lines or an array) of\n" +
-			"{\"to\":\"anna@example.test\",\"data\":{\"headline\":\"…\",\"text\":\"…\"}}. Each email needs headline and text, and may have\n" +
-			"name, locale and link: from the list, or else from the flags. Check the list with --dry-run first. Without it, an\n" +
+			"{\"to\":\"anna@example.test\",\"data\":{\"headline\":\"…\",\"text\":\"…\"}}. The template offer needs headline and text,\n" +
+			"and may have name, locale and link; a custom template needs the fields that it shows.\n" +
+			"They come from the list, or else from the flags. Check the list with --dry-run first. Without it, an\n" +
 			"invalid line ends the command with its number, after the lines before it were accepted. Correct the line and repeat\n" +
 			"the command: nobody gets a second email of the campaign while the row of the first is kept (NOTIFYD_RETENTION).",
-		Example: `  notifyd campaign send spring-26 --template offer --file readers.csv --headline "Half price" --text "Tonight only." --dry-run
+		Example: `  notifyd campaign send spring-26 --template offer --file subscribers.csv --headline "Half price" --text "Tonight only." --dry-run
   notifyd campaign send spring-26 --template offer --expires-at 2027-12-24T18:00:00Z < recipients.ndjson`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.ID, req.Lines = args[0], cmd.InOrStdin()

@@ -14,7 +14,8 @@ func (p Program) unknownCommand() *cobra.Command {
 		Use:   "unknown",
 		Short: "List the emails whose outcome is unknown, and ask the mail provider about them",
 		Long: "An email is UNKNOWN when the mail server may have stored it and its reply was lost. It is sent again only after\n" +
-			"proof that no copy exists. See docs/runbooks/reconcile-unknown.md.",
+			"proof that no copy exists, or, under policy idempotent, while its key is still valid.\n" +
+			"See docs/runbooks/reconcile-unknown.md.",
 		Example: `  $program unknown list
   $program unknown reconcile --key ticket:b1
   $program unknown sent ticket:b1 --why "the provider has a copy"`,
