@@ -63,7 +63,7 @@ build() {
     echo "building the services again, with the crash points and the shiftable clock that some scenarios need"
     "$GO" run -exec "env GOARCH=$arch" ./packaging/internal/instrument "$lib/instrumented"
   fi
-  cp -R README.md CHANGELOG.md LICENSE docs "$doc/"
+  cp -R README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs "$doc/"
   GOOS=$os GOARCH=$arch licences $packages >"$doc/THIRD-PARTY-LICENSES"
   [ "$os" != windows ] || return 0
 
