@@ -135,6 +135,29 @@ func TestEveryAlertLinksToItsRunbookHeading(t *testing.T) {
 	}
 }
 
+func TestTroubleshootingQuotesRealMessages(t *testing.T) {
+	t.Parallel()
+	var source strings.Builder
+	for _, dir := range []string{"internal/apptest", "internal/apptest/*", "harness/targets/application", "harness/infra/setup"} {
+		files, err := filepath.Glob(filepath.Join(repository, dir, "*.go"))
+		require.NoError(t, err)
+		for _, file := range files {
+			if !strings.HasSuffix(file, "_test.go") {
+				source.WriteString(read(t, strings.TrimPrefix(file, repository)))
+			}
+		}
+	}
+	tables, _, _ := strings.Cut(read(t, "docs/troubleshooting.md"), "\n## Logs")
+	firstCells := regexp.MustCompile(`(?m)^\|[^|]+`).FindAllString(tables, -1)
+	messages := codePattern.FindAllStringSubmatch(strings.Join(firstCells, ""), -1)
+	require.NotEmpty(t, messages)
+	for _, m := range messages {
+		if !strings.Contains(source.String(), m[1]) {
+			t.Errorf("docs/troubleshooting.md quotes %q, which no message contains", m[1])
+		}
+	}
+}
+
 // requirementsPage names what shows each requirement.
 const requirementsPage = "docs/requirements.md"
 

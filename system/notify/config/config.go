@@ -126,17 +126,17 @@ type Config struct {
 
 	Reconciler         string        `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
 	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" doc:"time between two rounds, and before the first new attempt of an UNKNOWN email under the same key"`
-	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: there is none, and no absence is ever proven"`
+	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: only Resend's and Twilio's lists can prove that a message was not sent"`
 	ServerSession      time.Duration `env:"SERVER_SESSION" envDefault:"10m" doc:"the mail server's own limit of a session: how long a session that its client left may still bring a copy"`
 	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
 
 	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert; cancellations are never stale"`
 	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept, and the content of what was discarded; above the retention of the topic"`
 
-	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, dead emails and campaigns"`
+	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, /notifications, campaigns and the admin API"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
 	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
-	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: links to unsubscribe, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
+	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: unsubscribe links, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 
