@@ -137,7 +137,7 @@ func TestDocsNameEveryVariableOfMailproof(t *testing.T) {
 		return found
 	}
 	var inCode []string
-	for _, dir := range []string{"benchmarks", "cmd", "fakes", "harness", "loadgen", "reports", "scenarios"} {
+	for _, dir := range []string{"benchmarks", "cmd", "fakes", "harness", "internal", "loadgen", "reports", "scenarios"} {
 		require.NoError(t, filepath.WalkDir(filepath.Join(repository, dir), func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(name) != ".go" || isTest(name) {
 				return err
