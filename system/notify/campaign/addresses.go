@@ -61,17 +61,8 @@ func (r Request) parseAddress(raw string) (l Line, err error) {
 		return l, errors.New(`the object needs one address, in "to", "email" or "address"`)
 	}
 	columns := membersOf(object)
-	readers, err := r.importReaders(columns)
-	if err != nil {
-		return l, err
-	}
-	var statuses []status
-	for i, c := range columns {
-		if read := readers[i]; read != nil {
-			statuses = append(statuses, status{c.name, c.cells[0], read(c.cells[0])})
-		}
-	}
-	return l, checkLeft(statuses)
+	l.members = &columns
+	return l, nil
 }
 
 // membersOf returns each member as a column. A nested one is named by its path: it may be the status of something else.

@@ -90,3 +90,35 @@ func TestRowWithoutAnAddressIsNotBlamedOnItsStatus(t *testing.T) {
 	_, said := imported(AddressList{}, "email,Status\na@x.test,cleaned\nTotal,")
 	assert.Contains(t, said, "malformed email address")
 }
+
+func TestImportJudgesAMemberByAllItsValues(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, stays, left string }{
+		{"Group", `,"Group":"customer"`, `"unsubscribed"`},
+		{"Phase", `,"Phase":"engaged"`, `"churned"`},
+		{"member_state", `,"member_state":"a"`, `"b"`},
+		{"left_at", `,"left_at":null`, `"2026-01-02"`},
+		{"unsubscribed", ``, `true`},
+		{"dnc", ``, `true`},
+	} {
+		stays, left := `{"email":"stays@x.test"`+c.stays+`}`, fmt.Sprintf(`{"email":"left@x.test",%q:%s}`, c.name, c.left)
+		for _, list := range []string{stays + "\n" + left, "[" + stays + "," + left + "]", strings.Repeat(left+"\n", headRows) + stays} {
+			taken, said := imported(AddressList{}, list)
+			assert.NotContains(t, taken, "stays", c)
+			assert.Contains(t, said, c.name)
+			taken, said = imported(AddressList{IgnoreColumns: c.name + "\n"}, list)
+			assert.Contains(t, taken, "stays", said)
+		}
+	}
+}
+
+func TestCampaignOnlyWarnsOfColumnsThatWereNeverARefusal(t *testing.T) {
+	t.Parallel()
+	for column, cell := range map[string]string{"Consent": "no", "Newsletter": "false", "Opt-in": "0", "Subscription": "blocked", "Opt-out date": "2026-01-02"} {
+		r := list("email," + column + "\na@x.test," + cell)
+		receipt, err := Check(r, nil)
+		assert.NoError(t, err)
+		assert.Equal(t, 1, receipt.Read)
+		assert.Contains(t, fmt.Sprint(r.Report.Warnings), fmt.Sprintf("%q may say that the reader wants no marketing", column))
+	}
+}

@@ -10,15 +10,17 @@ import (
 // An import must not suppress a subscriber, so it also looks at the columns that [readerOf] does not know.
 var (
 	statusHint = regexp.MustCompile(`statu[st]|estado|consent|subscri|unsub|opt(ed)?(in|out)|newsletter|marketing|permission|gdpr|dsgvo|` +
-		`donot|mailable|contactable|suppress|bl[ao]cklist|einwillig|zustimm|werbung|abonn|a[bn](ge)?meld|inscri|suscri|nieuwsbrief|^(is)?a[ck]tive?$`)
+		`lifecycle|donot|mailable|contactable|suppress|bl[ao]cklist|einwillig|zustimm|werbung|abonn|a[bn](ge)?meld|inscri|suscri|nieuwsbrief|^(is)?a[ck]tive?$`)
 	otherChannel = regexp.MustCompile(`sms|phone|push|whatsapp`)
 	// noStatus has values that may look like one: the id 1, the country NO, the name Si.
 	noStatus = oneOf(`(subscriber|contact|customer|member|user|list|group)?(id|key|hash|number) nr no row index created \w*(name|count|total|rating|score)
 		country(code)? land`)
 	reasonColumn = oneOf(`(bounce|suppression)?(reason|type|error|code) grund`)
-	postalColumn = oneOf(`city country(code)? zip(code)? post(al)?code street`)
-	stateCode    = regexp.MustCompile(`^[A-Z]{2,3}$`)
-	stateValue   = oneOf(`subscriber inactive inaktiv enabled disabled pending unconfirmed cancell?ed granted denied revoked on off`)
+	postalColumn = oneOf(`\w*(city|country(code)?|zip(code)?|post(al)?code|street)`)
+	// endColumn has a time only for those who have left.
+	endColumn  = oneOf(`(date)?(left|ended|cancell?ed|churned|removed|bounced|complained)(at|on|date|time)`)
+	stateCode  = regexp.MustCompile(`^[A-Z]{2,3}$`)
+	stateValue = oneOf(`subscriber inactive inaktiv enabled disabled pending unconfirmed cancell?ed granted denied revoked withdrawn churned lapsed former on off`)
 )
 
 // looksLikeStatus judges a column by its name, some of its cells and the names beside it.
@@ -31,9 +33,11 @@ func looksLikeStatus(name string, cells, beside []string) bool {
 	switch {
 	case slices.ContainsFunc(cells, func(cell string) bool { return byWord(cell) == subscribed }):
 		return true
+	case endColumn.MatchString(k) && len(cells) > 0:
+		return true
 	case reasonColumn.MatchString(k):
 		return false
-	case k == "state" && !every(cells, stateCode.MatchString) && !slices.ContainsFunc(beside, matches(postalColumn)):
+	case strings.HasSuffix(k, "state") && !every(cells, stateCode.MatchString) && !slices.ContainsFunc(beside, matches(postalColumn)):
 		return true
 	}
 	return statusHint.MatchString(key(name)) || slices.ContainsFunc(cells, matches(leftValue, stateValue)) || every(cells, matches(yesValue, noValue))
@@ -70,6 +74,8 @@ func (r Request) importReaders(columns []column) ([]statusReader, error) {
 	for i, c := range columns {
 		switch {
 		case known, r.ignores(c.name):
+		case endColumn.MatchString(key(c.name)) && every(c.cells, func(cell string) bool { return byTime(cell) == left }):
+			readers[i] = byTime
 		case !looksLikeStatus(c.name, c.cells, names):
 			readers[i] = func(cell string) consent { // for the rows further down
 				if byWord(cell) == subscribed {

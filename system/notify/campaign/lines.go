@@ -22,6 +22,8 @@ type Line struct {
 
 	number int // of the line in the list
 	entry  int // of a JSON array, which may be one line; from 1
+	// members of a JSON object that is imported. A pointer keeps Line comparable.
+	members *[]column
 }
 
 func (l Line) invalid(err error) error {
@@ -75,6 +77,10 @@ func openLines(r Request, n *notes) (*lines, error) {
 		l.read = jsonValues(t, object, true)
 	default:
 		l.read, err = openTable(t, r, n)
+		return l, err
+	}
+	if r.onlyAddresses && !r.anyStatus {
+		l.read, err = r.judgeObjects(l.read)
 	}
 	return l, err
 }

@@ -25,6 +25,10 @@ var (
 	leftColumn       = oneOf(`(is)?unsubscribed optout optedout abgemeldet`)
 	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet newsletter (email)?(marketing|newsletter)?(consent|opt(ed)?in)`)
 	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado) subscription`)
+	// bindingColumn are those of the above that can make a campaign's row invalid. The others only warn,
+	// because a list that a release has sent must stay valid.
+	bindingColumn = oneOf(`unsubtime cleantime unsubscribedat unsubscribedate abgemeldet(am)? (is)?(un)?subscribed opt(ed)?out
+		accepts(email)?marketing angemeldet \w*(status|statut|estado)`)
 
 	yesValue        = oneOf(`yes y true 1 x ja wahr oui si`)
 	noValue         = oneOf(`no n false 0 nein falsch non`)
@@ -46,12 +50,7 @@ type statusReader func(cell string) consent
 func readerOf(column string) statusReader {
 	switch k := key(column); {
 	case leftAtColumn.MatchString(k):
-		return func(cell string) consent {
-			if strings.ContainsAny(cell, "123456789") { // not 0000-00-00, N/A or never
-				return left
-			}
-			return yesOrNo(cell, left, unmarked, unmarked)
-		}
+		return byTime
 	case leftColumn.MatchString(k):
 		return func(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
 	case subscribedColumn.MatchString(k):
@@ -72,6 +71,14 @@ func yesOrNo(cell string, yes, no, empty consent) consent {
 		return empty
 	}
 	return byWord(cell)
+}
+
+// byTime reads the time at which a reader has left.
+func byTime(cell string) consent {
+	if strings.ContainsAny(cell, "123456789") { // not 0000-00-00, N/A or never
+		return left
+	}
+	return yesOrNo(cell, left, unmarked, unmarked)
 }
 
 func byWord(cell string) consent {
@@ -123,11 +130,14 @@ func checkLeft(statuses []status) error {
 // checkSubscribed refuses a reader who has left, and warns of each value that it does not know.
 func checkSubscribed(statuses []status, n *notes, line int) error {
 	for _, s := range statuses {
-		if s.says == left {
+		if s.says == left && bindingColumn.MatchString(key(s.column)) {
 			return fmt.Errorf("column %q says that this reader must get no marketing: remove the row", s.column)
 		}
 	}
 	for _, s := range statuses {
+		if s.says == left {
+			n.line(line, fmt.Sprintf("column %.60q may say that the reader wants no marketing, and does not stop the email: if so, remove the row", s.column))
+		}
 		if s.says == unclear {
 			n.line(line, fmt.Sprintf("column %s, which is not known to mean subscribed, and does not stop the email", s))
 		}
