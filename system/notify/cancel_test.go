@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -62,6 +63,68 @@ func (s invoices) sendAgain(r delivery.Row) error {
 	})
 }
 
+// serve returns the URL that a key is appended to.
+func (s invoices) serve() string {
+	t := s.t
+	server, err := httpserver.Listen(t.Context(), httpserver.Config{Addr: "127.0.0.1:0", Log: s.log})
+	require.NoError(t, err)
+	mux := http.NewServeMux()
+	s.requests.Routes(mux, server)
+	go func() { _ = server.Run(t.Context(), mux, time.Second) }()
+	return "http://" + server.Addr() + "/notifications/"
+}
+
+func (s invoices) get(url string) string {
+	s.t.Helper()
+	answer, err := http.Get(url)
+	require.NoError(s.t, err)
+	defer func() { _ = answer.Body.Close() }()
+	body, err := io.ReadAll(answer.Body)
+	require.NoError(s.t, err)
+	return string(body)
+}
+
+func TestCancellationWinsWhileItWaitsForALock(t *testing.T) {
+	t.Parallel()
+	s := newInvoices(t)
+	url, row, other := s.serve(), s.ask("k", 1, false), s.ask("other", 1, false)
+	tx, err := s.pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `SELECT FROM notification_requests FOR UPDATE`)
+	require.NoError(t, err)
+	status := make(chan int, 1)
+	go func() {
+		defer close(status)
+		if answer, err := http.Post(url+"k/cancel", "application/json", nil); err == nil {
+			_ = answer.Body.Close()
+			status <- answer.StatusCode
+		}
+	}()
+	require.Eventually(t, func() (waits bool) {
+		err := tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid)))`).Scan(&waits)
+		return err == nil && waits
+	}, time.Minute, 10*time.Millisecond)
+
+	require.Equal(t, delivery.Pending, s.claim(row))
+	require.Equal(t, delivery.Sending, s.claim(other))
+	require.Contains(t, s.get(url+"k"), `"cancel_requested":true`)
+	require.NoError(t, tx.Rollback(t.Context()))
+	require.Equal(t, http.StatusOK, <-status)
+	require.Equal(t, delivery.Cancelled, s.claim(row))
+}
+
+func TestStateOfAnExpiredRequestShowsItsCancellation(t *testing.T) {
+	t.Parallel()
+	s := newInvoices(t)
+	url := s.serve() + "k"
+	s.ask("k", 1, true)
+	require.NotContains(t, s.get(url), "cancel_requested")
+	_, err := s.store.CancelRequested(t.Context(), "k")
+	require.NoError(t, err)
+	require.Regexp(t, `"EXPIRED".*"cancel_requested":true`, s.get(url))
+}
+
 func TestNothingIsClaimedFromTheBatchOfACancellationUntilItsDiscard(t *testing.T) {
 	t.Parallel()
 	s := newInvoices(t)
@@ -117,12 +180,7 @@ func TestCancellationThatFailedOverHTTPIsHeldAndFinished(t *testing.T) {
 	s := newInvoices(t)
 	row := s.ask("k", 1, false)
 	s.exec(`ALTER TABLE notifications ADD CONSTRAINT damaged CHECK (NOT cancel_requested)`)
-	server, err := httpserver.Listen(t.Context(), httpserver.Config{Addr: "127.0.0.1:0", Log: s.log, AtOnce: 1})
-	require.NoError(t, err)
-	mux := http.NewServeMux()
-	s.requests.Routes(mux, server)
-	go func() { _ = server.Run(t.Context(), mux, time.Second) }()
-	answer, err := http.Post("http://"+server.Addr()+"/notifications/k/cancel", "application/json", nil)
+	answer, err := http.Post(s.serve()+"k/cancel", "application/json", nil)
 	require.NoError(t, err)
 	require.NoError(t, answer.Body.Close())
 	require.NotEqual(t, http.StatusOK, answer.StatusCode)

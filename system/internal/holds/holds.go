@@ -99,6 +99,9 @@ WHERE p.decided_at IS NULL
 DELETE FROM cancellation_holds h
 WHERE h.parked AND h.source NOT IN (SELECT ` + parkedSource + ` FROM parked_events p WHERE p.decided_at IS NULL)`
 
+	receivedSQL = `-- received
+SELECT cancellation_of($1, $2, $3) <> 'none'`
+
 	abandonedSQL = `-- abandoned
 SELECT subject FROM cancellation_holds WHERE source = '' AND created_at < statement_timestamp() - $1::interval
 ORDER BY random() LIMIT 100`
@@ -170,6 +173,16 @@ func Release(ctx context.Context, db delivery.DB) error {
 		}
 	}
 	return nil
+}
+
+// Received reports whether a cancellation names the row, be it stored or held.
+func Received(ctx context.Context, db delivery.DB, r delivery.Row) (bool, error) {
+	rows, _ := db.Query(ctx, receivedSQL, r.BookingID, r.Generation, r.DedupeKey) // CollectExactlyOneRow returns its error
+	received, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[bool])
+	if err != nil {
+		return false, fmt.Errorf("find the cancellation of %s: %w", r.DedupeKey, err)
+	}
+	return received, nil
 }
 
 // Abandoned returns some keys whose cancellation came over HTTP at least so long ago, and is not stored.

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/holds"
 	"mailproof/system/internal/purge"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/notify/logging"
@@ -69,6 +70,12 @@ func (s *Service) inPlace(r *http.Request, p places, key string, do func(context
 	out.Reason = s.whyCancelled(ctx, got.Row)
 	if c := sendtoken.Of(r); c.Name != "" && r.Method == http.MethodPost {
 		s.cfg.Log.Info("send token used", "caller", c.Name, "route", r.Pattern, logging.DedupeKey, out.DedupeKey)
+	}
+	// The row shows neither a cancellation that is held, nor one that came after its expiry.
+	if !out.CancelRequested && !got.New && out.Status != delivery.Sent && s.cfg.Holds != nil {
+		if out.CancelRequested, err = holds.Received(ctx, s.cfg.Holds, got.Row); err != nil {
+			return state{}, err
+		}
 	}
 	out.Reports, err = s.reportsOf(ctx, got.Row)
 	return out, err
