@@ -133,8 +133,14 @@ func (s *Service) read(r *http.Request) (asked contract.Request, done func(), er
 		return asked, done, errTooLarge
 	}
 	if len(body) >= smallBody {
-		if done, err = s.large.take(r.Context()); err != nil {
-			return asked, func() {}, err
+		leave, err := s.large.take(r.Context())
+		if err != nil {
+			return asked, done, err
+		}
+		size := len(body)
+		done = func() {
+			leave()
+			s.uploads.collect(size)
 		}
 	}
 	if asked, err = contract.DecodeRequest(body); err != nil && !errors.Is(err, contract.ErrTooLarge) {

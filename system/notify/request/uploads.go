@@ -7,8 +7,10 @@ import (
 	"io"
 	"math"
 	"regexp"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"mailproof/system/contract"
@@ -22,7 +24,8 @@ const (
 // uploads bounds the memory of large bodies. Whether one is urgent may stand in its last bytes, so no
 // place can be kept for those. Instead, one that has waited in vain takes the place of a much slower one.
 type uploads struct {
-	places places
+	places  places
+	garbage atomic.Int64 // bytes of the bodies since the last collection
 
 	mu       sync.Mutex
 	arriving []*upload
@@ -66,6 +69,15 @@ func (all *uploads) read(ctx context.Context, r io.Reader, size int64) (body []b
 	}
 	all.remove(u)
 	return u.body, func() { <-all.places }, err
+}
+
+// collect is called when a large request is no longer needed. It leaves several copies of its body, which
+// notifyd's GOGC would let pile up to four times the memory of the emails that are being sent.
+func (all *uploads) collect(bytes int) {
+	if all.garbage.Add(int64(bytes)) >= contract.MaxRequestBytes/2 {
+		all.garbage.Store(0)
+		runtime.GC()
+	}
 }
 
 // speed is in bytes a second. An urgent upload counts as the fastest, unless it stalls.

@@ -2,6 +2,9 @@ package request
 
 import (
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +19,21 @@ type pause time.Duration
 func (p pause) Read([]byte) (int, error) {
 	time.Sleep(time.Duration(p))
 	return 0, io.EOF
+}
+
+func TestOnlyLargeUploadsForceACollection(t *testing.T) {
+	s := &Service{large: make(places, 1), uploads: uploads{places: make(places, 1)}}
+	for size, want := range map[int]uint32{100: 0, 4 << 20: 1} {
+		body := `{"key":"k","to":"a@x.test","template":"t"}` + strings.Repeat(" ", size)
+		_, done, err := s.read(httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)))
+		require.NoError(t, err)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		done()
+		runtime.ReadMemStats(&after)
+		require.Equal(t, want, after.NumForcedGC-before.NumForcedGC, size)
+		require.Empty(t, s.large)
+	}
 }
 
 func TestOnlyAFasterOrUrgentUploadDisplacesASlowOne(t *testing.T) {
