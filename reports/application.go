@@ -26,6 +26,8 @@ type Application struct {
 	// Summary is the headline, worded from the evidence.
 	Summary string `json:"summary,omitempty"`
 	Jobs    int    `json:"jobs,omitempty"` // most faults that ran at the same time
+	// Version is that of the program which ran the test, as "mailproof version" prints it.
+	Version string `json:"version,omitempty"`
 	// Steps and Services are the crash table.
 	Steps    []ApplicationCrashRow `json:"steps,omitempty"`
 	Services []ApplicationCrashRow `json:"services,omitempty"`

@@ -47,8 +47,8 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	for _, finding := range accepted[:min(len(accepted), mostRows)] {
 		fmt.Fprintf(&b, "\n### Known finding\n\n%s", block([]string{finding.Text, finding.ShownBy(), finding.Reason}))
 	}
-	remarks := append(strings.SplitAfter(a.Untested(), "; "), a.Remarks()...)
-	fmt.Fprintf(&b, "\n### About this test\n\n%s", block(append([]string{"run it again: " + a.Command}, remarks...)))
+	remarks := append(strings.SplitAfter(a.Untested(), "); "), a.Remarks()...)
+	fmt.Fprintf(&b, "\n### About this test\n\n%s", block(append([]string{"run it again: " + a.Command, a.Version}, remarks...)))
 	return []byte(b.String()), nil
 }
 

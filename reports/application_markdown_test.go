@@ -50,3 +50,9 @@ func TestTheMarkdownFitsTheSummaryOfAJob(t *testing.T) {
 	require.Less(t, len(page), 1<<20)
 	require.Contains(t, string(page), "475 more findings")
 }
+
+func TestTheMarkdownNamesTheVersionAndEachGapOnALine(t *testing.T) {
+	page, err := applicationMarkdown(Application{Version: "mailproof v7", NotTested: []string{"a (b; c)", "d (e)"}})
+	require.NoError(t, err)
+	require.Contains(t, string(page), "    mailproof v7\n    Not tested: a (b; c);\n    d (e).\n")
+}

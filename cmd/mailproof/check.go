@@ -117,6 +117,7 @@ func checkTest(out io.Writer, dir string) error {
 // error, because it may have been the one that failed.
 func withSavedDetails(again, saved reports.Application) (reports.Application, error) {
 	again.File, again.Command, again.Seconds, again.Jobs = saved.File, saved.Command, saved.Seconds, saved.Jobs
+	again.Version = saved.Version
 	ofFaults := verify.SkippedRun
 	for _, then := range saved.Faults {
 		ofFaults = verify.Worse(ofFaults, then.Verdict)

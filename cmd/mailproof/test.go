@@ -237,12 +237,13 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		return err
 	}
 	c.Dir, c.Begin, c.Progress, c.Done = dir, show.begin, show.progress, show.done
+	show.plan = "now the faults: a line follows as each ends. A missing email is awaited for " + judge.About(c.File.Within)
 	result, err := f.test(ctx, c, show.say)
 	show.clear()
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	result.File, result.Command = path, c.Again("")
+	result.File, result.Command, result.Version = path, c.Again(""), version()
 	if len(result.Faults) == 0 {
 		if errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}

@@ -22,6 +22,7 @@ type testScreen struct {
 	screen  screen
 	began   time.Time
 	name    string
+	plan    string    // is said when the first fault begins
 	headed  bool      // the table has its head
 	live    bool      // a line that is to be replaced
 	printed time.Time // the last line
@@ -54,6 +55,9 @@ func (s *testScreen) begin(name, text string) {
 	s.name = name
 	if name == "no fault" {
 		s.say(text)
+	} else if s.plan != "" {
+		s.say(s.plan)
+		s.plan = ""
 	}
 }
 

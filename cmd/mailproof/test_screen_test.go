@@ -39,3 +39,13 @@ func TestSkipIsTheOppositeOfOnly(t *testing.T) {
 	f.skip = []string{"pause"}
 	require.ErrorContains(t, f.check(file), `--skip: fault "pause"`)
 }
+
+func TestALogSaysOnceThatTheFaultsBegin(t *testing.T) {
+	var out strings.Builder
+	show := newTestScreen(&out)
+	show.plan = "faults"
+	for _, name := range []string{"no fault", "paused", "refused"} {
+		show.begin(name, "learning")
+	}
+	require.Equal(t, "learning\nfaults\n", out.String())
+}

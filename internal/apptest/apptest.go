@@ -11,8 +11,8 @@
 //   - A missing email is awaited for all of within, counted from the end of the fault.
 //   - A duplicate is called unavoidable only if the sender could not know that the email had
 //     arrived, and the mail server removes no duplicates.
-//   - A finding that moving the clock may have caused counts only if a second run has it too: see
-//     [judge.Model.ClockMayBeToBlame].
+//   - A finding that moving the clock may have caused counts only if a second run has it too, or
+//     if only the first run has a loss: see [judge.Model.ClockMayBeToBlame].
 package apptest
 
 import (
@@ -110,16 +110,32 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	r, err := t.run(ctx, &f, hurried)
 	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
 		c.Progress("runs again, and waits before the clock is moved")
-		first := r.Seconds
-		if r, err = t.run(ctx, &f, patient); err == nil {
-			r.Seconds += first
-		}
+		r, err = t.repeat(ctx, &f, r)
 	}
 	if err != nil {
 		return Record{}, err
 	}
 	r.Command = c.Again(f.Name)
 	return Record(*r), record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
+}
+
+// repeat runs a fault again, patiently. It returns the run that counts, and leaves its logs in the fault's folder.
+func (t *tester) repeat(ctx context.Context, f *Fault, first *judge.Run) (*judge.Run, error) {
+	dir := filepath.Join(t.Dir, f.Name)
+	aside := dir + ".first"
+	if err := errors.Join(putAside(aside), os.Rename(dir, aside)); err != nil {
+		return nil, ofHarness(err)
+	}
+	second, err := t.run(ctx, f, patient)
+	if err != nil {
+		return nil, err
+	}
+	r := t.model.Counting(first, second)
+	r.Seconds = first.Seconds + second.Seconds
+	if r == first {
+		err = errors.Join(putAside(dir), os.Rename(aside, dir))
+	}
+	return r, ofHarness(err)
 }
 
 // manner is the purpose of a run.

@@ -32,7 +32,7 @@ type Jobs struct {
 func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
 
 func inProcess(c Config) *schedule {
-	t := &schedule{Config: c, Jobs: Jobs{Most: 1, Say: func(string) {}}}
+	t := &schedule{Config: c, missed: map[string]int{}, Jobs: Jobs{Most: 1, Say: func(string) {}}}
 	t.newRunner = func(services string, _ bool) (runner, error) {
 		return &localRunner{config: c, services: services}, nil
 	}
@@ -46,7 +46,7 @@ func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, err
 }
 
 func inJobs(c Config, jobs Jobs) *schedule {
-	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
+	t := &schedule{Config: c, missed: map[string]int{}, Jobs: jobs, load: new(meter).read}
 	t.newRunner = func(services string, beside bool) (runner, error) {
 		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
 	}
@@ -64,6 +64,7 @@ type schedule struct {
 	learned Learned
 	records map[string]Record
 	alone   map[string]string // why a fault was repeated
+	missed  map[string]int    // emails that had not arrived in its first run
 	most    int               // runs at the same time
 }
 
@@ -226,6 +227,10 @@ func (s *schedule) runAlone(ctx context.Context, f Fault) error {
 	}
 	s.Begin(f.Name, f.Text)
 	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned}, s.Progress)
+	if n := s.missed[f.Name]; o.err == nil && n > o.Record.MissedBefore {
+		o.Record.MissedBefore = n
+		o.err = record.Save(filepath.Join(s.Dir, f.Name, record.RecordFile), o.Record)
+	}
 	if o.err == nil && ctx.Err() == nil {
 		s.keep(f, o.Record)
 	}

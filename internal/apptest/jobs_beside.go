@@ -91,6 +91,9 @@ func (s *schedule) settle(a *attempt) error {
 		return nil
 	}
 	s.alone[a.fault.Name] = why
+	if first := judge.Run(a.outcome.Record); a.outcome.err == nil {
+		s.missed[a.fault.Name] = max(first.MissedBefore, judge.ModelOf(s.learned).Awaited(&first))
+	}
 	dir := filepath.Join(s.Dir, a.fault.Name)
 	if err := os.Rename(dir, dir+".beside"); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -107,7 +110,7 @@ func doubt(f reports.ApplicationFault, crowded []bool, within time.Duration) str
 	switch {
 	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
 		return ""
-	case f.Avoidable+f.Again+f.Unexpected > 0, f.Lost > 0 && f.ClockMoved:
+	case f.Avoidable+f.Again+f.Unexpected > 0, f.Lost > 0 && f.ClockMoved, slices.ContainsFunc(f.Causes, judge.Certain):
 		return ""
 	case f.Verdict == verify.Invalid:
 	case f.Verdict == verify.Fail && f.Lost+f.Late+f.Delayed == 0: // more unavoidable duplicates than allowed

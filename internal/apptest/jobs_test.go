@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/fixture"
 	"mailproof/reports"
 )
 
@@ -39,7 +40,7 @@ func (r pretendedRunner) do(ctx context.Context, t task, _ func(string)) outcome
 	if r.beside && t.Fault == r.failing {
 		return outcome{err: errors.New("address already in use")}
 	}
-	return outcome{Record: Record{Fault: t.Fault, Skipped: "pretended"}}
+	return outcome{Record: Record{Format: 1, Fault: t.Fault, Skipped: "pretended"}}
 }
 
 func (r pretendedRunner) close() error {
@@ -51,7 +52,7 @@ func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
 	return &schedule{
 		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}},
 		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
-		records: map[string]Record{}, alone: map[string]string{},
+		records: map[string]Record{}, alone: map[string]string{}, missed: map[string]int{},
 		newRunner: func(_ string, beside bool) (runner, error) {
 			p.started.Add(1)
 			return pretendedRunner{p, beside}, nil
@@ -130,6 +131,7 @@ func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
 		"late":                       {result{Verdict: verify.Undecided, Late: 1}, true},
 		"not arrived in real time":   {result{Verdict: verify.Fail, Lost: 1}, true},
 		"lost, with the clock moved": {result{Verdict: verify.Fail, Lost: 1, ClockMoved: true}, false},
+		"refused for good":           {result{Verdict: verify.Fail, Lost: 1, Causes: []reports.ApplicationCause{{ID: "request-refused"}}}, false},
 		"a duplicate":                {result{Verdict: verify.Fail, Lost: 1, Avoidable: 1}, false},
 		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
 		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
@@ -178,4 +180,21 @@ func TestAFileThatAProcessChangesOutsideItsFoldersIsFound(t *testing.T) {
 	require.Equal(t, filepath.Join(dir, "shop.db"), m.sharedFile(nil))
 	require.Empty(t, m.sharedFile([]string{dir}))
 	require.NoError(t, errors.Join(input.Close(), cmd.Wait()))
+}
+
+func TestTheLastLineNamesWhatACrowdedRunMissed(t *testing.T) {
+	saved := fixture.ReadCase(t, "../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	synctest.Test(t, func(t *testing.T) {
+		s, first := new(pretended).schedule(t, quietMachine), saved.Records[0]
+		s.learned, s.File.Within, first.Steps = saved.Learned, time.Second, nil
+		f := Fault{Name: first.Fault}
+		require.NoError(t, s.judgeWith(nil))
+		require.NoError(t, s.settle(&attempt{fault: f, outcome: outcome{Record: first}, crowded: []bool{true}}))
+		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, f.Name), 0o755))
+		require.NoError(t, s.runAlone(t.Context(), f))
+		checked, err := Check(s.Dir)
+		require.NoError(t, err)
+		require.Contains(t, checked.Headline(), "had not arrived in a first run")
+		require.Equal(t, checked.Headline(), s.conclude([]Fault{f}).Headline())
+	})
 }

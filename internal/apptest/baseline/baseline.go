@@ -24,7 +24,7 @@ const Name = "mailproof-baseline.yaml"
 
 const (
 	mostBytes = 1 << 20
-	header    = `# Findings that "mailproof test" accepts. Any other fails, and so does one of these under another fault.
+	header    = `# Findings that "mailproof test" accepts. Any other fails, and so does one of these under another fault or at another step.
 # "mailproof test --update-baseline" writes this file again. It keeps each reason, but no comment.
 `
 )
@@ -96,7 +96,7 @@ func (r reader) entries(data []byte) (all []record.Known, err error) {
 }
 
 func (r reader) entry(n *yaml.Node) (k record.Known, err error) {
-	values, err := fields(n, "id", "place", "faults", "finding", "reason")
+	values, err := fields(n, "id", "place", "faults", "steps", "finding", "reason")
 	if err != nil {
 		return k, err
 	}
@@ -107,6 +107,9 @@ func (r reader) entry(n *yaml.Node) (k record.Known, err error) {
 	}
 	if !slices.Contains(r.ids, k.ID) {
 		return k, at(cmp.Or(values["id"], n), "id %.80q is none of %s", k.ID, strings.Join(r.ids, ", "))
+	}
+	if v := values["steps"]; !empty(v) && v.Decode(&k.Steps) != nil {
+		return k, at(v, `steps takes a list of names, such as steps: ["COMMIT"]`)
 	}
 	list := values["faults"]
 	if empty(list) || list.Kind != yaml.SequenceNode || len(list.Content) == 0 || len(list.Content) > 2*len(r.faults) {

@@ -14,7 +14,7 @@ var names = reader{ids: []string{"late"}, faults: []string{"paused"}}
 
 func TestWhatIsWrittenIsRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), Name)
-	for _, want := range [][]record.Known{{{ID: "late", Place: "no", Faults: []string{"paused"}, Reason: "später: #12\n- \"x\""}}, nil} {
+	for _, want := range [][]record.Known{{{ID: "late", Place: "no", Faults: []string{"paused"}, Steps: []string{"Redis LPUSH"}, Reason: "später: #12\n- \"x\""}}, nil} {
 		require.NoError(t, Write(path, want))
 		got, err := Read(path, names.ids, names.faults)
 		require.NoError(t, err)
@@ -30,7 +30,7 @@ func TestAMistakeIsNamedWithItsLine(t *testing.T) {
 	}
 	for _, line := range []string{
 		"    reason: see: this", "\treason: tab", "    reason: sp\xe4ter", "    reson: x", "    id: late", "    reason: [a]", "   reason: x",
-		"  - id: late", "  - {id: lat, faults: [paused]}", "  - {id: late, faults: [pause]}", "  - late", "<<<<<<< HEAD", "    reason: *a",
+		"  - id: late", "  - {id: lat, faults: [paused]}", "  - {id: late, faults: [pause]}", "  - late", "<<<<<<< HEAD", "    reason: *a", "    steps: [web: COMMIT]",
 	} {
 		_, err := names.entries([]byte(good + line + "\n# end\n"))
 		require.ErrorContains(t, err, "line 4: ", line)

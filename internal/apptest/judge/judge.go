@@ -47,3 +47,18 @@ func (m *Model) Broken(r *Run) (names []string) {
 	}
 	return names
 }
+
+// Counting chooses between a run whose clock was moved early and its repeat. A repeat cannot take back a loss.
+func (m *Model) Counting(first, repeat *Run) *Run {
+	if m.judge(first).has(verify.Fail, absent) && !m.judge(repeat).has(verify.Fail, absent) {
+		return first
+	}
+	counts := *repeat
+	counts.MissedBefore = m.Awaited(first)
+	return &counts
+}
+
+// Certain reports whether a finding is a loss that no delay explains.
+func Certain(c reports.ApplicationCause) bool {
+	return defect(c.ID).final() && defect(c.ID) != beforeCommit // that one is inferred from the missing email
+}

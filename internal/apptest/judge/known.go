@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
@@ -24,11 +25,43 @@ func accepts(k record.Known, c cause, r *Run) bool {
 	return describes(k, c) && (anyFault || slices.Contains(k.Faults, r.name()))
 }
 
-func knownAs(baseline []record.Known, c cause, r *Run) *record.Known {
-	if i := slices.IndexFunc(baseline, func(k record.Known) bool { return accepts(k, c, r) }); i >= 0 {
-		return &baseline[i]
+func (j *judgement) knownAs(f finding) *record.Known {
+	for i, k := range j.baseline {
+		if !accepts(k, f.cause, j.record) {
+			continue
+		}
+		span := j.span(f)
+		if len(k.Steps) == 0 || len(span) == 0 || slices.ContainsFunc(span, func(step string) bool { return slices.Contains(k.Steps, step) }) {
+			return &j.baseline[i]
+		}
 	}
 	return nil
+}
+
+// span names the consecutive steps of a process at which a finding shows, nil if it belongs to no step. A harmless
+// step separates two defects. A single step cannot identify one, because runs learn slightly different steps.
+func (j *judgement) span(f finding) (steps []string) {
+	r, reached := j.record, false
+	if f.place == "" || f.mail == nil || f.id == sendingStops || len(r.Orders) == 0 || !slices.Contains(StepFaults, r.Fault) {
+		return nil
+	}
+	for _, c := range r.cases() {
+		same := func(g finding) bool { return g.id == f.id && g.mail != nil && met(c, g.mail.Recipient) }
+		switch p := r.place(c); {
+		case p.process() != f.place:
+		case slices.ContainsFunc(j.findings, same):
+			name, _, _ := strings.Cut(p.steps[p.at].Name, " #")
+			steps, reached = union(steps, name), reached || same(f)
+		case reached:
+			return steps
+		default:
+			steps = nil
+		}
+	}
+	if !reached {
+		return nil
+	}
+	return steps
 }
 
 // test is the judgements of all runs, first those without a fault.
@@ -49,16 +82,20 @@ func (m *Model) judgeAll(l Learned, records []Record) test {
 }
 
 // cleared reports whether a fault was tried in full, and has not shown an entry.
-func (t test) cleared(k record.Known, fault string) (ran bool) {
+func (t test) cleared(k record.Known, fault string) bool {
+	return t.tried(k.Place, fault) && !slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.record.name() == fault && j.shows(k) })
+}
+
+func (t test) tried(place, fault string) (ran bool) {
 	for _, j := range t.runs {
 		r := j.record
 		if r.name() != fault {
 			continue
 		}
 		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.Breaks.Cases, func(c faults.Case) bool {
-			return c.Untried != "" && (k.Place == "" || k.Place == cmp.Or(r.place(c).process(), c.Label))
+			return c.Untried != "" && (place == "" || place == cmp.Or(r.place(c).process(), c.Label))
 		}))
-		if partly || j.rule.verdict == verify.Invalid || j.rule.verdict == verify.SkippedRun || r.Skipped != "" || j.has(verify.Invalid) || j.shows(k) {
+		if partly || j.rule.verdict == verify.Invalid || j.rule.verdict == verify.SkippedRun || r.Skipped != "" || j.has(verify.Invalid) {
 			return false
 		}
 		ran = true
@@ -117,10 +154,30 @@ func Baseline(l Learned, records []Record) []record.Known {
 		}
 	}
 	all = slices.DeleteFunc(all, func(k record.Known) bool { return len(k.Faults) == 0 })
+	for i, k := range all {
+		all[i].Steps = t.stepsOf(k)
+	}
 	slices.SortStableFunc(all, func(a, b record.Known) int {
 		return cmp.Or(defect(a.ID).rank()-defect(b.ID).rank(), cmp.Compare(a.Place, b.Place))
 	})
 	return all
+}
+
+// stepsOf lists the steps that have shown an entry. It keeps the old ones unless all were tried.
+func (t test) stepsOf(k record.Known) (steps []string) {
+	untried := func(fault string) bool { return slices.Contains(StepFaults, fault) && !t.tried(k.Place, fault) }
+	if slices.ContainsFunc(k.Faults, untried) {
+		steps = slices.Clone(k.Steps)
+	}
+	for _, j := range t.runs {
+		for _, f := range j.findings {
+			if describes(k, f.cause) && j.rule.verdict != verify.Invalid {
+				steps = union(steps, j.span(f)...)
+			}
+		}
+	}
+	slices.Sort(steps)
+	return steps
 }
 
 // enter adds a fault to the entry of a cause. Of several, that is the one which has the fault, or else the last.

@@ -79,3 +79,34 @@ func TestEachIDIsInTheManual(t *testing.T) {
 		require.Contains(t, string(manual), "`"+id+"`")
 	}
 }
+
+func TestABaselineDoesNotAcceptASecondGapInOneProcess(t *testing.T) {
+	s := fixture.ReadCase(t, "testdata/two-gaps.json.gz")
+	l := s.Learned
+	l.Baseline = Baseline(l, s.Records)
+	both := []string{"Redis LPUSH", "Redis RPUSH"}
+	require.Equal(t, both, l.Baseline[0].Steps)
+	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
+	for _, step := range both {
+		l.Baseline[0].Steps = []string{step, "gone"}
+		result := Conclude(l, s.Records)
+		require.Equal(t, verify.Fail, result.Verdict)
+		require.Contains(t, result.Headline(), "at another step")
+		require.NotContains(t, result.Distinct()[0].Example.Command, step)
+		require.Equal(t, both, Baseline(l, s.Records)[0].Steps)
+	}
+	// Without a harmless step between them, they are one gap.
+	for i, c := range s.Records[0].Breaks.Cases {
+		if !strings.HasSuffix(c.Label, "PUSH") {
+			s.Records[0].Breaks.Cases[i].Untried = "it did not come"
+		}
+	}
+	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
+}
+
+func TestARepeatCannotTakeBackALoss(t *testing.T) {
+	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
+	m, lost, clean := ModelOf(s.Learned), Run(s.Records[0]), Run(s.Learned.Runs[0])
+	require.True(t, m.Counting(&lost, &clean) == &lost)
+	require.Equal(t, lost.Fault, m.Counting(&clean, &lost).Fault)
+}

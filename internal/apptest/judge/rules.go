@@ -68,7 +68,7 @@ func (j *judgement) weigh() {
 	doubted := j.doubtOfLoss() != ""
 	for i, f := range j.findings {
 		if f.class != absent || !doubted {
-			j.findings[i].known = knownAs(j.baseline, f.cause, j.record)
+			j.findings[i].known = j.knownAs(f)
 		}
 	}
 	for _, l := range limits(j.Allow) {

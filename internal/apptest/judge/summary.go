@@ -22,12 +22,16 @@ func (t test) summary(result reports.Application) string {
 		said = append(said, worstOf(found, noun))
 	}
 	if len(found) > 0 && slices.ContainsFunc(known, func(k reports.ApplicationFinding) bool { return k.ID == found[0].ID }) {
-		said = append(said, "It is new under "+found[0].Example.Name+".")
+		where := found[0].Example.Name
+		if slices.ContainsFunc(found[0].Example.Accepted, func(c reports.ApplicationCause) bool { return c.Known && c.ID == found[0].ID }) {
+			where += ", at another step"
+		}
+		said = append(said, "It is new under "+where+".")
 	}
 	if len(known) > 0 {
 		said = append(said, "The baseline accepts "+worstOf(known, "known finding"))
 	}
-	if said = union(said, t.allowed(), t.failedOrders()); len(said) == 0 {
+	if said = union(said, t.allowed(), t.failedOrders(), t.missedBefore()); len(said) == 0 {
 		return ""
 	}
 	switch {
@@ -86,4 +90,18 @@ func (t test) failedOrders() (said string) {
 		}
 	}
 	return said
+}
+
+// missedBefore names the faults whose repeat lacks fewer emails than the run that it replaces.
+func (t test) missedBefore() string {
+	n, where := 0, []string(nil)
+	for _, j := range t.runs {
+		if more := j.record.MissedBefore - sum(j.findings, of(absent)); more > 0 {
+			n, where = n+more, append(where, j.record.Fault)
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s had not arrived in a first run (%s). Its repeat did not show that: it was a delay, or a rare loss.", Emails(n), Some(where))
 }

@@ -67,6 +67,8 @@ type Known struct {
 	ID     string   `json:"id" yaml:"id"`
 	Place  string   `json:"place,omitempty" yaml:"place,omitempty"`
 	Faults []string `json:"faults" yaml:"faults,flow"`
+	// Steps are those at which a fault of the steps has shown it; without any, all fit.
+	Steps []string `json:"steps,omitempty" yaml:"steps,omitempty"`
 	// Finding and Reason are for people.
 	Finding string `json:"finding,omitempty" yaml:"finding,omitempty"`
 	Reason  string `json:"reason,omitempty" yaml:"reason"`
@@ -79,6 +81,8 @@ type Record struct {
 	Text    string  `json:"text,omitempty"`
 	Command string  `json:"command,omitempty"`
 	Seconds float64 `json:"seconds"`
+	// MissedBefore counts the emails that had not arrived in a run which this one replaces.
+	MissedBefore int `json:"missed_before,omitempty"`
 
 	// Witness is the evidence that the fault took effect.
 	Witness string `json:"witness,omitempty"`
