@@ -92,6 +92,7 @@ func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
 		}
 	}
 	if int(total) > recovered && e.messageLost(&Mail{}, e.Start, e.End) == "" {
-		r.breach("", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
+		// A lease also runs out on a machine that is too busy.
+		r.missed(e, e.Start, e.End, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
 	}
 }

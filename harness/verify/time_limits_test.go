@@ -42,6 +42,10 @@ func TestTheMachineDecidesAboutATimeoutAndWhatFollowsFromIt(t *testing.T) {
 	for story, tell := range map[string]func(m *mail){
 		"delivered by the next attempt": func(m *mail) { m.timesOut().failed().claimed("notifyd-1.w1").try().sent() },
 		"UNKNOWN after its lease":       func(m *mail) { m.timesOut().unknown() },
+		"UNKNOWN by the sweeper": func(m *mail) {
+			m.timesOut().unknown()
+			m.w.final.Counters[`sweeper_rescues_total{cause="lease-over"}`] = 1
+		},
 		"DEAD after its last attempt": func(m *mail) {
 			for range m.w.meta.MaxAttempts - 1 {
 				m.claimed("notifyd-1.w1").try(refuse("451 later")).failed()
