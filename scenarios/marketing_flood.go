@@ -82,7 +82,7 @@ func marketingFlood() Scenario {
 // withFlood gives a scenario the system and the checks for [newFullFlood].
 func withFlood(s *Scenario) {
 	s.Checks, s.waiting = append(s.Checks, "flood-is-accepted", "backlog-present"), floodMails
-	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 100*time.Second, true
+	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 80*time.Second, true
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute

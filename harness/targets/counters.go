@@ -31,7 +31,7 @@ type counters struct {
 
 func newCounters() *counters {
 	return &counters{
-		http: &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
+		http: &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1, DisableCompression: true}},
 		last: map[int]map[string]float64{},
 	}
 }

@@ -370,11 +370,11 @@ func ledHere(vhost string) string {
 // queue's node. The members replace a paused leader in 10 s, but list_queues shows that only
 // after the net tick time of 60 s.
 func (c *Cluster) Leader(ctx context.Context, vhost, queue string) (infra.Node, error) {
-	out, err := c.ctlAny(ctx, "eval", leaderExpression(vhost, queue))
+	out, err := c.value(ctx, leaderExpression(vhost, queue))
 	if err != nil {
 		return nil, fmt.Errorf("leader of queue %s: %w", queue, err)
 	}
-	said := strings.Trim(strings.TrimSpace(string(out)), "'") // Erlang quotes a name with a hyphen
+	said := strings.Trim(string(out), `"`)
 	for _, m := range c.Members {
 		if m.Erlang == said {
 			return m, nil
@@ -386,7 +386,7 @@ func (c *Cluster) Leader(ctx context.Context, vhost, queue string) (infra.Node, 
 // leaderExpression is Erlang that evaluates to the name of a node, or to why
 // there is none: not_found, unknown.
 func leaderExpression(vhost, queue string) string {
-	return fmt.Sprintf("case %s of {ok, Q} -> (%s)(Q); {error, Why} -> Why end.", lookup(vhost, queue), leaderOf)
+	return fmt.Sprintf("case %s of {ok, Q} -> (%s)(Q); {error, Why} -> Why end", lookup(vhost, queue), leaderOf)
 }
 
 // leaderOf is an Erlang function of a queue.
