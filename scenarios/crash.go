@@ -48,6 +48,7 @@ func crashes(d Draw) []Scenario {
 	for _, g := range groups {
 		s := crash("crash-"+g.name, g.title, g.proves)
 		s.OnDemand, s.System.OwnTemplates = true, g.name == groupRequest
+		s.Cost = baseCost // a few customers for each cell, and then it waits for a lease
 		if g.name == "reconciler" {
 			s.System.ReconcileEvery = 300 * time.Millisecond
 			// An abandoned session ends within seconds and is logged immediately. After that, a missing

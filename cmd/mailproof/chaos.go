@@ -41,6 +41,8 @@ type chaosFlags struct {
 	verbose    bool
 	// decide completes the summary before it is saved for the last time. May be nil.
 	decide func(*reports.Summary)
+	// atOnce replaces [variantsAtOnce] for variants that mostly wait.
+	atOnce int
 	// then runs after the scenarios, on the same servers. May be nil.
 	then afterScenarios
 	// command that runs it again, or some variants of it; nil: the chaos command.
@@ -279,7 +281,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	}
 	runner := scenarios.Runner{
 		Launcher: infra, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
-		Parallel: variantsAtOnce, Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
+		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
 		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}

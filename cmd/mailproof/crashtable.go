@@ -151,7 +151,8 @@ func runCrashTable(ctx context.Context, binary string, f crashTableFlags, table 
 		fmt.Fprintln(out, "nothing to run")
 		return "", nil
 	}
-	return runScenarios(ctx, binary, chaosFlags{seed: f.seed, out: f.out, verbose: f.verbose, command: func(...string) string { return f.again(binary) }}, chosen, out)
+	run := chaosFlags{seed: f.seed, out: f.out, verbose: f.verbose, atOnce: 6, command: func(...string) string { return f.again(binary) }}
+	return runScenarios(ctx, binary, run, chosen, out)
 }
 
 func listCrashPoints(out io.Writer) error {
