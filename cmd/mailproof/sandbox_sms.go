@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os"
 
 	"mailproof/fakes/providers"
 )
@@ -26,5 +27,10 @@ func startSandboxTwilio(env map[string]string) (*providers.Server, error) {
 		"NOTIFYD_TWILIO_URL": twilio.URL, "NOTIFYD_TWILIO_ACCOUNT_SID": "ACfake", "NOTIFYD_TWILIO_AUTH_TOKEN": "fake", "NOTIFYD_TWILIO_FROM": "+15005550006",
 		"NOTIFYD_WEBHOOK_ADDR": l.Addr().String(), "NOTIFYD_TWILIO_CALLBACK_URL": "http://" + l.Addr().String() + "/webhooks/twilio",
 	})
+	for _, name := range []string{"NOTIFYD_SMS_COUNTRIES", "NOTIFYD_SMS_DAILY_CAP", "NOTIFYD_SMS_DAILY_CAP_PER_RECIPIENT"} {
+		if value, ok := os.LookupEnv(name); ok {
+			env[name] = value
+		}
+	}
 	return twilio, nil
 }

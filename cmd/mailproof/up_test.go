@@ -53,3 +53,12 @@ func TestUpSaysWhenAServiceEnds(t *testing.T) {
 	require.Equal(t, 1, strings.Count(out.String(), "has ended"))
 	require.Contains(t, out.String(), "notifyd has ended (signal: killed), see logs/notifyd-1.log")
 }
+
+func TestUpPassesTheSMSCapsOn(t *testing.T) {
+	t.Setenv("NOTIFYD_SMS_DAILY_CAP", "3")
+	env := map[string]string{}
+	twilio, err := startSandboxTwilio(env)
+	require.NoError(t, err)
+	require.NoError(t, twilio.Close())
+	require.Equal(t, "3", env["NOTIFYD_SMS_DAILY_CAP"])
+}
