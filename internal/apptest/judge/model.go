@@ -125,7 +125,7 @@ func (r *Run) split() (awaited, later []row) {
 		switch {
 		case r.Swept > 0 && a.From > r.Swept:
 			later = append(later, a)
-		case r.ahead(a.From) == 0, len(before) < several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{RecipientOf(a), a.Subject}),
+		case r.ahead(a.From) == 0, len(before) < several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{Recipient: RecipientOf(a), Name: a.Subject}),
 			fitsAny(kinds, own) && !slices.ContainsFunc(before[RecipientOf(a)], func(s string) bool { return shape(s) == own }):
 			awaited = append(awaited, a)
 		default:
