@@ -11,6 +11,8 @@ BIN   := bin
 # Go's build cache is keyed by these two. "make install" and the builds of the scenarios use the same.
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
 export CGO_ENABLED := 0
+# Results name their commit, also where GOFLAGS keeps Go from recording it.
+COMMIT = $(if $(filter -buildvcs=false,$(GOFLAGS)),$(shell test -e .git && git describe --always --exclude '*' --dirty=+modified 2>/dev/null))
 # The race detector needs a C compiler; a machine with only Go runs without it,
 # and the first line of "make test" says so.
 RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
@@ -41,7 +43,7 @@ deps: build ## look for Postgres, RabbitMQ, Java and Kafka's jars; offer to inst
 
 build: ## build the binaries into bin/
 	@echo "building mailproof and its services into $(BIN)/ (a few minutes with an empty build cache)"
-	@$(GO) build -ldflags=-w -o $(BIN)/ ./cmd/... $(if $(filter linux,$(shell $(GO) env GOOS)),./system/cmd/...)
+	@$(GO) build -ldflags="-w -X main.release=$(COMMIT)" -o $(BIN)/ ./cmd/... $(if $(filter linux,$(shell $(GO) env GOOS)),./system/cmd/...)
 
 install: ## install mailproof and its services below PREFIX (~/.local; for root /usr/local)
 	@GO="$(GO)" bash packaging/build.sh install
