@@ -79,7 +79,7 @@ func crash(name, title string, proves []string) Scenario {
 		Load:         Load{Baseline: 10, PerSecond: 20},
 		Quiesce:      90 * time.Second,
 		FaultTimeout: 20 * time.Minute,
-		Expect:       4 * time.Minute,
+		Expect:       80 * time.Second,
 	}
 }
 
