@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"mailproof/harness/evidence"
 )
 
 // countersAreTrue holds for counters that the system has; alerts are made from them.
@@ -24,7 +26,7 @@ var countersAreTrue = rule{
 				if m.Transitions[i].claim {
 					claims++
 				}
-				if m.Transitions[i].From == stSending && m.Transitions[i].To == stSent {
+				if m.Transitions[i].From == stSending && m.Transitions[i].To == stSent && !m.sentByCallback() {
 					becameSent++
 				}
 			}
@@ -50,6 +52,16 @@ var countersAreTrue = rule{
 			e.checkCounter(r, "alerts_total", fmt.Sprintf("kind=%q", kind), alerts[kind], max(alerts[kind], raised[kind]))
 		}
 	},
+}
+
+// sentByCallback reports an SMS whose worker may not have seen it accepted. Twilio's status callback
+// makes it SENT all the same.
+func (m *Mail) sentByCallback() bool {
+	if len(m.Attempts) == 0 {
+		return false
+	}
+	last := m.Attempts[len(m.Attempts)-1]
+	return last.Transport == evidence.TransportSMS && (last.Fault != "" || !accepted(last))
 }
 
 // alertsInLog counts the alerts of each kind. The log also has those that were raised after the table was read, and before the counters.

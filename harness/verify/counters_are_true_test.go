@@ -41,3 +41,15 @@ func TestAnAlertAfterTheTableWasReadMayBeCounted(t *testing.T) {
 		require.Equal(t, want, res.Verdict, "%d counted: %s", counted, explain(res))
 	}
 }
+
+func TestAMessageThatOnlyACallbackConfirmedNeedNotBeCounted(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]verify.Verdict{"stored:alter-empty": verify.Pass, "": verify.Fail} {
+		w := newWorld("at-most-once", "plain")
+		w.meta.Invariants = []string{"counters-are-true"}
+		w.mail("b1").confirmed().claimed("notifyd-1.w1").try(func(a *evidence.Attempt) { a.Transport, a.Fault = "twilio", fault }).sent()
+		w.rest().final.Counters[`sends_total{outcome="accepted"}`] = 0
+		res := w.evaluate()
+		require.Equal(t, want, res.Verdict, "fault %q: %s", fault, explain(res))
+	}
+}

@@ -42,10 +42,6 @@ func TestTheMachineDecidesAboutATimeoutAndWhatFollowsFromIt(t *testing.T) {
 	for story, tell := range map[string]func(m *mail){
 		"delivered by the next attempt": func(m *mail) { m.timesOut().failed().claimed("notifyd-1.w1").try().sent() },
 		"UNKNOWN after its lease":       func(m *mail) { m.timesOut().unknown() },
-		"UNKNOWN by the sweeper": func(m *mail) {
-			m.timesOut().unknown()
-			m.w.final.Counters[`sweeper_rescues_total{cause="lease-over"}`] = 1
-		},
 		"DEAD after its last attempt": func(m *mail) {
 			for range m.w.meta.MaxAttempts - 1 {
 				m.claimed("notifyd-1.w1").try(refuse("451 later")).failed()
@@ -63,6 +59,18 @@ func TestTheMachineDecidesAboutATimeoutAndWhatFollowsFromIt(t *testing.T) {
 				require.True(t, f.Limit, "%s, %s: %s", story, name, f.Text)
 			}
 		}
+	}
+}
+
+func TestTheMachineDecidesAboutALeaseThatTheSweeperEnded(t *testing.T) {
+	t.Parallel()
+	for name, machine := range machines {
+		w := newWorld("at-most-once", "plain")
+		w.mail("b0").delivered()
+		w.mail("b1").confirmed().timesOut().unknown()
+		w.on(machine.Machine).rest().final.Counters[`sweeper_rescues_total{cause="lease-over"}`] = 1
+		res := w.evaluate()
+		require.Equal(t, machine.want, res.Verdict, "%s: %s", name, explain(res))
 	}
 }
 
