@@ -1,4 +1,4 @@
-# The whole notification system with a fake mail server. How to use it: docs/containers.md.
+# The whole notification system with a fake mail server. How to use it: docs/install.md.
 name: mailproof
 
 x-rabbitmq: &rabbitmq

@@ -54,7 +54,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     env:
-      # Postgres, RabbitMQ and Kafka from their official images: docs/containers.md.
+      # Postgres, RabbitMQ and Kafka from their official images: CONTRIBUTING.md.
       MAILPROOF_PROVIDER: containers
     steps:
       - uses: actions/checkout@v4.2.2

@@ -5,7 +5,7 @@
 //
 // It asks of an image only that the server's programs are on its PATH and that
 // the server's user exists, not that it has a certain entry point: any image of
-// these servers will do (see docs/containers.md). Unless it is there already, an image
+// these servers will do (see CONTRIBUTING.md). Unless it is there already, an image
 // is pulled.
 //
 // When the caller is killed, testcontainers' reaper removes the containers; with
