@@ -81,7 +81,7 @@ search: build ## look for failures that no scenario describes (FOR=10m, SEED=n)
 	@$(SETUP)
 	@$(BIN)/mailproof search $(if $(FOR),--for $(FOR)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-fuzz: build ## make random input from all sides beside ordinary customers (FOR=1h, SEED=n)
+fuzz: build ## send random input to every interface, alongside ordinary customers (FOR=1h, SEED=n)
 	@$(SETUP)
 	@$(BIN)/mailproof fuzz $(if $(FOR),--for $(FOR)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
@@ -102,7 +102,7 @@ docs: ## write the tables of settings, checks, faults and replies in docs/ from 
 fmt: ## format the code
 	$(GO) tool gofumpt -l -w $$(git ls-files '*.go')
 
-mutants: build ## plant each known defect and see the scenario that must catch it turn red
+mutants: build ## inject each known defect and check that its scenario fails
 	@$(SETUP)
 	@$(BIN)/mailproof mutants $(ARGS)
 
@@ -120,7 +120,7 @@ plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes docs/st
 growth: ## dead rows and sizes of the tables under a steady load, 8 minutes (ARGS="-rate 200 -for 8m")
 	$(GO) test -run '^$$' -bench Growth -benchtime 1x -timeout 0 ./system/delivery/internal/growth -args $(or $(ARGS),-rate 200 -for 8m -every 30s)
 
-bench: build ## measure the system beside its baselines; writes docs/benchmarks/m06-notification.md
+bench: build ## measure the system against its baselines; writes docs/benchmarks/m06-notification.md
 	@$(BIN)/mailproof setup
 	@$(BIN)/mailproof bench $(if $(SEED),--seed $(SEED)) $(ARGS)
 

@@ -3,7 +3,7 @@ name: mailproof test
 description: Breaks your application while it sends emails, and fails if customers lose emails or get them twice.
 inputs:
   file:
-    description: The application's mailproof.yaml, or its folder. A mailproof-baseline.yaml beside it names the findings that do not fail
+    description: The application's mailproof.yaml, or its folder. A mailproof-baseline.yaml next to it names the findings that do not fail
     default: mailproof.yaml
   only:
     description: The faults to inject, with commas between them. Empty means all
@@ -12,7 +12,7 @@ inputs:
     description: The faults to leave out, with commas between them
     default: ""
   seed:
-    description: The seed of what is drawn. Empty means a new one
+    description: The random seed. Empty means a new one
     default: ""
   within:
     description: How long a missing email is awaited, such as 10m. Empty means within of the file
@@ -34,7 +34,7 @@ inputs:
     default: mailproof-report
 outputs:
   exit-code:
-    description: 0 pass or skipped, 1 fail, 2 undecided, 3 invalid, 4 harness error, 64 a mistake in an input or in the file
+    description: 0 pass or skipped, 1 fail, 2 undecided, 3 invalid, 4 harness error, 64 an invalid input or file
     value: ${{ steps.test.outputs.exit-code }}
   report:
     description: The folder with index.html, junit.xml, summary.json and the logs

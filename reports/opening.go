@@ -64,7 +64,7 @@ func (s Scenario) FirstRun() string {
 	if s.First == nil {
 		return ""
 	}
-	text := fmt.Sprintf("beside other variants it was %s", s.First.Verdict)
+	text := fmt.Sprintf("run in parallel with other variants, it was %s", s.First.Verdict)
 	if len(s.First.Findings) > 0 {
 		text += fmt.Sprintf(" (%s: %s)", s.First.Findings[0].Invariant, oneLine(s.First.Findings[0].Text))
 	}

@@ -26,7 +26,7 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), figures(shown, sc.Outcomes)})
 	}
 	if _, marketing := s.totals(); marketing.Confirmed > 0 {
-		rows = append(rows, tableRow{"     marketing beside them", figures(shown, marketing)})
+		rows = append(rows, tableRow{"     marketing emails", figures(shown, marketing)})
 	}
 	all, key := len(rows[0].cells), legend(s)
 	table, fits := layOut(rows, all, width)

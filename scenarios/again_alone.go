@@ -56,6 +56,6 @@ func (r *Runner) setAside(first reports.Scenario) (reports.Scenario, error) {
 	return reports.Scenario{
 		Name: first.Name, Title: first.Title, Policy: first.Policy, Seed: first.Seed, Command: first.Command,
 		Verdict: verify.Undecided, First: &first,
-		Findings: []verify.Finding{{Invariant: "harness", Verdict: verify.Undecided, Text: "it has no verdict beside other variants, and has not run alone yet"}},
+		Findings: []verify.Finding{{Invariant: "harness", Verdict: verify.Undecided, Text: "it has no verdict alongside other variants, and has not run alone yet"}},
 	}, nil
 }

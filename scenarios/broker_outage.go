@@ -292,7 +292,7 @@ func checkPiledUp(c *checking) {
 	case b.all < minBacklog || len(b.marketing) < minBacklog:
 		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets and %d marketing emails waited when the broker was available again, the minimum is %d", b.all, len(b.marketing), minBacklog))
 	case throttled[0] == 0:
-		c.find(verify.Invalid, "", "no attempt of a ticket was answered 429")
+		c.find(verify.Invalid, "", "no attempt of a ticket got 429")
 	}
 }
 

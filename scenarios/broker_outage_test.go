@@ -126,7 +126,7 @@ func TestBrokerOutageIsEvaluated(t *testing.T) {
 			found: "outage-backlog", text: "250 tickets and 149 marketing emails waited",
 		},
 		"nothing was throttled": {
-			edit: func(r *outageRun) { r.throttled = false }, verdict: verify.Invalid, found: "outage-backlog", text: "no attempt of a ticket was answered 429",
+			edit: func(r *outageRun) { r.throttled = false }, verdict: verify.Invalid, found: "outage-backlog", text: "no attempt of a ticket got 429",
 		},
 		"stale marketing was sent": {
 			edit:    func(r *outageRun) { r.stale = []evidence.Attempt{storedAt("campaign:tonight:1", 30*sec)} },

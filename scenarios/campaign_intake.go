@@ -193,7 +193,7 @@ func (c *twoCallers) Witness(context.Context) (faults.Witness, error) {
 	if stored == 0 {
 		return faults.Witness{}, nil
 	}
-	return faults.Witness{Text: fmt.Sprintf("%d lines in two calls for %d readers, %d emails kept by the mail server",
+	return faults.Witness{Text: fmt.Sprintf("%d lines in two calls for %d recipients, %d emails kept by the mail server",
 		len(c.callers[0].recipients)+len(c.callers[1].recipients), campaignReaders, stored), Count: stored}, nil
 }
 
@@ -208,7 +208,7 @@ func checkEveryReader(c *checking) {
 	}
 	c.looked(mails)
 	if mails != campaignReaders {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d readers were asked for, not %d", mails, campaignReaders))
+		c.find(verify.Invalid, "", fmt.Sprintf("%d recipients were asked for, not %d", mails, campaignReaders))
 	}
 	ends := map[string]int{}
 	for _, key := range c.Keys {
@@ -233,7 +233,7 @@ func checkReader(c *checking, m *verify.Mail) {
 	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
 	switch state := m.State(); {
 	case gone && state == "sent", !gone && state == "dead":
-		breach("its reader is %s, and its state is %s", recipientOf(m), state)
+		breach("its recipient is %s, and its state is %s", recipientOf(m), state)
 	case state != "sent" && state != "dead" && state != "unknown":
 		breach("its state is %q, and nobody stopped the campaign", state)
 	}

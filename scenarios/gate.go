@@ -80,7 +80,7 @@ func Criteria() []Criterion {
 			ID: "AC5", Text: "permanent error: dead letter at once, no retry",
 			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
 			Figure: andSMS(func(r results) string {
-				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95); %.0f with a temporary error beside them: %.3g attempts each",
+				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95); %.0f with a temporary error alongside them: %.3g attempts each",
 					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)),
 					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
 			}),

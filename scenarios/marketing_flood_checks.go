@@ -218,7 +218,7 @@ func checkPace(c *checking, from, to int64, sent int) {
 	case float64(sent) > most:
 		c.find(verify.Fail, "", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
 	case pace < paceUnder*marketingRate:
-		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured beside a lane that hardly sent", pace, marketingRate))
+		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, marketingRate))
 	}
 }
 

@@ -32,7 +32,7 @@ func onMonolith() []Scenario {
 // lostOrderReply loses the answers to what monolithd writes: the order with its email, the claim,
 // the outcome.
 func lostOrderReply() Scenario {
-	s := infraScenario("lost-commit-reply", "Postgres stores something, and its answer is lost: at each place that writes",
+	s := infraScenario("lost-commit-reply", "Postgres stores something, and its response is lost: at each place that writes",
 		"answer-lost-order", "answer-lost-claim", "answer-lost-settle")
 	s.Proves = []string{"A1-01", "C-02", "M6-10"}
 	s.Exclusive = false // the proxy is the variant's own

@@ -21,7 +21,7 @@ import (
 func permanentErrors() Scenario {
 	return Scenario{
 		Name:        "permanent-errors",
-		Title:       "malformed addresses and permanent errors, beside temporary ones",
+		Title:       "malformed addresses and permanent errors, alongside temporary ones",
 		Proves:      []string{"AC5", "M6-04", "M6-10", "TRAP-M6-8"},
 		Variants:    []Variant{atLeastOnce()},
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 1},

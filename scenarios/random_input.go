@@ -43,7 +43,7 @@ func RandomInput(length time.Duration) Scenario {
 	system.ReconcileEvery = 3 * time.Second // else the mail API sends no webhooks
 	return Scenario{
 		Name:       "random-input",
-		Title:      fmt.Sprintf("random input from all sides for %s, beside ordinary customers", length),
+		Title:      fmt.Sprintf("random input from all sides for %s, alongside ordinary customers", length),
 		Proves:     []string{"A2-12"},
 		Variants:   []Variant{atLeastOnce(), idempotentHTTP()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},

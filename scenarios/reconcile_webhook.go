@@ -169,7 +169,7 @@ func (h *hooking) lie(ctx context.Context) error {
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {
-			h.env.Find(verify.Fail, bouncesAreReported, d.Key, "a webhook without any signature was answered "+resp.Status)
+			h.env.Find(verify.Fail, bouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func (env *Env) unsubscribe(ctx context.Context, id string) (faults.Witness, err
 		return faults.Witness{}, err
 	}
 	newClients(env.Target, evidence.Now, env.Record).drive(ctx, evidence.Now(), left, nil)
-	return faults.Witness{Text: fmt.Sprintf("%d of %d readers used the link of their email to unsubscribe", len(left), len(readers)), Count: len(left)}, nil
+	return faults.Witness{Text: fmt.Sprintf("%d of %d recipients used the link of their email to unsubscribe", len(left), len(readers)), Count: len(left)}, nil
 }
 
 // readersOfMarketing submits a campaign of its own, unless the emails of another one have arrived. It waits

@@ -38,10 +38,10 @@ func benchCommand(binary string) *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure the system, each figure beside its baseline",
+		Short: "Measure the system, each figure against its baseline",
 		Long: `Starts Postgres, three RabbitMQ nodes and Kafka, measures the system and, in the
 same run, the same work done by bare clients, and writes a document with
-tables. All raw samples are in the JSON beside it, from which --render writes
+tables. All raw samples are in the JSON next to it, from which --render writes
 the document again.
 
 On two cores a run takes about half an hour, and a third of that with --quick. Nothing else
@@ -49,7 +49,7 @@ should run meanwhile: the document says how busy the machine was. Each section i
 saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 
 Exit codes: 0 all was measured, 2 interrupted, 4 something was not measured (the
-document says what), 64 a mistake in the command line.
+document says what), 64 an invalid command line.
 
 Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.`,
 		Example: `  mailproof bench                                     everything, into ` + benchDocument + `
@@ -74,8 +74,8 @@ Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.`,
 	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ","))
 	flags.BoolVar(&f.merge, "merge", false, "with --only: keep the other sections of the document")
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
-	seedFlag(cmd, &f.seed, "draw the same arrivals as an earlier run (default: new ones)")
-	flags.StringVar(&f.out, "out", benchDocument, "the document; the JSON is written beside it")
+	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")
+	flags.StringVar(&f.out, "out", benchDocument, "the document; the JSON is written next to it")
 	flags.StringVar(&f.logs, "logs", filepath.Join("runs", "bench"), "folder of the processes' logs")
 	flags.StringSliceVar(&f.from, "from", nil, "folders of chaos runs whose evidence shows recovery (default runs/latest, if it is there)")
 	flags.StringVar(&f.render, "render", "", "write the document of this JSON file again, measure nothing")

@@ -64,7 +64,7 @@ runs/latest/index.html.
 Without --scenario it runs the most important scenarios; --all runs all except
 random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
 A scenario runs once under each of its policies: these are its variants. Several variants
-run in parallel. One that has no verdict beside others, for example because it missed a
+run in parallel. One that has no verdict in a parallel run, for example because it missed a
 time limit, runs again alone. --search adds a search on the same servers to the run.
 --resume continues an interrupted run: it keeps the finished variants and runs the others
 with the same seed.`,
@@ -123,7 +123,7 @@ Tests of the harness itself. Each must end as invalid:
 
 // systemFlags change the system under test.
 func systemFlags(cmd *cobra.Command, overlay *string, env *[]string) {
-	cmd.Flags().StringVar(overlay, "overlay", "", "build the system under test with this \"go build -overlay\" file (a planted defect)")
+	cmd.Flags().StringVar(overlay, "overlay", "", "build the system under test with this \"go build -overlay\" file (a mutant)")
 	cmd.Flags().StringArrayVar(env, "env", nil, "NAME=value for the processes of the system under test, such as NOTIFYD_SWEEPER=off")
 }
 

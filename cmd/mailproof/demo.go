@@ -58,12 +58,12 @@ func demoCommand(binary string) *cobra.Command {
 		Use:   "demo",
 		Short: "See a finding in 20 s: test a built-in shop that loses and repeats emails",
 		Long: `Tests a small built-in shop with two faults of "mailproof test", and then the same shop with
-its two bugs mended. It needs no other program and no root, and no email leaves this machine.
+its two bugs fixed. It needs no other program and no root, and no email leaves this machine.
 
 The reports are saved in runs/demo, or in a temporary folder if that cannot be written.
 
-Exit codes: 0 both bugs were found and the mended shop passed, 2 another result or
-interrupted, 4 harness error, 64 a mistake in the command line.`,
+Exit codes: 0 both bugs were found and the fixed shop passed, 2 another result or
+interrupted, 4 harness error, 64 an invalid command line.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.orders < 0 {

@@ -24,7 +24,7 @@ type demoBug struct {
 
 var demoBugs = []demoBug{{
 	fault:  "rejected-after-dot",
-	breaks: `The mail server answers some emails with "try again later".`,
+	breaks: `The mail server replies to some emails with "try again later".`,
 	bug:    "when the ticket fails, the shop repeats the whole order.",
 	mend:   "the shop repeats only the email that failed.",
 	shown:  func(f reports.ApplicationFault) bool { return f.Avoidable > 0 },
@@ -58,7 +58,7 @@ func (s demoScreen) introduce(orders int) {
 mailproof runs it with a fake mail server, breaks something at the worst
 moment, and counts what the customers receive. No email leaves this machine.
 
-1. The careless shop (the test takes about 20 s)`, orders))
+1. The buggy shop (the test takes about 20 s)`, orders))
 }
 
 func (s demoScreen) careless(result reports.Application) {
@@ -70,7 +70,7 @@ func (s demoScreen) careless(result reports.Application) {
 }
 
 func (s demoScreen) mended(result reports.Application) {
-	s.say("\n2. The mended shop, with the same faults")
+	s.say("\n2. The fixed shop, with the same faults")
 	s.faults(result, func(b demoBug, f reports.ApplicationFault) {
 		if f.Verdict == verify.Pass {
 			s.indented(6, "The fix: "+b.mend)
@@ -122,7 +122,7 @@ func (s demoScreen) conclude(careless, mended reports.Application, dir, binary s
 	if mended.Verdict != verify.Pass || slices.ContainsFunc(demoBugs, func(b demoBug) bool { return !b.found(careless) }) {
 		return cli.Verdict{
 			Code: verify.Undecided.ExitCode(),
-			Text: "The careless shop should fail twice, and the mended one should pass. The reports say what happened instead.",
+			Text: "The buggy shop should fail twice, and the fixed one should pass. The reports say what happened instead.",
 		}
 	}
 	s.say(fmt.Sprintf(`

@@ -17,7 +17,7 @@ func fuzzCommand(binary string) *cobra.Command {
 	length := 3 * time.Minute
 	cmd := &cobra.Command{
 		Use:   "fuzz",
-		Short: "Make random input from all sides, beside ordinary customers",
+		Short: "Send random input to every interface, alongside ordinary customers",
 		Long: `Runs the scenario random-input for as long as you like: random requests, webhooks, events,
 messages and replies of the mail server, to the services of this run on 127.0.0.1 only. Meanwhile
 customers book as usual. Each of them must get the email on time, and the services must not need more

@@ -40,7 +40,7 @@ for each. If $GITHUB_STEP_SUMMARY is set, the criteria are appended to that file
 "mailproof check RUN" decides again from the evidence.
 
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid, 4 harness
-error, 64 a mistake in the command line. The worst criterion decides: fail, then harness
+error, 64 an invalid command line. The worst criterion decides: fail, then harness
 error, undecided, invalid. If the infrastructure does not start, or at Ctrl-C, the files
 say for each criterion why it was not evaluated.`,
 		Example: `  mailproof gate                    all eight

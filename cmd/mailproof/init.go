@@ -17,8 +17,8 @@ func initCommand() *cobra.Command {
 		Use:   "init [FOLDER]",
 		Short: "Write mailproof.yaml for the application in a folder",
 		Long: `Looks at the application's files for the names of its settings, its services and its
-processes, and writes mailproof.yaml beside them. If there is a compose file, and Docker
-answers, the test runs its containers. An existing file is not changed.`,
+processes, and writes mailproof.yaml next to them. If there is a compose file, and Docker
+is running, the test runs its containers. An existing file is not changed.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := "."

@@ -42,7 +42,7 @@ const (
 	caughtByAnother = "found by another"
 	gateGreen       = "criterion green"
 	survived        = "SURVIVED"
-	notPlanted      = "not planted"
+	notPlanted      = "not injected"
 )
 
 // evaluateMutant compares a run with what its defect must do to it.
@@ -182,7 +182,7 @@ func (x mutantReport) markdown(seed uint64) string {
 		t.AppendRow(table.Row{m.Name, m.Title, m.Trap, m.Scenario, m.Invariant, k.result, fmt.Sprintf("%.0f", k.seconds)})
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Planted defects, seed %d\n\n%s. Run by %s.\n\n%s\n\n## What was found\n\n", seed, x.conclusion(), version(), t.RenderMarkdown())
+	fmt.Fprintf(&b, "# Mutants, seed %d\n\n%s. Run by %s.\n\n%s\n\n## What was found\n\n", seed, x.conclusion(), version(), t.RenderMarkdown())
 	for _, k := range x {
 		fmt.Fprintf(&b, "- **%s**: %s\n", k.mutant.Name, reports.Markdown(k.finding()))
 		if k.line != "" {

@@ -44,15 +44,15 @@ func mutantsCommand(binary string) *cobra.Command {
 	var f mutantsFlags
 	cmd := &cobra.Command{
 		Use:   "mutants [NAME...]",
-		Short: "Plant known defects in the system and check that each fails its scenario",
+		Short: "Inject known defects into the system and check that each fails its scenario",
 		Long: `Builds the system under test with one known defect and runs the scenario that must
 find it. The sweeper is switched off where it would hide the defect. The run must fail,
 by the check that the defect names; otherwise the command fails. A defect that cannot be
-planted or built is a harness error. The results are in summary.md in the folder of the
+injected or built is a harness error. The results are in summary.md in the folder of the
 runs.
 
 With --search, the search must find each defect, without its scenario and by any check. With
---draw, the defects are small changes that the seed draws from the code on an email's path: a dropped
+--draw, the defects are small changes made at random to the code on an email's path: a dropped
 condition, error or statement.
 
 The command changes no file of the repository: the build reads the patched files from an
@@ -64,7 +64,7 @@ overlay. Run it from the root of the repository.`,
   mailproof mutants --resume --seed 7   the rest of an interrupted run
   mailproof mutants --search 10m        see which of them "mailproof search" finds in this time
   mailproof mutants --search 2m --quick the same, cheaper, and without the times of a search
-  mailproof mutants --search 2m --draw 20 --seed 7   search for 20 drawn changes`,
+  mailproof mutants --search 2m --draw 20 --seed 7   search for 20 random changes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.only = args
 			if f.resume && !cmd.Flags().Changed("seed") {
@@ -88,9 +88,9 @@ overlay. Run it from the root of the repository.`,
 	flags.BoolVar(&f.resume, "resume", false, "skip the defects that an interrupted run with the same --seed has finished")
 	seedFlag(cmd, &f.seed, "seed of every run (default: a new one)")
 	flags.DurationVar(&f.search, "search", 0, "search so long for each defect, in place of its scenario; any check may find it")
-	flags.DurationVar(&f.shrink, "shrink", 0, "with --search: make the schedule that finds a defect smaller for so long")
+	flags.DurationVar(&f.shrink, "shrink", 0, "with --search: shrink the schedule that finds a defect for so long")
 	flags.BoolVar(&f.quick, "quick", false, "with --search: first try those of the search's first schedules that are most like the defect's scenario")
-	flags.IntVar(&f.draw, "draw", 0, fmt.Sprintf("with --search: draw this many small changes by the seed, in place of the known defects; at most %d", mostDrawn))
+	flags.IntVar(&f.draw, "draw", 0, fmt.Sprintf("with --search: generate this many random changes, in place of the known defects; at most %d", mostDrawn))
 	flags.StringVar(&f.target, "target", both, "with --draw: whose code is changed: pipeline, monolith or both")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "mutants"), "folder of the runs")
 	verboseFlag(cmd, &f.verbose)
@@ -230,7 +230,7 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 		}
 	}
 	show := newProgress(out, nil).watch(ctx, f.verbose)
-	show.step("building and running the planted defects")
+	show.step("building and running the mutants")
 	p.out = show
 	var running errgroup.Group
 	running.SetLimit(defectsAtOnce)

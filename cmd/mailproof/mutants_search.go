@@ -52,7 +52,7 @@ func drawnDefects(ctx context.Context, f mutantsFlags) (all []defect, err error)
 	}
 	for _, only := range f.only {
 		if !slices.ContainsFunc(all, func(d defect) bool { return d.Name == only }) {
-			return nil, usage(fmt.Errorf("no drawn change is called %q; they are %s to %s", only, name(0), name(f.draw-1)))
+			return nil, usage(fmt.Errorf("no random change is called %q; they are %s to %s", only, name(0), name(f.draw-1)))
 		}
 	}
 	source, err := ran.List(ctx, f.target != monolith, f.target != pipeline)
@@ -116,7 +116,7 @@ func (s *searcher) run(ctx context.Context, all []defect) (err error) {
 		return err
 	}
 	show := newProgress(s.out, nil).watch(ctx, s.flags.verbose)
-	show.step("building the planted defects and searching for them")
+	show.step("building the mutants and searching for them")
 	s.out = show
 	if s.flags.quick {
 		err = s.each(ctx, all, schedulesAtOnce(), s.tryLikely)

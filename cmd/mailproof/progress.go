@@ -227,7 +227,7 @@ func (p *progress) Done(r reports.Scenario) {
 	p.running = slices.DeleteFunc(p.running, func(v *variantProgress) bool { return v.id == id })
 	switch {
 	case r.First != nil && r.Dir == "":
-		p.lineLocked("%s has no verdict beside others, and will run again alone", id)
+		p.lineLocked("%s has no verdict in a parallel run, and will run again alone", id)
 		p.detailLocked("%s", visible.Text(r.FirstRun()))
 	case r.Verdict == verify.Undecided && r.Evidence == "":
 		p.lineLocked("%s was interrupted", id)

@@ -233,7 +233,7 @@ In another shell:
   . %[5]s
   curl -sd '{"id":"o1","recipient":"guest@example.test","event":"Final"}' %[1]s
   curl -s %[1]s/o1                    # the order, with the status of its email
-  curl -sX POST %[1]s/o1/cancel       # the answer says whether the email was stopped
+  curl -sX POST %[1]s/o1/cancel       # the response says whether the email was stopped
   monolithd trace o1                  # the timeline of its email
   monolithd dlq list                  # the emails that could not be sent
 

@@ -54,16 +54,16 @@ func searchCommand(binary string) *cobra.Command {
 Each order meets two or three faults that overlap: at the mail server, kills, steps, services and
 cancellations. docs/search.md explains it.
 
-Without a file, it searches the notification system. It draws schedules: customers who book, cancel
+Without a file, it searches the notification system. It generates random schedules: customers who book, cancel
 and reopen, faults that overlap, and marketing. It runs them on real infrastructure and evaluates each
 by the checks of all scenarios. It prefers faults at moments that no earlier search has visited.
 
-A schedule that fails is made smaller: with fewer faults and customers, as long as the same check fails.
+A schedule that fails is shrunk to fewer faults and customers, as long as the same check fails.
 The result is a schedule.json and the command that repeats it. The report, runs/search/latest/index.html,
 shows which faults were tried, and at which moments.
 
 With --coverage it also counts which statements of the services run, in killed processes too. It
-prints their share, and lists the branches that no schedule ran in not-run.txt, beside the report.`,
+prints their share, and lists the branches that no schedule ran in not-run.txt, next to the report.`,
 		Example: `  mailproof search mailproof.yaml --for 10m        your application
   mailproof search                                 ten minutes
   mailproof search --for 2h --seed 7
@@ -72,7 +72,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
   mailproof search --schedule runs/search/latest/found/schedule.json
                                                    run one schedule again
   mailproof search --schedule runs/latest/marketing-flood-at-most-once/schedule.json --shrink 20m
-                                                   run it again, and make it smaller if it fails`,
+                                                   run it again, and shrink it if it fails`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := misplacedFlag(cmd, len(args) > 0); err != nil {
@@ -103,9 +103,9 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&f.length, "for", 10*time.Minute, "how long to search")
-	flags.DurationVar(&f.shrink, "shrink", shrinkFor, "how long to make a schedule smaller that fails")
+	flags.DurationVar(&f.shrink, "shrink", shrinkFor, "how long to shrink a schedule that fails")
 	seedFlag(cmd, &f.seed, "seed of the first schedule (default: a new one)")
-	flags.StringVar(&f.schedule, "schedule", "", "run the schedule in this file once, and evaluate it; with --shrink, also make it smaller if it fails")
+	flags.StringVar(&f.schedule, "schedule", "", "run the schedule in this file once, and evaluate it; with --shrink, also shrink it if it fails")
 	systemFlags(cmd, &f.overlay, &f.env)
 	f.test.runFlags(cmd)
 	flags.StringVar(&f.target, "target", pipeline, "pipeline; monolith: monolithd, which needs Postgres alone; or both: monolithd gets a fifth of the time")
@@ -132,7 +132,7 @@ func validTarget(target string) error {
 func (f searchFlags) validate() error {
 	switch {
 	case f.coverage && f.overlay != "":
-		return errors.New("--coverage measures the source as it is, not a planted defect: leave out --overlay")
+		return errors.New("--coverage measures the source as it is, not a mutant: leave out --overlay")
 	case f.coverage && f.schedule != "":
 		return errors.New("--coverage measures a search: leave out --schedule")
 	}

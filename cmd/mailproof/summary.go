@@ -46,7 +46,7 @@ func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []
 		}
 		if sc.Verdict == verify.Fail && sc.Schedule != "" && len(lines) == 0 {
 			schedule := searchFlags{overlay: f.overlay, env: f.env}.scheduleCommand(binary, filepath.Join(dir, sc.Dir, sc.Schedule))
-			lines = append(lines, "make its schedule smaller: "+schedule+" --shrink 30m")
+			lines = append(lines, "shrink its schedule: "+schedule+" --shrink 30m")
 		}
 	}
 	if sum.Search != nil && sum.Search.Command != "" {

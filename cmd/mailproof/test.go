@@ -49,7 +49,7 @@ func testCommand(binary string) *cobra.Command {
 		Use:   "test [mailproof.yaml]",
 		Short: "What do your customers receive when your application breaks?",
 		Long: `Starts your application as the file describes it, in any language, with a mail server
-that fails on purpose. Two runs without a fault show which emails it sends. Then each
+that fails on purpose. Two fault-free runs show which emails it sends. Then each
 fault gets a fresh run, and one line says which emails were lost or duplicated. Faults run side
 by side, each with its own network and services.
 
@@ -69,7 +69,7 @@ The file needs only order. docs/your-own-system.md explains all fields.
 Faults:
 ` + known.String() + `
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid, 4 harness
-error, 64 a mistake in the command line or in the file.`,
+error, 64 an invalid command line or file.`,
 		Example: `  mailproof init                        write mailproof.yaml for the application in this folder
   mailproof test                        every fault
   mailproof test --only reply-lost      one fault
@@ -94,9 +94,9 @@ error, 64 a mistake in the command line or in the file.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
 	flags.StringSliceVar(&f.skip, "skip", nil, "faults to leave out")
-	flags.BoolVar(&f.update, "update-baseline", false, "accept the findings of this test: write them to "+baseline.Name+" beside the file")
+	flags.BoolVar(&f.update, "update-baseline", false, "accept the findings of this test: write them to "+baseline.Name+" next to the file")
 	flags.StringVar(&f.step, "step", "", `the only step or service to break, as the crash table names it, such as "web: COMMIT"`)
-	flags.Uint64Var(&f.seed, "seed", 0, "seed of what is drawn (default: a new one)")
+	flags.Uint64Var(&f.seed, "seed", 0, "random seed (default: a new one)")
 	f.runFlags(cmd)
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "test"), "folder of the reports")
 	return cmd

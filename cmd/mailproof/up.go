@@ -14,7 +14,7 @@ func upCommand() *cobra.Command {
 	cfg := sandbox{Dir: "runs/up", Policy: "at-least-once"}
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Run the whole system until Ctrl-C, to try it by hand",
+		Short: "Run the whole system until Ctrl-C, to try it out",
 		Example: `  mailproof up                bookingd and notifyd, with Postgres, RabbitMQ and Kafka
   mailproof up --monolith     monolithd with one Postgres, ready in seconds`,
 		Args: cobra.NoArgs,

@@ -31,7 +31,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "An event has waited for {{ $value }} s to reach Kafka. Check that Kafka answers and that outbox_relay_leading is 1 in one process."
+          summary: "An event has waited for {{ $value }} s to reach Kafka. Check that Kafka responds and that outbox_relay_leading is 1 in one process."
           runbook: docs/runbooks/README.md#outboxisbehind
       - alert: OutboxEventDead
         expr: max(outbox_dead) > 0 or max(notifyd_outbox_dead) > 0
@@ -207,5 +207,5 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.job }} does not answer."
+          summary: "{{ $labels.job }} does not respond."
           runbook: docs/runbooks/README.md#servicedown

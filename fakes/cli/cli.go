@@ -62,7 +62,7 @@ ann+fault-rcpt-451@example.com, ann+fault-stored-drop-x1@example.com.`,
 	fl := c.Flags()
 	fl.StringVar(&f.opt.Addr, "smtp", "127.0.0.1:1025", "address for SMTP")
 	fl.StringVar(&f.opt.HTTPAddr, "http", "127.0.0.1:8025", "address of the page and the control API, empty for none")
-	fl.Uint64Var(&f.opt.Seed, "seed", 1, "seed of every draw")
+	fl.Uint64Var(&f.opt.Seed, "seed", 1, "random seed")
 	f.add(c)
 	addLimits(c, &f.opt.Limits)
 	fl.BoolVar(&f.opt.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")

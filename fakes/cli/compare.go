@@ -39,7 +39,7 @@ func compareCommand() *cobra.Command {
 	c.Long = `Compares a list of keys (or recipients), one a line, each of which should have
 arrived once, with the ledger of a fake server (GET /ledger?format=jsonl, or its --ledger).
 Exit codes: 0 pass, 1 fail, 2 an attempt still runs, 3 nothing to compare,
-64 a mistake in a flag or a file.`
+64 an invalid flag or file.`
 	return c
 }
 

@@ -15,7 +15,7 @@ import (
 func addLimits(c *cobra.Command, l *smtp.Limits) {
 	const usual = "; 0 for no limit (default: that of --like)"
 	fl := c.Flags()
-	fl.StringVar(&l.Like, "like", "", "play the limits of this provider, with its replies: "+strings.Join(smtp.Providers(), ", "))
+	fl.StringVar(&l.Like, "like", "", "simulate the limits of this provider, with its replies: "+strings.Join(smtp.Providers(), ", "))
 	fl.Func("rate-limit", "accept this `number` of emails a second"+usual, limitOf(&l.Rate))
 	fl.Func("max-parallel", "accept this `number` of emails at a time"+usual, limitOf(&l.Parallel))
 	fl.Func("daily-quota", "accept this `number` of recipients in 24 hours"+usual, limitOf(&l.DailyQuota))

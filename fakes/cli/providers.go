@@ -40,7 +40,7 @@ recipient: ann+fault-stored-drop-x1@shop.test, ann+fault-request-429@shop.test.`
 	fl, opt := c.Flags(), &f.opt
 	fl.StringVar(&opt.Addr, "listen", "127.0.0.1:"+strconv.Itoa(port), "address of the API; the page and the control API are below /_control/")
 	fl.StringVar(&opt.ControlAddr, "control", "", "a second address for the page and the control API, which connection faults do not reach")
-	fl.Uint64Var(&opt.Seed, "seed", 1, "seed of every draw and of the ids")
+	fl.Uint64Var(&opt.Seed, "seed", 1, "random seed, also for the ids")
 	fl.Func("rate-limit", "accept this `number` of requests that send in a second; 0 for no limit", limitOf(&opt.RateLimit))
 	f.add(c)
 	if name == providers.Twilio {

@@ -33,7 +33,7 @@ ann+fault-stored-drop-x1@shop.test, ann+fault-request-503@shop.test.`,
 	fl, opt := c.Flags(), &f.opt
 	fl.StringVar(&opt.Addr, "listen", "127.0.0.1:8026", "address of the API; the page and the control API are below /_control/")
 	fl.StringVar(&opt.ControlAddr, "control", "", "a second address for the page and the control API, which connection faults do not reach")
-	fl.Uint64Var(&opt.Seed, "seed", 1, "seed of every draw and of the ids")
+	fl.Uint64Var(&opt.Seed, "seed", 1, "random seed, also for the ids")
 	fl.BoolVar(&opt.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")
 	fl.IntVar(&opt.RateLimit, "rate-limit", 0, "requests of all kinds per second, 0 for no limit; Resend allows 5")
 	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks leave this machine")

@@ -62,7 +62,7 @@ func (l *List) add(name string, line int) error {
 	case !utf8.ValidString(name) && strings.ContainsRune(normal(name), utf8.RuneError): // not only in the name of a person
 		return fmt.Errorf("line %d: this is not UTF-8: save the file as UTF-8", line)
 	case l.Line[name] > 0:
-		return fmt.Errorf("%.100q stands on line %d and on line %d", name, l.Line[name], line)
+		return fmt.Errorf("%.100q appears on line %d and on line %d", name, l.Line[name], line)
 	}
 	l.Line[name] = line
 	l.Names = append(l.Names, name)

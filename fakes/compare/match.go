@@ -112,7 +112,7 @@ func (x index) check(mails map[string][]ledger.Attempt, rows []ledger.Attempt, b
 		case i == 0 && isTitle(name):
 			return &ListError{name, "looks like the title of a column: remove the line, or put # before it"}
 		case by == Recipient && len(x.normal[n]) > 1 && addresses:
-			return &ListError{name, "stands in the list twice, in different spellings; each should arrive once"}
+			return &ListError{name, "appears in the list twice, in different spellings; each should arrive once"}
 		case !x.exact[firstColumn(name)] && firstColumn(name) != name && keys[firstColumn(name)]:
 			return &ListError{name, "has more than a key: the list needs one key a line, and nothing else"}
 		case addresses && !isAddress(n):

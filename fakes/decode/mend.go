@@ -34,7 +34,7 @@ func (r *reader) endHeader(part []byte) []byte {
 	if text < 0 {
 		return part
 	}
-	r.problem("No empty line stands between a header and its text.")
+	r.problem("There is no empty line between a header and its text.")
 	return slices.Concat(part[:text], []byte("\r\n"), part[text:])
 }
 

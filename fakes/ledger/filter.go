@@ -130,7 +130,7 @@ type LogLine struct {
 // Log turns a row into its line.
 func (a Attempt) Log() LogLine {
 	l := LogLine{At: a.To, Session: a.Session, Client: a.Client, Key: a.Key, MessageID: a.MessageID, Recipient: a.Recipient}
-	reply := "the session ended without an answer"
+	reply := "the session ended without a response"
 	if a.ReplyWritten {
 		reply = "answered " + a.Reply
 	}

@@ -130,13 +130,13 @@ func On(stage Stage, kind script.Kind) Builder { return script.On(stage, kind) }
 
 func presets() []control.Preset {
 	return []control.Preset{
-		{Name: "do the work, lose each first answer", Rule: On(StageStored, Drop).First(1).Rule()},
-		{Name: "lose half of the answers", Rule: On(StageStored, Drop).Chance(0.5).Rule()},
+		{Name: "do the work, lose each first response", Rule: On(StageStored, Drop).First(1).Rule()},
+		{Name: "lose half of the responses", Rule: On(StageStored, Drop).Chance(0.5).Rule()},
 		{Name: "500 after the work, once an email", Rule: On(StageStored, Reply).Code(500).First(1).Rule()},
 		{Name: "503 before it", Rule: On(StageHeaders, Reply).Code(503).Times(5).Rule()},
 		{Name: "429, come again in 2 s", Rule: On(StageRequest, Reply).Code(429).For(2 * time.Second).Times(5).Rule()},
 		{Name: "hold while the key is in flight", Rule: On(StageReserved, HoldUntilReleased).Times(1).Rule()},
-		{Name: "answer 200 and discard", Rule: On(StageReserved, Reply).Code(200).Times(1).Rule()},
+		{Name: "reply 200 and discard", Rule: On(StageReserved, Reply).Code(200).Times(1).Rule()},
 		{Name: "bounce", Rule: On(StageLifecycle, Bounce).Times(1).Rule()},
 		{Name: "webhooks twice", Rule: On(StageWebhook, Duplicate).Times(5).Rule()},
 	}

@@ -86,7 +86,7 @@ func (f *File) readAll(top value) error {
 		return f.readRule(top)
 	case len(members) > 1:
 		other := members[max(0, 1-i)]
-		return f.errorAt(other.at, "%q must not stand beside \"rules\"", other.name)
+		return f.errorAt(other.at, "%q cannot be combined with \"rules\"", other.name)
 	case members[0].is('n'):
 		return nil
 	case !members[0].is('['):
@@ -143,7 +143,7 @@ func (f *File) readObject(v value, path string, into reflect.Value, places map[s
 		}
 		name = strings.TrimPrefix(path+"."+name, ".")
 		if first, twice := places[name]; twice {
-			return f.errorAt(m.at, "%s stands twice in this rule, first on line %d", name, lineAt(f.text, first))
+			return f.errorAt(m.at, "%s appears twice in this rule, first on line %d", name, lineAt(f.text, first))
 		}
 		places[name] = m.at
 		if err := f.readField(m, name, into.Field(i), places); err != nil {

@@ -57,7 +57,7 @@ func TestAMistakeInRulesIsNamedWithItsLine(t *testing.T) {
 		{`"code": 451`, `"cdoe": 451`, "line 3", `unknown field "cdoe"`},
 		{`"code": 451`, `"nth": 1`, "line 3", `belongs in "match"`},
 		{`"code": 451`, `"count": 1`, "line 3", "in the rule itself"},
-		{`"code": 451`, `"kind": "drop"`, "line 3", "action.kind stands twice"},
+		{`"code": 451`, `"kind": "drop"`, "line 3", "action.kind appears twice"},
 		{`"#//a,]*"`, `["a", "b"]`, "line 2", "one text"},
 		{`{"action": {"stage": "dot", "kind": "drop"}}`, `"drop"`, "line 4", "a rule must be an object"},
 		{`"reply"`, `"repyl"`, "line 3", `rule 1: action.kind "repyl" is not known`},

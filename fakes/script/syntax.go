@@ -76,7 +76,7 @@ func causeOf(complaint string, found rune) string {
 	case strings.ContainsRune("'`“”„‘’«»", found):
 		return fmt.Sprintf(`JSON needs straight double quotes ("), not %c`, found)
 	case says("after top-level value"):
-		return "nothing may follow after top-level brackets; several rules stand in one list, [{…}, {…}]"
+		return "nothing may follow after top-level brackets; several rules go in one list, [{…}, {…}]"
 	case says("after object key:value pair"), says("after array element"):
 		return causeAfterValue(found)
 	case says("after object key"):
@@ -84,7 +84,7 @@ func causeOf(complaint string, found rune) string {
 	case strings.ContainsRune(",]}:", found):
 		return fmt.Sprintf("a name or a value is missing before %c", found)
 	}
-	return "names and texts must stand in double quotes, and a number begins with a digit"
+	return "names and texts must be in double quotes, and a number begins with a digit"
 }
 
 func causeAfterValue(found rune) string {

@@ -42,6 +42,6 @@ func presets() []control.Preset {
 		{Name: "451 at RCPT", Rule: On(StageRcpt, Reply).Code(451).To("*").Rule()},
 		{Name: "greylist for a minute", Rule: On(StageRcpt, Greylist).For(time.Minute).Rule()},
 		{Name: "hold before the store", Rule: On(StageDot, HoldUntilReleased).Times(1).Rule()},
-		{Name: "answer 250 and discard", Rule: On(StageDot, Reply).Code(250).Times(1).Rule()},
+		{Name: "reply 250 and discard", Rule: On(StageDot, Reply).Code(250).Times(1).Rule()},
 	}
 }

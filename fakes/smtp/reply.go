@@ -77,7 +77,7 @@ func scripted(a script.Action) reply {
 	}
 	r, ok := usual[code]
 	if !ok {
-		r = reply{code, strconv.Itoa(code/100) + ".0.0", "Scripted answer"}
+		r = reply{code, strconv.Itoa(code/100) + ".0.0", "Scripted response"}
 	}
 	r.enhanced, r.text = cmp.Or(a.Enhanced, r.enhanced), oneLine(cmp.Or(a.Text, r.text))
 	if r.enhanced == script.NoEnhancedCode {

@@ -114,10 +114,10 @@ func checkCode(a script.Action) error {
 	// Before the dot, a scripted positive reply would leave client and server in different states.
 	// After the dot it is the useful fault "250 and discard".
 	if a.Code < 400 && a.Stage != StageDot && a.Stage != StageStored {
-		return fmt.Errorf("action.code %d: a positive answer can only be scripted at stage dot or stored", a.Code)
+		return fmt.Errorf("action.code %d: a positive response can only be scripted at stage dot or stored", a.Code)
 	}
 	if a.Code < 200 || (a.Code >= 300 && a.Code < 400) {
-		return fmt.Errorf("action.code %d is no final answer", a.Code)
+		return fmt.Errorf("action.code %d is no final response", a.Code)
 	}
 	if a.Enhanced == "" || a.Enhanced == script.NoEnhancedCode {
 		return nil

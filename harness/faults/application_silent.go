@@ -61,13 +61,13 @@ func keepSilent(ctx context.Context, r *armed) (Witness, error) {
 		silence.Lasted = time.Duration(evidence.Now() - hold.Since)
 		if !r.waits(hold) {
 			r.server().Release(hold.ID)
-			return Witness{Text: fmt.Sprintf("a connection got no answer, and its sender closed it after %.0f s", silence.Lasted.Seconds()), Count: 1}, nil
+			return Witness{Text: fmt.Sprintf("a connection got no response, and its sender closed it after %.0f s", silence.Lasted.Seconds()), Count: 1}, nil
 		}
 		if now := r.stored(); now != stored {
 			stored, missing = now, r.Missing()
 		}
 		if missing <= silence.Emails || silence.Lasted >= limit {
-			return Witness{Text: fmt.Sprintf("a connection got no answer, and was still open after %.0f s", silence.Lasted.Seconds()), Count: 1, Silence: silence}, nil
+			return Witness{Text: fmt.Sprintf("a connection got no response, and was still open after %.0f s", silence.Lasted.Seconds()), Count: 1, Silence: silence}, nil
 		}
 	}
 	return Witness{}, ctx.Err()

@@ -42,7 +42,7 @@ const (
 	// blocked is after how long an order or a cancellation is taken to wait for an attempt that is held.
 	blocked = 5 * time.Second
 
-	sentWithOrder = Inapplicable("no order had succeeded at that moment: the application sends before it answers, so nobody can cancel yet")
+	sentWithOrder = Inapplicable("no order had succeeded at that moment: the application sends before it responds, so nobody can cancel yet")
 
 	onlyTheCancelled = "A cancellation must remove the emails of that order only. Keep the others, and try them again after an error."
 )

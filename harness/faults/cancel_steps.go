@@ -34,7 +34,7 @@ func cancelledAtEachStep(s Site, p Params) Outage {
 		case len(met) == 0 && len(missed) > 0:
 			return Witness{}, Skipped(missed[0])
 		case len(met) == 0:
-			return Witness{}, Inapplicable("no step in a service follows the answer to an order")
+			return Witness{}, Inapplicable("no step in a service follows the response to an order")
 		}
 		r.Broken(Breaks{Uncancelled: missed})
 		return Witness{Text: "customers cancelled at " + strings.Join(met, ", "), Count: len(met)}, w.rejectOneMore(ctx)

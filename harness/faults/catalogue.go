@@ -46,11 +46,11 @@ var catalogue = []Kind{
 		Make: onEachChannel(aThird(script.On(smtp.StageStored, script.Drop), script.On(resendapi.StageStored, script.Drop))),
 	},
 	{
-		Name: "error-after-storing", Text: "the provider's API stores one email, and answers 500",
+		Name: "error-after-storing", Text: "the provider's API stores one email, and returns 500",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach}, Make: onEachChannel(errorAfterStoring),
 	},
 	{
-		Name: "batch-partly-failed", Text: "the provider's API answers a batch with 200, and in it one email has failed temporarily",
+		Name: "batch-partly-failed", Text: "the provider's API responds to a batch with 200, and in it one email has failed temporarily",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach}, Make: onEachChannel(batchPartlyFailed),
 	},
 	{
@@ -75,7 +75,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{slowDown, NoteEach}, Make: onEachChannel(rateLimited),
 	},
 	{
-		Name: "disconnected", Text: "the mail server answers three emails with 421 and closes the connection",
+		Name: "disconnected", Text: "the mail server replies to three emails with 421 and closes the connection",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnect, onlyTheUnanswered},
 		Make: onEachChannel(first(3, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop))),
 		Once: answered("the mail server closes the connection", 0, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
@@ -91,7 +91,7 @@ var catalogue = []Kind{
 		Once: answered("the mail server stores the email, and replies late", refusedFor, script.On(smtp.StageStored, script.Delay), script.On(resendapi.StageStored, script.Delay)),
 	},
 	{
-		Name: "silent-connection", Text: "the mail server accepts one connection and never answers; the other emails must arrive",
+		Name: "silent-connection", Text: "the mail server accepts one connection and never responds; the other emails must arrive",
 		Harm: ev.Breaking(ev.Stalled, ev.MailServer).Excusing(ev.WaitingEmail), Used: InApplications, Advice: Advice{limitTheWait, NoteEach}, Make: silentConnection,
 	},
 	{
@@ -190,7 +190,7 @@ var catalogue = []Kind{
 		Once: breakStep(StepReplyLost),
 	},
 	{
-		Name: StepFails, Text: "the database or queue answers each step of an order with an error",
+		Name: StepFails, Text: "the database or queue responds to each step of an order with an error",
 		Harm: ev.Breaking(ev.Rejects), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepFails),
 		Once: breakStep(StepFails),
 	},
@@ -239,7 +239,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
 	},
 	{
-		Name: "kill-at-random", Text: "a mail service is killed at drawn moments",
+		Name: "kill-at-random", Text: "a mail service is killed at random moments",
 		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
 	},
 	{
@@ -351,7 +351,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: BuiltIn, Needs: NeedsPipeline | needsSession | NeedsServers, Make: domainStalls,
 	},
 	{
-		Name: "stalls-at-rcpt", Text: "the mail server never answers RCPT",
+		Name: "stalls-at-rcpt", Text: "the mail server never replies to RCPT",
 		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOutages,
 		Make: ruled(script.On(smtp.StageRcpt, script.Hang)),
 	},
@@ -361,14 +361,14 @@ var catalogue = []Kind{
 		Make: ruled(script.On(smtp.StageBody, script.Drop)),
 	},
 	{
-		Name: "sessions-break", Text: "the mail server resets sessions, rejects at RCPT, DATA or the final dot, answers with garbage, or hangs up after the 250",
+		Name: "sessions-break", Text: "the mail server resets sessions, rejects at RCPT, DATA or the final dot, responds with garbage, or hangs up after the 250",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupStalls,
 		Make: oneOf(script.On(smtp.StageData, script.Reset), script.On(smtp.StageStored, script.Reset), script.On(smtp.StageStored, script.Garbage),
 			script.On(smtp.StageRcpt, script.Reply).Code(450), script.On(smtp.StageData, script.Reply).Code(451),
 			script.On(smtp.StageDot, script.Reply).Code(552), script.On(smtp.StageReplied, script.Drop)),
 	},
 	{
-		Name: "sessions-refused", Text: "the mail server closes kept connections, and fails new ones at the greeting, EHLO, STARTTLS, the login or MAIL",
+		Name: "sessions-refused", Text: "the mail server closes pooled connections, and fails new ones at the greeting, EHLO, STARTTLS, the login or MAIL",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOperators,
 		Make: refusing(oneOf(script.On(smtp.StageReplied, script.Drop), script.On(smtp.StageConnect, script.Reply).Code(421), script.On(smtp.StageEHLO, script.Drop),
 			script.On(smtp.StageSTARTTLS, script.Reply).Code(454), script.On(smtp.StageAuth, script.Reply).Code(535), script.On(smtp.StageMail, script.Reply).Code(451))),
@@ -382,17 +382,17 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InScenarios,
 	},
 	{
-		Name: "rejected-451", Text: "the mail server answers the final dot with 451",
+		Name: "rejected-451", Text: "the mail server replies to the final dot with 451",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(451)),
 	},
 	{
-		Name: "rejected-550", Text: "the mail server answers RCPT with 550",
+		Name: "rejected-550", Text: "the mail server replies to RCPT with 550",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageRcpt, script.Reply).Code(550)),
 	},
 	{
-		Name: "rejected-554", Text: "the mail server answers the final dot with a 554 that does not say whether the email or the account is the cause",
+		Name: "rejected-554", Text: "the mail server replies to the final dot with a 554 that does not say whether the email or the account is the cause",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOutages,
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(554).Text("transaction failed")),
 	},
@@ -401,7 +401,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupInTurn, Make: accountBlocked,
 	},
 	{
-		Name: "refuse-rcpt", Text: "the mail server answers every RCPT with 451",
+		Name: "refuse-rcpt", Text: "the mail server replies to every RCPT with 451",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
 	{
@@ -413,20 +413,20 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
 	{
-		Name: ThrottleName, Text: "the mail API answers what exceeds its limit with 429 and Retry-After",
+		Name: ThrottleName, Text: "the mail API responds to what exceeds its limit with 429 and Retry-After",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | needsRule, Group: GroupInputs, Check: "throttle-is-honoured",
 		Make: ruled(script.On(resendapi.StageRequest, script.Rate).Limit(1).For(3 * time.Second)),
 	},
 	{
-		Name: ProviderRate, Text: fmt.Sprintf("the mail server accepts %d emails a second, and answers the others with 454, as Amazon SES does", SESRate),
+		Name: ProviderRate, Text: fmt.Sprintf("the mail server accepts %d emails a second, and responds to the others with 454, as Amazon SES does", SESRate),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupLimits, Make: limited(ProviderRate),
 	},
 	{
-		Name: ProviderRequests, Text: fmt.Sprintf("the mail API accepts %d requests of all kinds a second, and answers the others with 429, as Resend does", resendapi.DefaultRateLimit),
+		Name: ProviderRequests, Text: fmt.Sprintf("the mail API accepts %d requests of all kinds a second, and responds to the others with 429, as Resend does", resendapi.DefaultRateLimit),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios, Needs: NeedsHTTP | NeedsAttempt | NeedsDuration, Make: limited(ProviderRequests),
 	},
 	{
-		Name: ProviderParallel, Text: fmt.Sprintf("the mail server accepts %d emails at a time, and answers the others with 432, as Office 365 does", AtOnce),
+		Name: ProviderParallel, Text: fmt.Sprintf("the mail server accepts %d emails at a time, and responds to the others with 432, as Office 365 does", AtOnce),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupLimits, Make: limited(ProviderParallel),
 	},
 	{
@@ -440,7 +440,7 @@ var catalogue = []Kind{
 
 	// A mail API that fails, and what happens after sending.
 	{
-		Name: "api-fails", Text: "the mail API answers first attempts with 500, before or after it has stored the email, or closes the connection before",
+		Name: "api-fails", Text: "the mail API responds to first attempts with 500, before or after it has stored the email, or closes the connection before",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: needsWebhook, Group: GroupAfterSending,
 		Make: oneOf(script.On(resendapi.StageStored, script.Reply).Code(500).First(1), script.On(resendapi.StageStored, script.Reset).First(1),
 			script.On(resendapi.StageReserved, script.Reply).Code(500).First(1), script.On(resendapi.StageReserved, script.Drop).First(1)),
@@ -451,15 +451,15 @@ var catalogue = []Kind{
 		Make: ruled(script.On(resendapi.StageRequest, script.Reply).Code(422)),
 	},
 	{
-		Name: "api-answers-oddly", Text: "the mail API sends four emails and answers with no body, no id, half its JSON or half its headers; it rejects three more with 408, 409 and 503",
+		Name: "api-answers-oddly", Text: "the mail API sends four emails and responds with no body, no id, half its JSON or half its headers; it rejects three more with 408, 409 and 503",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt, Group: GroupList, Make: eachOnce(oddAnswers()...),
 	},
 	{
-		Name: "api-list-fails", Text: "only the API's list can tell what became of two emails, and it answers with 500, {}, half its JSON, and garbage",
+		Name: "api-list-fails", Text: "only the API's list can tell what became of two emails, and it responds with 500, {}, half its JSON, and garbage",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt | NeedsList, Group: GroupList, Make: listFails,
 	},
 	{
-		Name: "provider-log-fails", Text: "the mail server's log answers with 429, 500, an error, half a line, or without saying how complete it is",
+		Name: "provider-log-fails", Text: "the mail server's log responds with 429, 500, an error, half a line, or without saying how complete it is",
 		Harm: ev.Breaking(ev.Rejects), Used: InSchedules, Needs: NeedsPipeline | NeedsReports | NeedsUnknown | NeedsDuration, Group: GroupAfterSending,
 		Check: "lookups-wait",
 		Make:  providerLogFails,
@@ -496,12 +496,12 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Down, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS, Group: GroupBesideTickets, Make: ofSMS(smsProviderDown),
 	},
 	{
-		Name: "sms-provider-stalls", Text: "the SMS provider reads requests and never answers",
+		Name: "sms-provider-stalls", Text: "the SMS provider reads requests and never responds",
 		Harm: ev.Breaking(ev.Stalled, ev.SMSProvider), Used: InSchedules, Needs: needsSMS | NeedsShare, Group: GroupOutages,
 		Make: ofSMS(ruled(script.On(providers.StageRequest, script.Hang))),
 	},
 	{
-		Name: "sms-fails", Text: "the SMS provider sends and loses its reply, answers 500 before or after sending, 429 or 503, or rejects the number",
+		Name: "sms-fails", Text: "the SMS provider sends and loses its reply, returns 500 before or after sending, 429 or 503, or rejects the number",
 		Harm: ev.Breaking(ev.Mixed, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS | NeedsShare, Group: GroupReplies,
 		Make: ofSMS(oneOf(script.On(providers.StageStored, script.Drop), script.On(providers.StageStored, script.Reset),
 			smsReply(providers.StageStored, 500), smsReply(providers.StageReserved, 500), smsReply(providers.StageRequest, 429),
@@ -562,7 +562,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.Postgres, false),
 	},
 	{
-		Name: "each-answer-lost", Text: "Postgres commits each different statement of each process once, and its answer is lost",
+		Name: "each-answer-lost", Text: "Postgres commits each different statement of each process once, and its response is lost",
 		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupEachStep, Make: eachBroken(ev.Postgres, true),
 	},
 	{
@@ -586,34 +586,34 @@ var catalogue = []Kind{
 		Make: damaged(targets.StatusInsert(), repairAndReplay),
 	},
 	{
-		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its answer is lost",
+		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO outbox", Count: 10}),
 	},
 	{
-		Name: "answer-lost-order", Text: "Postgres commits an order of monolithd, and its answer is lost",
+		Name: "answer-lost-order", Text: "Postgres commits an order of monolithd, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: InScenarios,
 		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),
 	},
 	{
-		Name: "answer-lost-relay-mark", Text: "Postgres marks an event as published, and its answer is lost",
+		Name: "answer-lost-relay-mark", Text: "Postgres marks an event as published, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Postgres, proxy.Order{Statement: "UPDATE outbox SET published_at", Count: 5}),
 	},
 	{
-		Name: "answer-lost-insert", Text: "Postgres inserts the row of an email, and its answer is lost",
+		Name: "answer-lost-insert", Text: "Postgres inserts the row of an email, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Postgres, proxy.Order{Statement: "-- insert\n", Count: 5}),
 	},
 	{
-		Name: "answer-lost-claim", Text: "Postgres stores a worker's claim, and its answer is lost",
+		Name: "answer-lost-claim", Text: "Postgres stores a worker's claim, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Group: GroupAnswers,
 		Make: byTarget(
 			loses(ev.Postgres, proxy.Order{Statement: "-- claim\n", Tag: "UPDATE 1", Count: 10}),
 			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_batch\n", Count: 10})),
 	},
 	{
-		Name: "answer-lost-settle", Text: "Postgres stores that an email was accepted, and its answer is lost",
+		Name: "answer-lost-settle", Text: "Postgres stores that an email was accepted, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Group: GroupAnswers,
 		Make: byTarget(
 			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "SELECT 1", Count: 10}),
@@ -638,12 +638,12 @@ var catalogue = []Kind{
 		Make: partitionAnswers((*proxy.Proxy).FailPartition, kerr.NotEnoughReplicas),
 	},
 	{
-		Name: "kafka-partition-fails", Text: "one partition answers with an error after which clients give up its events; the others work",
+		Name: "kafka-partition-fails", Text: "one partition responds with an error after which clients give up its events; the others work",
 		Harm: ev.Breaking(ev.Rejects, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupLease,
 		Make: partitionAnswers((*proxy.Proxy).FailPartition, kerr.UnknownServerError),
 	},
 	{
-		Name: "kafka-rejects-all", Text: "every partition answers with an error after which clients give up its events",
+		Name: "kafka-rejects-all", Text: "every partition responds with an error after which clients give up its events",
 		Harm: ev.Breaking(ev.Rejects, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn,
 		Make: partitionAnswers((*proxy.Proxy).FailAllPartitions, kerr.UnknownServerError),
 	},
@@ -660,12 +660,12 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.Kafka), Used: InScenarios, Make: resets(ev.Kafka, 2, time.Second),
 	},
 	{
-		Name: "answer-lost-produce", Text: "Kafka stores events, and its answer is lost",
+		Name: "answer-lost-produce", Text: "Kafka stores events, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Kafka, proxy.Order{Statement: "Produce", Count: 5}),
 	},
 	{
-		Name: "answer-lost-offsets", Text: "Kafka stores the offsets of the bridge, and its answer is lost",
+		Name: "answer-lost-offsets", Text: "Kafka stores the offsets of the bridge, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
 		Make: loses(ev.Kafka, proxy.Order{Statement: "OffsetCommit", Count: 5}),
 	},
@@ -720,7 +720,7 @@ var catalogue = []Kind{
 		Make: spoils(proxy.Unconfirmed),
 	},
 	{
-		Name: "rabbitmq-refuses-messages", Text: "the open connections to RabbitMQ lose each message from now on, and answer it with a nack; new ones work",
+		Name: "rabbitmq-refuses-messages", Text: "the open connections to RabbitMQ lose each message from now on, and respond with a nack; new ones work",
 		Harm: ev.Breaking(ev.Rejects, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.Refusing),
 	},
 	{
@@ -817,7 +817,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
 	{
-		Name: "flood", Text: "a large campaign is submitted beside the tickets",
+		Name: "flood", Text: "a large campaign is submitted alongside the tickets",
 		Harm: ev.Breaking(ev.Input), Used: InScenarios, Certain: true,
 	},
 	{
@@ -825,7 +825,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline, Group: GroupInputs, Check: "expiry-is-honoured", Make: campaignExpires,
 	},
 	{
-		Name: "readers-unsubscribe", Text: "readers use the link of an email that has arrived, while another campaign waits; then they book, and a third campaign comes",
+		Name: "readers-unsubscribe", Text: "recipients use the link of an email that has arrived, while another campaign waits; then they book, and a third campaign comes",
 		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupBesideTickets, Check: "unsubscribe-is-honoured", Make: readersUnsubscribe,
 	},
 	{
@@ -854,16 +854,16 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: byHand(people.SubmitLists),
 	},
 	{
-		Name: "suppressions-imported", Text: "an operator imports whole audiences, lifts a suppression and erases a reader; then a campaign names them all",
+		Name: "suppressions-imported", Text: "an operator imports whole audiences, lifts a suppression and erases a recipient; then a campaign names them all",
 		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Check: "unsubscribe-is-honoured",
 		Make: byHand(people.ImportSuppressions),
 	},
 	{
-		Name: "wrong-requests", Text: "a service asks for messages and bookings with one mistake each, and then correctly",
+		Name: "wrong-requests", Text: "a service asks for messages and bookings with one error each, and then correctly",
 		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsDesk, Group: GroupByHand, Make: byHand(people.MakeRequests),
 	},
 	{
-		Name: "wrong-settings", Text: "an operator checks settings and templates with mistakes, and previews emails",
+		Name: "wrong-settings", Text: "an operator checks settings and templates with errors, and previews emails",
 		Harm: ev.Breaking(ev.Input).Excusing(ev.BusyMachine), Used: InSchedules, Needs: NeedsDesk, Group: GroupSettings, Make: byHand(people.ChangeSettings),
 	},
 	{

@@ -26,7 +26,7 @@ func AnswerLost(title, server string, p *proxy.Proxy, order proxy.Order, wait ti
 			}
 			n, tags := loss.Lost()
 			return Witness{
-				Text: fmt.Sprintf("%d times the server had done the work and answered %s; the connection was cut before the client read it",
+				Text: fmt.Sprintf("%d times the server had done the work and responded to %s; the connection was cut before the client read it",
 					n, strings.Join(slices.Sorted(maps.Keys(tags)), ", ")),
 				Count: n,
 			}, nil

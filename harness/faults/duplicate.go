@@ -67,10 +67,10 @@ func (d *DuplicateRecords) Witness(ctx context.Context) (Witness, error) {
 	case len(times) == 0:
 		return Witness{}, nil
 	case short > 0:
-		return Witness{}, fmt.Errorf("%d of %d records stand in %s fewer than %d times", short, len(times), d.Topic, d.Copies+1)
+		return Witness{}, fmt.Errorf("%d of %d records appear in %s fewer than %d times", short, len(times), d.Topic, d.Copies+1)
 	}
 	return Witness{
-		Text:  fmt.Sprintf("each of %d records stands in %s %d times, byte for byte, and every group has read them", len(times), d.Topic, d.Copies+1),
+		Text:  fmt.Sprintf("each of %d records appears in %s %d times, byte for byte, and every group has read them", len(times), d.Topic, d.Copies+1),
 		Count: len(times),
 	}, nil
 }

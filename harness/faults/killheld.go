@@ -79,7 +79,7 @@ func (k *KillWhileHeld) Processes() []string { return []string{k.victim.Name()} 
 // Available unless the order of the kills cannot work.
 func (k *KillWhileHeld) Available() error {
 	if len(k.kills) == 0 || k.kills[0].onConnect() {
-		return errors.New("the first kill must be at a stage that kept connections pass")
+		return errors.New("the first kill must be at a stage that pooled connections pass")
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func (l *Lose250) Witness(context.Context) (Witness, error) {
 	case n == 0:
 		return Witness{}, nil
 	case len(affected) < len(l.losses):
-		return Witness{}, fmt.Errorf("%d of %d emails lost an answer (%s)", len(affected), len(l.losses), tally(by))
+		return Witness{}, fmt.Errorf("%d of %d emails lost a response (%s)", len(affected), len(l.losses), tally(by))
 	}
 	return Witness{
 		Text:  fmt.Sprintf("%d attempts of %d emails were kept and got no reply (%s)", n, len(keys), tally(by)),

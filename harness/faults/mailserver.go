@@ -59,7 +59,7 @@ func serverDown(server MailServer, rule string, stage script.Stage, patience, la
 		Title: rule, Target: "smtp server", Cleanup: restore,
 		Inject: func(ctx context.Context) (Witness, error) {
 			if _, err := server.AddRule(script.Rule{ID: rule, Action: script.Action{Kind: script.Drop, Stage: stage}}); err != nil {
-				return Witness{}, fmt.Errorf("closing kept connections: %w", err)
+				return Witness{}, fmt.Errorf("closing pooled connections: %w", err)
 			}
 			for end := time.Now().Add(patience); time.Now().Before(end) && countClosed() == 0; {
 				if !sleep(ctx, 20*time.Millisecond) {

@@ -506,7 +506,7 @@ func changeTopology(ctx context.Context, address string) error {
 	case err := <-done:
 		return err
 	case <-time.After(askBound):
-		return fmt.Errorf("no answer within %v", askBound)
+		return fmt.Errorf("no response within %v", askBound)
 	}
 }
 

@@ -34,7 +34,7 @@ func eachOnce(all ...script.Builder) maker {
 				}
 				s.Mail.RemoveRule(id)
 			}
-			return counted(used, "kinds of answer were given"), ctx.Err()
+			return counted(used, "kinds of response were given"), ctx.Err()
 		}}
 	}
 }

@@ -23,7 +23,7 @@ func partitionAnswers(fail func(*proxy.Proxy, *kerr.Error) *proxy.FailedPartitio
 			if n == 0 {
 				return Witness{}, nil
 			}
-			return Witness{Text: fmt.Sprintf("Kafka answered %d times with %s, first for partition %d", n, cause.Message, partition), Count: n}, nil
+			return Witness{Text: fmt.Sprintf("Kafka responded %d times with %s, first for partition %d", n, cause.Message, partition), Count: n}, nil
 		}}
 	}
 }

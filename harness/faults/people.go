@@ -17,7 +17,7 @@ func byHand(work func(context.Context, *people.Person)) maker {
 				Book: func(ctx context.Context, n int, domain string) { s.Users.Book(ctx, p.ID, n, domain) },
 			}
 			work(ctx, person)
-			return counted(person.Answers(), "answers were compared with the manual"), ctx.Err()
+			return counted(person.Answers(), "responses were compared with the manual"), ctx.Err()
 		}}
 	}
 }

@@ -117,7 +117,7 @@ func providerLogFails(s Site, p Params) Outage {
 		defer s.Log.failing.Add(-1)
 		within(ctx, p.Wait, func() bool { return s.Log.failed.Load() > before })
 		err := For(p.Lasts)(ctx)
-		w := counted(int(s.Log.failed.Load()-before), "questions got a broken answer")
+		w := counted(int(s.Log.failed.Load()-before), "queries got a broken response")
 		w.Early = int(s.Log.early.Load() - early)
 		return w, err
 	}}

@@ -153,7 +153,7 @@ func failsByEntry(a ledger.Attempt) bool { return a.Transport == "ses" || a.Tran
 // errorAfterStoring is what a gateway in front of an API does when the answer to it is lost.
 func errorAfterStoring(s Site, p Params) Outage {
 	if !s.Application.HTTP {
-		return Outage{Unavailable: Inapplicable("it happens only over HTTP: an SMTP server that answers with an error has not stored the email")}
+		return Outage{Unavailable: Inapplicable("it happens only over HTTP: an SMTP server that responds with an error has not stored the email")}
 	}
 	return arm(s, p, after(0, script.On(resendapi.StageStored, script.Reply).Code(500).Times(1)), nil)
 }

@@ -65,7 +65,7 @@ func Drained(server MailServer, p Stoppable, mails int) Outage {
 				return Witness{}, err
 			}
 			return Witness{
-				Text: fmt.Sprintf("%d sessions were held after their dot when %s got SIGTERM; it ran on until they were answered and ended with %s %.1f s later",
+				Text: fmt.Sprintf("%d sessions were held after their dot when %s got SIGTERM; it ran on until they got their replies and ended with %s %.1f s later",
 					mails, p.Name(), how, took.Seconds()),
 				Count: mails, Keys: keysOf(holds),
 			}, nil

@@ -29,7 +29,7 @@ func webhooksIrrelevant(s Site, p Params) Outage {
 				}
 			}
 		}
-		return counted(posted, "webhooks that say nothing were answered"), ctx.Err()
+		return counted(posted, "webhooks that say nothing were acknowledged"), ctx.Err()
 	}}
 }
 

@@ -47,7 +47,7 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 	}
 	root, err := moduleRoot()
 	if err != nil {
-		return Binaries{}, errors.New("the services of mailproof's own system are not beside this program: install all of mailproof, or run it in a clone")
+		return Binaries{}, errors.New("the services of mailproof's own system are not next to this program: install all of mailproof, or run it in a clone")
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Binaries{}, fmt.Errorf("build the system: %w", err)

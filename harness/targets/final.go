@@ -189,7 +189,7 @@ func (p *Pipeline) channel() (*amqp091.Connection, *amqp091.Channel, error) {
 		}
 		errs = append(errs, err)
 	}
-	return nil, nil, fmt.Errorf("no RabbitMQ node answers: %w", errors.Join(errs...))
+	return nil, nil, fmt.Errorf("no RabbitMQ node responds: %w", errors.Join(errs...))
 }
 
 // countDeadLetters returns the length of the dead-letter queue.

@@ -105,7 +105,7 @@ func (p *Pipeline) Mistake(ctx context.Context, booking string) (made bool, outc
 		strings.Contains(a.err.Error(), "too many requests at once"): // the request was not read
 		return true, evidence.OpUnknown, a.err
 	case a.status >= 500 || !strings.Contains(a.err.Error(), m.named):
-		return true, evidence.OpFail, fmt.Errorf("%s %.40q was answered %w, which does not name %s", m.field, fmt.Sprint(m.value), a.err, m.named)
+		return true, evidence.OpFail, fmt.Errorf("%s %.40q got %w, which does not name %s", m.field, fmt.Sprint(m.value), a.err, m.named)
 	}
 	return true, evidence.OpOK, nil
 }

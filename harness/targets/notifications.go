@@ -179,7 +179,7 @@ func (p *Pipeline) NotifyWrongly(ctx context.Context, o *evidence.Op, n Notifica
 	case status == m.status && bytes.Contains(said, []byte(m.named)):
 		o.Outcome, o.Err = evidence.OpOK, ""
 	default:
-		o.Outcome, o.Err = evidence.OpFail, fmt.Sprintf("another %s was answered %d %.200s, and not %d %s", m.field, status, said, m.status, m.named)
+		o.Outcome, o.Err = evidence.OpFail, fmt.Sprintf("another %s got %d %.200s, and not %d %s", m.field, status, said, m.status, m.named)
 	}
 }
 

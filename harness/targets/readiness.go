@@ -158,7 +158,7 @@ func (p *Pipeline) Unready() map[string]string {
 		case pid == 0:
 			out[prog.name] = "it does not run"
 		case last.pid != pid:
-			out[prog.name] = "it has not answered yet"
+			out[prog.name] = "it has not responded yet"
 		case last.why != "":
 			out[prog.name] = last.why
 		}

@@ -15,7 +15,7 @@ import (
 
 var answersAreKept = rule{
 	name:      "answers-are-kept",
-	statement: "The answers about one booking and its final state are linearizable: each request took effect at one moment between its call and its answer. A request without an answer took effect later, or never. One that was answered with \"not done\" has no effect.",
+	statement: "The responses about one booking and its final state are linearizable: each request took effect at one moment between its call and its response. A request without a response took effect later, or never. One that got \"not done\" has no effect.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		model := bookingModel{confirmed: e.Columns.Orders.Confirmed, orders: e.Meta.Params[evidence.ParamSystem] == Monolith}
@@ -80,7 +80,7 @@ func checkNotDone(h *bookingHistory, r *report) {
 	}
 	for _, o := range h.requests {
 		if o.Name == "confirm" && o.Outcome == evidence.OpFail && at > o.Call-sameInstant && at < o.Return+sameInstant && !slices.ContainsFunc(h.requests, mayHaveConfirmed) {
-			r.breach(o.Key, "the answer said that booking %s had not been confirmed, and it was confirmed %d ms before that", h.id, (o.Return-at)/1e6)
+			r.breach(o.Key, "the response said that booking %s had not been confirmed, and it was confirmed %d ms before that", h.id, (o.Return-at)/1e6)
 		}
 	}
 }
@@ -159,7 +159,7 @@ func answersInWords(ops []*evidence.Op, zero int64) string {
 			words = append(words, "the booking ends "+o.Saw.Status+generationInWords(o.Saw.Generation))
 			continue
 		}
-		answer := map[evidence.OpOutcome]string{evidence.OpOK: "was acknowledged", evidence.OpFail: "was refused", evidence.OpUnknown: "had no answer"}[o.Outcome]
+		answer := map[evidence.OpOutcome]string{evidence.OpOK: "was acknowledged", evidence.OpFail: "was refused", evidence.OpUnknown: "had no response"}[o.Outcome]
 		if o.Saw != nil {
 			answer += " (" + stateInWords(o.Saw) + ")"
 		}

@@ -72,7 +72,7 @@ func (e *Evidence) receiptsByTopic() map[string]receipt {
 		read := progress[m.Topic[i].Partition]
 		n, _ := slices.BinarySearchFunc(read, m.Topic[i].Offset+1, func(r readUpTo, offset int64) int { return cmp.Compare(r.offset, offset) })
 		if n < len(read) {
-			all[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event stands behind it on the topic", read[n].key)}
+			all[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event follows it on the topic", read[n].key)}
 		}
 	})
 	return all

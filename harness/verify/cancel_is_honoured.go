@@ -13,7 +13,7 @@ const cancelBound = 20 * time.Second
 
 var cancelIsHonoured = rule{
 	name:      "cancel-is-honoured",
-	statement: "No attempt begins after the mail service has received a cancellation: the order of the commits and of the topic says when that was. That includes a cancellation which has failed, is parked, or stands in the Kafka batch of the request, and each message that it names: ticket, SMS, reminder, request or second sending. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
+	statement: "No attempt begins after the mail service has received a cancellation: the order of the commits and of the topic says when that was. That includes a cancellation which has failed, is parked, or is in the Kafka batch of the request, and each message that it names: ticket, SMS, reminder, request or second sending. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
 	needs:     needsWAL,
 	rare:      true, // a schedule may have no cancellation
 	check: func(e *Evidence, r *report) {
@@ -64,7 +64,7 @@ func checkCancelSeen(e *Evidence, m *Mail, r *report) {
 	r.looked(1)
 	last := m.Transitions[len(m.Transitions)-1]
 	if (last.To == stDead || last.To == stUnknown) && !isTrue(last.New[e.Columns.Mails.CancelAsked]) {
-		r.breach(m.Key, "its cancellation was acknowledged, and the row stands at %s and knows nothing of it", last.To)
+		r.breach(m.Key, "its cancellation was acknowledged, and the row is %s and knows nothing of it", last.To)
 	}
 }
 
@@ -116,7 +116,7 @@ func checkOvertaken(m *Mail, r *report) {
 	}
 	r.looked(1)
 	if len(m.Attempts) > 0 {
-		r.breach(m.Key, "sent, although its cancellation stands before its confirmation on the topic")
+		r.breach(m.Key, "sent, although its cancellation precedes its confirmation on the topic")
 	}
 }
 

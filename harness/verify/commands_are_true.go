@@ -8,7 +8,7 @@ import (
 
 var commandsAreTrue = rule{
 	name:      "commands-are-true",
-	statement: "A command, a list or a request by hand gets the answer that the manual gives: what is valid is taken, and a refusal names what is wrong.",
+	statement: "A command, a list or an operator's request gets the response that the manual gives: what is valid is taken, and a refusal names what is wrong.",
 	rare:      true, // only some faults give commands
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {

@@ -7,7 +7,7 @@ const refusal = "refusal"
 
 var mistakesAreRefused = rule{
 	name:      "mistakes-are-refused",
-	statement: "A request that cannot be carried out is refused, and the answer says what is wrong with it. A valid request for a message is accepted, also when it is repeated, and so is the link to unsubscribe.",
+	statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, also when it is repeated, and so is the unsubscribe link.",
 	rare:      true, // one customer in twenty makes one
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {
@@ -17,7 +17,7 @@ var mistakesAreRefused = rule{
 				r.breach(o.Key, "a valid request was refused: %s", o.Err)
 			}
 			if o.Name == evidence.OpUnsubscribe && o.Refused() {
-				r.breach(o.Key, "its link to unsubscribe was refused: %s", o.Err)
+				r.breach(o.Key, "its unsubscribe link was refused: %s", o.Err)
 			}
 			if o.Name != refusal || o.Outcome == evidence.OpUnknown {
 				continue

@@ -46,7 +46,7 @@ func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
 			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a) && !e.inRun(a)
 		})
 		if evaluated >= 0 {
-			r.breach(m.Key, "attempt %d was answered %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
+			r.breach(m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
 		}
 	default:
 		r.breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(tr.From), tr.To, before, after, tr.Order)

@@ -105,7 +105,7 @@ func goldensOfTerms() []golden {
 			w.handOver("summer", evidence.OpOK, second)
 			second.arrives().claimed(worker).try().sent()
 		}},
-		{invariant: "unsubscribe-is-honoured", name: "an email that waited", mode: hold, text: "after its reader's unsubscribe", build: func(w *world) {
+		{invariant: "unsubscribe-is-honoured", name: "an email that waited", mode: hold, text: "after its recipient's unsubscribe", build: func(w *world) {
 			first, second := leaver(w)
 			w.handOver("summer", evidence.OpOK, second)
 			second.arrives()

@@ -68,7 +68,7 @@ func retryAfterSpan(a *evidence.Attempt) (at, until int64) {
 func checkComesBack(e *Evidence, m *Mail, a, next *evidence.Attempt, r *report) {
 	// A process may have died before it recorded the rejection.
 	if at, until := retryAfterSpan(a); next.From < until && e.faultBeforeSettled(m, a, next.From) == "" {
-		r.breach(m.Key, "attempt %d began %s after attempt %d, which was answered %s and asked to wait for %s",
+		r.breach(m.Key, "attempt %d began %s after attempt %d, which got %s and asked to wait for %s",
 			next.ID, time.Duration(next.From-at).Round(time.Millisecond), a.ID, code(a), a.RetryAfter)
 	}
 }
@@ -124,7 +124,7 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 			if e.singledOut(m, a) {
 				return
 			}
-			r.breach(m.Key, "attempt %d was answered %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
+			r.breach(m.Key, "attempt %d got %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
 				a.ID, code(a), held-1, left, tr.To, tr.Order)
 		}
 		due, err := parsePGTime(tr.New[c.NextAttemptAt])

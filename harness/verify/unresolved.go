@@ -279,7 +279,7 @@ func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
 		return fmt.Sprintf("a rule of the mail server made it fail (%s), and no whole reply reached anybody", a.Fault)
 	}
 	if undecidedReply(a) {
-		return fmt.Sprintf("the provider answered %s, which does not say whether it has sent the SMS", code(a))
+		return fmt.Sprintf("the provider returned %s, which does not say whether it has sent the SMS", code(a))
 	}
 	began, limit := e.replyLimit(m, a)
 	if waited := a.To - began; limit > 0 && waited+sameInstant >= limit {

@@ -10,7 +10,7 @@ import (
 
 var unsubscribeIsHonoured = rule{
 	name:      "unsubscribe-is-honoured",
-	statement: "Once a reader's unsubscribe is acknowledged, no attempt of a marketing email to that address begins, whatever its campaign.",
+	statement: "Once a recipient's unsubscribe is acknowledged, no attempt of a marketing email to that address begins, whatever its campaign.",
 	needs:     needsWAL,
 	rare:      true,
 	check: func(e *Evidence, r *report) {
@@ -40,7 +40,7 @@ func checkUnsubscribed(e *Evidence, m *Mail, left int64, r *report) {
 	}
 	for _, c := range e.claims(m) {
 		if late := time.Duration(e.requested(c) - left); late > claimInProgress && len(c.attempts) > 0 && !e.workerAffected(left, c.At) {
-			r.missed(e, left, c.At, m.Key, "claimed and sent %s after its reader's unsubscribe had been acknowledged (commit %d)", late.Round(time.Millisecond), c.Order)
+			r.missed(e, left, c.At, m.Key, "claimed and sent %s after its recipient's unsubscribe had been acknowledged (commit %d)", late.Round(time.Millisecond), c.Order)
 			return
 		}
 	}

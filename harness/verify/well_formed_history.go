@@ -144,12 +144,12 @@ func checkLogEnds(e *Evidence, harness harnessFinding) {
 		}
 		i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.Op != "DELETE" })
 		if i < 0 {
-			harness(m.Key, "the row stands at %s and the log holds no change of it", m.State())
+			harness(m.Key, "the row is %s and the log holds no change of it", m.State())
 			return
 		}
 		last := m.Transitions[len(m.Transitions)-1]
 		if !strings.EqualFold(last.To, m.State()) {
-			harness(m.Key, "the row stands at %s, the log ends at %q", m.State(), last.To)
+			harness(m.Key, "the row is %s, the log ends at %q", m.State(), last.To)
 		}
 	})
 }

@@ -195,11 +195,11 @@ func (s *schedule) jobsFor(faults int, needed cost) int {
 	n, why := needed.jobs(faults, runtime.GOMAXPROCS(0), freeMemory())
 	switch n {
 	case faults:
-		s.Say(fmt.Sprintf("%d faults, side by side as far as the CPU allows", faults))
+		s.Say(fmt.Sprintf("%d faults, in parallel as far as the CPU allows", faults))
 	case 1:
 		s.Say(fmt.Sprintf("%d faults, one at a time: %s (--jobs changes it)", faults, why))
 	default:
-		s.Say(fmt.Sprintf("%d faults, at most %d side by side: %s (--jobs changes it)", faults, n, why))
+		s.Say(fmt.Sprintf("%d faults, at most %d in parallel: %s (--jobs changes it)", faults, n, why))
 	}
 	return n
 }

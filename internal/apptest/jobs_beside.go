@@ -123,7 +123,7 @@ func doubt(f reports.ApplicationFault, crowded []bool, within time.Duration) str
 	if share < least {
 		return ""
 	}
-	return fmt.Sprintf("beside the others it ended with %s, while the CPU was fully used for %.0f %% of %s", strings.ToUpper(string(f.Verdict)), 100*share, part)
+	return fmt.Sprintf("in parallel with the others, it ended with %s, while the CPU was fully used for %.0f %% of %s", strings.ToUpper(string(f.Verdict)), 100*share, part)
 }
 
 // runners keeps those that have finished a fault for the next one, because services are slow to start.

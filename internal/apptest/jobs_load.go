@@ -140,7 +140,7 @@ type cost struct {
 // why not all.
 func (c cost) jobs(faults, cores, memory int) (n int, why string) {
 	if c.shared != "" {
-		return 1, fmt.Sprintf("the application changes %s, which runs side by side would share", c.shared)
+		return 1, fmt.Sprintf("the application changes %s, which parallel runs would share", c.shared)
 	}
 	n = faults
 	const spare = 100 << 20 // for the copy of /tmp, which holds the services' files

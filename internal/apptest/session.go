@@ -179,7 +179,7 @@ func (s *Session) Conclude(kept ...Tried) reports.Application {
 // doubted says why a run beside others must be repeated alone, "" if it need not.
 func (s *schedule) doubted(a *attempt) string {
 	if a.outcome.err != nil {
-		return "it could not be run beside the others: " + strings.SplitN(a.outcome.err.Error(), "\n", 2)[0]
+		return "it could not be run in parallel with the others: " + strings.SplitN(a.outcome.err.Error(), "\n", 2)[0]
 	}
 	if r := a.outcome.Record; r.Schedule != nil && r.Witness == "" {
 		return "" // a drawn fault often has no moment

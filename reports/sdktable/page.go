@@ -54,10 +54,10 @@ Each fault strikes only the first request of a call, so two copies mean that the
 | fault | what the fake does |
 |---|---|
 | lost reply | stores the message, and closes the connection |
-| hang | stores the message, and never answers. "Still waits" means that the call had not ended after %.0f s |
-| 500 after storing | stores the message, and answers 500 |
-| throttle | stores nothing, and answers as the provider does at its rate limit |
-| partly failed batch | answers a batch of three emails with status 200; the second has failed temporarily (at Postmark, its result has only ErrorCode and Message). A dash means that the API has no result for each email |
+| hang | stores the message, and never responds. "Still waits" means that the call had not ended after %.0f s |
+| 500 after storing | stores the message, and returns 500 |
+| throttle | stores nothing, and responds as the provider does at its rate limit |
+| partly failed batch | responds to a batch of three emails with status 200; the second has failed temporarily (at Postmark, its result has only ErrorCode and Message). A dash means that the API has no result for each email |
 `
 
 // pageOf has a row for each API and language.

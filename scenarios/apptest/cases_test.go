@@ -101,7 +101,7 @@ var cases = []struct {
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
 	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
-	{file: "no-timeout", verdict: verify.Fail, says: "never answers", faults: []string{`silent-connection: fail lost=\d+`}},
+	{file: "no-timeout", verdict: verify.Fail, says: "never responds", faults: []string{`silent-connection: fail lost=\d+`}},
 	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
 	{file: "dual-write", verdict: verify.Fail, says: "web is killed between COMMIT and Redis LPUSH: the order exists", faults: []string{
 		"killed-before-step: fail lost=1" + excused, "killed-after-step: fail lost=1" + excused, "step-fails: fail lost=1" + excused, "service-restarted: fail lost=1" + excused,
@@ -232,7 +232,7 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 	_, err := Check(dir)
 	require.ErrorIs(t, err, os.ErrNotExist)
 	for text, want := range map[string]string{
-		`{"format": 1, "runs": [{`: "unexpected EOF", `{"format": 2}`: "has format 2", `{"format": 1}`: "no run without a fault",
+		`{"format": 1, "runs": [{`: "unexpected EOF", `{"format": 2}`: "has format 2", `{"format": 1}`: "no fault-free run",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, record.LearnedFile), []byte(text), 0o600))
 		_, err = Check(dir)

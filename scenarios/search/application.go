@@ -213,7 +213,7 @@ func (a *Application) untested(notTried []string) (all []string) {
 		return nil
 	}
 	if len(notTried) > 0 {
-		all = append(all, strings.Join(notTried, ", ")+" (not drawn, or without effect)")
+		all = append(all, strings.Join(notTried, ", ")+" (not chosen, or without effect)")
 	}
 	names := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(a.Menu.LeftOut)) {

@@ -23,7 +23,7 @@ const (
 	spareFor = 10 * time.Second
 )
 
-var errNoMajority = errors.New("the node does not answer, or has no majority of its cluster, and no other node is better")
+var errNoMajority = errors.New("the node does not respond, or has no majority of its cluster, and no other node is better")
 
 // A watcher finds out that the node of a connection is cut off from its cluster.
 //

@@ -38,7 +38,7 @@ func NewAPI(s *Service, reg prometheus.Registerer, log *slog.Logger) *API {
 			Name: "booking_requests_total", Help: "Requests by operation and result.",
 		}, []string{"op", "result"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "booking_request_seconds", Help: "Time to answer, by operation.",
+			Name: "booking_request_seconds", Help: "Time to respond, by operation.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}, []string{"op"}),
 	}

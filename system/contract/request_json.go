@@ -70,7 +70,7 @@ func eachMember(raw []byte, what string, places map[string]any) error {
 		case !known:
 			return fmt.Errorf("unknown field %.100q", name)
 		case seen[name]:
-			return fmt.Errorf("field %q stands twice", name)
+			return fmt.Errorf("field %q appears twice", name)
 		}
 		seen[name] = true
 		if err := dec.Decode(place); err != nil {

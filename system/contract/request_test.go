@@ -32,7 +32,7 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		`{"key":"a"}`:           "to is empty",
 		`{"key":"a","to":"b"}`:  "template is empty",
 		with(`"sendAfter":""`):  `unknown field "sendAfter"`,
-		with(`"to":"b@c.test"`): `"to" stands twice`,
+		with(`"to":"b@c.test"`): `"to" appears twice`,
 		with(`"channel":"fax"`): "channel must be EMAIL or SMS",
 		with(`"urgent":"yes"`):  "urgent must not be a JSON string",
 		with(`"data":[1]`):      "data: the fields must be a JSON object",

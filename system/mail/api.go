@@ -127,10 +127,10 @@ func (a *api) roundTrip(req *http.Request) (*http.Response, []byte, error) {
 	defer func() { _ = resp.Body.Close() }()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	if err == nil && len(answer) > maxAnswer {
-		err = errors.New("the answer is too long")
+		err = errors.New("the response is too long")
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("no whole answer after status %d: %w", resp.StatusCode, err)
+		return nil, nil, fmt.Errorf("no whole response after status %d: %w", resp.StatusCode, err)
 	}
 	return resp, answer, nil
 }

@@ -117,10 +117,10 @@ var knownCause = regexp.MustCompile(`invalid_(request|client|grant|scope)|unauth
 
 // tokenFailure tells an endpoint that rejects the client from one that is unavailable.
 func tokenFailure(err error) error {
-	f := Failure{Stage: StageAuth, Err: errors.New("OAuth token endpoint: its answer holds no token")}
+	f := Failure{Stage: StageAuth, Err: errors.New("OAuth token endpoint: its response holds no token")}
 	if answer, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		status := answer.Response.StatusCode
-		f.Err = fmt.Errorf("OAuth token endpoint answered %d %s", status, knownCause.FindAllString(string(answer.Body), 2))
+		f.Err = fmt.Errorf("OAuth token endpoint returned %d %s", status, knownCause.FindAllString(string(answer.Body), 2))
 		if status < 500 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout {
 			return senderRejected(f)
 		}

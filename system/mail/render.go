@@ -240,7 +240,7 @@ func checkKey(key string) error {
 		return fmt.Errorf("dedupe key of %d characters, need 1 to %d", len(key), maxKey)
 	}
 	if strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return errors.New("dedupe key: only printable ASCII without spaces may stand in a header")
+		return errors.New("dedupe key: only printable ASCII without spaces may appear in a header")
 	}
 	if plain, err := new(mime.WordDecoder).DecodeHeader(key); err != nil || plain != key {
 		return errors.New("dedupe key: a mail server would decode it (RFC 2047) and read another key")

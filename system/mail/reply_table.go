@@ -169,7 +169,7 @@ var replyTable = []row{
 		source: "https://docs.aws.amazon.com/ses/latest/dg/manage-sending-quotas-errors.html",
 	},
 	{
-		what: "any other 421; on a kept connection a new one is tried at once", at: fromRcpt, about: AboutRate, reconnect: true,
+		what: "any other 421; on a pooled connection a new one is tried at once", at: fromRcpt, about: AboutRate, reconnect: true,
 		match:  anyOf(`^421 `),
 		source: "RFC 5321 3.8",
 	},

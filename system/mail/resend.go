@@ -141,11 +141,11 @@ func resendAccepted(f Failure, body []byte) (string, error) {
 		ID string `json:"id"`
 	}
 	if err := json.Unmarshal(body, &got); err != nil {
-		f.Err = fmt.Errorf("the answer is no JSON: %w", err)
+		f.Err = fmt.Errorf("the response is no JSON: %w", err)
 		return "", &AmbiguousError{f}
 	}
 	if strings.TrimSpace(got.ID) == "" {
-		f.Err = errors.New("the answer holds no id")
+		f.Err = errors.New("the response holds no id")
 		return "", &AmbiguousError{f}
 	}
 	return got.ID, nil

@@ -182,7 +182,7 @@ func (s TwilioSettings) classify(status int, h http.Header, body []byte, whole b
 	case status/100 == 2 && whole && strings.TrimSpace(said.SID) != "":
 		return said.SID, nil
 	case status/100 == 2 && whole:
-		f.Err = errors.New("the answer holds no sid")
+		f.Err = errors.New("the response holds no sid")
 		return "", &AmbiguousError{f}
 	case r.about != AboutEmail:
 		return "", r.refusal(f)

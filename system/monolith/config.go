@@ -43,7 +43,7 @@ type Config struct {
 	ProviderRate float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"emails per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel"`
-	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server beside the workers"`
+	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server in addition to the workers"`
 	Policy       delivery.Policy `env:"POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once"`
 	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt"`
 	MaxAttempts  int             `env:"MAX_ATTEMPTS" envDefault:"5" doc:"attempts before an email is DEAD"`

@@ -59,7 +59,7 @@ func CheckStatus(a script.Action) error {
 		return fmt.Errorf("action.code %d is no final HTTP status", a.Code)
 	}
 	if a.Code < 400 && a.Stage != StageReserved && a.Stage != StageStored {
-		return fmt.Errorf("action.code %d: a positive answer to a send can only be scripted at stage reserved or stored", a.Code)
+		return fmt.Errorf("action.code %d: a positive response to a send can only be scripted at stage reserved or stored", a.Code)
 	}
 	return nil
 }

@@ -325,6 +325,6 @@ func (l *Loss) Await(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		n, _ := l.Lost()
-		return fmt.Errorf("%d of %d answers to %q were lost: %w", n, l.order.Count, l.order.Statement, ctx.Err())
+		return fmt.Errorf("%d of %d responses to %q were lost: %w", n, l.order.Count, l.order.Statement, ctx.Err())
 	}
 }

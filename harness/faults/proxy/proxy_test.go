@@ -202,7 +202,7 @@ func TestCancelledOrder(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorContains(t, loss.Await(ctx), "0 of 1 answers")
+	require.ErrorContains(t, loss.Await(ctx), "0 of 1 responses")
 }
 
 func TestRefuseAndReset(t *testing.T) {

@@ -171,7 +171,7 @@ func (n *node) launch(ctx context.Context) error {
 	}
 	defer func() { _ = n.saveLog(ctx) }() // remove saves it again
 	if err := n.await(ctx); err != nil {
-		return fmt.Errorf("%s does not answer: %w\nits log is %s", n.name, err, n.path)
+		return fmt.Errorf("%s does not respond: %w\nits log is %s", n.name, err, n.path)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (Provider) Start(ctx context.Context, spec infra.Spec) (_ infra.Stack, err 
 		return nil, err
 	}
 	if s.engine, err = testcontainers.NewDockerClientWithOpts(ctx); err != nil {
-		return nil, fmt.Errorf("no container engine answers: %w", err)
+		return nil, fmt.Errorf("no container engine responds: %w", err)
 	}
 	if s.network, err = network.New(ctx); err != nil {
 		return nil, fmt.Errorf("make a network for the containers: %w", err)

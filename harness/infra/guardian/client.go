@@ -43,7 +43,7 @@ func Start(ctx context.Context, logPath string) (*Guardian, error) {
 	if err := g.call(ctx, "Hello", struct{}{}, new(struct{})); err != nil {
 		_ = syscall.Kill(g.pid, syscall.SIGKILL)
 		<-g.done
-		return nil, fmt.Errorf("the guardian does not answer (does main or TestMain call guardian.MaybeRun first?): %w", err)
+		return nil, fmt.Errorf("the guardian does not respond (does main or TestMain call guardian.MaybeRun first?): %w", err)
 	}
 	return g, nil
 }

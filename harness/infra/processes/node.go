@@ -71,7 +71,7 @@ func (n *node) launch(ctx context.Context) error {
 	}); err != nil {
 		killing, cancel := context.WithTimeout(context.WithoutCancel(ctx), infra.StopTimeout)
 		defer cancel()
-		return errors.Join(fmt.Errorf("%s does not answer: %w\n%s", n.name, err, p.LogTail()), p.Kill(killing))
+		return errors.Join(fmt.Errorf("%s does not respond: %w\n%s", n.name, err, p.LogTail()), p.Kill(killing))
 	}
 	return nil
 }

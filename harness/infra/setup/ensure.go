@@ -71,7 +71,7 @@ func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
 	case declined:
 		return p.missing("declined")
 	case unasked:
-		return fmt.Errorf("%w; there is no terminal to ask, and neither YES=1 nor CI=true is set. By hand:\n%s", ErrMissing, p.commands())
+		return fmt.Errorf("%w; there is no terminal to ask, and neither YES=1 nor CI=true is set. To install manually:\n%s", ErrMissing, p.commands())
 	}
 	if p.password && m.atTerminal(ctx, o.Out, "sudo", "-v") != nil {
 		return errors.Join(context.Cause(ctx), p.missing("sudo did not give the rights"))
@@ -114,7 +114,7 @@ func (m *machine) confirm(ctx context.Context, out io.Writer, items []Item) erro
 
 // missing says why nothing was installed.
 func (p Plan) missing(why string) error {
-	return fmt.Errorf("%w (%s). By hand:\n%s", ErrMissing, why, p.commands())
+	return fmt.Errorf("%w (%s). To install manually:\n%s", ErrMissing, why, p.commands())
 }
 
 func (p Plan) commands() string { return "  " + strings.Join(p.Commands, "\n  ") }

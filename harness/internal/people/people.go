@@ -124,7 +124,7 @@ func (p *Person) expect(ctx context.Context, s step, want wish, effects ...evide
 		}
 	}
 	if p.answers++; !right {
-		o.Outcome, o.Err = evidence.OpFail, fmt.Sprintf("%s: the manual says %s; the answer was (%d) %.400q", s.what, want.text, a.status, a.text)
+		o.Outcome, o.Err = evidence.OpFail, fmt.Sprintf("%s: the manual says %s; the response was (%d) %.400q", s.what, want.text, a.status, a.text)
 		if p.gaveUp = !a.final(); p.gaveUp {
 			o.Outcome = evidence.OpUnknown
 		}

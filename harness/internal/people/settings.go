@@ -87,7 +87,7 @@ func wrongTemplates() []wrongTemplate {
 		{"good.en.html", `<p>{{.code</p>`},
 		{"ticket-confirmed.en.txt", body("{{index .Seats 0}}")},
 		{"ticket-confirmed.en.txt", body("{{.Sets}}")},
-		{"offer.en.txt", body("no link to unsubscribe")},
+		{"offer.en.txt", body("no unsubscribe link")},
 		{"ticket_confirmed.en.txt", body("x")},
 	}
 }

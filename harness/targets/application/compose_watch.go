@@ -226,7 +226,7 @@ func (v server) restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*readyTimeout)
 	defer cancel()
 	if err := await(ctx, func() bool { return v.container().isBack(v.ports) && !v.recovering(ctx) }); err != nil {
-		return fmt.Errorf("%s does not answer after it was killed and started again: %w\n%s", v.name, err, v.container().LogTail())
+		return fmt.Errorf("%s does not respond after it was killed and started again: %w\n%s", v.name, err, v.container().LogTail())
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (d *draft) text() string {
 #
 # Every value and every command can use these variables. For a dollar sign in env, write $$.
 #   $SMTP_HOST $SMTP_PORT      the mail server, which fails on purpose; it offers STARTTLS and takes any password
-#   $SMTPS_PORT                the same with TLS from the first byte
+#   $SMTPS_PORT                the same with implicit TLS
 #   $FAKE_API_URL              the same for the APIs of SES, SendGrid, Twilio, Mailgun, Postmark and Resend
 #   $POSTGRES_URL $MYSQL_URL $REDIS_URL $RABBITMQ_URL   the services
 #   $PORT $RUN_DIR             a free port, and an empty folder, for each run

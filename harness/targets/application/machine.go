@@ -176,7 +176,7 @@ func (m *Machine) serve(ctx context.Context, c guardian.Command, address string,
 		case <-p.Done():
 			return nil, fmt.Errorf("%s has ended: %v\n%s", filepath.Base(c.Path), p, p.LogTail())
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("%s does not answer: %w\n%s", filepath.Base(c.Path), ctx.Err(), p.LogTail()), p.Kill(context.WithoutCancel(ctx)))
+			return nil, errors.Join(fmt.Errorf("%s does not respond: %w\n%s", filepath.Base(c.Path), ctx.Err(), p.LogTail()), p.Kill(context.WithoutCancel(ctx)))
 		case <-time.After(poll):
 		}
 	}

@@ -79,13 +79,13 @@ func (p *Process) awaitReady(ctx context.Context) error {
 	defer cancel()
 	for !answers(ctx, p.Ready) {
 		if ends := p.failures(); ends >= mostEarlyEnds && len(p.system.Processes()) == 1 {
-			return fmt.Errorf("process %s (%s) has ended with an error %d times, and never answered at %s\n%s", p.name, p.Run, ends, p.Ready, p.current().LogTail())
+			return fmt.Errorf("process %s (%s) has ended with an error %d times, and never responded at %s\n%s", p.name, p.Run, ends, p.Ready, p.current().LogTail())
 		} else if ends > 0 && p.system.portInUse() != "" {
 			return fmt.Errorf("process %s (%s) cannot listen on its port\n%s", p.name, p.Run, p.current().LogTail())
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("process %s (%s) does not answer at %s: %w\n%s", p.name, p.Run, p.Ready, ctx.Err(), p.current().LogTail())
+			return fmt.Errorf("process %s (%s) does not respond at %s: %w\n%s", p.name, p.Run, p.Ready, ctx.Err(), p.current().LogTail())
 		case <-time.After(poll):
 		}
 	}

@@ -108,7 +108,7 @@ func (s *System) seenAtFakes() []string {
 	times := map[string]int{}
 	failed := s.SMTP.FailedHandshakes()
 	for _, h := range failed {
-		times[fmt.Sprintf("A TLS handshake at %s failed: %s. STARTTLS is at $SMTP_PORT, TLS from the first byte at $SMTPS_PORT, and the certificate to trust in $SMTP_CA_FILE",
+		times[fmt.Sprintf("A TLS handshake at %s failed: %s. STARTTLS is at $SMTP_PORT, implicit TLS at $SMTPS_PORT, and the certificate to trust in $SMTP_CA_FILE",
 			s.portName(h.Addr), h.Cause)]++
 	}
 	for _, c := range s.SMTP.Sessions() {

@@ -55,7 +55,7 @@ func (t *tally) whyAgain(first, second row) cause {
 		return because(batchRepeated, had+", and had gone on to other emails when it was interrupted", faults.NoteAtOnce)
 	case len(h.cases) > 0 && (t.record.Copies < 2 || Since(second.From, first.To) >= noting || !h.answered(first) || between(application.Killed)):
 		return t.inCase(RecipientOf(first), because(repeatedInOutage,
-			"the fault excuses one duplicate of an email in progress, or one for each queue in a row, and this is another",
+			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another",
 			"Its job was queued or taken again; the evidence does not show which. "+t.record.IfAvoidable))
 	case t.overlap(first, second), h.answered(first) && t.anyDuplicate(t.overlap), t.record.Copies > 1 && !between(application.Killed) && h.answered(first):
 		return because(twoSenders, "its job was taken twice, or queued twice",

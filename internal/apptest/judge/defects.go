@@ -59,7 +59,7 @@ var defects = []description{
 	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
 	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},
 	{refusedForGood, "The provider refuses the application's request with a permanent error"},
-	{noTimeout, "One connection that never answers holds up the other emails"},
+	{noTimeout, "One connection that never responds holds up the other emails"},
 	{notRetried, "An email is not retried, or not for long enough, after a temporary error of the mail server"},
 	{recipientIgnored, "A rejected recipient is not retried if another one was accepted"},
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},

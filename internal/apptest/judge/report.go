@@ -168,7 +168,7 @@ func (j *judgement) waited() (time.Duration, string) {
 		waited = r.passed(j.faultEnded(), r.Closed)
 		said += ", nor when the application's clock was moved forward by " + About(r.ahead(r.Closed))
 	case r.Slept && j.Processes:
-		said += "; the application slept, and did not look at its moved clock"
+		said += "; the application slept, and did not look at its fake clock"
 	}
 	if n := j.pending(r); n > 0 {
 		said += fmt.Sprintf("; pending still counts %d, of any customer", n)

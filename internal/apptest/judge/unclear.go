@@ -28,7 +28,7 @@ func Unclear(l Learned) error {
 		return nil
 	}
 	d := twice[0][0]
-	return fmt.Errorf(`in both runs without a fault, %s got %q %d times, with the same text.
+	return fmt.Errorf(`in both fault-free runs, %s got %q %d times, with the same text.
 If these are different emails, set same-email to a header that tells them apart (not for Resend), or use order, which gives each
 order its own customer. If not, the application sends emails twice`, d.promise.recipient, d.email.subject, len(d.copies))
 }
@@ -43,13 +43,13 @@ func (m *Model) runsDiffer() error {
 		}
 	}
 	if everybody && len(emails[0]) > 0 && len(emails[1]) > 0 {
-		return fmt.Errorf(`the recipients differ between two runs without a fault
+		return fmt.Errorf(`the recipients differ between two fault-free runs
   only the first:  %s
   only the second: %s
 Write order instead of workload: it gets its recipient in $EMAIL. Or set expect to a command that prints the recipients of a run`,
 			Some(slices.Compact(recipients[0])), Some(slices.Compact(recipients[1])))
 	}
-	return fmt.Errorf(`two runs without a fault sent different emails
+	return fmt.Errorf(`two fault-free runs sent different emails
   only the first:  %s
   only the second: %s
 Either the workload differs from run to run, or the application loses emails without any fault. To find out, write order

@@ -173,7 +173,7 @@ type Step struct {
 func ReadLearned(dir string) (l Learned, err error) {
 	path := filepath.Join(dir, LearnedFile)
 	if err = read(path, &l, &l.Format); err == nil && len(l.Runs) == 0 {
-		err = fmt.Errorf("%s holds no run without a fault", path)
+		err = fmt.Errorf("%s holds no fault-free run", path)
 	}
 	return l, err
 }

@@ -70,7 +70,7 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&req.Common.Text, "text", "", "text, for each line that has none")
 	f.StringVar(&req.Common.Link, "link", "", "link, for each line that has none")
 	f.StringVar(&req.Common.Locale, "locale", "", "locale, for each line that has none")
-	f.StringVar(&req.Common.Name, "name", "", "name of the reader, for each line that has none")
+	f.StringVar(&req.Common.Name, "name", "", "name of the recipient, for each line that has none")
 	f.StringVar((*string)(&req.Common.Fields), "fields", "", `fields of your own template, for each line that lacks them: {"code":"SAVE20"}`)
 	f.StringVar(&req.Encoding, "encoding", "", "encoding of the list, such as windows-1250; default: UTF-8, UTF-16 or windows-1252")
 	f.StringVar(&req.AddressColumn, "address-column", "", "name of the column of the addresses, if it is no usual one or there are two")

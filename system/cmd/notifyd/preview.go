@@ -45,7 +45,7 @@ func previewCommand(out io.Writer) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&p.folder, "templates", "", "folder of your templates, instead of NOTIFYD_TEMPLATES")
-	f.StringVar(&p.locale, "locale", "", "language of the reader, such as vi or pt-BR")
+	f.StringVar(&p.locale, "locale", "", "language of the recipient, such as vi or pt-BR")
 	f.StringVar(&p.data, "data", "{}", "a JSON object, or the file that has it; - reads stdin")
 	f.StringVar(&p.format, "format", "text", "text: subject and plain text; html; eml: the whole email, for a mail client")
 	f.StringVar(&p.channel, "channel", "", "email or sms; without it: email, unless the template has only an SMS")
@@ -84,7 +84,7 @@ func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name strin
 		templates = templates.SMS()
 	}
 	if used, ok := templates.Locale(name, in.WantedLocale()); !ok {
-		cmd.PrintErrf("%s has no locale %q: this reader gets %s\n", name, in.WantedLocale(), used)
+		cmd.PrintErrf("%s has no locale %q: this recipient gets %s\n", name, in.WantedLocale(), used)
 	}
 	if channel == contract.SMS {
 		return p.sms(cmd, r, in)

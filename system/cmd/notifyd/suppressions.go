@@ -28,7 +28,7 @@ func suppressionsCommand(out io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "suppressions",
 		Short: "List, import or lift the addresses that get no marketing",
-		Long: "An address is suppressed when its reader unsubscribes or complains, or when an email to it bounces permanently.\n" +
+		Long: "An address is suppressed when its recipient unsubscribes or complains, or when an email to it bounces permanently.\n" +
 			"It then gets no email of any campaign. Tickets and requested notifications still go.",
 		Example: `  notifyd suppressions list
   notifyd suppressions import --file unsubscribed.csv
@@ -163,7 +163,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, also if other lines are invalid. Those are named, and the command exits with 1.\n" +
-			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the reader has left.\n" +
+			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the recipient has unsubscribed.\n" +
 			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -212,8 +212,8 @@ func suppressionsLiftCommand(out io.Writer) *cobra.Command {
 	var reason delivery.SuppressionReason
 	cmd := &cobra.Command{
 		Use: "lift [ADDRESS...]", Short: "Let the addresses of the arguments or of --file get marketing again",
-		Long: "Lift an unsubscribe or a complaint only if the reader asks for it. Emails that were cancelled stay cancelled.\n" +
-			"--file needs --reason, so that a wrong list cannot subscribe everybody who has left.",
+		Long: "Lift an unsubscribe or a complaint only if the recipient asks for it. Emails that were cancelled stay cancelled.\n" +
+			"--file needs --reason, so that a wrong list cannot subscribe everybody who has unsubscribed.",
 		Example: "  notifyd suppressions lift anna@example.test\n  notifyd suppressions lift --reason bounced --file repaired.csv",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && (in.file == "" || reason == "") {

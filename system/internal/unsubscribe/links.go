@@ -55,7 +55,7 @@ func (l *Links) Load(ctx context.Context) error {
 	}
 	if len(l.Keys) == 0 {
 		if _, err := l.DB.Exec(ctx, makeKey, rand.Text()+rand.Text()); err != nil {
-			return fmt.Errorf("make the key for links to unsubscribe: %w", err)
+			return fmt.Errorf("make the key for unsubscribe links: %w", err)
 		}
 	}
 	keys := slices.Clone(l.Keys)
@@ -64,7 +64,7 @@ func (l *Links) Load(ctx context.Context) error {
 	case err == nil:
 		keys = append(keys, stored)
 	case !errors.Is(err, pgx.ErrNoRows) || len(keys) == 0:
-		return fmt.Errorf("read the key for links to unsubscribe: %w", err)
+		return fmt.Errorf("read the key for unsubscribe links: %w", err)
 	}
 	l.loaded.Store(&keys)
 	return nil

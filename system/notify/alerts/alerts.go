@@ -239,7 +239,7 @@ func (w *webhook) post(ctx context.Context, a Alert) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
-		return fmt.Errorf("webhook answered %s", resp.Status)
+		return fmt.Errorf("webhook returned %s", resp.Status)
 	}
 	return nil
 }

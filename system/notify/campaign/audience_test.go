@@ -119,6 +119,6 @@ func TestCampaignOnlyWarnsOfColumnsThatWereNeverARefusal(t *testing.T) {
 		receipt, err := Check(r, nil)
 		assert.NoError(t, err)
 		assert.Equal(t, 1, receipt.Read)
-		assert.Contains(t, fmt.Sprint(r.Report.Warnings), fmt.Sprintf("%q may say that the reader wants no marketing", column))
+		assert.Contains(t, fmt.Sprint(r.Report.Warnings), fmt.Sprintf("%q may say that the recipient wants no marketing", column))
 	}
 }

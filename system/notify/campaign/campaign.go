@@ -417,7 +417,7 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 		var err error
 		found, err = in.service.cfg.Store.Insert(ctx, rows)
 		if err == nil && len(found) != len(rows) {
-			err = fmt.Errorf("insert answered for %d of %d rows", len(found), len(rows))
+			err = fmt.Errorf("insert returned results for %d of %d rows", len(found), len(rows))
 		}
 		return err
 	})

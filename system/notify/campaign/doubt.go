@@ -87,7 +87,7 @@ func (r Request) importReaders(columns []column) ([]statusReader, error) {
 			readers[i] = byWord
 		default:
 			return nil, fmt.Errorf("column %.60q may say who is still subscribed, and is not understood. If it does, rename it to Status, "+
-				"Subscribed or Unsubscribed. If all readers of the list have left, add --ignore-column %.60[1]q", c.name)
+				"Subscribed or Unsubscribed. If all recipients on the list have unsubscribed, add --ignore-column %.60[1]q", c.name)
 		}
 	}
 	return readers, nil

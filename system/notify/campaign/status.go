@@ -112,13 +112,13 @@ func checkLeft(statuses []status) error {
 	for _, s := range statuses {
 		switch s.says {
 		case subscribed:
-			return fmt.Errorf("%s, so this reader is subscribed: remove the row", s)
+			return fmt.Errorf("%s, so this recipient is subscribed: remove the row", s)
 		case silent:
 		case left:
 			hasLeft = true
 		default:
-			doubt = cmp.Or(doubt, fmt.Errorf("%s, which is not known to mean that the reader has left: "+
-				"remove the row or, if all readers of the list have left, add --ignore-column %.60q", s, s.column))
+			doubt = cmp.Or(doubt, fmt.Errorf("%s, which is not known to mean that the recipient has unsubscribed: "+
+				"remove the row or, if all recipients on the list have unsubscribed, add --ignore-column %.60q", s, s.column))
 		}
 	}
 	if hasLeft {
@@ -131,12 +131,12 @@ func checkLeft(statuses []status) error {
 func checkSubscribed(statuses []status, n *notes, line int) error {
 	for _, s := range statuses {
 		if s.says == left && bindingColumn.MatchString(key(s.column)) {
-			return fmt.Errorf("column %q says that this reader must get no marketing: remove the row", s.column)
+			return fmt.Errorf("column %q says that this recipient must get no marketing: remove the row", s.column)
 		}
 	}
 	for _, s := range statuses {
 		if s.says == left {
-			n.line(line, fmt.Sprintf("column %.60q may say that the reader wants no marketing, and does not stop the email: if so, remove the row", s.column))
+			n.line(line, fmt.Sprintf("column %.60q may say that the recipient wants no marketing, and does not stop the email: if so, remove the row", s.column))
 		}
 		if s.says == unclear {
 			n.line(line, fmt.Sprintf("column %s, which is not known to mean subscribed, and does not stop the email", s))

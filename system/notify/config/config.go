@@ -42,7 +42,7 @@ type Config struct {
 	// MarketingPool bounds what a campaign can take of the database at once.
 	MarketingPool int32 `env:"MARKETING_POOL" envDefault:"6" doc:"database connections of the marketing lane and of the intake of campaigns; they are its own, and it has no others"`
 	// StatementTimeout bounds every statement, on both sides of the wire.
-	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that answers later counts as unavailable"`
+	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that responds later counts as unavailable"`
 
 	AMQPURLs       []string      `env:"AMQP_URLS,required,notEmpty" secret:"url" doc:"RabbitMQ nodes, separated by commas"`
 	ConfirmTimeout time.Duration `env:"CONFIRM_TIMEOUT" envDefault:"30s" doc:"longest wait for one publisher confirm; set it well above the p99 of notifyd_confirm_seconds, because a message without a confirm is published again"`
@@ -79,7 +79,7 @@ type Config struct {
 	ProviderDailyReserve int     `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
 
 	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
-	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the links to unsubscribe, at least 32 characters; NEW,OLD changes it; empty: it is made once and kept in the database"`
+	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; NEW,OLD changes it; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
 	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue"`
@@ -88,7 +88,7 @@ type Config struct {
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
-	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; beside them, a process holds three chunks of up to 250 emails"`
+	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; in addition, a process holds three chunks of up to 250 emails"`
 	// Consumers × MarketingParallel is the number of SMTP connections, and of unknown outcomes after a crash.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
 	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket), so that capacity is left for tickets; 0 means no limit"`
@@ -254,7 +254,7 @@ func (c Config) checkAddresses(bad report) {
 		bad("MAIL_EVENTS_TOPIC", "%q: %v", c.MailEventsTopic, err)
 	}
 	if t := c.requestEvents(); t != "" && (t == c.KafkaTopic || t == c.MailEventsTopic) {
-		bad("REQUEST_EVENTS_TOPIC", "is %q, whose readers would park these events: use a topic of its own", t)
+		bad("REQUEST_EVENTS_TOPIC", "is %q, whose consumers would park these events: use a topic of its own", t)
 	}
 	if err := (delivery.Config{RequestEvents: c.RequestEventsTopic}).ValidateEvents(); err != nil {
 		bad("REQUEST_EVENTS_TOPIC", "%q: %v", c.RequestEventsTopic, err)

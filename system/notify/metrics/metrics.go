@@ -63,7 +63,7 @@ var tail = []float64{
 func New() *Set {
 	s := &Set{Registry: prometheus.NewRegistry()}
 	s.deliveries = s.counter("deliveries_total", "messages handed to a worker", "lane", "redelivered")
-	s.claims = s.counter("claims_total", "claims by answer: won, settled, later", "lane", "answer")
+	s.claims = s.counter("claims_total", "claims by result: won, settled, later", "lane", "answer")
 	s.sends = s.counter("sends_total", "attempts by outcome", "lane", "outcome")
 	s.retries = s.counter("retry_publishes_total", "confirmed publishes to a retry queue", "tier")
 	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue", "lane", "cause")

@@ -90,10 +90,10 @@ func (l *HTTPLog) Lookup(ctx context.Context, row delivery.Row) (Page, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return Page{}, fmt.Errorf("answered %s", resp.Status)
+		return Page{}, fmt.Errorf("returned %s", resp.Status)
 	}
 	if resp.ProtoMajor == 1 && resp.ContentLength < 0 && len(resp.TransferEncoding) == 0 {
-		return Page{}, errors.New("its answer ends with the connection: half of it could not be told from all")
+		return Page{}, errors.New("its response ends with the connection: half of it could not be told from all")
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPage+1))
 	switch {

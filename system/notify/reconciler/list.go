@@ -32,14 +32,14 @@ func getJSON(ctx context.Context, client *http.Client, url string, header http.H
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(most)+1))
 	switch {
 	case resp.StatusCode != http.StatusOK:
-		return fmt.Errorf("the list answered %s", resp.Status)
+		return fmt.Errorf("the list returned %s", resp.Status)
 	case err != nil:
 		return fmt.Errorf("read the list: %w", err)
 	case len(body) > most:
-		return fmt.Errorf("more than %d bytes in one answer of the list", most)
+		return fmt.Errorf("more than %d bytes in one response of the list", most)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("the list's answer is no JSON: %w", err)
+		return fmt.Errorf("the list's response is no JSON: %w", err)
 	}
 	return nil
 }

@@ -164,7 +164,7 @@ func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (
 		return false, err
 	}
 	if whole.ID != m.ID {
-		return false, errors.New("the answer is about another email")
+		return false, errors.New("the response is about another email")
 	}
 	for _, t := range whole.Tags {
 		if t.Name == l.cfg.Tag {

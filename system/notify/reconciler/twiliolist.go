@@ -134,7 +134,7 @@ func (l *TwilioList) read(ctx context.Context, query url.Values, during span) (f
 			return nil, err
 		}
 		if page.Messages == nil {
-			return nil, errors.New("the answer is no list of messages")
+			return nil, errors.New("the response is no list of messages")
 		}
 		for _, m := range page.Messages {
 			at, err := time.Parse(time.RFC1123Z, m.Created)

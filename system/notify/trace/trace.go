@@ -175,7 +175,7 @@ func (t Tracer) provider(ctx context.Context, r delivery.Row) ([]ProviderLine, s
 	}
 	page, err := t.Log.Lookup(ctx, r)
 	if err != nil {
-		return nil, "its log did not answer: " + err.Error()
+		return nil, "its log did not respond: " + err.Error()
 	}
 	var out []ProviderLine
 	for _, l := range page.Lines {

@@ -128,7 +128,7 @@ func (p Publisher) Publish(ctx context.Context, msgs ...amqp.Message) error {
 		}
 		results := p.Broker.Publish(ctx, left)
 		if len(results) != len(left) {
-			return fmt.Errorf("publisher answered for %d of %d messages", len(results), len(left))
+			return fmt.Errorf("publisher returned results for %d of %d messages", len(results), len(left))
 		}
 		var again []amqp.Message
 		var first error

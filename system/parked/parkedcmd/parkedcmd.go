@@ -25,7 +25,7 @@ type Open func(cmd *cobra.Command, do func(context.Context, parked.Operator) err
 
 func New(service string, out io.Writer, open Open) *cobra.Command {
 	root := &cobra.Command{
-		Use: "parked", Short: "List, replay or discard the events that were put aside", Args: cobra.NoArgs,
+		Use: "parked", Short: "List, replay or discard the events that were parked", Args: cobra.NoArgs,
 		Long: "An event is parked when it cannot be decoded, or when it fails again and again while others succeed. The emails of a\n" +
 			"booking whose cancellation is parked wait for your decision. See docs/runbooks/parked-events.md.",
 		// Without this, cobra would print the help for a misspelt subcommand and succeed.

@@ -60,7 +60,7 @@ func Draw(ctx context.Context, source ran.Source, seed uint64, n int) (drawn []C
 	for len(drawn) < n {
 		kind := kinds[len(drawn)%len(kinds)]
 		if len(left[kind]) == 0 {
-			return nil, fmt.Errorf("only %d changes can be drawn: there is no further %s to drop", len(drawn), kind)
+			return nil, fmt.Errorf("only %d changes can be generated: there is no further %s to drop", len(drawn), kind)
 		}
 		c := left[kind][0]
 		left[kind] = left[kind][1:]

@@ -67,7 +67,7 @@ func TestEachChangeIsAPatchAndNoneIsOfALog(t *testing.T) {
 func TestOnlyChangesThatCompileAreDrawn(t *testing.T) {
 	t.Parallel()
 	_, err := Draw(t.Context(), module(t), 1, 6) // without its panic, check returns nothing
-	require.ErrorContains(t, err, "only 5 changes can be drawn")
+	require.ErrorContains(t, err, "only 5 changes can be generated")
 }
 
 func TestTheSeedDecidesTheOrder(t *testing.T) {
