@@ -1,0 +1,101 @@
+package content
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"mailproof/fakes/decode"
+)
+
+// Limits of an [Email]. A longer value is cut, and ends with its digest.
+const (
+	mostWordBytes = 4 << 10 // of each body
+	mostLinkBytes = 6 << 10
+	mostFiles     = 30
+	mostCodes     = 10
+	longestValue  = 80
+)
+
+// Email is what a record keeps of an email. Later releases must read it: add only optional fields.
+type Email struct {
+	// Subject, Text and HTML are the visible words without links, with a space between them.
+	Subject string `json:"subject,omitempty"`
+	Text    string `json:"text,omitempty"`
+	HTML    string `json:"html,omitempty"`
+	// Closed is true if the HTML has its end tag.
+	Closed bool     `json:"closed,omitempty"`
+	Links  []string `json:"links,omitempty"`
+	// Codes are only those that the email calls so.
+	Codes []string `json:"codes,omitempty"`
+	Files []File   `json:"files,omitempty"`
+	// MoreLinks is true if some did not fit.
+	MoreLinks bool `json:"more_links,omitempty"`
+}
+
+// File is an attachment or an inline image.
+type File struct {
+	Name   string `json:"name,omitempty"`
+	Type   string `json:"type"`
+	Digest string `json:"digest"`
+	Size   int    `json:"size"`
+	// Whole is true if it begins and ends as a known format does.
+	Whole bool `json:"whole,omitempty"`
+}
+
+// formats are the first bytes of a file, and some of its last.
+var formats = map[string]string{
+	"%PDF": "%%EOF", "\x89PNG": "IEND", "\xff\xd8\xff": "\xff\xd9", "PK\x03\x04": "PK\x05\x06", "BEGIN:VCALENDAR": "END:VCALENDAR",
+}
+
+// Of reduces an email to about 25 KiB at most.
+func Of(m decode.Message) *Email {
+	_, subject := cutLinks(decode.Header(m.Header.Get("Subject")))
+	links, text := cutLinks(m.Text)
+	more, html := readHTML(m.HTML)
+	e := &Email{Subject: words(subject), Text: words(text), HTML: words(html), Closed: strings.Contains(strings.ToLower(m.HTML), "</html>")}
+	size := 0
+	for _, link := range distinct(append(links, more...)) {
+		if size += len(link) + len(`"",`); size > mostLinkBytes {
+			e.MoreLinks = true
+			break
+		}
+		e.Links = append(e.Links, strings.Clone(link))
+	}
+	named, _ := codes(subject, text, html)
+	for _, code := range named[:min(len(named), mostCodes)] {
+		e.Codes = append(e.Codes, short(code))
+	}
+	for _, a := range m.Attachments[:min(len(m.Attachments), mostFiles)] {
+		f := File{Name: short(a.Name), Type: short(a.Type), Digest: digest(a.Data), Size: len(a.Data)}
+		for first, last := range formats {
+			f.Whole = f.Whole || bytes.HasPrefix(a.Data, []byte(first)) && bytes.Contains(a.Data[max(0, f.Size-64):], []byte(last))
+		}
+		e.Files = append(e.Files, f)
+	}
+	return e
+}
+
+func words(text string) string {
+	var out strings.Builder
+	for _, w := range word.FindAllString(halves.ReplaceAllString(text, "$1$2"), mostWordBytes) {
+		if out.Len() > mostWordBytes {
+			return out.String() + "…"
+		}
+		out.WriteString(short(strings.ReplaceAll(w, " ", "_")) + " ")
+	}
+	return strings.TrimSpace(out.String())
+}
+
+func short(value string) string {
+	if len(value) <= longestValue {
+		return strings.Clone(value)
+	}
+	return strings.ToValidUTF8(value[:longestValue/2], "") + "…" + digest([]byte(value))
+}
+
+func digest(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:8])
+}
