@@ -213,6 +213,8 @@ type trial struct {
 
 	mu     sync.Mutex
 	record judge.Run
+	// withParts counts the contents of the record that have their parts.
+	withParts int
 }
 
 // effect is what a fault tells about itself. It sets all of it before it reports its end;
@@ -247,7 +249,7 @@ func (t *trial) snapshot() *judge.Run {
 			a.ID, a.Session = a.ID+int64(i)<<32, a.Session+int64(i)<<32
 			if _, read := r.Contents[a.ID]; a.Stored && !read {
 				if raw, kept := server.Mail(id); kept {
-					r.Contents[a.ID] = record.ContentOf(raw)
+					r.Contents[a.ID] = t.contentOf(t.Shown(a), raw)
 				}
 			}
 			r.Rows = append(r.Rows, t.Shown(a))
@@ -261,6 +263,16 @@ func (t *trial) snapshot() *judge.Run {
 	r.Contents, r.Followers, r.Orders = maps.Clone(r.Contents), maps.Clone(r.Followers), slices.Clone(r.Orders)
 	r.Cancels = slices.Clone(r.Cancels)
 	return &r
+}
+
+// contentOf keeps the size of a record bounded. The caller holds t.mu.
+func (t *trial) contentOf(a row, raw []byte) record.Content {
+	bulk := t.record.Flood != nil && application.Number(judge.RecipientOf(a)) == 0
+	if bulk || t.withParts == record.MostParts {
+		return record.OutlineOf(raw)
+	}
+	t.withParts++
+	return record.ContentOf(raw)
 }
 
 // missing counts the emails that have not arrived, also those that are not ordered yet.

@@ -63,6 +63,13 @@ func (s *study) study(ctx context.Context) error {
 		}
 	}
 	s.Runs = []Record{Record(*first), Record(*second)}
+	if judge.ModelOf(s.Learned).NeedsSmallSteps() {
+		s.Config.Progress("a reminder came twice: runs again, with smaller steps of the clock")
+		if second, err = s.run(ctx, 4); err != nil {
+			return err
+		}
+		s.Runs[1] = Record(*second)
+	}
 	return nil
 }
 

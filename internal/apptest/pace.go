@@ -56,6 +56,8 @@ func newPace(m *judge.Model, how manner, clock bool, now int64) *pace {
 	case how == learning && p.first:
 		// Only silence ends it, and a busy machine can be silent for longer than a short quiet.
 		p.sweep, p.Quiet = nil, max(p.Quiet, leastFirstQuiet)
+	case how == learning && m.NeedsSmallSteps():
+		p.sweep = judge.SmallSteps()
 	case how == learning:
 		p.sweep = learningSweep
 	}

@@ -17,6 +17,8 @@ var checks = []func(*tally) []finding{
 	(*tally).checkCopies,
 	(*tally).checkDelays,
 	(*tally).checkTexts,
+	(*tally).checkContent,
+	(*tally).checkReminders,
 	(*tally).checkUnexpected,
 	(*tally).checkCancelled,
 	(*tally).checkPending,
@@ -45,6 +47,7 @@ type finding struct {
 	class class
 	n     int                      // emails, copies or orders
 	mail  *reports.ApplicationMail // nil if no email shows it
+	about *email                   // set by the check of the content
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
 

@@ -90,7 +90,11 @@ func (m *Model) notes(l Learned, usual reports.ApplicationFault) (notes []string
 		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.merged)))
 	}
 	if len(m.later) > 0 {
-		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails are no finding.", subjects(m.later)))
+		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails may arrive.", subjects(m.later)))
+	}
+	notes = append(notes, contentUnchecked(l)...)
+	for _, r := range m.runs {
+		notes = union(notes, m.count(r).reminderNotes()...)
 	}
 	if usual.OrdersFailed > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d orders failed without any fault.", usual.OrdersFailed, len(l.Runs[0].Orders)))

@@ -11,6 +11,7 @@ type defect string
 const (
 	sendingStops       defect = "sending-stops"
 	wrongRecipient     defect = "wrong-recipient"
+	leakedValue        defect = "leaked-content"
 	lostWithoutFault   defect = "lost-without-fault"
 	orderForgotten     defect = "order-forgotten"
 	badAddressBlocks   defect = "bad-address-blocks"
@@ -24,6 +25,8 @@ const (
 	dualWrite          defect = "dual-write"
 	lostInOutage       defect = "lost-in-outage"
 	lostUnexplained    defect = "lost-unexplained"
+	missingFile        defect = "missing-attachment"
+	missingValue       defect = "missing-value"
 	emptyText          defect = "empty-text"
 	beforeCommit       defect = "sent-before-commit"
 	afterCancel        defect = "sent-after-cancel"
@@ -39,6 +42,8 @@ const (
 	shortTimeout       defect = "timeout-too-short"
 	repeatedInOutage   defect = "repeated-in-outage"
 	repeated           defect = "duplicate-unexplained"
+	repeatedReminder   defect = "reminder-repeated"
+	repeatedFile       defect = "attachment-repeated"
 	stillPending       defect = "still-pending"
 	behindBulk         defect = "behind-bulk"
 	tooLate            defect = "late"
@@ -54,6 +59,7 @@ type description struct {
 var defects = []description{
 	{sendingStops, "Sending stops after a fault, and later orders get no email"},
 	{wrongRecipient, "Customers get the emails of other customers"},
+	{leakedValue, "Emails contain the link, code, name or attachment of another customer"},
 	{lostWithoutFault, "Emails go missing without any fault"},
 	{orderForgotten, "Orders are acknowledged that do not exist"},
 	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
@@ -67,6 +73,8 @@ var defects = []description{
 	{dualWrite, "The order is committed before its email is stored"},
 	{lostInOutage, "Emails go missing when a database or a queue is down"},
 	{lostUnexplained, "Emails go missing, and the cause is not known"},
+	{missingFile, "Emails arrive with a missing, empty or truncated attachment"},
+	{missingValue, "Emails arrive without their link, code or another value"},
 	{emptyText, "Emails arrive with an empty text"},
 	{beforeCommit, "The email is sent before COMMIT"},
 	{afterCancel, "Emails are sent after their order was cancelled"},
@@ -82,6 +90,8 @@ var defects = []description{
 	{shortTimeout, "A slow attempt counts as failed, and its email is sent again"},
 	{repeatedInOutage, "While a service or a step fails, emails are sent again without need"},
 	{repeated, "An accepted email is sent again, and the cause is not known"},
+	{repeatedReminder, "A reminder arrives several times at once"},
+	{repeatedFile, "Emails have the same attachment several times"},
 	{stillPending, "The application still counts emails as pending that have arrived"},
 	{behindBulk, "The emails of orders wait behind bulk emails"},
 	{tooLate, "Emails arrive later than within allows"},

@@ -258,7 +258,7 @@ func (t *tally) rewritten(d delivery, e *email) bool {
 	case !d.kind.fits(e.shape), !d.kind.telling() && strings.Count(d.shape, " ") != strings.Count(e.shape, " "):
 		return false
 	}
-	return d.form == "" || d.form == e.content.Shape
+	return d.form == "" || d.form == e.content.Shape || sameWords(d.content.Parts, e.content.Parts) && t.history.unavoidable(d.copies[len(d.copies)-1], e.copies[0])
 }
 
 // meantFor returns the other customer whose email this is, "" if nothing shows that.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"mailproof/harness/targets/application"
@@ -44,6 +45,9 @@ type Model struct {
 	share, toOthers, nameOthers, alike, repeats bool
 	// texts are those of all emails, also of reminders.
 	texts texts
+	// runs are those without a fault, with their reminders. templates is what they show about content.
+	runs      []*Run
+	templates func() map[kind]*template
 	// uneven are the emails that only one of the runs had.
 	uneven [2][]promise
 
@@ -81,6 +85,7 @@ func ModelOf(l Learned) *Model {
 		usual: map[string][]promise{}, typical: 1,
 		staff: map[string]bool{}, cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}
+	m.runs, m.templates = runsOf(l.Runs), sync.OnceValue(m.learnTemplates)
 	if len(l.Runs) == 0 {
 		return m
 	}

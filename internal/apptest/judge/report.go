@@ -63,7 +63,8 @@ func (j *judgement) addEmails(f *reports.ApplicationFault) {
 		}
 	}
 	for _, e := range slices.Concat(j.strangers, j.others) {
-		if !j.staff[e.recipient] && !j.emptied(e) { // their usual copies are no news
+		reported := slices.ContainsFunc(j.findings, func(f finding) bool { return f.about == e })
+		if !j.staff[e.recipient] && !j.emptied(e) && !reported { // their usual copies are no news
 			f.Others = append(f.Others, j.mail(reports.MailOther, e.recipient, e.subject, "", e.copies))
 		}
 	}
@@ -191,9 +192,10 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "%s still waited on the silent connection; the others arrived.", Emails(missing))
 	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps; in real time it may be sooner.",
 		Emails(f.Delayed), About(seconds(f.DelayedSeconds)))
-	note(differ > 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
+	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
 	note(f.OrdersFailed > 0 && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
 		f.OrdersFailed, len(r.Orders), theirs)
+	notes = append(notes, j.contentNotes()...)
 	note(flood.verdict == verify.Pass, "%s.", flood.said)
 	return append(notes, j.cancelNotes()...)
 }

@@ -127,6 +127,10 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 			require.Equal(t, c.want, reach(ModelOf(l).judge((*Run)(&r))))
 		})
 	}
+	for _, c := range contentStories {
+		l, r := tell(1, Settings{}, c.plot)
+		reach(ModelOf(l).judge((*Run)(&r)))
+	}
 	paths, err := filepath.Glob(savedRecords + "*")
 	require.NoError(t, err)
 	for _, path := range paths {

@@ -48,8 +48,7 @@ func (t *tally) emptied(e *email) bool {
 
 // checkTexts finds empty texts. Any other text may be right.
 func (t *tally) checkTexts() (all []finding) {
-	empty := because(emptyText, "its text is empty; without a fault, this email always has a text",
-		"Make the whole message anew for each attempt. A stream or a file that the first attempt has read is empty in the second.")
+	empty := because(emptyText, "its text is empty; without a fault, this email always has a text", buildAnew)
 	for _, d := range t.arrived() {
 		if t.emptied(d.email) {
 			all = append(all, t.foundIn(d, unwanted, empty, reports.MailUnexpected))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"mailproof/fakes/decode"
+	"mailproof/internal/apptest/content"
 )
 
 // Content is what tells emails with one subject apart, and whom an email is meant for.
@@ -20,7 +21,12 @@ type Content struct {
 	// To are the addresses of the headers To and Cc, Named those in the text.
 	To    []string `json:"to,omitempty"`
 	Named []string `json:"named,omitempty"`
+	// Parts is nil in older records, for bulk emails, and beyond [MostParts].
+	Parts *content.Email `json:"parts,omitempty"`
 }
+
+// MostParts is for how many emails of a run the parts are kept.
+const MostParts = 2000
 
 const mostAddresses = 100 // of each kind in a Content
 
@@ -29,6 +35,15 @@ var address = regexp.MustCompile(`[a-z0-9][a-z0-9._+-]*@[a-z0-9-]+(?:\.[a-z0-9-]
 // ContentOf reads an email, of which the end may be missing.
 func ContentOf(raw []byte) Content {
 	m := decode.Email(raw)
+	c := outline(m)
+	c.Parts = content.Of(m)
+	return c
+}
+
+// OutlineOf is [ContentOf] without the parts.
+func OutlineOf(raw []byte) Content { return outline(decode.Email(raw)) }
+
+func outline(m decode.Message) Content {
 	parts := []string{m.Text, m.HTML}
 	for _, a := range m.Attachments {
 		parts = append(parts, a.Name, a.Text())

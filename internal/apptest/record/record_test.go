@@ -10,7 +10,7 @@ import (
 
 func TestContentIgnoresWhatEachAttemptMakesAnew(t *testing.T) {
 	mail := func(boundary, encoding, text, pdf string) Content {
-		return ContentOf(fmt.Appendf(nil, "Message-ID: <%[1]s>\r\nTo: Ann <Ann@x.test>\r\nContent-Type: multipart/mixed; boundary=%[1]s\r\n\r\n"+
+		return OutlineOf(fmt.Appendf(nil, "Message-ID: <%[1]s>\r\nTo: Ann <Ann@x.test>\r\nContent-Type: multipart/mixed; boundary=%[1]s\r\n\r\n"+
 			"--%[1]s\r\nContent-Transfer-Encoding: %s\r\n\r\n%s\r\n--%[1]s\r\nContent-Type: application/pdf\r\n\r\n%[4]s\r\n--%[1]s--\r\n", boundary, encoding, text, pdf))
 	}
 	first := mail("a", "7bit", "Ticket 1", "made at 10:00")

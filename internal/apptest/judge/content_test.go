@@ -1,0 +1,236 @@
+package judge
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/record"
+)
+
+// draft is an email with all kinds of parts.
+type draft struct {
+	to, subject, name, link, code, more, end string
+	files                                    []string
+	noHTML                                   bool
+}
+
+func (s *story) token() string { return fmt.Sprintf("%016x%016x", s.Uint64(), s.Uint64()) }
+
+func (s *story) draft(n int) draft {
+	return draft{
+		to: customer(n), subject: fmt.Sprint("Order ", n), name: strings.Fields("Ann Bob Cleo Dan Eve Finn Gus Hal")[n-1], code: s.code(),
+		link:  fmt.Sprintf("http://127.0.0.1:%d/join/%s?lang=en&at=%d", 8000+s.run, s.token(), 1798370000000+s.Closed/1e6),
+		files: []string{fmt.Sprint("%PDF invoice ", n, " %%EOF"), "%PDF terms %%EOF"}, end: "We look forward to seeing you.",
+	}
+}
+
+func (s *story) post(d draft) {
+	text := fmt.Sprintf("Hello %s, your code is %s. Open %s today. %s %s", d.name, d.code, d.link, d.more, d.end)
+	raw := "Subject: " + d.subject + "\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n"
+	part := func(kind, data string) {
+		raw += "--b\r\nContent-Type: " + kind + "\r\nContent-Transfer-Encoding: base64\r\n\r\n" + base64.StdEncoding.EncodeToString([]byte(data)) + "\r\n"
+	}
+	if part("text/plain", text); !d.noHTML {
+		part("text/html", `<html><a href="`+strings.ReplaceAll(d.link, "&", "&amp;")+`">Join</a></html>`)
+	}
+	for _, data := range d.files {
+		part("application/pdf; name=a.pdf", data)
+	}
+	from := len(s.Rows)
+	s.send(d.to, d.subject, "")
+	for _, a := range s.Rows[from:] {
+		s.Contents[a.ID] = record.ContentOf([]byte(raw + "--b--\r\n"))
+	}
+}
+
+// drafts sends each customer's email after a change, which also sees the email before.
+func drafts(change func(s *story, n int, d *draft, last draft)) func(*story) {
+	return func(s *story) {
+		s.orders()
+		var last draft
+		s.each(func(n int) {
+			d := s.draft(n)
+			change(s, n, &d, last)
+			s.post(d)
+			last = d
+		})
+	}
+}
+
+// inRun changes the fourth email of one run.
+func inRun(run int, change func(d *draft, last draft)) func(*story) {
+	return drafts(func(s *story, n int, d *draft, last draft) {
+		if s.run == run && n == 4 {
+			change(d, last)
+		}
+	})
+}
+
+// reminded sends a reminder for each due time that a step has passed.
+func reminded(steps []time.Duration, due func(s *story) []time.Duration) func(*story) {
+	return func(s *story) {
+		s.orders()
+		s.confirmAll()
+		before := time.Duration(0)
+		for _, ahead := range [][]time.Duration{nil, steps, {Horizon}}[s.run] {
+			if s.step(ahead); s.Swept == 0 {
+				s.Swept = s.Closed
+			}
+			for _, d := range due(s) {
+				if before < d && d <= ahead {
+					s.each(func(n int) { s.send(customer(n), "Reminder", "Please pay") })
+				}
+			}
+			before = ahead
+		}
+	}
+}
+
+func dueAfter(hours ...time.Duration) func(*story) []time.Duration {
+	for i := range hours {
+		hours[i] *= time.Hour
+	}
+	return func(*story) []time.Duration { return hours }
+}
+
+var largeSteps = []time.Duration{time.Hour, Horizon}
+
+// contentStories want the ids of the findings without a fault, a slash, and those with it.
+var contentStories = plots{
+	"no attachment":        {"/missing-attachment", inRun(2, func(d *draft, _ draft) { d.files = nil })},
+	"one of two":           {"/missing-attachment", inRun(2, func(d *draft, _ draft) { d.files = d.files[1:] })},
+	"empty attachment":     {"/missing-attachment", inRun(2, func(d *draft, _ draft) { d.files[0] = "" })},
+	"empty without fault":  {"missing-attachment/", inRun(0, func(d *draft, _ draft) { d.files[0] = "" })},
+	"truncated attachment": {"/missing-attachment", inRun(2, func(d *draft, _ draft) { d.files[0] = d.files[0][:17] })},
+	"attached again":       {"/attachment-repeated", inRun(2, func(d *draft, _ draft) { d.files = slices.Repeat(d.files, 2) })},
+	"no HTML":              {"/empty-text", inRun(2, func(d *draft, _ draft) { d.noHTML = true })},
+	"truncated text":       {"/empty-text", inRun(2, func(d *draft, _ draft) { d.end = "We lo" })},
+	"no link":              {"/missing-value", inRun(2, func(d *draft, _ draft) { d.link = "" })},
+	"no token":             {"/missing-value", inRun(2, func(d *draft, _ draft) { d.link = "http://x.test/join/?lang=en&at=1" })},
+	"undefined token":      {"/missing-value", inRun(2, func(d *draft, _ draft) { d.link = "http://x.test/join/undefined?lang=en&at=1" })},
+	"no code":              {"/missing-value", inRun(2, func(d *draft, _ draft) { d.code = "" })},
+	"None as the name":     {"/missing-value", inRun(2, func(d *draft, _ draft) { d.name = "None" })},
+	"another's name":       {"/leaked-content", inRun(2, func(d *draft, last draft) { d.name = last.name })},
+	"another's link":       {"/leaked-content", inRun(2, func(d *draft, last draft) { d.link = last.link })},
+	"another's invoice":    {"/leaked-content", inRun(2, func(d *draft, last draft) { d.files = last.files })},
+	"both invoices":        {"/leaked-content", inRun(2, func(d *draft, last draft) { d.files = append(d.files, last.files[0]) })},
+	"a race for the link":  {"leaked-content/", inRun(1, func(d *draft, last draft) { d.link = last.link })},
+	"a race for the name":  {"leaked-content/", inRun(0, func(d *draft, last draft) { d.name = last.name })},
+	"a race for the file":  {"leaked-content/", inRun(0, func(d *draft, last draft) { d.files = last.files })},
+	"a code that stays": {"/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
+		if s.broken() && n > 5 {
+			d.code = last.code
+		}
+	})},
+	"one reset token for all": {"leaked-content/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.link = last.link; n == 1 {
+			d.link = "http://x.test/reset?token=" + s.token()
+		}
+	})},
+	"a cached greeting":   {"leaked-content/leaked-content", drafts(func(_ *story, _ int, d *draft, _ draft) { d.name = customer(1) })},
+	"attachments pile up": {"leaked-content/leaked-content", drafts(func(_ *story, _ int, d *draft, last draft) { d.files = append(d.files[:1], last.files...) })},
+	"recipients pile up":  {"wrong-recipient/wrong-recipient", drafts(func(_ *story, _ int, d *draft, last draft) { d.to = strings.TrimPrefix(last.to+","+d.to, ",") })},
+	"two schedulers":      {"reminder-repeated/", reminded(SmallSteps(), dueAfter(24, 24))},
+	"scheduled again":     {"/reminder-repeated", reminded(largeSteps, func(s *story) []time.Duration { return dueAfter(24, 24)(s)[:s.run] })},
+
+	"two due times":         {"/", reminded(SmallSteps(), dueAfter(12, 24))},
+	"both in a large step":  {"/", reminded(largeSteps, dueAfter(12, 24))},
+	"codes equal by chance": {"/", inRun(2, func(d *draft, last draft) { d.code = last.code })},
+	"an apology is added":   {"/", inRun(2, func(d *draft, _ draft) { d.more = "Sorry for the delay." })},
+	"a token of letters":    {"/", inRun(2, func(d *draft, _ draft) { d.link, d.code = "http://x.test/join/abcdef?lang=en&at=1", "abc" })},
+	"short codes":           {"/", drafts(func(_ *story, _ int, d *draft, _ draft) { d.code = "10" + d.code[:2] })},
+	"random names":          {"/", drafts(func(s *story, _ int, d *draft, _ draft) { d.name = s.draft(1 + s.IntN(customers)).name })},
+	"a copy for the admin":  {"/", drafts(func(_ *story, _ int, d *draft, _ draft) { d.to += ",anna@shop.test" })},
+	"a referral":            {"/", drafts(func(_ *story, n int, d *draft, _ draft) { d.more = "Invited by " + customer(max(1, n-1)) })},
+	"optional parts": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		d.files, d.more = []string{"terms", "map", "menu"}[:(n+s.run)%4], []string{"", "http://x.test/gift?ref=None", "http://x.test/gift?ref=7"}[(n+s.run)%3]
+	})},
+	"times, prices and counters in a burst": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		if s.broken() {
+			n = 3
+		}
+		d.more = fmt.Sprintf("Sent 11:30:0%d for %[1]d.99 as number %[1]d http://x.test/?t=179837000%[1]d", n)
+	})},
+	"a coupon and terms of each process": {"/", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.more, d.files[1] = "Use the code "+s.code()+" at http://x.test/sale/"+s.token(), "%PDF"+s.code()+"%%EOF"; n > 1 && (n != 5 || !s.broken()) {
+			d.more, d.files[1] = last.more, last.files[1]
+		}
+	})},
+	"batches that only the fault fills": {"/", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.more = "Ref " + s.token() + " http://x.test/?batch=" + s.token(); s.broken() && n > 1 {
+			d.more = last.more
+		}
+	})},
+	"a link for each team": {"/", drafts(func(_ *story, n int, d *draft, last draft) {
+		if n == 2 {
+			d.link = last.link
+		}
+	})},
+	"another kind with the same subject": {"/", func(s *story) {
+		s.each(func(n int) { s.send(customer(n), "Order", fmt.Sprint("See http://x.test/orders/", n)) })
+		if s.broken() {
+			s.send(customer(3), "Order", "Sorry for the delay")
+		}
+	}},
+}
+
+func TestContentIsComparedWithTheRunsWithoutAFault(t *testing.T) {
+	for name, c := range contentStories {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(5) {
+				l, r := tell(seed, Settings{}, c.plot)
+				ids := map[string]string{}
+				for _, f := range Conclude(l, []Record{r}).Faults {
+					for _, found := range f.Causes {
+						ids[f.Name] += found.ID
+					}
+				}
+				require.Equal(t, c.want, ids[NoFault]+"/"+ids[r.Fault], "seed %d", seed)
+			}
+		})
+	}
+}
+
+func TestAFallbackCanBeAccepted(t *testing.T) {
+	l, r := tell(1, Settings{}, contentStories["no attachment"].plot)
+	require.Equal(t, verify.Fail, Judge(l, r).Verdict)
+	l.Baseline = Baseline(l, []Record{r})
+	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
+	l.Baseline, l.Settings.Allow.Unexpected = nil, 1
+	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
+}
+
+func TestCopiesWithAnotherTokenAreANote(t *testing.T) {
+	for old, notes := range map[string]int{"join/": 1, "at=1798": 0} {
+		f := Judge(tell(1, Settings{}, drafts(func(s *story, n int, d *draft, _ draft) {
+			if s.broken() && n == 4 {
+				s.post(*d)
+				s.loseReply()
+				d.link = strings.Replace(d.link, old, old+"000", 1)
+			}
+		})))
+		require.Equal(t, "pass unavoidable=1", fixture.Counts(f))
+		require.Len(t, f.Notes, notes)
+	}
+}
+
+func TestCopiesOfAReminderAfterALargeStepAskForSmallOnes(t *testing.T) {
+	l, _ := tell(1, Settings{}, reminded(largeSteps, dueAfter(12, 24)))
+	require.True(t, ModelOf(l).NeedsSmallSteps())
+	require.Contains(t, fmt.Sprint(Conclude(l, nil).Notes), "several times")
+	l, _ = tell(1, Settings{}, reminded(largeSteps, dueAfter(24)))
+	require.False(t, ModelOf(l).NeedsSmallSteps())
+}
+
+func TestOlderRecordsSayThatContentWasNotChecked(t *testing.T) {
+	s := fixture.ReadCase(t, savedRecords+"control.json.gz")
+	require.Contains(t, fmt.Sprint(Conclude(s.Learned, s.Records).Notes), "Content was not checked")
+}
