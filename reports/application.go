@@ -57,6 +57,8 @@ type ApplicationFault struct {
 
 	Unexpected   int `json:"unexpected"`    // arrived, although nobody should get them
 	OrdersFailed int `json:"orders_failed"` // their emails may arrive or not
+	// Unusable emails arrived, but the command open failed for each copy.
+	Unusable int `json:"unusable,omitempty"`
 	// Others are emails of another kind, such as an error notice to an administrator. They are no finding.
 	Others []ApplicationMail `json:"others,omitempty"`
 	// Delayed emails arrived only after the application's clock was moved forward, the last of them
@@ -96,6 +98,7 @@ const (
 	MailNotArrived  = "not arrived"
 	MailUnexpected  = "unexpected"
 	MailAvoidable   = "duplicated, avoidable"
+	MailUnusable    = "unusable"
 	MailDelayed     = "arrived late"
 	MailUnavoidable = "duplicated, unavoidable"
 	MailOther       = "of another kind"
@@ -226,6 +229,9 @@ func (f ApplicationFault) Said() string {
 		f.Arrived, f.Expected, f.Lost, f.Late, f.Unavoidable, f.Avoidable)
 	if f.Unexpected > 0 {
 		said += fmt.Sprintf(", %d unexpected", f.Unexpected)
+	}
+	if f.Unusable > 0 {
+		said += fmt.Sprintf(", %d unusable", f.Unusable)
 	}
 	return said
 }

@@ -187,6 +187,7 @@ func (f ApplicationFault) Counts() string {
 	absent := fmt.Sprintf("of %d not arrived", f.Expected)
 	add(f.absent(), absent, absent)
 	add(f.Unexpected, "unexpected email", "unexpected emails")
+	add(f.Unusable, "unusable email", "unusable emails")
 	add(f.Avoidable, "avoidable duplicate", "avoidable duplicates")
 	add(f.Again, "will be sent again", "will be sent again")
 	add(f.OrdersFailed, "order that failed", "orders that failed")

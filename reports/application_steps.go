@@ -25,6 +25,7 @@ const (
 	CaseUntried    = "-"
 	CaseUndecided  = "UNDECIDED"
 	CaseMissing    = "MISSING"
+	CaseUnusable   = "UNUSABLE"
 	CaseAvoidable  = "AVOIDABLE"
 	CaseUnexpected = "UNEXPECTED"
 )
@@ -121,7 +122,8 @@ func diagramOf(steps []ApplicationCrashRow) (d diagram) {
 		if tone := c.Tone(); (tone == "fail" || tone == "undecided") && !marked[process] {
 			marked[process] = true
 			d.Lines = append(d.Lines, diagramLine{Gap: tone, Text: c.Why + ": " + map[string]string{
-				CaseMissing: "the email does not come", CaseAvoidable: "the email comes twice without need",
+				CaseUnusable: "the email comes, but does not work",
+				CaseMissing:  "the email does not come", CaseAvoidable: "the email comes twice without need",
 				CaseUnexpected: "an email comes that nobody should get", CaseUndecided: "no email has come, and one may be due",
 			}[c.Result]})
 		}

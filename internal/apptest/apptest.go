@@ -110,7 +110,13 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	r, err := t.run(ctx, &f, hurried)
 	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
 		c.Progress("runs again, and waits before the clock is moved")
-		r, err = t.repeat(ctx, &f, r)
+		r, err = t.repeat(ctx, &f, r, patient)
+	} else if err == nil && t.model.ClockMayHaveExpired(r) {
+		c.Progress("runs again, and waits before the clock is moved")
+		r, err = t.repeat(ctx, &f, r, wary)
+	}
+	if err == nil {
+		err = t.measureLifetimes(ctx, r)
 	}
 	if err != nil {
 		return Record{}, err
@@ -120,13 +126,13 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 }
 
 // repeat runs a fault again, patiently. It returns the run that counts, and leaves its logs in the fault's folder.
-func (t *tester) repeat(ctx context.Context, f *Fault, first *judge.Run) (*judge.Run, error) {
+func (t *tester) repeat(ctx context.Context, f *Fault, first *judge.Run, how manner) (*judge.Run, error) {
 	dir := filepath.Join(t.Dir, f.Name)
 	aside := dir + ".first"
 	if err := errors.Join(putAside(aside), os.Rename(dir, aside)); err != nil {
 		return nil, ofHarness(err)
 	}
-	second, err := t.run(ctx, f, patient)
+	second, err := t.run(ctx, f, how)
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +150,7 @@ type manner int
 const (
 	hurried  manner = iota // with a fault
 	patient                // the same, but the clock stands until within is over
+	wary                   // the same, but for a minute at most
 	learning               // without a fault
 )
 
@@ -210,6 +217,7 @@ type trial struct {
 	run     effect
 	desk    *desk  // nil unless the fault places orders
 	wakeups uint64 // at the last step
+	opener  opener
 
 	mu     sync.Mutex
 	record judge.Run
@@ -306,6 +314,9 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	}
 	if t.how == learning && t.snapshot().NothingOrdered() {
 		return nil
+	}
+	if f.probes != nil {
+		return t.probe(ctx, *f.probes)
 	}
 	return t.settle(ctx)
 }

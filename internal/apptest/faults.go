@@ -17,8 +17,9 @@ import (
 // Fault is one way to break the system while it sends: an entry of [faults.Catalogue].
 type Fault struct {
 	Name, Text string
-	kind       faults.Kind // zero for a run without a fault
-	schedule   *Schedule   // nil for a fault of the catalogue
+	kind       faults.Kind    // zero for a run without a fault
+	schedule   *Schedule      // nil for a fault of the catalogue
+	probes     *[]judge.Probe // of a run that measures how long emails work
 }
 
 // Faults lists all of them, in the order in which they are reported.

@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
 	err := s.study(ctx)
 	if err == nil {
-		err = judge.Unclear(s.Learned)
+		err = cmp.Or(judge.Unclear(s.Learned), judge.Unopenable(s.Learned))
 	}
 	if errors.Is(err, application.ErrHarness) {
 		return Learned{}, err
@@ -49,7 +50,7 @@ func (s *study) study(ctx context.Context) error {
 	}
 	s.Runs = []Record{Record(*first)}
 	m := judge.ModelOf(s.Learned)
-	if m.Missing(first.Unswept()) > 0 {
+	if m.Missing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
 		return nil // a second run would only wait as long again
 	}
 	second, err := s.run(ctx, 2)
@@ -189,7 +190,7 @@ Each line must hold a recipient, and may hold the subject behind a space.
 
 func settingsOf(f application.File) record.Settings {
 	s := record.Settings{
-		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten,
+		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten, Open: f.Open != "",
 		Order: f.Order != "", Expect: f.Expect != "", Pending: f.Pending != "", SameEmail: f.SameEmail != "",
 		Processes: len(f.Processes) > 0 || f.Compose != "", Grace: f.Grace,
 	}

@@ -100,6 +100,9 @@ func (p *pace) next(v judge.View, now int64) move {
 	idle := judge.Since(now, max(v.Active, p.began))
 	awaited := v.Missing || v.Fewer || v.Pending > 0 || v.Doubt == judge.Unanswered && (v.Pending < 0 || idle < 3*p.Quiet)
 	if awaited {
+		if p.how == wary && !over && judge.Since(now, v.Ended) < judge.RealEnd {
+			return move{}
+		}
 		if ahead, ok := p.climb(v, over); ok {
 			p.stepped = now
 			return move{ahead: ahead}

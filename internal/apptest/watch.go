@@ -46,7 +46,19 @@ func (t *trial) settle(ctx context.Context) error {
 		}
 		now := evidence.Now()
 		seen.Asked = asked > seen.Active && failed == nil
-		switch next := p.next(seen, now); {
+		before := *p
+		next := p.next(seen, now)
+		// Without a fault, emails are opened last, so that those which follow from it can be told apart.
+		if next != (move{}) || t.how != learning && seen.Asked && p.calm(seen, now) {
+			if opened, err := t.openNew(ctx); err != nil {
+				return err
+			} else if opened { // the application gets as long to act on that as on a step
+				before.stepped = evidence.Now()
+				*p = before
+				continue
+			}
+		}
+		switch {
 		case next.end:
 			return cmp.Or(failed, t.readExpectAfterSteps(ctx))
 		case next.ahead > 0:

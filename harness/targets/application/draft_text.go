@@ -59,6 +59,7 @@ order:
 
 # orders: 20                # so many customers
 # pending: ./count-unsent   # prints how many emails are still to be sent
+# open: curl --fail "$LINK" # the customer uses the email, which must work; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
 # flood: ./send-newsletter  # starts bulk emails; the emails of orders must not wait behind them
 # within: 60s               # how long an email may take after a fault has ended
@@ -92,6 +93,7 @@ env:
 order:
 
 # prepare: docker compose exec -T web ./migrate         # runs once, before the orders
+# open: docker compose exec -T web curl --fail "$LINK"  # the customer uses the email, which must work
 # pending: docker compose exec -T web ./count-unsent    # prints how many emails are still to be sent
 # within: 60s    # how long an email may take after a fault has ended
 `, d.composeFile(), d.variables(env, true))

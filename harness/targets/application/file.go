@@ -61,6 +61,8 @@ type File struct {
 	// Cancel is the command with which one customer cancels. An attempt may begin until Grace after it.
 	Cancel string        `yaml:"cancel"`
 	Grace  time.Duration `yaml:"grace"`
+	// Open is the command with which a customer uses an email. Exit status 0 means that it worked.
+	Open string `yaml:"open"`
 	// Domain is that of the customers' addresses: see [File.Address].
 	Domain string `yaml:"domain"`
 	// Flood is the command that starts the application's bulk emails.
@@ -185,6 +187,7 @@ func Load(path string) (File, error) {
 		return f, err
 	}
 	if f.lines, err = decode(data, &f); err == nil {
+		f.Open = strings.TrimSpace(f.Open)
 		f.WithinWritten = f.lines["within"] > 0
 		err = cmp.Or(f.checkOrders(), f.checkDomain(), f.checkCancel(), f.checkFlood(), f.checkServices(), f.checkProcesses(), f.checkEnv(), f.checkLimits())
 	}

@@ -29,6 +29,7 @@ const (
 // Who may have cancelled need not get the emails.
 func (t *tally) setAside() {
 	t.setBulkAside()
+	t.setFollowUpsAside()
 	for _, c := range t.record.Cancels {
 		listed := slices.ContainsFunc(t.record.Listed, func(l record.Line) bool { return l.Recipient == c.Email })
 		if Acknowledged(c) || !listed {

@@ -21,6 +21,7 @@ var checks = []func(*tally) []finding{
 	(*tally).checkReminders,
 	(*tally).checkUnexpected,
 	(*tally).checkCancelled,
+	(*tally).checkOpens,
 	(*tally).checkPending,
 	(*tally).checkFlood,
 	(*tally).checkOrders,
@@ -33,6 +34,7 @@ const (
 	absent  class = iota // an email has not arrived
 	overdue              // it arrived after a within that the user wrote
 	unwanted
+	unusable // open failed for each copy
 	avoidable
 	willRepeat
 	unavoidable

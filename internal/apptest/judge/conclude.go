@@ -36,6 +36,7 @@ func Conclude(l Learned, records []Record) reports.Application {
 		result.NotTested = append(result.NotTested, why)
 	}
 	addCrashTable(&result, records)
+	result.NotTested = append(result.NotTested, m.notOpened()...)
 	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
 		result.Notes = append(result.Notes, note)

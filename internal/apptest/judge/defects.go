@@ -29,6 +29,8 @@ const (
 	missingValue       defect = "missing-value"
 	emptyText          defect = "empty-text"
 	beforeCommit       defect = "sent-before-commit"
+	doesNotWork        defect = "does-not-work"
+	arrivesExpired     defect = "arrives-expired"
 	afterCancel        defect = "sent-after-cancel"
 	unlisted           defect = "not-expected"
 	ordersHang         defect = "orders-hang"
@@ -72,6 +74,8 @@ var defects = []description{
 	{jobLost, "An email is not picked up again after the process that had it was interrupted"},
 	{dualWrite, "The order is committed before its email is stored"},
 	{lostInOutage, "Emails go missing when a database or a queue is down"},
+	{doesNotWork, "Emails arrive with a link or code that does not work"},
+	{arrivesExpired, "A link or code expires while its email waits to be sent"},
 	{lostUnexplained, "Emails go missing, and the cause is not known"},
 	{missingFile, "Emails arrive with a missing, empty or truncated attachment"},
 	{missingValue, "Emails arrive without their link, code or another value"},

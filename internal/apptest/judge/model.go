@@ -53,6 +53,7 @@ type Model struct {
 
 	// unanswered are the requests that the fake lacks, although the application works without them.
 	unanswered []string
+	opened     opened
 
 	Transport    string
 	parallel     int           // most emails in progress at the same time
@@ -105,6 +106,7 @@ func ModelOf(l Learned) *Model {
 	m.findKinds()
 	m.findOwners()
 	m.findLater(runsOf(l.Runs)[len(l.Runs)-1])
+	m.learnOpens(runsOf(l.Runs))
 	return m
 }
 
@@ -125,9 +127,11 @@ func (r *Run) split() (awaited, later []row) {
 		}
 	}
 	kinds = append(kinds, families(before)...)
+	followsOpen := r.followsOpen()
 	for _, a := range r.Rows {
 		own := shape(a.Subject)
 		switch {
+		case followsOpen(a):
 		case r.Swept > 0 && a.From > r.Swept:
 			later = append(later, a)
 		case r.ahead(a.From) == 0, len(before) < several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{Recipient: RecipientOf(a), Name: a.Subject}),

@@ -40,6 +40,7 @@ func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	f.Expected = f.Arrived + count(absent) + flood.missing
 	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
 	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
+	f.Unusable = count(unusable)
 	f.IdleP95Seconds, f.FloodP95Seconds = flood.idle.Seconds(), flood.behind.Seconds()
 	if j.record.Skipped == "" {
 		f.OrdersFailed = j.record.ordersFailed()
@@ -196,6 +197,7 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	note(f.OrdersFailed > 0 && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
 		f.OrdersFailed, len(r.Orders), theirs)
 	notes = append(notes, j.contentNotes()...)
+	notes = append(notes, j.openNotes()...)
 	note(flood.verdict == verify.Pass, "%s.", flood.said)
 	return append(notes, j.cancelNotes()...)
 }
@@ -204,7 +206,7 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 const mostEmails = 200
 
 // problems has the worst first.
-var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
+var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailUnusable, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
 
 func (t *tally) mail(what, recipient, name, detail string, attempts []row) reports.ApplicationMail {
 	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: detail}

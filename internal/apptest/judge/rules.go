@@ -27,6 +27,7 @@ var rules = []rule{
 	{"loss-in-doubt", verify.Invalid, (*judgement).lossInDoubt},
 	{"slow-without-flood", verify.Undecided, floodIs(verify.Undecided)},
 	{"open-finding", verify.Undecided, (*judgement).undecided},
+	{"open-unclear", verify.Undecided, (*judgement).openUnclear},
 	{"strangers", verify.Invalid, (*judgement).strangersGotEmails},
 	{"cancel-refused", verify.SkippedRun, (*judgement).cancelRefused},
 	{"cancel-failed", verify.Invalid, (*judgement).cancelFailed},
@@ -55,6 +56,7 @@ func limits(allow application.Allow) []limit {
 	return []limit{
 		{"unexpected emails", allow.Unexpected, []class{unwanted}},
 		{"missing emails", allow.Lost, []class{absent, overdue}},
+		{"unusable emails", 0, []class{unusable}},
 		{"avoidable duplicates", allow.Avoidable, []class{avoidable, willRepeat}},
 		{"unavoidable duplicates", allow.Unavoidable, []class{unavoidable}},
 		{"failed orders", *cmp.Or(allow.FailedOrders, new(application.Any)), []class{failedOrder}},

@@ -99,6 +99,9 @@ var stories = plots{
 			s.confirmAll()
 		}
 	}},
+	"a link does not work": {"finding does-not-work", opening(deadLink)},
+	"a link has expired":   {"finding arrives-expired", opening(retried(time.Minute, false))},
+	"open hangs":           {"open-unclear", opening(hangingOpen)},
 	"slow before the flood too": {"slow-without-flood", func(s *story) {
 		s.orders()
 		s.pass(10 * time.Second)
@@ -122,7 +125,7 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 	}
 	for name, c := range stories {
 		t.Run(name, func(t *testing.T) {
-			l, r := tell(1, Settings{Grace: grace}, c.plot)
+			l, r := tell(1, Settings{Grace: grace, Open: true}, c.plot)
 			l.Settings.Expect, l.Settings.Allow = l.Runs[0].Listed != nil, application.Allow{FailedOrders: new(application.Limit)}
 			require.Equal(t, c.want, reach(ModelOf(l).judge((*Run)(&r))))
 		})

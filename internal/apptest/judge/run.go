@@ -115,7 +115,7 @@ func (r *Run) Stored() (n int) {
 
 func (r *Run) List(lines []record.Line) {
 	other := lines
-	if r.Listed == nil || len(r.Steps) == 0 && len(lines) > 0 {
+	if r.Listed == nil || len(r.Steps)+len(r.Opens) == 0 && len(lines) > 0 {
 		r.Listed, other = lines, r.Listed
 	}
 	listed := map[record.Line]bool{}

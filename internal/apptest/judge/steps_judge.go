@@ -301,7 +301,7 @@ func (j *judgement) caseResults() (all []reports.ApplicationCase) {
 }
 
 // cellOrder has the worst last.
-var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseMissing, reports.CaseUnexpected}
+var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseUnusable, reports.CaseMissing, reports.CaseUnexpected}
 
 // cellOf is what one finding says about a case.
 func (t *tally) cellOf(c faults.Case, f finding) string {
@@ -319,6 +319,8 @@ func (t *tally) cellOf(c faults.Case, f finding) string {
 		return reports.CaseMissing
 	case f.class == unwanted:
 		return reports.CaseUnexpected
+	case f.class == unusable:
+		return reports.CaseUnusable
 	case f.class == avoidable:
 		return reports.CaseAvoidable
 	case f.class == unavoidable:

@@ -152,6 +152,7 @@ func wholeRun(all []reports.ApplicationFault, fault, label string) reports.Appli
 	when := func(so bool, result string) string { return map[bool]string{true: result}[so] }
 	c.Fault, c.Why = fault, f.Text
 	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, reports.CaseMissing),
+		when(f.Unusable > 0, reports.CaseUnusable),
 		when(f.Avoidable+f.Again > 0, reports.CaseAvoidable), when(f.Verdict == verify.Undecided, reports.CaseUndecided),
 		when(f.Unavoidable > 0, reports.CaseTwice), reports.CaseSafe)
 	return c

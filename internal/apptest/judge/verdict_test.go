@@ -582,7 +582,7 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 }
 
 func TestOnlyAFaultThatCouldHappenTakesPassAway(t *testing.T) {
-	l, passed := tell(1, Settings{Serves: true}, func(s *story) { s.confirmAll() })
+	l, passed := tell(1, Settings{Serves: true, Open: true}, func(s *story) { s.confirmAll() })
 	noChild := Record{Fault: "killed-child", Kills: true, Skipped: "no child", Inapplicable: true}
 	spared := Record{Fault: "stopped", Kills: true, Skipped: "web has kill: no"}
 	result := Conclude(l, []Record{passed, noChild})

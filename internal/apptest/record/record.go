@@ -34,6 +34,7 @@ type Settings struct {
 	Order     bool `json:"order,omitempty"`
 	Expect    bool `json:"expect,omitempty"`
 	Pending   bool `json:"pending,omitempty"`
+	Open      bool `json:"open,omitempty"`
 	SameEmail bool `json:"same_email,omitempty"`
 	Processes bool `json:"processes,omitempty"` // or compose
 	Serves    bool `json:"serves,omitempty"`    // a process has ready
@@ -128,6 +129,10 @@ type Record struct {
 	Unanswered []string `json:"unanswered,omitempty"`
 	// Unconnected counts the connections that the application could not open.
 	Unconnected int `json:"unconnected,omitempty"`
+
+	Opens []Open `json:"opens,omitempty"`
+	// Lifetimes were measured in another run, without a fault, because an email of this one did not work.
+	Lifetimes []Lifetime `json:"lifetimes,omitempty"`
 
 	Steps []Step `json:"steps,omitempty"`
 	// Followers says for each program of the application whether its clock follows the steps.

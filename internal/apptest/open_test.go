@@ -1,0 +1,63 @@
+package apptest
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/infra/setup"
+	"mailproof/harness/targets/application"
+)
+
+func TestOpenChoosesTheLinkAndTheCode(t *testing.T) {
+	const plain, page = "Subject: Hi\n\n", "Content-Type: text/html\n\n"
+	// § differs between customers.
+	for name, c := range map[string]struct{ mail, link, code string }{
+		"the own link, not the shared one": {mail: plain + "Log in at https://a.test/login or https://a.test/t/§", link: "https://a.test/t/1"},
+		"not the web version":              {mail: plain + "View https://a.test/v/§\nConfirm: https://a.test/t/§", link: "https://a.test/t/1"},
+		"never an unsubscribe link":        {mail: plain + "https://a.test/unsubscribe/§\nTo opt out: https://a.test/u/§"},
+		"nor the one of the header":        {mail: "List-Unsubscribe: <https://a.test/u/§>\n\nhttps://a.test/u/§ https://a.test/t/§", link: "https://a.test/t/1"},
+		"a page with a logo and a pixel": {link: "https://a.test/t?a=b&c=1", mail: page + `<a href="https://a.test/"><img src="https://a.test/logo.png"></a>
+			<img src="https://a.test/p/§.gif"><a href="https://a.test/u/§">Unsubscribe</a> <a href="https://a.test/t?a=b&amp;c=§">Go</a>`},
+		"the code, not the order's number": {mail: plain + "Order 10000§ from 2026. Your code is 73519§", code: "735191"},
+		"too long for a variable":          {mail: plain + "https://a.test/" + strings.Repeat("x", longestValue)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var b inbox
+			for n := range int64(3) {
+				b.add(row{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, []byte(strings.ReplaceAll(c.mail, "§", fmt.Sprint(n))))
+			}
+			link, code := b.choose(1)
+			require.Equal(t, [2]string{c.link, c.code}, [2]string{link, code})
+		})
+	}
+}
+
+func TestLongOpenFindsATokenThatExpiresBeforeTheRetry(t *testing.T) {
+	long(t)
+	_, err := exec.LookPath("python3")
+	if _, ok := setup.Faketime(); !ok || err != nil {
+		t.Skip("needs python3 and libfaketime")
+	}
+	for defect, want := range map[string][]string{"expired": {"arrives-expired"}, "none": nil} {
+		t.Run(defect, func(t *testing.T) {
+			t.Parallel()
+			file, err := application.Load("testdata/signup")
+			require.NoError(t, err)
+			file.Env, file.WithinWritten = map[string]string{"DEFECT": defect, "RETRY": "1200"}, false
+			c := config(t, file, "rejected-once")
+			result, err := Run(t.Context(), c)
+			require.NoError(t, err)
+			requireChecked(t, c.Dir, result)
+			var found []string
+			for _, f := range result.Distinct() {
+				found = append(found, f.ID)
+			}
+			require.Equal(t, want, found)
+			require.Equal(t, 12, result.Faults[0].Arrived, "the emails that open causes are not promised")
+		})
+	}
+}
