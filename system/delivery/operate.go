@@ -119,6 +119,7 @@ SELECT CASE
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR ` + cancellation + ` = 'stored'
       THEN CASE WHEN n.booking_id = '' OR n.dedupe_key LIKE 'request:%' THEN 'it is cancelled' ELSE 'the booking is cancelled' END
     WHEN ` + cancellation + ` = 'held' THEN 'its cancellation is in progress or parked'
+    WHEN n.status = 'DEAD' AND n.recipient = '' THEN 'its content was deleted after the retention: request it again under a new key'
     WHEN n.status = 'DEAD' THEN 'it is dead: replay it'
     WHEN n.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
     WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("n") + `)

@@ -41,6 +41,11 @@ func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
 		_, err = dead.Replay(t.Context(), asked)
 		require.ErrorContains(t, err, "content was deleted")
 	}
+	_, err = dead.SendAgain(t.Context(), asked)
+	require.ErrorContains(t, err, purge.Reason+": request it again under a new key")
+	asked.Key = "request:undecided"
+	_, err = dead.SendAgain(t.Context(), asked)
+	require.ErrorContains(t, err, "replay it")
 	s.request("discarded", attachment(3), http.StatusOK)
 	_, state := s.call("GET", "/notifications/discarded", "")
 	require.Subset(t, state, map[string]any{"status": "DEAD", "deleted": true})
