@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra/processes"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets"
+	"mailproof/system/delivery"
 	"mailproof/system/mail"
 )
 
@@ -32,6 +33,8 @@ type sandbox struct {
 	Monolith bool
 	// Templates is a folder of templates, and From the sender; "" keeps the built-in ones.
 	Templates, From string
+	// RequestEvents is the topic for the outcomes of requests; "" or "off": none.
+	RequestEvents string
 	// Out receives the progress, and then the instructions.
 	Out io.Writer
 }
@@ -47,7 +50,21 @@ func (c sandbox) check() error {
 	if _, _, err := mail.ParseFrom(c.From); c.From != "" && err != nil {
 		return fmt.Errorf("sender %q: %w", c.From, err)
 	}
+	if err := (delivery.Config{RequestEvents: c.RequestEvents}).ValidateEvents(); err != nil {
+		return fmt.Errorf("%s %q: %w", requestEventsVariable, c.RequestEvents, err)
+	}
 	return knownPolicy(c.Policy)
+}
+
+const requestEventsVariable = "NOTIFYD_REQUEST_EVENTS_TOPIC"
+
+// createRequestEvents creates that topic, and adds notifyd's setting for it to env.
+func (c sandbox) createRequestEvents(ctx context.Context, kafka infra.Kafka, env map[string]string) error {
+	if c.RequestEvents == "" || c.RequestEvents == "off" {
+		return nil
+	}
+	env[requestEventsVariable] = c.RequestEvents
+	return kafka.CreateTopic(ctx, c.RequestEvents, 1)
 }
 
 // mailSettings are the variables for the templates and the sender.
@@ -117,6 +134,9 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	}
 	if cfg.Monolith {
 		return cfg.runMonolith(ctx, system, server, dir)
+	}
+	if err := cfg.createRequestEvents(ctx, stack.Kafka(), system.Env); err != nil {
+		return fmt.Errorf("up: %w", err)
 	}
 	twilio, err := startSandboxTwilio(system.Env)
 	if err != nil {

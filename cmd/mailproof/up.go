@@ -22,6 +22,7 @@ func upCommand() *cobra.Command {
 			cfg.Out = cmd.OutOrStdout()
 			cfg.Templates = cmp.Or(cfg.Templates, os.Getenv(cfg.prefix()+"TEMPLATES"), os.Getenv("NOTIFYD_TEMPLATES"))
 			cfg.From = cmp.Or(os.Getenv(cfg.prefix()+"MAIL_FROM"), os.Getenv("NOTIFYD_MAIL_FROM"))
+			cfg.RequestEvents = os.Getenv(requestEventsVariable)
 			if err := cfg.check(); err != nil {
 				return usage(err)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/infra"
 )
 
 // The commands that "up --monolith" prints work as they are.
@@ -52,6 +53,31 @@ func TestUpSaysWhenAServiceEnds(t *testing.T) {
 	record(ended)
 	require.Equal(t, 1, strings.Count(out.String(), "has ended"))
 	require.Contains(t, out.String(), "notifyd has ended (signal: killed), see logs/notifyd-1.log")
+}
+
+type topicRecorder struct {
+	infra.Kafka
+	created string
+}
+
+func (r *topicRecorder) CreateTopic(_ context.Context, name string, _ int) error {
+	r.created += name
+	return nil
+}
+
+func TestUpCreatesTheRequestEventsTopic(t *testing.T) {
+	for setting, want := range map[string]string{"outcomes": "outcomes", "off": "", "": ""} {
+		kafka, env := &topicRecorder{}, map[string]string{}
+		require.NoError(t, sandbox{RequestEvents: setting}.createRequestEvents(t.Context(), kafka, env))
+		require.Equal(t, want, kafka.created)
+		require.Equal(t, want, env["NOTIFYD_REQUEST_EVENTS_TOPIC"])
+	}
+
+	t.Setenv("NOTIFYD_REQUEST_EVENTS_TOPIC", "no topic")
+	cmd := upCommand()
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs([]string{"--policy", "never"}) // so that no server starts if the topic is accepted
+	require.ErrorContains(t, cmd.Execute(), `NOTIFYD_REQUEST_EVENTS_TOPIC "no topic"`)
 }
 
 func TestUpPassesTheSMSCapsOn(t *testing.T) {
