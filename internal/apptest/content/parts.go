@@ -14,7 +14,8 @@ type Type int
 
 // The types of parts.
 const (
-	InFile Type = iota
+	InFile     Type = iota
+	InFileName      // which stays when a file is rendered again
 	InLink
 	InText
 	InEnvelope
@@ -71,7 +72,8 @@ func (e *Email) Words() []string { return strings.Fields(e.Subject + " " + e.Tex
 // Parts takes an email apart. Whatever stands between two words of the template is a value, also nothing.
 func (e *Email) Parts(template map[string]bool) (parts []Part) {
 	for _, f := range e.Files {
-		parts = append(parts, Part{Slot: f.Slot(), Value: f.Digest, Label: cmp.Or(f.Name, f.Type)})
+		parts = append(parts, Part{Slot: f.Slot(), Value: f.Digest, Label: cmp.Or(f.Name, f.Type)},
+			Part{Slot: Slot{InFileName, f.Slot().Name}, Value: f.Name, Label: f.Name})
 	}
 	for _, link := range e.Links {
 		parts = append(parts, linkParts(link)...)

@@ -149,7 +149,7 @@ func contentUnchecked(l Learned) []string {
 
 func showPart(p content.Part) string {
 	switch {
-	case p.Type == content.InFile:
+	case p.Type == content.InFile, p.Type == content.InFileName:
 		return "the attachment " + p.Label
 	case p.Type == content.InLink && len(p.Link) > 120:
 		return fmt.Sprintf("the link %.120s…", p.Link)

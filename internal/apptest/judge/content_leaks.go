@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/content"
@@ -16,10 +17,11 @@ import (
 var (
 	technical = regexp.MustCompile(`(?i)(?:\b|_)(?:utm_\w+|(?:batch|run|trace|worker|process|pid|host|server|instance|build|version|campaign|mailing|error|attempt)(?:e?s|_?id)?)(?:\b|_)`)
 	offer     = regexp.MustCompile(`(?i)coupon|promo|discount`)
-	access    = regexp.MustCompile(`(?i)reset|verif|confirm(?:\b|_)|activat|magic|log-?in|sign.?in|password|one-time|\botp\b`)
+	access    = regexp.MustCompile(`(?i)reset|verif|confirm(?:\b|_|ation_token)|activat|magic|log-?in|sign.?in|password|one-time|\botp\b`)
 	tokenKey  = regexp.MustCompile(`(?i)\?(?:\w*token|key|code|secret|t)$`)
 	greeting  = regexp.MustCompile(`(?i)\b(?:hi|hello|hey|dear|hallo|hola|bonjour)(?: customer| user)?$`)
 	reference = regexp.MustCompile(`(?i)\b(?:order|invoice|receipt|booking|ticket|customer|user|account)s?(?: number| no| id)?$`)
+	document  = regexp.MustCompile(`(?i)invoice|receipt|ticket|order|statement|payslip`)
 	digits    = regexp.MustCompile(`\d+`)
 	customerN = regexp.MustCompile(`(?i)customer\d+`)
 )
@@ -190,6 +192,10 @@ func (x spread) foreign(s *message, p content.Part, piled bool) string {
 			}
 		}
 	}
+	// Test data that is picked from a list by $N repeats when there are more orders than without a fault.
+	if f.stable > 0 && slices.ContainsFunc(holders, func(o *message) bool { return !x.reader(o.of.recipient) || x.record.ordersBy(o.of.recipient) > 1 }) {
+		return ""
+	}
 	owner := x.ownerOf(p)
 	if owner != "" && owner != me && greeted && f.stable == f.alone && f.own() && x.record.ordersFailed() == 0 {
 		return "which belongs to " + owner
@@ -240,7 +246,9 @@ func (x spread) personal(s, first *message, p content.Part) bool {
 	case !f.own(), x.besideOwn(s, p):
 		return false
 	case p.Type == content.InFile: // one that differs only by its time is equal in a burst
-		return 2*f.stable > f.alone || f.shared == 0 || content.HasDigit(p.Label)
+		return 2*f.stable > f.alone || document.MatchString(p.Label) || f.shared == 0 && x.usual.hadBurst()
+	case p.Type == content.InFileName:
+		return 2*f.stable > f.alone && x.ownerOf(p) != "" && (document.MatchString(p.Label) || len(s.Files) > len(x.usual.samples[0].Files))
 	case 2*f.stable > f.alone && x.ownerOf(p) != "": // a bare number may be a count or a price
 		return decisive && !strings.Contains(p.Label, "?") || reference.MatchString(p.Label) || greeting.MatchString(p.Label) ||
 			content.IsToken(p.Value) || decisive && tokenKey.MatchString(p.Label) || p.Type == content.InText && shape(p.Value) == p.Value
@@ -256,6 +264,16 @@ func (x spread) besideOwn(s *message, p content.Part) bool {
 		return len(slices.DeleteFunc(s.values(p.Slot), func(v string) bool { return len(h[p.Slot][v]) != 1 }))
 	}
 	return len(s.values(p.Slot)) <= len(sample.values(p.Slot)) && own(s, x.held) >= max(1, own(sample, x.usual.held[sample.run]))
+}
+
+// hadBurst reports whether three samples came within a second, so that two of them have the same time.
+func (t *template) hadBurst() bool {
+	for i := 2; i < len(t.samples); i++ {
+		if a, b := t.samples[i-2], t.samples[i]; a.run == b.run && Since(b.row.From, a.row.From) < time.Second {
+			return true
+		}
+	}
+	return false
 }
 
 func otherToken(s *message, p content.Part) bool {
@@ -306,7 +324,7 @@ func (s *message) values(slot content.Slot) (values []string) {
 func (x spread) piledUp() map[content.Slot]bool {
 	piled := map[content.Slot]bool{}
 	for slot, held := range x.held {
-		if slot.Type != content.InFile && (slot.Type != content.InEnvelope || !x.Order) {
+		if slot.Type != content.InFile && slot.Type != content.InFileName && (slot.Type != content.InEnvelope || !x.Order) {
 			continue
 		}
 		length, emails, grown, longest := map[string]int{}, map[transaction]bool{}, 0, 0

@@ -27,7 +27,7 @@ func essentialsOf(samples []*message) *essentials {
 	e, tried := &essentials{samples: samples}, map[content.Slot]bool{}
 	for _, s := range samples {
 		for _, p := range s.parts {
-			if tried[p.Slot] || content.Blank(p.Value) || p.Type == content.InEnvelope {
+			if tried[p.Slot] || content.Blank(p.Value) || p.Type == content.InEnvelope || p.Type == content.InFileName {
 				continue
 			}
 			if tried[p.Slot] = true; e.all(func(o *message) bool { return o.fills(p.Slot) || slices.ContainsFunc(o.blanks(p.Slot), credential) }) {
@@ -151,7 +151,7 @@ func (e *essentials) damagedFile(s *message, slot content.Slot) cause {
 		switch {
 		case f.Size == 0 && most > 0 && (least > 0 || !strings.HasPrefix(f.Type, "text/")): // a list may have no lines
 			return lacks("the attachment %s is empty; otherwise it has up to %d bytes", name, most)
-		case i < counts[0] && !f.Whole && (whole || f.Size < least-max(2*(most-least), least/10, 16)):
+		case i < counts[0] && len(own) <= slices.Max(counts) && !f.Whole && (whole || f.Size < least-max(2*(most-least), least/10, 16)):
 			return lacks("the attachment %s is truncated or damaged: it has %d bytes, and %d or more without a fault", name, f.Size, least)
 		case slices.Contains(own[:i], f) && (len(own) > slices.Max(counts) && len(counts) == 1 || len(counts) >= 2*several):
 			return because(repeatedFile, "it has the attachment "+name+" more than once", "Build a new message for each attempt. One that is used again keeps its attachments.")

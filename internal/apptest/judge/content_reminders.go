@@ -89,15 +89,10 @@ func (t *tally) doubledReminders() (found []finding, explained int) {
 	}
 	learned := t.bursts(t.runs[len(t.runs)-1])
 	for _, b := range all {
-		n, orders := 1, 0
+		n, orders := 1, r.ordersBy(b.recipient)
 		for i := 1; i < len(b.rows); i++ {
 			if !t.history.unavoidable(b.rows[i-1], b.rows[i]) {
 				n++
-			}
-		}
-		for _, o := range r.Orders {
-			if o.Email == b.recipient {
-				orders++
 			}
 		}
 		if !t.Order { // each email may stand for an order with its own reminder
@@ -125,6 +120,15 @@ func (t *tally) doubledReminders() (found []finding, explained int) {
 		found = append(found, f)
 	}
 	return found, explained
+}
+
+func (r *Run) ordersBy(customer string) (n int) {
+	for _, o := range r.Orders {
+		if o.Email == customer {
+			n++
+		}
+	}
+	return n
 }
 
 // mostOfKind is the largest number of such reminders that a customer has in some bursts.

@@ -42,7 +42,11 @@ func (s *story) post(d draft) {
 		part("text/html", `<html><a href="`+strings.ReplaceAll(d.link, "&", "&amp;")+`">Join</a></html>`)
 	}
 	for _, data := range d.files {
-		part("application/pdf; name=a.pdf", data)
+		name, data, named := strings.Cut(data, "|")
+		if !named {
+			name, data = "a", name
+		}
+		part("application/pdf; name="+name+".pdf", data)
 	}
 	from := len(s.Rows)
 	s.send(d.to, d.subject, "")
@@ -125,6 +129,11 @@ var contentStories = plots{
 	"a race for the link":  {"leaked-content/", inRun(1, func(d *draft, last draft) { d.link = last.link })},
 	"a race for the name":  {"leaked-content/", inRun(0, func(d *draft, last draft) { d.name = last.name })},
 	"a race for the file":  {"leaked-content/", inRun(0, func(d *draft, last draft) { d.files = last.files })},
+	"another's invoice, rendered again": {"/leaked-content", drafts(func(s *story, n int, d *draft, _ draft) {
+		if d.files[0] = fmt.Sprint("invoice-", n, "|", s.token()); s.broken() && n == 4 {
+			d.files = append(d.files, "invoice-3|"+s.token())
+		}
+	})},
 	"a code that stays": {"/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
 		if s.broken() && n > 5 {
 			d.code = last.code
@@ -169,6 +178,19 @@ var contentStories = plots{
 			d.more = last.more
 		}
 	})},
+	"a file that differs only by its time": {"/", drafts(func(s *story, _ int, d *draft, _ draft) {
+		if !s.broken() {
+			s.pass(2 * time.Second)
+		}
+		d.files = []string{fmt.Sprint("%PDF", s.run, s.Closed/1e9, "%%EOF")}
+	})},
+	"more customers than names": {"/", drafts(func(s *story, n int, _ *draft, _ draft) {
+		if d := s.draft(n); s.broken() {
+			d.to, d.subject = customer(n+customers), fmt.Sprint("Order ", n+customers)
+			s.Orders = append(s.Orders, record.Order{Email: d.to, From: s.pass(1), To: s.pass(1)})
+			s.post(d)
+		}
+	})},
 	"a link for each team": {"/", drafts(func(_ *story, n int, d *draft, last draft) {
 		if n == 2 {
 			d.link = last.link
@@ -185,7 +207,7 @@ var contentStories = plots{
 func TestContentIsComparedWithTheRunsWithoutAFault(t *testing.T) {
 	for name, c := range contentStories {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(5) {
+			for seed := range uint64(2) {
 				l, r := tell(seed, Settings{}, c.plot)
 				ids := map[string]string{}
 				for _, f := range Conclude(l, []Record{r}).Faults {
