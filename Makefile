@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks clean
+.PHONY: docs help deps build install uninstall dist test test-long lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -96,8 +96,9 @@ public-names: ## list the new public Go names in .ci/public.txt; each must then 
 	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./released
 	@$(BIN)/ci/released list-public
 
-docs: ## write the tables of settings, checks, faults and replies in docs/ from the code
-	$(GO) test ./system/envconfig ./system/mail ./harness/faults ./scenarios -run Docs -update
+# One package at a time, because several write to the same page.
+docs: ## regenerate the reference in docs/ from the code
+	$(GO) test -p 1 -vet=off $$(grep -rl --include='*_test.go' '"mailproof/internal/docgen"' ./cmd ./harness ./internal ./scenarios ./system | xargs -n 1 dirname | sort -u) -run '^TestDocs' -update
 
 fmt: ## format the code
 	$(GO) tool gofumpt -l -w $$(git ls-files '*.go')
@@ -115,7 +116,7 @@ plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes docs/st
 	@mkdir -p runs && rm -f runs/plans.jsonl
 	PLANS_ROWS=$(or $(ROWS),1000000) PLANS_OUT=$(CURDIR)/runs/plans.jsonl $(GO) test -count=1 -p 1 -timeout 30m \
 		-run TestNoStatementScansTheTable ./system/delivery ./system/outbox ./system/booking
-	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl > docs/statement-plans.md
+	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl | $(GO) run ./internal/docgen/measured docs/statement-plans.md
 
 growth: ## dead rows and sizes of the tables under a steady load, 8 minutes (ARGS="-rate 200 -for 8m")
 	$(GO) test -run '^$$' -bench Growth -benchtime 1x -timeout 0 ./system/delivery/internal/growth -args $(or $(ARGS),-rate 200 -for 8m -every 30s)
@@ -139,6 +140,9 @@ clients: ## show what real mail clients report after each SMTP fault; writes doc
 sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 	@bash fakes/resendapi/sdks/run.sh
 	@bash reports/sdktable/run.sh
+
+pictures: build ## take the screenshots of docs/img/ from the demo, the fake and a chaos run (RUN=runs/latest)
+	@bash reports/pictures/run.sh "$(RUN)"
 
 clean: ## remove what the commands above made here (runs/, bin/ and dist/)
 	rm -rf $(BIN) runs dist

@@ -21,4 +21,4 @@ for seed in "${seeds[@]}"; do
 		echo "$name ended with exit code $?: $1/$name.log"' "$seed" "$out"
 done
 table=$(go run ./reports/enginetable "${seeds[@]/#/runs/engines/}")
-TABLE=$table perl -0pi -e 's/(<!-- table -->\n).*?(<!-- end -->)/$1$ENV{TABLE}\n$2/s' docs/engines.md
+go run ./internal/docgen/measured docs/engines.md <<<"$table"

@@ -30,8 +30,13 @@ func read(t *testing.T, name string) string {
 	return string(body)
 }
 
-// pages are the Markdown files of the repository.
+// pages are the Markdown files of the repository, except test data.
 func pages(t *testing.T) []string {
+	t.Helper()
+	return slices.DeleteFunc(markdownFiles(t), func(name string) bool { return strings.Contains(name, "testdata/") })
+}
+
+func markdownFiles(t *testing.T) []string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md")
 	cmd.Dir = repository
@@ -39,7 +44,7 @@ func pages(t *testing.T) []string {
 	if err != nil {
 		t.Skipf("not a git checkout: %v", err)
 	}
-	return slices.DeleteFunc(strings.Fields(string(out)), func(name string) bool { return strings.Contains(name, "testdata/") })
+	return strings.Fields(string(out))
 }
 
 var (

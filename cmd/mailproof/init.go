@@ -10,17 +10,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/schema"
 )
 
 func initCommand() *cobra.Command {
-	return &cobra.Command{
+	var printSchema bool
+	cmd := &cobra.Command{
 		Use:   "init [FOLDER]",
 		Short: "Write mailproof.yaml for the application in a folder",
 		Long: `Looks at the application's files for the names of its settings, its services and its
 processes, and writes mailproof.yaml next to them. If there is a compose file, and Docker
-is running, the test runs its containers. An existing file is not changed.`,
+is running, the test runs its containers. An existing file is not changed.
+
+For completion and validation in your editor, save the file's JSON Schema next to it:
+
+  mailproof init --schema > mailproof.schema.json
+
+and begin mailproof.yaml with this line:
+
+  # yaml-language-server: $schema=./mailproof.schema.json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if printSchema {
+				if len(args) > 0 {
+					return usage(errors.New("--schema takes no argument: redirect its output to a file"))
+				}
+				return schema.Write(cmd.OutOrStdout())
+			}
 			dir := "."
 			if len(args) > 0 {
 				dir = args[0]
@@ -45,4 +61,6 @@ is running, the test runs its containers. An existing file is not changed.`,
 			return file.Close()
 		},
 	}
+	cmd.Flags().BoolVar(&printSchema, "schema", false, "print the JSON Schema of mailproof.yaml, and write no file")
+	return cmd
 }

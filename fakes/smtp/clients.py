@@ -190,8 +190,7 @@ def main():
             subprocess.run(["postfix", "-c", tmp / "postfix", "stop"], capture_output=True)
             fake.process.terminate()
             fake.process.wait()
-    page = pathlib.Path("docs/fakes-smtp-clients.md")
-    page.write_text(re.sub(r"(?m)(^\|.*\n)+", lambda _: "\n".join(table) + "\n", page.read_text(), count=1))
+    subprocess.run(["go", "run", "./internal/docgen/measured", "docs/fakes-smtp-clients.md"], input="\n".join(table).encode(), check=True)
 
 
 if __name__ == "__main__":

@@ -1,11 +1,8 @@
 package faults
 
 import (
-	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/docgen"
 )
-
-var update = flag.Bool("update", false, "write the tables of docs/faults.md")
 
 func TestEachFaultIsComplete(t *testing.T) {
 	t.Parallel()
@@ -60,19 +56,8 @@ func TestTheRecordHasTheHarmWhateverTheTargetSays(t *testing.T) {
 func TestDocsListEveryFault(t *testing.T) {
 	t.Parallel()
 	const page = "../../docs/faults.md"
-	old, err := os.ReadFile(page)
-	require.NoError(t, err)
-	text := string(old)
-	for mark, in := range map[string]Use{"applications": InApplications, "system": BuiltIn} {
-		generated := regexp.MustCompile(`(?s)<!-- ` + mark + `: .*?<!-- end -->`)
-		require.Regexp(t, generated, text)
-		text = generated.ReplaceAllLiteralString(text, "<!-- "+mark+": generated from harness/faults/catalogue.go -->\n"+table(in)+"<!-- end -->")
-	}
-	if *update {
-		require.NoError(t, os.WriteFile(page, []byte(text), 0o644))
-		return
-	}
-	require.Equal(t, text, string(old), "run: go test ./harness/faults -run Docs -update")
+	docgen.Block(t, page, "applications", table(InApplications))
+	docgen.Block(t, page, "system", table(BuiltIn))
 }
 
 func table(in Use) string {

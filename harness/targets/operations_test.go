@@ -56,14 +56,18 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 		}
 	}
 
-	readme, err := os.ReadFile(filepath.Join(operationsDir, "README.md"))
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	require.NoError(t, err)
 	for name := range exported {
 		if strings.HasPrefix(name, "go_") || strings.HasPrefix(name, "process_") || strings.HasPrefix(name, "promhttp_") {
 			continue
 		}
 		base := regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(name, "")
-		require.Contains(t, string(readme), "`"+strings.Replace(base, "notifyd_outbox_", "outbox_", 1)+"`", "docs/operations/README.md does not explain it")
+		row := "| `" + base + "` |"
+		if base != name {
+			row += " histogram |"
+		}
+		require.Contains(t, string(page), row, "register it in TestDocsListEveryMetric, and run: make docs")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Command sdktable runs the providers' official SDKs for Python and Node against the fakes, and writes
-// what they do after each fault as a page. run.sh installs them.
+// what they do after each fault as a table. run.sh installs them.
 //
 // The SDKs call their real host names, so it runs them only in a network of its own.
 package main
@@ -74,7 +74,7 @@ type call struct {
 func main() {
 	guardian.MaybeRun()
 	sdks := flag.String("sdks", "", "folder with venv/ and node_modules/")
-	page := flag.String("page", "docs/sdks.md", "file to write")
+	page := flag.String("page", "", "file for the table, in place of standard output")
 	wait := flag.Duration("wait", 200*time.Second, "how long a call may take")
 	flag.Parse()
 	inside, code, err := application.Isolate()
@@ -115,6 +115,10 @@ func run(sdks, page string, wait time.Duration) (err error) {
 	defer func() { err = errors.Join(err, system.Close(context.WithoutCancel(ctx))) }()
 	calls, err := measure(ctx, system, logs, wait)
 	if err != nil {
+		return err
+	}
+	if page == "" {
+		_, err = fmt.Print(pageOf(calls, wait))
 		return err
 	}
 	return os.WriteFile(page, []byte(pageOf(calls, wait)), 0o644)

@@ -40,26 +40,6 @@ func (c *call) cell() string {
 	return fmt.Sprintf("**%s**; %s", copies, c.Saw)
 }
 
-const head = `# What the providers' SDKs do after a fault
-
-Each cell has **how many copies the customer receives,** and what the caller sees, for one call of an official SDK with its default
-settings. ` + "`make sdks`" + ` writes this page. It installs the newest SDKs, and runs them against the fakes, with their real host names, in a
-network of their own ([providers.md](providers.md)). No real provider was asked.
-
-`
-
-const foot = `
-Each fault strikes only the first request of a call, so two copies mean that the SDK has sent it again by itself.
-
-| fault | what the fake does |
-|---|---|
-| lost reply | stores the message, and closes the connection |
-| hang | stores the message, and never responds. "Still waits" means that the call had not ended after %.0f s |
-| 500 after storing | stores the message, and returns 500 |
-| throttle | stores nothing, and responds as the provider does at its rate limit |
-| partly failed batch | responds to a batch of three emails with status 200; the second has failed temporarily (at Postmark, its result has only ErrorCode and Message). A dash means that the API has no result for each email |
-`
-
 // pageOf has a row for each API and language.
 func pageOf(calls [][]call, wait time.Duration) string {
 	table := "| API | SDK |"
@@ -79,5 +59,5 @@ func pageOf(calls [][]call, wait time.Duration) string {
 			table += fmt.Sprintf("| %s | %s |\n", api.name, strings.Join(cells, " | "))
 		}
 	}
-	return head + table + fmt.Sprintf(foot, wait.Seconds())
+	return table + fmt.Sprintf("\n\"Still waits\" means after %.0f s.\n", wait.Seconds())
 }

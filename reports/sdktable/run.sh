@@ -9,4 +9,4 @@ python3 -m venv "$dir/venv"
 "$dir/venv/bin/pip" install --quiet --disable-pip-version-check boto3 sendgrid twilio mailgun postmark-python
 npm install --prefix "$dir" --no-audit --no-fund --silent \
   @aws-sdk/client-ses @aws-sdk/client-sesv2 @sendgrid/mail twilio mailgun.js form-data postmark
-go run ./reports/sdktable -sdks "$dir" "$@"
+go run ./reports/sdktable -sdks "$dir" "$@" | go run ./internal/docgen/measured docs/sdks.md

@@ -35,7 +35,7 @@ func NewAPI(s *Service, reg prometheus.Registerer, log *slog.Logger) *API {
 	a := &API{
 		service: s, log: log,
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "booking_requests_total", Help: "Requests by operation and result.",
+			Name: "booking_requests_total", Help: "Requests by operation and result; unknown means that the reply to the commit was lost.",
 		}, []string{"op", "result"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "booking_request_seconds", Help: "Time to respond, by operation.",

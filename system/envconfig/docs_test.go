@@ -1,7 +1,6 @@
 package envconfig
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -18,9 +17,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "write the tables of docs/settings.md")
+	"mailproof/internal/docgen"
+)
 
 const (
 	repository   = "../.."
@@ -35,21 +34,9 @@ var services = []struct{ name, dir, config string }{
 }
 
 func TestDocsListEverySetting(t *testing.T) {
-	t.Parallel()
-	old, err := os.ReadFile(settingsPage)
-	require.NoError(t, err)
-	text := string(old)
 	for _, s := range services {
-		generated := regexp.MustCompile(`(?s)<!-- ` + s.name + `: .*?<!-- end -->`)
-		require.Regexp(t, generated, text)
-		table := settingsTable(t, strings.ToUpper(s.name)+"_", tags(t, s.dir, s.config))
-		text = generated.ReplaceAllLiteralString(text, fmt.Sprintf("<!-- %s: generated from %s by make docs -->\n%s<!-- end -->", s.name, s.dir, table))
+		docgen.Block(t, settingsPage, s.name, settingsTable(t, strings.ToUpper(s.name)+"_", tags(t, s.dir, s.config)))
 	}
-	if *update {
-		require.NoError(t, os.WriteFile(settingsPage, []byte(text), 0o644))
-		return
-	}
-	require.Equal(t, text, string(old), "run: make docs")
 }
 
 var requirementCode = regexp.MustCompile(`\b(M6|A1|A2|OB|TRAP|CASE)-\w`)

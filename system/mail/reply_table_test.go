@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -17,9 +16,9 @@ import (
 	"github.com/emersion/go-smtp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "write the table of docs/replies.md")
+	"mailproof/internal/docgen"
+)
 
 const (
 	shop = "shop@sender.example"
@@ -104,8 +103,7 @@ func TestWordsOfAnAddressDecideNothing(t *testing.T) {
 
 func TestDocsShowTheTable(t *testing.T) {
 	t.Parallel()
-	const path, mark = "../../docs/replies.md", "<!-- made by: go test ./system/mail -run TestDocsShowTheTable -update -->\n"
-	table := "\n| the reply says | at | about | source |\n|---|---|---|---|\n"
+	table := docgen.Header("the reply says", "at", "about", "source")
 	for _, r := range slices.Concat(replyTable, twilioTable) {
 		require.NotEmpty(t, r.source, r.what)
 		about := cmp.Or(string(r.about), "email")
@@ -116,15 +114,7 @@ func TestDocsShowTheTable(t *testing.T) {
 		}
 		table += fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, r.at.name, about, links(r.source))
 	}
-	doc, err := os.ReadFile(path)
-	require.NoError(t, err)
-	parts := strings.Split(string(doc), mark)
-	require.Len(t, parts, 3)
-	if *update {
-		parts[1] = table + "\n"
-		require.NoError(t, os.WriteFile(path, []byte(strings.Join(parts, mark)), 0o644))
-	}
-	require.Equal(t, table+"\n", parts[1], "run the test with -update")
+	docgen.Block(t, "../../docs/replies.md", "replies", table)
 }
 
 func links(sources string) string {

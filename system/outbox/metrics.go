@@ -68,9 +68,9 @@ func NewCollector(q *pgxpool.Pool, relay *Relay) prometheus.Collector {
 		oldest: prometheus.NewDesc("outbox_oldest_unpublished_seconds",
 			"Age of the oldest unpublished event; alert above 60.", nil, nil),
 		dead:    prometheus.NewDesc("outbox_dead", "Events given up after repeated refusals; alert when it rises.", nil, nil),
-		leading: prometheus.NewDesc("outbox_relay_leading", "1 where this process's relay holds the lock.", nil, nil),
+		leading: prometheus.NewDesc("outbox_relay_leading", "1 where this process's relay holds the lock; one process must.", nil, nil),
 		records: prometheus.NewDesc("outbox_relay_records_total",
-			"Records produced by this process's relay, by result.", []string{"result"}, nil),
+			"Records produced by this process's relay: published, failed, rejected.", []string{"result"}, nil),
 		lost: prometheus.NewDesc("outbox_relay_sessions_lost_total",
 			"Database sessions, and with them the lock, that this process's relay lost or could not open.", nil, nil),
 	}

@@ -2,7 +2,7 @@
 // file PLANS_OUT:
 //
 //	PLANS_OUT=plans.jsonl go test -run TestNoStatementScansTheTable ./system/...
-//	go run ./system/explaintest/explaintable plans.jsonl > docs/statement-plans.md
+//	go run ./system/explaintest/explaintable plans.jsonl | go run ./internal/docgen/measured docs/statement-plans.md
 package main
 
 import (
@@ -24,18 +24,7 @@ func main() {
 	}
 }
 
-const head = `# The plans of the statements
-
-Written by ` + "`make plans`" + `, which runs TestNoStatementScansTheTable of system/delivery, system/outbox and
-system/booking with %d rows in the large tables. Each statement was executed as a prepared statement with the
-plan for the values at hand (custom) and with the one for any values (generic); of several calls the one that
-examined most rows counts. The test fails for a sequential scan of a table of more than a thousand rows, and for
-more rows than the statement's limit or the number of rows in the state that it asks about explains.
-
-*Rows* are those that scans read, filtered ones included (*filtered* says how many). *Pages* are 8 KiB each, for
-scans, locks, changed rows and their index entries together. Times are for information: the machine had other
-work. "+ event" is the same statement where it writes the mail event as well.
-`
+const head = "The large tables have %d rows.\n"
 
 func run(files []string, w io.Writer) error {
 	var looks []explaintest.Look

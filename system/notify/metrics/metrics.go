@@ -63,42 +63,42 @@ var tail = []float64{
 func New() *Set {
 	s := &Set{Registry: prometheus.NewRegistry()}
 	s.deliveries = s.counter("deliveries_total", "messages handed to a worker", "lane", "redelivered")
-	s.claims = s.counter("claims_total", "claims by result: won, settled, later", "lane", "answer")
-	s.sends = s.counter("sends_total", "attempts by outcome", "lane", "outcome")
+	s.claims = s.counter("claims_total", "claims by result: won (the worker got the row), settled (nothing left to do), later (not due, or another worker has it)", "lane", "answer")
+	s.sends = s.counter("sends_total", "attempts by outcome: accepted, transient, permanent, ambiguous (outcome unknown), sender-rejected", "lane", "outcome")
 	s.retries = s.counter("retry_publishes_total", "confirmed publishes to a retry queue", "tier")
-	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue", "lane", "cause")
-	s.revived = s.counter("dead_letters_revived_total", "dead letters whose email was alive and was published again, by why they were there", "lane", "cause")
-	s.acks = s.counter("acks_total", "acks by whether the session of the delivery was still there", "lane", "result")
+	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue: dead (the email is DEAD), unreadable (names no email), failed (handling panicked, or failed while Postgres worked)", "lane", "cause")
+	s.revived = s.counter("dead_letters_revived_total", "dead letters that were published again because their email could still be sent", "lane", "cause")
+	s.acks = s.counter("acks_total", "acks by result: ok, stale (the connection had ended, so the message is redelivered)", "lane", "result")
 	s.stops = s.counter("refused_settles_total", "outcomes that came too late, because another worker had taken the row", "lane")
-	s.bridge = s.counter("bridge_events_total", "events read from Kafka by what became of them", "result")
-	s.campaigns = s.counter("campaign_mails_total", "emails that campaigns asked for: new, known", "result")
+	s.bridge = s.counter("bridge_events_total", "events read from Kafka: inserted (new email), duplicate, published, stale (too old to send), parked (malformed, or always failing), cancelled", "result")
+	s.campaigns = s.counter("campaign_mails_total", "emails that campaigns requested: new, known (requested before)", "result")
 	s.requests = s.counter("requests_total", "requests for a notification, over HTTP and Kafka: accepted, repeated, cancelled, invalid, conflict", "result")
-	s.recoveries = s.counter("sweeper_rescues_total", "emails recovered by the sweeper, by cause; without an outage there should be none", "cause")
+	s.recoveries = s.counter("sweeper_rescues_total", "emails recovered by the sweeper: lease-over (the worker died), overdue (wake-up message lost), dead-unstamped (dead letter missing), unknown-unalerted (alert missing); without an outage there should be none", "cause")
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
-	s.webhooks = s.counter("webhooks_total", "requests of the mail provider by result: found, known, bounced, not-yet, ignored, refused, failed, conflict", "result")
+	s.webhooks = s.counter("webhooks_total", "the provider's webhooks: found (an UNKNOWN email was sent), known (no news), bounced, not-yet (attempt in progress), ignored (not our email), refused (bad signature or too old), failed (database unavailable), conflict (the provider has an email recorded as unsent)", "result")
 	s.reports = s.counter("provider_reports_total", "later reports of the provider about accepted emails, each once by event: bounced, complained, failed, suppressed", "lane", "event")
-	s.reconciled = s.counter("reconciled_total", "looks at an UNKNOWN email by result: found, absent, asked, open, moved-on, failed", "result")
+	s.reconciled = s.counter("reconciled_total", "lookups of an UNKNOWN email: found (sent), absent (not sent), asked (resent with the same key), open (no proof yet), moved-on (already resolved), failed (log unreadable)", "result")
 	s.waits = s.counter("dependency_waits_total", "failed calls to a dependency that are repeated", "duty")
-	s.panics = s.counter("panics_total", "panics that ended one message, request or round, by task", "task")
+	s.panics = s.counter("panics_total", "recovered panics, each of which ended one message, request or round; the log has the stack", "task")
 	s.sendSeconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: "notifyd", Name: "send_seconds", Help: "duration of one attempt", Buckets: tail,
 	}, []string{"lane"})
 	s.holdSeconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: "notifyd", Name: "claim_seconds",
-		Help:    "from before a claim until its outcome is recorded: what the lease must cover; its p99.9 belongs well below notifyd_limit_seconds{limit=\"lease\"}",
+		Help:    "from a claim, or its last extension, until its outcome is recorded: what the lease must cover; its p99.9 belongs well below notifyd_limit_seconds{limit=\"lease\"}",
 		Buckets: tail,
 	}, []string{"lane"})
 	s.mailSeconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Namespace: "notifyd", Name: "mail_seconds", Help: "from the row of an email, or its send_after, to SENT",
+		Namespace: "notifyd", Name: "mail_seconds", Help: "from the row of an email, or its send_after, to SENT, retries included",
 		Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400},
 	}, []string{"lane"})
 	s.throttles = s.counter("throttles_total", "replies that are about the rate or the connections (429, 454, 432); they cost the email no attempt", "lane")
 	s.held = s.counter("rate_limit_wait_seconds_total", "time that workers waited for the lane's own token bucket", "lane")
 	s.amqp = s.counter("amqp_state_changes_total", "changes of a link's state: waiting, connected, lost, blocked, unblocked; connected beyond the first is a reconnect", "link", "state")
-	s.failures = s.counter("sample_failures_total", "samples that could not be taken; their gauges are absent meanwhile", "source")
-	s.postponed = s.counter("postponed_total", "claims that were given back because the mail server was slow for the recipient's domain, or large attachments had to wait for memory", "lane")
+	s.failures = s.counter("sample_failures_total", "failed readings of sampled gauges, which are absent meanwhile: database, rabbitmq, kafka", "source")
+	s.postponed = s.counter("postponed_total", "emails postponed, at no cost in attempts, because the mail server was slow for their domain or attachments had to wait for memory", "lane")
 	s.lanePaused = s.gauge("lane_paused", "1 while the mail server rejects the sender or is unavailable", "lane")
-	s.slow = s.gauge("slow_sends", "attempts in progress that take long, so that their workers handle other emails", "lane")
+	s.slow = s.gauge("slow_sends", "attempts in progress for over 1 s; their workers handle other emails meanwhile, up to NOTIFYD_SLOW_SENDS", "lane")
 	s.inFlight = s.gauge("sends_in_flight", "attempts in progress", "lane")
 	s.connected = s.gauge("amqp_connected", "1 while a link has a session and is not blocked", "link")
 	s.limits = s.gauge("limit_seconds", "configured limits: lease, send_deadline", "limit")
@@ -106,16 +106,16 @@ func New() *Set {
 	s.sampled = map[string]*prometheus.GaugeVec{}
 	for name, help := range map[string]string{
 		MailsWaiting: "rows PENDING or FAILED", MailsDue: "waiting rows that are due now",
-		OldestDue: "since when the longest waiting due row is due", MailsSending: "rows SENDING",
+		OldestDue: "how long the oldest due row has been due", MailsSending: "rows SENDING",
 		LeasesExpired: "rows SENDING past their lease", MailsUnknown: "rows UNKNOWN", OldestUnknown: "age of the oldest UNKNOWN row",
 		MailsDead: "rows DEAD, discarded ones included", DeadUnpublished: "DEAD rows without a confirmed dead letter and alert",
 	} {
-		s.sampled[name] = s.gauge(name, help, "lane")
+		s.sampled[name] = s.gauge(name, "sampled: "+help, "lane")
 	}
-	s.sampled[ParkedEvents] = s.gauge(ParkedEvents, "parked events that wait for a decision")
-	s.sampled[QueueMessages] = s.gauge(QueueMessages, "messages that wait for a consumer; prefetched ones are not counted", "queue")
-	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "consumers of a queue, of all processes", "queue")
-	s.sampled[KafkaLag] = s.gauge(KafkaLag, "events that the bridge's group has not committed", "partition")
+	s.sampled[ParkedEvents] = s.gauge(ParkedEvents, "sampled: parked events that wait for a decision")
+	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one in q.notify.campaign covers up to 250 emails", "queue")
+	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "sampled: consumers of a queue, of all processes", "queue")
+	s.sampled[KafkaLag] = s.gauge(KafkaLag, "sampled: events that the bridge's group has not committed", "partition")
 	s.Registry.MustRegister(s.sendSeconds, s.holdSeconds, s.mailSeconds,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.registerOldNames()

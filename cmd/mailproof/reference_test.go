@@ -1,0 +1,45 @@
+//go:build linux
+
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/docgen"
+)
+
+func TestDocsShowEveryCommand(t *testing.T) {
+	docgen.Block(t, repository+"/docs/reference/commands.md", "mailproof", docgen.Help(t, rootCommand("mailproof")))
+}
+
+func TestInitPrintsThePublishedSchema(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	root := rootCommand("mailproof")
+	root.SetOut(&out)
+	require.NoError(t, execute(t.Context(), root, []string{"init", "--schema"}))
+	require.Equal(t, read(t, "docs/reference/mailproof.schema.json"), out.String())
+	require.ErrorContains(t, execute(t.Context(), rootCommand("mailproof"), []string{"init", "--schema", "out.json"}), "takes no argument")
+}
+
+// Words are counted as by "wc -w", so code and the bars of tables count too.
+func TestTheManualStaysShort(t *testing.T) {
+	t.Parallel()
+	generated := []string{"docs/benchmarks/m06-notification.md", "docs/crash-table.md", "docs/results.md"}
+	total := 0
+	for _, page := range markdownFiles(t) {
+		if !slices.Contains(generated, page) {
+			words := len(strings.Fields(docgen.Prose(read(t, page))))
+			t.Logf("%6d %s", words, page)
+			total += words
+		}
+	}
+	t.Logf("%6d words that are not generated", total)
+	assert.LessOrEqual(t, total, 40_000, "words of the manual")
+	assert.LessOrEqual(t, len(strings.Fields(read(t, "README.md"))), 900, "words of README.md")
+}

@@ -1,0 +1,104 @@
+// Package docgen maintains the generated blocks of the manual:
+//
+//	<!-- generated: NAME, by make TARGET -->
+//	<!-- end -->
+//
+// A test calls [Block] with the text that the code yields. "make docs" runs these tests with -update.
+package docgen
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	update = flag.Bool("update", false, "write the generated parts of docs/")
+	// A block stops at the next marker of any kind, so that a lost end marker swallows no prose.
+	block = regexp.MustCompile(`(?ms)^<!-- generated: ([\w-]+), by make [\w-]+ -->\n(.*?)^<!-- (end -->|generated)`)
+)
+
+// Replace returns the page with a new body in the named block.
+func Replace(page, name, body string) (string, error) {
+	for _, m := range block.FindAllStringSubmatchIndex(page, -1) {
+		if page[m[2]:m[3]] == name && page[m[6]:m[7]] == "end -->" {
+			return page[:m[4]] + strings.TrimSpace(body) + "\n" + page[m[5]:], nil
+		}
+	}
+	return "", fmt.Errorf("no block from <!-- generated: %s, by make TARGET --> to <!-- end -->", name)
+}
+
+// Prose returns the page without its generated blocks.
+func Prose(page string) string { return block.ReplaceAllString(page, "") }
+
+// Block requires that the named block of the page at path holds body, or writes it with -update.
+func Block(t testing.TB, path, name, body string) {
+	t.Helper()
+	old, err := os.ReadFile(path)
+	require.NoError(t, err)
+	page, err := Replace(string(old), name, body)
+	require.NoError(t, err, path)
+	File(t, path, page)
+}
+
+// File is [Block] for a whole file.
+func File(t testing.TB, path, want string) {
+	t.Helper()
+	if *update {
+		require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
+	}
+	got, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, want, string(got), "%s is out of date; run: make docs", path)
+}
+
+// Header begins a table.
+func Header(columns ...string) string {
+	return Row(columns...) + strings.Repeat("|---", len(columns)) + "|\n"
+}
+
+// Row is a line of a table. Its cells are Markdown, except that | is text.
+func Row(cells ...string) string {
+	row := "|"
+	for _, cell := range cells {
+		row += " " + strings.ReplaceAll(cell, "|", `\|`) + " |"
+	}
+	return row + "\n"
+}
+
+// Code lists the names that are not empty as code.
+func Code(names ...string) string {
+	var quoted []string
+	for _, name := range names {
+		if name != "" {
+			quoted = append(quoted, "`"+name+"`")
+		}
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// Help is what --help prints for a command and for each visible one below it.
+func Help(t testing.TB, cmd *cobra.Command) string {
+	t.Helper()
+	require.NotEmpty(t, cmd.Short, "%s has no help", cmd.CommandPath())
+	var help strings.Builder
+	cmd.SetOut(&help)
+	require.NoError(t, cmd.Help())
+	heading := "##"
+	if cmd.HasParent() {
+		heading = "###"
+	}
+	text := fmt.Sprintf("%s %s\n\n```text\n%s\n```\n\n", heading, cmd.CommandPath(), strings.TrimSpace(help.String()))
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			text += Help(t, sub)
+		}
+	}
+	return text
+}

@@ -1,0 +1,27 @@
+// Writes docs/img/*.png. run.sh makes the pages.
+import puppeteer from 'puppeteer-core';
+
+const [executablePath, demo, chaos, fake] = process.argv.slice(2);
+const timeout = 180_000;
+// As root, Chromium starts only without its sandbox. It opens no page but ours.
+const browser = await puppeteer.launch({executablePath, timeout, args: process.getuid() === 0 ? ['--no-sandbox'] : []});
+try {
+  const page = await browser.newPage();
+  page.setDefaultTimeout(timeout);
+  const show = async (url, viewport, selector) => {
+    await page.setViewport(viewport);
+    await page.goto(url);
+    return page.waitForSelector(selector);
+  };
+
+  const finding = await show(demo, {width: 884, height: 900, deviceScaleFactor: 2}, '::-p-xpath(//section[contains(., "killed-before-storing")])');
+  await finding.screenshot({path: 'docs/img/finding.png'});
+
+  await show(chaos, {width: 1280, height: 1200}, 'table');
+  await page.screenshot({path: 'docs/img/report.png'});
+
+  await show(fake, {width: 1280, height: 560}, '::-p-text(bob@shop.test)');
+  await page.screenshot({path: 'docs/img/fake.png'});
+} finally {
+  await browser.close();
+}

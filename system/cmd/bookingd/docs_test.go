@@ -1,0 +1,12 @@
+package main
+
+import (
+	"io"
+	"testing"
+
+	"mailproof/internal/docgen"
+)
+
+func TestDocsShowEveryCommand(t *testing.T) {
+	docgen.Block(t, "../../../docs/reference/commands.md", "bookingd", docgen.Help(t, command(io.Discard)))
+}
