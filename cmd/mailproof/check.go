@@ -135,6 +135,9 @@ func withSavedDetails(again, saved reports.Application) (reports.Application, er
 	}
 	if again.Search = saved.Search; again.Search != nil {
 		again.Search.Verdict = again.Verdict
+		if again.Verdict == saved.Verdict && len(saved.Search.Repeated) > 0 { // it also speaks of runs that are not judged again
+			again.Summary = saved.Summary
+		}
 	}
 	return again, nil
 }

@@ -91,14 +91,21 @@ func (s *schedule) settle(a *attempt) error {
 		return nil
 	}
 	s.alone[a.fault.Name] = why
-	if first := judge.Run(a.outcome.Record); a.outcome.err == nil {
-		s.missed[a.fault.Name] = max(first.MissedBefore, judge.ModelOf(s.learned).Awaited(&first))
-	}
+	s.missed[a.fault.Name] = s.missedIn(a)
 	dir := filepath.Join(s.Dir, a.fault.Name)
 	if err := os.Rename(dir, dir+".beside"); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
+}
+
+// missedIn counts the emails that had not arrived at the end of an attempt.
+func (s *schedule) missedIn(a *attempt) int {
+	if a.outcome.err != nil {
+		return 0
+	}
+	r := judge.Run(a.outcome.Record)
+	return max(r.MissedBefore, judge.ModelOf(s.learned).Awaited(&r))
 }
 
 // doubt says why the other runs may have caused a result, "" if they cannot have. By leaving no CPU

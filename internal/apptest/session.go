@@ -30,6 +30,10 @@ type Session struct {
 	mu            sync.Mutex // guards what follows
 	alone, beside runners
 	running       map[string]*attempt
+	// crowded are the folders of the runs that lacked emails and were repeated alone. missed counts the
+	// emails that only such a run lacked.
+	crowded []string
+	missed  int
 }
 
 // Tried is the run of a [Schedule].
@@ -106,7 +110,7 @@ func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, er
 	if err != nil {
 		return Tried{}, err
 	}
-	why := ""
+	why, missed := "", 0
 	if s.Parallel > 1 {
 		s.machine.RLock()
 		a := s.attempt(ctx, &s.beside, plan, name)
@@ -114,17 +118,35 @@ func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, er
 		if why = s.schedule.doubted(a); why == "" {
 			return s.tried(a.outcome.Record, ""), nil
 		}
+		missed = s.schedule.missedIn(a)
 	}
 	s.machine.Lock()
 	defer s.machine.Unlock()
+	if missed > 0 && ctx.Err() == nil {
+		if err := s.keepCrowded(dir); err != nil {
+			return Tried{}, err
+		}
+	}
 	if err := errors.Join(context.Cause(ctx), os.RemoveAll(dir)); err != nil {
 		return Tried{}, err
 	}
 	o := s.attempt(ctx, &s.alone, plan, name).outcome
+	s.mu.Lock()
+	s.missed += max(0, missed-s.schedule.missedIn(&attempt{outcome: o}))
+	s.mu.Unlock()
 	if o.err != nil {
 		return Tried{}, fmt.Errorf("schedule %s (%s): %w", name, plan, o.err)
 	}
 	return s.tried(o.Record, why), nil
+}
+
+// keepCrowded moves the evidence of a run to where a search does not remove it.
+func (s *Session) keepCrowded(dir string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := fmt.Sprintf("crowded-%d", len(s.crowded)+1)
+	s.crowded = append(s.crowded, name)
+	return os.Rename(dir, filepath.Join(s.schedule.Dir, name))
 }
 
 func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, name string) *attempt {
@@ -173,6 +195,9 @@ func (s *Session) Conclude(kept ...Tried) reports.Application {
 	}
 	result := judge.Conclude(s.schedule.learned, records)
 	result.Jobs = s.Parallel
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result.Summary = strings.TrimSpace(result.Summary + " " + judge.MissedAtFirst(s.missed, s.crowded))
 	return result
 }
 

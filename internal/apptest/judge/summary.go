@@ -100,6 +100,11 @@ func (t test) missedBefore() string {
 			n, where = n+more, append(where, j.record.Fault)
 		}
 	}
+	return MissedAtFirst(n, where)
+}
+
+// MissedAtFirst is the sentence about emails that only the first of two runs has lacked.
+func MissedAtFirst(n int, where []string) string {
 	if n == 0 {
 		return ""
 	}
