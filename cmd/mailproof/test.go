@@ -259,6 +259,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if f.step != "" {
 		result.NotTested = append(result.NotTested, "other steps and services (--step)")
 	}
+	result.NotTested = append(result.NotTested, apptest.Undeclared(c.File)...)
 	err = errors.Join(err, reports.WriteApplication(dir, result), linkLatest(dir))
 	show.end(result, reportLine(filepath.Join(f.out, "latest")))
 	if err != nil {

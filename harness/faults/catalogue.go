@@ -175,6 +175,18 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Needs: NeedsFlood, Advice: Advice{keepAndRetry, NoteEach}, Make: flooded,
 	},
 	{
+		Name: "order-repeated", Text: "orders that have succeeded are sent again: right away, after their email, or after a restart",
+		Harm: ev.Breaking(ev.Input), Used: InApplications, Advice: Advice{lostOnRepeat, NoteEach}, Make: orderedTwice,
+	},
+	{
+		Name: "order-concurrent", Text: "orders are sent twice at the same time",
+		Harm: ev.Breaking(ev.Input), Used: InApplications, Advice: Advice{lostOnRepeat, NoteEach}, Make: orderedAtOnce,
+	},
+	{
+		Name: "customer-returns", Text: "customers place a second order: right away, or after their email",
+		Harm: ev.Breaking(ev.Input), Used: InApplications, Advice: Advice{lostOnRepeat, NoteEach}, Make: orderedTwice,
+	},
+	{
 		Name: KilledBeforeStep, Text: "at each step of an order, the process that takes it is killed before the database or queue gets it",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(KilledBeforeStep),
 		Once: breakStep(KilledBeforeStep),

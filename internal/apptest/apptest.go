@@ -269,7 +269,7 @@ func (t *trial) snapshot() *judge.Run {
 		}
 	}
 	r.Contents, r.Followers, r.Orders = maps.Clone(r.Contents), maps.Clone(r.Followers), slices.Clone(r.Orders)
-	r.Cancels = slices.Clone(r.Cancels)
+	r.Cancels, r.Repeats = slices.Clone(r.Cancels), slices.Clone(r.Repeats)
 	return &r
 }
 
@@ -303,7 +303,7 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	if f.floods() {
 		return t.flood(ctx, ended)
 	}
-	if err := t.orderWhile(ctx, ended); err != nil {
+	if err := t.order(ctx, f, ended); err != nil {
 		return err
 	}
 	if t.run.skipped != nil { // the run goes on only for an email that is already overdue

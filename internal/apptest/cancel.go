@@ -27,6 +27,10 @@ func (f *Fault) lacks(file application.File) string {
 		return "cancel"
 	case f.floods() && file.Flood == "":
 		return "flood"
+	case (f.Name == orderRepeated || f.Name == orderConcurrent) && !yes(file.Idempotent):
+		return "idempotent: yes"
+	case f.Name == customerReturns && !yes(file.Returning):
+		return "returning: yes"
 	}
 	return ""
 }

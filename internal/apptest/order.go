@@ -28,6 +28,17 @@ const (
 
 var errCutOff = errors.New("cut off")
 
+// order returns when the fault has ended, and no customer will order any more.
+func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error) error {
+	if occasions[f.Name] != nil {
+		return t.orderTwice(ctx, f, ended)
+	}
+	if err := t.orderWhile(ctx, ended); err != nil {
+		return err
+	}
+	return t.retryFailed(ctx)
+}
+
 // orderWhile places the orders, or runs the workload, and returns when that and the fault have ended.
 // Some time after the fault it ends them: they may wait for an email that is lost.
 func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
@@ -122,14 +133,20 @@ func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
 	}
 	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
 	t.update(func(r *judge.Run) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
-	end, err := t.RunWith(ctx, "order", t.tester.File.Order, t.tester.File.CustomerVariables(n))
+	o = t.runOrder(ctx, o, t.tester.File.CustomerVariables(n))
+	t.update(func(r *judge.Run) { r.Orders[at] = o })
+	return o
+}
+
+// runOrder runs the command, and adds to o how it ended.
+func (t *trial) runOrder(ctx context.Context, o record.Order, variables map[string]string) record.Order {
+	end, err := t.RunWith(ctx, "order", t.tester.File.Order, variables)
 	switch o.To = evidence.Now(); {
 	case err != nil:
 		o.Failed, o.Hung = strings.TrimSpace(err.Error()+"\n"+end.Said), ctx.Err() != nil
 	case end.Status != 0:
 		o.Failed = cmp.Or(end.Said, "failed")
 	}
-	t.update(func(r *judge.Run) { r.Orders[at] = o })
 	return o
 }
 

@@ -91,7 +91,7 @@ func scalar(text string, kind reflect.Type) (value, tag, wanted string) {
 			return "", "", "a whole number"
 		}
 		return strconv.Itoa(number), "!!int", ""
-	case kind.Kind() == reflect.Bool:
+	case kind.Kind() == reflect.Bool, kind == reflect.TypeFor[*bool]():
 		yes := slices.Contains([]string{"yes", "y", "true", "on"}, word)
 		if !yes && !slices.Contains([]string{"no", "n", "false", "off"}, word) {
 			return "", "", "yes or no"

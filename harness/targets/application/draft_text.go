@@ -58,6 +58,8 @@ func (d *draft) text() string {
 order:
 
 # orders: 20                # so many customers
+# idempotent: yes           # the same $N twice is one order, as with a webhook that is delivered again
+# returning: yes            # a customer who orders again, with a new $N, must get the emails again
 # pending: ./count-unsent   # prints how many emails are still to be sent
 # open: curl --fail "$LINK" # the customer uses the email, which must work; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
@@ -95,6 +97,8 @@ order:
 # prepare: docker compose exec -T web ./migrate         # runs once, before the orders
 # open: docker compose exec -T web curl --fail "$LINK"  # the customer uses the email, which must work
 # pending: docker compose exec -T web ./count-unsent    # prints how many emails are still to be sent
+# idempotent: yes    # the same $N twice is one order, as with a webhook that is delivered again
+# returning: yes     # a customer who orders again, with a new $N, must get the emails again
 # within: 60s    # how long an email may take after a fault has ended
 `, d.composeFile(), d.variables(env, true))
 }

@@ -63,6 +63,10 @@ type File struct {
 	Grace  time.Duration `yaml:"grace"`
 	// Open is the command with which a customer uses an email. Exit status 0 means that it worked.
 	Open string `yaml:"open"`
+	// Idempotent says that Order twice with the same $N is one order. Returning says that a customer who orders
+	// with a new $N gets the emails again. Each is nil if the file does not say.
+	Idempotent *bool `yaml:"idempotent"`
+	Returning  *bool `yaml:"returning"`
 	// Domain is that of the customers' addresses: see [File.Address].
 	Domain string `yaml:"domain"`
 	// Flood is the command that starts the application's bulk emails.
@@ -220,6 +224,10 @@ func (f *File) checkOrders() error {
 		return f.mistake("orders", "orders is %d: it must be from 1 to %d", f.Orders, MostOrders)
 	case f.Order == "" && f.lines["orders"] > 0:
 		return f.mistake("orders", "orders is how often order runs, but this file has workload")
+	case f.Order == "" && f.Idempotent != nil && *f.Idempotent:
+		return f.mistake("idempotent", "idempotent needs order instead of workload: it repeats the order of one customer, with the same $N")
+	case (f.Order == "" || f.Orders < 2) && f.Returning != nil && *f.Returning:
+		return f.mistake("returning", "returning needs order, and at least 2 orders: one $EMAIL orders with two values of $N")
 	}
 	return nil
 }

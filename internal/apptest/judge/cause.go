@@ -45,6 +45,9 @@ const (
 
 // whyAgain explains an avoidable duplicate.
 func (t *tally) whyAgain(first, second row) cause {
+	if c, explains := t.whyOrderedTwice(first, second); explains {
+		return c
+	}
 	h := t.history
 	between := func(what ...string) bool { return h.happened(first.From, second.From, what...) }
 	const had = "the sender had the 250"

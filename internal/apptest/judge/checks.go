@@ -145,12 +145,9 @@ func (t *tally) checkPending() []finding {
 // checkOrders finds those that hang, and those that fail because the mail server does. An order may fail
 // if its own process or database is broken, or its address is refused.
 func (t *tally) checkOrders() (all []finding) {
-	r, hung := t.record, 0
+	r, hung := t.record, t.record.Hung()
 	onlyMail := !r.unbroken() && !r.Kills && r.Flood == nil && len(t.history.cases) == 0 && !t.history.ever(application.Killed, application.Terminated, application.Paused)
 	for _, o := range r.Orders {
-		if o.Hung {
-			hung++
-		}
 		if o.Failed == "" || !onlyMail || !t.IsCustomer(o.Email) || r.excuses(row{Recipient: o.Email}) {
 			continue
 		}

@@ -23,6 +23,8 @@ const (
 	batchErrorIgnored  defect = "batch-error-ignored"
 	jobLost            defect = "job-not-recovered"
 	dualWrite          defect = "dual-write"
+	retryIgnored       defect = "seen-but-not-sent"
+	returnIgnored      defect = "returning-customer-skipped"
 	lostInOutage       defect = "lost-in-outage"
 	lostUnexplained    defect = "lost-unexplained"
 	missingFile        defect = "missing-attachment"
@@ -35,6 +37,7 @@ const (
 	unlisted           defect = "not-expected"
 	ordersHang         defect = "orders-hang"
 	ordersFail         defect = "orders-fail"
+	orderDoubled       defect = "order-not-idempotent"
 	twoSenders         defect = "two-senders"
 	batchRepeated      defect = "batch-repeated"
 	channelRepeated    defect = "other-channel-repeated"
@@ -73,6 +76,8 @@ var defects = []description{
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},
 	{jobLost, "An email is not picked up again after the process that had it was interrupted"},
 	{dualWrite, "The order is committed before its email is stored"},
+	{retryIgnored, "The retry of a failed order is acknowledged, but its email is never sent"},
+	{returnIgnored, "A customer who orders again does not get the emails of both orders"},
 	{lostInOutage, "Emails go missing when a database or a queue is down"},
 	{doesNotWork, "Emails arrive with a link or code that does not work"},
 	{arrivesExpired, "A link or code expires while its email waits to be sent"},
@@ -85,6 +90,7 @@ var defects = []description{
 	{unlisted, "Emails arrive that expect does not list"},
 	{ordersHang, "Orders hang after a fault"},
 	{ordersFail, "Orders fail when the mail server does"},
+	{orderDoubled, "An order that is sent twice gets its email twice"},
 	{twoSenders, "Two senders had the same email"},
 	{batchRepeated, "When a batch is interrupted, its emails that had arrived are sent again"},
 	{channelRepeated, "When one of email and SMS fails, the other is sent again too"},

@@ -26,6 +26,7 @@ type history struct {
 	rows     []row            // by beginning
 	of       map[string][]row // the same for each recipient
 	events   []application.Event
+	repeats  []record.Repeat
 	cases    []faults.Case // of a fault that breaks steps or services
 	chained  bool          // the cases are those of a schedule
 	parallel int           // most emails in progress at the same time
@@ -155,8 +156,15 @@ func (t *tally) timeline(recipient string, attempts []row, missing bool) []repor
 		}
 		if o.Failed != "" {
 			all = append(all, moment{o.To, reports.MomentEvent, "the order failed"})
-		} else if missing {
+		} else if missing || t.record.resent(recipient) {
 			all = append(all, moment{o.To, reports.MomentEvent, "the order succeeded"})
+		}
+	}
+	for _, p := range t.record.Repeats {
+		if p.Email == recipient && p.Failed == "" {
+			all = append(all, moment{p.From, reports.MomentEvent, sayRepeat(p) + ", and succeeded"})
+		} else if p.Email == recipient {
+			all = append(all, moment{p.From, reports.MomentEvent, sayRepeat(p) + ", and failed"})
 		}
 	}
 	if c, ok := t.record.CancelOf(recipient); ok && c.To != 0 {

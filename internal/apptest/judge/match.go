@@ -93,7 +93,7 @@ type tally struct {
 // count gives each email that arrived to its promise.
 func (m *Model) count(r *Run) *tally {
 	t := &tally{Model: m, record: r, history: newHistory(r.Rows, r.Events), promises: m.promised(r), emails: m.emailsOf(r)}
-	t.history.cases, t.history.chained = r.cases(), r.Schedule != nil
+	t.history.cases, t.history.chained, t.history.repeats = r.cases(), r.Schedule != nil, r.Repeats
 	t.history.parallel = max(t.history.parallel, m.parallel)
 	t.setAside()
 	recipients := slices.AppendSeq(slices.Collect(maps.Keys(t.promises)), maps.Keys(t.emails))
@@ -186,6 +186,7 @@ func (t *tally) rules() []func(promise, *email) bool {
 		func(p promise, e *email) bool { return !p.named && p.subject != "" && shape(p.subject) == e.shape },
 		func(p promise, e *email) bool { return !p.named && p.kind.telling() && p.kind.fits(e.shape) },
 		func(p promise, e *email) bool { return !p.named && !p.kind.telling() && fitsAny(t.kinds, e.shape) },
+		t.ofSecondOrder,
 		// Two runs may have had the same words by chance.
 		func(p promise, e *email) bool {
 			return !p.named && slices.ContainsFunc(t.varying, func(k kind) bool { return k.fits(e.shape) && k.fits(shape(p.subject)) })
@@ -198,7 +199,7 @@ func (t *tally) rules() []func(promise, *email) bool {
 func (t *tally) splitTwins(own []delivery) {
 	for i := range own {
 		from := slices.IndexFunc(own, func(d delivery) bool {
-			return d.email != nil && len(d.copies) > 1 && d.promise.subject == own[i].promise.subject
+			return d.email != nil && len(d.copies) > 1 && (d.promise.subject == own[i].promise.subject || t.ofSecondOrder(own[i].promise, d.email))
 		})
 		if !own[i].twin || own[i].email != nil || from < 0 {
 			continue
@@ -249,7 +250,7 @@ func (t *tally) rewritten(d delivery, e *email) bool {
 		return true // after a fail-over, each provider builds the text in its own way
 	case fitsAny(t.merged, e.shape), fitsAny(t.lone, e.shape), len(t.usual) == 0:
 		return false
-	case d.fixed && d.promise.mark != "" && d.promise.subject != d.email.subject && d.promise.subject != e.subject && d.email.subject != e.subject:
+	case !t.record.resent(e.recipient) && d.fixed && d.promise.mark != "" && d.promise.subject != d.email.subject && d.promise.subject != e.subject && d.email.subject != e.subject:
 		return false // two parts of a digest that is usually one
 	case d.named && d.email.subject != e.subject:
 		return false
@@ -300,7 +301,7 @@ func (t *tally) stillOwns(owner string, e *email) bool {
 	alike := func(recipient string) []*email {
 		return slices.DeleteFunc(slices.Clone(t.emails[recipient]), func(o *email) bool { return o.shape != e.shape })
 	}
-	shifted := t.record.WorkloadFailed != "" || t.record.ordersFailed() > 0 || t.history.ever(application.Killed, application.Terminated)
+	shifted := t.record.WorkloadFailed != "" || t.record.ordersFailed()+len(t.record.Repeats) > 0 || t.history.ever(application.Killed, application.Terminated)
 	hasOwn := slices.ContainsFunc(alike(e.recipient), func(o *email) bool { return cmp.Or(t.owner[o.subject], t.owner[o.mark]) == e.recipient })
 	theirs := alike(owner)
 	if i := slices.IndexFunc(theirs, func(o *email) bool { return o.subject == e.subject && o.mark == e.mark }); i >= 0 {

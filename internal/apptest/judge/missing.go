@@ -43,7 +43,7 @@ func (t *tally) checkMissing() (all []finding) {
 		switch {
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
-		case jobs <= 0, len(r.Excused) > 0, f.id.final(), f.id == dualWrite && t.neverQueued(d.promise.recipient):
+		case jobs <= 0, len(r.Excused) > 0, f.id.final(), (f.id == dualWrite || f.id == retryIgnored) && t.neverQueued(d.promise.recipient):
 		case f.id == jobLost, f.id == sendingStops:
 			// A job that has not moved is not late. Unless the clock was moved, a lease may still bring it back in time.
 			jobs--
@@ -97,6 +97,9 @@ const lookInLog = "The cause is not known. Look for this recipient in the applic
 // whyMissing says only what was seen: an application that seems to have given up may try again tomorrow.
 func (t *tally) whyMissing(d delivery, stopped []string) cause {
 	r, h, attempts, customer := t.record, t.history, t.attempts(d), d.promise.recipient
+	if c, explains := t.whyMissingAfterRepeat(customer, attempts, stopped); explains {
+		return c
+	}
 	switch {
 	case r.Silence != nil:
 		return because(noTimeout, "it waits behind the silent connection", "Give the mail client a time limit for connecting and for each reply, and try again after it.")

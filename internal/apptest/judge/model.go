@@ -74,6 +74,7 @@ type promise struct {
 	named      bool // expect says the subject
 	twin       bool // another promise has the same subject and text
 	optional   bool
+	second     bool // it is for the second order of a returning customer
 }
 
 // anyEmail is what is promised to a customer of whom nothing else is known.
@@ -396,6 +397,7 @@ func (m *Model) promised(r *Run) map[string][]promise {
 			all[o.Email] = nil
 		}
 	}
+	m.addRepeats(all, r)
 	for _, recipient := range r.Excused {
 		for i := range all[strings.ToLower(recipient)] {
 			all[strings.ToLower(recipient)][i].optional = true

@@ -194,8 +194,9 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps; in real time it may be sooner.",
 		Emails(f.Delayed), About(seconds(f.DelayedSeconds)))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
-	note(f.OrdersFailed > 0 && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
-		f.OrdersFailed, len(r.Orders), theirs)
+	note(r.recovered() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.recovered(), len(r.Orders))
+	note(f.OrdersFailed > r.recovered() && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
+		f.OrdersFailed-r.recovered(), len(r.Orders), theirs)
 	notes = append(notes, j.contentNotes()...)
 	notes = append(notes, j.openNotes()...)
 	note(flood.verdict == verify.Pass, "%s.", flood.said)

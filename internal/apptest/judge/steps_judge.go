@@ -38,7 +38,7 @@ func (h *history) excusedByCase(first, second row) bool {
 		}
 		a := copies[at]
 		sending := (c.Backlog || c.Sends && a.From <= c.To) && (a.To == 0 || Since(c.From, a.To) < noting)
-		return second.From >= c.From && len(copies)-at <= excuses(c) && (sending || met(c, RecipientOf(first)))
+		return second.From >= c.From && len(copies)-at <= excuses(c) && (sending || met(c, RecipientOf(first)) && !h.byRetry(c, first, second))
 	})
 }
 
@@ -61,7 +61,7 @@ func (t *tally) halfDone() (customers []string) {
 		committed = append(committed, c.Committed...)
 	}
 	for _, o := range r.Orders {
-		if o.Failed != "" && slices.Contains(committed, o.Email) && len(t.emails[o.Email]) == 0 && !r.excuses(row{Recipient: o.Email}) {
+		if !r.confirmed(o) && slices.Contains(committed, o.Email) && len(t.emails[o.Email]) == 0 && !r.excuses(row{Recipient: o.Email}) {
 			customers = append(customers, o.Email)
 		}
 	}

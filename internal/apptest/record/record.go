@@ -105,6 +105,7 @@ type Record struct {
 	IfAvoidable string `json:"if_avoidable,omitempty"`
 
 	Orders  []Order  `json:"orders,omitempty"`
+	Repeats []Repeat `json:"repeats,omitempty"`
 	Cancels []Cancel `json:"cancels,omitempty"`
 	Flood   *Flood   `json:"flood,omitempty"`
 	// Committed are the customers whose address a service stored during their order, if that was looked for.
