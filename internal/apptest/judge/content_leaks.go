@@ -197,7 +197,7 @@ func (x spread) foreign(s *message, p content.Part, piled bool) string {
 		return ""
 	}
 	owner := x.ownerOf(p)
-	if owner != "" && owner != me && greeted && f.stable == f.alone && f.own() && x.record.ordersFailed() == 0 {
+	if owner != "" && owner != me && greeted && f.stable == f.alone && f.own() && x.record.ordersFailed()+len(x.record.Repeats) == 0 {
 		return "which belongs to " + owner
 	}
 	first := holders[max(0, slices.IndexFunc(holders, func(o *message) bool {

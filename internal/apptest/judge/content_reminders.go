@@ -99,8 +99,11 @@ func (t *tally) doubledReminders() (found []finding, explained int) {
 			orders = len(t.usual[b.recipient])
 		}
 		orders = max(1, orders)
-		why := ""
-		switch usual := mostOfKind(learned, b); {
+		why, usual := "", mostOfKind(learned, b)
+		if r.returned(b.recipient) {
+			orders, usual = 2*orders, 2*usual
+		}
+		switch {
 		case n <= orders:
 			continue
 		case r.unbroken() && b.afterSmallStep(r) && !b.recurs(all):

@@ -78,6 +78,9 @@ func TestAnOrderThatIsSentAgainIsOwedItsEmailOnce(t *testing.T) {
 			require.Equal(t, c.want, countsAndIDs(tell(1, Settings{}, func(s *story) {
 				s.orders()
 				s.confirmAll(1)
+				if name == "expect lists both rows" {
+					s.each(func(n int) { s.Listed = append(s.Listed, record.Line{Recipient: customer(n), Name: fmt.Sprint("Order ", n)}) }, 1)
+				}
 				for _, do := range c.plot {
 					if s.broken() {
 						do(s)
@@ -85,6 +88,25 @@ func TestAnOrderThatIsSentAgainIsOwedItsEmailOnce(t *testing.T) {
 				}
 			})))
 		})
+	}
+}
+
+func TestAReturningCustomerGetsAReminderForEachOrder(t *testing.T) {
+	for copies, want := range map[int]string{2: "pass", 4: "fail avoidable=2 reminder-repeated"} {
+		require.Equal(t, want, countsAndIDs(tell(1, Settings{}, func(s *story) {
+			remind := func(n int) { s.send(customer(n), "Reminder", "Please pay") }
+			s.orders()
+			if s.confirmAll(2); s.broken() {
+				s.comeBack("")
+				s.confirm(1)
+			}
+			if s.nextDay() {
+				s.each(remind, 2)
+			}
+			for i := 1; s.broken() && i < copies; i++ {
+				remind(1)
+			}
+		})))
 	}
 }
 
@@ -98,7 +120,8 @@ func TestAReturningCustomerIsOwedEachEmailAgain(t *testing.T) {
 		"of the customer": func(_ *story, who, _ int) (string, string) {
 			return "Thank you, " + names[who], "https://shop.test/account/" + customer(who)
 		},
-		"random": func(s *story, _, _ int) (string, string) { return "Your code", "Code: " + s.code() },
+		"a name from $N": func(_ *story, _, n int) (string, string) { return "Receipt", "Hello " + names[n] + ", thank you" },
+		"random":         func(s *story, _, _ int) (string, string) { return "Your code", "Code: " + s.code() },
 	} {
 		for _, c := range []struct {
 			emails       int

@@ -53,6 +53,14 @@ var stories = plots{
 	"a permanent error is not awaited":    {"loss request-refused", instead(func(s *story) { s.refuse("ses", 422, ""); s.Pending = new(1) })},
 	"a job that never moves":              {"loss job-not-recovered", instead(func(s *story) { s.event("worker", application.Killed); s.Pending = new(1); s.nextDay() })},
 	"the same without a moved clock":      {"open-finding job-not-recovered", instead(func(s *story) { s.event("worker", application.Killed); s.Pending = new(1) })},
+	"a repeat sends again":                {"finding order-not-idempotent", instead(func(s *story) { s.confirm(3); s.resend(record.AtOnce, ""); s.confirm(1) })},
+	"a retry sends nothing": {"loss seen-but-not-sent", func(s *story) {
+		s.orders(1)
+		if s.confirmAll(1); s.broken() {
+			s.resend(record.AfterFailure, "")
+		}
+	}},
+	"a second order sends nothing": {"loss returning-customer-skipped", instead(func(s *story) { s.confirm(3); s.comeBack("") })},
 	"the queue stops": {"loss sending-stops", func(s *story) {
 		if s.broken() {
 			s.outage(customer(6))
