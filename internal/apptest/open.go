@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -115,7 +116,9 @@ func (t *trial) rawMail(a row) ([]byte, bool) {
 // customerOf returns the variables of the order that an email is for. A workload has only a recipient.
 func (t *trial) customerOf(r *judge.Run, a row) map[string]string {
 	if n := application.Number(judge.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
-		return t.tester.File.CustomerVariables(n)
+		variables := t.tester.File.CustomerVariables(n)
+		variables["N"] = strconv.Itoa(r.NumberFor(a))
+		return variables
 	}
 	return map[string]string{"N": "", "EMAIL": a.Recipient, "PHONE": ""}
 }

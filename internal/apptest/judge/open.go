@@ -75,6 +75,9 @@ func (r *Run) ordersUntil(customer string, at int64) (own []record.Order) {
 			own = append(own, o)
 		}
 	}
+	if p, _ := lastRepeat(r.Repeats, customer, at); p.InPlaceOf != "" {
+		own = append(own, p.Order)
+	}
 	return own
 }
 

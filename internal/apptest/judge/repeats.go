@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
 
@@ -52,6 +53,16 @@ func (r *Run) resent(customer string) bool {
 // returned reports whether a customer has placed a second order.
 func (r *Run) returned(customer string) bool {
 	return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return p.Email == customer && p.InPlaceOf != "" })
+}
+
+// NumberFor is $N for the next try to open an email. One that follows a customer's second order may be
+// for either, so the tries take turns.
+func (r *Run) NumberFor(a row) int {
+	tries := slices.DeleteFunc(slices.Clone(r.Opens), func(o record.Open) bool { return o.Row != a.ID })
+	if p, _ := lastRepeat(r.Repeats, RecipientOf(a), a.From); p.InPlaceOf != "" && len(tries)%2 == 0 {
+		return application.Number(p.InPlaceOf)
+	}
+	return application.Number(RecipientOf(a))
 }
 
 // confirmed reports whether an order has succeeded, at first or when it was sent again.

@@ -79,7 +79,9 @@ func TestAnOrderThatIsSentAgainIsOwedItsEmailOnce(t *testing.T) {
 				s.orders()
 				s.confirmAll(1)
 				if name == "expect lists both rows" {
-					s.each(func(n int) { s.Listed = append(s.Listed, record.Line{Recipient: customer(n), Name: fmt.Sprint("Order ", n)}) }, 1)
+					s.each(func(n int) {
+						s.Listed = append(s.Listed, record.Line{Recipient: customer(n), Name: fmt.Sprint("Order ", n)})
+					}, 1)
 				}
 				for _, do := range c.plot {
 					if s.broken() {
@@ -149,5 +151,20 @@ func TestAReturningCustomerIsOwedEachEmailAgain(t *testing.T) {
 				require.Equal(t, c.want, countsAndIDs(l, r))
 			})
 		}
+	}
+}
+
+func TestOnlyTheSecondEmailOfAReturningCustomerMustWork(t *testing.T) {
+	for failed, want := range map[string]string{"": "pass", "404": "fail unusable=1"} {
+		l, r := tell(1, Settings{Open: true}, opening(func(s *story) {
+			s.open(s.confirm(3), "")
+			s.Opens[0].Failed = "404" // its token was replaced
+			s.comeBack("")
+			s.Rows[1].Stored = false
+			second := s.send(customer(1), "Order 2", "Thank you for order 2")
+			require.Equal(t, 2, (*Run)(&s.Record).NumberFor(*second))
+			s.open(second, failed)
+		}))
+		require.Equal(t, want, fixture.Counts(Judge(l, r)))
 	}
 }
