@@ -65,6 +65,10 @@ func (t *tally) uses() (all []use) {
 			all[i].rows = slices.SortedStableFunc(slices.Values(slices.Concat(all[i].rows, d.copies)), byTime)
 		}
 	}
+	all = slices.DeleteFunc(all, func(u use) bool { // a later order may replace the token although its own email has not come
+		orders := r.ordersUntil(u.promise.recipient, r.Closed)
+		return len(orders) > 1 && orders[len(orders)-1].From > u.newest().From
+	})
 	r.addOpens(all)
 	return all
 }

@@ -151,3 +151,12 @@ func TestBaselineAcceptsAnUnusableEmail(t *testing.T) {
 	l.Settings.Open = false
 	require.Contains(t, Conclude(l, nil).Untested(), "set open")
 }
+
+func TestOpenMayFailAfterALaterOrder(t *testing.T) {
+	l, r := tell(1, Settings{Open: true}, opening(func(s *story) {
+		a := s.confirm(3)
+		s.Orders = append(s.Orders, record.Order{Email: customer(3), From: s.pass(1), To: s.pass(1), Failed: "500"})
+		s.open(a, "404")
+	}))
+	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
+}
