@@ -54,7 +54,11 @@ func (t *tally) checkContent() (all []finding) {
 				found = c.id != "" && !t.inPieces(usual, s, groups[usual])
 			}
 			if found && !reported[s.of] {
-				f := t.found(unwanted, c, reports.MailUnexpected, s.of.recipient, s.of.subject, t.attemptsOf(s))
+				attempts := t.attemptsOf(s)
+				if len(attempts) > 1 {
+					c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a row) bool { return a.ID == s.row.ID }), c.detail)
+				}
+				f := t.found(unwanted, c, reports.MailUnexpected, s.of.recipient, s.of.subject, attempts)
 				f.about, reported[s.of] = s.of, true
 				all = append(all, f)
 			}

@@ -22,6 +22,7 @@ var (
 	greeting  = regexp.MustCompile(`(?i)\b(?:hi|hello|hey|dear|hallo|hola|bonjour)(?: customer| user)?$`)
 	reference = regexp.MustCompile(`(?i)\b(?:order|invoice|receipt|booking|ticket|customer|user|account)s?(?: number| no| id)?$`)
 	document  = regexp.MustCompile(`(?i)invoice|receipt|ticket|order|statement|payslip`)
+	private   = regexp.MustCompile(`(?i)(?:token|unsubscribe|/(?:order|invoice|ticket|booking|invite|account)s?)$`)
 	digits    = regexp.MustCompile(`\d+`)
 	customerN = regexp.MustCompile(`(?i)customer\d+`)
 )
@@ -71,7 +72,7 @@ type slotFacts struct {
 	alone, shared, stable int
 	// erratic is true if other customers shared values in the second run than in the first.
 	erratic bool
-	// numbered is true if each value has the $N of a customer who got it.
+	// numbered is true if each value has the $N of a customer, and more than a third went to that one.
 	numbered bool
 	// self and other count the values that name their recipient, and another customer.
 	self, other int
@@ -94,7 +95,8 @@ func (t *template) learnSlots() {
 }
 
 func (t *template) factsOf(slot content.Slot) slotFacts {
-	f, sharers, values := slotFacts{numbered: true}, [2]map[string]bool{{}, {}}, map[string]bool{}
+	f, sharers, values := slotFacts{}, [2]map[string]bool{{}, {}}, map[string]bool{}
+	numbers, all := map[string]bool{}, true
 	for i, h := range t.held {
 		for value, holders := range h[slot] {
 			var names []string
@@ -116,11 +118,14 @@ func (t *template) factsOf(slot content.Slot) slotFacts {
 				f.alone++
 			}
 			values[value] = true
-			f.numbered = f.numbered && slices.ContainsFunc(names, func(name string) bool { return hasNumber(value, name) })
+			if slices.ContainsFunc(names, func(name string) bool { return hasNumber(value, name) }) {
+				numbers[value] = true
+			}
+			all = all && slices.ContainsFunc(t.samples, func(s *message) bool { return hasNumber(value, s.of.recipient) })
 		}
 	}
 	f.erratic = len(t.held[0]) > 0 && len(t.held[1]) > 0 && !maps.Equal(sharers[0], sharers[1])
-	f.numbered, f.space = f.numbered && len(values) >= several, spaceOf(values)
+	f.numbered, f.space = all && len(numbers) >= several && several*len(numbers) > len(values), spaceOf(values)
 	return f
 }
 
@@ -243,6 +248,8 @@ func (x spread) personal(s, first *message, p content.Part) bool {
 		return false
 	case x.Order && f.numbered && (greeting.MatchString(p.Label) || f.erratic && reference.MatchString(p.Label)):
 		return true
+	case x.Order && f.erratic && decisive && content.IsToken(p.Value) && x.random(p) && private.MatchString(p.Label):
+		return true // in a race that hits most customers
 	case !f.own(), x.besideOwn(s, p):
 		return false
 	case p.Type == content.InFile: // one that differs only by its time is equal in a burst

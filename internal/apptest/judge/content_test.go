@@ -134,6 +134,14 @@ var contentStories = plots{
 			d.files = append(d.files, "invoice-3|"+s.token())
 		}
 	})},
+	"most are greeted as a later customer": {"leaked-content/leaked-content", drafts(func(_ *story, n int, d *draft, _ draft) {
+		d.name = fmt.Sprint("User", []int{2, 3, 3, 5, 6, 6, 8, 8}[n-1])
+	})},
+	"a race for most tokens": {"leaked-content/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.link = "http://x.test/?token=" + s.token(); n > 1 && (n+s.run)%3 > 0 {
+			d.link = last.link
+		}
+	})},
 	"a code that stays": {"/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
 		if s.broken() && n > 5 {
 			d.code = last.code
