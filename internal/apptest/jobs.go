@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/snapshot"
 	"mailproof/reports"
 )
 
@@ -62,6 +63,7 @@ type schedule struct {
 
 	first   runner // has the runs that nothing may disturb
 	learned Learned
+	copies  snapshot.Store // first has them
 	records map[string]Record
 	alone   map[string]string // why a fault was repeated
 	missed  map[string]int    // emails that had not arrived in its first run
@@ -161,7 +163,7 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 		})
 	}()
 	var ticks <-chan time.Time
-	if measure {
+	if measure || s.load != nil && s.File.Prepare != "" {
 		ticks = time.Tick(tick)
 	}
 	separate := append(application.TemporaryFolders(), realPath(s.File.Dir), realPath(s.Dir))
@@ -176,8 +178,21 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
 			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2
+			s.useCopies(o.Snapshots, needed.shared)
 			return needed, o.err
 		}
+	}
+}
+
+// useCopies says how the faults begin. shared is a file that runs change, and that no copy has.
+func (s *schedule) useCopies(store snapshot.Store, shared string) {
+	if store.Prepared != nil && shared != "" {
+		store.Prepared, store.WhyNot = nil, "the application changes "+shared
+	}
+	if s.copies = store; store.Prepared != nil {
+		s.Say("each fault starts from a copy of what prepare made (prepare-each-run: yes turns that off)")
+	} else if store.WhyNot != "" {
+		s.Say("prepare runs for each fault: " + store.WhyNot)
 	}
 }
 
@@ -226,7 +241,7 @@ func (s *schedule) runAlone(ctx context.Context, f Fault) error {
 		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, why))
 	}
 	s.Begin(f.Name, f.Text)
-	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned}, s.Progress)
+	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned, Snapshots: s.copies}, s.Progress)
 	if n := s.missed[f.Name]; o.err == nil && n > o.Record.MissedBefore {
 		o.Record.MissedBefore = n
 		o.err = record.Save(filepath.Join(s.Dir, f.Name, record.RecordFile), o.Record)

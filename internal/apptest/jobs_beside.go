@@ -77,7 +77,7 @@ func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended c
 	a.runner, a.outcome.err = pool.take()
 	go func() {
 		if a.outcome.err == nil {
-			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned}, func(string) {})
+			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned, Snapshots: s.copies}, func(string) {})
 		}
 		ended <- a
 	}()

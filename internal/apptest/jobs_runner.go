@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/snapshot"
 )
 
 // runner has services of its own, and runs one task after another with them.
@@ -22,8 +24,9 @@ type runner interface {
 
 // task is the runs without a fault, or the run with one.
 type task struct {
-	Fault   string // "" for none
-	Learned Learned
+	Fault     string // "" for none
+	Learned   Learned
+	Snapshots snapshot.Store // of the runs without a fault
 	// Schedule is nil for a fault of the catalogue. Otherwise Fault names the folder of the run.
 	Schedule *Schedule
 }
@@ -32,6 +35,7 @@ type task struct {
 type outcome struct {
 	Progress    string // not "": the task goes on
 	Learned     Learned
+	Snapshots   snapshot.Store
 	Record      Record
 	Error       string
 	NotTestable bool
@@ -70,19 +74,33 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 	}
 	if t.Fault == "" {
 		o.Learned, o.err = Learn(ctx, c, r.machine)
+		o.Snapshots = r.machine.Snapshots
 		return o
 	}
+	var f Fault
 	if t.Schedule != nil {
-		c.Seed = t.Schedule.Seed
-		o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, faultOf(*t.Schedule, t.Fault))
-		return o
+		c.Seed, f = t.Schedule.Seed, faultOf(*t.Schedule, t.Fault)
+	} else {
+		chosen, err := choose([]string{t.Fault})
+		if err != nil {
+			return outcome{err: err}
+		}
+		f = chosen[0]
 	}
-	chosen, err := choose([]string{t.Fault})
-	if err != nil {
-		return outcome{err: err}
+	r.machine.Snapshots = t.Snapshots
+	o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
+	if t.Snapshots.Prepared != nil && ctx.Err() == nil && o.neverWorked() {
+		progress("runs again, with prepare")
+		r.machine.Snapshots.Prepared = nil
+		o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
 	}
-	o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, chosen[0])
 	return o
+}
+
+// neverWorked reports whether a run looks as it would if the copy from which it began were stale.
+func (o outcome) neverWorked() bool {
+	r := judge.Run(o.Record)
+	return o.err != nil || !r.Inapplicable && len(r.Rows) == 0 && r.NothingOrdered()
 }
 
 func (r *localRunner) close() error {

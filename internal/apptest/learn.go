@@ -44,6 +44,7 @@ type study struct {
 }
 
 func (s *study) study(ctx context.Context) error {
+	began := time.Now()
 	first, err := s.first(ctx)
 	if err != nil {
 		return err
@@ -53,7 +54,7 @@ func (s *study) study(ctx context.Context) error {
 	if m.Missing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
 		return nil // a second run would only wait as long again
 	}
-	second, err := s.run(ctx, 2)
+	second, err := s.second(ctx, began)
 	if err != nil {
 		return err
 	}
@@ -93,6 +94,19 @@ func (s *study) first(ctx context.Context) (*judge.Run, error) {
 	s.Clock = false
 	s.Notes = append(s.Notes, "The application did not work with libfaketime, so its clock is not moved.")
 	return s.run(ctx, 1)
+}
+
+// second makes the second run, and saves what prepare makes. Only now does that show what it resets of a run before.
+func (s *study) second(ctx context.Context, began time.Time) (*judge.Run, error) {
+	store := &s.machine.Snapshots
+	store.Since = began
+	r, err := s.run(ctx, 2)
+	store.Since = time.Time{}
+	if err != nil && store.Prepared != nil && ctx.Err() == nil {
+		store.Prepared, store.WhyNot = nil, "the application failed after its databases were restarted for the copy"
+		return s.run(ctx, 2)
+	}
+	return r, err
 }
 
 var errClash = errors.New("libfaketime clashes with another library")

@@ -156,7 +156,7 @@ func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, nam
 	s.running[name] = a
 	s.mu.Unlock()
 	if a.outcome.err == nil {
-		a.outcome = a.runner.do(ctx, task{Fault: name, Learned: s.schedule.learned, Schedule: &plan}, func(string) {})
+		a.outcome = a.runner.do(ctx, task{Fault: name, Learned: s.schedule.learned, Snapshots: s.schedule.copies, Schedule: &plan}, func(string) {})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/infra/guardian"
 	broker "mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/ports"
+	"mailproof/harness/internal/runas"
 )
 
 // startKafka starts one process that is broker and controller.
@@ -46,7 +47,7 @@ func startKafka(ctx context.Context, e *environment, choose *ports.Chooser) (*br
 			// Its compression libraries unpack themselves into files, which a killed
 			// process leaves behind.
 			Args: append([]string{"-Djava.io.tmpdir=" + home}, broker.Java(e.paths.KafkaLib, logging, home, main, args...)...),
-			Env:  plainEnv(home), Dir: home,
+			Env:  runas.Env(home), Dir: home,
 		}
 	}
 	if _, err := e.guardian.Run(ctx, e.base, java(broker.StorageTool, broker.FormatArgs(properties)...)); err != nil {

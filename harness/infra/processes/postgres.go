@@ -13,10 +13,11 @@ import (
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/infra/ports"
 	server "mailproof/harness/infra/postgres"
+	"mailproof/harness/internal/runas"
 )
 
 func startPostgres(ctx context.Context, e *environment, choose *ports.Chooser) (*server.Server, error) {
-	owner, err := userFor("postgres") // initdb and postgres refuse root
+	owner, err := runas.User("postgres") // initdb and postgres refuse root
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +41,7 @@ func startPostgres(ctx context.Context, e *environment, choose *ports.Chooser) (
 		command: guardian.Command{
 			Path:       filepath.Join(e.paths.PostgresBin, "postgres"),
 			Args:       []string{"-D", data, "-c", "config_file=" + filepath.Join(home, "postgresql.conf")},
-			Env:        plainEnv(home, e.pgEnv...),
+			Env:        runas.Env(home, e.pgEnv...),
 			Dir:        data,
 			Stdout:     log,
 			Stderr:     log,
@@ -67,13 +68,13 @@ func initialise(ctx context.Context, e *environment, home, password string, port
 		}
 	}
 	defer os.Remove(file)
-	if err := own(home, owner); err != nil {
+	if err := runas.Give(home, owner); err != nil {
 		return "", err
 	}
 	_, err = e.guardian.Run(ctx, e.base, guardian.Command{
 		Path: filepath.Join(e.paths.PostgresBin, "initdb"),
 		Args: server.InitArgs(data, file),
-		Env:  plainEnv(home),
+		Env:  runas.Env(home),
 		Dir:  home,
 		User: owner,
 	})

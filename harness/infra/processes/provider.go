@@ -27,6 +27,7 @@ import (
 	"mailproof/harness/infra/ports"
 	cluster "mailproof/harness/infra/rabbitmq"
 	"mailproof/harness/infra/setup"
+	"mailproof/harness/internal/runas"
 )
 
 const (
@@ -94,7 +95,7 @@ func (p *Provider) start(ctx context.Context, g *guardian.Guardian, spec infra.S
 	if err != nil {
 		return nil, err
 	}
-	if err := checkEntry(base); err != nil {
+	if err := runas.CheckEntry(base); err != nil {
 		return nil, err
 	}
 	e := &environment{pgEnv: spec.PostgresEnv, guardian: g, base: base, logs: spec.LogDir, paths: p.paths, progress: spec.Progress}

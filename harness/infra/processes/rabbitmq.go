@@ -19,6 +19,7 @@ import (
 	"mailproof/harness/infra/ports"
 	"mailproof/harness/infra/proctime"
 	cluster "mailproof/harness/infra/rabbitmq"
+	"mailproof/harness/internal/runas"
 )
 
 // rabbitmq is a cluster of processes that share a port mapper of their own.
@@ -34,11 +35,11 @@ type rabbitmq struct {
 }
 
 func startRabbitMQ(ctx context.Context, e *environment, choose *ports.Chooser, size int) (_ *cluster.Cluster, err error) {
-	owner, err := userFor("rabbitmq")
+	owner, err := runas.User("rabbitmq")
 	if err != nil {
 		return nil, err
 	}
-	if err := checkEntry(e.paths.RabbitMQBin); err != nil {
+	if err := runas.CheckEntry(e.paths.RabbitMQBin); err != nil {
 		return nil, fmt.Errorf("the user rabbitmq cannot enter %s: install RabbitMQ in another folder", e.paths.RabbitMQBin)
 	}
 	epmd, err := choose.Next()
@@ -60,7 +61,7 @@ func startRabbitMQ(ctx context.Context, e *environment, choose *ports.Chooser, s
 	if err != nil {
 		return nil, err
 	}
-	if err := own(home, owner); err != nil {
+	if err := runas.Give(home, owner); err != nil {
 		return nil, err
 	}
 	erlang := []string{
@@ -68,9 +69,9 @@ func startRabbitMQ(ctx context.Context, e *environment, choose *ports.Chooser, s
 		// every interface.
 		"ERL_EPMD_PORT=" + strconv.Itoa(epmd),
 		"ERL_EPMD_ADDRESS=127.0.0.1",
-		"PATH=" + e.paths.ErlangBin + ":" + plainPath, // of two values the last counts
+		"PATH=" + e.paths.ErlangBin + ":" + runas.Path, // of two values the last counts
 	}
-	r.env = plainEnv(home, append(erlang,
+	r.env = runas.Env(home, append(erlang,
 		"RABBITMQ_CONF_ENV_FILE="+os.DevNull,
 		"RABBITMQ_CTL_ERL_ARGS="+distributionOnLoopback,
 		// Any free port: the default is eleven fixed ones for the whole machine.
@@ -160,7 +161,7 @@ func startEpmd(ctx context.Context, e *environment, port int, owner *guardian.Us
 		command: guardian.Command{
 			Path:   e.paths.Epmd,
 			Args:   []string{"-port", strconv.Itoa(port), "-address", "127.0.0.1"},
-			Env:    plainEnv(e.base),
+			Env:    runas.Env(e.base),
 			Dir:    e.base,
 			Stdout: log,
 			Stderr: log,
@@ -201,7 +202,7 @@ func (r *rabbitmq) add(e *environment, choose *ports.Chooser, folder, cookie str
 		guardian: e.guardian,
 		command: guardian.Command{
 			Path: filepath.Join(r.bin, "rabbitmq-server"),
-			Env: plainEnv(home, append(erlang,
+			Env: runas.Env(home, append(erlang,
 				"RABBITMQ_NODENAME="+m.Erlang,
 				"RABBITMQ_NODE_PORT="+strconv.Itoa(port),
 				"RABBITMQ_DIST_PORT="+strconv.Itoa(distribution),
@@ -247,7 +248,7 @@ func (r *rabbitmq) configure(i int, home string) error {
 			return err
 		}
 	}
-	return own(home, r.owner)
+	return runas.Give(home, r.owner)
 }
 
 // killAll undoes a start that failed, so that it can be tried on other ports.

@@ -71,6 +71,8 @@ type File struct {
 	Domain string `yaml:"domain"`
 	// Flood is the command that starts the application's bulk emails.
 	Flood string `yaml:"flood"`
+	// PrepareEachRun says that no run may begin from a copy of what Prepare has made.
+	PrepareEachRun bool `yaml:"prepare-each-run"`
 	// SMTPPorts are the fixed ports of the mail server; nil means the usual ones.
 	SMTPPorts []int `yaml:"smtp-ports"`
 

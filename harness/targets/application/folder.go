@@ -3,6 +3,7 @@
 package application
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,7 +18,7 @@ import (
 // test does not change a developer's database file, and each run begins with the same files.
 //
 // Without [Isolate] the commands work in the real folder.
-func (s *System) protectFolder() error {
+func (s *System) protectFolder(ctx context.Context) error {
 	if !Isolated() {
 		return nil
 	}
@@ -25,7 +26,13 @@ func (s *System) protectFolder() error {
 		return fmt.Errorf("$%s is set, but this process has no mounts of its own: remove that variable", isolated)
 	}
 	var err error
-	if s.scratch, err = os.MkdirTemp("", "mailproof-folder-"); err != nil {
+	if s.saves || s.restored { // each mounts its own at the same path, which prepare may have stored
+		s.scratch = filepath.Join(s.machine.Snapshots.Dir, "run")
+		err = os.MkdirAll(s.scratch, 0o700)
+	} else {
+		s.scratch, err = os.MkdirTemp("", "mailproof-folder-")
+	}
+	if err != nil {
 		return err
 	}
 	if s.scratch, err = filepath.Abs(s.scratch); err != nil {
@@ -40,6 +47,9 @@ func (s *System) protectFolder() error {
 	err = s.mount("tmpfs", s.scratch, "tmpfs", 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid()))
 	for _, name := range []string{"changes", "work", "seen", "data"} {
 		err = errors.Join(err, os.Mkdir(filepath.Join(s.scratch, name), 0o777))
+	}
+	if err == nil && s.restored {
+		err = s.machine.Snapshots.Restore(ctx, filesArchive, s.scratch)
 	}
 	if err == nil {
 		err = s.overlay(s.folder, options, s.file.Dir, filepath.Join(s.scratch, "changes"), filepath.Join(s.scratch, "work"))
@@ -112,7 +122,7 @@ func (s *System) forgetFolders() (err error) {
 		}
 	}
 	s.mounts = nil
-	if s.scratch != "" {
+	if s.scratch != "" && !s.saves && !s.restored {
 		err = errors.Join(err, os.Remove(s.scratch))
 	}
 	return errors.Join(err, os.RemoveAll(s.certificates))

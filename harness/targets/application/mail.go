@@ -44,9 +44,18 @@ func (s *System) startMail(ctx context.Context, host string, seed uint64) error 
 	if err != nil {
 		return err
 	}
-	free := net.JoinHostPort(host, "0")
+	free := map[string]string{}
+	for _, purpose := range []string{"smtp", "smtps", "api"} {
+		port := 0
+		if s.saves || s.restored {
+			if port, err = s.freePort(purpose); err != nil {
+				return err
+			}
+		}
+		free[purpose] = net.JoinHostPort(host, strconv.Itoa(port))
+	}
 	options := smtp.Options{
-		Addr: free, More: []smtp.Port{{Addr: free, TLS: true}}, Seed: seed, KeyHeader: s.file.SameEmail,
+		Addr: free["smtp"], More: []smtp.Port{{Addr: free["smtps"], TLS: true}}, Seed: seed, KeyHeader: s.file.SameEmail,
 		NoMagic: true, TLS: authority.Server(), NoSTARTTLS: s.file.Plain.Distrust != "",
 	}
 	for _, port := range s.file.fixedPorts() {
@@ -56,7 +65,7 @@ func (s *System) startMail(ctx context.Context, host string, seed uint64) error 
 	if s.SMTP, err = smtp.Start(options); err != nil {
 		return err
 	}
-	if s.Resend, err = resendapi.Start(s.apiOptions(free, seed, authority)); err != nil {
+	if s.Resend, err = resendapi.Start(s.apiOptions(free["api"], seed, authority)); err != nil {
 		return err
 	}
 	if s.certificates, err = s.guardian.TempDir(ctx, "mailproof-trust-"); err != nil {

@@ -20,8 +20,8 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
-	"mailproof/harness/infra/ports"
 	"mailproof/harness/targets/application/internal/names"
+	"mailproof/internal/snapshot"
 )
 
 const (
@@ -54,6 +54,10 @@ type System struct {
 	names        *names.Server // nil if no host name leads to the fakes
 	strays       *strays
 	watch        *watch
+	servers      []*database
+	addresses    snapshot.Addresses
+	saves        bool // what prepare makes
+	restored     bool // from that
 
 	mu        sync.Mutex
 	processes []*Process
@@ -93,17 +97,18 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			err = errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 		}
 	}()
+	s.chooseOrigin(name)
 	var services map[string]string
 	host := "127.0.0.1"
 	if f.Compose == "" {
-		services, s.services, err = m.services(ctx, f, name, dir, w)
+		services, err = s.startServices(ctx, name)
 	} else {
 		services, host, err = s.openProject(ctx)
 	}
 	if err != nil {
 		return s, err
 	}
-	port, err := new(ports.Chooser).Next()
+	port, err := s.freePort("application")
 	if err != nil {
 		return s, err
 	}
@@ -111,7 +116,10 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	if err := s.startMail(ctx, host, seed); err != nil {
 		return s, err
 	}
-	for _, step := range []func() error{s.protectFolder, s.redirect, s.redirectHosts, s.coverLibraries, s.showScratch} {
+	if err := s.protectFolder(ctx); err != nil {
+		return s, err
+	}
+	for _, step := range []func() error{s.redirect, s.redirectHosts, s.coverLibraries, s.showScratch} {
 		if err := step(); err != nil {
 			return s, err
 		}
@@ -125,10 +133,8 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			return s, err
 		}
 	}
-	if f.Prepare != "" {
-		if err := s.Run(ctx, "prepare", f.Prepare); err != nil {
-			return s, err
-		}
+	if err := s.prepare(ctx); err != nil {
+		return s, err
 	}
 	return s, s.startProcesses(ctx, copies)
 }
@@ -316,6 +322,9 @@ func (s *System) Close(ctx context.Context) error {
 	errs = append(errs, s.watch.close())
 	if s.services != nil {
 		errs = append(errs, s.services(ctx))
+	}
+	for _, v := range s.servers {
+		errs = append(errs, v.close(ctx))
 	}
 	s.strays.close()
 	errs = append(errs, s.keepWritten(), s.forgetFolders(), s.names.Close())

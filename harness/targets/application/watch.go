@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"mailproof/harness/infra"
-	"mailproof/harness/infra/guardian"
-	"mailproof/harness/infra/ports"
 	"mailproof/harness/internal/wire"
 )
 
@@ -224,43 +222,6 @@ func (w *watch) url(name string, node infra.Node, server string) (*url.URL, erro
 		at.Host, err = w.address(name, node, at.Host)
 	}
 	return at, err
-}
-
-// serve starts a server of one system, which the application reaches at port.
-func (w *watch) serve(ctx context.Context, m *Machine, name string, port int, command func(port int) guardian.Command, answers func(net.Conn) bool) (end func(context.Context) error, err error) {
-	var p *guardian.Process
-	var listener net.Listener
-	if w != nil {
-		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", infra.Loopback(port)); err != nil {
-			return nil, err
-		}
-		port, err = new(ports.Chooser).Next()
-	}
-	s := Service{Name: name, Kill: func(ctx context.Context) error { return p.Kill(ctx) }}
-	s.Pause = func(ctx context.Context) error { return p.Pause(ctx) }
-	s.Resume = func(ctx context.Context) error { return p.Resume(ctx) }
-	s.Restart = func(ctx context.Context) error {
-		next, err := m.serve(ctx, command(port), infra.Loopback(port), answers)
-		if err == nil {
-			p = next
-		}
-		return err
-	}
-	if err == nil {
-		err = s.Restart(ctx)
-	}
-	if err == nil && w != nil {
-		if _, err = w.add(s, infra.Loopback(port), listener); err != nil {
-			err = errors.Join(err, s.Kill(ctx))
-		}
-	}
-	if err != nil && listener != nil {
-		_ = listener.Close() // the proxy may have done it
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.Kill, nil
 }
 
 func (w *watch) close() (err error) {

@@ -1,4 +1,5 @@
-package processes
+// Package runas gives a server the user and the environment that it runs with.
+package runas
 
 import (
 	"fmt"
@@ -12,9 +13,9 @@ import (
 	"mailproof/harness/infra/guardian"
 )
 
-// userFor returns the user of the server's package if the caller is root. Otherwise it returns
+// User returns the user of the server's package if the caller is root. Otherwise it returns
 // nil, which means the caller.
-func userFor(name string) (*guardian.User, error) {
+func User(name string) (*guardian.User, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
 	}
@@ -33,9 +34,9 @@ func userFor(name string) (*guardian.User, error) {
 	return &guardian.User{UID: uint32(uid), GID: uint32(gid)}, nil
 }
 
-// own gives path and everything in it to owner, unless owner is nil. The caller must not use
+// Give gives path and everything in it to owner, unless owner is nil. The caller must not use
 // the folder afterwards, because owner can replace files by links.
-func own(path string, owner *guardian.User) error {
+func Give(path string, owner *guardian.User) error {
 	if owner == nil {
 		return nil
 	}
@@ -55,22 +56,23 @@ func own(path string, owner *guardian.User) error {
 	return nil
 }
 
-const plainPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+// Path is $PATH of a server.
+const Path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// plainEnv is the environment of every server: nothing of the caller's, which
+// Env is the environment of every server: nothing of the caller's, which
 // could hold settings such as PGPORT, ERL_FLAGS or JAVA_TOOL_OPTIONS.
-func plainEnv(home string, more ...string) []string {
+func Env(home string, more ...string) []string {
 	return append([]string{
-		"PATH=" + plainPath,
+		"PATH=" + Path,
 		"HOME=" + home,
 		"LANG=C.UTF-8",
 		"LC_ALL=C.UTF-8",
 	}, more...)
 }
 
-// checkEntry rejects a folder that other users cannot enter, such as one below root's home. The
+// CheckEntry rejects a folder that other users cannot enter, such as one below root's home. The
 // server's own error would name neither folder nor reason.
-func checkEntry(dir string) error {
+func CheckEntry(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
