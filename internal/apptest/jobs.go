@@ -174,7 +174,7 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 			needed.services, began, opening = used.cpu-cpu, time.Now(), nil
 		case <-ticks:
 			used.read()
-			needed.memory = max(needed.memory, used.memory)
+			needed.memory = max(needed.memory, used.memory())
 			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
 			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2

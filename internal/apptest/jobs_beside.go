@@ -67,7 +67,14 @@ func count(running map[string]*attempt, now load) {
 
 // slowFirst puts the faults with a long wait before the others, which then run during that wait.
 func slowFirst(faults []Fault) []Fault {
-	slow := slices.Concat([]string{"refused", "paused", "slow-reply"}, judge.ServiceFaults, judge.StepFaults, []string{"silent-connection"}) // the slowest last
+	slow := []string{ // the slowest last
+		"refused", "slow-reply", "service-paused", "step-slow", // the fault itself takes long
+		// These often lose an email, or leave its sender in doubt, which costs a whole within.
+		"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
+		"service-unreachable", "service-restarted", "paused",
+		"step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // both
+		"silent-connection", // up to five minutes
+	}
 	return slices.SortedStableFunc(slices.Values(faults), func(a, b Fault) int {
 		return cmp.Compare(slices.Index(slow, b.Name), slices.Index(slow, a.Name))
 	})

@@ -34,7 +34,6 @@ type meter struct {
 	at        time.Time
 	cpu, idle float64 // seconds so far, of the test and of the machine
 	family    []procfs.Proc
-	memory    int // bytes
 }
 
 // read returns the load since the last reading.
@@ -46,7 +45,6 @@ func (m *meter) read() load {
 		m.cpu += float64(p.stat.CUTime+p.stat.CSTime) / ticks // of children that have ended
 		if p.PID != os.Getpid() {
 			m.cpu += p.stat.CPUTime()
-			m.memory += p.stat.ResidentMemory()
 			m.family = append(m.family, p.Proc)
 		}
 	}
@@ -54,6 +52,16 @@ func (m *meter) read() load {
 	own := max(0, m.cpu-before.cpu) / seconds
 	// GOMAXPROCS follows the CPU limit of a container, which /proc/stat does not show.
 	return load{own: own, free: max(0, min((m.idle-before.idle)/seconds, float64(runtime.GOMAXPROCS(0))-own))}
+}
+
+// memory is how many bytes another such family needs. It would share the pages of programs and libraries.
+func (m *meter) memory() (bytes int) {
+	for _, p := range m.family {
+		if status, err := p.NewStatus(); err == nil { // else it has ended
+			bytes += int(status.RssAnon + status.RssShmem)
+		}
+	}
+	return bytes
 }
 
 func idleSeconds() float64 {

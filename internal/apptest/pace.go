@@ -36,6 +36,9 @@ type pace struct {
 	first bool          // the first run of all
 	dwell time.Duration // after a step
 	began int64
+	// killed doubles [judge.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
+	// shortens. After a step such an email looks late, and the whole run has to be repeated.
+	killed bool
 
 	stepped  int64           // when the clock was last moved
 	step     int             // index of the next step in ladder
@@ -134,7 +137,11 @@ func (p *pace) climb(v judge.View, over bool) (ahead time.Duration, ok bool) {
 		return 0, false
 	}
 	ahead = p.base + ladder[p.step]
-	if most := v.AheadAtEnd + p.Within - judge.RealEnd; p.WithinWritten && v.Missing && !over && ahead > most {
+	realEnd := judge.RealEnd
+	if p.killed {
+		realEnd *= 2
+	}
+	if most := v.AheadAtEnd + p.Within - realEnd; p.WithinWritten && v.Missing && !over && ahead > most {
 		return most, most-v.Ahead >= time.Second
 	}
 	p.step++

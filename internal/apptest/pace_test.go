@@ -50,6 +50,20 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 	}
 }
 
+func TestAfterAKillNoStepMakesARecoveredJobLookLate(t *testing.T) {
+	const recovery = 70 * time.Second
+	for _, within := range []time.Duration{2 * time.Minute, 10 * time.Minute} {
+		p := newPace(&judge.Model{Settings: record.Settings{Within: within, WithinWritten: true}, Transport: "smtp"}, hurried, true, 0)
+		p.killed = true
+		v := judge.View{Missing: true, Asked: true, Follows: true}
+		for now := time.Duration(0); now < recovery; now += glance {
+			v.Ahead = max(v.Ahead, p.next(v, now.Nanoseconds()).ahead)
+		}
+		require.LessOrEqual(t, v.Ahead+recovery, within)
+		require.Equal(t, within > 2*time.Minute, v.Ahead > 0, "a long lease still ends early")
+	}
+}
+
 func TestWhenARunEnds(t *testing.T) {
 	const s = time.Second
 	written := func(within time.Duration) record.Settings {

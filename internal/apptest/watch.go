@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,9 @@ func (t *trial) settle(ctx context.Context) error {
 		return err
 	}
 	p := newPace(t.tester.model, t.how, t.tester.learned.Clock, evidence.Now())
+	p.killed = slices.ContainsFunc(t.Events(), func(e application.Event) bool {
+		return e.What == application.Killed && !slices.Contains(t.tester.File.Services, e.Process)
+	})
 	var (
 		seen   judge.View
 		totals any
