@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +23,8 @@ func Isolate() (inside bool, code int, err error) {
 	}
 	cmd := IsolatedCopy()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	runtime.LockOSThread() // the signal also comes when only the thread ends that started the process
+	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	// Ctrl-C reaches both processes; the second one decides when the run ends.
 	signals := make(chan os.Signal, 1)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/guardian"
@@ -30,6 +31,7 @@ type Machine struct {
 	postgres            string          // folder of its programs, "" if it is not needed
 	redis               string          // path of redis-server, "" if it is not needed
 	mysql, mysqlInstall string          // the same for mariadbd and mariadb-install-db
+	slowPrepare         atomic.Bool     // in the last run
 	senders             map[string]bool // services of the compose file that have sent an email
 	roles               map[string]role // of those that listen
 }

@@ -41,7 +41,7 @@ func (s *System) chooseOrigin(name string) {
 	switch {
 	case s.file.Prepare == "" || s.file.PrepareEachRun || s.file.Compose != "" || !Isolated():
 	case store.Prepared == nil:
-		s.saves = !store.Since.IsZero()
+		s.saves = !store.Since.IsZero() && s.machine.slowPrepare.Load()
 	case store.Has(filesArchive) && snapshot.Guarded() == 0: // a process left by the last run would reach this one at the same ports
 		s.restored, s.addresses = true, snapshot.Addresses{Database: store.Prepared.Database, Ports: maps.Clone(store.Prepared.Ports)}
 	}
@@ -54,14 +54,15 @@ func (s *System) prepare(ctx context.Context) error {
 	case s.restored:
 		return os.WriteFile(s.log("prepare"), []byte("Not run: this run began from a copy of its result in no-fault-2.\n"), 0o644)
 	case !s.saves:
+		defer func(began time.Time) { s.machine.slowPrepare.Store(time.Since(began) >= worthCopying) }(time.Now())
 		return s.Run(ctx, "prepare", s.file.Prepare)
 	}
 	store := &s.machine.Snapshots
 	changed := snapshot.WatchFiles(s.surroundings(), realPaths(s.file.Dir, filepath.Dir(s.dir), "/proc", "/sys"), store.Since)
-	connected, began := snapshot.WatchSockets(), time.Now()
+	connected := snapshot.WatchSockets()
 	err := s.Run(ctx, "prepare", s.file.Prepare)
 	switch socket, file := connected(), changed(); {
-	case err != nil || time.Since(began) < worthCopying:
+	case err != nil:
 		return err
 	case s.machine.stack != nil:
 		store.WhyNot = "RabbitMQ and Kafka cannot be copied"

@@ -44,6 +44,7 @@ func saving(t *testing.T, f File) *Machine {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, m.Close(context.Background())) })
 	m.Snapshots.Since = time.Now().Add(-time.Hour)
+	m.slowPrepare.Store(true)
 	return m
 }
 
@@ -54,7 +55,7 @@ func TestRunsBeginFromACopyOfWhatPrepareMade(t *testing.T) {
 	undisturbed(t)
 	const addresses = "echo $PORT $SMTP_PORT $SMTPS_PORT $FAKE_API_URL $RUN_DIR $POSTGRES_URL $REDIS_URL"
 	f := loadIn(t, "services: [postgres, redis]", texts{"gone": "x", "emptied/old": "x"})
-	f.Prepare = "set -e; sleep 0.5; rm -r gone emptied; mkdir emptied; echo $$ > $RUN_DIR/pid; " + addresses + ` > settings
+	f.Prepare = "set -e; rm -r gone emptied; mkdir emptied; echo $$ > $RUN_DIR/pid; " + addresses + ` > settings
 		redis-cli set n 10; psql -c 'create role shop; create unlogged table t as select 20 as n, now()'`
 	use, want := "set -e; test ! -e gone; ls emptied; "+addresses+` | cmp - settings; rm settings; cat $RUN_DIR/pid
 		redis-cli incr n; psql -qAt -c 'drop role shop' -c 'update t set n = n + 1 returning n'`, `^\d+\n11\n21`
@@ -104,7 +105,7 @@ func TestPrepareIsNotCopiedIfThatWouldChangeARun(t *testing.T) {
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			f := loadIn(t, "services: ["+c.services+"]", nil)
-			f.Prepare = "sleep 0.5; " + c.prepare
+			f.Prepare = c.prepare
 			m := saving(t, f)
 			s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 			require.NoError(t, err)
