@@ -142,11 +142,12 @@ func (t *tally) ofSecondOrder(p promise, e *email) bool {
 	return p.second && slices.ContainsFunc(t.kinds, func(k kind) bool { return k.fits(e.shape) && k.fits(shape(p.subject)) })
 }
 
-// byRetry reports whether a broken step has only made an order fail, and the duplicate followed its retry. The
-// sender of the first copy was not disturbed, so the step is no excuse.
+// byRetry reports whether a duplicate followed the retry of its order, and a broken step is no excuse for it: the
+// step was not the sender's, came before the first copy, or belonged to a later email.
 func (h *history) byRetry(c faults.Case, first, second row) bool {
-	_, retried := lastRepeat(h.repeats, RecipientOf(first), second.From)
-	return retried && !record.BrokeService(c) && (!c.Sends || first.From > c.To)
+	p, retried := lastRepeat(h.repeats, RecipientOf(first), second.From)
+	ofLater := !met(c, p.Email) && h.movedOn(first, c.From) && Since(second.From, p.To) < noting
+	return retried && !record.BrokeService(c) && (!c.Sends || first.From > c.To || ofLater)
 }
 
 // whyOrderedTwice explains an avoidable duplicate, if a repeat of its order does.

@@ -52,7 +52,11 @@ func TestAnOrderThatIsSentAgainIsOwedItsEmailOnce(t *testing.T) {
 		fails        = func(s *story) { s.Orders[0].Failed = "500" }
 		webBreaks    = func(s *story) { s.failAtCommit(false) }
 		senderBreaks = func(s *story) { s.failAtCommit(true) }
-		newRow       = func(s *story) {
+		nextBreaks   = func(s *story) {
+			s.send("admin@shop.test", "Notice", "")
+			s.Breaks.Cases = append(s.Breaks.Cases, faults.Case{Label: "worker: COMMIT", From: s.pass(1), To: s.pass(1), Sends: true})
+		}
+		newRow = func(s *story) {
 			subject := fmt.Sprint("Order ", 20+len(s.Rows))
 			s.send(customer(1), subject, "Thank you for order 20")
 			s.Listed = append(s.Listed, record.Line{Recipient: customer(1), Name: subject})
@@ -72,6 +76,7 @@ func TestAnOrderThatIsSentAgainIsOwedItsEmailOnce(t *testing.T) {
 		"only marked as seen":            {plot{webBreaks, retry}, "fail lost=1 failed=1 seen-but-not-sent"},
 		"the 250 was lost":               {plot{email, (*story).loseReply, fails, retry, email}, "pass unavoidable=1 failed=1"},
 		"the order's step is no excuse":  {plot{webBreaks, email, retry, email}, "fail avoidable=1 failed=1 order-not-idempotent"},
+		"nor is that of a later email":   {plot{webBreaks, email, nextBreaks, retry, email}, "fail avoidable=1 failed=1 others=1 order-not-idempotent"},
 		"the sender could not record it": {plot{email, senderBreaks, retry, email}, "pass unavoidable=1 failed=1"},
 	} {
 		t.Run(name, func(t *testing.T) {

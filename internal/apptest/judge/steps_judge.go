@@ -38,7 +38,7 @@ func (h *history) excusedByCase(first, second row) bool {
 		}
 		a := copies[at]
 		sending := (c.Backlog || c.Sends && a.From <= c.To) && (a.To == 0 || Since(c.From, a.To) < noting)
-		return second.From >= c.From && len(copies)-at <= excuses(c) && (sending || met(c, RecipientOf(first)) && !h.byRetry(c, first, second))
+		return second.From >= c.From && len(copies)-at <= excuses(c) && (sending || met(c, RecipientOf(first))) && !h.byRetry(c, first, second)
 	})
 }
 
