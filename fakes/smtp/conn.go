@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,15 +64,17 @@ type conn struct {
 	bodyAt     int64          // due once so many bytes were read
 	tarpit     time.Duration  // between two chunks of the body
 	lastChunk  bool
+	chunks     chunking
 
-	verb      string // the command that is being answered; "" is the greeting
-	greeted   bool
-	client    string // EHLO name
-	secured   bool
-	needHello bool // after STARTTLS
-	inAuth    bool // the next line answers a 334
-	mails     int  // MAIL commands so far
-	errs      int
+	verb       string // the command that is being answered; "" is the greeting
+	greeted    bool
+	client     string // EHLO name
+	secured    bool
+	introduced bool // by EHLO or HELO, since the greeting or STARTTLS
+	resetting  bool // go-smtp gets a RSET that the client has not sent, and its reply is dropped
+	inAuth     bool // the next line answers a 334
+	mails      int  // MAIL commands so far
+	errs       int
 
 	readDeadline time.Time
 	waited       bool // since the last answer: the client may be gone
@@ -141,6 +144,9 @@ func (c *conn) readRest(p []byte) int {
 // nextCommand reads commands until there is one that go-smtp is to answer.
 func (c *conn) nextCommand() ([]byte, error) {
 	for {
+		if c.resetting {
+			return []byte("RSET\r\n"), nil
+		}
 		line, err := c.readLine()
 		c.tcp.Waiting(time.Time{})
 		if err != nil {
@@ -156,6 +162,9 @@ func (c *conn) nextCommand() ([]byte, error) {
 		pass, err := c.command(line)
 		if err != nil {
 			return nil, err
+		}
+		if pass && len(bytes.TrimSpace(line)) == len(c.verb) && line[len(c.verb)] == ' ' {
+			return []byte(c.verb + "\r\n"), nil // go-smtp refuses a space at the end
 		}
 		if pass {
 			return line, nil
@@ -227,7 +236,7 @@ func (c *conn) farewell(r reply) {
 	c.kill(false)
 }
 
-// maxErrors of a session, as go-smtp counts them too.
+// maxErrors of a session: unknown commands and lines that are too long.
 const maxErrors = 10
 
 func (c *conn) countError() error {
@@ -443,13 +452,19 @@ func (c *conn) command(line []byte) (pass bool, err error) {
 	if len(line) > maxLine && verb != "AUTH" {
 		return false, c.tooLong()
 	}
-	if c.needHello && verb != "EHLO" && verb != "HELO" && verb != "QUIT" && verb != "NOOP" && verb != "RSET" {
-		_ = c.answer(reply{503, "5.5.1", "EHLO again after STARTTLS"})
+	if !slices.Contains(verbs, verb) {
+		_ = c.answer(reply{500, "5.5.2", "Command not recognized"})
 		return false, c.countError()
+	}
+	if verb == "BDAT" {
+		return c.bdat(string(arg))
+	}
+	if r := c.refusal(verb, arg); r.code != 0 {
+		return false, c.refuse(r)
 	}
 	switch verb {
 	case "EHLO", "HELO":
-		c.client, c.needHello = strings.TrimSpace(string(arg)), false
+		c.client = strings.TrimSpace(string(arg))
 		return c.ask(StageEHLO)
 	case "STARTTLS":
 		return false, c.startTLS()
@@ -457,8 +472,6 @@ func (c *conn) command(line []byte) (pass bool, err error) {
 		return c.ask(StageAuth)
 	case "DATA":
 		return c.askData()
-	case "BDAT":
-		return c.bdat(string(arg))
 	case "RSET":
 		return c.ask(StageRset)
 	case "NOOP", "VRFY":
@@ -492,6 +505,7 @@ func (c *conn) ask(stage Stage) (pass bool, err error) {
 	case out.gone:
 		return false, net.ErrClosed
 	case out.answer != nil:
+		c.resetting = out.answer.code == 250 && (stage == StageRset || stage == StageEHLO)
 		_ = c.answer(*out.answer)
 		return false, c.goneErr()
 	}
@@ -501,9 +515,6 @@ func (c *conn) ask(stage Stage) (pass bool, err error) {
 // askData asks about DATA; a refusal ends the attempts of the email.
 func (c *conn) askData() (bool, error) {
 	tx := c.tx()
-	if tx == nil {
-		return true, nil // go-smtp says what is missing
-	}
 	first := tx.again()
 	out := c.atTx(tx, StageData)
 	switch {
@@ -529,32 +540,21 @@ func (c *conn) bdat(arg string) (bool, error) {
 	if err != nil {
 		return true, nil // go-smtp refuses it and reads no bytes
 	}
-	first := c.began.IsZero()
-	if first {
+	c.lastChunk = strings.EqualFold(strings.TrimSpace(rest), "LAST")
+	if r := c.refusal("BDAT", nil); r.code != 0 {
+		return false, c.refuseChunk(int64(n), r)
+	}
+	if tx := c.tx(); c.chunks == noChunk {
 		c.read, c.began = 0, time.Now()
-	}
-	tx := c.tx()
-	if first && tx != nil {
 		tx.again()
-		out := c.atTx(tx, StageData)
-		if out.gone {
+		switch out := c.atTx(tx, StageData); {
+		case out.gone:
 			return false, net.ErrClosed
-		}
-		if out.answer != nil {
-			c.began = time.Time{}
-			if err := c.flush(); err != nil {
-				return false, err
-			}
-			c.extendDeadline()
-			if _, err := io.CopyN(io.Discard, c.br, int64(n)); err != nil {
-				return false, err
-			}
-			c.endRows(tx)
-			_ = c.answer(*out.answer)
-			return false, c.goneErr()
+		case out.answer != nil:
+			return false, c.refuseChunk(int64(n), *out.answer)
 		}
 	}
-	c.mode, c.chunk, c.lastChunk = modeChunk, int64(n), strings.EqualFold(strings.TrimSpace(rest), "LAST")
+	c.mode, c.chunk, c.chunks = modeChunk, int64(n), chunkAccepted
 	return true, nil
 }
 
@@ -583,7 +583,7 @@ func (c *conn) startTLS() error {
 	}
 	// What was sent in clear behind STARTTLS must not count as said in TLS
 	// (CVE-2011-0411): it is dropped.
-	c.needHello = true
+	c.introduced, c.resetting = false, true
 	return c.secure()
 }
 

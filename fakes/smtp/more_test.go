@@ -114,7 +114,7 @@ func TestNothingSaidInClearCountsInTLS(t *testing.T) {
 	c.br.Reset(secure)
 	c.cmd("MAIL FROM:<a@example.com>", "503")
 	c.cmd("EHLO again", "250")
-	c.cmd("RCPT TO:<b@example.com>", "502")
+	c.cmd("RCPT TO:<b@example.com>", "503")
 	require.Empty(t, srv.Ledger())
 }
 

@@ -101,6 +101,10 @@ func (c *conn) Write(p []byte) (int, error) {
 	if err := c.goneErr(); err != nil {
 		return 0, err
 	}
+	if c.resetting {
+		c.resetting, c.chunks = false, noChunk
+		return len(p), nil
+	}
 	c.reply = append(c.reply, p...)
 	if len(p) > 3 && p[3] == '-' {
 		return len(p), nil
@@ -111,6 +115,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		return len(p), c.greet(whole)
 	}
 	if c.verb == "EHLO" || c.verb == "HELO" {
+		c.introduced = c.introduced || whole[0] == '2'
 		whole = c.capabilities(whole)
 	}
 	if err := c.send(whole); err != nil {
@@ -154,6 +159,8 @@ func (c *conn) afterReply(whole []byte) {
 		if tx := c.tx(); tx != nil {
 			tx.update(func(a *Attempt) { a.Stage = string(StageData) })
 		}
+	case whole[0] == '2' && (c.verb == "RSET" || c.verb == "EHLO" || c.verb == "HELO"):
+		c.chunks = noChunk // also if go-smtp had no session to reset
 	case bytes.HasPrefix(whole, []byte("334")):
 		c.inAuth = true
 	}

@@ -47,6 +47,7 @@ type tx struct {
 	rcpts   []string // accepted ones
 	rows    []*row   // accepted ones; rows[0] may still be without a recipient
 	nRcpt   int      // RCPT commands so far
+	nested  bool     // another MAIL was refused
 	nth     int
 	subject string // what attempts are counted by
 
@@ -215,6 +216,9 @@ func (t *tx) again() (first bool) {
 
 // Mail begins a transaction: from here on the ledger has a row.
 func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
+	if badDomain(from) {
+		return badAddress.smtpError()
+	}
 	c := s.c
 	if full := c.srv.ledger.Full(); full != "" {
 		return reply{452, "4.3.1", full}.smtpError()
@@ -223,12 +227,8 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 	t := &tx{c: c, sender: from, from: s.c.srv.Now()}
 	t.newRow("")
 	c.mu.Lock()
-	old := s.tx
 	s.tx = t
 	c.mu.Unlock()
-	if old != nil {
-		old.finish(t.from, nil)
-	}
 	if c.srv.engine.Quiet() {
 		return nil
 	}
@@ -236,7 +236,7 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 	ev.Sender, ev.BeginsEmail = from, true
 	err := s.refuse(t, t.list(), c.at(ev))
 	if err != nil {
-		c.srv.engine.EndEmail(c.id)
+		s.Reset()
 	}
 	return err
 }
@@ -262,15 +262,18 @@ func (s *session) refuse(t *tx, rows []*row, out outcome) error {
 
 // Rcpt adds a recipient, or refuses it.
 func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
+	if badDomain(to) {
+		return badAddress.smtpError()
+	}
 	c := s.c
 	t := c.tx()
-	if t == nil {
-		return &gosmtp.SMTPError{Code: 503, EnhancedCode: gosmtp.EnhancedCode{5, 5, 1}, Message: "MAIL first"}
-	}
 	if full := c.srv.ledger.Full(); full != "" && t.nRcpt > 0 { // the first one has its row since MAIL
 		return reply{452, "4.3.1", full}.smtpError()
 	}
 	t.nRcpt++
+	if len(t.rcpts) > 0 {
+		t.again() // a refused DATA has ended their rows
+	}
 	r := t.newRow(to)
 	nth := c.srv.engine.CountAttempt("rcpt:" + to)
 	if t.nth == 0 {
@@ -429,13 +432,13 @@ func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 	}
 }
 
-// Reset ends the transaction: RSET, EHLO, a new MAIL, or the regular end.
+// Reset ends the transaction: RSET, EHLO, a refused MAIL, or the regular end.
 func (s *session) Reset() {
 	s.c.mu.Lock()
 	t := s.tx
 	s.tx = nil
 	s.c.mu.Unlock()
-	s.c.began = time.Time{}
+	s.c.began, s.c.chunks = time.Time{}, noChunk
 	s.c.srv.engine.EndEmail(s.c.id)
 	if t != nil {
 		t.finish(s.c.srv.Now(), nil)

@@ -405,6 +405,8 @@ func TestChunking(t *testing.T) {
 	c.envelope()
 	c.write("BDAT 4\r\nQUIT") // refused, and its bytes are no command
 	c.expect("451")
+	c.cmd("RSET", "250")
+	c.envelope()
 	m := mail("k1")
 	c.write(fmt.Sprintf("BDAT %d\r\n%s", 10, m[:10]))
 	c.expect("250")

@@ -1,0 +1,95 @@
+package smtp
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+)
+
+// chunking is how far an email that is sent with BDAT has come.
+type chunking uint8
+
+const (
+	noChunk chunking = iota
+	chunkAccepted
+	chunkRefused // the chunks that follow must not become an email (RFC 3030 2)
+)
+
+var nestedMail = reply{503, "5.5.1", "Nested MAIL command: send RSET first"}
+
+// refusal is the reply to a command that the state of the session does not allow (RFC 5321 4.1.4), or to
+// an argument that go-smtp does not check. Its code is 0 for any other command. The codes are those of Postfix.
+func (c *conn) refusal(verb string, arg []byte) reply {
+	is := func(verbs ...string) bool { return slices.Contains(verbs, verb) }
+	tx, bare := c.tx(), len(bytes.TrimSpace(arg)) == 0
+	switch {
+	case is("MAIL", "AUTH") && !c.introduced:
+		return reply{503, "5.5.1", "Send EHLO first, and again after STARTTLS"}
+	case is("MAIL") && tx != nil:
+		return nestedMail
+	case is("AUTH") && tx != nil:
+		return reply{503, "5.5.1", "AUTH is not allowed after MAIL"}
+	case is("BDAT") && c.chunks == chunkRefused:
+		return reply{551, "5.0.0", "Chunk discarded, because an earlier one was refused"}
+	case is("RCPT", "DATA", "BDAT") && tx == nil:
+		return reply{503, "5.5.1", "Send MAIL first"}
+	case is("MAIL", "RCPT", "DATA") && c.chunks != noChunk:
+		return reply{503, "5.5.1", verb + " is not allowed after BDAT"}
+	case is("DATA", "BDAT") && len(tx.rcpts) == 0:
+		return reply{554, "5.5.1", "No valid recipients"}
+	case is("DATA", "RSET", "STARTTLS") && !bare:
+		return reply{501, "5.5.4", verb + " takes no argument"}
+	case is("EHLO", "HELO", "VRFY") && bare:
+		return reply{501, "5.5.4", verb + " needs an argument"}
+	case is("STARTTLS") && c.secured:
+		return reply{554, "5.5.1", "TLS is already active"}
+	}
+	return reply{}
+}
+
+// refuse sends a refusal. It does not count as an error: to close the connection would hide the client's defect.
+// The first nested MAIL of a transaction gets a row, as the evidence of a missing RSET.
+func (c *conn) refuse(r reply) error {
+	if open := c.tx(); r == nestedMail && !open.nested && c.srv.ledger.Full() == "" {
+		open.nested = true
+		t := &tx{c: c, from: c.srv.Now()}
+		end := &rowEnd{tx: t, row: t.newRow("")}
+		c.mu.Lock()
+		c.pending = append(c.pending, end)
+		c.mu.Unlock()
+	}
+	return c.answer(r)
+}
+
+// refuseChunk discards the bytes of a BDAT. The last chunk ends the transaction, also when it is refused.
+func (c *conn) refuseChunk(size int64, r reply) error {
+	if err := c.flush(); err != nil {
+		return err
+	}
+	c.extendDeadline()
+	if _, err := io.CopyN(io.Discard, c.br, size); err != nil {
+		return err
+	}
+	if tx := c.tx(); tx != nil {
+		c.endRows(tx)
+	}
+	c.chunks, c.resetting = chunkRefused, c.lastChunk
+	return c.answer(r)
+}
+
+var badAddress = reply{501, "5.1.3", "Bad address syntax"}
+
+// badDomain reports whether an address ends with no host name, or is a list. go-smtp takes all that follows the first @.
+func badDomain(address string) bool {
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 || strings.HasPrefix(address[at:], "@[") {
+		return false
+	}
+	for label := range strings.SplitSeq(strings.TrimSuffix(address[at+1:], "."), ".") {
+		if label == "" || strings.Trim(label, "-") != label || strings.ContainsAny(label, "!\"#$%&'()*+,/:;<=?[\\]^`{|}~") {
+			return true
+		}
+	}
+	return strings.ContainsAny(address[strings.IndexByte(address, '@'):], ",;")
+}
