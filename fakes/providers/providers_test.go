@@ -184,6 +184,10 @@ func TestWaysOfSendingReachTheLedger(t *testing.T) {
 			Mailgun, parts(gunSend, "from", "Shop <s@x.test>", "to[0]", `"Doe, Ann" <a@x.test>, b@x.test`, "Bcc", "c@x.test", "subject", "S", "html", "Hi"),
 			[]string{"a@x.test|S|Hi", "b@x.test|S|Hi", "c@x.test|S|Hi"},
 		},
+		"mailgun with every field in an array": {
+			Mailgun, parts(gunSend, "from[]", "s@x.test", "to[]", "a@x.test", "subject[]", "S", "text[0]", "Hi"),
+			[]string{"a@x.test|S|Hi"},
+		},
 		"mailgun recipient-variables": {
 			Mailgun, form(gunSend, "from", "s@x.test", "to", "Ann <a@x.test>", "to", "b@x.test", "subject", "Order %recipient.n%", "text", "%recipient_email%",
 				"recipient-variables", `{"a@x.test":{"n":1},"b@x.test":{"n":2}}`),

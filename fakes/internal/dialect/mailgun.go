@@ -48,8 +48,8 @@ func mailgun() *Dialect {
 	}
 }
 
-// mailgunIndex ends the name of a field that PHP repeats: to[0], to[].
-var mailgunIndex = regexp.MustCompile(`^((?i:to|cc|bcc|attachment|inline))\[\d*\]$`)
+// mailgunIndex ends the name of any field that PHP or Ruby keeps in an array: to[0], from[].
+var mailgunIndex = regexp.MustCompile(`^(.+)\[\d*\]$`)
 
 // mailgunFields gives each field of a form one name, in lower case. Headers and variables keep their own.
 func mailgunFields(form url.Values) url.Values {
@@ -58,6 +58,8 @@ func mailgunFields(form url.Values) url.Values {
 		field := mailgunIndex.ReplaceAllString(name, "$1")
 		if !strings.HasPrefix(field, "v:") {
 			field = strings.ToLower(field)
+		} else {
+			field = strings.TrimSuffix(name, "[]") // v:item[0] and v:item[1] are two variables
 		}
 		fields[field] = append(fields[field], form[name]...)
 	}
