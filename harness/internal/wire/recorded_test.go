@@ -203,7 +203,7 @@ func TestWhatCannotBeReadPassesAndIsReported(t *testing.T) {
 		why      string
 	}{
 		"TLS to Postgres": {wire.Postgres, []turn{{true, "\x00\x00\x00\x08\x04\xd2\x16\x2f"}, {false, "S"}}, "encrypted"},
-		"TLS to MySQL":    {wire.MySQL, []turn{greeting, {true, "\x04\x00\x00\x01\x01\x0a\x00\x00"}}, "encrypted"},
+		"TLS to MySQL":    {wire.MySQL, []turn{greeting, {true, "\x04\x00\x00\x01\x01\x0a\x00\x00"}}, "--skip-ssl"},
 		"compression":     {wire.MySQL, []turn{greeting, {true, "\x04\x00\x00\x01\x21\x02\x00\x00"}}, "compressed"},
 		"TLS to Redis":    {wire.Redis, nil, "encrypted"},
 		"TLS to RabbitMQ": {wire.RabbitMQ, nil, "encrypted"},
@@ -221,4 +221,13 @@ func TestWhatCannotBeReadPassesAndIsReported(t *testing.T) {
 			require.Contains(t, l.told()[0], c.why)
 		})
 	}
+}
+
+func TestARedisCommandIsAStepUnlessItIsKnownToRead(t *testing.T) {
+	l := newLine(t, wire.Redis, nil, nil)
+	for _, request := range []string{"DELEX k IFEQ v", "delifeq k v", "FUTURE k", "SORT k STORE d", "SORT store", "BITFIELD_RO k", "ZCARD k", "PING"} {
+		l.play(t, wire.Redis, turn{true, request + "\r\n"})
+		l.play(t, wire.Redis, turn{false, ":1\r\n"})
+	}
+	require.Equal(t, []string{"Redis DELEX: changed", "Redis DELIFEQ: changed", "Redis FUTURE: unknown", "Redis SORT: unknown"}, l.told())
 }

@@ -9,14 +9,15 @@ import (
 	"sync"
 )
 
-// The commands of Redis that write, by what their reply says.
+// The commands of Redis that write, by what their reply says. One that no list has may write too: it is a
+// step with an unknown effect.
 var (
 	// redisAlways change something unless the reply is null.
 	redisAlways = wordSet(`SET SETEX PSETEX MSET SETRANGE SETBIT APPEND INCR INCRBY INCRBYFLOAT DECR DECRBY
 		LPUSH RPUSH LSET HSET HMSET HSETEX HINCRBY HINCRBYFLOAT ZINCRBY XADD XSETID RENAME RESTORE PFMERGE
 		FLUSHDB FLUSHALL GETDEL`)
 	// redisCounting change nothing if the reply is zero.
-	redisCounting = wordSet(`DEL UNLINK SETNX MSETNX HSETNX HDEL HGETDEL LPUSHX RPUSHX LINSERT LREM SADD SREM SMOVE
+	redisCounting = wordSet(`DEL DELEX DELIFEQ UNLINK MSETEX SETNX MSETNX HSETNX HDEL HGETDEL LPUSHX RPUSHX LINSERT LREM SADD SREM SMOVE
 		ZREM ZREMRANGEBYSCORE ZREMRANGEBYRANK ZREMRANGEBYLEX XACK XACKDEL XDEL XDELEX XTRIM EXPIRE PEXPIRE
 		EXPIREAT PEXPIREAT PERSIST RENAMENX COPY MOVE PFADD PUBLISH SPUBLISH`)
 	// redisAdding count what is new; with zero they may still have changed what was there.
@@ -24,8 +25,23 @@ var (
 	// redisTaking ask for work, and change nothing if they return none.
 	redisTaking = wordSet(`LPOP RPOP BLPOP BRPOP LMPOP BLMPOP RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SPOP
 		ZPOPMIN ZPOPMAX BZPOPMIN BZPOPMAX ZMPOP BZMPOP XREADGROUP XCLAIM XAUTOCLAIM`)
-	// redisSilent do not say what they did.
-	redisSilent = wordSet(`EVAL EVALSHA FCALL LTRIM BITFIELD BITOP GETEX HEXPIRE HPEXPIRE`)
+	// redisScripts may have written before an error.
+	redisScripts = wordSet(`EVAL EVALSHA FCALL`)
+	// redisStoring write only with the option STORE or STOREDIST.
+	redisStoring = wordSet(`SORT GEORADIUS GEORADIUSBYMEMBER`)
+
+	// redisReading are no steps, nor are the commands that end with _RO.
+	redisReading = wordSet(`GET MGET GETRANGE SUBSTR STRLEN LCS DIGEST GETBIT BITCOUNT BITPOS PFCOUNT
+		EXISTS TYPE TTL PTTL EXPIRETIME PEXPIRETIME KEYS SCAN RANDOMKEY DBSIZE DUMP OBJECT TOUCH
+		HGET HMGET HGETALL HKEYS HVALS HLEN HSTRLEN HEXISTS HSCAN HRANDFIELD HTTL HPTTL HEXPIRETIME HPEXPIRETIME
+		LINDEX LLEN LPOS LRANGE SCARD SDIFF SINTER SINTERCARD SUNION SISMEMBER SMISMEMBER SMEMBERS SRANDMEMBER SSCAN
+		ZCARD ZCOUNT ZLEXCOUNT ZDIFF ZINTER ZINTERCARD ZUNION ZSCORE ZMSCORE ZRANK ZREVRANK ZRANDMEMBER ZSCAN
+		ZRANGE ZRANGEBYLEX ZRANGEBYSCORE ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE
+		XINFO XLEN XPENDING XRANGE XREVRANGE XREAD GEODIST GEOHASH GEOPOS GEOSEARCH`)
+	// redisSetup concern the connection, the server, or a declaration. They are no steps.
+	redisSetup = wordSet(`AUTH HELLO PING ECHO SELECT QUIT RESET CLIENT READONLY READWRITE ASKING MULTI EXEC DISCARD WATCH UNWATCH
+		WAIT WAITAOF INFO TIME ROLE COMMAND CONFIG ACL CLUSTER SENTINEL MODULE MEMORY LATENCY SLOWLOG PUBSUB
+		SAVE BGSAVE BGREWRITEAOF LASTSAVE REPLCONF FUNCTION XGROUP`)
 
 	redisSubscribing = wordSet(`SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE`)
 	redisMessages    = wordSet(`MESSAGE PMESSAGE SMESSAGE`)
@@ -52,7 +68,7 @@ func (r *redis) classify(request value) command {
 			r.proxy.scripts.load(request.item(2))
 		}
 	default:
-		if redisAlways[c.verb] || redisCounting[c.verb] || redisAdding[c.verb] || redisTaking[c.verb] || redisSilent[c.verb] {
+		if redisMayWrite(c.verb, request) {
 			c.name = c.verb
 		}
 	}
@@ -62,17 +78,27 @@ func (r *redis) classify(request value) command {
 	return c
 }
 
+func redisMayWrite(verb string, request value) bool {
+	if redisStoring[verb] {
+		return slices.ContainsFunc(request.items[min(2, len(request.items)):], func(v value) bool {
+			return strings.EqualFold(string(v.text), "STORE") || strings.EqualFold(string(v.text), "STOREDIST")
+		})
+	}
+	ofModule := strings.Contains(verb, ".") // reported as unseen
+	return !redisReading[verb] && !redisSetup[verb] && !redisSubscribing[verb] && !strings.HasSuffix(verb, "_RO") && !ofModule
+}
+
 func isGet(v value) bool { return strings.EqualFold(string(v.text), "GET") }
 
 func short(name string) string { return strings.Clone(name[:min(len(name), maxName)]) }
 
 func (c command) effect(reply value) Effect {
 	switch {
-	case reply.failed() && redisSilent[c.verb] && !scriptDidNotRun.Match(reply.text):
+	case reply.failed() && redisScripts[c.verb] && !scriptDidNotRun.Match(reply.text):
 		return Unknown // Redis does not undo what a script did before its error
 	case reply.failed():
 		return Refused
-	case redisSilent[c.verb], redisAdding[c.verb] && !reply.found:
+	case !redisAlways[c.verb] && !redisCounting[c.verb] && !redisAdding[c.verb] && !redisTaking[c.verb], redisAdding[c.verb] && !reply.found:
 		return Unknown
 	case redisAlways[c.verb] && !reply.null, c.took(reply), !redisTaking[c.verb] && reply.found:
 		return Changed

@@ -139,7 +139,18 @@ func (s *session) foreign() error {
 	return s.giveUp(fmt.Sprintf("the connection carries something that is not the protocol of %s", s.proxy.config.Protocol))
 }
 
-func (s *session) encrypted() error { return s.giveUp("the connection is encrypted") }
+// withoutTLS says how a user turns TLS off. MySQL and MariaDB turn it on by themselves.
+var withoutTLS = map[Protocol]string{
+	Postgres: "connect with sslmode=disable",
+	MySQL:    "add --tls-version= to the command of MySQL, or --skip-ssl to that of MariaDB",
+	Redis:    "connect with redis://, not rediss://",
+	RabbitMQ: "connect with amqp://, not amqps://",
+	Kafka:    "connect with security.protocol=PLAINTEXT",
+}
+
+func (s *session) encrypted() error {
+	return s.giveUp("the connection is encrypted; for the test, " + withoutTLS[s.proxy.config.Protocol])
+}
 
 // startsTLS reports whether the client's next byte begins a TLS handshake.
 func (s *session) startsTLS() bool {

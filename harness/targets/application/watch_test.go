@@ -38,7 +38,8 @@ func TestAWatcherLearnsWhatWasUnseenBeforeItCame(t *testing.T) {
 
 	var told []string
 	s.Watch(wire.Hooks{Unseen: func(_ wire.Conn, why string) { told = append(told, why) }})
-	require.Equal(t, []string{"the connection is encrypted"}, told)
+	require.Len(t, told, 1)
+	require.Contains(t, told[0], "encrypted")
 
 	s.Services()[0].front.around = func() string { return "web goes around" }
 	s.Watch(wire.Hooks{})
