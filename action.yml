@@ -58,7 +58,7 @@ runs:
         fi
 
     - if: steps.go.outputs.missing == 'true'
-      uses: actions/setup-go@v5.5.0
+      uses: actions/setup-go@v6.4.0
       with:
         go-version-file: ${{ github.action_path }}/go.mod
         cache: false
@@ -153,7 +153,7 @@ runs:
 
     - name: Keep the report
       if: always() && inputs.artifact != '' && steps.test.outputs.report != ''
-      uses: actions/upload-artifact@v4.6.2
+      uses: actions/upload-artifact@v7.0.1
       with:
         name: ${{ inputs.artifact }}
         path: ${{ steps.test.outputs.report }}
