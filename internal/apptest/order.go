@@ -153,7 +153,7 @@ func (t *trial) runOrder(ctx context.Context, o record.Order, variables map[stri
 // awaitPorts gives a server that was killed the time to start again.
 func (t *trial) awaitPorts(ctx context.Context) {
 	wait(ctx, breather)
-	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within/2)
+	ctx, cancel := context.WithTimeout(ctx, max(t.tester.File.Within/2, t.tester.File.StartTimeout))
 	defer cancel()
 	for _, p := range t.Processes() {
 		at, err := url.Parse(p.Ready)

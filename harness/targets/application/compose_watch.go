@@ -223,10 +223,10 @@ func (v server) kill(ctx context.Context) error {
 // restart lets [Process.supervise] start the container.
 func (v server) restart(ctx context.Context) error {
 	v.system.watch.keptDown.Delete(v.name)
-	ctx, cancel := context.WithTimeout(ctx, 2*readyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(2*readyTimeout, v.system.file.StartTimeout))
 	defer cancel()
 	if err := await(ctx, func() bool { return v.container().isBack(v.ports) && !v.recovering(ctx) }); err != nil {
-		return fmt.Errorf("%s does not respond after it was killed and started again: %w\n%s", v.name, err, v.container().LogTail())
+		return fmt.Errorf("%s does not respond after it was killed and started again: %w. If it needs longer, raise start-timeout in mailproof.yaml\n%s", v.name, err, v.container().LogTail())
 	}
 	return nil
 }

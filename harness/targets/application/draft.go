@@ -38,6 +38,7 @@ type draft struct {
 	prepare   string
 	processes map[string]string
 	serves    string // the process that listens on $PORT
+	single    string // the one that may listen on a port of its own
 }
 
 // Limits of the search.

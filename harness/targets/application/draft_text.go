@@ -42,7 +42,7 @@ func (d *draft) text() string {
 		switch run := d.processes[name]; {
 		case name == d.serves:
 			p("  %s: {run: %q, ready: \"http://127.0.0.1:$PORT/\"}\n", name, run)
-		case name == "start" || scheduler.MatchString(name):
+		case name == "start" || name == d.single || scheduler.MatchString(name):
 			p("  %s: {run: %q, single: yes}\n", name, run)
 		default:
 			p("  %s: %q\n", name, run)
@@ -64,6 +64,7 @@ order:
 # open: curl --fail "$LINK" # the customer uses the email, which must work; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
 # flood: ./send-newsletter  # starts bulk emails; the emails of orders must not wait behind them
+# start-timeout: 60s        # how long a process may take until it responds at ready
 # within: 60s               # how long an email may take after a fault has ended
 `)
 	return b.String()

@@ -73,6 +73,8 @@ type File struct {
 	Flood string `yaml:"flood"`
 	// PrepareEachRun says that no run may begin from a copy of what Prepare has made.
 	PrepareEachRun bool `yaml:"prepare-each-run"`
+	// StartTimeout is how long a process may take until it answers at [Program.Ready]; 0 means a minute.
+	StartTimeout time.Duration `yaml:"start-timeout"`
 	// SMTPPorts are the fixed ports of the mail server; nil means the usual ones.
 	SMTPPorts []int `yaml:"smtp-ports"`
 
@@ -173,6 +175,7 @@ const (
 	mostProcesses = 50
 	mostPorts     = 20
 	longestGrace  = 10 * time.Minute // it passes in real time
+	longestStart  = time.Hour
 	longestP95    = 10 * time.Minute
 )
 
@@ -326,6 +329,12 @@ func (f *File) checkEnv() error {
 }
 
 func (f *File) checkLimits() error {
+	if f.lines["start-timeout"] > 0 && (f.StartTimeout <= 0 || f.StartTimeout > longestStart) {
+		return f.mistake("start-timeout", "start-timeout is %s: it must be longer than 0s, and at most %s", f.StartTimeout, longestStart)
+	}
+	if !f.WithinWritten { // a killed process must start again before it can send
+		f.Within = max(f.Within, f.StartTimeout)
+	}
 	if f.lines["quiet"] == 0 && f.Within <= f.Quiet {
 		f.Quiet = f.Within / 2
 	}

@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -39,6 +41,7 @@ func (s *System) startMySQL(ctx context.Context, env map[string]string) error {
 	}
 	args := append(common, "--bind-address=127.0.0.1", "--socket="+socket, "--skip-grant-tables",
 		"--secure-file-priv="+home, "--character-set-server=utf8mb4", "--innodb-flush-log-at-trx-commit=2") // a commit outlasts the process
+	args = append(args, "--skip-ssl") // from 11.4 on it offers TLS by itself, which would hide the steps
 	if os.Getuid() == 0 {
 		args = append(args, "--user=root")
 	}
@@ -61,4 +64,15 @@ func (s *System) startMySQL(ctx context.Context, env map[string]string) error {
 func mysqlGreets(_ context.Context, c net.Conn) bool {
 	_, err := c.Read(make([]byte, 1))
 	return err == nil
+}
+
+// onlyMySQL matches MariaDB's errors for what only MySQL may know.
+var onlyMySQL = regexp.MustCompile(`Unknown (collation|system variable)|your MariaDB server version|FUNCTION \S+ does not exist`)
+
+// explainMariaDB adds the remedy to the error of an application that needs MySQL itself.
+func (f File) explainMariaDB(err error) error {
+	if !slices.Contains(f.Services, MySQL) || !onlyMySQL.MatchString(err.Error()) {
+		return err
+	}
+	return fmt.Errorf("%w\nThe service mysql is MariaDB, which lacks some of MySQL 8. Replace what it refuses (utf8mb4_0900_ai_ci with utf8mb4_unicode_ci), or run MySQL itself with compose", err)
 }

@@ -3,6 +3,7 @@
 package application
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -70,12 +71,19 @@ func (p *Process) begin(ctx context.Context) error {
 // mostEarlyEnds is how often a process may fail before it is ready, if there is no other that it may wait for.
 const mostEarlyEnds = 5
 
+// startTimedOut is [context.DeadlineExceeded] in a user's words.
+type startTimedOut struct{}
+
+func (startTimedOut) Error() string { return "timed out" }
+func (startTimedOut) Unwrap() error { return context.DeadlineExceeded }
+
 // awaitReady returns when the process answers at its URL.
 func (p *Process) awaitReady(ctx context.Context) error {
 	if p.Ready == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	limit := cmp.Or(p.system.file.StartTimeout, readyTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s. If it needs longer, raise start-timeout in mailproof.yaml", startTimedOut{}, limit))
 	defer cancel()
 	for !answers(ctx, p.Ready) {
 		if ends := p.failures(); ends >= mostEarlyEnds && len(p.system.Processes()) == 1 {
@@ -85,7 +93,7 @@ func (p *Process) awaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("process %s (%s) does not respond at %s: %w\n%s", p.name, p.Run, p.Ready, ctx.Err(), p.current().LogTail())
+			return fmt.Errorf("process %s (%s) does not respond at %s: %w\n%s", p.name, p.Run, p.Ready, context.Cause(ctx), p.current().LogTail())
 		case <-time.After(poll):
 		}
 	}

@@ -3,6 +3,7 @@
 package application
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -51,4 +52,33 @@ func TestProcessThatMayNotBeKilledHasNoCopies(t *testing.T) {
 	require.Equal(t, []string{"clock", "worker", "worker-2"}, names)
 	require.NoError(t, s.Close(t.Context()))
 	require.NoError(t, m.Close(t.Context()))
+}
+
+func TestStartTimeoutLimitsTheWaitAndIsNamed(t *testing.T) {
+	load := func(text string) (File, error) {
+		return Load(write(t, "mailproof.yaml", "order: x\nprocesses: {web: {run: sleep 600, ready: 'http://127.0.0.1:$PORT/'}}\nstart-timeout: "+text))
+	}
+	for _, bad := range []string{"0s", "2h", "soon"} {
+		_, err := load(bad)
+		require.ErrorContains(t, err, "start-timeout")
+	}
+	for text, within := range map[string]time.Duration{"10s": time.Minute, "3m": 3 * time.Minute, "3m\nwithin: 20s": 20 * time.Second} {
+		file, err := load(text)
+		require.NoError(t, err)
+		require.Equal(t, within, file.Within)
+	}
+	file, err := load("100ms")
+	require.NoError(t, err)
+	m, err := Open(t.Context(), file, t.TempDir(), func(string, string) {})
+	require.NoError(t, err)
+	_, err = m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
+	require.NoError(t, m.Close(t.Context()))
+	require.Regexp(t, "100ms.*start-timeout", err)
+}
+
+func TestAnErrorAboutMySQL8NamesMariaDB(t *testing.T) {
+	file, collation := File{Services: []string{MySQL}}, errors.New("ERROR 1273 (HY000): Unknown collation: 'utf8mb4_0900_ai_ci'")
+	require.ErrorContains(t, file.explainMariaDB(collation), "MariaDB")
+	require.Equal(t, os.ErrNotExist, file.explainMariaDB(os.ErrNotExist))
+	require.Equal(t, collation, File{}.explainMariaDB(collation))
 }

@@ -94,7 +94,7 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			err = fmt.Errorf("%w: %w", ErrHarness, err)
 		}
 		if err != nil {
-			err = errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+			err = errors.Join(f.explainMariaDB(err), s.Close(context.WithoutCancel(ctx)))
 		}
 	}()
 	s.chooseOrigin(name)
