@@ -28,6 +28,8 @@ type Application struct {
 	Usual []ledger.Attempt
 	// Staff are the recipients that are no customers, such as a constant Bcc.
 	Staff []string
+	// OneOfSeveral are recipients who share an email with others, each a different email.
+	OneOfSeveral []Recipient
 	// SameCustomers is true if the customers have the same addresses in each run.
 	SameCustomers bool
 	// FailsToConnect is true if connections of it fail without a fault too.

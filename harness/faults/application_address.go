@@ -48,3 +48,31 @@ func badAddress(s Site, p Params) Outage {
 func rejected(address string) Witness {
 	return Witness{Text: fmt.Sprintf("every attempt to %s was rejected", address), Count: 1, Rejected: []string{address}}
 }
+
+// OneRecipientRejected is the fault that needs [Application.OneOfSeveral].
+const OneRecipientRejected = "one-recipient-rejected"
+
+// Recipient is one of the recipients of an email over SMTP.
+type Recipient struct {
+	// Address is "" if it differs from run to run.
+	Address string
+	// Attempt counts the emails to the address, and Position the recipients of the email, from 1.
+	Attempt, Position int
+}
+
+func oneRecipientRejected(s Site, p Params) Outage {
+	a := *s.Application
+	a.HTTP = false
+	var rules []script.Rule
+	for i, r := range a.OneOfSeveral {
+		match, before := script.Match{Recipient: literal(r.Address), Nth: script.Nth(r.Attempt)}, 0
+		if r.Address == "" {
+			match, before = script.Match{RecipientNo: script.Nth(r.Position)}, 2*i // the earlier email, and its retry
+		}
+		for _, rule := range after(before, script.On(smtp.StageRcpt, script.Reply).Code(451).Times(1)) {
+			rule.Match = match
+			rules = append(rules, rule)
+		}
+	}
+	return arm(Site{Application: &a}, p, rules, nil)
+}

@@ -67,6 +67,7 @@ func (t *trial) site() faults.Site {
 		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual row) bool { return !seen[usual.Recipient] })
 		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
 	}
+	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
 	t.lendOrders(a)
 	return faults.Site{Application: a}
 }

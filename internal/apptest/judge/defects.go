@@ -15,6 +15,7 @@ const (
 	lostWithoutFault   defect = "lost-without-fault"
 	orderForgotten     defect = "order-forgotten"
 	badAddressBlocks   defect = "bad-address-blocks"
+	noReset            defect = "no-rset"
 	keyReused          defect = "idempotency-key-reused"
 	refusedForGood     defect = "request-refused"
 	noTimeout          defect = "no-timeout"
@@ -68,6 +69,7 @@ var defects = []description{
 	{lostWithoutFault, "Emails go missing without any fault"},
 	{orderForgotten, "Orders are acknowledged that do not exist"},
 	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
+	{noReset, "After a rejection, the connection is reused without RSET, and later emails are refused"},
 	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},
 	{refusedForGood, "The provider refuses the application's request with a permanent error"},
 	{noTimeout, "One connection that never responds holds up the other emails"},

@@ -120,6 +120,9 @@ func (t *tally) whyMissing(d delivery, stopped []string) cause {
 		return because(dualWrite, "the order failed, but it exists, and its email does not come", useOutbox)
 	case h.ever(application.Killed, application.Terminated):
 		return t.whyMissingAfterEnd(attempts)
+	case h.lackedReset(attempts):
+		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open",
+			"A rejected RCPT or DATA does not end the SMTP transaction. Send RSET before the next email, or open a new connection.")
 	case slices.ContainsFunc(r.Rows, r.excuses):
 		return because(badAddressBlocks, "it was not sent after another address was refused",
 			"A permanent error is final for that recipient only. Note the email as failed, and go on with the next one.")
@@ -129,6 +132,15 @@ func (t *tally) whyMissing(d delivery, stopped []string) cause {
 		return because(notRetried, "attempts were refused before they named a recipient; no later one was seen", retryClosed)
 	}
 	return t.unexplained("no attempt for it reached the mail server")
+}
+
+// lackedReset reports whether a MAIL inside a transaction explains a missing email. That MAIL names no recipient.
+// So for an email with attempts of its own, it does only if nothing has arrived since.
+func (h *history) lackedReset(attempts []row) bool {
+	return slices.ContainsFunc(h.of[""], func(nested row) bool {
+		return !nested.HTTP() && nested.Code == 503 && nested.Fault == "" &&
+			(len(attempts) == 0 || !slices.ContainsFunc(h.rows, func(a row) bool { return a.Stored && a.From > nested.From }))
+	})
 }
 
 func (t *tally) unexplained(detail string) cause {
@@ -239,7 +251,7 @@ func (t *tally) whyMissingAfter(attempts []row) cause {
 		return a.Stored && a.Session == last.Session && last.From < a.DotAt && last.To >= a.From
 	}):
 		return because(recipientIgnored, rejected(", while another recipient of the email was accepted"),
-			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones. "+
+			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones (smtplib: the result of sendmail; Nodemailer: info.rejected). "+
 				"Read that result, and try again later for those recipients.")
 	}
 	return because(notRetried, rejected(""), retryRejected)
