@@ -49,8 +49,8 @@ func rejected(address string) Witness {
 	return Witness{Text: fmt.Sprintf("every attempt to %s was rejected", address), Count: 1, Rejected: []string{address}}
 }
 
-// OneRecipientRejected is the fault that needs [Application.OneOfSeveral].
-const OneRecipientRejected = "one-recipient-rejected"
+// PartlyRejected is the fault that needs [Application.OneOfSeveral].
+const PartlyRejected = "partly-rejected"
 
 // Recipient is one of the recipients of an email over SMTP.
 type Recipient struct {
@@ -60,7 +60,7 @@ type Recipient struct {
 	Attempt, Position int
 }
 
-func oneRecipientRejected(s Site, p Params) Outage {
+func partlyRejected(s Site, p Params) Outage {
 	a := *s.Application
 	a.HTTP = false
 	var rules []script.Rule

@@ -60,8 +60,8 @@ var catalogue = []Kind{
 			script.On(smtp.StageRcpt, script.Reply).Code(451), script.On(resendapi.StageRequest, script.Reply).Code(503)),
 	},
 	{
-		Name: OneRecipientRejected, Text: "the mail server rejects one of an email's recipients once with 451, and accepts the others",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, onlyTheRejected}, Make: oneRecipientRejected,
+		Name: PartlyRejected, Text: "the mail server rejects one of an email's recipients once with 451, and accepts the others",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, onlyTheRejected}, Make: partlyRejected,
 	},
 	{
 		Name: "rejected-after-dot", Text: "the mail server reads a third of all emails to their end, and rejects each once with 451 (APIs: 500)",

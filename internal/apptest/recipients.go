@@ -9,7 +9,7 @@ import (
 
 const noSharedEmail = "no email to a customer has two recipients over SMTP; an API accepts or rejects them together"
 
-// oneOfSeveral chooses whom [faults.OneRecipientRejected] rejects. In the first email with several recipients it is
+// oneOfSeveral chooses whom [faults.PartlyRejected] rejects. In the first email with several recipients it is
 // the one beside the customer, which shows a retry to all. In the last it is the customer, which shows a missing retry.
 func oneOfSeveral(l Learned) (chosen []faults.Recipient) {
 	if len(l.Runs) == 0 {

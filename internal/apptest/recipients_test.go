@@ -44,7 +44,7 @@ func TestOneRecipientIsRejectedOnlyInEmailsThatHaveSeveral(t *testing.T) {
 				}
 			}
 			require.Equal(t, c.want, fmt.Sprint(oneOfSeveral(l)))
-			require.Equal(t, c.want == "[]", Config{}.unbreakable(Fault{Name: faults.OneRecipientRejected}, l) != "")
+			require.Equal(t, c.want == "[]", Config{}.unbreakable(Fault{Name: faults.PartlyRejected}, l) != "")
 		})
 	}
 }

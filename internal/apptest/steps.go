@@ -26,7 +26,7 @@ const (
 // unbreakable says why a fault needs no run, "" if it needs one.
 func (c Config) unbreakable(f Fault, l Learned) string {
 	switch {
-	case f.Name == faults.OneRecipientRejected && len(oneOfSeveral(l)) == 0:
+	case f.Name == faults.PartlyRejected && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
 	case !judge.Watched(f.Name):
 		return ""

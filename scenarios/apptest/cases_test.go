@@ -101,10 +101,10 @@ var cases = []struct {
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
 	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
-	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"one-recipient-rejected: fail lost=1"}},
-	{file: "two-recipients/resends", verdict: verify.Fail, says: "sent again to all", faults: []string{"one-recipient-rejected: fail avoidable=1"}},
+	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"partly-rejected: fail lost=1"}},
+	{file: "two-recipients/resends", verdict: verify.Fail, says: "sent again to all", faults: []string{"partly-rejected: fail avoidable=1"}},
 	{file: "two-recipients/no-rset", verdict: verify.Fail, says: "without RSET", faults: []string{"rejected-once: fail lost=8"}},
-	{file: "two-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "one-recipient-rejected: pass"}},
+	{file: "two-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "partly-rejected: pass"}},
 	{file: "no-timeout", verdict: verify.Fail, says: "never responds", faults: []string{`silent-connection: fail lost=\d+`}},
 	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
 	{file: "dual-write", verdict: verify.Fail, says: "web is killed between COMMIT and Redis LPUSH: the order exists", faults: []string{
