@@ -53,9 +53,8 @@ func TestDocsDescribeEveryField(t *testing.T) {
 	docgen.File(t, repository+"docs/reference/mailproof.schema.json", schema)
 	table := docgen.Header("field", "type", "default", "meaning")
 	for _, f := range fields {
-		if strings.Contains(schema, f.text) {
-			table += docgen.Row(docgen.Code(f.path), f.form, docgen.Code(f.preset), f.text)
-		}
+		require.Contains(t, schema, f.text, "%s is no field", f.path)
+		table += docgen.Row(docgen.Code(f.path), f.form, docgen.Code(f.preset), f.text)
 	}
 	docgen.Block(t, repository+"docs/reference/mailproof-yaml.md", "fields", table)
 }
@@ -79,7 +78,7 @@ func TestWritingADefaultChangesNothing(t *testing.T) {
 	}
 	for _, f := range fields {
 		// These two get their defaults only when a system starts.
-		if f.preset != "" && f.path != "smtp-ports" && f.path != "start-timeout" && strings.Contains(printed(t), f.text) {
+		if f.preset != "" && f.path != "smtp-ports" && f.path != "start-timeout" {
 			assert.EqualExportedValues(t, effective("order", "x"), effective(f.path, f.preset), f.path)
 		}
 	}
@@ -90,7 +89,7 @@ func TestSchemaAgreesWithTheParser(t *testing.T) {
 	for valid, lines := range map[bool][]string{
 		true: {
 			"within: 90", "within: 1.5", "within: '90'", "within: 1m 30s", "within: 1.5 Min", "within: 2 days", "quiet: 500ms", "quiet: .5s", "within:",
-			"orders: '7'", "prepare: true", "allow:", "allow: {lost: ANY, failed-orders: 2, avoidable: '1'}",
+			"orders: '7'", "idempotent: yes", "prepare: true", "allow:", "allow: {lost: ANY, failed-orders: 2, avoidable: '1'}",
 			"services: postgres, redis", "services: [PostgreSQL, mariadb, valkey, kafka, rabbitmq, mysql, ~]", "services: ''",
 			"smtp-ports: 2525", "smtp-ports: 25, 26", "smtp-ports: ['25', 26]", "smtp-ports: []",
 			"env: [A=b, C=]", "env: {A: 1, B: true, C: }", "processes: {a: x}", "processes: {a: {run: x, single: yes, kill: Off, again: 5}}",
