@@ -37,7 +37,8 @@ imports() {
   "$GO" list -f '{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}' ./... | grep ' mailproof/' | awk '
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
+    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/snapshot$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
+    $1 == "mailproof/internal/snapshot" { print $1 " must not import " $2 ": the harness imports it" }
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|record|baseline)$/ && $2 !~ /^mailproof\/(internal\/apptest\/record|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'

@@ -34,11 +34,11 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -q -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v6
         with:
           # make lint compares the code with the releases in the history.
           fetch-depth: 0
-      - uses: actions/setup-go@v5.5.0
+      - uses: actions/setup-go@v6.4.0
         with:
           go-version-file: go.mod
       # git refuses a work tree that another user owns, as it is in a container.
@@ -57,8 +57,8 @@ jobs:
       # Postgres, RabbitMQ and Kafka from their official images: CONTRIBUTING.md.
       MAILPROOF_PROVIDER: containers
     steps:
-      - uses: actions/checkout@v4.2.2
-      - uses: actions/setup-go@v5.5.0
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6.4.0
         with:
           go-version-file: go.mod
       - run: make build
@@ -68,7 +68,7 @@ jobs:
         run: bin/mailproof gate --seed "$GITHUB_RUN_ID"
       - name: evidence
         if: always()
-        uses: actions/upload-artifact@v4.6.2
+        uses: actions/upload-artifact@v7.0.1
         with:
           name: gate-${{ github.run_id }}-${{ github.run_attempt }}
           # The link "latest" would double it.
