@@ -34,7 +34,7 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -q -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v6.0.2
         with:
           # make lint compares the code with the releases in the history.
           fetch-depth: 0
@@ -57,7 +57,7 @@ jobs:
       # Postgres, RabbitMQ and Kafka from their official images: CONTRIBUTING.md.
       MAILPROOF_PROVIDER: containers
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
           go-version-file: go.mod
