@@ -112,6 +112,6 @@ func TestTheDemoClaimsOnlyWhatItHasSeen(t *testing.T) {
 		show.careless(c.careless)
 		show.mended(c.mended)
 		code := exitCode(show.conclude(c.careless, c.mended, "runs", "mailproof"), &out)
-		require.Equal(t, []int{c.code, c.bugs, c.fixes}, []int{code, strings.Count(out.String(), "The bug"), strings.Count(out.String(), "The fix")}, name)
+		require.Equal(t, []int{c.code, c.bugs, c.fixes}, []int{code, strings.Count(out.String(), "The bug:"), strings.Count(out.String(), "The fix:")}, name)
 	}
 }

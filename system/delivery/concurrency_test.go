@@ -246,11 +246,11 @@ func (w *turmoil) cancelOne(ctx context.Context, rng *rand.Rand) error {
 		return err
 	}
 	id := w.ids[rng.IntN(len(w.ids))]
-	c, err := w.Cancel(ctx, cancelOf(w.mail[id].booking, 1))
-	if err != nil {
+	if _, err := w.Cancel(ctx, cancelOf(w.mail[id].booking, 1)); err != nil {
 		return err
 	}
-	w.note(id, func(m *mailRecord) { m.cancelled = m.cancelled || c.Changed })
+	// Also without Changed: a claim that sees the stored cancellation may end the row first.
+	w.note(id, func(m *mailRecord) { m.cancelled = true })
 	return nil
 }
 
