@@ -74,8 +74,7 @@ func (f file) disposition() string {
 	return "attachment;\r\n filename*=utf-8''" + strings.ReplaceAll(url.QueryEscape(f.Filename), "+", "%20") // RFC 2231
 }
 
-// attach makes a composed email the first part of a multipart/mixed one. go-mail cannot: it gives both levels the
-// same boundary or random ones, and replaces the quotes in a name.
+// attach makes a composed email the first part of a multipart/mixed one.
 func attach(email []byte, files []file, id string) []byte {
 	if len(files) == 0 {
 		return email

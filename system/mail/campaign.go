@@ -55,12 +55,12 @@ func (r *Renderer) unsubscribe(key string) string {
 
 // listHeaders let the recipient of a marketing email unsubscribe with one click (RFC 2369 3.2, RFC
 // 8058 3.1), as large mail providers require of bulk senders. A ticket has none.
-func (r *Renderer) listHeaders(in Rendering) [][2]string {
-	if !r.templates.isCampaign(in.Template) {
+func (p parts) listHeaders() [][2]string {
+	if p.unsubscribe == "" {
 		return nil
 	}
 	return [][2]string{
-		{"List-Unsubscribe", "<" + r.unsubscribe(in.DedupeKey) + ">"},
+		{"List-Unsubscribe", "<" + p.unsubscribe + ">"},
 		{"List-Unsubscribe-Post", "List-Unsubscribe=One-Click"},
 	}
 }

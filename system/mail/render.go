@@ -1,20 +1,14 @@
 package mail
 
 import (
-	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"mime"
 	netmail "net/mail"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
-
-	gomail "github.com/wneessen/go-mail"
 
 	"mailproof/system/contract"
 )
@@ -40,6 +34,7 @@ type RendererConfig struct {
 // part of the input.
 type Renderer struct {
 	from, fromName, domain string
+	fromHeader             string
 	unsubscribeAt          *url.URL
 	signer                 LinkSigner
 	templates              *Templates
@@ -53,6 +48,7 @@ func NewRenderer(cfg RendererConfig) (*Renderer, error) {
 	}
 	_, domain, _ := cutLast(address, '@')
 	r := &Renderer{from: address, fromName: name, domain: domain, templates: cfg.Templates, signer: cfg.Signer}
+	r.fromHeader = (&netmail.Address{Name: name, Address: address}).String()
 	if r.unsubscribeAt, err = unsubscribeURL(cfg.UnsubscribeURL, domain); err != nil {
 		return nil, fmt.Errorf("renderer: %w", err)
 	}
@@ -129,6 +125,7 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 // parts are the results of the templates. They are the same for every transport.
 type parts struct {
 	name, subject, text, markup string
+	unsubscribe                 string // "" unless it is a marketing email
 	files                       []file
 }
 
@@ -137,12 +134,16 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	if err != nil {
 		return parts{}, err
 	}
-	fields, name, err := r.fields(in)
+	var unsubscribe string
+	if r.templates.of(in.Channel).isCampaign(in.Template) {
+		unsubscribe = r.unsubscribe(in.DedupeKey)
+	}
+	fields, name, err := in.fields(unsubscribe)
 	if err != nil {
 		return parts{}, fmt.Errorf("template %s: %w", in.Template, err)
 	}
 	p, err := tr.execute(fields)
-	p.name = name
+	p.name, p.unsubscribe = name, unsubscribe
 	if err == nil && in.ResendNote {
 		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
 		p = tr.withNote(p, locale)
@@ -151,7 +152,7 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 }
 
 // fields returns what the template sees, and the name of the recipient.
-func (r *Renderer) fields(in Rendering) (fields map[string]any, name string, err error) {
+func (in Rendering) fields(unsubscribe string) (fields map[string]any, name string, err error) {
 	switch {
 	case in.Template == contract.TemplateTicketConfirmed:
 		v := newView(in)
@@ -159,79 +160,14 @@ func (r *Renderer) fields(in Rendering) (fields map[string]any, name string, err
 			v.Seats = fewSeats(v.Seats)
 		}
 		return v.ofTicket(), v.Name, nil
-	case r.templates.of(in.Channel).isCampaign(in.Template):
-		fields, err = campaignFields(in.Template, in.Campaign, r.unsubscribe(in.DedupeKey))
+	case unsubscribe != "":
+		fields, err = campaignFields(in.Template, in.Campaign, unsubscribe)
 		return fields, oneLine(in.Campaign.Name), err
 	case in.Campaign != contract.CampaignData{}: // the file was changed while the campaign waited
 		return nil, "", fmt.Errorf("it does not show {{.%s}}, so no campaign may use it", fieldUnsubscribe)
 	}
 	fields, err = decodeFields(in.Fields)
 	return fields, "", err
-}
-
-// compose writes RFC 5322 in pure ASCII: multipart/alternative, or plain text if there is no HTML.
-func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
-	if in.Date.IsZero() {
-		return nil, errors.New("the email has no date")
-	}
-	sum := sha256.Sum256([]byte(in.DedupeKey))
-	id := hex.EncodeToString(sum[:16])
-	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent(), gomail.WithBoundary(p.boundary(id)))
-	msg.FromMailAddress(&netmail.Address{Name: r.fromName, Address: r.from})
-	// net/mail leaves a backslash in an encoded word, and then cannot read what
-	// it wrote.
-	msg.ToMailAddress(&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: in.To})
-	msg.Subject(literal(p.subject))
-	msg.SetMessageIDWithValue(id + "@" + r.domain)
-	msg.SetDateWithValue(in.Date.UTC())
-	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no vacation replies
-	msg.SetGenHeader(contract.MailHeaderDedupeKey, in.DedupeKey)
-	msg.SetGenHeader(contract.MailHeaderResendIdempotencyKey, in.DedupeKey)
-	for _, h := range r.listHeaders(in) {
-		msg.SetGenHeader(gomail.Header(h[0]), h[1])
-	}
-	msg.SetBodyString(gomail.TypeTextPlain, p.text)
-	if p.markup != "" {
-		msg.AddAlternativeString(gomail.TypeTextHTML, p.markup)
-	}
-	var out bytes.Buffer
-	if _, err := msg.WriteTo(&out); err != nil {
-		return nil, fmt.Errorf("compose: %w", err)
-	}
-	body := attach(unfoldTokens(out.Bytes()), p.files, id)
-	if err := checkLines(body); err != nil {
-		return nil, fmt.Errorf("compose: %w", err)
-	}
-	return body, nil
-}
-
-// boundary is one that the texts do not have: a field could end the part with it.
-func (p parts) boundary(id string) string {
-	if strings.Contains(p.text, id) || strings.Contains(p.markup, id) {
-		sum := sha256.Sum256([]byte(p.text + p.markup))
-		id = hex.EncodeToString(sum[:16])
-	}
-	return "part-" + id
-}
-
-// tokenHeaders hold one word each, which mail servers compare literally or sign (DKIM).
-var tokenHeaders = []string{string(gomail.HeaderMessageID), contract.MailHeaderDedupeKey, contract.MailHeaderResendIdempotencyKey, "List-Unsubscribe"}
-
-// unfoldTokens puts the value of each token header on the line of its name.
-// go-mail keeps lines within 76 characters and so folds before a word that is
-// too long for the rest of its line, even if it is the first: the line of the
-// name is then empty. RFC 5322 allows that, and a mail server that joins the lines
-// with a blank reads another key. A line may have 998 characters (2.1.1); a key
-// has no more than [maxKey] and a domain 254.
-func unfoldTokens(mail []byte) []byte {
-	for _, name := range tokenHeaders {
-		head := bytes.Index(mail, []byte("\r\n\r\n"))
-		if at := bytes.Index(mail[:max(head, 0)], []byte("\r\n"+name+":\r\n ")); at >= 0 {
-			fold := at + len("\r\n"+name+":")
-			mail = slices.Delete(mail, fold, fold+len("\r\n"))
-		}
-	}
-	return mail
 }
 
 // checkKey rejects a key that could not be sent in a header.

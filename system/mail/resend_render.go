@@ -51,7 +51,7 @@ func (r *Renderer) composeResend(in Rendering, p parts) ([]byte, error) {
 		"Auto-Submitted":             "auto-generated", // RFC 3834
 		contract.MailHeaderDedupeKey: in.DedupeKey,
 	}
-	for _, h := range r.listHeaders(in) {
+	for _, h := range p.listHeaders() {
 		headers[h[0]] = h[1]
 	}
 	var out bytes.Buffer

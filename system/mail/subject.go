@@ -7,7 +7,7 @@ import (
 )
 
 // literal encodes a subject that looks as if it were encoded (RFC 2047): a mail client would decode
-// it, and show another text than the customer's. go-mail encodes only a subject that is not ASCII.
+// it, and show another text than the customer's. Package mime encodes only a subject that is not ASCII.
 func literal(subject string) string {
 	if !strings.Contains(subject, "=?") || !isASCII([]byte(subject)) {
 		return subject

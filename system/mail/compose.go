@@ -1,0 +1,98 @@
+package mail
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"mime"
+	"mime/quotedprintable"
+	netmail "net/mail"
+	"strings"
+	"time"
+
+	"mailproof/system/contract"
+)
+
+// compose writes RFC 5322 in pure ASCII: multipart/alternative, or plain text if there is no HTML.
+// Its bytes must not change: after an upgrade, an email may be rendered again under the same idempotency key.
+func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
+	if in.Date.IsZero() {
+		return nil, errors.New("the email has no date")
+	}
+	sum := sha256.Sum256([]byte(in.DedupeKey))
+	id := hex.EncodeToString(sum[:16])
+	var w mimeWriter
+	w.Grow(1200 + (len(p.text)+len(p.markup))*5/4)
+	w.write("Auto-Submitted: auto-generated\r\n") // RFC 3834: no vacation replies
+	w.token("Date", in.Date.UTC().Format(time.RFC1123Z))
+	for _, h := range p.listHeaders() {
+		w.token(h[0], h[1])
+	}
+	w.write("MIME-Version: 1.0\r\nMessage-ID: <", id, "@", r.domain, ">\r\n")
+	w.token(contract.MailHeaderResendIdempotencyKey, in.DedupeKey)
+	w.folded("Subject", mime.QEncoding.Encode("UTF-8", literal(p.subject)))
+	w.token(contract.MailHeaderDedupeKey, in.DedupeKey)
+	w.folded("From", r.fromHeader)
+	// net/mail leaves a backslash in an encoded word, and then cannot read what it wrote.
+	w.folded("To", (&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: in.To}).String())
+	if p.markup == "" {
+		w.part("text/plain", p.text)
+	} else {
+		boundary := p.boundary(id)
+		w.write("Content-Type: multipart/alternative;\r\n boundary=", boundary, "\r\n\r\n--", boundary, "\r\n")
+		w.part("text/plain", p.text)
+		w.write("\r\n--", boundary, "\r\n")
+		w.part("text/html", p.markup)
+		w.write("\r\n--", boundary, "--\r\n")
+	}
+	body := attach(w.Bytes(), p.files, id)
+	if err := checkLines(body); err != nil {
+		return nil, fmt.Errorf("compose: %w", err)
+	}
+	return body, nil
+}
+
+// boundary is one that the texts do not have: a field could end the part with it.
+func (p parts) boundary(id string) string {
+	if strings.Contains(p.text, id) || strings.Contains(p.markup, id) {
+		sum := sha256.Sum256([]byte(p.text + p.markup))
+		id = hex.EncodeToString(sum[:16])
+	}
+	return "part-" + id
+}
+
+type mimeWriter struct{ bytes.Buffer }
+
+func (w *mimeWriter) write(texts ...string) {
+	for _, text := range texts {
+		_, _ = w.WriteString(text)
+	}
+}
+
+// token writes a header on one line, because mail servers compare its value literally or sign it (DKIM).
+// A line may have 998 characters (RFC 5322 2.1.1).
+func (w *mimeWriter) token(name, value string) { w.write(name, ": ", value, "\r\n") }
+
+// folded writes a header with a line break before each word that would make its line too long.
+func (w *mimeWriter) folded(name, value string) {
+	const width = 72
+	w.write(name, ":")
+	used := len(name) + 1
+	for word := range strings.SplitSeq(value, " ") {
+		if used += 1 + len(word); used > width {
+			w.write("\r\n")
+			used = 1 + len(word)
+		}
+		w.write(" ", word)
+	}
+	w.write("\r\n")
+}
+
+func (w *mimeWriter) part(mediaType, text string) {
+	w.write("Content-Transfer-Encoding: quoted-printable\r\nContent-Type: ", mediaType, "; charset=UTF-8\r\n\r\n")
+	encoder := quotedprintable.NewWriter(w)
+	_, _ = encoder.Write([]byte(text)) // a buffer cannot fail
+	_ = encoder.Close()
+}
