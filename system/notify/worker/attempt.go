@@ -48,7 +48,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	res, err := w.sendWithinLimits(ctx, d, row, &held, permit)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)
-		w.logOf(row).Warn("claim lost before sending, reading the row again")
+		w.cfg.Log.Warn("claim lost before sending, reading the row again", attrsOf(row)...)
 		return true, nil
 	}
 	if err != nil {
@@ -66,19 +66,19 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 		return false, err
 	}
 	w.measure(out, res, held.since)
-	log := w.logOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
+	attrs := attrsOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
 	if !out.Applied {
 		w.cfg.Metrics.RefusedSettle(w.lane)
-		log.Warn("claim lost while sending, reading the row again", "error", res.err)
+		w.cfg.Log.Warn("claim lost while sending, reading the row again", append(attrs, "error", res.err)...)
 		return true, nil
 	}
 	switch {
 	case errors.Is(res.err, errNoMemory):
-		log.Debug("postponed", "error", res.err)
+		w.cfg.Log.Debug("postponed", append(attrs, "error", res.err)...)
 	case res.err != nil:
-		log.Warn("not sent", "error", res.err, "wait", out.Wait.String())
+		w.cfg.Log.Warn("not sent", append(attrs, "error", res.err, "wait", out.Wait.String())...)
 	default:
-		log.Info("sent")
+		w.cfg.Log.Info("sent", attrs...)
 	}
 	failpoint.At(fpAfterSettle)
 	if permit.kept = res.keep && !out.Row.Status.Settled(); permit.kept {

@@ -98,16 +98,12 @@ func (s *slowSends) remove(domain string) {
 // lease, until stop is called.
 func (w *Worker) extendWhileSlow(ctx context.Context, d *amqp.Delivery, row delivery.Row, held *held, permit *permit) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		domain, interval := domainOf(row.Recipient), held.until.Sub(held.since)/3
-		beside := w.slow.slowFor(domain) && w.leavePlace(d)
-		defer func() {
-			if beside {
-				<-w.slow.places
-			}
-		}()
-		if retry.Sleep(ctx, min(slowAfter, interval)) != nil {
+	domain, interval := domainOf(row.Recipient), held.until.Sub(held.since)/3
+	beside := w.slow.slowFor(domain) && w.leavePlace(d)
+	done := make(chan struct{})
+	slow := time.AfterFunc(min(slowAfter, interval), func() {
+		defer close(done)
+		if ctx.Err() != nil {
 			return
 		}
 		permit.leave()
@@ -122,7 +118,12 @@ func (w *Worker) extendWhileSlow(ctx context.Context, d *amqp.Delivery, row deli
 	})
 	return func() {
 		cancel()
-		watching.Wait()
+		if !slow.Stop() {
+			<-done
+		}
+		if beside {
+			<-w.slow.places
+		}
 	}
 }
 
@@ -153,7 +154,7 @@ func (w *Worker) extend(ctx context.Context, row delivery.Row, held *held) bool 
 	case err == nil:
 		held.since, held.until = asked, asked.Add(left)
 	case ctx.Err() == nil:
-		w.logOf(row).Warn("lease not extended while the mail server is slow", "error", err)
+		w.cfg.Log.Warn("lease not extended while the mail server is slow", attrsOf(row, "error", err)...)
 	}
 	return !errors.Is(err, delivery.ErrNotHeld)
 }

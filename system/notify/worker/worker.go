@@ -452,6 +452,7 @@ func header(d *amqp.Delivery, name string) string {
 	return s
 }
 
-func (w *Worker) logOf(r delivery.Row, more ...any) *slog.Logger {
-	return w.cfg.Log.With(append([]any{logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(), logging.Attempts, r.Attempts}, more...)...)
+// attrsOf returns the attributes of a log line about a row.
+func attrsOf(r delivery.Row, more ...any) []any {
+	return append([]any{logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(), logging.Attempts, r.Attempts}, more...)
 }
