@@ -33,7 +33,7 @@ func newSender(cfg config.Config, t contract.MailType, connections int) (mail.Em
 	return mail.NewSMTPSender(cfg.ApplyTo(mail.SMTPConfig{
 		Addr: cfg.SMTPAddr, Names: names, StartTLS: cfg.SMTPTLS == "starttls", TLS: cfg.SMTPTLS == "implicit",
 		Username: cfg.SMTPUser, Password: cfg.SMTPPassword, SendTimeout: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Pipelining: t == contract.Marketing,
+		Pipelining: true,
 	}))
 }
 
