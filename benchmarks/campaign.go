@@ -150,7 +150,7 @@ func rateOf(works []Work) Spread {
 	return spreadOver(works, Work.PerSecond)
 }
 
-func spreadOver(works []Work, figure func(Work) float64) Spread {
+func spreadOver[T any](works []T, figure func(T) float64) Spread {
 	figures := make([]float64, len(works))
 	for i, w := range works {
 		figures[i] = figure(w)

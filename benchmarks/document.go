@@ -2,7 +2,10 @@ package benchmarks
 
 import (
 	_ "embed"
+	"errors"
 	"fmt"
+	"net/url"
+	"path/filepath"
 	"strings"
 	"text/template"
 	"time"
@@ -11,17 +14,18 @@ import (
 //go:embed document.md.tmpl
 var documentText string
 
-// WriteDocument writes the Markdown document at path from the result alone.
+// WriteDocument writes the Markdown document at path, and its picture beside it, from the result alone.
 func WriteDocument(r *Result, path string) error {
-	text, err := markdown(r)
+	svg := strings.TrimSuffix(path, filepath.Ext(path)) + ".svg"
+	text, err := markdown(r, filepath.Base(svg))
 	if err != nil {
 		return fmt.Errorf("benchmark document: %w", err)
 	}
-	return writeFile(path, []byte(text))
+	return errors.Join(writeFile(svg, picture(r)), writeFile(path, []byte(text)))
 }
 
-func markdown(r *Result) (string, error) {
-	t, err := template.New("document").Funcs(template.FuncMap{
+func markdown(r *Result, svg string) (string, error) {
+	t, err := template.New("document").Option("missingkey=zero").Funcs(template.FuncMap{
 		"millis": millis, "number": number, "ratio": ratio,
 		"spread":  func(figures []float64) Spread { return spreadOf(figures...) },
 		"hops":    func() []string { return append(hopNames[:len(hopNames):len(hopNames)], endToEnd) },
@@ -34,6 +38,14 @@ func markdown(r *Result) (string, error) {
 		"cpu":    func(works []Work) map[string]float64 { return cpuMillis(works, len(works)) },
 		"memory": func(works []Work) Spread { return spreadOver(works, Work.PeakMB) },
 		"over":   func(a, b float64) string { return number(a / b) },
+
+		"mainGoals": r.mainGoals, "otherGoals": r.otherGoals, "backlogGoal": r.backlogGoal, "verdict": verdict, "origin": r.origin,
+		"picture": func() string { return url.PathEscape(svg) },
+		"layout":  strings.NewReplacer(shippedLayout, "default").Replace,
+		"drained": func() Spread { return spreadOver(r.Drains, func(d drain) float64 { return d.PerSecond }) },
+		"ceiling": func() Spread {
+			return spreadOver(r.Drains, func(d drain) float64 { return d.ceiling(r.Machine.Cores) })
+		},
 	}).Parse(documentText)
 	if err != nil {
 		return "", err

@@ -16,13 +16,16 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	r, err := Read("../docs/benchmarks/m06-notification.json")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	out := filepath.Join(dir, "again.md")
+	out := filepath.Join(dir, "m06-notification.md")
 	require.NoError(t, WriteDocument(r, out))
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
 	published, err := os.ReadFile("../docs/benchmarks/m06-notification.md")
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(published), "run: mailproof bench --render docs/benchmarks/m06-notification.json")
+	svg, err := os.ReadFile("../docs/benchmarks/m06-notification.svg")
+	require.NoError(t, err)
+	require.Equal(t, string(picture(r)), string(svg))
 	for _, wrong := range []string{"Not measured", "not measured", "NaN", "%!", "<no value>"} {
 		require.NotContains(t, string(text), wrong)
 	}
@@ -40,7 +43,7 @@ func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "Not measured: no broker answered.")
-	require.Equal(t, 8, strings.Count(string(text), "| not measured |"))
+	require.Equal(t, 6, strings.Count(string(text), "| not measured |"))
 }
 
 func TestResultOfAnotherVersionIsRejected(t *testing.T) {

@@ -1,8 +1,8 @@
 package benchmarks
 
 import (
-	"fmt"
 	"math"
+	"slices"
 )
 
 // Goal is one line of the table of goals.
@@ -12,32 +12,95 @@ type Goal struct {
 	Met         bool
 }
 
-// Goals compares the result with what the system should reach: ratios within the run,
-// and two absolute limits of the specification (AC6 and the rate of marketing emails).
+// ticketLimitMillis is the specification's limit for the p95 of tickets.
+const ticketLimitMillis = 5000
+
+// How a figure must compare with its limit.
+const (
+	atLeast = "≥"
+	atMost  = "≤"
+	below   = "<"
+)
+
+// goal is a [Goal] with its numbers, and the section that measures it.
+type goal struct {
+	Goal
+	Section string
+	value   Spread
+	sign    string
+	limit   float64
+}
+
+func newGoal(section, what string, value Spread, sign string, limit float64, unit string) goal {
+	met := map[string]bool{atLeast: value.Median >= limit, atMost: value.Median <= limit, below: value.Median < limit}[sign]
+	return goal{Goal{what, sign + " " + number(limit) + unit, measured(value, unit), met}, section, value, sign, limit}
+}
+
+// String is the goal and its result in one line.
+func (g goal) String() string { return g.What + ": " + g.outcome() + ", goal " + g.Limit }
+
+func (g goal) outcome() string {
+	switch {
+	case g.Measured == "":
+		return "not measured"
+	case g.Met:
+		return g.Measured + ", met"
+	default:
+		return g.Measured + ", missed"
+	}
+}
+
+func verdict(met bool) string {
+	if met {
+		return "met"
+	}
+	return "**missed**"
+}
+
+// Goals compares the result with what the system should reach: ratios within the run, and a few absolute limits.
 func (r *Result) Goals() []Goal {
-	hops := r.Hops
-	if hops == nil {
-		hops = &Hops{}
+	var all []Goal
+	for _, g := range slices.Concat(r.mainGoals(), []goal{r.backlogGoal()}, r.otherGoals()) {
+		all = append(all, g.Goal)
 	}
-	marketing := r.Marketing
-	if marketing == nil {
-		marketing = &Marketing{}
+	return all
+}
+
+// mainGoals are those of the picture.
+func (r *Result) mainGoals() []goal {
+	hops, beside := orZero(r.Hops), orZero(r.Beside)
+	return []goal{
+		newGoal("hops", "Idle ticket's p50, against bare clients", ratio(hops.Idle[endToEnd], hops.Baseline[endToEnd], 0.5), atMost, 1.5, " ×"),
+		newGoal("backlog", "Tickets' p95 behind a backlog, against idle", r.backlog().slowdown(), atMost, 1.3, " ×"),
+		newGoal("beside", "Tickets' p95 during an upload, against idle", beside.slowdown(), atMost, 2, " ×"),
+		newGoal("beside", "Duration of that upload", beside.upload(), atMost, 86, " s"),
+		newGoal("tickets", "Ticket throughput, against the CPU ceiling", r.drainRatio(), atLeast, 0.35, " ×"),
+		newGoal("peer", "Campaign throughput, against River", r.Peer.Ratio(), atLeast, 1.1, " ×"),
+		newGoal("limits", "Requests that a provider throttles", spreadOf(orZero(r.Limited).ThrottledPercent...), below, 5, " %"),
 	}
-	idle, shipped := r.layout(idleLayout), r.layout(shippedLayout)
-	perSecond, allowed := marketing.Rate(), marketing.Allowed(r.Machine.Cores)
-	share := spreadOf(100 * perSecond.Median / allowed)
-	overhead, delay, flooded := ratio(hops.Idle[endToEnd], hops.Baseline[endToEnd], 0.5), ratio(shipped.Pooled(), idle.Pooled(), 0.95), shipped.Pooled().P95()
-	peer, longer, larger := r.Peer.Ratio(), r.Scale.Time(), r.Scale.Memory()
-	return append([]Goal{
-		{"idle ticket, p50", "≤ 1.5 × baseline", measured(overhead, " ×"), overhead.Median <= 1.5},
-		{"ticket behind a flood, p95", "≤ 1.5 × idle", measured(delay, " ×"), delay.Median <= 1.5},
-		{"ticket behind a flood, p95", "< 5 s", measured(flooded, " ms"), flooded.Median < 5000},
-		{"marketing, whole campaign", "≥ 1000 emails/s", measured(perSecond, " emails/s"), perSecond.Median >= 1000},
-		{"marketing, share of the baselines' rate", "≥ 60 %", measured(share, fmt.Sprintf(" %% of %s emails/s", number(allowed))), share.Median >= 60},
-		{"campaign against River with go-mail", "≥ 1 ×", measured(peer, " ×"), peer.Median >= 1},
-		{"time per email in a campaign ten times as large", "≤ 1.2 ×", measured(longer, " ×"), longer.Median <= 1.2},
-		{"notifyd's memory in that campaign", "≤ 1.2 ×", measured(larger, " ×"), larger.Median <= 1.2},
-	}, r.Limited.goals()...)
+}
+
+func (r *Result) backlogGoal() goal {
+	return newGoal("backlog", "tickets' p95 behind a backlog", r.backlog().tickets(shippedLayout).Pooled().P95(), below, ticketLimitMillis, " ms")
+}
+
+func (r *Result) otherGoals() []goal {
+	marketing, limited := orZero(r.Marketing), orZero(r.Limited)
+	return []goal{
+		newGoal("marketing", "campaign throughput", marketing.Rate(), atLeast, 1000, " emails/s"),
+		newGoal("marketing", "the same, against the CPU ceiling", spreadOf(100*marketing.Rate().Median/marketing.Allowed(r.Machine.Cores)), atLeast, 60, " %"),
+		newGoal("scale", "time per email in a campaign ten times as large", r.Scale.Time(), atMost, 1.2, " ×"),
+		newGoal("scale", "notifyd's memory in that campaign", r.Scale.Memory(), atMost, 1.2, " ×"),
+		newGoal("limits", "tickets' p95 under a provider's rate limit", limited.Tickets.P95(), atMost, 1500, " ms"),
+		newGoal("limits", "share of the provider's rate that is used", spreadOf(limited.UsedPercent...), atLeast, 85, " %"),
+	}
+}
+
+func orZero[T any](p *T) *T {
+	if p == nil {
+		return new(T)
+	}
+	return p
 }
 
 // measured is "" for a figure that was not measured.
@@ -48,14 +111,45 @@ func measured(s Spread, unit string) string {
 	return s.String() + unit
 }
 
-// layout returns the tickets of one layout with a mail server that replies immediately.
-func (r *Result) layout(name string) Repeats {
-	for _, c := range r.Latency {
-		for _, l := range c.Layouts {
-			if c.EmailMillis == 0 && l.Name == name {
-				return l.Tickets
-			}
+// backlog falls back on the section "latency", which includes the same measurement.
+func (r *Result) backlog() *Comparison {
+	if r.Backlog == nil && len(r.Latency) > 0 && r.Latency[0].EmailMillis == 0 {
+		return &r.Latency[0]
+	}
+	return orZero(r.Backlog)
+}
+
+func (c *Comparison) tickets(layout string) Repeats {
+	for _, l := range c.Layouts {
+		if l.Name == layout {
+			return l.Tickets
 		}
 	}
 	return nil
+}
+
+// slowdown divides the p95 of all tickets by that of all idle ones. The range is that of the repeats.
+func (c *Comparison) slowdown() Spread {
+	busy, idle := c.tickets(shippedLayout), c.tickets(idleLayout)
+	s := ratio(busy, idle, 0.95)
+	s.Median = ratio(busy.Pooled(), idle.Pooled(), 0.95).Median
+	return s
+}
+
+func (c *Comparison) upload() Spread {
+	if len(c.UploadSeconds) == 0 && c.HandOverSeconds > 0 { // a result of an earlier release
+		return spreadOf(c.HandOverSeconds)
+	}
+	return spreadOf(c.UploadSeconds...)
+}
+
+// drainRatio falls back on the sections "queues" and "marketing", which have one repeat of it.
+func (r *Result) drainRatio() Spread {
+	const releasedPrefetch = 10
+	for _, q := range r.TicketQueue {
+		if len(r.Drains) == 0 && q.Prefetch == releasedPrefetch && len(orZero(r.Marketing).Campaigns) > 0 {
+			return spreadOf(q.System / r.Marketing.Allowed(r.Machine.Cores))
+		}
+	}
+	return spreadOver(r.Drains, func(d drain) float64 { return d.PerSecond / d.ceiling(r.Machine.Cores) })
 }

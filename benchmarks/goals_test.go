@@ -15,7 +15,12 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 			{Layouts: []Layout{{Name: idleLayout, Tickets: Repeats{samplesOf(10)}}, {Name: shippedLayout, Tickets: Repeats{samplesOf(flooded)}}}},
 			{EmailMillis: 200, Layouts: []Layout{{Name: idleLayout, Tickets: Repeats{samplesOf(1)}}}},
 		},
-		Peer: &Peer{System: []Work{{Emails: perSecond, Seconds: 1}}, River: []PeerSetting{
+		Beside: &Comparison{UploadSeconds: []float64{float64(71 + idle)}, Layouts: []Layout{
+			{Name: idleLayout, Tickets: Repeats{samplesOf(10)}}, {Name: shippedLayout, Tickets: Repeats{samplesOf(5 + idle)}},
+		}},
+		Drains:  []drain{{PerSecond: float64(perSecond - 300), Baseline: []Work{{Emails: 1000, CPU: map[string]float64{"Postgres": 1}}}}},
+		Limited: &Limited{Tickets: Repeats{samplesOf(100 * idle)}, UsedPercent: []float64{float64(100 - idle)}, ThrottledPercent: []float64{float64(idle - 11)}},
+		Peer: &Peer{System: []Work{{Emails: perSecond + 100, Seconds: 1}}, River: []PeerSetting{
 			{Campaigns: []Work{{Emails: 10, Seconds: 1}}}, {Campaigns: []Work{{Emails: 1000, Seconds: 1}}},
 		}},
 		Scale: &Scale{
@@ -31,16 +36,16 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 
 func TestGoalsAreEvaluatedByTheFigures(t *testing.T) {
 	t.Parallel()
-	for _, g := range resultOf(15, 15, 1000, 1.25).Goals() {
+	for _, g := range resultOf(15, 13, 1000, 1.25).Goals() {
 		require.True(t, g.Met, g)
 	}
 	for _, g := range resultOf(16, 5001, 999, 1).Goals() {
 		require.NotEmpty(t, g.Measured, g)
 		require.False(t, g.Met, g)
 	}
-	lost := resultOf(15, 15, 1000, 1.25)
+	lost := resultOf(15, 13, 1000, 1.25)
 	lost.Latency[0].Layouts[1].Tickets[0][0] = never
-	require.False(t, lost.Goals()[2].Met, "an email that did not arrive is later than 5 s")
+	require.False(t, lost.backlogGoal().Met, "an email that did not arrive is later than 5 s")
 	for _, g := range (&Result{}).Goals() {
 		require.Empty(t, g.Measured)
 		require.False(t, g.Met)

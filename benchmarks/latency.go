@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"mailproof/fakes/smtp"
 )
 
 // Layouts that goals are about.
@@ -26,11 +24,18 @@ type layout struct {
 // noRateLimit lets marketing emails go as fast as the system can send them.
 func noRateLimit() map[string]string { return map[string]string{"NOTIFYD_MARKETING_RATE": "0"} }
 
+// backlogSection is the part of [runner.latencySection] that has a goal.
+func (r *runner) backlogSection(ctx context.Context) error {
+	out, err := r.compare(ctx, 0, r.size.flood, []layout{{name: shippedLayout, repeats: r.size.goalRepeats}})
+	r.result.Backlog = &out
+	return err
+}
+
 // latencySection measures tickets behind a flood, layout by layout. The mail server first replies
 // immediately, then takes time for each email.
 func (r *runner) latencySection(ctx context.Context) error {
 	n := r.size.longRepeats
-	quick := r.compare(ctx, 0, r.size.flood, []layout{
+	quick, err1 := r.compare(ctx, 0, r.size.flood, []layout{
 		{name: shippedLayout, repeats: r.size.goalRepeats},
 		{name: "no rate limit", env: noRateLimit(), repeats: n},
 		{name: "one pool", mutant: "one-pool", repeats: n},
@@ -39,16 +44,17 @@ func (r *runner) latencySection(ctx context.Context) error {
 	// 25 emails at a time in each of two consumers send at most 250 emails per second,
 	// far below what two cores can do: tickets wait for a connection, not for the CPU.
 	parallel := map[string]string{"NOTIFYD_MARKETING_PARALLEL": "25"}
-	slow := r.compare(ctx, slowEmail, r.size.slowFlood, []layout{
+	slow, err2 := r.compare(ctx, slowEmail, r.size.slowFlood, []layout{
 		{name: shippedLayout, env: parallel, repeats: n},
 		{name: "one pool", mutant: "one-pool", env: parallel, repeats: n},
 	})
-	return errors.Join(quick, slow)
+	r.result.Latency = []Comparison{quick, slow}
+	return errors.Join(err1, err2)
 }
 
 // compare measures each layout with the same mail server. A layout that fails does
 // not stop the others.
-func (r *runner) compare(ctx context.Context, emailTime time.Duration, flood int, layouts []layout) error {
+func (r *runner) compare(ctx context.Context, emailTime time.Duration, flood int, layouts []layout) (Comparison, error) {
 	out := Comparison{EmailMillis: emailTime.Milliseconds(), Flood: flood, Layouts: []Layout{{Name: idleLayout}}}
 	var errs []error
 	for _, l := range layouts {
@@ -62,15 +68,11 @@ func (r *runner) compare(ctx context.Context, emailTime time.Duration, flood int
 		}
 		out.Layouts = append(out.Layouts, measured)
 	}
-	r.result.Latency = append(r.result.Latency, out)
-	return errors.Join(errs...)
+	return out, errors.Join(errs...)
 }
 
 func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Comparison, into *Layout) (err error) {
-	var rules []smtp.Rule
-	if c.EmailMillis > 0 {
-		rules = takes(time.Duration(c.EmailMillis) * time.Millisecond)
-	}
+	rules := takes(time.Duration(c.EmailMillis) * time.Millisecond)
 	s, err := r.start(ctx, systemConfig{name: "latency", mutant: l.mutant, env: l.env, rules: rules})
 	if err != nil {
 		return err
@@ -110,10 +112,20 @@ func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Com
 	return nil
 }
 
-// besideSection hands a large campaign over while tickets arrive, with the settings as they ship.
-func (r *runner) besideSection(ctx context.Context) (err error) {
-	n, flood := r.size.goalRepeats*r.size.tickets, 4*r.size.flood
-	r.say("beside: %d tickets and a campaign of %d", n, flood)
+// besideSection alternates between idle tickets and tickets during the upload of a large campaign.
+func (r *runner) besideSection(ctx context.Context) error {
+	out := &Comparison{Flood: 4 * r.size.flood, Layouts: []Layout{{Name: idleLayout}, {Name: shippedLayout}}}
+	r.result.Beside = out
+	for i := range r.size.goalRepeats {
+		r.say("beside: %d tickets and a campaign of %d, %d of %d", r.size.besideTickets, out.Flood, i+1, r.size.goalRepeats)
+		if err := r.measureUpload(ctx, i, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) measureUpload(ctx context.Context, repeat int, into *Comparison) (err error) {
 	s, err := r.start(ctx, systemConfig{name: "beside"})
 	if err != nil {
 		return err
@@ -122,11 +134,11 @@ func (r *runner) besideSection(ctx context.Context) (err error) {
 	if _, err := r.send(ctx, s, "warm", warmUp); err != nil {
 		return err
 	}
-	idle, err := r.send(ctx, s, "idle", r.size.tickets)
+	idle, err := r.send(ctx, s, fmt.Sprint("idle", repeat), r.size.tickets)
 	if err != nil {
 		return err
 	}
-	tickets, err := drawTickets(r.cfg.Seed, "beside", n)
+	tickets, err := drawTickets(r.cfg.Seed, fmt.Sprint("beside", repeat), r.size.besideTickets)
 	if err != nil {
 		return err
 	}
@@ -136,7 +148,7 @@ func (r *runner) besideSection(ctx context.Context) (err error) {
 	marketing, handedOver := s.marketingRate(), make(chan error, 1)
 	began, took := time.Now(), time.Duration(0)
 	go func() {
-		err := s.campaign(ctx, flood)
+		err := s.campaign(ctx, into.Flood)
 		took = time.Since(began)
 		handedOver <- err
 	}()
@@ -145,9 +157,13 @@ func (r *runner) besideSection(ctx context.Context) (err error) {
 		return err
 	}
 	samples, err := s.latencies(ctx, run, ticketBound(0))
-	r.result.Beside = &Comparison{Flood: flood, HandOverSeconds: took.Seconds(), Layouts: []Layout{
-		{Name: idleLayout, Tickets: Repeats{idle}},
-		{Name: shippedLayout, Tickets: Repeats{samples}, MarketingPerSecond: []float64{marketing()}},
-	}}
-	return err
+	if err != nil {
+		return err
+	}
+	before, during := &into.Layouts[0], &into.Layouts[1]
+	before.Tickets, during.Tickets = append(before.Tickets, idle), append(during.Tickets, samples)
+	during.MarketingPerSecond = append(during.MarketingPerSecond, marketing())
+	into.UploadSeconds = append(into.UploadSeconds, took.Seconds())
+	into.HandOverSeconds = into.upload().Median
+	return nil
 }

@@ -35,8 +35,8 @@ type Limited struct {
 
 func (r *runner) limitsSection(ctx context.Context) error {
 	r.result.Limited = &Limited{PerSecond: faults.SESRate, Flood: r.size.slowFlood}
-	for i := range r.size.repeats {
-		r.say("limits: %d of %d", i+1, r.size.repeats)
+	for i := range r.size.goalRepeats {
+		r.say("limits: %d of %d", i+1, r.size.goalRepeats)
 		if err := r.measureLimited(ctx, i, r.result.Limited); err != nil {
 			return err
 		}
@@ -99,17 +99,4 @@ func (l *Limited) add(tickets Samples, ledger []smtp.Attempt, from, to int64) er
 	l.UsedPercent = append(l.UsedPercent, 100*accepted/(float64(l.PerSecond)*time.Duration(to-from).Seconds()))
 	l.ThrottledPercent = append(l.ThrottledPercent, 100*throttled/(accepted+throttled))
 	return nil
-}
-
-// goals are none for a result without this section, so that an earlier one gives the same table.
-func (l *Limited) goals() []Goal {
-	if l == nil {
-		return nil
-	}
-	p95, used, throttled := l.Tickets.P95(), spreadOf(l.UsedPercent...), spreadOf(l.ThrottledPercent...)
-	return []Goal{
-		{"ticket under a provider's limit, p95", "≤ 1.5 s", measured(p95, " ms"), p95.Median <= 1500},
-		{"share of the provider's rate that is used", "≥ 85 %", measured(used, " %"), used.Median >= 85},
-		{"share of requests that are throttled", "< 5 %", measured(throttled, " %"), throttled.Median < 5},
-	}
 }

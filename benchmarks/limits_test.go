@@ -19,8 +19,6 @@ func TestSharesUnderALimitComeFromTheLedger(t *testing.T) {
 	l := &Limited{PerSecond: 3}
 	require.NoError(t, l.add(samplesOf(1500), ledger, 0, int64(2*time.Second)))
 	require.Equal(t, [][]float64{{50}, {25}}, [][]float64{l.UsedPercent, l.ThrottledPercent})
-	goals := l.goals()
-	require.Equal(t, []bool{true, false, false}, []bool{goals[0].Met, goals[1].Met, goals[2].Met})
 	require.ErrorContains(t, l.add(nil, ledger[2:], 0, 10), "no marketing")
 }
 
@@ -35,12 +33,13 @@ func TestMergeReplacesOnlyWhatWasMeasured(t *testing.T) {
 	})
 	require.Equal(t, earlier.Hops, merged.Hops)
 	require.Equal(t, earlier.Run, merged.Run)
-	text, err := markdown(merged)
+	text, err := markdown(merged, "")
 	require.NoError(t, err)
 	require.Contains(t, text, "| 91 % | met |")
 	require.Contains(t, text, "the later command")
 	require.NotContains(t, text, "no broker answered")
 
+	merged.Backlog, merged.Drains, merged.Burst, merged.SlowBurst = &Comparison{}, []drain{{}}, []burstCase{{}}, []burstCase{{}}
 	var again Result
 	for _, name := range Sections() {
 		before := again

@@ -15,16 +15,11 @@ import (
 )
 
 // marketingSection measures the work of each server alone, then whole campaigns.
-func (r *runner) marketingSection(ctx context.Context) error {
+func (r *runner) marketingSection(ctx context.Context) (err error) {
 	out := &Marketing{}
 	r.result.Marketing = out
-	for _, measure := range []func(context.Context, int) (Work, error){r.barePostgres, r.bareRabbitMQ, r.bareSMTP} {
-		work, err := measure(ctx, r.size.baseline)
-		if err != nil {
-			return fmt.Errorf("baseline: %w", err)
-		}
-		r.say("marketing: baseline %s, %s per second", work.Name, number(work.PerSecond()))
-		out.Baseline = append(out.Baseline, work)
+	if out.Baseline, err = r.bareWork(ctx); err != nil {
+		return err
 	}
 	for i := range r.size.repeats {
 		r.say("marketing: campaign of %d emails, %d of %d", r.size.flood, i+1, r.size.repeats)
@@ -35,6 +30,19 @@ func (r *runner) marketingSection(ctx context.Context) error {
 		out.Campaigns = append(out.Campaigns, work)
 	}
 	return nil
+}
+
+// bareWork measures the work of each server alone, from which the CPU ceiling is calculated.
+func (r *runner) bareWork(ctx context.Context) (all []Work, _ error) {
+	for _, measure := range []func(context.Context, int) (Work, error){r.barePostgres, r.bareRabbitMQ, r.bareSMTP} {
+		work, err := measure(ctx, r.size.baseline)
+		if err != nil {
+			return all, fmt.Errorf("baseline: %w", err)
+		}
+		r.say("baseline: %s, %s per second", work.Name, number(work.PerSecond()))
+		all = append(all, work)
+	}
+	return all, nil
 }
 
 // measure takes the time and the CPU time of some work. programs is nil for bare clients.
@@ -62,12 +70,15 @@ const (
 )
 
 // barePostgres inserts, claims, stores and marks emails in batches.
-func (r *runner) barePostgres(ctx context.Context, n int) (Work, error) {
-	conn, err := r.bareDatabase(ctx, r.name("bare"), bareTables)
+func (r *runner) barePostgres(ctx context.Context, n int) (_ Work, err error) {
+	name := r.name("bare")
+	conn, err := r.bareDatabase(ctx, name, bareTables)
 	if err != nil {
 		return Work{}, err
 	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // its work is done or failed
+	defer func() {
+		err = errors.Join(err, conn.Close(ctx), dropDatabase(ctx, r.stack.Postgres().URL("postgres"), name))
+	}()
 	ids := make([]uuid.UUID, n)
 	for i := range ids {
 		ids[i] = uuid.New()

@@ -59,7 +59,7 @@ func (r *runner) peerSection(ctx context.Context) error {
 		return err
 	}
 	river := func(connections int) startSender {
-		return func(ctx context.Context) (sender, error) { return r.startRiver(ctx, built, connections) }
+		return func(ctx context.Context) (sender, error) { return r.startRiver(ctx, built, connections, nil) }
 	}
 	r.result.Peer = out
 	for i := range r.size.goalRepeats {

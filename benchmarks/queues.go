@@ -39,7 +39,8 @@ func (r *runner) queuesSection(ctx context.Context) (err error) {
 			if consumers != ticketConsumers {
 				continue
 			}
-			if rate.System, err = r.ticketQueueRate(ctx, prefetch); err != nil {
+			env := map[string]string{"NOTIFYD_TICKET_CONSUMERS": fmt.Sprint(consumers), "NOTIFYD_TICKET_PREFETCH": fmt.Sprint(prefetch)}
+			if rate.System, err = r.ticketQueueRate(ctx, env); err != nil {
 				return err
 			}
 			r.result.TicketQueue = append(r.result.TicketQueue, rate)

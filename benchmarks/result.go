@@ -35,6 +35,12 @@ type Result struct {
 	// Beside are tickets that arrive while a large campaign is handed over and sent.
 	Beside      *Comparison `json:"beside,omitempty"`
 	TicketQueue []QueueRate `json:"ticket_queue,omitempty"`
+
+	// Backlog are tickets behind queued marketing emails, in the default layout.
+	Backlog   *Comparison `json:"backlog,omitempty"`
+	Drains    []drain     `json:"drains,omitempty"`
+	Burst     []burstCase `json:"burst,omitempty"`
+	SlowBurst []burstCase `json:"slow_burst,omitempty"`
 }
 
 type RunInfo struct {
@@ -82,6 +88,8 @@ type Comparison struct {
 	Layouts     []Layout `json:"layouts"`
 	// HandOverSeconds is set if the marketing emails were submitted while the tickets arrived.
 	HandOverSeconds float64 `json:"hand_over_seconds,omitempty"`
+	// UploadSeconds has that time for each repeat; HandOverSeconds is their median.
+	UploadSeconds []float64 `json:"upload_seconds,omitempty"`
 }
 
 // Layout is one way to share queues and connections between tickets and marketing.

@@ -48,9 +48,10 @@ type river struct {
 	command  guardian.Command
 	process  *guardian.Process
 	addr     string
+	client   *http.Client
 }
 
-func (r *runner) startRiver(ctx context.Context, built riverBuild, connections int) (_ *river, err error) {
+func (r *runner) startRiver(ctx context.Context, built riverBuild, connections int, rules []smtp.Rule, args ...string) (_ *river, err error) {
 	name, postgres := r.name("river"), r.stack.Postgres()
 	log, err := filepath.Abs(filepath.Join(r.cfg.Logs, name+".log"))
 	if err != nil {
@@ -59,17 +60,18 @@ func (r *runner) startRiver(ctx context.Context, built riverBuild, connections i
 	if err := postgres.CreateDatabase(ctx, name); err != nil {
 		return nil, err
 	}
-	server, err := smtp.Start(smtp.Options{})
+	server, err := smtp.Start(smtp.Options{Rules: rules})
 	if err != nil {
 		return nil, err
 	}
 	p := &river{
 		mailServer: mailServer{server}, database: postgres.URL(name), guardian: r.stack.Guardian(),
-		drop: func(ctx context.Context) error { return dropDatabase(ctx, postgres.URL("postgres"), name) },
+		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: burstClients}},
+		drop:   func(ctx context.Context) error { return dropDatabase(ctx, postgres.URL("postgres"), name) },
 	}
 	p.command = guardian.Command{
 		Path: built.binary, Env: []string{"POSTGRES_URL=" + p.database}, Stdout: log, Stderr: log,
-		Args: []string{"-smtp", server.Addr(), "-templates", built.templates, "-connections", strconv.Itoa(connections)},
+		Args: append([]string{"-smtp", server.Addr(), "-templates", built.templates, "-connections", strconv.Itoa(connections)}, args...),
 	}
 	if err := p.start(ctx); err != nil {
 		return nil, errors.Join(err, p.stop(ctx))
@@ -107,12 +109,21 @@ func (p *river) campaign(ctx context.Context, n int) error {
 	go func() {
 		lines.CloseWithError(targets.WriteCampaign(lines, targets.CampaignRequest{ID: campaignID, Recipients: readers(0, n)}))
 	}()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr+"/campaigns/"+campaignID, body)
+	return p.post(ctx, "/campaigns/"+campaignID, body)
+}
+
+func (p *river) bookingDatabase() string { return p.database }
+
+func (p *river) confirmBooking(ctx context.Context, id string) error {
+	return p.post(ctx, "/bookings/"+id+"/confirm", nil)
+}
+
+func (p *river) post(ctx context.Context, path string, body io.Reader) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr+path, body)
 	if err != nil {
 		return err
 	}
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
+	response, err := p.client.Do(request)
 	if err != nil {
 		return err
 	}

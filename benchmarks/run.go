@@ -13,11 +13,11 @@ import (
 )
 
 type Config struct {
-	// Out is the document's path. The JSON is written beside it.
+	// Out is the document's path. The JSON and the picture are written beside it.
 	Out string
 	// Logs receives the logs of all processes.
 	Logs string
-	// Only names the sections to run; empty means all.
+	// Only names the sections to run; empty means all but the optional ones.
 	Only []string
 	// Merge keeps the other sections of the result at Out. It must be from a machine with as many cores.
 	Merge bool
@@ -47,6 +47,9 @@ type size struct {
 	prefetch, consumers []int
 	queued              int // messages in the queue that bare consumers empty
 	queuedEmails        int // emails in the queue that the system empties
+	queuedTickets       int // the same for tickets
+	besideTickets       int // that arrive from the start of an upload
+	burst               int // customers
 	// sectionBound limits the time of one section, runBound that of all.
 	sectionBound, runBound time.Duration
 }
@@ -56,13 +59,15 @@ var (
 		goalRepeats: 5, longRepeats: 1, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		sectionBound: 15 * time.Minute, runBound: time.Hour,
+		queuedTickets: 1000, besideTickets: 500, burst: 5000,
+		sectionBound: 15 * time.Minute, runBound: 90 * time.Minute,
 	}
 	quickSize = size{
 		goalRepeats: 2, longRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
 		prefetch:   []int{1, 50}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
-		sectionBound: 4 * time.Minute, runBound: 15 * time.Minute,
+		queuedTickets: 500, besideTickets: 100, burst: 500,
+		sectionBound: 4 * time.Minute, runBound: 20 * time.Minute,
 	}
 )
 
@@ -93,21 +98,28 @@ type section struct {
 // recovery is the section that reads saved evidence and needs no infrastructure.
 const recovery = "recovery"
 
-// sections in the order in which they run.
+// sections in the order in which they run: those of the picture and the burst come first.
 var sections = []section{
 	{"hops", (*runner).hopsSection},
+	{"backlog", (*runner).backlogSection},
+	{"tickets", (*runner).ticketsSection},
+	{"peer", (*runner).peerSection},
+	{"beside", (*runner).besideSection},
+	{"limits", (*runner).limitsSection},
+	{"burst", (*runner).burstSection},
+	{"slow-burst", (*runner).slowBurstSection},
+	{"marketing", (*runner).marketingSection},
+	{"queues", (*runner).queuesSection},
 	{"dead", (*runner).deadSection},
 	{recovery, (*runner).recoverySection},
-	{"latency", (*runner).latencySection},
-	{"marketing", (*runner).marketingSection},
-	{"peer", (*runner).peerSection},
-	{"scale", (*runner).scaleSection},
-	{"beside", (*runner).besideSection},
 	{"processes", (*runner).processesSection},
-	{"queues", (*runner).queuesSection},
 	{"architectures", (*runner).architecturesSection},
-	{"limits", (*runner).limitsSection},
+	{"latency", (*runner).latencySection},
+	{"scale", (*runner).scaleSection},
 }
+
+// optional sections run only when they are named.
+var optional = []string{"processes", "architectures", "latency", "scale"}
 
 // Sections lists the names that Config.Only knows.
 func Sections() []string {
@@ -163,7 +175,10 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		defer func() { err = errors.Join(err, r.stopInfra(ctx)) }()
 	}
 	return r.run(ctx, slices.DeleteFunc(slices.Clone(sections), func(p section) bool {
-		return len(cfg.Only) > 0 && !slices.Contains(cfg.Only, p.name)
+		if len(cfg.Only) == 0 {
+			return slices.Contains(optional, p.name)
+		}
+		return !slices.Contains(cfg.Only, p.name)
 	}))
 }
 
@@ -181,6 +196,11 @@ func (r *runner) run(ctx context.Context, chosen []section) error {
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		for _, g := range r.result.mainGoals() {
+			if g.Section == p.name {
+				r.say("%s", g)
+			}
 		}
 		if outcome.Error != "" {
 			r.say("%s failed: %s", p.name, outcome.Error)
@@ -231,7 +251,11 @@ func (r *runner) readEarlier(now Machine) (err error) {
 
 func (r *runner) write() error {
 	result := r.result
-	if r.earlier != nil {
+	switch {
+	case r.earlier == nil:
+	case len(r.cfg.Only) == 0:
+		result = result.completed(r.earlier)
+	default:
 		result = r.earlier.merged(result)
 	}
 	if err := result.Save(r.resultPath()); err != nil {

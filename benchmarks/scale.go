@@ -61,6 +61,9 @@ type Processes struct {
 const slowEmail = 200 * time.Millisecond
 
 func takes(d time.Duration) []smtp.Rule {
+	if d == 0 {
+		return nil
+	}
 	return []smtp.Rule{smtp.On(smtp.StageDot, script.Delay).For(d).Rule()}
 }
 

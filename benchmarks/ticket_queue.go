@@ -11,13 +11,38 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-// ticketConsumers is notifyd's default.
+// ticketConsumers is the number with which each prefetch is measured.
 const ticketConsumers = 8
+
+// drain is the rate at which a filled ticket queue empties, and the baselines measured just before.
+type drain struct {
+	Tickets   int     `json:"tickets"`
+	PerSecond float64 `json:"per_second"`
+	Baseline  []Work  `json:"baseline"`
+}
+
+func (d drain) ceiling(cores int) float64 { return (&Marketing{Baseline: d.Baseline}).Allowed(cores) }
+
+// ticketsSection alternates between the bare clients and the system with its default settings.
+func (r *runner) ticketsSection(ctx context.Context) (err error) {
+	for i := range r.size.goalRepeats {
+		d := drain{Tickets: r.size.queuedTickets}
+		if d.Baseline, err = r.bareWork(ctx); err != nil {
+			return err
+		}
+		if d.PerSecond, err = r.ticketQueueRate(ctx, nil); err != nil {
+			return err
+		}
+		r.say("tickets: %d of %d, %s emails/s", i+1, r.size.goalRepeats, number(d.PerSecond))
+		r.result.Drains = append(r.result.Drains, d)
+	}
+	return nil
+}
 
 // ticketQueueRate fills the ticket queue while the mail server gives no reply, and counts what the
 // workers send afterwards.
-func (r *runner) ticketQueueRate(ctx context.Context, prefetch int) (_ float64, err error) {
-	s, err := r.start(ctx, systemConfig{name: "tickets", env: map[string]string{"NOTIFYD_TICKET_PREFETCH": fmt.Sprint(prefetch)}})
+func (r *runner) ticketQueueRate(ctx context.Context, env map[string]string) (_ float64, err error) {
+	s, err := r.start(ctx, systemConfig{name: "tickets", env: env, defaults: true})
 	if err != nil {
 		return 0, err
 	}
@@ -26,7 +51,7 @@ func (r *runner) ticketQueueRate(ctx context.Context, prefetch int) (_ float64, 
 	if err != nil {
 		return 0, err
 	}
-	n := r.size.queuedEmails / 3
+	n := r.size.queuedTickets
 	if err := r.queueTickets(ctx, s, n); err != nil {
 		return 0, err
 	}

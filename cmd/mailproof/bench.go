@@ -40,8 +40,8 @@ func benchCommand(binary string) *cobra.Command {
 		Use:   "bench",
 		Short: "Measure the system, each figure against its baseline",
 		Long: `Starts Postgres, three RabbitMQ nodes and Kafka, measures the system and, in the
-same run, the same work done by bare clients, and writes a document with
-tables. All raw samples are in the JSON next to it, from which --render writes
+same run, the same work done by bare clients, and writes a document with a
+picture. All raw samples are in the JSON next to it, from which --render writes
 the document again.
 
 On two cores a run takes about half an hour, and a third of that with --quick. Nothing else
@@ -51,8 +51,9 @@ saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 Exit codes: 0 all was measured, 2 interrupted, 4 something was not measured (the
 document says what), 64 an invalid command line.
 
-Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.`,
-		Example: `  mailproof bench                                     everything, into ` + benchDocument + `
+Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.
+The last four run only when --only names them.`,
+		Example: `  mailproof bench                                     default sections, into ` + benchDocument + `
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
   mailproof bench --only hops                         one section
   mailproof bench --only limits --merge               one section; the document keeps the others
@@ -65,14 +66,14 @@ Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.`,
 				return renderBench(f)
 			}
 			if cmd.Flags().Changed("only") && len(f.only) == 0 {
-				return usage(errors.New("--only names no section; leave it out for all of them"))
+				return usage(errors.New("--only names no section; leave it out for the default ones"))
 			}
 			return bench(cmd.Context(), binary, f, cmd.OutOrStdout())
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ","))
-	flags.BoolVar(&f.merge, "merge", false, "with --only: keep the other sections of the document")
+	flags.BoolVar(&f.merge, "merge", false, "keep the document's sections that this run does not measure")
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
 	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")
 	flags.StringVar(&f.out, "out", benchDocument, "the document; the JSON is written next to it")
@@ -111,9 +112,6 @@ func (f benchFlags) again(binary string) string {
 func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) error {
 	if err := benchmarks.Knows(f.only); err != nil {
 		return usage(fmt.Errorf("--only: %w", err))
-	}
-	if f.merge && len(f.only) == 0 {
-		return usage(errors.New("--merge needs --only: a whole run replaces every section"))
 	}
 	if f.repeats < 0 || f.repeats > benchmarks.MaxRepeats {
 		return usage(fmt.Errorf("--repeats %d is not between 1 and %d", f.repeats, benchmarks.MaxRepeats))

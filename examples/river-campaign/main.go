@@ -1,5 +1,5 @@
 // A campaign with River and go-mail: the peer of "mailproof bench". POST /campaigns/ID takes the lines
-// that notifyd takes, and each becomes a unique job.
+// that notifyd takes, and each becomes a unique job. With -tickets, POST /bookings/ID/confirm sends a ticket.
 package main
 
 import (
@@ -54,14 +54,32 @@ func run(ctx context.Context) error {
 	server := flag.String("smtp", "", "host:port of the mail server")
 	templates := flag.String("templates", "", "folder with offer.en.txt and the others")
 	connections := flag.Int("connections", 8, "kept connections to the mail server")
+	tickets := flag.Bool("tickets", false, "also confirm bookings and send their tickets")
 	flag.Parse()
 	sender, err := newSender(*server, *templates, *connections)
 	if err != nil {
 		return err
 	}
-	client, err := startRiver(ctx, sender)
+	config, err := pgxpool.ParseConfig(os.Getenv("POSTGRES_URL"))
 	if err != nil {
 		return err
+	}
+	if *tickets {
+		config.MaxConns = 32 // as bookingd and one notifyd together
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return err
+	}
+	client, err := startRiver(ctx, pool, sender, *tickets)
+	if err != nil {
+		return err
+	}
+	if *tickets {
+		if _, err := pool.Exec(ctx, bookingsTable); err != nil {
+			return err
+		}
+		http.Handle("POST /bookings/{id}/confirm", confirm(pool, client))
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -76,11 +94,7 @@ func run(ctx context.Context) error {
 	return http.Serve(listener, nil)
 }
 
-func startRiver(ctx context.Context, sender *Sender) (*river.Client[pgx.Tx], error) {
-	pool, err := pgxpool.New(ctx, os.Getenv("POSTGRES_URL"))
-	if err != nil {
-		return nil, err
-	}
+func startRiver(ctx context.Context, pool *pgxpool.Pool, sender *Sender, tickets bool) (*river.Client[pgx.Tx], error) {
 	driver := riverpgxv5.New(pool)
 	migrator, err := rivermigrate.New(driver, nil)
 	if err != nil {
@@ -91,14 +105,22 @@ func startRiver(ctx context.Context, sender *Sender) (*river.Client[pgx.Tx], err
 	}
 	all := river.NewWorkers()
 	river.AddWorker(all, sender)
-	client, err := river.NewClient(driver, &river.Config{
+	config := &river.Config{
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: workers}}, Workers: all,
 		Logger: slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		// With the default of 100 ms, 200 workers could not exceed 2,000 jobs per second.
 		FetchCooldown: 10 * time.Millisecond,
 		// The jobs of a killed process run again after seconds, not after an hour.
 		JobTimeout: 5 * time.Second, RescueStuckJobsAfter: 6 * time.Second,
-	})
+	}
+	if tickets {
+		river.AddWorker(all, river.WorkFunc(sender.sendTicket))
+		// River's defaults, because a job may wait seconds for a connection to a slow mail server.
+		config.JobTimeout, config.RescueStuckJobsAfter = 0, 0
+		// River does not notify workers of every insert, and by default polls once a second.
+		config.FetchPollInterval = 100 * time.Millisecond
+	}
+	client, err := river.NewClient(driver, config)
 	if err != nil {
 		return nil, err
 	}

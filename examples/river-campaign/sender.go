@@ -23,7 +23,7 @@ type Sender struct {
 	river.WorkerDefaults[Offer]
 	client *mail.Client
 	kept   chan *smtp.Client                 // nil stands for one that is not open
-	text   map[string]*texttemplate.Template // by language
+	text   map[string]*texttemplate.Template // by name, such as offer.en
 	html   map[string]*htmltemplate.Template
 }
 
@@ -43,12 +43,13 @@ func newSender(server, templates string, connections int) (*Sender, error) {
 	for range connections {
 		s.kept <- nil
 	}
-	for _, language := range []string{"en", "vi"} {
-		file := filepath.Join(templates, "offer."+language)
-		if s.text[language], err = texttemplate.ParseFiles(file + ".txt"); err != nil {
+	funcs := map[string]any{"join": func(list []string) string { return strings.Join(list, ", ") }}
+	for _, name := range []string{"offer.en", "offer.vi", "ticket-confirmed.en", "ticket-confirmed.vi"} {
+		file := filepath.Join(templates, name)
+		if s.text[name], err = texttemplate.New(name + ".txt").Funcs(funcs).ParseFiles(file + ".txt"); err != nil {
 			return nil, err
 		}
-		if s.html[language], err = htmltemplate.ParseFiles(file + ".html"); err != nil {
+		if s.html[name], err = htmltemplate.New(name + ".html").Funcs(funcs).ParseFiles(file + ".html"); err != nil {
 			return nil, err
 		}
 	}
@@ -60,6 +61,10 @@ func (s *Sender) Work(ctx context.Context, job *river.Job[Offer]) error {
 	if err != nil {
 		return river.JobCancel(err)
 	}
+	return s.send(ctx, message)
+}
+
+func (s *Sender) send(ctx context.Context, message *mail.Msg) (err error) {
 	conn := <-s.kept
 	defer func() { s.kept <- conn }()
 	if conn == nil {
@@ -73,11 +78,15 @@ func (s *Sender) Work(ctx context.Context, job *river.Job[Offer]) error {
 	return err
 }
 
-func (s *Sender) compose(o Offer) (*mail.Msg, error) {
-	language := "en"
-	if strings.HasPrefix(strings.ToLower(o.Data.Locale), "vi") {
-		language = "vi"
+func language(locale string) string {
+	if strings.HasPrefix(strings.ToLower(locale), "vi") {
+		return "vi"
 	}
+	return "en"
+}
+
+func (s *Sender) compose(o Offer) (*mail.Msg, error) {
+	name := "offer." + language(o.Data.Locale)
 	sum := sha256.Sum256([]byte(o.To))
 	key := fmt.Sprintf("campaign:%s:%x", o.Campaign, sum[:16])
 	unsubscribe := fmt.Sprintf("https://example.test/unsubscribe?key=%s&sig=%x", url.QueryEscape(key), sum[16:])
@@ -92,6 +101,6 @@ func (s *Sender) compose(o Offer) (*mail.Msg, error) {
 	m.SetGenHeader(mail.HeaderListUnsubscribePost, "List-Unsubscribe=One-Click")
 	return m, errors.Join(
 		m.From("tickets@example.test"), m.To(o.To),
-		m.SetBodyTextTemplate(s.text[language].Lookup("body"), fields), m.AddAlternativeHTMLTemplate(s.html[language], fields),
+		m.SetBodyTextTemplate(s.text[name].Lookup("body"), fields), m.AddAlternativeHTMLTemplate(s.html[name], fields),
 	)
 }

@@ -1,0 +1,281 @@
+package benchmarks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/fakes/smtp"
+	"mailproof/harness/evidence"
+	"mailproof/loadgen"
+)
+
+const (
+	// burstRate is confirmations per second: 5,000 in 10 s.
+	burstRate = 500
+	// burstClients is the number of HTTP connections. Waiting for one counts as latency.
+	burstClients = 64
+	// burstConnections to a mail server that takes 200 ms carry 640 emails per second.
+	burstConnections = 128
+	// burstBound limits the wait for the last ticket.
+	burstBound = 5 * time.Minute
+)
+
+// burstCase is one configuration of the system in a burst, beside River with as many SMTP connections.
+type burstCase struct {
+	EmailMillis int64 `json:"email_ms"`
+	Notifyds    int   `json:"notifyds"`
+	// Consumers is NOTIFYD_TICKET_CONSUMERS, or 0 for its default.
+	Consumers int       `json:"consumers,omitempty"`
+	System    burstRuns `json:"system"`
+	River     burstRuns `json:"river"`
+}
+
+// burstRun is one burst. Its times count from the start of the burst.
+type burstRun struct {
+	Tickets Samples `json:"tickets"`
+	// DueSeconds is when the last confirmation was due, ConfirmedSeconds when all had their response.
+	DueSeconds       float64 `json:"due_seconds"`
+	ConfirmedSeconds float64 `json:"confirmed_seconds"`
+	LastSeconds      float64 `json:"last_seconds"` // the last email was accepted
+	Retries          int64   `json:"retries"`      // of confirmations that failed
+	Connections      int     `json:"connections"`  // to the mail server, at one time
+}
+
+// ticketSender confirms bookings and sends their tickets.
+type ticketSender interface {
+	sender
+	bookingDatabase() string
+	confirmBooking(ctx context.Context, id string) error
+	ledger() []smtp.Attempt
+}
+
+func (m mailServer) ledger() []smtp.Attempt { return m.server.Ledger() }
+
+func (s *system) bookingDatabase() string { return s.Databases()[0].URL }
+
+func (s *system) confirmBooking(ctx context.Context, id string) error {
+	_, err := s.ConfirmBooked(ctx, id)
+	return err
+}
+
+// burstSection measures the cases that have enough connections, one at a time.
+func (r *runner) burstSection(ctx context.Context) error {
+	slow := slowEmail.Milliseconds()
+	r.result.Burst = []burstCase{
+		{Notifyds: 1},
+		{Notifyds: 3},
+		{EmailMillis: slow, Notifyds: 1, Consumers: burstConnections},
+		{EmailMillis: slow, Notifyds: 3, Consumers: (burstConnections + 2) / 3},
+	}
+	return r.measureBursts(ctx, r.result.Burst, false)
+}
+
+// slowBurstSection measures the default settings with a slow mail server. These cases wait for it for
+// minutes and need little CPU time, so each starts when the one before has its confirmations.
+func (r *runner) slowBurstSection(ctx context.Context) error {
+	slow := slowEmail.Milliseconds()
+	r.result.SlowBurst = []burstCase{{EmailMillis: slow, Notifyds: 1}, {EmailMillis: slow, Notifyds: 3}}
+	return r.measureBursts(ctx, r.result.SlowBurst, true)
+}
+
+func (r *runner) measureBursts(ctx context.Context, cases []burstCase, overlap bool) error {
+	built, err := r.buildRiver(ctx)
+	for i := 0; i < r.size.longRepeats && err == nil; i++ {
+		err = r.burstRound(ctx, built, i, cases, overlap)
+	}
+	return err
+}
+
+// burstRound sends the same burst through the system and River, case by case.
+func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, cases []burstCase, overlap bool) (err error) {
+	warm, err1 := drawBurst(r.cfg.Seed, "warm", 5*warmUp)
+	tickets, err2 := drawBurst(r.cfg.Seed, fmt.Sprint("burst", repeat), r.size.burst)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	var draining []func() error
+	defer func() {
+		for _, finish := range draining {
+			err = errors.Join(err, finish())
+		}
+	}()
+	measure := func(name string, s ticketSender, into *burstRuns) error {
+		collect, err := startWarmBurst(ctx, s, warm, tickets)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, errors.Join(err, s.stop(ctx)))
+		}
+		finish := func() error {
+			run, err := collect()
+			if err == nil {
+				*into = append(*into, run)
+				r.say("burst: %s, %d connections: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
+					name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, Repeats{run.Tickets}.P95().Millis())
+			}
+			return errors.Join(err, s.stop(ctx))
+		}
+		if !overlap {
+			return finish()
+		}
+		draining = append(draining, finish)
+		return nil
+	}
+	for i, c := range cases {
+		config := systemConfig{name: "burst", defaults: true, notifyds: c.Notifyds, rules: takes(time.Duration(c.EmailMillis) * time.Millisecond)}
+		if c.Consumers > 0 {
+			config.env = map[string]string{"NOTIFYD_TICKET_CONSUMERS": strconv.Itoa(c.Consumers)}
+		}
+		s, err := r.start(ctx, config)
+		if err != nil {
+			return err
+		}
+		if err := measure(fmt.Sprintf("%d notifyd, %d ms", c.Notifyds, c.EmailMillis), s, &cases[i].System); err != nil {
+			return err
+		}
+		// The default is counted at the mail server, so that River follows a change of it.
+		peer, err := r.startRiver(ctx, built, max(c.Consumers*c.Notifyds, peakConnections(s.ledger())), config.rules, "-tickets")
+		if err != nil {
+			return err
+		}
+		if err := measure(fmt.Sprintf("River, %d ms", c.EmailMillis), peer, &cases[i].River); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drawBurst draws Poisson arrivals, scaled so that the last is due after n/burstRate seconds.
+func drawBurst(seed uint64, purpose string, n int) (schedule, error) {
+	tickets, err := drawTicketsAt(seed, purpose, n, burstRate)
+	for i, t := range tickets {
+		tickets[i].At = time.Duration(float64(t.At) / float64(tickets[n-1].At) * float64(time.Duration(n)*time.Second/burstRate))
+		// Emails to one slow domain would be postponed.
+		tickets[i].Op.recipient = fmt.Sprintf("%s@customer%d.test", purpose, i)
+	}
+	return tickets, err
+}
+
+func startWarmBurst(ctx context.Context, s ticketSender, warm, tickets schedule) (collect func() (burstRun, error), err error) {
+	if err := insertBookings(ctx, s.bookingDatabase(), slices.Concat(warm, tickets)); err != nil {
+		return nil, err
+	}
+	if collect, err = startBurst(ctx, s, warm); err == nil {
+		_, err = collect()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("warm-up: %w", err)
+	}
+	return startBurst(ctx, s, tickets)
+}
+
+// insertBookings gives the system and River the same rows.
+func insertBookings(ctx context.Context, database string, tickets schedule) error {
+	conn, err := pgx.Connect(ctx, database)
+	if err != nil {
+		return err
+	}
+	columns := []string{"id", "status", "recipient", "name", "locale", "event", "seats", "amount", "currency"}
+	_, err = conn.CopyFrom(ctx, pgx.Identifier{"bookings"}, columns, pgx.CopyFromSlice(len(tickets), func(i int) ([]any, error) {
+		t := tickets[i].Op
+		return []any{t.booking, "NEW", t.recipient, fmt.Sprint("Guest ", i), "en", "Opening night", []string{fmt.Sprint("A", i)}, "49.00", "EUR"}, nil
+	}))
+	if err == nil {
+		_, err = conn.Exec(ctx, "ANALYZE bookings")
+	}
+	return errors.Join(err, conn.Close(ctx))
+}
+
+// startBurst returns when every booking is confirmed. collect waits for the emails.
+func startBurst(ctx context.Context, s ticketSender, tickets schedule) (collect func() (burstRun, error), err error) {
+	load, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var retries atomic.Int64
+	clients, before, start := make(chan struct{}, burstClients), s.stored(), evidence.Now()
+	loadgen.Drive(load, &loadgen.Driver{Clock: evidence.Now, InFlight: len(tickets)}, start, tickets, func(ctx context.Context, t ticket, _ int64) {
+		clients <- struct{}{}
+		defer func() { <-clients }()
+		ctx, cancel := context.WithTimeout(ctx, ticketBound(0))
+		defer cancel()
+		// An overloaded bookingd responds with 503 and expects a retry.
+		for err := s.confirmBooking(ctx, t.booking); err != nil; err = s.confirmBooking(ctx, t.booking) {
+			if !loadgen.Wait(ctx, pollEvery) {
+				fail(err)
+				return
+			}
+			retries.Add(1)
+		}
+	})
+	run := burstRun{DueSeconds: tickets[len(tickets)-1].At.Seconds(), ConfirmedSeconds: time.Duration(evidence.Now() - start).Seconds(), Retries: retries.Load()}
+	return func() (burstRun, error) {
+		err := await(ctx, pollEvery, burstBound, func() (bool, error) {
+			return s.stored() >= before+len(tickets) && run.read(s.ledger(), tickets, start) == 0, nil
+		})
+		if missing := run.read(s.ledger(), tickets, start); err == nil && missing > 0 {
+			err = fmt.Errorf("%d of %d tickets did not arrive within %s", missing, len(tickets), burstBound)
+		}
+		return run, err
+	}, context.Cause(load)
+}
+
+// read takes the first copy of each ticket from the ledger.
+func (b *burstRun) read(ledger []smtp.Attempt, tickets schedule, start int64) (missing int) {
+	first := map[string]int64{}
+	for _, a := range slices.Backward(ledger) {
+		if a.Stored {
+			first[a.Recipient] = a.StoredAt
+		}
+	}
+	b.Tickets, b.Connections = nil, peakConnections(ledger)
+	for _, t := range tickets {
+		at := first[t.Op.recipient]
+		if at == 0 {
+			missing++
+		}
+		b.Tickets = append(b.Tickets, between(start+int64(t.At), at))
+		b.LastSeconds = max(b.LastSeconds, time.Duration(at-start).Seconds())
+	}
+	return missing
+}
+
+// peakConnections counts the sessions that overlap, each from its first email to its last.
+func peakConnections(ledger []smtp.Attempt) (peak int) {
+	from, to := map[int64]int64{}, map[int64]int64{}
+	for _, a := range slices.Backward(ledger) {
+		from[a.Session], to[a.Session] = a.From, max(to[a.Session], a.From, a.To)
+	}
+	for _, at := range from {
+		open := 0
+		for session := range from {
+			if from[session] <= at && at <= to[session] {
+				open++
+			}
+		}
+		peak = max(peak, open)
+	}
+	return peak
+}
+
+// burstRuns are the repeats of one sender.
+type burstRuns []burstRun
+
+// Cells returns the figures of a row of the document.
+func (b burstRuns) Cells() []string {
+	confirmed := spreadOver(b, func(r burstRun) float64 { return r.ConfirmedSeconds }).String() + " s"
+	if slices.ContainsFunc(b, func(r burstRun) bool { return r.ConfirmedSeconds > 1.05*r.DueSeconds }) {
+		confirmed += ", **late**"
+	}
+	if retries := spreadOver(b, func(r burstRun) float64 { return float64(r.Retries) }); retries.Max > 0 {
+		confirmed += fmt.Sprintf(", %s retries", retries)
+	}
+	p95 := spreadOver(b, func(r burstRun) float64 { return Repeats{r.Tickets}.P95().Median })
+	return []string{
+		spreadOver(b, func(r burstRun) float64 { return float64(r.Connections) }).String(), confirmed,
+		spreadOver(b, func(r burstRun) float64 { return r.LastSeconds }).String() + " s", p95.Millis(), verdict(p95.Median < ticketLimitMillis),
+	}
+}

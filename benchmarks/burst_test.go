@@ -1,0 +1,39 @@
+package benchmarks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
+)
+
+func TestBurstIsDueWithinTenSeconds(t *testing.T) {
+	t.Parallel()
+	tickets, err := drawBurst(1, "burst", fullSize.burst)
+	require.NoError(t, err)
+	require.Len(t, tickets, 5000)
+	require.Equal(t, 10*time.Second, tickets[4999].At)
+}
+
+func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {
+	t.Parallel()
+	const s = int64(time.Second)
+	tickets := schedule{{Op: ticket{recipient: "a"}}, {At: time.Second, Op: ticket{recipient: "b"}}}
+	ledger := []smtp.Attempt{
+		{Session: 1, From: s, To: 2 * s, Recipient: "b"},
+		{Session: 2, From: 3 * s, To: 4 * s, Recipient: "a", Stored: true, StoredAt: 4 * s},
+		{Session: 1, From: 5 * s, To: 6 * s, Recipient: "b", Stored: true, StoredAt: 6 * s},
+		{Session: 3, From: 8 * s, To: 9 * s, Recipient: "a", Stored: true, StoredAt: 9 * s},
+	}
+	run := burstRun{DueSeconds: 1, ConfirmedSeconds: 1.01}
+	require.Equal(t, 1, run.read(ledger[:2], tickets, s))
+	require.Equal(t, "**missed**", burstRuns{run}.Cells()[4])
+	require.Zero(t, run.read(ledger, tickets, s))
+	late := run
+	late.ConfirmedSeconds, late.Retries = 2, 7
+	text, err := markdown(&Result{Burst: []burstCase{{Notifyds: 3, System: burstRuns{late}, River: burstRuns{run}}, {}}}, "")
+	require.NoError(t, err)
+	require.Contains(t, text, "| 0 ms | 3 notifyd, default settings | 2 | 2 s, **late**, 7 retries | 5 s | 4 s | met |\n| 0 ms | River | 2 | 1.01 s | 5 s | 4 s | met |\n\n")
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/riverqueue/river"
+	"github.com/wneessen/go-mail"
+)
+
+// bookingsTable has the columns of bookingd's table that an email needs.
+const bookingsTable = `CREATE TABLE IF NOT EXISTS bookings (
+    id text PRIMARY KEY, status text NOT NULL, recipient text NOT NULL, name text NOT NULL, locale text NOT NULL,
+    event text NOT NULL, seats text[] NOT NULL, amount text NOT NULL, currency text NOT NULL,
+    created_at timestamptz NOT NULL DEFAULT now(), updated_at timestamptz NOT NULL DEFAULT now()
+) WITH (fillfactor = 80)`
+
+// ticket is the job of one confirmation email.
+type ticket struct {
+	BookingID, To, Name, Locale, Event, Price string
+	Seats                                     []string
+}
+
+func (ticket) Kind() string { return "ticket" }
+
+// confirm is bookingd's transaction, with a job in place of the outbox row.
+func confirm(pool *pgxpool.Pool, client *river.Client[pgx.Tx]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, t := r.Context(), ticket{BookingID: r.PathValue("id")}
+		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			var status string
+			err := tx.QueryRow(ctx, `SELECT status, recipient, name, locale, event, amount || ' ' || currency, seats
+				FROM bookings WHERE id = $1 FOR UPDATE`, t.BookingID).Scan(&status, &t.To, &t.Name, &t.Locale, &t.Event, &t.Price, &t.Seats)
+			if err != nil || status != "NEW" {
+				return err
+			}
+			if _, err := tx.Exec(ctx, `UPDATE bookings SET status = 'CONFIRMED', updated_at = now() WHERE id = $1`, t.BookingID); err != nil {
+				return err
+			}
+			_, err = client.InsertTx(ctx, tx, t, nil)
+			return err
+		})
+		switch {
+		case errors.Is(err, pgx.ErrNoRows):
+			http.NotFound(w, r)
+		case err != nil:
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		default:
+			_ = json.NewEncoder(w).Encode(t) // fails only if the client is gone
+		}
+	}
+}
+
+func (s *Sender) sendTicket(ctx context.Context, job *river.Job[ticket]) error {
+	t, m := job.Args, mail.NewMsg()
+	name := "ticket-confirmed." + language(t.Locale)
+	var subject strings.Builder
+	if err := errors.Join(
+		m.From("tickets@example.test"), m.To(t.To), s.text[name].ExecuteTemplate(&subject, "subject", t),
+		m.SetBodyTextTemplate(s.text[name].Lookup("body"), t), m.AddAlternativeHTMLTemplate(s.html[name], t),
+	); err != nil {
+		return river.JobCancel(err)
+	}
+	m.Subject(subject.String())
+	m.SetGenHeader("Auto-Submitted", "auto-generated")
+	m.SetGenHeader("X-Dedupe-Key", "ticket:"+t.BookingID)
+	return s.send(ctx, m)
+}
