@@ -13,6 +13,7 @@ func picture(r *Result) []byte {
 	goals := r.mainGoals()
 	height := row*len(goals) + 48
 	var lines []string
+	var footnote string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 420 %d" width="525" height="%d" role="img" font-family="Helvetica,Arial,sans-serif" font-size="14" fill="#1f2328">`, height, height*5/4)
 	add(`<title>Benchmark results against their goals</title><rect width="420" height="%d" rx="6" fill="#fff"/>`, height)
@@ -31,7 +32,7 @@ func picture(r *Result) []byte {
 			good = x(g.limit)
 		}
 		if r.origin(g.Section) != nil {
-			what += " (other run)"
+			what, footnote = what+" *", " * From another run."
 		}
 		add(`<g transform="translate(0 %d)"><text x="12" y="22" font-weight="bold">%s</text>`, i*row, html.EscapeString(what))
 		add(`<text x="12" y="40" fill="%s">%s</text><text x="408" y="40" text-anchor="end">goal %s</text>`, colour, html.EscapeString(g.outcome()), html.EscapeString(g.Limit))
@@ -46,7 +47,7 @@ func picture(r *Result) []byte {
 		}
 		add(`</g>`)
 	}
-	add(`<g font-size="12" fill="#59636e"><text x="12" y="%d">Dot: result. Line: range of the repeats. Green band: goal met.</text>`, height-28)
+	add(`<g font-size="12" fill="#59636e"><text x="12" y="%d">Line: range of repeats. Green: goal met.%s</text>`, height-28, footnote)
 	add(`<text x="12" y="%d">Each scale runs from 0 to twice the goal; an arrow is beyond it.</text></g></svg>`, height-12)
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
