@@ -2,8 +2,8 @@
 // send with it, tickets first.
 //
 // Each request takes a [Place] and reports the reply. While no limit is stated or known, a place
-// costs no wait and no statement. After a throttle the processes share one row of table
-// provider_budgets: what the provider took before it throttled gives the rate, and its refusals
+// costs no statement, and no wait beyond marketing's slow start. After a throttle the processes share one row
+// of table provider_budgets: what the provider took before it throttled gives the rate, and its refusals
 // give the number of connections. Both are raised again from time to time.
 //
 // It guarantees:
@@ -111,6 +111,7 @@ type Budget struct {
 	throttles int    // since the last report
 	lastReply string // the text of the last throttle
 	closers   []func()
+	window    window
 
 	noting    sync.Mutex
 	incidents map[string]incident
@@ -124,6 +125,7 @@ func New(cfg Config) *Budget {
 	}
 	b := &Budget{cfg: cfg, name: uuid.NewString()[:8], began: time.Now(), kicks: make(chan struct{}, 1), incidents: map[string]incident{}}
 	b.limited = b.view.limited(cfg.Limits)
+	b.window = window{head: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 	b.shared.offset = time.Duration(b.began.UnixNano())
 	return b
 }
@@ -175,10 +177,10 @@ func (b *Budget) TakeFirst(ctx context.Context, class Class) (*Place, error) {
 
 func (b *Budget) take(ctx context.Context, class Class, first bool) (*Place, error) {
 	for ctx.Err() == nil {
-		p := b.ask(class, first)
+		p := b.askInWindow(ctx, class, first)
 		select {
 		case <-p.given:
-			if !b.holding() {
+			if ctx.Err() == nil && !b.holding() {
 				return p, nil
 			}
 		case <-ctx.Done():
@@ -250,7 +252,9 @@ func (p *Place) Done(r Reply) {
 	if r.Kind == Unused && b.passOn(e) {
 		return
 	}
-	b.busy[e.class]--
+	if b.busy[e.class]--; e.class == Marketing {
+		b.window.end(e.at)
+	}
 	if r.Kind == Throttled || r.Kind == TooManyConnections {
 		b.limited, b.hold = true, max(b.hold, e.at+r.hold())
 		b.throttles, b.lastReply = b.throttles+1, cmp.Or(r.Text, b.lastReply)

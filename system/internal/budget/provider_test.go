@@ -96,6 +96,7 @@ type trial struct {
 	retryAfter  time.Duration
 	connections int           // 0: any number
 	takes       time.Duration // one request, on average
+	stores      time.Duration // an accepted one, in addition
 	limits      Limits
 	tickets     float64 // per second, at random times; negative: always some wait
 	noMarketing bool
@@ -153,6 +154,9 @@ func (t *trial) send(ctx context.Context, b *Budget, class Class) {
 			return
 		}
 		reply := t.request()
+		if reply.Kind == Accepted {
+			time.Sleep(t.stores)
+		}
 		reply.Again = n > 0
 		place.Done(reply)
 		if reply.Kind == Accepted {

@@ -250,6 +250,11 @@ func TestSlowEmailsDoNotKeepTheirChunk(t *testing.T) {
 func TestStopFinishesWhatHasBegunAndKeepsTheChunk(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCampaign(100, always(100*time.Millisecond))
+		for range 100 { // past the slow start
+			permit, err := c.chunks.w.awaitPlace(t.Context(), false)
+			require.NoError(t, err)
+			permit.giveBack()
+		}
 		time.AfterFunc(250*time.Millisecond, c.chunks.w.Stop)
 		c.chunks.Handle(t.Context(), chunkOf(t, c.ids, func() { t.Error("acked") }))
 		require.Len(t, c.copies, 3*campaignWorkers)
