@@ -122,3 +122,37 @@ func TestCampaignOnlyWarnsOfColumnsThatWereNeverARefusal(t *testing.T) {
 		assert.Contains(t, fmt.Sprint(r.Report.Warnings), fmt.Sprintf("%q may say that the recipient wants no marketing", column))
 	}
 }
+
+func TestImportKnowsAStatusByItsValuesAlone(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		column, stays, left string
+		pairs               int
+	}{
+		{"Standing", "Still subscribed", "Gone", 1},
+		{"Standing", "Fine", "Opted out by phone", 1},
+		{"Type", "subscriber", "unsubscribed", 1},
+		{"Weekly", "t", "f", 1},
+		{"Weekly", "in", "out", 1},
+		{"Weekly", "✓", "✗", 1},
+		{"Weekly", "yes", "ask later", 1},
+		{"Stan", "aktywny", "nieaktywny", 1},
+		{"Tila", "tilattu", "peruttu", 2},
+		{"配信", "希望", "停止", 2},
+		{"f7", "2", "3", 2},
+		{"f7", "", "U", 2},
+	} {
+		for _, list := range []string{
+			"email," + c.column + strings.Repeat("\nstays@x.test,"+c.stays+"\nleft@x.test,"+c.left, c.pairs),
+			strings.Repeat(fmt.Sprintf(`{"email":"stays@x.test",%q:%q}`+"\n"+`{"email":"left@x.test",%[1]q:%[3]q}`+"\n", c.column, c.stays, c.left), c.pairs),
+		} {
+			taken, said := imported(AddressList{}, list)
+			assert.Empty(t, taken, list)
+			assert.Contains(t, said, fmt.Sprintf("--ignore-column %q", c.column))
+		}
+	}
+	taken, said := imported(AddressList{}, "email,Gender,City,State,Source,Company,Notes,Reason,When,Ref,Shop\n"+
+		"a@x.test,male,Austin,TX,web,Active Ltd,asked to unsubscribe,manual,2026-01-02,k,main\nb@x.test,female,Gary,IN,app,,,spam,2026-01-03,l,main\n"+
+		"c@x.test,male,Austin,TX,web,,,manual,2026-01-02,m,main\nd@x.test,female,Gary,IN,app,,,spam,2026-01-03,o,main")
+	assert.Equal(t, 4, strings.Count(taken, "@"), said)
+}

@@ -21,6 +21,15 @@ var (
 	endColumn  = oneOf(`(date)?(left|ended|cancell?ed|churned|removed|bounced|complained)(at|on|date|time)`)
 	stateCode  = regexp.MustCompile(`^[A-Z]{2,3}$`)
 	stateValue = oneOf(`subscriber inactive inaktiv enabled disabled pending unconfirmed cancell?ed granted denied revoked withdrawn churned lapsed former on off`)
+	stayValue  = oneOf(`subscriber member`)
+	flagValue  = oneOf(`t f j in out`)
+	// statusPhrase is part of a value such as "Opted out by phone".
+	statusPhrase = regexp.MustCompile(`subscribed|opt(ed)?out|optedin|donot(e?mail|contact)|a[bn]gemeldet`)
+	// traitColumn describes a person or an entry, and may have few values.
+	traitColumn = oneOf(`gender sex geschlecht title salutation anrede \w*(state|source|timezone|language|locale|domain) region province ort stadt
+		origin quelle company firma organi[sz]ation currency orders campaign notes? comments?`)
+	// longNumber is part of a date, an id or a phone number.
+	longNumber = regexp.MustCompile(`(\d.*){3}`)
 )
 
 // looksLikeStatus judges a column by its name, some of its cells and the names beside it.
@@ -29,6 +38,7 @@ func looksLikeStatus(name string, cells, beside []string) bool {
 	if f, _ := fieldOf(k, Request{}); f != unused || noStatus.MatchString(k) {
 		return false
 	}
+	rows := len(cells)
 	cells = slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return !filled(cell) || key(cell) == "null" })
 	switch {
 	case slices.ContainsFunc(cells, func(cell string) bool { return byWord(cell) == subscribed }):
@@ -36,11 +46,34 @@ func looksLikeStatus(name string, cells, beside []string) bool {
 	case endColumn.MatchString(k) && len(cells) > 0:
 		return true
 	case reasonColumn.MatchString(k):
-		return false
+		return slices.ContainsFunc(cells, matches(stayValue))
+	case !matches(traitColumn, postalColumn)(k) && divides(cells, rows):
+		return true
 	case strings.HasSuffix(k, "state") && !every(cells, stateCode.MatchString) && !slices.ContainsFunc(beside, matches(postalColumn)):
 		return true
 	}
 	return statusHint.MatchString(key(name)) || slices.ContainsFunc(cells, matches(leftValue, stateValue)) || every(cells, matches(yesValue, noValue))
+}
+
+// divides reports that the filled cells of so many rows sort them into groups, as a status does in any language.
+func divides(cells []string, rows int) bool {
+	if slices.ContainsFunc(cells, matches(statusPhrase)) || every(cells, matches(yesValue, noValue, flagValue)) {
+		return true
+	}
+	values := make([]string, len(cells))
+	for i, cell := range cells {
+		values[i] = strings.ToLower(trim(cell))
+	}
+	slices.Sort(values)
+	values = slices.Compact(values)
+	groups := len(values) + min(rows-len(cells), 1) // the empty cells are one
+	if groups < 2 || groups > 4 || slices.ContainsFunc(values, longNumber.MatchString) {
+		return false
+	}
+	return len(values) < len(cells) || slices.ContainsFunc(values, func(v string) bool {
+		negates := func(w string) bool { return w != v && strings.HasSuffix(w, v) } // aktywny, nieaktywny
+		return key(v) == "" || len(v) > 1 && (matches(yesValue, noValue)(v) || slices.ContainsFunc(values, negates))
+	})
 }
 
 func matches(patterns ...*regexp.Regexp) func(string) bool {
