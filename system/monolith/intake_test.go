@@ -61,6 +61,8 @@ func TestSendTokenReachesOnlyItsRequests(t *testing.T) {
 	s := startShop(t, map[string]string{
 		"TEMPLATES": resetTemplate(t), "HTTP_TOKEN": all, "SEND_TOKENS": "billing:invoice-:" + billing + ", login:code::" + login,
 	})
+	_, err := s.Place(t.Context(), "o1", details("ann")) // each request names it
+	require.NoError(t, err)
 	for _, c := range []struct {
 		token, method, path, key string
 		want                     int
@@ -74,11 +76,13 @@ func TestSendTokenReachesOnlyItsRequests(t *testing.T) {
 		{billing, "POST", "/notifications/code:1/cancel", "", 403},
 		{billing, "POST", "/notifications/code:2/cancel", "", 403},
 		{billing, "POST", "/orders", "", 403},
+		{billing, "GET", "/orders/o1", "", 403},
+		{billing, "POST", "/orders/o1/cancel", "", 403},
 		{billing + "x", "GET", "/notifications/invoice-1", "", 401},
 		{all, "GET", "/notifications/code:1", "", 200},
 		{all, "GET", "/notifications/code:2", "", 404},
 	} {
-		body := fmt.Sprintf(`{"key":%q,"to":"a@example.test","template":"reset","data":{"code":"42"},"send_after":"2099-01-01T00:00:00Z"}`, c.key)
+		body := fmt.Sprintf(`{"key":%q,"to":"a@example.test","template":"reset","data":{"code":"42"},"booking_id":"o1","send_after":"2099-01-01T00:00:00Z"}`, c.key)
 		req, err := http.NewRequestWithContext(t.Context(), c.method, s.url+c.path, strings.NewReader(body))
 		require.NoError(t, err)
 		req.Header.Set("Authorization", "Bearer "+c.token)
@@ -88,6 +92,8 @@ func TestSendTokenReachesOnlyItsRequests(t *testing.T) {
 		require.Equal(t, c.want, resp.StatusCode, c)
 	}
 	s.awaitState("request:code:1", "PENDING")
+	s.awaitState("ticket:o1", "SENT")
+	require.Equal(t, "none", one[string](s, `SELECT cancellation_of('o1', 1, 'request:code:1')`))
 	require.Contains(t, s.log.String(), `"caller":"billing"`)
 	require.NotContains(t, s.log.String(), billing)
 }
