@@ -90,7 +90,11 @@ func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase
 	return erase.Run(ctx, o.s.pool, o.s.emails, p, erase.Options{DryRun: dryRun, Monolith: true})
 }
 
-// Purger deletes the content of discarded emails.
-func (o Operator) Purger() purge.Purger {
-	return purge.Purger{DB: o.s.pool, Retention: o.s.cfg.Retention, Timeout: o.s.cfg.StatementTimeout}
+// Purge deletes the content of discarded emails whose retention is over.
+func (o Operator) Purge(ctx context.Context, dryRun bool) (purge.Report, error) {
+	return o.s.purger().All(ctx, dryRun)
+}
+
+func (s *Service) purger() purge.Purger {
+	return purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout}
 }

@@ -56,7 +56,7 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	t.Parallel()
 	s, ctx := newShop(t, map[string]string{"RETENTION": "1h"}), t.Context()
 	require.NoError(t, parked.Migrate(ctx, s.db))
-	dead, purger := Operator{s.Service}.Dead(), Operator{s.Service}.Purger()
+	dead, purger := Operator{s.Service}.Dead(), s.purger()
 	purger.Parked = true
 	about := func(key string) dlq.Request { return dlq.Request{Key: "request:" + key, Actor: "anna", Why: "a test"} }
 	ok := func(_ any, err error) { t.Helper(); require.NoError(t, err) }

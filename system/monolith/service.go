@@ -21,6 +21,7 @@ import (
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/smscap"
 	"mailproof/system/mail"
 	"mailproof/system/migrate"
 	"mailproof/system/notify/alerts"
@@ -126,8 +127,9 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		Account: worker.NewAccount(s.budget),
 		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(cfg.render(renderer)), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
-		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments, Memory: memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}),
+		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
+	s.worker.SetLimits(memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}), smscap.Caps{})
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
 		Grace: cfg.Lease, Batch: 500, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, PublishTimeout: cfg.StatementTimeout,
@@ -202,7 +204,7 @@ func (s *Service) Run(ctx context.Context) error {
 			retry.Rounds(ctx, s.cfg.Sweep, s.sweeper.Round, func(err error) { s.log.Warn("sweep failed, the next one continues", "error", err) })
 		})
 		background(func() {
-			retry.Rounds(ctx, s.cfg.Sweep, Operator{s}.Purger().Round, func(err error) { s.log.Warn("purge failed, the next one continues", "error", err) })
+			retry.Rounds(ctx, s.cfg.Sweep, s.purger().Round, func(err error) { s.log.Warn("purge failed, the next one continues", "error", err) })
 		})
 		background(func() {
 			retry.Rounds(ctx, s.cfg.Sweep, s.requests.FinishCancellations, func(err error) { s.log.Warn("cancellation failed again, its email waits", "error", err) })

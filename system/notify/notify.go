@@ -550,8 +550,8 @@ func (s *service) addLane(l laneSpec) error {
 		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
-		Memory: s.memory, Caps: s.smsCaps(),
 	})
+	w.SetLimits(s.memory, s.smsCaps())
 	retryQueues := make([]string, len(s.cfg.RetryDelays))
 	for i, d := range s.cfg.RetryDelays {
 		retryQueues[i] = contract.RetryQueue(t, d)

@@ -71,7 +71,7 @@ func command(out io.Writer) *cobra.Command {
 		Unknown:   open(func(o monolith.Operator) mailcmd.Unknowns { return o }),
 		Trace:     open(func(o monolith.Operator) mailcmd.Tracer { return o }),
 		Erase:     open(func(o monolith.Operator) mailcmd.Eraser { return o }),
-		Purge:     open(monolith.Operator.Purger),
+		Purge:     open(func(o monolith.Operator) mailcmd.Purge { return o.Purge }),
 		NotErased: "messages in RabbitMQ if it is used",
 	}.Commands()...)
 	root.CompletionOptions.DisableDefaultCmd = true

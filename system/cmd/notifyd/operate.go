@@ -32,7 +32,7 @@ func mailCommands(out io.Writer) []*cobra.Command {
 		Erase: func(cmd *cobra.Command, do func(context.Context, mailcmd.Eraser) error) error {
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error { return do(ctx, store) })
 		},
-		Purge: func(cmd *cobra.Command, do func(context.Context, purge.Purger) error) error {
+		Purge: func(cmd *cobra.Command, do func(context.Context, mailcmd.Purge) error) error {
 			return operate(cmd, withPurger, do)
 		},
 		NotErased: "the bookings of bookingd, events in Kafka, messages in RabbitMQ",
@@ -43,9 +43,9 @@ func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase
 	return erase.Run(ctx, s.pool, s.Store, p, erase.Options{DryRun: dryRun})
 }
 
-func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, purge.Purger) error) error {
+func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, mailcmd.Purge) error) error {
 	return withRowStore(ctx, cfg, log, func(ctx context.Context, s rowStore) error {
-		return do(ctx, purge.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true})
+		return do(ctx, purge.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true}.All)
 	})
 }
 

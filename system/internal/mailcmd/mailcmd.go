@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/purge"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
@@ -44,7 +43,7 @@ type Program struct {
 	Unknown Open[Unknowns]
 	Trace   Open[Tracer]
 	Erase   Open[Eraser]
-	Purge   Open[purge.Purger]
+	Purge   Open[Purge]
 	// NotErased names the places of its own that erase does not reach.
 	NotErased string
 	// DeadLetters is set if it has a dead-letter queue, which dlq sync repairs.

@@ -8,6 +8,9 @@ import (
 	"mailproof/system/internal/purge"
 )
 
+// Purge is [purge.Purger.All].
+type Purge func(ctx context.Context, dryRun bool) (purge.Report, error)
+
 func (p Program) purgeCommand() *cobra.Command {
 	dryRun := false
 	cmd := &cobra.Command{
@@ -17,8 +20,8 @@ func (p Program) purgeCommand() *cobra.Command {
 			"The keys stay, and so does the content of what nobody has decided on.",
 		Example: "  $program purge --dry-run",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return p.Purge(cmd, func(ctx context.Context, purger purge.Purger) error {
-				report, err := purger.All(ctx, dryRun)
+			return p.Purge(cmd, func(ctx context.Context, all Purge) error {
+				report, err := all(ctx, dryRun)
 				if err != nil {
 					return err
 				}

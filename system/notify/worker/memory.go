@@ -10,6 +10,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/smscap"
 )
 
 var errNoMemory = errors.New("postponed: other emails with large attachments are being sent")
@@ -23,6 +24,9 @@ func (r *reservations) take(d *amqp.Delivery) *memory.Reservation {
 	return room
 }
 
+// SetLimits sets the memory that the lanes of a process share, and the caps of SMS. Call it before the first delivery.
+func (w *Worker) SetLimits(m *memory.Limit, caps smscap.Caps) { w.memory, w.caps = m, caps }
+
 // sendWithinLimits is [Worker.send] within the caps of an SMS, or the memory of an email.
 func (w *Worker) sendWithinLimits(ctx context.Context, d *amqp.Delivery, row delivery.Row, held *held, permit *permit) (result, error) {
 	room := w.reserved.take(d)
@@ -31,19 +35,19 @@ func (w *Worker) sendWithinLimits(ctx context.Context, d *amqp.Delivery, row del
 	if row.Channel == contract.SMS {
 		return w.withinCaps(ctx, row, send)
 	}
-	if w.cfg.Memory == nil || w.cfg.Attachments == nil {
+	if w.memory == nil || w.cfg.Attachments == nil {
 		return send()
 	}
 	need, rendered := memory.Need{Urgent: row.Type.IsUrgent()}, false
 	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
-		need.Files, rendered, err = w.cfg.Memory.Size(ctx, row)
+		need.Files, rendered, err = w.memory.Size(ctx, row)
 		return err
 	})
 	if err != nil {
 		return result{}, err
 	}
 	if room == nil {
-		if room = w.cfg.Memory.Try(need); room == nil {
+		if room = w.memory.Try(need); room == nil {
 			return w.withoutMemory(need, permit), nil
 		}
 	}
@@ -64,7 +68,7 @@ func (w *Worker) sendWithinLimits(ctx context.Context, d *amqp.Delivery, row del
 // some emails wait in the process, in up to half of the places for slow attempts.
 func (w *Worker) withoutMemory(need memory.Need, permit *permit) result {
 	if permit.polled || 2*len(w.slow.places) >= cap(w.slow.places) {
-		return w.postpone(errNoMemory, w.cfg.Memory.Turn(need, w.cfg.Now()))
+		return w.postpone(errNoMemory, w.memory.Turn(need, w.cfg.Now()))
 	}
 	res := w.postpone(errNoMemory, time.Microsecond)
 	res.awaits = need
@@ -80,7 +84,7 @@ func (w *Worker) awaitMemory(ctx context.Context, d *amqp.Delivery, need memory.
 	ctx, cancel := context.WithTimeout(ctx, keepFor)
 	defer cancel()
 	defer context.AfterFunc(w.stopping, cancel)()
-	room := w.cfg.Memory.Wait(ctx, need)
+	room := w.memory.Wait(ctx, need)
 	if room != nil {
 		w.reserved.byDelivery.Store(d, room)
 	}

@@ -38,7 +38,7 @@ func TestLargeEmailWaitsForMemoryWithoutAClaim(t *testing.T) {
 				w, limit, all := newWorld(t), memory.New(64, c.files), memory.Need{Files: 1 << 30}
 				w.claims[0].Row.Type, w.settled = c.kind, settledAs(delivery.Failed, time.Second)
 				worker := w.worker()
-				worker.cfg.Memory = limit
+				worker.memory = limit
 				worker.cfg.Attachments = func(context.Context, delivery.Row) ([]contract.Attachment, error) { return nil, nil }
 				time.AfterFunc(c.fullFor, limit.Try(all).Release)
 				w.deliver(t.Context(), worker, body(t))

@@ -12,7 +12,7 @@ import (
 
 // withinCaps calls send, unless the SMS is over a cap: that is a permanent failure.
 func (w *Worker) withinCaps(ctx context.Context, row delivery.Row, send func() (result, error)) (result, error) {
-	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.cfg.Caps.Reserve(ctx, row) })
+	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.caps.Reserve(ctx, row) })
 	switch {
 	case errors.Is(err, smscap.ErrTotal):
 		day := row.ChangedAt.UTC().Format(time.DateOnly)
@@ -25,7 +25,7 @@ func (w *Worker) withinCaps(ctx context.Context, row delivery.Row, send func() (
 	res, err := send()
 	if res.outcome != accepted && res.outcome != ambiguous {
 		// If this fails, the attempt stays counted, which exceeds no cap.
-		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.cfg.Caps.Release(ctx, row) })
+		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.caps.Release(ctx, row) })
 	}
 	return res, err
 }

@@ -20,7 +20,7 @@
 //   - While the mail server is unavailable or rejects the sender, the lane pauses, and
 //     no email loses an attempt. An error that may belong to one recipient pauses it only when
 //     another recipient gets one too.
-//   - Emails with large attachments stay within [Config.Memory], and wait for it without a
+//   - Emails with large attachments stay within the memory limit, and wait for it without a
 //     lease or a worker.
 //   - An email that is throttled or rejected again and again while others pass does lose its
 //     attempts, and ends.
@@ -140,10 +140,6 @@ type Config struct {
 	Precedence *Precedence
 	// Attachments returns the files that Render gets in the row. nil: no row has any.
 	Attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
-	// Memory is shared by the lanes of a process; nil: no limit.
-	Memory *memory.Limit
-	// Caps apply to SMS.
-	Caps smscap.Caps
 	// Account is shared by the lanes of a process; nil means one for this lane alone.
 	Account *Account
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
@@ -167,6 +163,8 @@ type Worker struct {
 
 	suspects suspects
 	reserved reservations
+	memory   *memory.Limit // nil: no limit
+	caps     smscap.Caps
 
 	stopping context.Context
 	// Stop ends the waits for a token and for the mail server: their deliveries have claimed
