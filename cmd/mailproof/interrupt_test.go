@@ -148,7 +148,7 @@ func TestLongCtrlCWhileServersStart(t *testing.T) {
 			c.sees(t, "postgres starting")
 			c.interrupt(t)
 			require.Equal(t, verify.Undecided.ExitCode(), c.end(t), c.said.String())
-			require.Contains(t, c.said.String(), "interrupted: saving the evidence and stopping all servers; press Ctrl-C again to stop immediately")
+			require.Contains(t, c.said.String(), "interrupted: shutting down; press Ctrl-C again to stop immediately")
 			require.Empty(t, c.left(t), c.said.String())
 			data, err := os.ReadDir(c.tmp)
 			require.NoError(t, err)

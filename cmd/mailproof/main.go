@@ -82,7 +82,7 @@ func interruptible(stderr *os.File) (context.Context, func()) {
 		}
 		first := time.Now()
 		if !application.Isolated() { // its parent says it
-			fmt.Fprintln(stderr, "\ninterrupted: saving the evidence and stopping all servers; press Ctrl-C again to stop immediately")
+			fmt.Fprintln(stderr, "\ninterrupted: shutting down; press Ctrl-C again to stop immediately")
 		}
 		cancel(errInterrupted)
 		for again := range signals {
