@@ -17,7 +17,7 @@ func TestDocsListEveryVariable(t *testing.T) {
 		"PORT": "a free port", "RUN_DIR": "an empty folder",
 		"SMTP_HOST": "the fake mail server", "SMTP_PORT": "its port, with optional STARTTLS", "SMTPS_PORT": "its port with implicit TLS",
 		"SMTP_CA_FILE": "the certificate of the run's authority", "FAKE_API_URL": "the fake of all providers' APIs",
-		"RESEND_API_URL": "the same, for Resend's SDKs", "RESEND_BASE_URL": "the same", "RESEND_API_KEY": "a key that the fake accepts",
+		"RESEND_API_URL": "the fake of Resend's API", "RESEND_BASE_URL": "equals `RESEND_API_URL`; each Resend SDK reads one of the two", "RESEND_API_KEY": "a key that the fake accepts",
 		"COMPOSE_FILE": "the run's compose files", "COMPOSE_PROJECT_NAME": "the run's project",
 		"N": "the order's number, from 1", "EMAIL": "the customer's address", "PHONE": "the customer's number, for SMS",
 		Postgres: "an empty database", MySQL: "MariaDB, with the empty database `mailproof`", Redis: "an empty Redis",

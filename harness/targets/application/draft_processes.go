@@ -18,6 +18,7 @@ func (d *draft) findProcesses() {
 	case d.has("manage.py"):
 		d.prepare = d.python() + " manage.py migrate"
 		d.web(d.python() + " manage.py runserver --noreload 127.0.0.1:$PORT")
+		d.celery()
 	case d.has("artisan"):
 		d.prepare = "php artisan migrate --force"
 		d.web("php artisan serve --no-reload --port=$PORT")
@@ -157,6 +158,19 @@ func (d *draft) python() string {
 	return "python3"
 }
 
+var celeryFile = regexp.MustCompile(`^(\w+)/(celery\w*)\.py$`)
+
+// celery adds a worker for the module that creates the Celery application.
+func (d *draft) celery() {
+	files, _ := fs.Glob(d.files, "*/celery*.py")
+	for _, file := range files {
+		if module := celeryFile.FindStringSubmatch(file); module != nil && strings.Contains(d.read(file), "Celery(") {
+			d.processes["worker"] = fmt.Sprintf("%s -m celery -A %s.%s worker --concurrency 2", d.python(), module[1], module[2])
+			return
+		}
+	}
+}
+
 func (d *draft) rails() {
 	if d.has("config/database.yml") {
 		d.prepare = "bin/rails db:prepare"
@@ -208,6 +222,11 @@ func (d *draft) scripts() {
 		launches[name] = l
 	}
 	d.single = d.startOnce(launches, slices.Sorted(maps.Keys(launches)), "start")
+	for _, name := range []string{"migrate:deploy", "db:migrate:deploy", "migrate:latest", "migrate:up", "migration:run", "db:migrate", "migrate"} {
+		if r.scripts[name] != "" && !strings.Contains(d.prepare+r.scripts["prestart"]+r.scripts["start"], "migrat") { // only once
+			d.prepare = strings.TrimPrefix(d.prepare+" && npm run "+name, " && ")
+		}
+	}
 	if strings.Contains(strings.Join(d.lines["PORT"], "\n"), "env") || d.uses(`next|nuxt`) {
 		d.serves = d.single
 	}

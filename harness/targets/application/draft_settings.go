@@ -226,6 +226,10 @@ func (d *draft) findServices() {
 			d.databaseParts(name, database)
 		}
 	}
+	// Rails reads DATABASE_URL even if no file names it, and takes the scheme as its adapter.
+	if found := adapter.FindStringSubmatch(d.read("config/database.yml")); found != nil && kindOf(found[1]) == database && slices.Contains(services, database) {
+		d.env["DATABASE_URL"] = databaseURL(database, found[1])
+	}
 	if d.uses(`spring-boot[\w-]*`) && (database == Postgres || database == MySQL) {
 		d.env["SPRING_DATASOURCE_URL"] = databaseURL(database, "jdbc:"+map[string]string{Postgres: "postgresql", MySQL: "mysql"}[database])
 		if d.uses(`mariadb-java-client`) {

@@ -75,6 +75,20 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 			files:     texts{"package.json": `{"scripts": {"worker": "node w.js", "build:worker": "tsc", "worker:dev": "nodemon w.js", "start": "react-scripts start"}}`},
 			processes: texts{"worker": "node w.js"},
 		},
+		"celery has a worker": {
+			files:     texts{"manage.py": "", "venv/bin/python": "", "requirements.txt": "celery[redis]==5.7.0", "config/celery_app.py": `app = Celery("shop")`, "blog/celery.py": ""},
+			prepare:   "venv/bin/python manage.py migrate",
+			processes: texts{"web": "venv/bin/python manage.py runserver --noreload 127.0.0.1:$PORT", "worker": "venv/bin/python -m celery -A config.celery_app worker --concurrency 2"},
+		},
+		"a script migrates after the build": {
+			files:   texts{"package.json": `{"scripts": {"prestart": "tsc", "start": "node a.js & node b.js", "db:migrate": "knex migrate:latest", "migrate:undo": "knex migrate:down"}}`},
+			prepare: "npm run prestart && npm run db:migrate", processes: texts{"start": "node a.js", "b": "node b.js"},
+		},
+		"rails reads DATABASE_URL without naming it": {
+			files:    texts{"bin/rails": "", "config/database.yml": "default:\n  adapter: mysql2\n"},
+			env:      texts{"DATABASE_URL": "mysql2://$MYSQL_USER:$MYSQL_PASSWORD@$MYSQL_HOST:$MYSQL_PORT/$MYSQL_DATABASE"},
+			services: []string{MySQL}, prepare: "bin/rails db:prepare", processes: texts{"web": "bin/rails server -p $PORT"},
+		},
 		"a library has no program": {files: texts{"go.mod": "", "shop.go": "package shop", "README.md": "Set SMTP_SERVER and DATABASE_URL."}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,6 +109,7 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 			require.ElementsMatch(t, c.services, f.Services)
 			require.Equal(t, c.prepare, f.Prepare)
 			require.Equal(t, c.processes, processes)
+			require.Contains(t, text, "\n# expect: ")
 		})
 	}
 }

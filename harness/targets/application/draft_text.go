@@ -60,6 +60,7 @@ order:
 # orders: 20                # so many customers
 # idempotent: yes           # the same $N twice is one order, as with a webhook that is delivered again
 # returning: yes            # a customer who orders again, with a new $N, must get the emails again
+# expect: ./list-customers  # prints who must get an email, one address per line: select email from orders
 # pending: ./count-unsent   # prints how many emails are still to be sent
 # open: curl --fail "$LINK" # the customer uses the email, which must work; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
@@ -97,6 +98,7 @@ order:
 
 # prepare: docker compose exec -T web ./migrate         # runs once, before the orders
 # open: docker compose exec -T web curl --fail "$LINK"  # the customer uses the email, which must work
+# expect: docker compose exec -T web ./list-customers   # prints who must get an email, one address per line
 # pending: docker compose exec -T web ./count-unsent    # prints how many emails are still to be sent
 # idempotent: yes    # the same $N twice is one order, as with a webhook that is delivered again
 # returning: yes     # a customer who orders again, with a new $N, must get the emails again
