@@ -49,6 +49,11 @@ func (t *tidier) resolve(n *yaml.Node) (*yaml.Node, error) {
 	return n, nil
 }
 
+const retypeSpace = "this line has a space that is no plain one, as from a web page: type it again"
+
+// pastedSpace finds a no-break space after the name of a program or a field. Elsewhere it may be data.
+var pastedSpace = regexp.MustCompile(`^[\w./-]+:?\x{a0}`)
+
 // tidy returns n in the form that a value of the type needs. path is its name, such as "allow.lost".
 func (t *tidier) tidy(n *yaml.Node, kind reflect.Type, path string) (*yaml.Node, error) {
 	n, err := t.resolve(n)
@@ -57,6 +62,8 @@ func (t *tidier) tidy(n *yaml.Node, kind reflect.Type, path string) (*yaml.Node,
 		return n, err
 	case kind == reflect.TypeFor[Program]() && n.Kind != yaml.MappingNode:
 		return t.tidy(n, reflect.TypeFor[string](), path)
+	case pastedSpace.MatchString(n.Value) && !strings.HasPrefix(path, "env.") && slices.Contains([]reflect.Kind{reflect.String, reflect.Struct, reflect.Map}, kind.Kind()):
+		return nil, at(n.Line, retypeSpace)
 	case kind.Kind() == reflect.Struct, kind.Kind() == reflect.Map:
 		return t.mapping(n, kind, path)
 	case kind.Kind() == reflect.Slice:
@@ -219,7 +226,7 @@ func (t *tidier) pairs(n *yaml.Node, path string) (all [][2]*yaml.Node, err erro
 		case key.Kind != yaml.ScalarNode:
 			return nil, at(key.Line, "a name must be a word")
 		case strings.IndexFunc(key.Value, unicode.IsSpace) == 0:
-			return nil, at(key.Line, "this line has a space that is no plain one, as from a web page: type it again")
+			return nil, at(key.Line, retypeSpace)
 		case seen[key.Value] > 0:
 			return nil, at(key.Line, "%s is already in line %d", clip(key.Value), seen[key.Value])
 		default:

@@ -74,6 +74,8 @@ func TestMistakeHasItsLineAndCause(t *testing.T) {
 		"prepare: caf\xe9\n":                                "line 2: this is not text in UTF-8",
 		"processes:\n\u00a0\u00a0a: x\n":                    "line 3: this line has a space that is no plain one",
 		"env:\n  A:\u00a0b\n  C: d\n":                       "line 3: this line has a space that is no plain one",
+		"env:\n  A:\u00a0b\n":                               "line 3: this line has a space that is no plain one",
+		"env: {A: a\u00a0b}\nopen: curl\u00a0-f\n":          "line 3: this line has a space that is no plain one",
 		"processes: [a]\n":                                  "line 2: processes takes lines",
 		"within: soon\n":                                    "line 2: within is \"soon\", but must be a time",
 		"within: 999999999999 days\n":                       "line 2: within is",

@@ -140,7 +140,7 @@ func explain(lines []string, err error) error {
 var causes = []struct{ line, said, text string }{
 	{`^ *\t`, ``, "a tab indents this line: use spaces"},
 	{"^```", ``, "this line belongs to Markdown: remove it, and the last one"},
-	{oddSpace.String(), ``, "this line has a space that is no plain one, as from a web page: type it again"},
+	{oddSpace.String(), ``, retypeSpace},
 	{``, `unknown escape|expected hexdecimal`, `a backslash inside "…" begins an escape: use '…', or write \\`},
 	{``, `unexpected end of stream|unexpected document indicator`, "a quote is not closed"},
 	{``, `unknown anchor|expected alphabetic`, "a value that begins with * or & needs quotes"},
