@@ -32,6 +32,9 @@ type batcher[Q, A any] struct {
 	// neverAlone uses the function several for a single request too. The function one may wait
 	// for a row lock, and all other requests would wait behind it.
 	neverAlone bool
+	// patience, if not 0, keeps requests independent: one that no call has taken by then is made
+	// alone, and so is each request of a call that failed.
+	patience time.Duration
 
 	mu      sync.Mutex
 	waiting []*request[Q, A]
@@ -60,8 +63,17 @@ func (b *batcher[Q, A]) askThen(ctx context.Context, q Q, inLine func()) (A, err
 	if inLine != nil {
 		inLine()
 	}
+	var impatient <-chan time.Time
+	if b.patience > 0 {
+		impatient = time.After(b.patience)
+	}
 	select {
 	case <-mine.ready:
+	case <-impatient:
+		if b.withdraw(mine) {
+			return b.one(ctx, q)
+		}
+		<-mine.ready
 	case <-ctx.Done():
 		if b.withdraw(mine) {
 			return mine.a, ctx.Err()
@@ -203,7 +215,7 @@ func (b *batcher[Q, A]) call(ctx context.Context, batch []*request[Q, A]) {
 		switch {
 		case err == nil && answers[i] != nil:
 			r.a = *answers[i]
-		case err == nil, IsDataError(err), panicked && i > 0: // one row must not fail the others
+		case err == nil, IsDataError(err), b.patience > 0, panicked && i > 0: // one row must not fail the others
 			r.alone = true
 		default:
 			r.err = err

@@ -72,6 +72,20 @@ func NewBatchingStore(s *Store, timeout time.Duration, workers int) *BatchingSto
 	}
 }
 
+// patience is how long a ticket waits for the statement of others, which may hang on a lock or on a
+// lost connection.
+const patience = 50 * time.Millisecond
+
+// NewLowLatencyStore returns a store whose workers share statements only when they overlap: a worker
+// that is alone runs the statements of [Store] at once. It keeps no order between workers, so it
+// must not be used with [WithRoom].
+func NewLowLatencyStore(s *Store, timeout time.Duration) *BatchingStore {
+	g := NewBatchingStore(s, timeout, 1)
+	g.changes.patience, g.changes.neverAlone = patience, false
+	g.stores.patience, g.stores.maxConcurrent = patience, 1
+	return g
+}
+
 func (g *BatchingStore) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
 	a, err := g.changes.ask(ctx, change{claim: &claiming{id: id, claimID: claimID}})
 	return a.claim, err

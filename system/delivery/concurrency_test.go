@@ -31,6 +31,12 @@ func TestWorkersSideBySide(t *testing.T) {
 			w.run()
 		})
 	}
+	t.Run("as the tickets' lane", func(t *testing.T) {
+		t.Parallel()
+		w := newTurmoil(t, AtMostOnce)
+		w.group = NewLowLatencyStore(w.Store, time.Minute)
+		w.run()
+	})
 }
 
 const (

@@ -18,7 +18,7 @@ import (
 // without them it does, or this test would show nothing.
 func TestPlansOfASmallTableAreGoodForALargeOne(t *testing.T) {
 	t.Parallel()
-	for _, before := range []int{0, 100, 1000} {
+	for _, before := range []int{0, 3, 30, 100, 1000} {
 		assert.Less(t, readAfterGrowth(t, true, before), 500, "after %d finished emails", before)
 	}
 	require.Greater(t, readAfterGrowth(t, false, 0), 5000)
@@ -104,5 +104,8 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 		add(from, from+500)
 	}
 	life(few)
+	var planned int
+	require.NoError(t, session.QueryRow(t.Context(), `SELECT max(custom_plans) FROM pg_prepared_statements WHERE statement LIKE '-- %'`).Scan(&planned))
+	require.LessOrEqual(t, planned, 5, "a statement is planned at each call")
 	return read
 }

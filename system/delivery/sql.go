@@ -27,6 +27,13 @@ const (
 	// sendingByID is the same for notifications_leases, which has a dead entry for each email since the last vacuum.
 	sendingByID = `coalesce(n.status = 'SENDING', false)`
 
+	// among the ids in $1. The subquery hides their number, or Postgres would plan each call for fewer
+	// than ten rows again. A join with unnest that is planned for a small table reads all of a large one.
+	among = `n.id = ANY((SELECT $1::uuid[])::uuid[])`
+
+	// ofRow selects the row's element of an array that is parallel to $1.
+	ofRow = `[array_position($1::uuid[], n.id)]`
+
 	// postponed: its send_after is ahead.
 	postponed = `coalesce(n.send_after > ` + clock + `, false)`
 
@@ -163,7 +170,7 @@ WHERE n.dedupe_key = ANY($1::text[]) OR n.event_id = ANY($2::text[])`
 
 const sqlMarkPublished = `-- stamp_published
 UPDATE notifications n SET published_at = ` + clock + `
-WHERE n.id = ANY($1::uuid[]) AND ` + unannounced
+WHERE ` + among + ` AND ` + unannounced
 
 // sqlScheduled notes the time in rescued_at, so that several processes publish one message.
 const sqlScheduled = `-- scheduled
@@ -225,16 +232,15 @@ SELECT n.id, n.token FROM notifications n WHERE n.status = 'SENDING' AND n.claim
 // cannot deadlock.
 const sqlClaimGroup = `-- claim_group
 WITH asked AS (
-  SELECT n.id, u.claim_id FROM unnest($1::uuid[], $4::uuid[]) AS u(id, claim_id)
-  JOIN notifications n ON n.id = u.id
-  WHERE ` + sendable + `
+  SELECT n.id FROM notifications n
+  WHERE ` + among + ` AND ` + sendable + `
     AND (` + waitingByID + ` AND ` + due + `
       OR ` + takeover + `)
   FOR UPDATE OF n SKIP LOCKED
 )
-UPDATE notifications n SET claim_id = asked.claim_id, ` + setClaimed + `
-FROM asked WHERE n.id = asked.id
-RETURNING ` + columns + `, ` + mailColumn
+UPDATE notifications n SET claim_id = ($4::uuid[])` + ofRow + `, ` + setClaimed + `
+WHERE n.id = ANY(ARRAY(TABLE asked))
+RETURNING ` + columns + `, ` + claimedMail
 
 // sqlClaimLook says why a claim was refused, so that the answer is the right one and a row that
 // nobody may claim does not wait for ever. 'own': the caller won this row before, and the reply was
@@ -272,10 +278,8 @@ RETURNING NULL::bytea`
 // holders of the same rows cannot deadlock.
 const sqlStoreMailGroup = `-- store_mail_group
 INSERT INTO notification_mails AS m (notification_id, mail)
-SELECT n.id, u.mail
-FROM unnest($1::uuid[], $2::bigint[], $3::bytea[]) AS u(id, token, mail)
-JOIN notifications n ON n.id = u.id
-WHERE ` + sendingByID + ` AND n.token = u.token
+SELECT n.id, ($3::bytea[])` + ofRow + ` FROM notifications n
+WHERE ` + among + ` AND ` + sendingByID + ` AND n.token = ($2::bigint[])` + ofRow + `
 ORDER BY n.id
 ON CONFLICT (notification_id) DO NOTHING
 RETURNING m.notification_id`
@@ -304,19 +308,17 @@ RETURNING ` + columns + `, ` + waitColumn
 // sqlAcceptedGroup is accepted for several rows, each with its own token.
 const sqlAcceptedGroup = `-- accepted_group
 WITH held AS (
-  SELECT n.id, u.provider_msg_id
-  FROM unnest($1::uuid[], $2::bigint[], $3::text[]) AS u(id, token, provider_msg_id)
-  JOIN notifications n ON n.id = u.id
-  WHERE ` + sendingByID + ` AND n.token = u.token
+  SELECT n.id FROM notifications n
+  WHERE ` + among + ` AND ` + sendingByID + ` AND n.token = ($2::bigint[])` + ofRow + `
   FOR UPDATE OF n SKIP LOCKED
 )
 UPDATE notifications n SET
   status = 'SENT',
-  provider_msg_id = held.provider_msg_id,
+  provider_msg_id = ($3::text[])` + ofRow + `,
   sent_at = ` + clock + `,
   locked_until = NULL,
   ` + transition + `
-FROM held WHERE n.id = held.id
+WHERE n.id = ANY(ARRAY(TABLE held))
 RETURNING ` + columns + `, ` + waitColumn
 
 // sqlAcceptedLate: outdated token. W, UNKNOWN → SENT; SENDING by another → flag. It is one

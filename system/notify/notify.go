@@ -486,7 +486,10 @@ func (s *service) addLanes() error {
 		store: s.store, works: s.canWrite(s.pool, s.store), messages: s.messages, dead: s.dead, alerts: s.alerts,
 		attachments: s.store.Attachments, // an earlier release wakes the tickets' workers for any row
 	}
-	if err := s.addLane(tickets); err != nil {
+	// Only tickets share statements: a request's attachments would delay the others of its batch.
+	sharing := tickets
+	sharing.store, sharing.ackWithin = delivery.NewLowLatencyStore(s.store, s.cfg.StatementTimeout), ackWithin
+	if err := s.addLane(sharing); err != nil {
 		return err
 	}
 	if err := s.addRequestLanes(tickets); err != nil {
@@ -498,7 +501,7 @@ func (s *service) addLanes() error {
 	// The lane has its own connections, see docs/adr/0007-separate-lanes.md.
 	marketing := laneSpec{
 		mailType: contract.Marketing, consumers: s.cfg.MarketingConsumers, prefetch: s.cfg.MarketingPrefetch,
-		parallel: s.cfg.MarketingParallel, ackWithin: marketingAckWithin, messages: s.marketingMessages, dead: s.dead, alerts: s.marketingAlerts,
+		parallel: s.cfg.MarketingParallel, ackWithin: ackWithin, messages: s.marketingMessages, dead: s.dead, alerts: s.marketingAlerts,
 	}
 	// Resend refuses a key that comes again with other bytes.
 	marketing.storeLate = s.cfg.MarketingPolicy == delivery.AtMostOnce && s.cfg.Transport != "resend"
@@ -511,9 +514,8 @@ func (s *service) addLanes() error {
 	return s.addLane(marketing)
 }
 
-// marketingAckWithin is how long acks of marketing emails are collected: about a
-// dozen of them at a few hundred emails per second. Tickets are acked one at a time.
-const marketingAckWithin = 50 * time.Millisecond
+// ackWithin is how long acks of tickets and marketing emails are collected.
+const ackWithin = 50 * time.Millisecond
 
 type laneSpec struct {
 	mailType                      contract.MailType

@@ -86,8 +86,7 @@ var ErrLeaseOver = errors.New("the lease on the row is over")
 // earlier attempt may have been accepted, and this one would be a duplicate.
 var ErrKeyOver = errors.New("the mail server may have forgotten the key of an earlier attempt")
 
-// Store is what a worker needs of the row store: [delivery.Store] for tickets,
-// [delivery.BatchingStore] for marketing.
+// Store is what a worker needs of the row store: a [delivery.Store] or a [delivery.BatchingStore].
 type Store interface {
 	Claim(ctx context.Context, id, claimID uuid.UUID) (delivery.Claim, error)
 	StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error)
