@@ -301,6 +301,7 @@ func (in *intake) run(ctx context.Context) error {
 	// its own time limit.
 	group, carry := errgroup.WithContext(context.WithoutCancel(ctx))
 	group.SetLimit(in.service.cfg.Window)
+	pace := pace{store: in.service.cfg.Store}
 	var readErr error
 	for readErr == nil && carry.Err() == nil {
 		var batch []Line
@@ -308,10 +309,14 @@ func (in *intake) run(ctx context.Context) error {
 		if len(batch) == 0 {
 			continue
 		}
-		in.service.letTicketsPass(carry)
 		in.count(func(r *Receipt) { r.Read += len(batch) })
 		failpoint.At(fpAfterRead)
-		group.Go(func() error { return retry.Safely(func() error { return in.accept(carry, batch) }) })
+		done := make(chan struct{})
+		group.Go(func() error {
+			defer close(done)
+			return retry.Safely(func() error { return in.accept(carry, batch) })
+		})
+		pace.giveWay(carry, done)
 	}
 	// The error of a batch is more useful than the end of the lines.
 	if err := group.Wait(); err != nil {
@@ -321,27 +326,6 @@ func (in *intake) run(ctx context.Context) error {
 		return nil
 	}
 	return readErr
-}
-
-const (
-	// manyTickets that wait for a worker show that the machine has too much to do.
-	manyTickets = 10
-	// letPass limits the wait before one batch: tickets may also wait because the mail
-	// server is unavailable, and then campaigns are still accepted.
-	letPass = 100 * time.Millisecond
-)
-
-// letTicketsPass waits while many tickets wait for a worker: accepting a campaign can take
-// all of a machine (M6-01).
-func (s *Service) letTicketsPass(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, letPass)
-	defer cancel()
-	for {
-		due, err := s.cfg.Store.CountDue(ctx, contract.TicketConfirmation)
-		if err != nil || due < manyTickets || retry.Sleep(ctx, letPass/2) != nil {
-			return
-		}
-	}
 }
 
 func (in *intake) count(f func(*Receipt)) {
