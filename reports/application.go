@@ -151,7 +151,7 @@ func (a Application) Headline() string {
 	}
 	switch a.Verdict {
 	case verify.Pass:
-		return "Every fault was survived: no email was lost, and none was duplicated without need."
+		return "The faults that ran were survived: no email was lost, and none was duplicated without need."
 	case verify.Fail:
 		return "Customers of this application lose emails, or receive some twice without need."
 	case verify.SkippedRun:
