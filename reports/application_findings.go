@@ -225,7 +225,7 @@ func (a Application) Untested() string {
 		parts = append(parts, strings.Join(skipped, ", ")+" (skipped)")
 	}
 	if len(inapplicable) > 0 {
-		parts = append(parts, strings.Join(inapplicable, ", ")+" (cannot happen to this application)")
+		parts = append(parts, strings.Join(inapplicable, ", ")+" (cannot be injected here)")
 	}
 	if len(parts) == 0 {
 		return ""

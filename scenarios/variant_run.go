@@ -391,7 +391,7 @@ func (x *variantRun) save(ctx context.Context) error {
 // its schedule.
 func (x *variantRun) measure() {
 	tally := x.clients.driver.Tally()
-	x.findings.measure("arrivals not made", float64(tally.Planned-tally.Made), "", "the schedule asked for them")
+	x.findings.measure("arrivals not made", float64(tally.Planned-tally.Made), "", "customers that the load generator had planned and did not start")
 	x.findings.measure("longest lag behind the schedule", float64(tally.WorstLag)/1e6, "ms", "")
 	if short := tally.Shortfall(); short != "" {
 		x.findings.find(verify.Invalid, "arrivals", "", "every arrival of the schedule is made; "+short)

@@ -66,7 +66,11 @@ func keepSilent(ctx context.Context, r *armed) (Witness, error) {
 		if now := r.stored(); now != stored {
 			stored, missing = now, r.Missing()
 		}
-		if missing <= silence.Emails || silence.Lasted >= limit {
+		if missing > 0 && missing <= silence.Emails { // its own emails must arrive too
+			r.server().Release(hold.ID)
+			return Witness{Text: fmt.Sprintf("a connection got no response for %.0f s, until all other emails had arrived", silence.Lasted.Seconds()), Count: 1}, nil
+		}
+		if missing == 0 || silence.Lasted >= limit {
 			return Witness{Text: fmt.Sprintf("a connection got no response, and was still open after %.0f s", silence.Lasted.Seconds()), Count: 1, Silence: silence}, nil
 		}
 	}

@@ -75,7 +75,7 @@ func (s *System) prepare(ctx context.Context) error {
 	case socket != "":
 		store.WhyNot = "it connects to " + socket
 	case file != "":
-		store.WhyNot = file + " changed while it ran"
+		store.WhyNot = file + " changed while it ran, perhaps by another program"
 	default:
 		if err := s.save(ctx); err != nil {
 			store.WhyNot = err.Error()

@@ -71,8 +71,23 @@ func (t *tally) arrived() []delivery {
 	return slices.DeleteFunc(slices.Clone(t.deliveries), func(d delivery) bool { return d.email == nil })
 }
 
+// companions are the emails to further recipients of a customer's email, such as a partner, that the customer
+// did not get: otherwise its copies show the same. Only those count who get one email without a fault.
+func (t *tally) companions() (all []delivery) {
+	if !t.accompanied || len(t.others) == 0 || t.record.unbroken() || len(t.record.Repeats) > 0 {
+		return nil
+	}
+	usual := t.emailsOf(t.runs[0])
+	for _, e := range t.others {
+		if copies(usual[e.recipient]) == 1 && usual[e.recipient][0].shape == e.shape && !t.IsCustomer(e.recipient) && !slices.ContainsFunc(e.with, t.IsCustomer) && !fitsAny(t.later, e.shape) {
+			all = append(all, delivery{anyEmail(e.recipient), e})
+		}
+	}
+	return all
+}
+
 func (t *tally) checkCopies() (all []finding) {
-	for _, d := range t.arrived() {
+	for _, d := range slices.Concat(t.arrived(), t.companions()) {
 		first := len(all)
 		for i := 1; i < len(d.copies); i++ {
 			a, b := d.copies[i-1], d.copies[i]
@@ -95,6 +110,7 @@ type delay struct {
 	overdue bool
 	stepped bool // it came only when the clock was moved
 	took    time.Duration
+	real    time.Duration // took without the steps
 }
 
 func (t *tally) delayOf(d delivery, ended int64) delay {
@@ -103,14 +119,30 @@ func (t *tally) delayOf(d delivery, ended int64) delay {
 		return delay{}
 	}
 	began := min(t.attempts(d)[0].From, ended)
-	own := delay{overdue: t.WithinWritten && Since(arrived, ended) > t.Within, took: Since(arrived, began)}
+	own := delay{overdue: t.WithinWritten && Since(arrived, ended) > t.Within, took: Since(arrived, began), real: Since(arrived, began)}
 	if r.ahead(arrived) > r.ahead(ended) && r.passed(ended, arrived) > min(t.Within, RealEnd) && r.mayFollow() {
 		own.stepped, own.took = true, r.passed(began, arrived)
 	}
 	return own
 }
 
-func (d delay) String() string { return "after about " + About(d.took) }
+func (d delay) String() string {
+	if d.stepped {
+		return "after about " + About(d.took) + " on the fake clock, " + About(d.real) + " of real time"
+	}
+	return "after about " + About(d.took)
+}
+
+// realDelay is the longest one of the emails that came after a step.
+func (t *tally) realDelay() (longest time.Duration) {
+	ended := t.faultEnded()
+	for _, d := range t.arrived() {
+		if late := t.delayOf(d, ended); late.stepped {
+			longest = max(longest, late.real)
+		}
+	}
+	return longest
+}
 
 func (t *tally) checkDelays() (all []finding) {
 	ended := t.faultEnded()

@@ -97,6 +97,7 @@ func (m *Model) notes(l Learned, usual reports.ApplicationFault) (notes []string
 	for _, r := range m.runs {
 		notes = union(notes, m.count(r).reminderNotes()...)
 	}
+	notes = union(notes, m.sentTwiceNote())
 	if usual.OrdersFailed > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d orders failed without any fault.", usual.OrdersFailed, len(l.Runs[0].Orders)))
 	}

@@ -115,6 +115,25 @@ func (t *tally) contentNotes() (notes []string) {
 	return append(notes, t.reminderNotes()...)
 }
 
+// sentTwiceNote names emails that always come twice with another link or code. They may be two tickets, or a form that is submitted twice.
+func (m *Model) sentTwiceNote() string {
+	for _, r := range m.runs {
+		all := m.count(r.Unswept()).arrived()
+		for i, d := range all {
+			for _, next := range all[i+1:] {
+				if next.email.recipient != d.email.recipient || d.content.Parts == nil {
+					break
+				}
+				if change := changedSecret(d.content.Parts, next.content.Parts); change != "" && next.email.subject == d.email.subject {
+					return fmt.Sprintf("Without any fault, %s gets %q twice: with %s. Both count as expected; if one is meant, it is a duplicate, and the first may no longer work.",
+						d.email.recipient, d.email.subject, change)
+				}
+			}
+		}
+	}
+	return ""
+}
+
 func (t *tally) reminderNotes() (notes []string) {
 	if _, explained := t.doubledReminders(); explained > 0 {
 		notes = append(notes, fmt.Sprintf("%s came several times after one step of the clock. The step may have skipped several due times, so this is no finding.", Emails(explained)))

@@ -236,6 +236,11 @@ func (t *tally) whyMissingAfter(attempts []row) cause {
 	}
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
 	switch {
+	case last.Code/100 != 2 && slices.ContainsFunc(t.history.of[""], func(a row) bool {
+		return !a.HTTP() && a.From > last.From && a.Sender != "" && a.Code == 0 && a.Fault == "" && a.To != 0
+	}):
+		return because(notRetried, "the attempt failed, and later ones ended after MAIL FROM, without a recipient",
+			"A retry may have run with an empty list of recipients. Build the recipients and the body again for each attempt.")
 	case !t.history.answered(last):
 		return because(notRetried, "the connection ended without a reply; "+then, retryClosed)
 	case failedInBatch(last):

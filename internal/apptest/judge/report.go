@@ -190,9 +190,9 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	if j.Expect {
 		theirs = "expect decides about their emails"
 	}
-	note(r.Silence != nil && missing > 0 && f.Lost == 0, "%s still waited on the silent connection; the others arrived.", Emails(missing))
-	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps; in real time it may be sooner.",
-		Emails(f.Delayed), About(seconds(f.DelayedSeconds)))
+	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
+	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
+		Emails(f.Delayed), About(seconds(f.DelayedSeconds)), About(j.realDelay()))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
 	note(r.recovered() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.recovered(), len(r.Orders))
 	note(f.OrdersFailed > r.recovered() && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",

@@ -86,7 +86,7 @@ func (r Request) validateReplay() error {
 	case r.Rate < 0:
 		return invalid("rate is %g, must not be negative", r.Rate)
 	case r.Actor == "":
-		return invalid("actor is missing: name who decides this")
+		return invalid("actor is missing: name who decides this (--actor NAME, or the field actor)")
 	}
 	return nil
 }
