@@ -143,6 +143,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, twilio.Close()) }()
+	cfg.inherit(os.Environ(), system.Env)
 	p, err := targets.StartPipeline(ctx, system)
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
@@ -174,6 +175,7 @@ func (cfg sandbox) sayEnds(ctx context.Context, dir string) func(evidence.Record
 
 func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfig, server *smtp.Server, dir string) (err error) {
 	system.Env["MONOLITHD_PROVIDER_LOG_URL"] = system.ProviderLog
+	cfg.inherit(os.Environ(), system.Env)
 	m, err := targets.StartMonolith(ctx, system)
 	if err != nil {
 		return fmt.Errorf("up: %w", err)

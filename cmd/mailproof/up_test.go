@@ -88,3 +88,11 @@ func TestUpPassesTheSMSCapsOn(t *testing.T) {
 	require.NoError(t, twilio.Close())
 	require.Equal(t, "3", env["NOTIFYD_SMS_DAILY_CAP"])
 }
+
+func TestUpUsesTokensAndNamesIgnoredSettings(t *testing.T) {
+	var out strings.Builder
+	env := map[string]string{"NOTIFYD_MAIL_FROM": "a@b.test"}
+	sandbox{Out: &out}.inherit([]string{"HOME=/", "NOTIFYD_MAIL_FROM=a@b.test", "NOTIFYD_HTTP_TOKEN=x", "BOOKINGD_HTTP_TOKEN=y", "NOTIFYD_SMTP_ADDR=z"}, env)
+	require.Equal(t, map[string]string{"NOTIFYD_MAIL_FROM": "a@b.test", "NOTIFYD_HTTP_TOKEN": "x", "BOOKINGD_HTTP_TOKEN": "y"}, env)
+	require.Contains(t, out.String(), "ignores NOTIFYD_SMTP_ADDR\n")
+}

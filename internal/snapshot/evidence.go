@@ -36,7 +36,7 @@ func HasDeadline(data []byte, now time.Time) bool {
 }
 
 // noState matches the names of mailproof's own folders, hidden files, caches, libraries and logs.
-var noState = regexp.MustCompile(`(?i)^(mailproof-|mp-|\d{8}-\d{6}-\d+$|\.|node_modules$|go-build|hsperfdata_|logs?$)|cache|\.(log|out|err)$`)
+var noState = regexp.MustCompile(`(?i)^(mailproof-|mp-|\d{8}-\d{6}-\d+$|\.|node_modules$|go-build|hsperfdata_|PostgreSQL\.\d+$|logs?$)|cache|\.(log|out|err)$`)
 
 // WatchFiles notes what was changed below the roots since some time, except below skip. changed returns
 // one of these that has changed again, "" if none has: that is how resetting the state of a run looks.
