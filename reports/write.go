@@ -132,6 +132,8 @@ func markdownTable(b *strings.Builder, s Summary) {
 		}
 	}
 	b.WriteString("\n" + legend(s) + "\n")
+	b.WriteString("A row counts all emails and SMS of its variant; other figures name the part that they cover. " +
+		"Stopping a flood cancels the emails that still wait. An installed fault is one that was injected.\n")
 }
 
 func markdownScenario(b *strings.Builder, sc Scenario) {

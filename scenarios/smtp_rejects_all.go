@@ -104,7 +104,7 @@ func checkHotLoop(c *checking) {
 func checkCPU(c *checking, figure string) {
 	used := cpuPercent(c.Final.Usage, mailService)
 	c.looked(measuredProcesses(c.Final.Usage, mailService))
-	c.measure(figure, used, "%", fmt.Sprintf("of one core; AC8 allows %d %%", maxCPU))
+	c.measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
 	idle, ok := c.runner.measured(idleCPU)
 	switch {
 	case !ok || !measuredAll(c.History, mailService):
