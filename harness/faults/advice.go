@@ -11,7 +11,7 @@ const (
 	reconnect         = "Treat a closed connection like a temporary rejection: open a new one, and try the email again."
 	reconnectKept     = "Mail servers close connections that are kept. When one is found closed, open a new one, and try the email again."
 	limitTheWait      = "Give the mail client a time limit for connecting and for each reply, and try again after it."
-	SurviveKill       = "The email may have existed only in the memory of the process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before, and let the lock of a killed worker expire."
+	SurviveKill       = "The email may have existed only in the memory of the process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before."
 	requeueChild      = "The parent may have taken the job of its killed child for finished, or for failed permanently. Most job queues can give such a job to another worker (Celery: task_reject_on_worker_lost)."
 	takeOver          = "Nobody took over the email of the lost worker. Job queues need a time limit for each job (visibility timeout, lease) after which another worker gets it."
 	NoteEach          = "One failure made the application send other emails again. Note the outcome of each email by itself, not of the whole batch."
