@@ -126,7 +126,8 @@ func (b *Budget) serve(p *plan, class Class, own *peer) {
 	s, now := &p.state, p.state.At
 	for _, place := range b.lines[class] {
 		own.Waiting[class] = (place.rank + b.shared.offset).Truncate(time.Millisecond)
-		if at := s.earliest(now, class, b.cfg.Limits, b.name, *own); at > now {
+		at := max(s.earliest(now, class, b.cfg.Limits, b.name, *own), b.window.turn(s, b.cfg.Limits, class, own.Busy[class]))
+		if at > now {
 			if p.wait = min(p.wait, at-now); class == Ticket {
 				p.wait = min(p.wait, ticketPoll)
 			}

@@ -60,5 +60,16 @@ func (b *Budget) hasRoom() bool {
 	if busy == 0 && b.clock() > w.last+restartAfter {
 		w.ended = 0
 	}
-	return b.limited || busy < firstWindow+w.ended/widenAfter
+	return b.limited || busy < w.size()
+}
+
+func (w *window) size() int { return firstWindow + w.ended/widenAfter }
+
+// turn is the window for requests that wait in line: a provider may accept again before its
+// refusals have given a rate. It returns when one more may join the busy ones.
+func (w *window) turn(s *state, l Limits, class Class, busy int) instant {
+	if class != Marketing || s.rate(l) > 0 || busy < w.size() {
+		return 0
+	}
+	return s.OpenedAt + time.Duration(busy-w.size()+1)*stallAfter
 }
