@@ -54,6 +54,8 @@ func TestLongEachEverydayFaultFindsItsDefect(t *testing.T) {
 		{"silent-connection", "no-timeout", verify.Undecided, 12},
 		{"silent-connection", "no-timeout keeps connects-early", verify.Undecided, 12},
 		{"silent-connection", "http no-timeout", verify.Undecided, 12},
+		{"silent-connection", "moves-on forgets", verify.Fail, 1},
+		{"silent-connection", "moves-on", verify.Pass, 0},
 		{"overlap", "no-lock cron", verify.Fail, 0},
 		{"overlap", "no-lock sleeps-first", verify.Fail, 0},
 	} {

@@ -90,6 +90,9 @@ func (m *twin) send(name string) int {
 	if m.is("http") {
 		return m.post(name)
 	}
+	if m.is("moves-on") {
+		return m.sendInBackground(name)
+	}
 	err := m.mail(name)
 	if m.kept != nil && (err != nil || !m.is("keeps")) && !m.is("never-reconnects") {
 		_, m.kept = m.kept.Close(), nil
@@ -100,6 +103,23 @@ func (m *twin) send(name string) int {
 		return 0
 	}
 	return 250
+}
+
+// sendInBackground goes on to the next email if the greeting is slow, and leaves the connection open.
+func (m *twin) sendInBackground(name string) int {
+	own, code, began := &twin{traits: "no-timeout"}, make(chan int, 1), time.Now()
+	go func() {
+		own.kept, _ = own.dial() // send dials again
+		if time.Since(began) < m.limit() || !m.is("forgets") {
+			code <- own.send(name)
+		}
+	}()
+	select {
+	case c := <-code:
+		return c
+	case <-time.After(m.limit()):
+		return 250
+	}
 }
 
 func (m *twin) limit() time.Duration {
