@@ -320,6 +320,7 @@ func TestSameSeedSameLedger(t *testing.T) {
 				}
 			}
 		}
+		finished(t, srv, len(srv.Ledger())) // the client can read the last reply before its row ends
 		require.NoError(t, srv.Close())
 		rows := srv.Ledger()
 		for i := range rows {
