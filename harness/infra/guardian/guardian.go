@@ -50,6 +50,8 @@ const (
 	// bound is after how long the guardian gives up on processes that do not
 	// die of SIGKILL (in the kernel's uninterruptible sleep).
 	bound = 10 * time.Second
+	// freezing is how long a kill waits for its processes to stop.
+	freezing = time.Second
 	// poll is the pause between two readings of /proc. The kernel has no event for the end of a grandchild.
 	poll = 5 * time.Millisecond
 )

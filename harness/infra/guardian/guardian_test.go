@@ -407,3 +407,18 @@ func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
+
+// Postgres forks like this, and does not start again while one such child lives.
+func TestKillReachesChildrenThatAreJustStarting(t *testing.T) {
+	t.Parallel()
+	g, value := setup(t), "forking-"+strconv.Itoa(os.Getpid())
+	c := sh("for i in $(seq 200); do setsid sleep 100 & done; wait")
+	c.Env = append(os.Environ(), token+"="+value)
+	for range 10 {
+		p, err := g.Launch(t.Context(), c)
+		require.NoError(t, err)
+		require.Eventually(t, func() bool { return len(withToken(t, value)) > 2 }, patience, time.Millisecond)
+		require.NoError(t, p.Kill(t.Context()))
+		require.Empty(t, withToken(t, value))
+	}
+}

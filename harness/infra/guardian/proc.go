@@ -119,9 +119,16 @@ func (t table) isOrphan(members map[Identity]bool, s procfs.ProcStat) bool {
 	return false
 }
 
+// killTree stops the tree first: a child that is forked during the kill, and starts its own session,
+// could not be told from a stranger.
+func killTree(root Identity) error {
+	_ = signalTree(root, syscall.SIGSTOP, freezing) // a parent inside vfork cannot stop, nor fork again
+	return signalTree(root, syscall.SIGKILL, bound)
+}
+
 // signalTree sends sig to a process and all that descend from it, until each has
 // taken it.
-func signalTree(root Identity, sig syscall.Signal) error {
+func signalTree(root Identity, sig syscall.Signal, limit time.Duration) error {
 	members, sent := map[Identity]bool{root: true}, map[Identity]bool{}
 	for began := time.Now(); ; time.Sleep(poll) {
 		all, err := lookAtAll()
@@ -133,8 +140,8 @@ func signalTree(root Identity, sig syscall.Signal) error {
 		if len(left) == 0 {
 			return nil
 		}
-		if time.Since(began) > bound {
-			return fmt.Errorf("%s had no effect on %d processes within %v", unix.SignalName(sig), len(left), bound)
+		if time.Since(began) > limit {
+			return fmt.Errorf("%s had no effect on %d processes within %v", unix.SignalName(sig), len(left), limit)
 		}
 		// Parents first: a server that is gone or stopped starts no more children.
 		slices.SortFunc(left, func(a, b Identity) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.PID, b.PID)) })

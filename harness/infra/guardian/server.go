@@ -280,7 +280,10 @@ func (s *server) Signal(o Order, _ *struct{}) error {
 		return syscall.Kill(c.PID, o.Signal)
 	}
 	s.mu.Unlock()
-	return signalTree(o.Process, o.Signal)
+	if o.Signal == syscall.SIGKILL {
+		return killTree(o.Process)
+	}
+	return signalTree(o.Process, o.Signal, bound)
 }
 
 // endAll ends every descendant; see the comment of the package. It returns when
