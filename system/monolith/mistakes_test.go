@@ -2,9 +2,11 @@ package monolith
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
@@ -58,4 +60,40 @@ func TestEraseReachesTheOrders(t *testing.T) {
 	})
 	require.Equal(t, "joann", one[string](s, `SELECT string_agg(id, ',') FROM orders WHERE details <> '{}'`))
 	s.awaitEmail("ann", "sent")
+}
+
+// failingTx fails its nth query.
+type failingTx struct {
+	pgx.Tx
+	nth int
+}
+
+func (f *failingTx) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
+	if f.nth--; f.nth == 0 {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return f.Tx.Query(ctx, sql, args...)
+}
+
+func TestAKeyThatMatchesNothingGivesAHintOrAnError(t *testing.T) {
+	t.Parallel()
+	startShop(t, nil).operate(func(ctx context.Context, o Operator) {
+		tx, err := o.Dead().DB.Begin(ctx)
+		require.NoError(t, err)
+		defer func() { _ = tx.Rollback(ctx) }()
+		dead, db := o.Dead(), &failingTx{Tx: tx}
+		dead.Store = dead.Store.On(db)
+		for _, command := range []func(context.Context, dlq.Request) (*dlq.Report, error){dead.Replay, dead.Discard} {
+			for n := 1; ; n++ {
+				db.nth = n
+				report, err := command(ctx, dlq.Request{Key: "o1", Actor: "anna", Why: "test"})
+				if db.nth > 0 { // no query failed
+					require.NoError(t, err)
+					require.Contains(t, report.Hint, "check the spelling")
+					break
+				}
+				require.ErrorIs(t, err, io.ErrUnexpectedEOF, "query %d", n)
+			}
+		}
+	})
 }

@@ -144,7 +144,7 @@ func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 	}
 	report := &Report{DryRun: r.DryRun}
 	if err = o.discardAll(ctx, r, f, report); err == nil {
-		o.explainNoMatch(ctx, r, report)
+		err = o.explainNoMatch(ctx, r, report)
 	}
 	if report.Discarded == 0 {
 		return report, err

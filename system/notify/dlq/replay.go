@@ -59,7 +59,7 @@ func (o Operator) Replay(ctx context.Context, r Request) (*Report, error) {
 	}
 	p := replay{Operator: o, request: r, report: &Report{DryRun: r.DryRun}, published: map[uuid.UUID]bool{}}
 	if err = p.run(ctx, f); err == nil {
-		o.explainNoMatch(ctx, r, p.report)
+		err = o.explainNoMatch(ctx, r, p.report)
 	}
 	if r.DryRun {
 		return p.report, err
