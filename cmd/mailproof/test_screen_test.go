@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
-	s := fixture.ReadCase(t, "../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/dual-write.json.gz")
 	result := judge.Conclude(s.Learned, s.Records)
 	result.Steps = slices.Repeat(result.Steps, 10)
 	var out strings.Builder

@@ -183,7 +183,7 @@ func TestAFileThatAProcessChangesOutsideItsFoldersIsFound(t *testing.T) {
 }
 
 func TestTheLastLineNamesWhatACrowdedRunMissed(t *testing.T) {
-	saved := fixture.ReadCase(t, "../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	saved := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz")
 	synctest.Test(t, func(t *testing.T) {
 		s, first := new(pretended).schedule(t, quietMachine), saved.Records[0]
 		s.learned, s.File.Within, first.Steps = saved.Learned, time.Second, nil

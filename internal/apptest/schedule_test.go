@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheMenuHasOnlyWhatTheFileAllows(t *testing.T) {
-	learned := fixture.ReadCase(t, "../../scenarios/apptest/testdata/records/dual-write.json.gz").Learned
+	learned := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz").Learned
 	file, err := application.Load("../../scenarios/apptest/testdata/cases/dual-write")
 	require.NoError(t, err)
 	one := func(name, target string) Schedule {

@@ -19,7 +19,7 @@ func (f runnerFunc) do(_ context.Context, t task, _ func(string)) outcome { retu
 func (runnerFunc) close() error { return nil }
 
 func TestASearchKeepsACrowdedRunThatLostEmails(t *testing.T) {
-	saved := fixture.ReadCase(t, "../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	saved := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz")
 	s := &Session{Parallel: 2, schedule: new(pretended).schedule(t, quietMachine), running: map[string]*attempt{}}
 	lossy, dir := saved.Records[0], filepath.Join(s.schedule.Dir, "0001")
 	s.schedule.learned, s.schedule.File.Within, lossy.Steps = saved.Learned, time.Second, nil

@@ -27,8 +27,10 @@ import (
 //	go test ./scenarios/apptest -run TestCases -timeout 1h -mailproof $PWD/bin/mailproof -update
 var (
 	binary = flag.String("mailproof", "", "run the cases with this binary, instead of reading their saved records")
-	update = flag.Bool("update", false, "save the records of the cases that were run, and results.txt")
+	update = flag.Bool("update", false, "save the records of the cases that were run")
 )
+
+const savedRecords = "../../internal/apptest/judge/testdata/records"
 
 // excused matches the counts that are no failure after a step or a service was broken.
 const excused = `( (unavoidable|failed)=\d+)*`
@@ -159,7 +161,7 @@ func TestCases(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				path := filepath.Join("testdata", "records", name+".json.gz")
+				path := filepath.Join(savedRecords, name+".json.gz")
 				var s fixture.Saved
 				if *binary == "" {
 					s = fixture.ReadCase(t, path)
@@ -247,7 +249,7 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 // containerCase returns the result of the shop in containers. Like the other cases, it is run only with -mailproof.
 func containerCase(t *testing.T, name string, fixed bool, only ...string) reports.Application {
 	t.Helper()
-	path := filepath.Join("testdata", "records", name+".json.gz")
+	path := filepath.Join(savedRecords, name+".json.gz")
 	var s fixture.Saved
 	if *binary == "" {
 		s = fixture.ReadCase(t, path)
@@ -272,32 +274,4 @@ func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
 	result := containerCase(t, "containers-fixed", true, judge.ServiceFaults...)
 	require.Equal(t, verify.Pass, result.Verdict)
 	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
-}
-
-// Baselines hold the ids and places, so a change of results.txt needs a line in the changelog.
-func TestSavedRecordsKeepTheirResults(t *testing.T) {
-	paths, err := filepath.Glob("testdata/records/*.json.gz")
-	require.NoError(t, err)
-	got := ""
-	for _, path := range paths {
-		s := fixture.ReadCase(t, path)
-		result := Conclude(s.Learned, s.Records)
-		got += fmt.Sprintln(strings.TrimSuffix(filepath.Base(path), ".json.gz"), result.Verdict)
-		for _, f := range result.Faults {
-			got += "  " + f.Name + ": " + fixture.Counts(f)
-			for _, c := range f.Causes {
-				got += " [" + strings.TrimSpace(c.ID+" "+c.Place) + "]"
-			}
-			for _, c := range f.Cases {
-				got += " " + c.Result
-			}
-			got += "\n"
-		}
-	}
-	if *update {
-		require.NoError(t, os.WriteFile("testdata/results.txt", []byte(got), 0o644))
-	}
-	want, err := os.ReadFile("testdata/results.txt")
-	require.NoError(t, err)
-	require.Equal(t, string(want), got)
 }

@@ -119,8 +119,6 @@ var stories = plots{
 	}},
 }
 
-const savedRecords = "../../../scenarios/apptest/testdata/records/"
-
 func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 	var reached []string
 	reach := func(j *judgement) string {

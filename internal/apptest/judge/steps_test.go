@@ -54,7 +54,7 @@ func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
 
 func TestTheCrashTableMarksTheGap(t *testing.T) {
 	t.Parallel()
-	s := fixture.ReadCase(t, "../../../scenarios/apptest/testdata/records/dual-write.json.gz")
+	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
 	result := Conclude(s.Learned, s.Records)
 	table := result.CrashTables()[0].String()
 	require.Regexp(t, `web: COMMIT +ok +MISSING +- +ok +- +INSERT orders\n`, table)
