@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"mailproof/fakes/decode"
-	"mailproof/internal/apptest/content"
 	"mailproof/internal/apptest/judge"
 )
 
@@ -41,8 +40,9 @@ func (b *inbox) add(a row, raw []byte) {
 	}
 	m := decode.Email(raw)
 	page := html.UnescapeString(m.HTML)
+	codes, _ := m.Codes()
 	c := candidates{
-		links: ranked(content.Links(m.Text, m.HTML), func(link string) int {
+		links: ranked(m.Links(), func(link string) int {
 			path := origin.ReplaceAllString(link, "")
 			label := path + " " + phraseBefore(m.Text, link) + " " + anchorText(page, link)
 			if optOut.MatchString(path) || optOut.MatchString(label) && !action.MatchString(path) || strings.Contains(m.Header.Get("List-Unsubscribe"), "<"+link+">") {
@@ -50,7 +50,7 @@ func (b *inbox) add(a row, raw []byte) {
 			}
 			return 2*matches(action, label) + matches(tokenLike, path)
 		}),
-		codes: ranked(content.Codes(a.Subject, m.Text, m.HTML), func(string) int { return 0 }),
+		codes: ranked(codes, func(string) int { return 0 }),
 	}
 	b.mails[a.ID], b.recipients[judge.RecipientOf(a)] = c, true
 	for _, value := range slices.Concat(c.links, c.codes) {

@@ -1,79 +1,18 @@
-// Package content finds the links, codes, words and files of a decoded email. It judges nothing.
+// Package content reduces a decoded email to its links, codes, words and files. It judges nothing.
 package content
 
 import (
 	"regexp"
-	"slices"
 	"strings"
-
-	"golang.org/x/net/html"
 )
 
-// mostRead is how many bytes of a body are searched.
-const mostRead = 1 << 20
-
 var (
-	// A URL, or a host with a path. An address matches too, so that its domain is not taken for a host.
-	linkOrAddress = regexp.MustCompile(`(?i)(?:\b[a-z][a-z0-9]*://|\b(?:(?:[a-z0-9-]+\.)+[a-z]{2,}|localhost|\d+(?:\.\d+){3})(?::\d+)?/)` +
-		`[^\s<>"\\\x{a0}\x{3000}-\x{303f}\x{ff00}-\x{ffef}]*|[\w.+-]+@[\w.-]+`)
-	noPage = regexp.MustCompile(`(?i)^(?:#|$|(?:mailto|tel|sms|cid|data|javascript):)`)
 	// Times, dates and prices are one word. Scripts without spaces put a code directly beside their own letters.
 	word = regexp.MustCompile(`\{\{|\[object Object\]|<no value>|\d[\dT-]*(?:[:/,.]\d+)+\w*|` +
 		`[\p{Latin}\d]+(?:(?:[-_]+|[.@+'])[\p{Latin}\d]+)*|[^\P{L}\p{Latin}]+`)
-
-	codeName = regexp.MustCompile(`(?i)code\b|\b(?:otp|pin|tan|token|passwor[dt]|key|kod)\b|c[oó]digo|codice|код|码|碼|コード|코드`)
-	notACode = regexp.MustCompile(`(?i)(?:\b(?:order|invoice|booking|zip|(?:zip|post|postal) ?code)|[#$€£©])\W{0,3}$`)
-	codeLike = regexp.MustCompile(`^(?:\d{4,10}|[A-Z\d]{5,}|[A-Z\d]{3,}(?:-[A-Z\d]{3,})+|[\w.-]{16,})$`)
-	moment   = regexp.MustCompile(`^(?:1[5-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?$|20\d\d-?[01]\d-?[0-3]\d(?:$|[T _]|\d{4,}$))|\d:\d\d`)
-	year     = regexp.MustCompile(`^20[2-4]\d$`)
-	halves   = regexp.MustCompile(`\b(\d{3}) (\d{3})\b`)
+	moment = regexp.MustCompile(`^(?:1[5-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?$|20\d\d-?[01]\d-?[0-3]\d(?:$|[T _]|\d{4,}$))|\d:\d\d`)
+	halves = regexp.MustCompile(`\b(\d{3}) (\d{3})\b`)
 )
-
-// Links returns each link once, in order of appearance: those of the text, then those of the HTML with its
-// entities decoded. Images, style sheets and mailto: are no links. A link may lack its scheme.
-func Links(text, html string) []string {
-	links, _ := cutLinks(text)
-	more, _ := readHTML(html)
-	return distinct(append(links, more...))
-}
-
-// Codes returns what a customer may have to type, each once, in order of appearance. If some stand beside a
-// word such as "code" or "PIN", it returns only those. Nothing inside a link is a code.
-func Codes(subject, text, html string) []string {
-	_, subject = cutLinks(subject)
-	_, text = cutLinks(text)
-	_, html = readHTML(html)
-	named, others := codes(subject, text, html)
-	if len(named) > 0 {
-		return named
-	}
-	return others
-}
-
-func codes(texts ...string) (named, others []string) {
-	for _, text := range texts {
-		text = halves.ReplaceAllString(strings.Join(strings.Fields(text), " "), "$1$2")
-		used := 0 // a name belongs to one code
-		for _, at := range word.FindAllStringIndex(text, -1) {
-			w := text[at[0]:at[1]]
-			digit := HasDigit(w)
-			if len(w) < 4 || !digit && w[1:] == strings.ToLower(w[1:]) || IsTime(w) {
-				continue
-			}
-			before, after := text[max(used, at[0]-80):at[0]], text[at[1]:min(len(text), at[1]+40)]
-			name := codeName.MatchString(before) || strings.HasPrefix(after, " is ") && codeName.MatchString(after)
-			direct := name && (strings.HasSuffix(before, ": ") || strings.HasSuffix(before, " is "))
-			switch plausible := digit && codeLike.MatchString(w) && !year.MatchString(w); {
-			case notACode.MatchString(before):
-			case name && plausible, direct && (codeLike.MatchString(w) || digit && !strings.ContainsAny(w, "@.,/")):
-				named, used = append(named, w), at[1]
-			case plausible:
-				others = append(others, w)
-			}
-		}
-	}
-	return distinct(named), distinct(others)
-}
 
 // IsTime reports whether a value looks like a date, a time of day or a Unix time.
 func IsTime(value string) bool {
@@ -90,58 +29,3 @@ func IsToken(value string) bool {
 
 // HasDigit reports whether a value has one of 0 to 9.
 func HasDigit(value string) bool { return strings.ContainsAny(value, "0123456789") }
-
-// cutLinks takes the links out of a plain text.
-func cutLinks(text string) (links []string, rest string) {
-	text = strings.NewReplacer("](", "] (", `\u0026`, "&").Replace(text[:min(len(text), mostRead)]) // Markdown; a template's JSON
-	rest = linkOrAddress.ReplaceAllStringFunc(text, func(link string) string {
-		if !strings.Contains(link, "/") {
-			return link
-		}
-		end := ".,;:!?'*"
-		for _, pair := range []string{"()", "[]", "{}"} {
-			if !strings.Contains(link, pair[:1]) {
-				end += pair[1:]
-			}
-		}
-		links = append(links, strings.TrimRight(link, end))
-		return " "
-	})
-	return links, rest
-}
-
-// readHTML returns the links, and the visible text without them.
-func readHTML(source string) (links []string, text string) {
-	var out strings.Builder
-	hidden, inLink := false, false
-	for z := html.NewTokenizer(strings.NewReader(source[:min(len(source), mostRead)])); z.Next() != html.ErrorToken; {
-		t := z.Token()
-		if t.Type == html.TextToken && !hidden {
-			found, rest := cutLinks(t.Data)
-			if out.WriteString(rest + " "); !inLink {
-				links = append(links, found...)
-			}
-			continue
-		}
-		hidden = t.Type == html.StartTagToken && slices.Contains([]string{"style", "script", "title"}, t.Data)
-		if t.Data != "a" {
-			continue
-		}
-		inLink = t.Type == html.StartTagToken
-		for _, a := range t.Attr {
-			if link := strings.TrimSpace(a.Val); a.Key == "href" && !noPage.MatchString(link) {
-				links = append(links, link)
-			}
-		}
-	}
-	return links, out.String()
-}
-
-func distinct(all []string) []string {
-	seen := map[string]bool{}
-	return slices.DeleteFunc(all, func(s string) bool {
-		again := seen[s]
-		seen[s] = true
-		return again
-	})
-}

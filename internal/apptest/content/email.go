@@ -51,21 +51,20 @@ var formats = map[string]string{
 
 // Of reduces an email to about 25 KiB at most.
 func Of(m decode.Message) *Email {
-	_, subject := cutLinks(decode.Header(m.Header.Get("Subject")))
-	links, text := cutLinks(m.Text)
-	more, html := readHTML(m.HTML)
+	subject, text, html := m.Prose()
 	e := &Email{Subject: words(subject), Text: words(text), HTML: words(html), Closed: strings.Contains(strings.ToLower(m.HTML), "</html>")}
 	size := 0
-	for _, link := range distinct(append(links, more...)) {
+	for _, link := range m.Links() {
 		if size += len(link) + len(`"",`); size > mostLinkBytes {
 			e.MoreLinks = true
 			break
 		}
 		e.Links = append(e.Links, strings.Clone(link))
 	}
-	named, _ := codes(subject, text, html)
-	for _, code := range named[:min(len(named), mostCodes)] {
-		e.Codes = append(e.Codes, short(code))
+	if codes, named := m.Codes(); named {
+		for _, code := range codes[:min(len(codes), mostCodes)] {
+			e.Codes = append(e.Codes, short(code))
+		}
 	}
 	for _, a := range m.Attachments[:min(len(m.Attachments), mostFiles)] {
 		f := File{Name: short(a.Name), Type: short(a.Type), Digest: digest(a.Data), Size: len(a.Data)}
