@@ -12,7 +12,8 @@
 //     decision to store, so that two attempts at once cannot both be the first.
 //
 // All rows stay in memory until [Ledger.Reset], about 1 KB for each email. A
-// full ledger never forgets: the server must refuse further emails.
+// full ledger never forgets: the server must refuse further emails. Only one
+// with a [Retention] drops its oldest rows instead, whether they were read or not.
 //
 // It imports nothing of this module.
 package ledger
@@ -113,6 +114,8 @@ type Ledger struct {
 	Max int
 	// Clock is the server's source of the times in the rows, if it has one of its own. Set it before use.
 	Clock func() int64
+	// Retention replaces Max, unless it is zero. Set it before use.
+	Retention Retention
 
 	mu       sync.Mutex
 	nextID   int64
@@ -121,10 +124,12 @@ type Ledger struct {
 	byKey    map[string][]*Attempt // the finished ones, by each of their names
 	copies   map[handover]int
 	deduped  map[handover]bool // stored under a dedupe key
-	changed  chan struct{}
-	watched  bool // somebody took changed since it was made
+	changed  notifier
 	totals   Totals
 	sessions sessions
+	messages messages
+
+	droppedUntil int64 // To of the last row that was dropped
 }
 
 // handover is one email, by its key, to one recipient.
@@ -144,6 +149,7 @@ type Totals struct {
 	Breaches     int64 `json:"breaches"`
 	Findings     int64 `json:"findings"` // rows with any
 	Sessions     int64 `json:"sessions"`
+	Dropped      int64 `json:"dropped,omitempty"` // rows, by the Retention
 
 	// Deprecated: Use Duplicated.
 	Doubled int64 `json:"doubled"`
@@ -152,7 +158,7 @@ type Totals struct {
 }
 
 func New() *Ledger {
-	l := &Ledger{changed: make(chan struct{}), Max: 1_000_000}
+	l := &Ledger{Max: 1_000_000}
 	l.clear()
 	return l
 }
@@ -161,13 +167,14 @@ func (l *Ledger) clear() {
 	l.running, l.finished, l.byKey = map[int64]*Row{}, nil, map[string][]*Attempt{}
 	l.copies, l.deduped = map[handover]int{}, map[handover]bool{}
 	l.totals, l.sessions, l.nextID = Totals{}, sessions{}, 0
+	l.messages.list, l.messages.bytes, l.droppedUntil = nil, 0, 0
 }
 
 // Full is "" while there is room, else what to tell a client.
 func (l *Ledger) Full() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.finished)+len(l.running) < l.Max {
+	if l.drops() || len(l.finished)+len(l.running) < l.Max {
 		return ""
 	}
 	return fmt.Sprintf("The ledger is full with %d rows, POST /reset on the control API empties it", l.Max)
@@ -175,9 +182,10 @@ func (l *Ledger) Full() string {
 
 // Row is the handle of a running attempt.
 type Row struct {
-	l    *Ledger
-	a    Attempt
-	done bool
+	l         *Ledger
+	a         Attempt
+	done      bool
+	forgotten bool // by a reset
 }
 
 // Begin opens a row.
@@ -274,7 +282,7 @@ func (r *Row) Finish(now int64, f func(*Attempt)) {
 		f(&r.a)
 	}
 	r.done = true
-	r.a.To, r.a.Seq = now, int64(len(l.finished))+1
+	r.a.To, r.a.Seq = now, l.lastSeq()+1
 	r.a.ClosedWithoutStoring = !r.a.Stored && !r.a.Deduplicated
 	delete(l.running, r.a.ID)
 	l.finished = append(l.finished, &r.a)
@@ -282,16 +290,13 @@ func (r *Row) Finish(now int64, f func(*Attempt)) {
 		l.byKey[name] = append(l.byKey[name], &r.a)
 	}
 	l.totals.count(r.a)
-	l.signal()
+	if above(len(l.finished), l.Retention.Rows) {
+		l.dropOldestRow()
+	}
+	l.changed.notify()
 }
 
-func (l *Ledger) signal() {
-	if !l.watched {
-		return
-	}
-	close(l.changed)
-	l.changed, l.watched = make(chan struct{}), false
-}
+func (l *Ledger) lastSeq() int64 { return l.totals.Dropped + int64(len(l.finished)) }
 
 func (t *Totals) count(a Attempt) {
 	t.Rows++
@@ -396,7 +401,7 @@ func (l *Ledger) After(seq int64) iter.Seq[Attempt] {
 	return func(yield func(Attempt) bool) {
 		for next := max(seq, 0); ; {
 			l.mu.Lock()
-			rows := l.finished[min(next, int64(len(l.finished))):]
+			rows := l.finished[min(max(next-l.totals.Dropped, 0), int64(len(l.finished))):]
 			l.mu.Unlock()
 			if len(rows) == 0 {
 				return
@@ -406,7 +411,7 @@ func (l *Ledger) After(seq int64) iter.Seq[Attempt] {
 					return
 				}
 			}
-			next += int64(len(rows))
+			next = rows[len(rows)-1].Seq
 		}
 	}
 }
@@ -416,8 +421,7 @@ func (l *Ledger) After(seq int64) iter.Seq[Attempt] {
 func (l *Ledger) Changed() (<-chan struct{}, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.watched = true
-	return l.changed, int64(len(l.finished))
+	return l.changed.watch(), l.lastSeq()
 }
 
 // Subscribe sends each row as it finishes, from now on, until ctx ends; then
@@ -454,14 +458,15 @@ func (l *Ledger) follow(ctx context.Context, seq int64, out chan<- Attempt) {
 	}
 }
 
-// Reset forgets all rows. Attempts that still run are forgotten too: they never
+// Reset forgets all rows and messages. Attempts that still run are forgotten too: they never
 // show.
 func (l *Ledger) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range l.running {
-		r.done = true
+		r.done, r.forgotten = true, true
 	}
 	l.clear()
-	l.signal()
+	l.changed.notify()
+	l.messages.changed.notify()
 }

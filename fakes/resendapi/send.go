@@ -307,7 +307,8 @@ func (c *call) rename(m *mail, id string) {
 func (c *call) store(n int, m *mail, id string) error {
 	now := c.s.engine.Now()
 	e := email{id: id, at: now, due: cmp.Or(m.scheduled, now), outcome: c.outcome(m)}
-	if err := c.s.emails.put(e, m); err != nil {
+	size, err := c.s.emails.put(e, m)
+	if err != nil {
 		return err
 	}
 	for _, r := range m.rows {
@@ -315,6 +316,8 @@ func (c *call) store(n int, m *mail, id string) error {
 		r.Update(func(a *Attempt) { a.Stage = string(StageStored) })
 		c.s.emails.name(r.ID(), id)
 	}
+	emails, rows := c.s.emails, httpcore.RowIDs(m.rows)
+	c.s.ledger.AddMessage(m.rows, int64(size), func() { emails.remove(id, rows) })
 	c.s.hooks.plan(e, m, c.mailKey(n, m))
 	return nil
 }

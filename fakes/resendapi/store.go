@@ -41,18 +41,32 @@ func newEmailStore(limit int64) (*emailStore, error) {
 	return &emailStore{byID: map[string]*email{}, byRow: map[int64]*email{}, contents: contents}, nil
 }
 
-func (s *emailStore) put(e email, m *mail) error {
+func (s *emailStore) put(e email, m *mail) (size int, err error) {
 	contents := m.kept()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from, err := s.contents.Add(contents)
 	if err != nil {
-		return fmt.Errorf("storing email %s: %w", e.id, err)
+		return 0, fmt.Errorf("storing email %s: %w", e.id, err)
 	}
 	e.from, e.size = from, len(contents)
 	s.all = append(s.all, &e)
 	s.byID[e.id] = &e
-	return nil
+	return e.size, nil
+}
+
+// remove forgets an email that the ledger has dropped. It is one of the oldest.
+func (s *emailStore) remove(id string, rows []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.Index(s.all, s.byID[id]); i >= 0 {
+		copy(s.all[1:], s.all[:i])
+		s.all[0], s.all = nil, s.all[1:]
+	}
+	delete(s.byID, id)
+	for _, row := range rows {
+		delete(s.byRow, row)
+	}
 }
 
 // name remembers which email a ledger row stored.

@@ -62,13 +62,31 @@ func (m *mailStore) put(id int64, k *keptMail) {
 }
 
 func (m *mailStore) dropOldest() {
-	k := m.order[0]
+	m.free(m.order[0])
+	m.order[0] = nil
+	m.order = m.order[1:]
+}
+
+func (m *mailStore) free(k *keptMail) {
+	if len(k.rows) == 0 {
+		return
+	}
 	for _, id := range k.rows {
 		delete(m.mails, id)
 	}
 	m.size -= int64(len(k.data))
-	k.rows, m.order[0] = nil, nil
-	m.order = m.order[1:]
+	k.rows = nil
+}
+
+// remove frees an email that the ledger has dropped.
+func (m *mailStore) remove(k *keptMail) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.free(k)
+	k.data = nil
+	for len(m.order) > 0 && len(m.order[0].rows) == 0 {
+		m.dropOldest()
+	}
 }
 
 func (m *mailStore) get(id int64) ([]byte, bool) {

@@ -362,23 +362,22 @@ func (s *session) store(t *tx) reply {
 	if len(kept.data) > c.srv.opt.KeepBody {
 		kept.data = bytes.Clone(kept.data[:c.srv.opt.KeepBody])
 	}
-	first := int64(0)
+	var stored []*ledger.Row
 	for _, r := range t.list() {
-		stored, _ := r.Store(dedup, now)
-		if !stored {
+		if ok, _ := r.Store(dedup, now); !ok {
 			continue
 		}
 		c.srv.mails.put(r.ID(), kept)
 		t.spool.keep(r.ID())
-		if first == 0 {
-			first = r.ID()
-		}
+		stored = append(stored, r.Row)
 	}
 	t.update(func(a *Attempt) { a.Stage = string(StageStored) })
-	if first == 0 {
+	if len(stored) == 0 {
 		return reply{250, "2.0.0", "Ok: duplicate of an earlier mail"}
 	}
-	return reply{250, "2.0.0", "Ok: queued as " + strconv.FormatInt(first, 10)}
+	mails := c.srv.mails
+	c.srv.ledger.AddMessage(stored, t.size, func() { mails.remove(kept) })
+	return reply{250, "2.0.0", "Ok: queued as " + strconv.FormatInt(stored[0].ID(), 10)}
 }
 
 // final hands the answer to the dot to go-smtp; sending it ends the rows.

@@ -149,7 +149,8 @@ func (r *request) accept(s *send, sends bool) *failure {
 		if !sends {
 			continue
 		}
-		if err := r.set.keep(m, m.stamped(messageID, core.Wall())); err != nil {
+		raw := m.stamped(messageID, core.Wall())
+		if err := r.set.keep(m, raw); err != nil {
 			return r.dialect.usual[http.StatusInternalServerError].saying("storing the email: %v", err)
 		}
 		if s.stored != nil {
@@ -159,6 +160,7 @@ func (r *request) accept(s *send, sends bool) *failure {
 			row.Store("", core.Fake.Now())
 			row.Update(func(a *ledger.Attempt) { a.Stage = string(httpcore.StageStored) })
 		}
+		core.Ledger.AddMessage(m.rows, int64(len(raw)), r.set.remover(httpcore.RowIDs(m.rows), m.sms))
 	}
 	return nil
 }

@@ -102,6 +102,20 @@ func (s *Set) keep(m *Message, raw []byte) error {
 	return nil
 }
 
+// remover returns a function that forgets the message of these rows.
+func (s *Set) remover(rows []int64, sms bool) func() {
+	return func() {
+		if sms {
+			s.carrier.dropOldest()
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, row := range rows {
+			delete(s.byRow, row)
+		}
+	}
+}
+
 // Mail returns the stored email or SMS of a ledger row, as RFC 5322 has it.
 func (s *Set) Mail(row int64) ([]byte, bool) {
 	if s == nil {

@@ -76,8 +76,9 @@ type carrier struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	all     []planned // only appended to, so that it can be read without the lock
-	bySID   map[string]int
+	all     []planned            // only appended to and cut at the front, so that it can be read without the lock
+	dropped int                  // from the front of all
+	bySID   map[string]int       // index in all, plus dropped
 	freeAt  map[string]time.Time // when the queue of each sender is empty
 	ctx     context.Context      // ends the callbacks of all
 	stop    context.CancelFunc
@@ -110,7 +111,7 @@ func (k *carrier) accept(r *request, t SMS, callback string, validity time.Durat
 	}
 	k.mu.Lock()
 	p := planned{t, k.enqueue(t, a, validity)}
-	k.bySID[t.SID], k.all = len(k.all), append(k.all, p)
+	k.bySID[t.SID], k.all = k.dropped+len(k.all), append(k.all, p)
 	k.mu.Unlock()
 	if callback != "" {
 		_, password, _ := r.R.BasicAuth()
@@ -152,7 +153,7 @@ func (k *carrier) find(account, sid string) (SMS, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	i, ok := k.bySID[sid]
-	if !ok || k.all[i].Account != account {
+	if i -= k.dropped; !ok || k.all[i].Account != account {
 		return SMS{}, false
 	}
 	return k.all[i].at(k.core.Wall()), true
@@ -164,6 +165,7 @@ func (k *carrier) list(after string, skip, n int, fits func(SMS) bool) (found []
 	k.mu.Lock()
 	all := k.all
 	end, known := k.bySID[after]
+	end -= k.dropped
 	k.mu.Unlock()
 	if known {
 		all = all[:end]
@@ -186,6 +188,15 @@ func (s *Set) SMS() []SMS {
 	all, _ := s.carrier.list("", 0, s.core.Ledger.Max, func(SMS) bool { return true })
 	slices.Reverse(all)
 	return all
+}
+
+func (k *carrier) dropOldest() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.all) > 0 {
+		delete(k.bySID, k.all[0].SID)
+		k.all, k.dropped = k.all[1:], k.dropped+1
+	}
 }
 
 func (k *carrier) forget() {

@@ -114,6 +114,15 @@ func (c *Call) RefuseEntry(rows []*ledger.Row, with Answer) {
 	c.refused = append(c.refused, refusedRows{rows, with})
 }
 
+// RowIDs returns the ID of each row.
+func RowIDs(rows []*ledger.Row) []int64 {
+	ids := make([]int64, len(rows))
+	for i, r := range rows {
+		ids[i] = r.ID()
+	}
+	return ids
+}
+
 // Hash is the SHA-256 of b, in hex.
 func Hash(b []byte) string {
 	sum := sha256.Sum256(b)
