@@ -4,7 +4,7 @@
 //
 // It is meant for loopback and test networks: there is no login. A browser is
 // kept from being used against it (requests that carry a foreign Origin are
-// refused), and emails are shown in a sandbox without scripts or network.
+// refused), and emails are shown in a sandbox without scripts.
 //
 // It imports nothing of this module but the packages of fakes/ below it.
 package control

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -261,7 +262,7 @@ func TestMailsAreShownSafely(t *testing.T) {
 	require.NoError(t, err)
 	resp.Body.Close()
 	csp := resp.Header.Get("Content-Security-Policy")
-	require.Contains(t, csp, "sandbox;")
+	require.Contains(t, csp, "sandbox allow-popups allow-popups-to-escape-sandbox;")
 	require.Contains(t, csp, "default-src 'none'")
 	require.NotContains(t, csp, "script")
 	file, err := f.Client().Get(f.URL + "/mails/1/attachments/0")
@@ -294,7 +295,12 @@ func TestQuietAnswersWhenNoAttemptRunsAnyMore(t *testing.T) {
 
 func TestThePageNeedsNothingFromElsewhere(t *testing.T) {
 	f := start(t)
-	for _, path := range []string{"/", "/app.js", "/style.css"} {
+	paths := []string{"/"}
+	for _, found := range regexp.MustCompile(`(?:src|href)="([^"]+\.(?:js|css))"`).FindAllStringSubmatch(f.do("GET", "/", "", 200), -1) {
+		paths = append(paths, "/"+found[1])
+	}
+	require.Contains(t, paths, "/app.js")
+	for _, path := range paths {
 		body := f.do("GET", path, "", 200)
 		require.NotContains(t, body, "http://")
 		require.NotContains(t, body, "https://")

@@ -76,15 +76,14 @@ func (h *handler) rawMail(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(raw)
 }
 
-// htmlMail serves the email's HTML for a sandboxed frame: no scripts, no forms,
-// nothing from the network, an origin of its own.
+// htmlMail serves the email's HTML for a sandboxed frame: see [previewPolicy].
 func (h *handler) htmlMail(w http.ResponseWriter, r *http.Request) {
 	_, raw, ok := h.load(w, r)
 	if !ok {
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Security-Policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:")
+	w.Header().Set("Content-Security-Policy", previewPolicy(r))
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("X-DNS-Prefetch-Control", "off")

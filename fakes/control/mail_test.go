@@ -36,6 +36,36 @@ func TestTheHTMLOpensNoConnection(t *testing.T) {
 	require.NotRegexp(t, `(?i)<(link|iframe)`, got)
 }
 
+func TestLinksOpenInANewTabAndCarryNoScript(t *testing.T) {
+	const blank, self = ` target="_blank" rel="noopener noreferrer">`, ` target="_self" rel="noopener noreferrer">`
+	for html, want := range map[string]string{
+		`<A HREF='/r?a=1&amp;b=2&copy=3' Target=_top rel=opener>x</A>`: `<a href="/r?a=1&amp;b=2&amp;copy=3"` + blank + `x</A>`,
+		`<area href=myapp://open>`:                                     `<area href="myapp://open"` + blank,
+		`<noscript><a href=/r></noscript>`:                             `<noscript><a href="/r"` + blank + `</noscript>`,
+		`<a href="#end">`:                                              `<a href="#end"` + self,
+		"<a href=' Java\tScript:alert(1)'>":                            `<a` + self,
+		`<a href="&#100;ata:text/html,x">`:                             `<a` + self,
+		`<!--[if mso]><a href=x><![endif]--><P>&x <b`:                  `<!--[if mso]><a href=x><![endif]--><P>&x <b`,
+	} {
+		got, _ := forFrame(decode.Message{HTML: html})
+		require.Equal(t, want, got)
+	}
+}
+
+func TestRemoteImagesLoadOnlyOnRequest(t *testing.T) {
+	f := start(t)
+	f.mails[1] = []byte("Content-Type: text/html\r\n\r\nhi")
+	images := func(query string) []string {
+		resp, err := f.Client().Get(f.URL + "/mails/1/html" + query)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		_, sources, _ := strings.Cut(resp.Header.Get("Content-Security-Policy"), "img-src")
+		return strings.Fields(sources)
+	}
+	require.Equal(t, []string{"data:", "http://localhost:*", "http://*.localhost:*", "http://127.0.0.1:*"}, images(""))
+	require.Equal(t, []string{"data:", "http:", "https:"}, images("?images=all"))
+}
+
 func TestAnInvitationAndAnAttachedEmailCanBeRead(t *testing.T) {
 	f := start(t)
 	f.mails[1] = []byte("Reply-To: =?koi8-r?q?=E4=C1?= <a@x.test>\nX-Mailer: m\nContent-Type: multipart/mixed; boundary=b\n\n" +

@@ -16,13 +16,14 @@ var windowNames = []string{"since", "limit", "tail", "format", "running"}
 
 // parameters of the GET routes, by path. A route that is not here has none.
 var parameters = map[string][]string{
-	"/":          {"live", "row"},
-	"/ledger":    append(ledger.FilterNames(), windowNames...),
-	"/log":       append(ledger.FilterNames(), windowNames...),
-	"/events":    {"since"},
-	"/decisions": {"since"},
-	"/verdict":   {"key", "only"},
-	"/quiet":     {"for", "within"},
+	"/":                {"live", "row"},
+	"/ledger":          append(ledger.FilterNames(), windowNames...),
+	"/log":             append(ledger.FilterNames(), windowNames...),
+	"/events":          {"since"},
+	"/decisions":       {"since"},
+	"/verdict":         {"key", "only"},
+	"/mails/{id}/html": {"images"},
+	"/quiet":           {"for", "within"},
 }
 
 // Strict answers 400 to a query that next would not understand: one that cannot be parsed, has
