@@ -1,0 +1,21 @@
+//go:build linux
+
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"mailproof/internal/docgen"
+)
+
+// The tests that the manual shows are copies of files that CI runs.
+func TestDocsShowTheExamplesThatRun(t *testing.T) {
+	for _, example := range []struct{ page, block, language, file string }{
+		{"docs/fakes-smtp.md", "go-test", "go", "fakes/smtp/example_retry_test.go"},
+	} {
+		code := strings.TrimPrefix(read(t, example.file), "package smtp_test\n\n")
+		docgen.Block(t, filepath.Join(repository, example.page), example.block, "```"+example.language+"\n"+code+"```")
+	}
+}
