@@ -64,13 +64,13 @@ chaos-all: build ## run all scenarios except random-input and the crash table; a
 	@$(BIN)/mailproof chaos --all $(CHAOS_ARGS)
 
 test: build ## run unit and integration tests on real servers
-	@$(BIN)/mailproof setup
+	@$(BIN)/mailproof setup --tests
 	@$(if $(RACE),,echo "no C compiler here: the tests run without the race detector";) true
 	@$(call run-tests,short)
 
 test-long: RACE :=
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
-	@$(BIN)/mailproof setup
+	@$(BIN)/mailproof setup --tests
 	@$(call run-tests,long)
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each

@@ -27,13 +27,14 @@ while read -r package dir; do
   fi
 done <<<"$packages"
 
-selection=-short failed=0
-if [ "$length" = long ]; then selection=-run=^TestLong; fi
+# The long tests are left out, not skipped, so that the summary lists only what this machine cannot run.
+selection=(-short -skip=^TestLong) failed=0
+if [ "$length" = long ]; then selection=(-run=^TestLong); fi
 if ((${#plain[@]})); then
-  "$GO" test -json "$selection" "$@" "${plain[@]}" || failed=1
+  "$GO" test -json "${selection[@]}" "$@" "${plain[@]}" || failed=1
 fi
 if ((${#raced[@]})); then
   # Without this setting, each process that has the race detector sleeps for a second when it ends.
-  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "$selection" "$@" "${raced[@]}" || failed=1
+  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "${selection[@]}" "$@" "${raced[@]}" || failed=1
 fi
 exit $failed

@@ -44,8 +44,6 @@ jobs:
       # git refuses a work tree that another user owns, as it is in a container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make lint
-      # MariaDB and Redis, for the tests of "mailproof test".
-      - run: make build && bin/mailproof setup harness/targets/application/testdata/services.yaml
       - run: make test
       - run: make test-long
 

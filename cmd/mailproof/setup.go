@@ -17,7 +17,7 @@ import (
 )
 
 func setupCommand() *cobra.Command {
-	var yes bool
+	var yes, tests bool
 	cmd := &cobra.Command{
 		Use:   "setup [mailproof.yaml …]",
 		Short: "Look for Postgres, RabbitMQ, Java and Kafka's jars; install what is missing after asking",
@@ -31,10 +31,12 @@ may also be MariaDB and Redis.`,
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			o := setup.Options{Yes: yes, Out: cmd.OutOrStdout()}
-			if len(files) == 0 {
+			var services []string
+			if tests {
+				services = []string{"tests"}
+			} else if len(files) == 0 {
 				return setup.Ensure(cmd.Context(), o)
 			}
-			var services []string
 			for _, path := range files {
 				file, err := application.Load(path)
 				if err != nil {
@@ -46,6 +48,7 @@ may also be MariaDB and Redis.`,
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "agree to everything")
+	cmd.Flags().BoolVar(&tests, "tests", false, "look for all that mailproof's own tests use: also Redis, MariaDB, Python and curl")
 	return cmd
 }
 

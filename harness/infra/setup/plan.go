@@ -45,6 +45,8 @@ var packageOf = map[string]string{
 	Redis:       "redis-server",
 	MariaDB:     "mariadb-server-core mariadb-client-core", // without a service or a database; mariadb-install-db needs the second
 	LibFaketime: "libfaketime",
+	python:      "python3",
+	curl:        "curl",
 }
 
 // plan looks at the machine and changes nothing.

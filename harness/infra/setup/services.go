@@ -49,6 +49,12 @@ func programItem(name string, programs ...string) Item {
 	return Item{Name: name, Found: true, Path: lookPath(programs[0])}
 }
 
+// Programs that only this project's tests use.
+const (
+	python = "Python"
+	curl   = "curl"
+)
+
 func faketimeItem() Item {
 	i := Item{Name: LibFaketime, Optional: true}
 	if i.Path, i.Found = Faketime(); !i.Found {
@@ -61,16 +67,18 @@ func faketimeItem() Item {
 // usedBy lists what each service of mailproof.yaml needs.
 var usedBy = map[string][]string{
 	"postgres": {Postgres}, "rabbitmq": {RabbitMQ}, "kafka": {Java, Maven, KafkaJars}, "redis": {Redis}, "mysql": {MariaDB},
+	"tests": {Postgres, RabbitMQ, Java, Maven, KafkaJars, Redis, MariaDB, python, curl},
 }
 
 // EnsureServices is [Ensure] for the services of an application's file, in place of the servers of
-// mailproof's own system.
+// mailproof's own system. The name "tests" stands for all that mailproof's own tests use.
 func EnsureServices(ctx context.Context, o Options, services []string) error {
 	return thisMachine().ensure(ctx, o, func(ctx context.Context) []Item { return checkServices(ctx, services) })
 }
 
 func checkServices(ctx context.Context, services []string) []Item {
-	return slices.DeleteFunc(append(Check(ctx), redisItem(), mariaDBItem()), func(i Item) bool {
+	all := append(Check(ctx), redisItem(), mariaDBItem(), programItem(python, "python3"), programItem(curl, "curl"))
+	return slices.DeleteFunc(all, func(i Item) bool {
 		return !i.Optional && !slices.ContainsFunc(services, func(service string) bool { return slices.Contains(usedBy[service], i.Name) })
 	})
 }

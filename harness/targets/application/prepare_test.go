@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/infra/setup"
 	"mailproof/internal/snapshot"
 )
 
@@ -59,10 +58,9 @@ func TestRunsBeginFromACopyOfWhatPrepareMade(t *testing.T) {
 		redis-cli set n 10; psql -c 'create role shop; create unlogged table t as select 20 as n, now()'`
 	use, want := "set -e; test ! -e gone; ls emptied; "+addresses+` | cmp - settings; rm settings; cat $RUN_DIR/pid
 		redis-cli incr n; psql -qAt -c 'drop role shop' -c 'update t set n = n + 1 returning n'`, `^\d+\n11\n21`
-	if _, _, err := setup.MariaDBServer(); err == nil {
-		f.Services, f.Prepare = append(f.Services, MySQL), f.Prepare+"; mariadb mailproof -e 'create table t as select 30 as n'"
-		use, want = use+"; mariadb mailproof -Ne 'update t set n = n + 1; select n from t'", want+`\n31`
-	}
+	const client = "; $(command -v mariadb || echo mysql) mailproof " // a machine with MySQL has only its client
+	f.Services, f.Prepare = append(f.Services, MySQL), f.Prepare+client+"-e 'create table t as select 30 as n'"
+	use, want = use+client+"-Ne 'update t set n = n + 1; select n from t'", want+`\n31`
 	m := saving(t, f)
 	for _, start := range []func(context.Context, File, string, string, uint64, int) (*System, error){m.Start, m.StartWatched, m.Start} {
 		dir := t.TempDir()

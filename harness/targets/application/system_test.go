@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets/application/internal/trust"
 )
 
@@ -178,10 +177,6 @@ func TestProcessMayNeedOneThatComesLater(t *testing.T) {
 }
 
 func TestServicesAnswerAndHaveTheVariablesThatLoadAccepts(t *testing.T) {
-	_, _, noMariaDB := setup.MariaDBServer()
-	if _, noRedis := setup.RedisServer(); noMariaDB != nil || noRedis != nil {
-		t.Skip("needs MariaDB and Redis: run mailproof setup with testdata/services.yaml")
-	}
 	if !isolate(t) {
 		return
 	}
