@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients postfix sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients postfix sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -72,6 +72,9 @@ test-long: RACE :=
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
 	@$(BIN)/mailproof setup --tests
 	@$(call run-tests,long)
+
+fresh: ## run the README's commands in a minimal Debian 12, as root (WORKFLOW=1: the steps of ci.yml)
+	@GO="$(GO)" bash .ci/fresh.sh
 
 gate: build ## decide on the acceptance criteria AC1 to AC8, one line each
 	@$(SETUP)

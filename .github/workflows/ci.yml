@@ -30,10 +30,9 @@ jobs:
       run:
         shell: bash
     steps:
+      # "make fresh WORKFLOW=1" runs these commands, so keep each on one line.
       - name: tools
-        run: |
-          apt-get update -q
-          apt-get install -q -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates gcc git libc6-dev make python3-venv
       - uses: actions/checkout@v6.0.2
         with:
           # make lint compares the code with the releases in the history.
