@@ -30,6 +30,7 @@ var releases = []release{
 	{"c153e2a", []string{"./fakes/smtp", "./fakes/resendapi"}},
 	{"3ee7648", []string{"./..."}},
 	{"d26ea514", []string{"./..."}},
+	{"c6dccd07", []string{"./..."}},
 }
 
 func main() {

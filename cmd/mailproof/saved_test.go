@@ -17,6 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/baseline"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -65,7 +69,7 @@ func TestLongSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
 	t.Parallel()
 	for name, verdict := range map[string]verify.Verdict{
 		"c153e2a-chaos": verify.Invalid, "c153e2a-gate": verify.Invalid, "c153e2a-fail": verify.Fail,
-		"3ee7648-chaos": verify.Pass, "d26ea514-chaos": verify.Pass,
+		"3ee7648-chaos": verify.Pass, "d26ea514-chaos": verify.Pass, "c6dccd07-chaos": verify.Pass,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -132,18 +136,32 @@ func TestSavedRunsOfTestShowTheirResult(t *testing.T) {
 
 func TestSavedRunsOfTestKeepTheirVerdictsWhenEvaluatedAgain(t *testing.T) {
 	t.Parallel()
-	dir := savedRun(t, "d26ea514-test")
-	var saved, again reports.Application
-	require.NoError(t, readSummary(dir, &saved))
-	code, out := exitOf(t, "check", dir)
-	require.Equal(t, verify.Fail.ExitCode(), code, out)
-	require.FileExists(t, filepath.Join(dir, "index.html"), "it is written only from the records")
-	require.NoError(t, readSummary(dir, &again))
-	require.Len(t, again.Faults, len(saved.Faults))
-	for i, then := range saved.Faults {
-		now := again.Faults[i]
-		require.Equal(t, []any{then.Name, then.Verdict, then.Arrived, then.Lost}, []any{now.Name, now.Verdict, now.Arrived, now.Lost})
+	// The baseline of the second accepts its finding.
+	for name, verdict := range map[string]verify.Verdict{"d26ea514-test": verify.Fail, "c6dccd07-test": verify.Pass} {
+		dir := savedRun(t, name)
+		var saved, again reports.Application
+		require.NoError(t, readSummary(dir, &saved))
+		code, out := exitOf(t, "check", dir)
+		require.Equal(t, verdict.ExitCode(), code, out)
+		require.FileExists(t, filepath.Join(dir, "index.html"), "it is written only from the records")
+		require.NoError(t, readSummary(dir, &again))
+		require.Len(t, again.Faults, len(saved.Faults))
+		for i, then := range saved.Faults {
+			now := again.Faults[i]
+			require.Equal(t, []any{then.Name, then.Verdict, then.Arrived, then.Lost}, []any{now.Name, now.Verdict, now.Arrived, now.Lost})
+		}
 	}
+}
+
+func TestBaselineOfAReleaseHasTheEntriesThatItsRunAccepted(t *testing.T) {
+	t.Parallel()
+	dir := savedRun(t, "c6dccd07-test")
+	entries, err := baseline.Read(filepath.Join(dir, "mailproof-baseline.yaml"), judge.IDs(), faultNames(apptest.Faults()))
+	require.NoError(t, err)
+	learned, err := record.ReadLearned(dir)
+	require.NoError(t, err)
+	require.Len(t, entries, 1)
+	require.Equal(t, learned.Baseline, entries)
 }
 
 func TestSavedRunsThatCannotBeReadStayAsTheyAre(t *testing.T) {
