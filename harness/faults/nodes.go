@@ -405,6 +405,7 @@ func ConsumersCancelled(c Cluster) Outage {
 
 // ConsumersTimedOut makes the broker close the channel of a consumer that has held a
 // message for too long (consumer_timeout). Its email is between dot and reply meanwhile.
+// From RabbitMQ 4.3 on, a timeout cancels the consumer and leaves its channel open, so that is injected.
 func ConsumersTimedOut(c Cluster, server MailServer) Outage {
 	return Outage{
 		Title: "rabbitmq-consumer-timeout", Target: "RabbitMQ consumers of " + c.Queue,
@@ -414,12 +415,17 @@ func ConsumersTimedOut(c Cluster, server MailServer) Outage {
 			if err != nil {
 				return Witness{}, err
 			}
+			effect := "closed"
 			n, err := c.TimeOutConsumers(ctx, c.Vhost, c.Queue)
+			if errors.Is(err, errors.ErrUnsupported) {
+				effect = "cancelled the consumers of"
+				n, err = c.CancelConsumers(ctx, c.Vhost, c.Queue)
+			}
 			if err != nil || n == 0 {
 				return Witness{}, errors.Join(err, fmt.Errorf("%d channels of %s held a message for too long", n, c.Queue))
 			}
 			return Witness{
-				Text:  fmt.Sprintf("the broker closed %d channels of %s while an email was held after its dot", n, c.Queue),
+				Text:  fmt.Sprintf("the broker %s %d channels of %s while an email was held after its dot", effect, n, c.Queue),
 				Count: n, Keys: keysOf(holds),
 			}, nil
 		},

@@ -130,7 +130,7 @@ type RabbitMQ interface {
 	// TimeOutConsumers ends the time that consumers of a queue have for an ack
 	// (consumer_timeout): the broker closes each channel that holds a message. It
 	// returns how many were closed. Channels that are opened later have the
-	// configured time.
+	// configured time. From RabbitMQ 4.3 on, the error is [errors.ErrUnsupported].
 	TimeOutConsumers(ctx context.Context, vhost, queue string) (int, error)
 }
 

@@ -2,6 +2,7 @@ package infratest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -84,6 +85,9 @@ func (s *suite) consumersTimedOut(t *testing.T) {
 	require.Equal(t, "held for too long", string(held.Body))
 
 	n, err := s.stack.RabbitMQ().TimeOutConsumers(t.Context(), s.vhost, queueName)
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Skip(err)
+	}
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	require.Equal(t, amqp.PreconditionFailed, (<-closed).Code)

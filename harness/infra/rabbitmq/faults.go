@@ -248,9 +248,12 @@ func (c *Cluster) CancelConsumers(ctx context.Context, vhost, queue string) (int
 }
 
 // TimeOutConsumers sets each channel's ack timeout to zero and triggers its check, which
-// otherwise runs once a minute. It works up to RabbitMQ 4.2. Later versions check the timeout
-// in the queue.
+// otherwise runs once a minute. From RabbitMQ 4.3 on the queue checks the timeout, and
+// the error is [errors.ErrUnsupported].
 func (c *Cluster) TimeOutConsumers(ctx context.Context, vhost, queue string) (int, error) {
+	if !channelsTimeOut(c.version) {
+		return 0, fmt.Errorf("time out a channel of RabbitMQ %s: %w", c.version, errors.ErrUnsupported)
+	}
 	n, err := c.editChannels(ctx, vhost, queue, `fun(F) when element(1, F) =:= conf ->
 			{ok, Limit} = application:get_env(rabbit, consumer_timeout),
 			list_to_tuple([case V of Limit -> 0; _ -> V end || V <- tuple_to_list(F)]);
@@ -266,6 +269,12 @@ func (c *Cluster) TimeOutConsumers(ctx context.Context, vhost, queue string) (in
 		return 0, fmt.Errorf("time out the consumers of queue %s: %w", queue, err)
 	}
 	return n, nil
+}
+
+func channelsTimeOut(version string) bool {
+	var major, minor int
+	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // an unknown version is tried
+	return slices.Compare([]int{major, minor}, []int{4, 3}) < 0
 }
 
 // editChannels applies field to the state of each channel that consumes from the queue, then
