@@ -17,7 +17,7 @@ import (
 )
 
 func setupCommand() *cobra.Command {
-	var yes, tests bool
+	var yes, tests, packages bool
 	cmd := &cobra.Command{
 		Use:   "setup [mailproof.yaml …]",
 		Short: "Look for Postgres, RabbitMQ, Java and Kafka's jars; install what is missing after asking",
@@ -26,11 +26,12 @@ asks. YES=1, CI=true or --yes answer yes. Nothing is installed when nothing is
 missing. It also offers libfaketime, which is optional.
 
 With the file of an application, it looks only for the services of that file, which
-may also be MariaDB and Redis.`,
+may also be MariaDB and Redis. Where MySQL is installed, it unpacks MariaDB into
+your cache folder instead, which needs no rights.`,
 		Example: "  mailproof setup\n  YES=1 mailproof setup\n  mailproof setup mailproof.yaml",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, files []string) error {
-			o := setup.Options{Yes: yes, Out: cmd.OutOrStdout()}
+			o := setup.Options{Yes: yes, ListPackages: packages, Out: cmd.OutOrStdout()}
 			var services []string
 			if tests {
 				services = []string{"tests"}
@@ -48,6 +49,7 @@ may also be MariaDB and Redis.`,
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "agree to everything")
+	cmd.Flags().BoolVar(&packages, "packages", false, "install nothing, and print the Debian packages that are needed, as for a Dockerfile")
 	cmd.Flags().BoolVar(&tests, "tests", false, "look for all that mailproof's own tests use: also Redis, MariaDB, Python and curl")
 	return cmd
 }

@@ -187,9 +187,9 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-func (i *installation) installed(ctx context.Context) map[string]bool {
+func (m *machine) installed(ctx context.Context) map[string]bool {
 	packages := make(map[string]bool)
-	for line := range strings.Lines(i.text(ctx, "dpkg-query", "-W", "-f", "${Package} ${db:Status-Status}\n")) {
+	for line := range strings.Lines(m.text(ctx, "dpkg-query", "-W", "-f", "${Package} ${db:Status-Status}\n")) {
 		if name, ok := strings.CutSuffix(strings.TrimSpace(line), " installed"); ok {
 			packages[name] = true
 		}

@@ -3,7 +3,6 @@ package setup
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -53,7 +52,7 @@ func postgresItem(ctx context.Context, p Paths) Item {
 	i := Item{Name: Postgres, Path: p.PostgresBin}
 	if p.PostgresBin == "" {
 		i.Why = fmt.Sprintf("no initdb and postgres of version %d or newer", MinPostgres)
-		i.Fix = aptFix("postgresql")
+		i.Fix = installAdvice(Postgres)
 		return i
 	}
 	i.Found = true
@@ -75,7 +74,7 @@ func rabbitItem(p Paths) Item {
 	}
 	if len(missing) > 0 {
 		i.Why = "no " + strings.Join(missing, ", ")
-		i.Fix = aptFix("rabbitmq-server")
+		i.Fix = installAdvice(RabbitMQ)
 		if err := CheckRabbitMQDir(); err != nil {
 			i.Why, i.Fix = err.Error(), []string{"unset " + RabbitMQVariable}
 		}
@@ -95,7 +94,7 @@ func javaItem(p Paths) Item {
 	i := Item{Name: Java, Path: p.Java}
 	if p.Java == "" {
 		i.Why = fmt.Sprintf("no java of version %d or newer", MinJava)
-		i.Fix = aptFix("default-jre-headless")
+		i.Fix = installAdvice(Java)
 		return i
 	}
 	i.Found, i.Version = true, fmt.Sprint(p.JavaMajor)
@@ -106,7 +105,7 @@ func mavenItem(ctx context.Context, p Paths) Item {
 	i := Item{Name: Maven, Path: p.Maven}
 	if p.Maven == "" {
 		i.Why = "no mvn, which fetches Kafka's jars"
-		i.Fix = aptFix("maven")
+		i.Fix = installAdvice(Maven)
 		return i
 	}
 	i.Found = true
@@ -127,15 +126,6 @@ func kafkaItem(p Paths) Item {
 	i.Why = fmt.Sprintf("no jars of Kafka %s in %s", KafkaVersion, dir)
 	i.Fix = []string{again()}
 	return i
-}
-
-// aptFix is how a person installs a package without starting what is in it.
-func aptFix(pkg string) []string {
-	as := "sudo "
-	if os.Geteuid() == 0 {
-		as = ""
-	}
-	return []string{as + "apt-get install --no-remove --no-install-recommends " + pkg}
 }
 
 // say runs a program and returns what it prints, "" when it fails: a version is

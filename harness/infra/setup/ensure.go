@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -23,6 +24,8 @@ type Options struct {
 	In io.Reader
 	// Out receives the plan and the progress; nil is standard output.
 	Out io.Writer
+	// ListPackages only prints the Debian packages of all that is needed, whether it is installed or not.
+	ListPackages bool
 }
 
 // Ensure looks for what a run needs, and installs what is missing after it was
@@ -36,6 +39,10 @@ func (m *machine) ensure(ctx context.Context, o Options, look func(context.Conte
 	}
 	if o.Out == nil {
 		o.Out = os.Stdout
+	}
+	if o.ListPackages {
+		_, err := fmt.Fprintln(o.Out, strings.Join(debianPackages(look(ctx)), " "))
+		return err
 	}
 	if err := CheckRabbitMQDir(); err != nil { // no package would help
 		return err
@@ -56,6 +63,18 @@ func (m *machine) ensure(ctx context.Context, o Options, look func(context.Conte
 	}
 	_, err = fmt.Fprintf(o.Out, "Going on without it. To install it later: %s\n", p.Missing[0].Fix[0])
 	return err
+}
+
+func debianPackages(items []Item) (packages []string) {
+	for _, i := range items {
+		name := i.Name
+		if name == KafkaJars {
+			name = Maven // which fetches them
+		}
+		packages = append(packages, strings.Fields(packageOf[name])...)
+	}
+	slices.Sort(packages)
+	return slices.Compact(packages)
 }
 
 // offer shows the plan, and follows it if that is agreed to.
@@ -85,6 +104,11 @@ func (m *machine) apply(ctx context.Context, p Plan, out io.Writer) error {
 		i := &installation{machine: m, sudo: p.sudo, password: p.password, out: out}
 		if err := i.install(ctx, p.Packages); err != nil {
 			return fmt.Errorf("install %s: %w", strings.Join(p.Packages, " "), err)
+		}
+	}
+	if p.unpackMariaDB {
+		if err := m.unpackMariaDB(ctx, out); err != nil {
+			return fmt.Errorf("unpack MariaDB: %w", err)
 		}
 	}
 	paths := Locate()

@@ -189,15 +189,17 @@ func locateJava() (path string, major int) {
 	return "", 0
 }
 
-// lookPath finds a program along PATH, and in the directories of the system
-// that a user's PATH often lacks.
+// systemDirs are often missing from a user's PATH.
+var systemDirs = []string{"/usr/local/bin", "/usr/bin", "/usr/sbin", "/usr/local/sbin"}
+
+// lookPath finds a program along PATH, and in systemDirs.
 func lookPath(name string) string {
 	if p, err := exec.LookPath(name); err == nil {
 		if abs, err := filepath.Abs(p); err == nil {
 			return abs
 		}
 	}
-	for _, dir := range []string{"/usr/local/bin", "/usr/bin", "/usr/sbin", "/usr/local/sbin"} {
+	for _, dir := range systemDirs {
 		if p := filepath.Join(dir, name); isFile(p) {
 			return p
 		}

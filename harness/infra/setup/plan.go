@@ -34,6 +34,8 @@ type Plan struct {
 
 	sudo, password bool
 	conflict       string
+	unpackMariaDB  bool
+	foreign        bool // the machine has no apt
 }
 
 // packageOf is Debian's names for what holds a server.
@@ -51,13 +53,15 @@ var packageOf = map[string]string{
 
 // plan looks at the machine and changes nothing.
 func (m *machine) plan(ctx context.Context, items []Item) Plan {
-	p := Plan{DownloadMB: -1, OnDiskMB: -1}
+	p := Plan{DownloadMB: -1, OnDiskMB: -1, foreign: !m.debian}
 	for _, i := range items {
 		if i.Found {
 			continue
 		}
 		p.Missing = append(p.Missing, i)
-		if pkg, ok := packageOf[i.Name]; ok {
+		if i.Name == MariaDB && m.debian && m.blocksMariaDB(ctx) {
+			p.unpackMariaDB = true
+		} else if pkg, ok := packageOf[i.Name]; ok {
 			p.Packages = append(p.Packages, strings.Fields(pkg)...)
 		}
 		if i.Name == KafkaJars {
@@ -95,7 +99,7 @@ func (p Plan) byHand(debian bool) []string {
 	case !debian:
 		for _, i := range p.Missing {
 			if _, ok := packageOf[i.Name]; ok {
-				c = append(c, fmt.Sprintf("# install %s (%s)", i.Name, i.Why))
+				c = append(c, fmt.Sprintf("# %s: %s", i.Name, i.Why), installAdvice(i.Name)[0])
 			}
 		}
 	default:
@@ -116,6 +120,9 @@ func (p Plan) byHand(debian bool) []string {
 	if p.FetchJars {
 		c = append(c, "YES=1 "+again()+"   # fetches the jars of Kafka, needs no rights")
 	}
+	if p.unpackMariaDB {
+		c = append(c, "YES=1 "+again()+" mailproof.yaml   # unpacks MariaDB, needs no rights")
+	}
 	return c
 }
 
@@ -130,7 +137,9 @@ func (p Plan) String() string {
 		fmt.Fprintf(&b, "  %-18s %s\n", i.Name, i.Why)
 	}
 	b.WriteString("To be done:\n")
-	if len(p.Packages) > 0 {
+	if len(p.Packages) > 0 && p.foreign {
+		b.WriteString("  install these with this machine's package manager\n")
+	} else if len(p.Packages) > 0 {
 		fmt.Fprintf(&b, "  install with apt, without recommended packages: %s\n", strings.Join(p.Packages, " "))
 		fmt.Fprintf(&b, "    %s\n", p.cost())
 		if p.password {
@@ -140,6 +149,10 @@ func (p Plan) String() string {
 	if p.FetchJars {
 		dir, _ := KafkaDir() // an error is in the item's Why
 		fmt.Fprintf(&b, "  fetch the jars of Kafka %s through Maven into %s: about %d MB\n", KafkaVersion, dir, jarsMB)
+	}
+	if p.unpackMariaDB {
+		dir, _ := mariaDBDir() // unpacking reports the error
+		fmt.Fprintf(&b, "  unpack MariaDB into %s, because installing it would remove MySQL: about 80 MB\n", dir)
 	}
 	b.WriteString("Not touched: no service is started or enabled, no database cluster is made or changed,\n" +
 		"no package that is there is upgraded or removed, no configuration outside the new packages.\n")
@@ -156,7 +169,7 @@ func (p Plan) cost() string {
 // rights says whether apt can be run here: without sudo, with it, or with it and a password.
 func (m *machine) rights(ctx context.Context) (sudo, password bool, refused string) {
 	if !m.debian {
-		return false, false, "this is no Debian with apt"
+		return false, false, "mailproof installs packages only on Debian and its relatives"
 	}
 	if m.isRoot {
 		return false, false, ""

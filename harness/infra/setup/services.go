@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 )
 
@@ -13,7 +14,7 @@ const (
 	LibFaketime = "libfaketime"
 )
 
-// RedisServer finds redis-server. The error says how to install it.
+// RedisServer finds redis-server, or else valkey-server. The error says how to install it.
 func RedisServer() (path string, err error) {
 	i := redisItem()
 	return i.Path, i.absent()
@@ -23,27 +24,32 @@ func RedisServer() (path string, err error) {
 // install them.
 func MariaDBServer() (server, install string, err error) {
 	i := mariaDBItem()
-	return i.Path, lookPath("mariadb-install-db"), i.absent()
+	if install = filepath.Join(filepath.Dir(i.Path), "mariadb-install-db"); !i.Found || !isFile(install) {
+		install = lookPath("mariadb-install-db")
+	}
+	return i.Path, install, i.absent()
 }
 
 func (i Item) absent() error {
 	if i.Found {
 		return nil
 	}
-	return fmt.Errorf("%s is not installed (%s): run \"%s mailproof.yaml\", or on Debian \"%s\"", i.Name, i.Why, again(), i.Fix[0])
+	return fmt.Errorf("%s is not installed (%s): run \"%s mailproof.yaml\", or \"%s\"", i.Name, i.Why, again(), i.Fix[0])
 }
 
-func redisItem() Item { return programItem(Redis, "redis-server") }
-
-func mariaDBItem() Item {
-	return programItem(MariaDB, "mariadbd", "mariadb-install-db", "my_print_defaults")
+func redisItem() Item {
+	redis, valkey := programItem(Redis, "redis-server"), programItem(Redis, "valkey-server")
+	if !redis.Found && valkey.Found {
+		return valkey
+	}
+	return redis
 }
 
 // programItem is found if all its programs are. Its path is that of the first.
 func programItem(name string, programs ...string) Item {
 	for _, program := range programs {
 		if lookPath(program) == "" {
-			return Item{Name: name, Why: "no " + program, Fix: aptFix(packageOf[name])}
+			return Item{Name: name, Why: "no " + program, Fix: installAdvice(name)}
 		}
 	}
 	return Item{Name: name, Found: true, Path: lookPath(programs[0])}
@@ -59,7 +65,7 @@ func faketimeItem() Item {
 	i := Item{Name: LibFaketime, Optional: true}
 	if i.Path, i.Found = Faketime(); !i.Found {
 		i.Why = "optional: with it, \"mailproof test\" need not wait for an application's retries"
-		i.Fix = aptFix(packageOf[LibFaketime])
+		i.Fix = installAdvice(LibFaketime)
 	}
 	return i
 }

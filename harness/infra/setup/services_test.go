@@ -11,7 +11,7 @@ import (
 
 func TestOnlyWhatIsOptionalMayStayMissing(t *testing.T) {
 	noRights := &machine{debian: true, exec: func(context.Context, io.Writer, ...string) error { return io.EOF }}
-	faketime := Item{Name: LibFaketime, Optional: true, Fix: aptFix("libfaketime")}
+	faketime := Item{Name: LibFaketime, Optional: true, Fix: installAdvice(LibFaketime)}
 	finds := func(items ...Item) func(context.Context) []Item { return func(context.Context) []Item { return items } }
 	var out strings.Builder
 	require.NoError(t, noRights.ensure(t.Context(), Options{Out: &out}, finds(faketime)))
@@ -29,6 +29,12 @@ func TestApplicationNeedsOnlyItsOwnServices(t *testing.T) {
 	require.ElementsMatch(t, []string{Postgres, MariaDB, LibFaketime}, names)
 }
 
+func TestPackagesAreListedWhetherInstalledOrNot(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, EnsureServices(t.Context(), Options{ListPackages: true, Out: &out}, []string{"kafka", "redis"}))
+	require.Equal(t, "default-jre-headless libfaketime maven redis-server\n", out.String())
+}
+
 func TestSetupNeverRemovesAPackage(t *testing.T) {
 	for name, knowsLists := range map[string]bool{"in the plan": true, "after apt-get update": false} {
 		t.Run(name, func(t *testing.T) {
@@ -36,12 +42,12 @@ func TestSetupNeverRemovesAPackage(t *testing.T) {
 			run := m.exec
 			m.exec = func(ctx context.Context, out io.Writer, argv ...string) error {
 				if knowsLists = knowsLists || argv[1] == "update"; knowsLists && argv[1] == "--simulate" {
-					_, _ = io.WriteString(out, "Remv mysql-server-core-8.0 [8.0.39]\nInst mariadb-server-core (1:10.11.8)\n")
+					_, _ = io.WriteString(out, "Remv redis-stack-server [7.4]\nInst redis-server (5:7.0.15)\n")
 				}
 				return run(ctx, out, argv...)
 			}
-			err := m.ensure(t.Context(), Options{Yes: true, Out: io.Discard}, func(context.Context) []Item { return []Item{{Name: MariaDB}} })
-			require.ErrorContains(t, err, "mysql-server-core-8.0")
+			err := m.ensure(t.Context(), Options{Yes: true, Out: io.Discard}, func(context.Context) []Item { return []Item{{Name: Redis}} })
+			require.ErrorContains(t, err, "redis-stack-server")
 			require.NotContains(t, strings.Join(*ran, "\n"), " -y ")
 		})
 	}

@@ -197,7 +197,7 @@ func TestPlan(t *testing.T) {
 		other := &machine{isRoot: true}
 		p := other.plan(t.Context(), items)
 		require.Contains(t, p.Refused, "Debian")
-		require.NotContains(t, strings.Join(p.Commands, "\n"), "apt-get")
+		require.NotContains(t, strings.Join(p.Commands, "\n"), policyFile)
 	})
 }
 
