@@ -4,6 +4,7 @@
 #
 #   WORKFLOW=1   run the steps of the job "test" of .github/workflows/ci.yml instead
 #   STEPS=…      run these commands instead, one on each line
+#   SUITE=sid    use another release of Debian
 #   WARM=1       share this machine's Go caches, which saves the first builds
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -61,11 +62,11 @@ commit=$(git rev-parse --short HEAD)
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/mailproof-fresh-XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 chmod 755 "$root"
-echo "== fresh: building Debian 12 with $packages"
+echo "== fresh: building Debian ${SUITE:-bookworm} with $packages"
 # The machine's own authorities, which a proxy may need, go in before the package makes its bundle.
 unshare --mount mmdebstrap --quiet --variant=minbase --include=$packages \
   --setup-hook='mkdir -p "$1/usr/local/share" && { cp -rL /usr/local/share/ca-certificates "$1/usr/local/share/" || true; }' \
-  bookworm "$root"
+  "${SUITE:-bookworm}" "$root"
 cp --remove-destination /etc/resolv.conf /etc/hosts "$root/etc/"
 git clone --quiet --no-hardlinks . "$root/src"
 
