@@ -22,6 +22,7 @@ import (
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
 	"mailproof/internal/apptest/baseline"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
@@ -163,7 +164,7 @@ func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) 
 			return nil
 		}
 	}
-	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), judge.NoFault))
+	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault))
 	return err
 }
 

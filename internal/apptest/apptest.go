@@ -12,7 +12,7 @@
 //   - A duplicate is called unavoidable only if the sender could not know that the email had
 //     arrived, and the mail server removes no duplicates.
 //   - A finding that moving the clock may have caused counts only if a second run has it too, or
-//     if only the first run has a loss: see [judge.Model.ClockMayBeToBlame].
+//     if only the first run has a loss: see [facts.Model.ClockMayBeToBlame].
 package apptest
 
 import (
@@ -32,6 +32,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
@@ -77,7 +78,7 @@ type tester struct {
 	Config
 	machine *application.Machine
 	learned Learned
-	model   *judge.Model
+	model   *facts.Model
 	// For the faults.
 	usual    []row         // the customers' stored attempts of a run without a fault, by time
 	workload time.Duration // the longest
@@ -87,7 +88,7 @@ type tester struct {
 }
 
 func newTester(c Config, machine *application.Machine, l Learned) *tester {
-	m := judge.ModelOf(l)
+	m := facts.ModelOf(l)
 	t := &tester{Config: c, machine: machine, learned: l, model: m, workload: m.Workload}
 	t.File.Plain = l.Plain
 	if l.Clock {
@@ -96,7 +97,7 @@ func newTester(c Config, machine *application.Machine, l Learned) *tester {
 	if len(l.Runs) == 0 {
 		return t
 	}
-	t.usual = m.Arrivals(judge.Run(l.Runs[0]).Unswept())
+	t.usual = m.Arrivals(facts.Record(l.Runs[0]).Unswept())
 	return t
 }
 
@@ -111,7 +112,7 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, patient)
-	} else if err == nil && t.model.ClockMayHaveExpired(r) {
+	} else if err == nil && judge.ClockMayHaveExpired(t.model, r) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, wary)
 	}
@@ -126,7 +127,7 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 }
 
 // repeat runs a fault again, patiently. It returns the run that counts, and leaves its logs in the fault's folder.
-func (t *tester) repeat(ctx context.Context, f *Fault, first *judge.Run, how manner) (*judge.Run, error) {
+func (t *tester) repeat(ctx context.Context, f *Fault, first *facts.Record, how manner) (*facts.Record, error) {
 	dir := filepath.Join(t.Dir, f.Name)
 	aside := dir + ".first"
 	if err := errors.Join(putAside(aside), os.Rename(dir, aside)); err != nil {
@@ -136,7 +137,7 @@ func (t *tester) repeat(ctx context.Context, f *Fault, first *judge.Run, how man
 	if err != nil {
 		return nil, err
 	}
-	r := t.model.Counting(first, second)
+	r := judge.Counting(t.model, first, second)
 	r.Seconds = first.Seconds + second.Seconds
 	if r == first {
 		err = errors.Join(putAside(dir), os.Rename(aside, dir))
@@ -158,7 +159,7 @@ const (
 var systems atomic.Int64
 
 // run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
-func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *judge.Run, err error) {
+func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record, err error) {
 	began := time.Now()
 	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
 		return nil, ofHarness(err)
@@ -168,7 +169,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *judge.Run, e
 		return nil, t.unlessPlainer(system, how, err)
 	}
 	defer func() { err = errors.Join(err, ofHarness(system.Close(context.WithoutCancel(ctx)))) }()
-	live := &trial{System: system, tester: t, how: how, record: judge.Run{
+	live := &trial{System: system, tester: t, how: how, record: facts.Record{
 		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
 		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
 	}}
@@ -220,7 +221,7 @@ type trial struct {
 	opener  opener
 
 	mu     sync.Mutex
-	record judge.Run
+	record facts.Record
 	// withParts counts the contents of the record that have their parts.
 	withParts int
 }
@@ -235,14 +236,14 @@ type effect struct {
 }
 
 // update changes the record.
-func (t *trial) update(change func(r *judge.Run)) {
+func (t *trial) update(change func(r *facts.Record)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(&t.record)
 }
 
 // snapshot is the record up to this moment.
-func (t *trial) snapshot() *judge.Run {
+func (t *trial) snapshot() *facts.Record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.record
@@ -275,7 +276,7 @@ func (t *trial) snapshot() *judge.Run {
 
 // contentOf keeps the size of a record bounded. The caller holds t.mu.
 func (t *trial) contentOf(a row, raw []byte) record.Content {
-	bulk := t.record.Flood != nil && application.Number(judge.RecipientOf(a)) == 0
+	bulk := t.record.Flood != nil && application.Number(facts.RecipientOf(a)) == 0
 	if bulk || t.withParts == record.MostParts {
 		return record.OutlineOf(raw)
 	}
@@ -287,7 +288,7 @@ func (t *trial) contentOf(a row, raw []byte) record.Content {
 func (t *trial) missing() int {
 	r := t.snapshot()
 	r.Excused = t.run.excused
-	return t.tester.model.Missing(r)
+	return t.tester.model.CountMissing(r)
 }
 
 // work injects the fault, places the orders, and waits for the emails.
@@ -308,7 +309,7 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	}
 	if t.run.skipped != nil { // the run goes on only for an email that is already overdue
 		r := t.snapshot()
-		if r.Skipped = t.run.skipped.Error(); t.tester.model.Awaited(r) == 0 {
+		if r.Skipped = t.run.skipped.Error(); judge.Awaited(t.tester.model, r) == 0 {
 			return nil
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -63,7 +63,7 @@ func (c shoppers) Addresses() (all []string) {
 }
 
 func (c shoppers) Order(address string) (ended, succeeded bool) {
-	c.update(func(r *judge.Run) {
+	c.update(func(r *facts.Record) {
 		if i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == address }); i >= 0 {
 			ended = r.Orders[i].To != 0
 			succeeded = ended && r.Orders[i].Failed == ""
@@ -85,7 +85,7 @@ func (c shoppers) Cancel(ctx context.Context, address, step string) {
 	limited, stop := context.WithTimeout(ctx, c.tester.File.Within)
 	defer stop()
 	own := record.Cancel{Email: address, Step: step, From: evidence.Now()}
-	c.update(func(r *judge.Run) { at, r.Cancels = len(r.Cancels), append(r.Cancels, own) })
+	c.update(func(r *facts.Record) { at, r.Cancels = len(r.Cancels), append(r.Cancels, own) })
 	end, err := c.RunWith(limited, "cancel", c.tester.File.Cancel, c.tester.File.CustomerVariables(n))
 	switch own.To = evidence.Now(); {
 	case err != nil:
@@ -93,13 +93,13 @@ func (c shoppers) Cancel(ctx context.Context, address, step string) {
 	case end.Status != 0:
 		own.Failed, own.Broken = cmp.Or(strings.TrimSpace(end.Said), "failed"), end.Status == notExecutable || end.Status == notFound
 	}
-	c.update(func(r *judge.Run) { r.Cancels[at] = own })
+	c.update(func(r *facts.Record) { r.Cancels[at] = own })
 }
 
 func (c shoppers) InGrace(address string) bool {
 	var own record.Cancel
-	c.update(func(r *judge.Run) { own, _ = r.CancelOf(address) })
-	return judge.Acknowledged(own) && judge.Healthy(c.Events(), own.To, evidence.Now()) <= c.Grace()
+	c.update(func(r *facts.Record) { own, _ = r.CancelOf(address) })
+	return facts.Acknowledged(own) && facts.Healthy(c.Events(), own.To, evidence.Now()) <= c.Grace()
 }
 
 func (c shoppers) Grace() time.Duration { return c.tester.File.Grace }

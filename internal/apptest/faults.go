@@ -11,7 +11,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 )
 
 // Fault is one way to break the system while it sends: an entry of [faults.Catalogue].
@@ -19,7 +19,7 @@ type Fault struct {
 	Name, Text string
 	kind       faults.Kind    // zero for a run without a fault
 	schedule   *Schedule      // nil for a fault of the catalogue
-	probes     *[]judge.Probe // of a run that measures how long emails work
+	probes     *[]facts.Probe // of a run that measures how long emails work
 }
 
 // Faults lists all of them, in the order in which they are reported.
@@ -153,5 +153,5 @@ func mainChannel(usual []row) row {
 	if len(usual) == 0 {
 		return row{}
 	}
-	return usual[max(0, slices.IndexFunc(usual, func(a row) bool { return !judge.IsSMS(a.Subject) }))]
+	return usual[max(0, slices.IndexFunc(usual, func(a row) bool { return !facts.IsSMS(a.Subject) }))]
 }

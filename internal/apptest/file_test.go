@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -15,10 +15,10 @@ func TestMistakesOfTheFileAreNamedAsTheCause(t *testing.T) {
 	require.ErrorContains(t, noRecipient("id|email\n1|a@x.test", 2), `line 2 is "1|a@x.test"`)
 	require.ErrorContains(t, noRecipient("", 2), "printed nothing")
 
-	refused := nothingArrived(&judge.Run{Rows: []row{{Stage: "mail"}, {Code: 550, Reply: "550 no"}}}, time.Second)
+	refused := nothingArrived(&facts.Record{Rows: []row{{Stage: "mail"}, {Code: 550, Reply: "550 no"}}}, time.Second)
 	require.Contains(t, refused, `refused an email with "550 no"`)
-	require.Contains(t, nothingArrived(&judge.Run{Rows: []row{{Stage: "mail"}}}, time.Second), "single quotes")
-	require.Contains(t, nothingArrived(&judge.Run{}, time.Second), "address of its mail server")
+	require.Contains(t, nothingArrived(&facts.Record{Rows: []row{{Stage: "mail"}}}, time.Second), "single quotes")
+	require.Contains(t, nothingArrived(&facts.Record{}, time.Second), "address of its mail server")
 
 	const why = "the email was not sent by one of the processes, but by the workload or by another program"
 	file := func(run string) application.File {
@@ -32,10 +32,10 @@ func TestExpectIsReadAsDatabaseClientsPrintIt(t *testing.T) {
 	require.Equal(t, []record.Line{{Recipient: "a@x.test", Name: ""}, {Recipient: "b@x.test", Name: "Order 2"}, {Recipient: "c@x.test", Name: "Order | 3"}, {Recipient: "d@x.test", Name: "Order 4"}},
 		linesOf("\ufeffemail\r\nA@x.test\r\nb@x.test\tOrder 2\nc@x.test|Order | 3\n\n d@x.test | Order 4\n(4 rows)"))
 	a, b := record.Line{Recipient: "a@x.test"}, record.Line{Recipient: "b@x.test"}
-	var r judge.Run
+	var r facts.Record
 	r.List([]record.Line{a})
 	r.List([]record.Line{b})
-	require.Equal(t, judge.Run{Listed: []record.Line{b}, Unlisted: []record.Line{a}}, r, "an order that was cancelled later may have had its email")
+	require.Equal(t, facts.Record{Listed: []record.Line{b}, Unlisted: []record.Line{a}}, r, "an order that was cancelled later may have had its email")
 	r.Steps = []record.Step{{}}
 	r.List([]record.Line{a})
 	require.Equal(t, []record.Line{b}, r.Listed, "an order that has expired with the moved clock is still a promise")

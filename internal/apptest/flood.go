@@ -8,7 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -38,13 +38,13 @@ func (t *trial) flood(ctx context.Context, armed <-chan error) error {
 		return nil
 	}
 	file, each := t.tester.File, min(t.tester.File.Orders/2, mostTimed)
-	t.update(func(r *judge.Run) { r.Began, r.Flood = evidence.Now(), new(record.Flood) })
-	defer t.update(func(r *judge.Run) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
+	t.update(func(r *facts.Record) { r.Began, r.Flood = evidence.Now(), new(record.Flood) })
+	defer t.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
 	if !t.timeOrders(ctx, 1, each, file.Within) {
 		return context.Cause(ctx)
 	}
 	flood := record.Flood{From: evidence.Now()}
-	defer t.update(func(r *judge.Run) { r.Flood = &flood })
+	defer t.update(func(r *facts.Record) { r.Flood = &flood })
 	bulkSince := func(from int64) bool {
 		return slices.ContainsFunc(t.rows(), func(a row) bool { return a.From > from && t.tester.model.Bulk(a) })
 	}

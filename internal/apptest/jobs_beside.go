@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/reports"
 )
@@ -111,8 +112,8 @@ func (s *schedule) missedIn(a *attempt) int {
 	if a.outcome.err != nil {
 		return 0
 	}
-	r := judge.Run(a.outcome.Record)
-	return max(r.MissedBefore, judge.ModelOf(s.learned).Awaited(&r))
+	r := facts.Record(a.outcome.Record)
+	return max(r.MissedBefore, judge.Awaited(facts.ModelOf(s.learned), &r))
 }
 
 // doubt says why the other runs may have caused a result, "" if they cannot have. By leaving no CPU

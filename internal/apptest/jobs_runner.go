@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/snapshot"
 )
 
@@ -99,7 +99,7 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 
 // neverWorked reports whether a run looks as it would if the copy from which it began were stale.
 func (o outcome) neverWorked() bool {
-	r := judge.Run(o.Record)
+	r := facts.Record(o.Record)
 	return o.err != nil || !r.Inapplicable && len(r.Rows) == 0 && r.NothingOrdered()
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
@@ -50,8 +51,8 @@ func (s *study) study(ctx context.Context) error {
 		return err
 	}
 	s.Runs = []Record{Record(*first)}
-	m := judge.ModelOf(s.Learned)
-	if m.Missing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
+	m := facts.ModelOf(s.Learned)
+	if m.CountMissing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
 		return nil // a second run would only wait as long again
 	}
 	second, err := s.second(ctx, began)
@@ -65,7 +66,7 @@ func (s *study) study(ctx context.Context) error {
 		}
 	}
 	s.Runs = []Record{Record(*first), Record(*second)}
-	if judge.ModelOf(s.Learned).NeedsSmallSteps() {
+	if judge.NeedsSmallSteps(facts.ModelOf(s.Learned)) {
 		s.Config.Progress("a reminder came twice: runs again, with smaller steps of the clock")
 		if second, err = s.run(ctx, 4); err != nil {
 			return err
@@ -76,7 +77,7 @@ func (s *study) study(ctx context.Context) error {
 }
 
 // first makes the first run. It leaves out what the application turns out not to work with.
-func (s *study) first(ctx context.Context) (*judge.Run, error) {
+func (s *study) first(ctx context.Context) (*facts.Record, error) {
 	r, err := s.runUnlessClash(ctx)
 	for range 2 {
 		if plainer := new(needsPlainer); errors.As(err, plainer) {
@@ -97,7 +98,7 @@ func (s *study) first(ctx context.Context) (*judge.Run, error) {
 }
 
 // second makes the second run, and saves what prepare makes. Only now does that show what it resets of a run before.
-func (s *study) second(ctx context.Context, began time.Time) (*judge.Run, error) {
+func (s *study) second(ctx context.Context, began time.Time) (*facts.Record, error) {
 	store := &s.machine.Snapshots
 	store.Since = began
 	r, err := s.run(ctx, 2)
@@ -113,10 +114,10 @@ var errClash = errors.New("libfaketime clashes with another library")
 
 // runUnlessClash makes a first run, and ends it if libfaketime reports a clash. A program with
 // jemalloc, such as redis-cli, then hangs for ever.
-func (s *study) runUnlessClash(ctx context.Context) (*judge.Run, error) {
+func (s *study) runUnlessClash(ctx context.Context) (*facts.Record, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	dir := filepath.Join(s.Config.Dir, judge.NoFault+"-1")
+	dir := filepath.Join(s.Config.Dir, facts.NoFault+"-1")
 	go func() {
 		for wait(ctx, time.Second) {
 			if clashIn(dir) {
@@ -165,9 +166,9 @@ func (t *tester) unlessPlainer(system *application.System, how manner, err error
 }
 
 // run returns an error unless an email has arrived at a customer.
-func (s *study) run(ctx context.Context, n int) (*judge.Run, error) {
+func (s *study) run(ctx context.Context, n int) (*facts.Record, error) {
 	t := newTester(s.Config, s.machine, s.Learned)
-	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", judge.NoFault, n)}, learning)
+	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
 	if err != nil {
 		return nil, err
 	}
@@ -187,8 +188,8 @@ func (s *study) run(ctx context.Context, n int) (*judge.Run, error) {
 }
 
 // wrongCustomers returns an error if the file and the application speak of different things.
-func (s *study) wrongCustomers(r *judge.Run, received []string) error {
-	if !judge.ModelOf(Learned{Settings: s.Settings}).AllMissing(r) {
+func (s *study) wrongCustomers(r *facts.Record, received []string) error {
+	if !facts.ModelOf(Learned{Settings: s.Settings}).AllMissing(r) {
 		return nil
 	}
 	if !s.Settings.Expect {

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 )
 
 // nothingArrived says first what the mail server has seen: if it saw an email, its address is right.
-func nothingArrived(r *judge.Run, within time.Duration) string {
+func nothingArrived(r *facts.Record, within time.Duration) string {
 	if i := slices.IndexFunc(r.Rows, func(a row) bool { return a.Code >= 400 }); i >= 0 {
 		return fmt.Sprintf("the mail server refused an email with %q, and none arrived within %s.", r.Rows[i].Reply, within)
 	}

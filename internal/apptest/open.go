@@ -15,6 +15,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
@@ -49,7 +50,7 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 	}
 	if t.opener.seen = seen; t.how == learning {
 		r = r.Unswept()
-		m, tries = judge.ModelOf(Learned{Settings: m.Settings, Runs: []Record{Record(*r)}}), 1
+		m, tries = facts.ModelOf(Learned{Settings: m.Settings, Runs: []Record{Record(*r)}}), 1
 	}
 	due := m.ToOpen(r, 1)
 	if len(due) == 0 || t.opener.hung >= mostHung {
@@ -93,7 +94,7 @@ func (t *trial) openEach(ctx context.Context, emails [][]row) error {
 			if err != nil {
 				return cmp.Or(context.Cause(ctx), ofHarness(err))
 			}
-			t.update(func(r *judge.Run) { r.Opens = append(r.Opens, o) })
+			t.update(func(r *facts.Record) { r.Opens = append(r.Opens, o) })
 			if o.Hung {
 				t.opener.hung++
 			}
@@ -114,8 +115,8 @@ func (t *trial) rawMail(a row) ([]byte, bool) {
 }
 
 // customerOf returns the variables of the order that an email is for. A workload has only a recipient.
-func (t *trial) customerOf(r *judge.Run, a row) map[string]string {
-	if n := application.Number(judge.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
+func (t *trial) customerOf(r *facts.Record, a row) map[string]string {
+	if n := application.Number(facts.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
 		variables := t.tester.File.CustomerVariables(n)
 		variables["N"] = strconv.Itoa(r.NumberFor(a))
 		return variables
@@ -174,8 +175,8 @@ func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string
 const openHeading = "--- mailproof opens "
 
 // measureLifetimes adds to a run how long its emails work without a fault, if its verdict depends on that.
-func (t *tester) measureLifetimes(ctx context.Context, r *judge.Run) error {
-	probes := t.model.Probes(r)
+func (t *tester) measureLifetimes(ctx context.Context, r *facts.Record) error {
+	probes := judge.Probes(t.model, r)
 	if len(probes) == 0 {
 		return nil
 	}
@@ -183,12 +184,12 @@ func (t *tester) measureLifetimes(ctx context.Context, r *judge.Run) error {
 	if err != nil {
 		return err
 	}
-	r.Lifetimes, r.Seconds = t.model.Lifetimes(control), r.Seconds+control.Seconds
+	r.Lifetimes, r.Seconds = t.model.MeasuredLifetimes(control), r.Seconds+control.Seconds
 	return nil
 }
 
 // probe lets the emails of a run without a fault grow old, and opens one at each age.
-func (t *trial) probe(ctx context.Context, probes []judge.Probe) error {
+func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
 	if err := t.readExpect(ctx); err != nil {
 		return err
 	}

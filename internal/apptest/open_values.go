@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"mailproof/fakes/decode"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 )
 
 // longestValue limits the bytes of $LINK and $CODE.
@@ -52,12 +52,12 @@ func (b *inbox) add(a row, raw []byte) {
 		}),
 		codes: ranked(codes, func(string) int { return 0 }),
 	}
-	b.mails[a.ID], b.recipients[judge.RecipientOf(a)] = c, true
+	b.mails[a.ID], b.recipients[facts.RecipientOf(a)] = c, true
 	for _, value := range slices.Concat(c.links, c.codes) {
 		if b.holders[value] == nil {
 			b.holders[value] = map[string]bool{}
 		}
-		b.holders[value][judge.RecipientOf(a)] = true
+		b.holders[value][facts.RecipientOf(a)] = true
 	}
 }
 

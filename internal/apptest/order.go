@@ -15,7 +15,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -49,14 +49,14 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 		limit += time.Duration(t.tester.File.Orders) * t.turn()
 	}
 	orders := make(chan error, 1)
-	t.update(func(r *judge.Run) { r.Began = evidence.Now() })
+	t.update(func(r *facts.Record) { r.Began = evidence.Now() })
 	go func() { orders <- t.place(ordering) }()
 	var err error
 	for orders != nil || fault != nil {
 		select {
 		case failed := <-fault:
 			fault, err = nil, cmp.Or(err, failed)
-			t.update(func(r *judge.Run) { r.Repaired = evidence.Now() })
+			t.update(func(r *facts.Record) { r.Repaired = evidence.Now() })
 			if failed != nil || t.run.skipped != nil {
 				cut(errCutOff)
 			} else if t.how != learning {
@@ -65,7 +65,7 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 		case failed := <-orders:
 			orders, err = nil, cmp.Or(err, failed)
 			if context.Cause(ordering) == errCutOff && t.tester.File.Order == "" {
-				t.update(func(r *judge.Run) { r.WorkloadFailed, r.CutOff = "", limit })
+				t.update(func(r *facts.Record) { r.WorkloadFailed, r.CutOff = "", limit })
 			}
 			if err == nil && t.tester.model.Delay > 0 {
 				err = t.makeDue(ordering)
@@ -77,20 +77,20 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 
 // makeDue moves the clock for an application that sends nothing before that: the fault waits for its emails.
 func (t *trial) makeDue(ctx context.Context) error {
-	if !wait(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(judge.RecipientOf(a)) }) {
+	if !wait(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(facts.RecipientOf(a)) }) {
 		return nil
 	}
 	return cmp.Or(t.readExpect(ctx), t.step(t.tester.model.Delay))
 }
 
 func (t *trial) place(ctx context.Context) error {
-	defer t.update(func(r *judge.Run) { r.Ordered = evidence.Now() })
+	defer t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
 	if t.tester.File.Order != "" {
 		return t.placeOrders(ctx)
 	}
 	t.tester.Progress("workload runs")
 	if err := t.Run(ctx, "workload", t.tester.File.Workload); err != nil {
-		t.update(func(r *judge.Run) { r.WorkloadFailed = err.Error() })
+		t.update(func(r *facts.Record) { r.WorkloadFailed = err.Error() })
 	}
 	return nil
 }
@@ -132,9 +132,9 @@ func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
 		defer cancel()
 	}
 	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
-	t.update(func(r *judge.Run) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
+	t.update(func(r *facts.Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
 	o = t.runOrder(ctx, o, t.tester.File.CustomerVariables(n))
-	t.update(func(r *judge.Run) { r.Orders[at] = o })
+	t.update(func(r *facts.Record) { r.Orders[at] = o })
 	return o
 }
 
@@ -185,7 +185,7 @@ func (t *trial) readExpect(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		t.update(func(r *judge.Run) { t.tester.printed = out; r.List(ofCustomers(linesOf(out), t.tester.File)) })
+		t.update(func(r *facts.Record) { t.tester.printed = out; r.List(ofCustomers(linesOf(out), t.tester.File)) })
 	case first:
 		return fmt.Errorf("expect: %w", err)
 	}

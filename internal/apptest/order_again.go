@@ -13,7 +13,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -83,8 +83,8 @@ func (t *trial) orderTwice(ctx context.Context, f *Fault, armed <-chan error) er
 		return err
 	}
 	file, plan := t.tester.File, planRepeats(f.Name, shoppers{t}.Addresses())
-	t.update(func(r *judge.Run) { r.Began = evidence.Now() })
-	defer t.update(func(r *judge.Run) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
+	t.update(func(r *facts.Record) { r.Began = evidence.Now() })
+	defer t.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
 	for n := 1; n <= file.Orders && t.answers(ctx); n++ {
 		t.tester.Progress(fmt.Sprintf("order %d of %d", n, file.Orders))
 		t.orderAsPlanned(ctx, n, plan)
@@ -106,7 +106,7 @@ func (t *trial) orderTwice(ctx context.Context, f *Fault, armed <-chan error) er
 
 // answers is false once two commands have hung: each further one would cost within.
 func (t *trial) answers(ctx context.Context) (so bool) {
-	t.update(func(r *judge.Run) { so = r.Hung() < 2 })
+	t.update(func(r *facts.Record) { so = r.Hung() < 2 })
 	return so && ctx.Err() == nil
 }
 
@@ -124,7 +124,7 @@ func (t *trial) orderAsPlanned(ctx context.Context, n int, plan []record.Repeat)
 		other.Go(func() { t.placeAgain(ctx, plan[i]) })
 		t.placeOrder(limited, n)
 		other.Wait()
-		t.update(func(r *judge.Run) { // the one that wins is the order
+		t.update(func(r *facts.Record) { // the one that wins is the order
 			if first, second := &r.Orders[len(r.Orders)-1], &r.Repeats[len(r.Repeats)-1].Order; first.Failed != "" {
 				*first, *second = *second, *first
 			}
@@ -209,7 +209,7 @@ func (t *trial) retryFailed(ctx context.Context) error {
 	if len(failed()) == 0 {
 		return nil
 	}
-	defer t.update(func(r *judge.Run) { r.Ordered = evidence.Now() })
+	defer t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
 	t.tester.Progress("failed orders are sent again")
 	t.awaitServers(ctx)
 	for round := 0; round < mostRetries && len(failed()) > 0 && wait(ctx, breather<<round); round++ {
@@ -242,5 +242,5 @@ func (t *trial) placeAgain(ctx context.Context, again record.Repeat) {
 	}
 	again.From = evidence.Now()
 	again.Order = t.runOrder(ctx, again.Order, variables)
-	t.update(func(r *judge.Run) { r.Repeats = append(r.Repeats, again) })
+	t.update(func(r *facts.Record) { r.Repeats = append(r.Repeats, again) })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
@@ -14,14 +15,14 @@ import (
 var (
 	ladder = []time.Duration{
 		10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 15 * time.Minute,
-		30 * time.Minute, time.Hour, 5 * time.Hour, judge.Horizon,
+		30 * time.Minute, time.Hour, 5 * time.Hour, facts.Horizon,
 	}
-	learningSweep = []time.Duration{time.Hour, judge.Horizon}
+	learningSweep = []time.Duration{time.Hour, facts.Horizon}
 )
 
 const (
 	// farthest limits the sum of all steps.
-	farthest = 4 * judge.Horizon
+	farthest = 4 * facts.Horizon
 	// leastFirstQuiet is for the first run, which does not know yet what is missing.
 	leastFirstQuiet = 5 * time.Second
 	// The limits of the time that the application gets to act on a step.
@@ -36,7 +37,7 @@ type pace struct {
 	first bool          // the first run of all
 	dwell time.Duration // after a step
 	began int64
-	// killed doubles [judge.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
+	// killed doubles [facts.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
 	// shortens. After a step such an email looks late, and the whole run has to be repeated.
 	killed bool
 
@@ -47,8 +48,8 @@ type pace struct {
 	sweep    []time.Duration // the steps that are left for when nothing is awaited
 }
 
-func newPace(m *judge.Model, how manner, clock bool, now int64) *pace {
-	p := &pace{Settings: m.Settings, how: how, clock: clock, first: m.Transport == "", began: now, base: m.Delay, sweep: []time.Duration{judge.Horizon}}
+func newPace(m *facts.Model, how manner, clock bool, now int64) *pace {
+	p := &pace{Settings: m.Settings, how: how, clock: clock, first: m.Transport == "", began: now, base: m.Delay, sweep: []time.Duration{facts.Horizon}}
 	// An application that took a while to see an order takes as long to see the new time.
 	p.dwell = application.ClockLag + min(max(leastDwell, 2*m.Latency), mostDwell)
 	if m.Again > time.Second { // a cron job
@@ -59,7 +60,7 @@ func newPace(m *judge.Model, how manner, clock bool, now int64) *pace {
 	case how == learning && p.first:
 		// Only silence ends it, and a busy machine can be silent for longer than a short quiet.
 		p.sweep, p.Quiet = nil, max(p.Quiet, leastFirstQuiet)
-	case how == learning && m.NeedsSmallSteps():
+	case how == learning && judge.NeedsSmallSteps(m):
 		p.sweep = judge.SmallSteps()
 	case how == learning:
 		p.sweep = learningSweep
@@ -75,35 +76,35 @@ type move struct {
 }
 
 // calm reports whether nothing has happened for a while.
-func (p *pace) calm(v judge.View, now int64) bool {
-	return !v.Busy && judge.Since(now, max(v.Active, p.began)) >= p.Quiet
+func (p *pace) calm(v facts.View, now int64) bool {
+	return !v.Busy && facts.Since(now, max(v.Active, p.began)) >= p.Quiet
 }
 
 // deadline is the end of within. The default also waits for an application that is slow but gets on.
-func (p *pace) deadline(v judge.View) int64 {
+func (p *pace) deadline(v facts.View) int64 {
 	if p.WithinWritten {
 		return v.Ended + p.Within.Nanoseconds()
 	}
 	return max(v.Ended, v.Progress) + p.Within.Nanoseconds()
 }
 
-func (p *pace) next(v judge.View, now int64) move {
+func (p *pace) next(v facts.View, now int64) move {
 	over := now >= p.deadline(v)
 	if !p.calm(v, now) || !v.Asked {
 		// An application that never comes to rest has no moment for a step.
-		late := judge.Since(now, max(p.deadline(v), p.stepped))
-		return move{end: late > 2*p.Quiet+p.dwell && !v.Busy || late > judge.LongestAttempt}
+		late := facts.Since(now, max(p.deadline(v), p.stepped))
+		return move{end: late > 2*p.Quiet+p.dwell && !v.Busy || late > facts.LongestAttempt}
 	}
 	if v.Silence {
 		return move{end: true}
 	}
-	if judge.Since(now, p.stepped) < p.dwell {
+	if facts.Since(now, p.stepped) < p.dwell {
 		return move{}
 	}
-	idle := judge.Since(now, max(v.Active, p.began))
-	awaited := v.Missing || v.Fewer || v.Pending > 0 || v.Doubt == judge.Unanswered && (v.Pending < 0 || idle < 3*p.Quiet)
+	idle := facts.Since(now, max(v.Active, p.began))
+	awaited := v.Missing || v.Fewer || v.Pending > 0 || v.Doubt == facts.Unanswered && (v.Pending < 0 || idle < 3*p.Quiet)
 	if awaited {
-		if p.how == wary && !over && judge.Since(now, v.Ended) < judge.RealEnd {
+		if p.how == wary && !over && facts.Since(now, v.Ended) < facts.RealEnd {
 			return move{}
 		}
 		if ahead, ok := p.climb(v, over); ok {
@@ -114,16 +115,16 @@ func (p *pace) next(v judge.View, now int64) move {
 			return move{}
 		}
 	}
-	if p.clock && v.Follows && len(p.sweep) > 0 && !v.Missing && v.Ahead < judge.Horizon {
+	if p.clock && v.Follows && len(p.sweep) > 0 && !v.Missing && v.Ahead < facts.Horizon {
 		m := move{ahead: p.base + p.sweep[0], sweep: true}
 		p.stepped, p.sweep = now, p.sweep[1:]
 		return m
 	}
-	return move{end: over || v.Doubt == judge.Sure || idle >= max(2*p.Quiet, 5*time.Second)}
+	return move{end: over || v.Doubt == facts.Sure || idle >= max(2*p.Quiet, 5*time.Second)}
 }
 
 // climb returns the next step while something is awaited, if one is due.
-func (p *pace) climb(v judge.View, over bool) (ahead time.Duration, ok bool) {
+func (p *pace) climb(v facts.View, over bool) (ahead time.Duration, ok bool) {
 	if !p.clock || !v.Follows || p.how == learning && (!v.Missing || !over && v.Ahead == 0) || p.how == patient && !over {
 		return 0, false
 	}
@@ -137,7 +138,7 @@ func (p *pace) climb(v judge.View, over bool) (ahead time.Duration, ok bool) {
 		return 0, false
 	}
 	ahead = p.base + ladder[p.step]
-	realEnd := judge.RealEnd
+	realEnd := facts.RealEnd
 	if p.killed {
 		realEnd *= 2
 	}

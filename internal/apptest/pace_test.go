@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -16,7 +16,7 @@ type paced struct {
 	settings record.Settings
 	how      manner
 	noClock  bool
-	view     judge.View
+	view     facts.View
 	missing  int
 	due      time.Duration
 	inMemory bool
@@ -29,7 +29,7 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 		c.settings.Within = time.Minute
 	}
 	const began = int64(time.Hour)
-	p, v := newPace(&judge.Model{Settings: c.settings, Transport: "smtp"}, c.how, !c.noClock, began), c.view
+	p, v := newPace(&facts.Model{Settings: c.settings, Transport: "smtp"}, c.how, !c.noClock, began), c.view
 	v.Ended, v.Asked, v.Follows = began, true, true
 	var last time.Duration
 	for ; ; took += glance {
@@ -53,9 +53,9 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 func TestAfterAKillNoStepMakesARecoveredJobLookLate(t *testing.T) {
 	const recovery = 70 * time.Second
 	for _, within := range []time.Duration{2 * time.Minute, 10 * time.Minute} {
-		p := newPace(&judge.Model{Settings: record.Settings{Within: within, WithinWritten: true}, Transport: "smtp"}, hurried, true, 0)
+		p := newPace(&facts.Model{Settings: record.Settings{Within: within, WithinWritten: true}, Transport: "smtp"}, hurried, true, 0)
 		p.killed = true
-		v := judge.View{Missing: true, Asked: true, Follows: true}
+		v := facts.View{Missing: true, Asked: true, Follows: true}
 		for now := time.Duration(0); now < recovery; now += glance {
 			v.Ahead = max(v.Ahead, p.next(v, now.Nanoseconds()).ahead)
 		}
@@ -69,16 +69,16 @@ func TestWhenARunEnds(t *testing.T) {
 	written := func(within time.Duration) record.Settings {
 		return record.Settings{Within: within, WithinWritten: true}
 	}
-	unknown := judge.View{Pending: -1}
+	unknown := facts.View{Pending: -1}
 	for name, c := range map[string]struct {
 		paced
 		least, most time.Duration // of simulated time
 		left        int
 	}{
 		"soon after all emails have arrived":          {paced{view: unknown}, 2 * s, 4 * s, 0},
-		"a little later after a kill":                 {paced{view: judge.View{Pending: -1, Doubt: judge.Interrupted}}, 5 * s, 6 * s, 0},
-		"after within, if a reply was lost":           {paced{view: judge.View{Pending: -1, Doubt: judge.Unanswered}}, 60 * s, 61 * s, 0},
-		"unless nothing is pending":                   {paced{view: judge.View{Doubt: judge.Unanswered}}, 6 * s, 10 * s, 0},
+		"a little later after a kill":                 {paced{view: facts.View{Pending: -1, Doubt: facts.Interrupted}}, 5 * s, 6 * s, 0},
+		"after within, if a reply was lost":           {paced{view: facts.View{Pending: -1, Doubt: facts.Unanswered}}, 60 * s, 61 * s, 0},
+		"unless nothing is pending":                   {paced{view: facts.View{Doubt: facts.Unanswered}}, 6 * s, 10 * s, 0},
 		"pending does not shorten the wait":           {paced{missing: 1}, 60 * s, 61 * s, 1},
 		"a retry after five minutes takes seconds":    {paced{missing: 1, due: 5 * time.Minute}, 8 * s, 13 * s, 0},
 		"also twenty of them, one after the other":    {paced{missing: 20, due: 5 * time.Minute}, 0, 120 * s, 0},
@@ -89,8 +89,8 @@ func TestWhenARunEnds(t *testing.T) {
 		"a timer in memory gets all of within":        {paced{missing: 1, due: 55 * s, inMemory: true}, 55 * s, 60 * s, 0},
 		"a slow application that gets on is awaited":  {paced{noClock: true, missing: 20, due: 10 * s}, 200 * s, 203 * s, 0},
 		"without a clock, within is the end":          {paced{noClock: true, missing: 1, due: 5 * time.Minute}, 60 * s, 61 * s, 1},
-		"the silent connection has done the waiting":  {paced{view: judge.View{Silence: true}, missing: 5}, 2 * s, 3 * s, 5},
-		"an attempt that never ends does not hold it": {paced{view: judge.View{Busy: true}, missing: 1}, 60 * s, 181 * s, 1},
+		"the silent connection has done the waiting":  {paced{view: facts.View{Silence: true}, missing: 5}, 2 * s, 3 * s, 5},
+		"an attempt that never ends does not hold it": {paced{view: facts.View{Busy: true}, missing: 1}, 60 * s, 181 * s, 1},
 	} {
 		took, ahead, left := c.run()
 		require.Equal(t, c.left, left, name)
@@ -99,7 +99,7 @@ func TestWhenARunEnds(t *testing.T) {
 		if c.noClock || c.view.Busy || c.view.Silence {
 			require.Zero(t, ahead, name)
 		} else {
-			require.GreaterOrEqual(t, ahead, min(judge.Horizon, 5*time.Minute), name)
+			require.GreaterOrEqual(t, ahead, min(facts.Horizon, 5*time.Minute), name)
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"mailproof/harness/faults"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 )
 
 const noSharedEmail = "no email to a customer has two recipients over SMTP; an API accepts or rejects them together"
@@ -15,8 +15,8 @@ func oneOfSeveral(l Learned) (chosen []faults.Recipient) {
 	if len(l.Runs) == 0 {
 		return nil
 	}
-	run, promised := judge.Run(l.Runs[0]).Unswept(), map[int64]bool{}
-	for _, a := range judge.ModelOf(l).Arrivals(run) {
+	run, promised := facts.Record(l.Runs[0]).Unswept(), map[int64]bool{}
+	for _, a := range facts.ModelOf(l).Arrivals(run) {
 		promised[a.ID] = true
 	}
 	var (

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 )
 
@@ -21,9 +22,9 @@ func faultOf(s Schedule, name string) Fault {
 // watched reports whether the services must stand behind proxies.
 func (f *Fault) watched() bool {
 	if f.schedule == nil {
-		return judge.Watched(f.Name)
+		return facts.Watched(f.Name)
 	}
-	return slices.ContainsFunc(f.schedule.Links(), func(l faults.Link) bool { return judge.Watched(l.Name) })
+	return slices.ContainsFunc(f.schedule.Links(), func(l faults.Link) bool { return facts.Watched(l.Name) })
 }
 
 // Menu is what a schedule for one application can have.
@@ -40,7 +41,7 @@ type Menu struct {
 }
 
 func (c Config) menu(l Learned) Menu {
-	t := judge.ModelOf(l)
+	t := facts.ModelOf(l)
 	m := Menu{LeftOut: map[string]string{}, Emails: judge.Conclude(l, nil).Expected}
 	for n := 1; c.File.Order != "" && n <= c.File.Orders; n++ {
 		if t.IsCustomer(c.File.Address(n)) {

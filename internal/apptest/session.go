@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
@@ -167,8 +168,8 @@ func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, nam
 }
 
 func (s *Session) tried(r Record, alone string) Tried {
-	m := judge.ModelOf(s.schedule.learned)
-	t := Tried{Result: judge.Judge(s.schedule.learned, r), Broken: m.Broken((*judge.Run)(&r)), record: r}
+	m := facts.ModelOf(s.schedule.learned)
+	t := Tried{Result: judge.Judge(s.schedule.learned, r), Broken: judge.Broken(m, (*facts.Record)(&r)), record: r}
 	if t.Result.Alone = alone; r.Breaks != nil {
 		t.Chains = r.Breaks.Chains
 	}

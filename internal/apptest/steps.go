@@ -13,6 +13,7 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
@@ -28,13 +29,13 @@ func (c Config) unbreakable(f Fault, l Learned) string {
 	switch {
 	case f.Name == faults.PartlyRejected && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
-	case !judge.Watched(f.Name):
+	case !facts.Watched(f.Name):
 		return ""
 	case c.File.Compose != "" && len(l.Servers) == 0:
 		return noServers
 	case c.File.Compose == "" && len(c.File.Services) == 0:
 		return noServices
-	case c.File.Order == "" && slices.Contains(judge.StepFaults, f.Name) && !slices.ContainsFunc(slices.Collect(maps.Values(c.File.Processes)), faults.IsWorker):
+	case c.File.Order == "" && slices.Contains(facts.StepFaults, f.Name) && !slices.ContainsFunc(slices.Collect(maps.Values(c.File.Processes)), faults.IsWorker):
 		return judge.NoOrder
 	}
 	return ""
@@ -64,7 +65,7 @@ func (t *tester) looksForCommits(f *Fault) bool {
 
 // noteCommit marks the orders in progress whose address a service has stored.
 func (t *trial) noteCommit(data []byte) {
-	t.update(func(r *judge.Run) {
+	t.update(func(r *facts.Record) {
 		for _, o := range r.Orders {
 			if o.To == 0 && bytes.Contains(data, []byte(o.Email)) && !slices.Contains(r.Committed, o.Email) {
 				r.Committed = append(r.Committed, o.Email)
@@ -87,9 +88,9 @@ var errOrderKilled = errors.New("killed by mailproof")
 func (t *trial) lendOrders(a *faults.Application) {
 	m := t.tester.model
 	a.OnlyStep, a.Workload = t.tester.Step, t.tester.workload
-	a.Broken = func(b record.Breaks) { t.update(func(r *judge.Run) { r.Breaks = &b }) }
-	a.Ordered = func() (ended bool) { t.update(func(r *judge.Run) { ended = r.Ordered > 0 }); return ended }
-	if !judge.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
+	a.Broken = func(b record.Breaks) { t.update(func(r *facts.Record) { r.Breaks = &b }) }
+	a.Ordered = func() (ended bool) { t.update(func(r *facts.Record) { ended = r.Ordered > 0 }); return ended }
+	if !facts.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
 		return
 	}
 	t.desk = &desk{free: make(chan struct{})}
@@ -120,7 +121,7 @@ func (t *trial) lendOrders(a *faults.Application) {
 		return t.beginOrder(ctx)
 	}
 	a.Served = func(customer string) bool {
-		got := slices.DeleteFunc(t.Ledger(), func(a row) bool { return !a.Stored || judge.RecipientOf(a) != customer })
+		got := slices.DeleteFunc(t.Ledger(), func(a row) bool { return !a.Stored || facts.RecipientOf(a) != customer })
 		return m.Delay > 0 || len(got) >= m.Due(customer)
 	}
 }
@@ -137,7 +138,7 @@ func (t *trial) beginOrder(ctx context.Context) faults.Placed {
 		if o.Failed == "" || context.Cause(ctx) != errOrderKilled {
 			return
 		}
-		t.update(func(r *judge.Run) {
+		t.update(func(r *facts.Record) {
 			killed := &r.Orders[slices.IndexFunc(r.Orders, func(other record.Order) bool { return other.Email == o.Email })]
 			killed.Failed, killed.Hung = errOrderKilled.Error(), false
 		})

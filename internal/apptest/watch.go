@@ -12,6 +12,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
@@ -30,7 +31,7 @@ func (t *trial) settle(ctx context.Context) error {
 		return e.What == application.Killed && !slices.Contains(t.tester.File.Services, e.Process)
 	})
 	var (
-		seen   judge.View
+		seen   facts.View
 		totals any
 		asked  int64 // when the application was last asked
 		failed error // how pending did the last time: the process that it asks may have been killed
@@ -67,7 +68,7 @@ func (t *trial) settle(ctx context.Context) error {
 			return cmp.Or(failed, t.readExpectAfterSteps(ctx))
 		case next.ahead > 0:
 			if next.sweep {
-				t.update(func(r *judge.Run) { r.Swept = cmp.Or(r.Swept, now) })
+				t.update(func(r *facts.Record) { r.Swept = cmp.Or(r.Swept, now) })
 			}
 			if err := t.step(next.ahead); err != nil {
 				return err
@@ -108,14 +109,14 @@ func (t *trial) ask(ctx context.Context, news bool) error {
 	if err != nil {
 		return fmt.Errorf("pending printed %q, not a number", out)
 	}
-	t.update(func(r *judge.Run) { r.Pending = &left })
+	t.update(func(r *facts.Record) { r.Pending = &left })
 	return nil
 }
 
 func (t *trial) lookAtPrograms() {
 	if t.tester.learned.Clock {
 		found := t.tester.machine.Clock.Followers(t.System)
-		t.update(func(r *judge.Run) { maps.Copy(r.Followers, found) })
+		t.update(func(r *facts.Record) { maps.Copy(r.Followers, found) })
 	}
 }
 
@@ -125,7 +126,7 @@ func (t *trial) step(ahead time.Duration) error {
 		t.lookAtPrograms()
 	}
 	ahead, t.wakeups = ahead.Truncate(time.Second), t.Wakeups()
-	t.update(func(r *judge.Run) { r.Steps = append(r.Steps, record.Step{At: evidence.Now(), Ahead: ahead}) })
+	t.update(func(r *facts.Record) { r.Steps = append(r.Steps, record.Step{At: evidence.Now(), Ahead: ahead}) })
 	t.tester.Progress("clock moved forward by " + judge.About(ahead))
 	return t.tester.machine.Clock.Set(ahead)
 }
@@ -153,7 +154,7 @@ func (t *trial) fails() error {
 	return nil
 }
 
-func (t *trial) view() judge.View {
+func (t *trial) view() facts.View {
 	r := t.snapshot()
 	r.Excused, r.Silence = t.run.excused, t.run.silence
 	if t.how == learning {

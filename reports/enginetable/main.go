@@ -20,7 +20,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -102,7 +102,7 @@ func read(file string) (result reports.Application, err error) {
 		return result, err
 	}
 	for i, f := range result.Faults {
-		if f.Lost == 0 || f.Name == judge.NoFault {
+		if f.Lost == 0 || f.Name == facts.NoFault {
 			continue
 		}
 		var saved apptest.Record

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
-	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -158,7 +158,7 @@ func TestCases(t *testing.T) {
 		want, only := map[string]string{}, []string(nil)
 		for _, line := range c.faults {
 			fault, pattern, _ := strings.Cut(line, ": ")
-			want[fault], only = pattern, append(only, strings.Replace(fault, judge.NoFault, "reply-lost", 1))
+			want[fault], only = pattern, append(only, strings.Replace(fault, facts.NoFault, "reply-lost", 1))
 		}
 		for seed := 1; seed == 1 || c.racy && seed <= 5; seed++ {
 			name := strings.ReplaceAll(c.file, "/", ".") + map[bool]string{true: ".fixed"}[c.fixed]
@@ -219,7 +219,7 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	s.Learned, err = ReadLearned(dir)
 	require.NoError(t, err)
 	for _, f := range result.Faults {
-		if f.Name != judge.NoFault {
+		if f.Name != facts.NoFault {
 			r, err := ReadRecord(dir, f.Name)
 			require.NoError(t, err)
 			s.Records = append(s.Records, r)
@@ -277,7 +277,7 @@ func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {
 }
 
 func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
-	result := containerCase(t, "containers-fixed", true, judge.ServiceFaults...)
+	result := containerCase(t, "containers-fixed", true, facts.ServiceFaults...)
 	require.Equal(t, verify.Pass, result.Verdict)
 	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
 }

@@ -44,7 +44,7 @@ func TestVerdictOnCancellations(t *testing.T) {
 		"the grace stands still while a process is down": {want: "pass", then: func(s *story) {
 			s.event("relay", application.Killed)
 			late(s)
-			s.event("relay", started)
+			s.event("relay", "started")
 			s.pass(grace - time.Second)
 			s.confirm(3)
 			s.pass(grace)

@@ -4,27 +4,30 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
-// checks is all that is checked in a run. A check changes nothing, and knows neither allow nor the baseline.
-var checks = []func(*tally) []finding{
-	(*tally).checkMissing,
-	(*tally).checkHalfDone,
-	(*tally).checkCopies,
-	(*tally).checkDelays,
-	(*tally).checkTexts,
-	(*tally).checkContent,
-	(*tally).checkReminders,
-	(*tally).checkUnexpected,
-	(*tally).checkCancelled,
-	(*tally).checkOpens,
-	(*tally).checkPending,
-	(*tally).checkFlood,
-	(*tally).checkOrders,
+// check changes nothing, and knows neither allow nor the baseline.
+type check func(*facts.Run) []finding
+
+// checks is all that is checked in a run.
+var checks = []check{
+	checkMissing,
+	checkHalfDone,
+	checkCopies,
+	checkDelays,
+	checkTexts,
+	checkContent,
+	checkReminders,
+	checkUnexpected,
+	checkCancelled,
+	checkOpens,
+	checkPending,
+	checkFlood,
+	checkOrders,
 }
 
 // class is what happened to a customer. It says where a finding is counted, and which limit of allow it has.
@@ -40,7 +43,7 @@ const (
 	unavoidable
 	slow // behind a flood
 	failedOrder
-	open // the evidence cannot decide it
+	inconclusive // the evidence cannot decide it
 )
 
 // finding is one thing that happened to one customer, with its cause.
@@ -49,56 +52,54 @@ type finding struct {
 	class class
 	n     int                      // emails, copies or orders
 	mail  *reports.ApplicationMail // nil if no email shows it
-	about *email                   // set by the check of the content
+	about *facts.Email             // set by the check of the content
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
+	// exemption is set, and nothing else, for a candidate that is no finding.
+	exemption string
 
 	// Set by [judgement.weigh].
 	verdict verify.Verdict
 	known   *record.Known
 }
 
-// found is a finding about one email.
-func (t *tally) found(class class, c cause, what, recipient, name string, attempts []row) finding {
-	return finding{cause: c, class: class, n: 1, mail: new(t.mail(what, recipient, name, c.detail, attempts))}
+// newFinding is a finding about one email.
+func newFinding(r *facts.Run, class class, c cause, what, recipient, name string, attempts []facts.Attempt) finding {
+	return finding{cause: c, class: class, n: 1, mail: new(mailOf(r, what, recipient, name, c.detail, attempts))}
 }
 
-func (t *tally) foundIn(d delivery, class class, c cause, what string) finding {
-	return t.found(class, c, what, d.promise.recipient, d.name(), t.attempts(d))
-}
-
-func (t *tally) arrived() []delivery {
-	return slices.DeleteFunc(slices.Clone(t.deliveries), func(d delivery) bool { return d.email == nil })
+func findingIn(r *facts.Run, d facts.Delivery, class class, c cause, what string) finding {
+	return newFinding(r, class, c, what, d.Promise.Recipient, d.Name(), r.AttemptsOf(d))
 }
 
 // companions are the emails to further recipients of a customer's email, such as a partner, that the customer
 // did not get: otherwise its copies show the same. Only those count who get one email without a fault.
-func (t *tally) companions() (all []delivery) {
-	if !t.accompanied || len(t.others) == 0 || t.record.unbroken() || len(t.record.Repeats) > 0 {
+func companions(r *facts.Run) (all []facts.Delivery) {
+	if !r.Accompanied || len(r.Others) == 0 || r.FaultFree() || len(r.Repeats) > 0 {
 		return nil
 	}
-	usual := t.emailsOf(t.runs[0])
-	for _, e := range t.others {
-		if copies(usual[e.recipient]) == 1 && usual[e.recipient][0].shape == e.shape && !t.IsCustomer(e.recipient) && !slices.ContainsFunc(e.with, t.IsCustomer) && !fitsAny(t.later, e.shape) {
-			all = append(all, delivery{anyEmail(e.recipient), e})
+	usual := r.EmailsOf(r.FaultFreeRuns[0])
+	for _, e := range r.Others {
+		if facts.Copies(usual[e.Recipient]) == 1 && usual[e.Recipient][0].Shape == e.Shape && !r.IsCustomer(e.Recipient) && !slices.ContainsFunc(e.With, r.IsCustomer) && !facts.FitsAny(r.Later, e.Shape) {
+			all = append(all, facts.Delivery{Promise: facts.AnyEmail(e.Recipient), Email: e})
 		}
 	}
 	return all
 }
 
-func (t *tally) checkCopies() (all []finding) {
-	for _, d := range slices.Concat(t.arrived(), t.companions()) {
+func checkCopies(r *facts.Run) (all []finding) {
+	for _, d := range slices.Concat(r.Arrived(), companions(r)) {
 		first := len(all)
-		for i := 1; i < len(d.copies); i++ {
-			a, b := d.copies[i-1], d.copies[i]
+		for i := 1; i < len(d.Copies); i++ {
+			a, b := d.Copies[i-1], d.Copies[i]
 			class, what, c := unavoidable, reports.MailUnavoidable, because(manyUnavoidable, whyUnavoidable(a, b), noDuplicates)
-			if !t.history.unavoidable(a, b) {
-				class, what, c = avoidable, reports.MailAvoidable, overHTTP(t.whyAgain(a, b), a, b)
+			if !r.Unavoidable(a, b) {
+				class, what, c = avoidable, reports.MailAvoidable, overHTTP(whyAgain(r, a, b), a, b)
 			}
 			if at := slices.IndexFunc(all[first:], func(f finding) bool { return f.id == c.id }); at >= 0 {
 				all[first+at].n++
 			} else {
-				all = append(all, t.foundIn(d, class, c, what))
+				all = append(all, findingIn(r, d, class, c, what))
 			}
 		}
 	}
@@ -113,15 +114,15 @@ type delay struct {
 	real    time.Duration // took without the steps
 }
 
-func (t *tally) delayOf(d delivery, ended int64) delay {
-	r, arrived := t.record, d.copies[0].From
-	if d.optional || r.Silence != nil {
+func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
+	arrived := d.Copies[0].From
+	if d.Optional || r.Silence != nil {
 		return delay{}
 	}
-	began := min(t.attempts(d)[0].From, ended)
-	own := delay{overdue: t.WithinWritten && Since(arrived, ended) > t.Within, took: Since(arrived, began), real: Since(arrived, began)}
-	if r.ahead(arrived) > r.ahead(ended) && r.passed(ended, arrived) > min(t.Within, RealEnd) && r.mayFollow() {
-		own.stepped, own.took = true, r.passed(began, arrived)
+	began := min(r.AttemptsOf(d)[0].From, ended)
+	own := delay{overdue: r.WithinWritten && facts.Since(arrived, ended) > r.Within, took: facts.Since(arrived, began), real: facts.Since(arrived, began)}
+	if r.ClockAhead(arrived) > r.ClockAhead(ended) && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && r.ClockMayFollow() {
+		own.stepped, own.took = true, r.Elapsed(began, arrived)
 	}
 	return own
 }
@@ -134,63 +135,62 @@ func (d delay) String() string {
 }
 
 // realDelay is the longest one of the emails that came after a step.
-func (t *tally) realDelay() (longest time.Duration) {
-	ended := t.faultEnded()
-	for _, d := range t.arrived() {
-		if late := t.delayOf(d, ended); late.stepped {
+func realDelay(r *facts.Run) (longest time.Duration) {
+	ended := r.FaultEnded()
+	for _, d := range r.Arrived() {
+		if late := delayOf(r, d, ended); late.stepped {
 			longest = max(longest, late.real)
 		}
 	}
 	return longest
 }
 
-func (t *tally) checkDelays() (all []finding) {
-	ended := t.faultEnded()
-	for _, d := range t.arrived() {
-		if late := t.delayOf(d, ended); late.overdue {
-			all = append(all, t.foundIn(d, overdue, because(tooLate, late.String(), t.whyLate(d)), reports.MailDelayed))
+func checkDelays(r *facts.Run) (all []finding) {
+	ended := r.FaultEnded()
+	for _, d := range r.Arrived() {
+		if late := delayOf(r, d, ended); late.overdue {
+			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String(), whyLate(r, d)), reports.MailDelayed))
 		}
 	}
 	return all
 }
 
-func (t *tally) checkUnexpected() (all []finding) {
-	for _, e := range t.unexpected {
-		all = append(all, t.found(unwanted, t.whyUnexpected(e), reports.MailUnexpected, e.recipient, e.subject, e.copies))
+func checkUnexpected(r *facts.Run) (all []finding) {
+	for _, e := range r.Unexpected {
+		all = append(all, newFinding(r, unwanted, whyUnexpected(r, e), reports.MailUnexpected, e.Recipient, e.Subject, e.Copies))
 	}
 	return all
 }
 
 // checkPending finds emails that will be sent again, but only if nothing else can be what pending counts.
-func (t *tally) checkPending() []finding {
-	r := t.record
+func checkPending(r *facts.Run) []finding {
 	switch {
-	case t.pending(r) <= 0, r.unbroken(), r.Silence != nil, !t.history.allKnown():
-	case len(t.missing())+r.ordersFailed()+len(r.Excused)+len(r.Cancels) > 0:
-	case slices.ContainsFunc(r.Rows, func(a row) bool { return !a.Stored && !t.matters(a) }):
-	case sum(t.checkCopies(), of(avoidable)) == 0:
-		return []finding{{cause: because(stillPending, "", r.IfAvoidable), class: willRepeat, n: t.pending(r)}}
+	case r.PendingJobs() <= 0, r.FaultFree(), r.Silence != nil, !r.AllOutcomesKnown():
+	case len(r.Missing())+r.OrdersFailed()+len(r.Excused)+len(r.Cancels) > 0:
+	case slices.ContainsFunc(r.Rows, func(a facts.Attempt) bool { return !a.Stored && !r.Matters(a) }):
+	case sum(checkCopies(r), of(avoidable)) == 0:
+		return []finding{{cause: because(stillPending, "", r.IfAvoidable), class: willRepeat, n: r.PendingJobs()}}
 	}
 	return nil
 }
 
 // checkOrders finds those that hang, and those that fail because the mail server does. An order may fail
 // if its own process or database is broken, or its address is refused.
-func (t *tally) checkOrders() (all []finding) {
-	r, hung := t.record, t.record.Hung()
-	onlyMail := !r.unbroken() && !r.Kills && r.Flood == nil && len(t.history.cases) == 0 && !t.history.ever(application.Killed, application.Terminated, application.Paused)
+func checkOrders(r *facts.Run) (all []finding) {
+	hung := r.Hung()
+	onlyMail := !r.FaultFree() && !r.Kills && r.Flood == nil && len(r.Cases) == 0 && !r.Ever(facts.Killed, facts.Terminated, facts.Paused)
 	for _, o := range r.Orders {
-		if o.Failed == "" || !onlyMail || !t.IsCustomer(o.Email) || r.excuses(row{Recipient: o.Email}) {
+		if o.Failed == "" || !onlyMail || !r.IsCustomer(o.Email) || r.Refuses(facts.Attempt{Recipient: o.Email}) {
 			continue
 		}
-		own := t.history.of[o.Email]
-		touched := slices.ContainsFunc(own, func(a row) bool { return a.Fault != "" && a.From < o.To })
-		if touched || t.inRequest && len(own) == 0 {
+		own := r.AttemptsTo[o.Email]
+		touched := slices.ContainsFunc(own, func(a facts.Attempt) bool { return a.Fault != "" && a.From < o.To })
+		if touched || r.InRequest && len(own) == 0 {
 			all = append(all, finding{cause: because(ordersFail, "", useQueue), class: failedOrder, n: 1})
 		}
 	}
 	if hung > 1 {
-		all = append(all, finding{cause: because(ordersHang, "", "The cause is not known. Look in the logs for what the orders wait for, and give it a time limit."), class: open, n: hung})
+		all = append(all, finding{cause: because(ordersHang, "", "The cause is not known. Look in the logs for what the orders wait for, and give it a time limit."), class: inconclusive, n: hung})
 	}
 	return all
 }

@@ -7,16 +7,17 @@ import (
 	"strings"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
 
 // Conclude judges a whole test. What is wrong without any fault comes first, as the fault
 // "no-fault". It reads nothing but its arguments.
 func Conclude(l Learned, records []Record) reports.Application {
-	m := ModelOf(l)
-	all := m.judgeAll(l, records)
+	m := facts.ModelOf(l)
+	all := judgeAll(m, l, records)
 	usual := all.withoutFault()
-	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, m.notes(l, usual), providerNotes(l, records), all.goneNotes())}
+	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, learnedNotes(m, l, usual), providerNotes(l, records), all.goneNotes())}
 	if usual.Verdict != verify.Pass || len(usual.Accepted) > 0 {
 		result.Faults = append(result.Faults, usual)
 	}
@@ -32,11 +33,11 @@ func Conclude(l Learned, records []Record) reports.Application {
 	if len(records) > 0 && !applied {
 		result.Verdict = verify.SkippedRun
 	}
-	if why := m.notKilled(records); why != "" {
+	if why := notKilled(m, records); why != "" {
 		result.NotTested = append(result.NotTested, why)
 	}
 	addCrashTable(&result, records)
-	result.NotTested = append(result.NotTested, m.notOpened()...)
+	result.NotTested = append(result.NotTested, notOpened(m)...)
 	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
 		result.Notes = append(result.Notes, note)
@@ -52,12 +53,12 @@ func (t test) withoutFault() (worst reports.ApplicationFault) {
 			worst = f
 		}
 	}
-	worst.Name, worst.Text = NoFault, "nothing is broken"
+	worst.Name, worst.Text = facts.NoFault, "nothing is broken"
 	return worst
 }
 
 // notKilled says what was not tested if no fault could end the process that sends.
-func (m *Model) notKilled(records []Record) string {
+func notKilled(m *facts.Model, records []Record) string {
 	i := slices.IndexFunc(records, func(r Record) bool { return r.Kills && r.Skipped != "" && !r.Inapplicable })
 	if i < 0 || slices.ContainsFunc(records, func(r Record) bool { return r.Kills && r.Skipped == "" && r.Fault != "killed-at-random" }) {
 		return ""
@@ -69,35 +70,35 @@ func (m *Model) notKilled(records []Record) string {
 	return fmt.Sprintf("what a kill or a deployment of the sending process does (%s)", why)
 }
 
-// notes say what was learned that a user might not expect.
-func (m *Model) notes(l Learned, usual reports.ApplicationFault) (notes []string) {
-	subjects := func(kinds []kind) string {
+// learnedNotes say what was learned that a user might not expect.
+func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (notes []string) {
+	subjects := func(kinds []facts.Kind) string {
 		var all []string
 		for _, k := range kinds {
-			all = append(all, fmt.Sprintf("%q", strings.ReplaceAll(string(k), anyWords, "…")))
+			all = append(all, fmt.Sprintf("%q", strings.ReplaceAll(string(k), facts.AnyWords, "…")))
 		}
 		return Some(slices.Compact(slices.Sorted(slices.Values(all))))
 	}
-	listed := maps.Clone(m.staff)
+	listed := maps.Clone(m.IsStaff)
 	for _, e := range usual.Others {
-		if m.usual[e.Recipient] == nil {
+		if m.Usual[e.Recipient] == nil {
 			listed[e.Recipient] = true
 		}
 	}
 	if len(listed) > 0 {
 		notes = append(notes, fmt.Sprintf("Emails to %s are not checked: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
 	}
-	if len(m.merged) > 0 {
-		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.merged)))
+	if len(m.Merged) > 0 {
+		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.Merged)))
 	}
-	if len(m.later) > 0 {
-		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails may arrive.", subjects(m.later)))
+	if len(m.Later) > 0 {
+		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails may arrive.", subjects(m.Later)))
 	}
 	notes = append(notes, contentUnchecked(l)...)
-	for _, r := range m.runs {
-		notes = union(notes, m.count(r).reminderNotes()...)
+	for _, r := range m.FaultFreeRuns {
+		notes = union(notes, reminderNotes(m.Read(r))...)
 	}
-	notes = union(notes, m.sentTwiceNote())
+	notes = union(notes, sentTwiceNote(m))
 	if usual.OrdersFailed > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d orders failed without any fault.", usual.OrdersFailed, len(l.Runs[0].Orders)))
 	}

@@ -5,33 +5,37 @@ import (
 	"slices"
 
 	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
 
 // withReminders is the tally of the whole run: one without a fault is judged without what moving the clock caused.
-func (t *tally) withReminders() *tally {
-	for _, r := range t.runs {
-		if t.record.unbroken() && r.Fault == t.record.Fault && len(r.Rows) > len(t.record.Rows) {
-			return t.count(r)
+func withReminders(r *facts.Run) *facts.Run {
+	for _, whole := range r.FaultFreeRuns {
+		if r.FaultFree() && whole.Fault == r.Fault && len(whole.Rows) > len(r.Rows) {
+			return r.Read(whole)
 		}
 	}
-	return t
+	return r
 }
 
-func (t *tally) reads(address string) bool { return len(t.promises[address]) > 0 || t.reader(address) }
+func reads(r *facts.Run, address string) bool {
+	return len(r.Promises[address]) > 0 || r.GetsOwnEmails(address)
+}
 
 // byTemplate groups the messages whose content can be judged.
-func (t *tally) byTemplate() (order []*template, groups map[*template][]*message) {
+func byTemplate(r *facts.Run) (order []*template, groups map[*template][]*message) {
 	groups = map[*template][]*message{}
-	for _, s := range messages(t.record, t.emails, t.reads) {
-		usual := t.templateOf(s.of.shape)
-		cancel, cancelled := t.record.CancelOf(s.of.recipient)
+	templates := learnTemplates(r.Model)
+	for _, s := range messages(r.Record, r.Emails, func(address string) bool { return reads(r, address) }) {
+		usual := templateOf(r.Model, templates, s.of.Shape)
+		cancel, cancelled := r.CancelOf(s.of.Recipient)
 		switch {
-		case usual == nil, slices.Contains(t.unexpected, s.of), t.emptied(s.of):
+		case usual == nil, slices.Contains(r.Unexpected, s.of), r.Emptied(s.of):
 		case cancelled && s.row.From > cancel.From: // a notice may have the subject of the order's email
-		case (slices.Contains(t.others, s.of) || t.reminder(s.row) && t.unexplored(s.row)) && usual.newWords(s) > 0: // of another kind
+		case (slices.Contains(r.Others, s.of) || r.IsReminder(s.row) && unexplored(r, s.row)) && usual.newWords(s) > 0: // of another kind
 		default:
-			if usual.read(s, t.Model); groups[usual] == nil {
+			if usual.read(s, r.Model); groups[usual] == nil {
 				order = append(order, usual)
 			}
 			groups[usual] = append(groups[usual], s)
@@ -41,24 +45,24 @@ func (t *tally) byTemplate() (order []*template, groups map[*template][]*message
 }
 
 // checkContent compares each email with those of its kind without a fault. An email has one finding at most.
-func (t *tally) checkContent() (all []finding) {
-	t = t.withReminders()
-	order, groups := t.byTemplate()
-	reported := map[*email]bool{}
+func checkContent(r *facts.Run) (all []finding) {
+	r = withReminders(r)
+	order, groups := byTemplate(r)
+	reported := map[*facts.Email]bool{}
 	for _, usual := range order {
-		leaks := t.leaks(usual, groups[usual])
+		leaks := leaks(r, usual, groups[usual])
 		for _, s := range groups[usual] {
 			c, found := leaks[s]
 			if !found {
 				c = usual.damage(s)
-				found = c.id != "" && !t.inPieces(usual, s, groups[usual])
+				found = c.id != "" && !inPieces(r, usual, s, groups[usual])
 			}
 			if found && !reported[s.of] {
-				attempts := t.attemptsOf(s)
+				attempts := attemptsOf(r, s)
 				if len(attempts) > 1 {
-					c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a row) bool { return a.ID == s.row.ID }), c.detail)
+					c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a facts.Attempt) bool { return a.ID == s.row.ID }), c.detail)
 				}
-				f := t.found(unwanted, c, reports.MailUnexpected, s.of.recipient, s.of.subject, attempts)
+				f := newFinding(r, unwanted, c, reports.MailUnexpected, s.of.Recipient, s.of.Subject, attempts)
 				f.about, reported[s.of] = s.of, true
 				all = append(all, f)
 			}
@@ -68,39 +72,34 @@ func (t *tally) checkContent() (all []finding) {
 }
 
 // inPieces reports whether a message is one piece of a digest: another piece lacks something else.
-func (t *tally) inPieces(usual *template, s *message, group []*message) bool {
+func inPieces(r *facts.Run, usual *template, s *message, group []*message) bool {
 	return slices.ContainsFunc(group, func(o *message) bool {
-		return o.of.recipient == s.of.recipient && o.of != s.of && (slices.Contains(t.others, o.of) || slices.Contains(t.others, s.of)) && usual.damage(o).id != ""
+		return o.of.Recipient == s.of.Recipient && o.of != s.of && (slices.Contains(r.Others, o.of) || slices.Contains(r.Others, s.of)) && usual.damage(o).id != ""
 	})
 }
 
-func (t *tally) attemptsOf(s *message) []row {
-	for _, d := range t.deliveries {
-		if d.email != nil && slices.ContainsFunc(d.copies, func(a row) bool { return a.ID == s.row.ID }) {
-			return t.attempts(d)
+func attemptsOf(r *facts.Run, s *message) []facts.Attempt {
+	for _, d := range r.Deliveries {
+		if d.Email != nil && slices.ContainsFunc(d.Copies, func(a facts.Attempt) bool { return a.ID == s.row.ID }) {
+			return r.AttemptsOf(d)
 		}
 	}
-	return s.of.copies
-}
-
-// sameWords reports whether two emails differ only in their links and files.
-func sameWords(a, b *content.Email) bool {
-	return a != nil && b != nil && a.Text+a.HTML != "" && slices.Equal(a.Words(), b.Words())
+	return s.of.Copies
 }
 
 // contentNotes name the copies that differ in a link or code, and what was not checked.
-func (t *tally) contentNotes() (notes []string) {
+func contentNotes(r *facts.Run) (notes []string) {
 	differ, unread, example := 0, 0, ""
-	for _, d := range t.arrived() {
-		first := t.record.Contents[d.copies[0].ID].Parts
+	for _, d := range r.Arrived() {
+		first := r.Contents[d.Copies[0].ID].Parts
 		if first == nil {
 			unread++
 			continue
 		}
-		for _, a := range d.copies[1:] {
-			if change := changedSecret(first, t.record.Contents[a.ID].Parts); change != "" {
+		for _, a := range d.Copies[1:] {
+			if change := changedSecret(first, r.Contents[a.ID].Parts); change != "" {
 				if differ++; example == "" {
-					example = d.promise.recipient + " got " + change
+					example = d.Promise.Recipient + " got " + change
 				}
 				break
 			}
@@ -109,24 +108,24 @@ func (t *tally) contentNotes() (notes []string) {
 	if differ > 0 {
 		notes = append(notes, fmt.Sprintf("The copies of %s differ in a link or code: %s. If only the last one works, create it once, with the order.", Emails(differ), example))
 	}
-	if unread > 0 && len(t.templates()) > 0 {
+	if unread > 0 && len(learnTemplates(r.Model)) > 0 {
 		notes = append(notes, fmt.Sprintf("The content of %s was not checked: the run had too many, or too large ones.", Emails(unread)))
 	}
-	return append(notes, t.reminderNotes()...)
+	return append(notes, reminderNotes(r)...)
 }
 
 // sentTwiceNote names emails that always come twice with another link or code. They may be two tickets, or a form that is submitted twice.
-func (m *Model) sentTwiceNote() string {
-	for _, r := range m.runs {
-		all := m.count(r.Unswept()).arrived()
+func sentTwiceNote(m *facts.Model) string {
+	for _, r := range m.FaultFreeRuns {
+		all := m.Read(r.Unswept()).Arrived()
 		for i, d := range all {
 			for _, next := range all[i+1:] {
-				if next.email.recipient != d.email.recipient || d.content.Parts == nil {
+				if next.Email.Recipient != d.Email.Recipient || d.Content.Parts == nil {
 					break
 				}
-				if change := changedSecret(d.content.Parts, next.content.Parts); change != "" && next.email.subject == d.email.subject {
+				if change := changedSecret(d.Content.Parts, next.Content.Parts); change != "" && next.Email.Subject == d.Email.Subject {
 					return fmt.Sprintf("Without any fault, %s gets %q twice: with %s. Both count as expected; if one is meant, it is a duplicate, and the first may no longer work.",
-						d.email.recipient, d.email.subject, change)
+						d.Email.Recipient, d.Email.Subject, change)
 				}
 			}
 		}
@@ -134,8 +133,8 @@ func (m *Model) sentTwiceNote() string {
 	return ""
 }
 
-func (t *tally) reminderNotes() (notes []string) {
-	if _, explained := t.doubledReminders(); explained > 0 {
+func reminderNotes(r *facts.Run) (notes []string) {
+	if _, explained := doubledReminders(r); explained > 0 {
 		notes = append(notes, fmt.Sprintf("%s came several times after one step of the clock. The step may have skipped several due times, so this is no finding.", Emails(explained)))
 	}
 	return notes

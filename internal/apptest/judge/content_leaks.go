@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/facts"
 )
 
 // Counting cannot tell a token from the id of a batch that had one email without a fault. What the email calls it can.
@@ -53,7 +53,7 @@ func holdingsOf(messages []*message) holdings {
 			if h[p.Slot] == nil {
 				h[p.Slot] = map[string][]*message{}
 			}
-			if !holds(h[p.Slot][p.Value], s.of.recipient) {
+			if !holds(h[p.Slot][p.Value], s.of.Recipient) {
 				h[p.Slot][p.Value] = append(h[p.Slot][p.Value], s)
 			}
 		}
@@ -62,7 +62,7 @@ func holdingsOf(messages []*message) holdings {
 }
 
 func holds(holders []*message, customer string) bool {
-	return slices.ContainsFunc(holders, func(s *message) bool { return s.of.recipient == customer })
+	return slices.ContainsFunc(holders, func(s *message) bool { return s.of.Recipient == customer })
 }
 
 // slotFacts say how the values of a slot were spread over the customers without a fault.
@@ -82,7 +82,7 @@ type slotFacts struct {
 
 // own reports whether each customer has a value of their own, but for what looks like a race.
 func (f slotFacts) own() bool {
-	return f.alone >= 2*several && (f.shared == 0 || f.erratic && f.alone >= 2*f.shared)
+	return f.alone >= 2*facts.Several && (f.shared == 0 || f.erratic && f.alone >= 2*f.shared)
 }
 
 func (t *template) learnSlots() {
@@ -101,7 +101,7 @@ func (t *template) factsOf(slot content.Slot) slotFacts {
 		for value, holders := range h[slot] {
 			var names []string
 			for _, s := range holders {
-				if names = append(names, s.of.recipient); isNamed(value, s.of.recipient) {
+				if names = append(names, s.of.Recipient); isNamed(value, s.of.Recipient) {
 					f.self++
 				} else if customerN.MatchString(value) {
 					f.other++
@@ -121,11 +121,11 @@ func (t *template) factsOf(slot content.Slot) slotFacts {
 			if slices.ContainsFunc(names, func(name string) bool { return hasNumber(value, name) }) {
 				numbers[value] = true
 			}
-			all = all && slices.ContainsFunc(t.samples, func(s *message) bool { return hasNumber(value, s.of.recipient) })
+			all = all && slices.ContainsFunc(t.samples, func(s *message) bool { return hasNumber(value, s.of.Recipient) })
 		}
 	}
 	f.erratic = len(t.held[0]) > 0 && len(t.held[1]) > 0 && !maps.Equal(sharers[0], sharers[1])
-	f.numbered, f.space = all && len(numbers) >= several && several*len(numbers) > len(values), spaceOf(values)
+	f.numbered, f.space = all && len(numbers) >= facts.Several && facts.Several*len(numbers) > len(values), spaceOf(values)
 	return f
 }
 
@@ -151,27 +151,27 @@ func isNamed(value, customer string) bool {
 
 func hasNumber(value, customer string) bool {
 	n, err := strconv.Atoi(digits.FindString(value))
-	return err == nil && n > 0 && n == application.Number(customer)
+	return err == nil && n > 0 && n == facts.CustomerNumber(customer)
 }
 
 // spread is the messages of one kind in the run that is judged.
 type spread struct {
-	*tally
+	*facts.Run
 	usual *template
 	group []*message
 	held  holdings
 }
 
 // leaks finds the messages that have a value of another customer.
-func (t *tally) leaks(usual *template, group []*message) map[*message]cause {
+func leaks(r *facts.Run, usual *template, group []*message) map[*message]cause {
 	const advice = "Build each email from its own data. Look for a message, list, template context, cache or file name that two emails share: " +
 		"between threads, or left over from the email before."
-	x, found := spread{t, usual, group, holdingsOf(group)}, map[*message]cause{}
+	x, found := spread{r, usual, group, holdingsOf(group)}, map[*message]cause{}
 	piled := x.piledUp()
 	for _, s := range group {
 		for _, p := range s.parts {
 			if p.Type == content.InEnvelope {
-				if piled[p.Slot] && p.Value == s.of.recipient && transactionOf(x.held[p.Slot][p.Value][0].row) != transactionOf(s.row) && len(s.of.with) > 0 {
+				if piled[p.Slot] && p.Value == s.of.Recipient && facts.TransactionOf(x.held[p.Slot][p.Value][0].row) != facts.TransactionOf(s.row) && len(s.of.With) > 0 {
 					found[s] = because(wrongRecipient, "each email also goes to the recipients of the one before", advice)
 				}
 			} else if why := x.foreign(s, p, piled[p.Slot]); why != "" {
@@ -185,35 +185,35 @@ func (t *tally) leaks(usual *template, group []*message) map[*message]cause {
 
 // foreign says what shows that a part is another customer's, "" if nothing does.
 func (x spread) foreign(s *message, p content.Part, piled bool) string {
-	holders, f, me := x.held[p.Slot][p.Value], x.usual.slots[p.Slot], s.of.recipient
-	if len(holders) == 0 || isNamed(p.Value, me) || slices.ContainsFunc(s.of.with, x.reads) {
+	holders, f, me := x.held[p.Slot][p.Value], x.usual.slots[p.Slot], s.of.Recipient
+	if len(holders) == 0 || isNamed(p.Value, me) || slices.ContainsFunc(s.of.With, func(address string) bool { return reads(x.Run, address) }) {
 		return ""
 	}
 	greeted := greeting.MatchString(p.Label)
-	if customerN.MatchString(p.Value) && (greeted && x.Order || f.self >= several && (f.other == 0 || f.erratic && f.self > f.other)) {
-		for customer := range x.promises {
+	if customerN.MatchString(p.Value) && (greeted && x.Order || f.self >= facts.Several && (f.other == 0 || f.erratic && f.self > f.other)) {
+		for customer := range x.Promises {
 			if isNamed(p.Value, customer) {
 				return "which belongs to " + customer
 			}
 		}
 	}
 	// Test data that is picked from a list by $N repeats when there are more orders than without a fault.
-	if f.stable > 0 && slices.ContainsFunc(holders, func(o *message) bool { return !x.reader(o.of.recipient) || x.record.ordersBy(o.of.recipient) > 1 }) {
+	if f.stable > 0 && slices.ContainsFunc(holders, func(o *message) bool { return !x.GetsOwnEmails(o.of.Recipient) || x.OrdersBy(o.of.Recipient) > 1 }) {
 		return ""
 	}
 	owner := x.ownerOf(p)
-	if owner != "" && owner != me && greeted && f.stable == f.alone && f.own() && x.record.ordersFailed()+len(x.record.Repeats) == 0 {
+	if owner != "" && owner != me && greeted && f.stable == f.alone && f.own() && x.OrdersFailed()+len(x.Repeats) == 0 {
 		return "which belongs to " + owner
 	}
 	first := holders[max(0, slices.IndexFunc(holders, func(o *message) bool {
-		return o.of.recipient == owner || f.numbered && hasNumber(p.Value, o.of.recipient)
+		return o.of.Recipient == owner || f.numbered && hasNumber(p.Value, o.of.Recipient)
 	}))]
 	// An id, and whatever is made from it, is given again after a rollback.
-	if first.of.recipient == me || (f.stable > 0 || p.Type == content.InFile) && (x.record.orderFailed(me) || x.record.orderFailed(first.of.recipient) || x.record.WorkloadFailed != "") {
+	if first.of.Recipient == me || (f.stable > 0 || p.Type == content.InFile) && (x.OrderFailed(me) || x.OrderFailed(first.of.Recipient) || x.WorkloadFailed != "") {
 		return ""
 	}
 	if piled && !x.constant(p) || x.personal(s, first, p) {
-		return "which " + first.of.recipient + " got too"
+		return "which " + first.of.Recipient + " got too"
 	}
 	return ""
 }
@@ -221,11 +221,11 @@ func (x spread) foreign(s *message, p content.Part, piled bool) string {
 // ownerOf is the only customer who had a value in both runs without a fault.
 func (x spread) ownerOf(p content.Part) (owner string) {
 	for _, s := range x.usual.held[0][p.Slot][p.Value] {
-		if holds(x.usual.held[1][p.Slot][p.Value], s.of.recipient) {
+		if holds(x.usual.held[1][p.Slot][p.Value], s.of.Recipient) {
 			if owner != "" {
 				return ""
 			}
-			owner = s.of.recipient
+			owner = s.of.Recipient
 		}
 	}
 	return owner
@@ -258,7 +258,7 @@ func (x spread) personal(s, first *message, p content.Part) bool {
 		return 2*f.stable > f.alone && x.ownerOf(p) != "" && (document.MatchString(p.Label) || len(s.Files) > len(x.usual.samples[0].Files))
 	case 2*f.stable > f.alone && x.ownerOf(p) != "": // a bare number may be a count or a price
 		return decisive && !strings.Contains(p.Label, "?") || reference.MatchString(p.Label) || greeting.MatchString(p.Label) ||
-			content.IsToken(p.Value) || decisive && tokenKey.MatchString(p.Label) || p.Type == content.InText && shape(p.Value) == p.Value
+			content.IsToken(p.Value) || decisive && tokenKey.MatchString(p.Label) || p.Type == content.InText && facts.Shape(p.Value) == p.Value
 	}
 	return decisive && x.beyondChance(s, first, p)
 }
@@ -276,7 +276,7 @@ func (x spread) besideOwn(s *message, p content.Part) bool {
 // hadBurst reports whether three samples came within a second, so that two of them have the same time.
 func (t *template) hadBurst() bool {
 	for i := 2; i < len(t.samples); i++ {
-		if a, b := t.samples[i-2], t.samples[i]; a.run == b.run && Since(b.row.From, a.row.From) < time.Second {
+		if a, b := t.samples[i-2], t.samples[i]; a.run == b.run && facts.Since(b.row.From, a.row.From) < time.Second {
 			return true
 		}
 	}
@@ -304,12 +304,12 @@ func (x spread) beyondChance(s, first *message, p content.Part) bool {
 		}
 	}
 	pairs := float64(n*(n-1)) / 2
-	struck := slices.DeleteFunc(slices.Clone(x.record.Rows), func(a row) bool { return a.Fault == "" })
-	if slices.ContainsFunc(struck, func(a row) bool { return RecipientOf(a) == first.of.recipient && a.ID+1 == s.row.ID }) {
-		pairs = float64(len(struck)) // it directly follows a failed attempt with this value
+	injected := slices.DeleteFunc(slices.Clone(x.Rows), func(a facts.Attempt) bool { return a.Fault == "" })
+	if slices.ContainsFunc(injected, func(a facts.Attempt) bool { return facts.RecipientOf(a) == first.of.Recipient && a.ID+1 == s.row.ID }) {
+		pairs = float64(len(injected)) // it directly follows a failed attempt with this value
 	}
 	space := x.usual.slots[p.Slot].space
-	if credential(p) && len(x.held[p.Slot][p.Value]) > several { // too few different ones for an estimate
+	if credential(p) && len(x.held[p.Slot][p.Value]) > facts.Several { // too few different ones for an estimate
 		space = max(space, math.Pow(10, float64(min(len(p.Value), 6))))
 	}
 	orderings, _ := math.Lgamma(float64(equal + 1))
@@ -334,12 +334,12 @@ func (x spread) piledUp() map[content.Slot]bool {
 		if slot.Type != content.InFile && slot.Type != content.InFileName && (slot.Type != content.InEnvelope || !x.Order) {
 			continue
 		}
-		length, emails, grown, longest := map[string]int{}, map[transaction]bool{}, 0, 0
+		length, emails, grown, longest := map[string]int{}, map[facts.Transaction]bool{}, 0, 0
 		for _, s := range x.group {
-			if emails[transactionOf(s.row)] {
+			if emails[facts.TransactionOf(s.row)] {
 				continue
 			}
-			emails[transactionOf(s.row)] = true
+			emails[facts.TransactionOf(s.row)] = true
 			all := s.values(slot)
 			old := slices.DeleteFunc(slices.Clone(all), func(v string) bool { return len(held[v]) > 0 && held[v][0] == s })
 			if len(old) < len(all) {
@@ -347,7 +347,7 @@ func (x spread) piledUp() map[content.Slot]bool {
 				length[strings.Join(all, " ")], grown, longest = n, grown+1, max(longest, n)
 			}
 		}
-		piled[slot] = longest >= several && grown > several && 2*grown > len(emails)
+		piled[slot] = longest >= facts.Several && grown > facts.Several && 2*grown > len(emails)
 	}
 	return piled
 }

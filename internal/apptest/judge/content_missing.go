@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/facts"
 )
 
 const (
@@ -104,7 +105,7 @@ func (t *template) damagedBody(e *essentials, s *message) string {
 		own := skeleton(s)
 		if len(own) > 1 && t.newWords(s) <= 1 && e.all(func(o *message) bool { // the cut may be inside a word
 			whole := skeleton(o)
-			return len(setOf(whole))-len(setOf(own)) >= several && (slices.Equal(own, whole[:min(len(own), len(whole))]) || slices.Equal(own, whole[max(0, len(whole)-len(own)):]))
+			return len(setOf(whole))-len(setOf(own)) >= facts.Several && (slices.Equal(own, whole[:min(len(own), len(whole))]) || slices.Equal(own, whole[max(0, len(whole)-len(own)):]))
 		}) && !strings.HasSuffix(body(s), content.Any) {
 			return "its " + name + " body is truncated" + always
 		}
@@ -153,7 +154,7 @@ func (e *essentials) damagedFile(s *message, slot content.Slot) cause {
 			return lacks("the attachment %s is empty; otherwise it has up to %d bytes", name, most)
 		case i < counts[0] && len(own) <= slices.Max(counts) && !f.Whole && (whole || f.Size < least-max(2*(most-least), least/10, 16)):
 			return lacks("the attachment %s is truncated or damaged: it has %d bytes, and %d or more without a fault", name, f.Size, least)
-		case slices.Contains(own[:i], f) && (len(own) > slices.Max(counts) && len(counts) == 1 || len(counts) >= 2*several):
+		case slices.Contains(own[:i], f) && (len(own) > slices.Max(counts) && len(counts) == 1 || len(counts) >= 2*facts.Several):
 			return because(repeatedFile, "it has the attachment "+name+" more than once", "Build a new message for each attempt. One that is used again keeps its attachments.")
 		}
 	}

@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/facts"
 )
 
 // message is one copy that a customer got, with its content.
 type message struct {
 	*content.Email
-	of    *email
-	row   row
+	of    *facts.Email
+	row   facts.Attempt
 	run   int // of a sample
 	parts []content.Part
 }
@@ -32,34 +33,29 @@ type template struct {
 }
 
 // messages lists the copies whose content was kept, by time.
-func messages(r *Run, emails map[string][]*email, customer func(string) bool) (all []*message) {
+func messages(r *facts.Record, emails map[string][]*facts.Email, customer func(string) bool) (all []*message) {
 	for _, recipient := range slices.Sorted(maps.Keys(emails)) {
 		for _, e := range emails[recipient] {
-			for _, a := range e.copies {
+			for _, a := range e.Copies {
 				if kept := r.Contents[a.ID].Parts; kept != nil && customer(recipient) {
 					all = append(all, &message{Email: kept, of: e, row: a})
 				}
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *message) int { return byTime(a.row, b.row) })
+	slices.SortStableFunc(all, func(a, b *message) int { return facts.ByTime(a.row, b.row) })
 	return all
 }
 
-// reader reports whether a recipient is a customer without a fault, today or when the clock is moved.
-func (m *Model) reader(address string) bool {
-	return m.IsCustomer(address) || m.tomorrow[address] && !m.staff[address] && !role.MatchString(address)
-}
-
-func (m *Model) learnTemplates() map[kind]*template {
-	all := map[kind]*template{}
-	open := slices.DeleteFunc(slices.Concat(m.kinds, m.later), func(k kind) bool { return !strings.Contains(string(k), anyWords) || !k.telling() })
+func learnTemplates(m *facts.Model) map[facts.Kind]*template {
+	all := map[facts.Kind]*template{}
+	open := slices.DeleteFunc(slices.Concat(m.Kinds, m.Later), func(k facts.Kind) bool { return !strings.Contains(string(k), facts.AnyWords) || !k.Telling() })
 	open = slices.Compact(slices.Sorted(slices.Values(open)))
-	for i, r := range m.runs[:min(2, len(m.runs))] {
-		for _, s := range messages(r, m.emailsOf(r), m.reader) {
+	for i, r := range m.FaultFreeRuns[:min(2, len(m.FaultFreeRuns))] {
+		for _, s := range messages(r, m.EmailsOf(r), m.GetsOwnEmails) {
 			s.run = i
-			for _, k := range append(slices.Clone(open), kind(s.of.shape)) {
-				if !k.fits(s.of.shape) {
+			for _, k := range append(slices.Clone(open), facts.Kind(s.of.Shape)) {
+				if !k.Fits(s.of.Shape) {
 					continue
 				}
 				if all[k] == nil {
@@ -76,28 +72,27 @@ func (m *Model) learnTemplates() map[kind]*template {
 }
 
 // templateOf prefers the exact subject, unless a name or a random word in it has left it few samples.
-func (m *Model) templateOf(shape string) *template {
-	all := m.templates()
-	best := all[kind(shape)]
-	for _, k := range slices.Concat(m.kinds, m.later) {
-		if t := all[k]; t != nil && k.fits(shape) && (best == nil || t.customers > best.customers) {
+func templateOf(m *facts.Model, all map[facts.Kind]*template, shape string) *template {
+	best := all[facts.Kind(shape)]
+	for _, k := range slices.Concat(m.Kinds, m.Later) {
+		if t := all[k]; t != nil && k.Fits(shape) && (best == nil || t.customers > best.customers) {
 			best = t
 		}
 	}
 	return best
 }
 
-func (t *template) learn(m *Model) {
+func (t *template) learn(m *facts.Model) {
 	times, customers := map[string]int{}, map[string]bool{}
 	for _, s := range t.samples {
-		customers[s.of.recipient] = true
+		customers[s.of.Recipient] = true
 		for w := range setOf(s.Words()) {
 			times[w]++
 		}
 	}
 	t.customers, t.words, t.seen, t.wordings = len(customers), map[string]bool{}, map[string]bool{}, map[string]*essentials{}
 	for w, n := range times {
-		if t.seen[w] = true; n == len(t.samples) && shape(w) == w {
+		if t.seen[w] = true; n == len(t.samples) && facts.Shape(w) == w {
 			t.words[w] = true
 		}
 	}
@@ -110,7 +105,7 @@ func (t *template) learn(m *Model) {
 	}
 	t.always = essentialsOf(t.samples)
 	for wording, samples := range groups {
-		if len(groups) > 1 && len(samples) >= max(2*several, len(t.samples)/several) {
+		if len(groups) > 1 && len(samples) >= max(2*facts.Several, len(t.samples)/facts.Several) {
 			t.wordings[wording] = essentialsOf(samples)
 		}
 	}
@@ -119,21 +114,21 @@ func (t *template) learn(m *Model) {
 }
 
 // read takes a message apart.
-func (t *template) read(s *message, m *Model) {
+func (t *template) read(s *message, m *facts.Model) {
 	s.parts = s.Parts(t.words)
-	for _, address := range append([]string{s.of.recipient}, s.of.with...) {
+	for _, address := range append([]string{s.of.Recipient}, s.of.With...) {
 		if m.IsCustomer(address) {
 			s.parts = append(s.parts, content.Part{Slot: content.Slot{Type: content.InEnvelope}, Value: address})
 		}
 	}
 }
 
-func (s *message) wording() string { return shape(s.Text + " " + s.HTML) }
+func (s *message) wording() string { return facts.Shape(s.Text + " " + s.HTML) }
 
 // newWords counts those that no sample has, without numbers and dates.
 func (t *template) newWords(s *message) (n int) {
 	for w := range setOf(s.Words()) {
-		if !t.seen[w] && shape(w) == w && !content.Blank(w) {
+		if !t.seen[w] && facts.Shape(w) == w && !content.Blank(w) {
 			n++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
@@ -84,7 +85,7 @@ func reminded(steps []time.Duration, due func(s *story) []time.Duration) func(*s
 		s.orders()
 		s.confirmAll()
 		before := time.Duration(0)
-		for _, ahead := range [][]time.Duration{nil, steps, {Horizon}}[s.run] {
+		for _, ahead := range [][]time.Duration{nil, steps, {facts.Horizon}}[s.run] {
 			if s.step(ahead); s.Swept == 0 {
 				s.Swept = s.Closed
 			}
@@ -105,7 +106,7 @@ func dueAfter(hours ...time.Duration) func(*story) []time.Duration {
 	return func(*story) []time.Duration { return hours }
 }
 
-var largeSteps = []time.Duration{time.Hour, Horizon}
+var largeSteps = []time.Duration{time.Hour, facts.Horizon}
 
 // contentStories want the ids of the findings without a fault, a slash, and those with it.
 var contentStories = plots{
@@ -223,7 +224,7 @@ func TestContentIsComparedWithTheRunsWithoutAFault(t *testing.T) {
 						ids[f.Name] += found.ID
 					}
 				}
-				require.Equal(t, c.want, ids[NoFault]+"/"+ids[r.Fault], "seed %d", seed)
+				require.Equal(t, c.want, ids[facts.NoFault]+"/"+ids[r.Fault], "seed %d", seed)
 			}
 		})
 	}
@@ -254,10 +255,10 @@ func TestCopiesWithAnotherTokenAreANote(t *testing.T) {
 
 func TestCopiesOfAReminderAfterALargeStepAskForSmallOnes(t *testing.T) {
 	l, _ := tell(1, Settings{}, reminded(largeSteps, dueAfter(12, 24)))
-	require.True(t, ModelOf(l).NeedsSmallSteps())
+	require.True(t, NeedsSmallSteps(facts.ModelOf(l)))
 	require.Contains(t, fmt.Sprint(Conclude(l, nil).Notes), "several times")
 	l, _ = tell(1, Settings{}, reminded(largeSteps, dueAfter(24)))
-	require.False(t, ModelOf(l).NeedsSmallSteps())
+	require.False(t, NeedsSmallSteps(facts.ModelOf(l)))
 }
 
 func TestOlderRecordsSayThatContentWasNotChecked(t *testing.T) {

@@ -132,6 +132,8 @@ type cause struct {
 	title  string // if the evidence allows a better one than that of id
 	detail string // a few words beside the email
 	advice string
+	// formerIDs are those that earlier releases gave to the same evidence. Their baselines still accept it.
+	formerIDs []defect
 }
 
 func because(id defect, detail, advice string) cause {
@@ -140,6 +142,11 @@ func because(id defect, detail, advice string) cause {
 
 func (c cause) in(place string) cause {
 	c.place = place
+	return c
+}
+
+func (c cause) formerly(ids ...defect) cause {
+	c.formerIDs = ids
 	return c
 }
 

@@ -7,29 +7,37 @@ package judge
 
 import (
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
 // Judge says what the customers received in a run.
 func Judge(l Learned, r Record) reports.ApplicationFault {
-	return ModelOf(l).judge((*Run)(&r)).report()
+	return judgeRun(facts.ModelOf(l), (*facts.Record)(&r)).report()
 }
 
 // judgement is the findings of a run, and the rule that follows from them.
 type judgement struct {
-	*tally
+	*facts.Run
 	findings []finding
+	exempted map[string]int // candidates, by the name of their exemption
 	rule     rule
 	reason   string
 }
 
-func (m *Model) judge(r *Run) *judgement {
-	j := &judgement{tally: m.count(r)}
+func judgeRun(m *facts.Model, r *facts.Record) *judgement {
+	j, active := &judgement{Run: m.Read(r), exempted: map[string]int{}}, checks
 	if r.Skipped != "" { // it was cut short, and shows nothing else
-		j.findings = j.checkMissing()
-	} else {
-		for _, check := range checks {
-			j.findings = append(j.findings, check(j.tally)...)
+		active = []check{checkMissing}
+	}
+	for _, check := range active {
+		for _, f := range check(j.Run) {
+			if f.exemption != "" {
+				j.exempted[f.exemption]++
+			} else {
+				j.findings = append(j.findings, f)
+			}
 		}
 	}
 	j.weigh()
@@ -38,9 +46,9 @@ func (m *Model) judge(r *Run) *judgement {
 }
 
 // Broken names the limits of allow that a run has not kept, the worst first.
-func (m *Model) Broken(r *Run) (names []string) {
-	j := m.judge(r)
-	for _, l := range limits(m.Allow) {
+func Broken(m *facts.Model, r *facts.Record) (names []string) {
+	j := judgeRun(m, r)
+	for _, l := range limits(m) {
 		if j.has(verify.Fail, l.classes...) {
 			names = append(names, l.name)
 		}
@@ -49,12 +57,12 @@ func (m *Model) Broken(r *Run) (names []string) {
 }
 
 // Counting chooses between a run whose clock was moved early and its repeat. A repeat cannot take back a loss.
-func (m *Model) Counting(first, repeat *Run) *Run {
-	if m.judge(first).has(verify.Fail, absent) && !m.judge(repeat).has(verify.Fail, absent) {
+func Counting(m *facts.Model, first, repeat *facts.Record) *facts.Record {
+	if judgeRun(m, first).has(verify.Fail, absent) && !judgeRun(m, repeat).has(verify.Fail, absent) {
 		return first
 	}
 	counts := *repeat
-	counts.MissedBefore = m.Awaited(first)
+	counts.MissedBefore = Awaited(m, first)
 	return &counts
 }
 
@@ -62,3 +70,10 @@ func (m *Model) Counting(first, repeat *Run) *Run {
 func Certain(c reports.ApplicationCause) bool {
 	return defect(c.ID).final() && defect(c.ID) != beforeCommit // that one is inferred from the missing email
 }
+
+// The evidence.
+type (
+	Record   = record.Record
+	Learned  = record.Learned
+	Settings = record.Settings
+)

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
@@ -15,24 +14,31 @@ import (
 const atRandom = "killed-at-random"
 
 // describes reports whether an entry has the id and the place of a cause. A place that is not known fits any.
-func describes(k record.Known, c cause) bool {
-	return k.ID == string(c.id) && (k.Place == c.place || k.Place == "" || c.place == "")
+func describes(k record.Known, c cause) bool { return k.ID == string(c.id) && samePlace(k, c) }
+
+// covers is [describes], but an id that the cause had in an earlier release fits too.
+func covers(k record.Known, c cause) bool {
+	return describes(k, c) || slices.Contains(c.formerIDs, defect(k.ID)) && samePlace(k, c)
+}
+
+func samePlace(k record.Known, c cause) bool {
+	return k.Place == c.place || k.Place == "" || c.place == ""
 }
 
 // accepts also compares the fault, unless chance decides: a defect that needs no fault can show in any run.
-func accepts(k record.Known, c cause, r *Run) bool {
-	anyFault := r.Fault == atRandom || c.id == lostWithoutFault || slices.Contains(k.Faults, NoFault)
-	return describes(k, c) && (anyFault || slices.Contains(k.Faults, r.name()))
+func accepts(k record.Known, c cause, r *facts.Record) bool {
+	anyFault := r.Fault == atRandom || c.id == lostWithoutFault || slices.Contains(k.Faults, facts.NoFault)
+	return covers(k, c) && (anyFault || slices.Contains(k.Faults, r.FaultName()))
 }
 
 func (j *judgement) knownAs(f finding) *record.Known {
-	for i, k := range j.baseline {
-		if !accepts(k, f.cause, j.record) {
+	for i, k := range j.Baseline {
+		if !accepts(k, f.cause, j.Record) {
 			continue
 		}
 		span := j.span(f)
 		if len(k.Steps) == 0 || len(span) == 0 || slices.ContainsFunc(span, func(step string) bool { return slices.Contains(k.Steps, step) }) {
-			return &j.baseline[i]
+			return &j.Baseline[i]
 		}
 	}
 	return nil
@@ -41,17 +47,16 @@ func (j *judgement) knownAs(f finding) *record.Known {
 // span names the consecutive steps of a process at which a finding shows, nil if it belongs to no step. A harmless
 // step separates two defects. A single step cannot identify one, because runs learn slightly different steps.
 func (j *judgement) span(f finding) (steps []string) {
-	r, reached := j.record, false
-	if f.place == "" || f.mail == nil || f.id == sendingStops || len(r.Orders) == 0 || !slices.Contains(StepFaults, r.Fault) {
+	r, reached := j.Run, false
+	if f.place == "" || f.mail == nil || f.id == sendingStops || len(r.Orders) == 0 || !slices.Contains(facts.StepFaults, r.Fault) {
 		return nil
 	}
-	for _, c := range r.cases() {
-		same := func(g finding) bool { return g.id == f.id && g.mail != nil && met(c, g.mail.Recipient) }
-		switch p := r.place(c); {
-		case p.process() != f.place:
+	for _, c := range r.Cases {
+		same := func(g finding) bool { return g.id == f.id && g.mail != nil && c.Met(g.mail.Recipient) }
+		switch {
+		case c.Process() != f.place:
 		case slices.ContainsFunc(j.findings, same):
-			name, _, _ := strings.Cut(p.steps[p.at].Name, " #")
-			steps, reached = union(steps, name), reached || same(f)
+			steps, reached = union(steps, c.StepName()), reached || same(f)
 		case reached:
 			return steps
 		default:
@@ -67,33 +72,34 @@ func (j *judgement) span(f finding) (steps []string) {
 // test is the judgements of all runs, first those without a fault.
 type test struct {
 	Learned
-	runs []*judgement
+	model *facts.Model
+	runs  []*judgement
 }
 
-func (m *Model) judgeAll(l Learned, records []Record) test {
-	t := test{Learned: l}
+func judgeAll(m *facts.Model, l Learned, records []Record) test {
+	t := test{Learned: l, model: m}
 	for _, r := range l.Runs {
-		t.runs = append(t.runs, m.judge(Run(r).Unswept()))
+		t.runs = append(t.runs, judgeRun(m, facts.Record(r).Unswept()))
 	}
-	for _, r := range runsOf(records) {
-		t.runs = append(t.runs, m.judge(r))
+	for _, r := range facts.RecordsOf(records) {
+		t.runs = append(t.runs, judgeRun(m, r))
 	}
 	return t
 }
 
 // cleared reports whether a fault was tried in full, and has not shown an entry.
 func (t test) cleared(k record.Known, fault string) bool {
-	return t.tried(k.Place, fault) && !slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.record.name() == fault && j.shows(k) })
+	return t.tried(k.Place, fault) && !slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.FaultName() == fault && j.shows(k, describes) })
 }
 
 func (t test) tried(place, fault string) (ran bool) {
 	for _, j := range t.runs {
-		r := j.record
-		if r.name() != fault {
+		r := j.Run
+		if r.FaultName() != fault {
 			continue
 		}
-		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.Breaks.Cases, func(c faults.Case) bool {
-			return c.Untried != "" && (place == "" || place == cmp.Or(r.place(c).process(), c.Label))
+		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.AllCases(), func(c facts.Case) bool {
+			return c.Untried != "" && (place == "" || place == cmp.Or(c.Process(), c.Label))
 		}))
 		if partly || j.rule.verdict == verify.Invalid || j.rule.verdict == verify.SkippedRun || r.Skipped != "" || j.has(verify.Invalid) {
 			return false
@@ -103,14 +109,14 @@ func (t test) tried(place, fault string) (ran bool) {
 	return ran
 }
 
-func (j *judgement) shows(k record.Known) bool {
-	return slices.ContainsFunc(j.findings, func(f finding) bool { return describes(k, f.cause) })
+func (j *judgement) shows(k record.Known, fits func(record.Known, cause) bool) bool {
+	return slices.ContainsFunc(j.findings, func(f finding) bool { return fits(k, f.cause) })
 }
 
 // gone reports whether all faults of an entry have run, and no run has shown it.
 func (t test) gone(k record.Known) bool {
 	return !slices.ContainsFunc(k.Faults, func(fault string) bool { return !t.cleared(k, fault) }) &&
-		!slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.shows(k) })
+		!slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.shows(k, covers) })
 }
 
 // byChance reports whether a test can miss an entry although its defect is still there.
@@ -140,7 +146,7 @@ func (t test) goneNotes() (notes []string) {
 func Baseline(l Learned, records []Record) []record.Known {
 	all := slices.Clone(l.Baseline)
 	l.Baseline = nil
-	t := ModelOf(l).judgeAll(l, records)
+	t := judgeAll(facts.ModelOf(l), l, records)
 	for i, k := range all {
 		all[i].Faults = slices.DeleteFunc(slices.Clone(k.Faults), func(fault string) bool { return !byChance(k) && t.cleared(k, fault) })
 	}
@@ -148,7 +154,7 @@ func Baseline(l Learned, records []Record) []record.Known {
 		for _, j := range t.runs {
 			for _, f := range j.findings {
 				if (f.place != "") == placed && j.rule.verdict != verify.Invalid && (f.verdict == verify.Fail || f.verdict == verify.Undecided) {
-					all = enter(all, f.cause, j.record.name())
+					all = enter(all, f.cause, j.FaultName())
 				}
 			}
 		}
@@ -165,7 +171,7 @@ func Baseline(l Learned, records []Record) []record.Known {
 
 // stepsOf lists the steps that have shown an entry. It keeps the old ones unless all were tried.
 func (t test) stepsOf(k record.Known) (steps []string) {
-	untried := func(fault string) bool { return slices.Contains(StepFaults, fault) && !t.tried(k.Place, fault) }
+	untried := func(fault string) bool { return slices.Contains(facts.StepFaults, fault) && !t.tried(k.Place, fault) }
 	if slices.ContainsFunc(k.Faults, untried) {
 		steps = slices.Clone(k.Steps)
 	}
@@ -189,7 +195,11 @@ func enter(all []record.Known, c cause, fault string) []record.Known {
 		}
 	}
 	if at < 0 {
-		at, all = len(all), append(all, record.Known{ID: string(c.id)})
+		added := record.Known{ID: string(c.id)}
+		if old := slices.IndexFunc(all, func(k record.Known) bool { return covers(k, c) }); old >= 0 {
+			added.Reason = all[old].Reason
+		}
+		at, all = len(all), append(all, added)
 	}
 	k := &all[at]
 	k.Place, k.Finding, k.Faults = cmp.Or(k.Place, c.place), cmp.Or(k.Finding, c.sentence()), union(k.Faults, fault)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/reports"
 )
@@ -106,7 +107,7 @@ func TestABaselineDoesNotAcceptASecondGapInOneProcess(t *testing.T) {
 
 func TestARepeatCannotTakeBackALoss(t *testing.T) {
 	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
-	m, lost, clean := ModelOf(s.Learned), Run(s.Records[0]), Run(s.Learned.Runs[0])
-	require.True(t, m.Counting(&lost, &clean) == &lost)
-	require.Equal(t, lost.Fault, m.Counting(&clean, &lost).Fault)
+	m, lost, clean := facts.ModelOf(s.Learned), facts.Record(s.Records[0]), facts.Record(s.Learned.Runs[0])
+	require.True(t, Counting(m, &lost, &clean) == &lost)
+	require.Equal(t, lost.Fault, Counting(m, &clean, &lost).Fault)
 }

@@ -4,220 +4,237 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+	"time"
 
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/reports"
 )
 
-// mostOpened limits the copies of one email that are opened.
-const mostOpened = 10
+// explanation is why no copy of an email has worked.
+type explanation int
 
-// use is an email that its customer must be able to use, and what the command open made of it.
-type use struct {
-	delivery
-	rows  []row         // the copies, by time
-	opens []record.Open // by time
-	works bool
+const (
+	// The application is to blame.
+	invalidToken explanation = iota
+	expiredToken
+	// mailproof may be, so it is a note.
+	openedLate
+	openMetFault
+	// The evidence does not decide it.
+	openHung
+	notRecovered
+	ageUnknown
+)
+
+// failure is an email of which no copy has worked, although its kind works without a fault.
+type failure struct {
+	facts.Use
+	facts.Ages
+	lifetime facts.Lifetime
+	why      explanation
 }
 
-func worked(o record.Open) bool { return o.Failed == "" }
-
-func (u use) failed() bool { return len(u.opens) > 0 && !u.works }
-
-func (u use) newest() row { return u.rows[len(u.rows)-1] }
-
-func (u use) last() record.Open { return u.opens[len(u.opens)-1] }
-
-// tries are those of one copy.
-func (u use) tries(id int64) []record.Open {
-	return slices.DeleteFunc(slices.Clone(u.opens), func(o record.Open) bool { return o.Row != id })
+func failures(r *facts.Run) (all []failure) {
+	uses := r.Uses()
+	known := slices.Concat(r.Opened.Lifetimes, r.Survived(uses), r.Lifetimes)
+	for _, u := range uses {
+		if u.Failed() && r.IsUsable(u.Name()) {
+			f := failure{Use: u, Ages: r.AgesOf(u), lifetime: r.LifetimeOf(u.Name(), known)}
+			f.why = explain(r, f)
+			all = append(all, f)
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	wrong := slices.Concat(checkTexts(r), checkContent(r)) // an email without its link is one finding, not two
+	return slices.DeleteFunc(all, func(f failure) bool {
+		return slices.ContainsFunc(wrong, func(w finding) bool {
+			return w.mail != nil && w.mail.Recipient == f.Promise.Recipient && w.mail.Name == f.Name()
+		})
+	})
 }
 
-// said is the last try in a few words.
-func (u use) said() string {
-	o := u.last()
+func explain(r *facts.Run, f failure) explanation {
+	switch l := f.lifetime; {
+	case metFault(r, f.Use):
+		return openMetFault
+	case f.Last().Hung:
+		return openHung
+	case !r.Recovered(f.Opens[0].From), spentByFailure(r, f.Use):
+		return notRecovered
+	case l.Works >= f.MaxAge:
+		return invalidToken
+	case l.Fails == 0:
+		return ageUnknown
+	case l.Fails <= f.MinAge && l.Works >= f.Waited:
+		return expiredToken
+	}
+	return openedLate
+}
+
+// metFault reports whether the mail server has failed an email that opening this one may have caused.
+func metFault(r *facts.Run, u facts.Use) bool {
+	return slices.ContainsFunc(r.Rows, func(a facts.Attempt) bool {
+		_, customer := r.Promises[facts.RecipientOf(a)]
+		return a.Fault != "" && (!customer || facts.RecipientOf(a) == u.Promise.Recipient) &&
+			slices.ContainsFunc(u.Opens, func(o record.Open) bool { return o.From <= a.From && a.From <= o.To })
+	})
+}
+
+// spentByFailure reports whether the first try after a break failed in another way than the later ones. It may
+// have used up a one-time link, and then met a connection that the fault had closed.
+func spentByFailure(r *facts.Run, u facts.Use) bool {
+	tries := u.Tries(u.Opens[0].Row)
+	n := len(tries)
+	return n > 2 && tries[0].Failed != tries[n-1].Failed && tries[n-2].Failed == tries[n-1].Failed &&
+		r.LastBreak(tries[0].From) > 0 && !r.OrderFailed(u.Promise.Recipient)
+}
+
+const (
+	keepToken = "Commit the token before its email can be sent, and keep it where a restart does not lose it. " +
+		"A retry must not replace a token that may have been sent: use the same one, or keep both valid."
+	renewToken = "Start the token's lifetime when its email is sent: renew it in each attempt, or make it outlast all retries."
+)
+
+func checkOpens(r *facts.Run) (all []finding) {
+	for _, f := range failures(r) {
+		if f.why != invalidToken && f.why != expiredToken {
+			continue
+		}
+		c := because(doesNotWork, lastTry(f.Use), keepToken)
+		if f.why == expiredToken {
+			c = because(arrivesExpired, fmt.Sprintf("it waited at least %s to be sent, and without a fault it no longer works at that age; %s", About(f.MinAge), lastTry(f.Use)), renewToken)
+		} else if r.OrderFailed(f.Promise.Recipient) {
+			c.detail = "the order failed, but its email arrived; " + c.detail
+		}
+		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), reports.MailUnusable)
+		addTry(r, found.mail, f.Use)
+		all = append(all, found)
+	}
+	return all
+}
+
+// addTry ends a timeline with the last try.
+func addTry(r *facts.Run, m *reports.ApplicationMail, u facts.Use) {
+	first := slices.IndexFunc(m.Moments, func(at reports.ApplicationMoment) bool { return at.Kind != reports.MomentEvent })
+	at := m.Moments[first].Seconds + facts.Since(u.Last().To, r.AttemptsOf(u.Delivery)[0].From).Seconds()
+	moments := append(m.Moments, reports.ApplicationMoment{Seconds: at, Kind: reports.MomentEvent, Text: "open failed for each copy"})
+	slices.SortStableFunc(moments, func(a, b reports.ApplicationMoment) int { return cmp.Compare(a.Seconds, b.Seconds) })
+	m.SetMoments(moments)
+}
+
+var openDoubts = map[explanation]string{
+	openHung:     "the command may hang",
+	notRecovered: "the application may not have recovered from the fault",
+	ageUnknown:   "it may have expired while mailproof waited, and too few emails were left to measure that (raise orders)",
+}
+
+func (j *judgement) openUnclear() (string, bool) {
+	for _, f := range failures(j.Run) {
+		if doubt := openDoubts[f.why]; doubt != "" {
+			return fmt.Sprintf("the email of %s did not work, but %s; %s", f.Promise.Recipient, doubt, lastTry(f.Use)), true
+		}
+	}
+	return "", false
+}
+
+func openNotes(r *facts.Run) (notes []string) {
+	n := map[explanation]int{}
+	for _, f := range failures(r) {
+		n[f.why]++
+	}
+	if n[openedLate] > 0 {
+		notes = append(notes, fmt.Sprintf("open failed for %s. That is no finding: such emails expire, and mailproof's own waiting or the size of a clock step can explain it.", Emails(n[openedLate])))
+	}
+	if n[openMetFault] > 0 {
+		notes = append(notes, fmt.Sprintf("open failed for %s. That is no finding: opening sends another email, which met the fault.", Emails(n[openMetFault])))
+	}
+	return notes
+}
+
+// notOpened completes "Not tested: …".
+func notOpened(m *facts.Model) (text []string) {
+	if !m.Open {
+		return []string{"whether links and codes work (set open)"}
+	}
+	for _, u := range m.Opened.Unusable {
+		why := "open fails for it without a fault too"
+		if o := u.Last(); o.Link+o.Code == "" {
+			why = "it has no link or code"
+		}
+		text = append(text, fmt.Sprintf("opening %q (%s)", u.Name(), why))
+	}
+	return text
+}
+
+// Unopenable returns an error if open fails without a fault, and nothing shows that the application is to blame.
+func Unopenable(l Learned) error {
+	m := facts.ModelOf(l)
+	for _, rec := range facts.RecordsOf(l.Runs) {
+		r := m.Read(rec.Unswept())
+		blamed := len(checkOpens(r)) > 0
+		failed := slices.DeleteFunc(r.Uses(), func(u facts.Use) bool {
+			return !u.Failed() || !u.Last().Hung && m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
+		})
+		if len(failed) == 0 {
+			continue
+		}
+		u := failed[max(0, slices.IndexFunc(failed, func(u facts.Use) bool { return u.Last().Link != "" }))]
+		return fmt.Errorf(`open failed for %s without a fault, such as %q to %s, %s after it arrived.
+  %s
+Either the command is wrong, or these emails do not work for so long. See %s/open.log.
+If the link has a public host name, use its path: "http://127.0.0.1:$PORT/${LINK#*://*/}". For another link or code, read $MAIL_FILE`,
+			Emails(len(failed)), u.Name(), u.Promise.Recipient, About(r.AgesOf(u).Waited), lastTry(u), r.Fault)
+	}
+	return nil
+}
+
+// lastTry is the last try in a few words.
+func lastTry(u facts.Use) string {
+	o := u.Last()
 	return fmt.Sprintf("open with LINK=%q CODE=%q: %s", o.Link, o.Code, o.Failed)
 }
 
-// uses leaves out the emails that an application may revoke: those of orders that were cancelled, that
-// expect no longer lists, or that a later order has replaced.
-func (t *tally) uses() (all []use) {
-	if !t.Open {
-		return nil
-	}
-	r, arrived := t.record, t.arrived()
-	slices.SortStableFunc(arrived, func(a, b delivery) int { return byTime(a.copies[0], b.copies[0]) })
-	for _, d := range arrived {
-		customer := d.promise.recipient
-		if _, cancelled := r.CancelOf(customer); cancelled || t.Expect && d.optional {
-			continue
-		}
-		orders := r.ordersUntil(customer, d.copies[0].From)
-		i := slices.IndexFunc(all, func(u use) bool {
-			return u.promise.recipient == customer && (u.name() == d.name() || len(orders) != 1 && t.oneKind(u.name(), d.name()))
+// Probes lists, by age, those that decide whether mailproof's own waiting has made emails of a run fail.
+func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
+	left := slices.DeleteFunc(failures(m.Read(r)), func(f failure) bool { return f.why != ageUnknown })
+	for len(left) > 0 {
+		subject, known := left[0].Name(), left[0].lifetime.Works
+		var waited, least, most []facts.Probe
+		left = slices.DeleteFunc(left, func(f failure) bool {
+			if !m.OneKind(subject, f.Name()) {
+				return false
+			}
+			at := func(age time.Duration, atMost bool) facts.Probe {
+				if f.Stepped {
+					return facts.Probe{Subject: subject, Age: age, Real: min(age, f.Waited, m.Within), AtMost: atMost}
+				}
+				return facts.Probe{Subject: subject, Age: age, Real: age, AtMost: atMost}
+			}
+			margin := min(f.MinAge/10, 10*time.Second) + 2*facts.Since(f.Last().To, f.Last().From) // the probe takes time too
+			waited, least, most = append(waited, at(f.Waited, false)), append(least, at(f.MinAge-margin, true)), append(most, at(f.MaxAge, false))
+			return true
 		})
-		switch {
-		case i < 0:
-			all = append(all, use{delivery: d, rows: d.copies})
-		case len(orders) > 1 && orders[len(orders)-1].From > all[i].newest().From:
-			all[i] = use{delivery: d, rows: d.copies}
-		default: // nothing says which of the two holds
-			all[i].rows = slices.SortedStableFunc(slices.Values(slices.Concat(all[i].rows, d.copies)), byTime)
+		// Each uses up an email, so only the extremes are asked.
+		own := []facts.Probe{slices.MinFunc(most, byAge), slices.MaxFunc(most, byAge)}
+		if longest := slices.MaxFunc(least, byAge); longest.Age > known {
+			own = append(own, slices.MaxFunc(waited, byAge), slices.MinFunc(least, byAge), longest)
 		}
+		all = append(all, slices.DeleteFunc(own, func(p facts.Probe) bool { return p.Age <= known })...)
 	}
-	all = slices.DeleteFunc(all, func(u use) bool { // a later order may replace the token although its own email has not come
-		orders := r.ordersUntil(u.promise.recipient, r.Closed)
-		return len(orders) > 1 && orders[len(orders)-1].From > u.newest().From
-	})
-	r.addOpens(all)
+	slices.SortStableFunc(all, byAge)
 	return all
 }
 
-func (r *Run) ordersUntil(customer string, at int64) (own []record.Order) {
-	for _, o := range r.Orders {
-		if o.Email == customer && o.From <= at {
-			own = append(own, o)
-		}
-	}
-	if p, _ := lastRepeat(r.Repeats, customer, at); p.InPlaceOf != "" {
-		own = append(own, p.Order)
-	}
-	return own
-}
+func byAge(a, b facts.Probe) int { return cmp.Compare(a.Age, b.Age) }
 
-// addOpens also counts an email as working if its link or code worked in another one: it may work only once.
-func (r *Run) addOpens(all []use) {
-	of, spent := map[int64]*use{}, map[[2]string]bool{}
-	for i, u := range all {
-		for _, a := range u.rows {
-			of[a.ID] = &all[i]
-		}
-	}
-	for _, o := range r.Opens {
-		if u := of[o.Row]; u != nil {
-			value := [2]string{u.promise.recipient, strings.TrimSpace(o.Link + " " + o.Code)}
-			u.opens, u.works = append(u.opens, o), u.works || worked(o) || spent[value]
-			spent[value] = spent[value] || worked(o) && value[1] != ""
-		}
-	}
-}
-
-// oneKind compares two subjects.
-func (m *Model) oneKind(a, b string) bool {
-	if a == b || !m.opened.severalKinds {
-		return true
-	}
-	a, b = shape(a), shape(b)
-	return a == b || slices.ContainsFunc(m.kinds, func(k kind) bool { return k.telling() && k.fits(a) && k.fits(b) })
-}
-
-// opened is what the command open has shown without a fault.
-type opened struct {
-	severalKinds bool // a customer gets more than one email
-	// usable has a subject of each kind that has worked, unusable an email of each other kind.
-	usable    []string
-	unusable  []use
-	lifetimes []record.Lifetime
-	// followUps are the emails that opening causes, by the shapes of their subject and text.
-	followUps map[[2]string]bool
-}
-
-func (m *Model) usable(subject string) bool {
-	return slices.ContainsFunc(m.opened.usable, func(other string) bool { return m.oneKind(subject, other) })
-}
-
-func (m *Model) learnOpens(runs []*Run) {
-	if !m.Open {
-		return
-	}
-	o := &m.opened
-	for _, promises := range m.usual {
-		o.severalKinds = o.severalKinds || len(promises) > 1
-	}
-	var all []use
-	for _, r := range runs {
-		uses := m.count(r.Unswept()).uses()
-		all, o.lifetimes = append(all, uses...), append(o.lifetimes, r.survived(uses)...)
-	}
-	for _, u := range all {
-		if u.works && !m.usable(u.name()) {
-			o.usable = append(o.usable, u.name())
-		}
-	}
-	for _, u := range all {
-		if u.failed() && !m.usable(u.name()) && !slices.ContainsFunc(o.unusable, func(v use) bool { return m.oneKind(u.name(), v.name()) }) {
-			o.unusable = append(o.unusable, u)
-		}
-	}
-	o.followUps = map[[2]string]bool{}
-	for _, r := range runs {
-		follows := r.followsOpen()
-		for _, a := range r.Rows {
-			if a.Stored && follows(a) {
-				o.followUps[r.shapes(a)] = true
-			}
-		}
-	}
-}
-
-func (r *Run) shapes(a row) [2]string { return [2]string{shape(a.Subject), r.Contents[a.ID].Shape} }
-
-// followsOpen tells, in a run without a fault, the emails that open has caused: those of a new kind that
-// came after it, and before the next step of the clock.
-func (r *Run) followsOpen() func(row) bool {
-	after := func(a row) bool {
-		return slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From < a.From && r.ahead(o.From) == r.ahead(a.From) })
-	}
-	usual := map[[2]string]bool{}
-	for _, a := range r.Rows {
-		if len(r.Opens) > 0 && a.Stored && !after(a) && (r.Swept == 0 || a.From < r.Swept) {
-			usual[r.shapes(a)] = true
-		}
-	}
-	return func(a row) bool { return after(a) && !usual[r.shapes(a)] }
-}
-
-// setFollowUpsAside takes from a run the emails that open has caused. No order has promised them.
-func (t *tally) setFollowUpsAside() {
-	r := t.record
-	if len(r.Opens) == 0 {
-		return
-	}
-	for recipient, emails := range t.emails {
-		t.emails[recipient] = slices.DeleteFunc(emails, func(e *email) bool {
-			return e.copies[0].From > r.Opens[0].From && t.opened.followUps[r.shapes(e.copies[0])]
-		})
-	}
-}
-
-// ToOpen returns, for each email that has not worked yet, the copies with fewer tries than most, the newest first.
-// The last customer comes first too: then an earlier email that works shows that a later one has not expired.
-func (m *Model) ToOpen(r *Run, most int) (all [][]row) {
-	uses, began := m.count(r).uses(), map[string]int64{}
-	for _, u := range slices.Backward(uses) {
-		began[u.promise.recipient] = u.rows[0].From
-	}
-	slices.SortStableFunc(uses, func(a, b use) int {
-		return cmp.Or(cmp.Compare(began[b.promise.recipient], began[a.promise.recipient]), cmp.Compare(a.shape, b.shape))
+// ClockMayHaveExpired reports whether an email has failed that came after an early step. A timer in memory
+// ignores the steps, so the email may have been due long before the last one.
+func ClockMayHaveExpired(m *facts.Model, rec *facts.Record) bool {
+	r := m.Read(rec)
+	return slices.ContainsFunc(failures(r), func(f failure) bool {
+		return f.why == ageUnknown && f.Stepped && facts.Since(f.AllCopies[0].From, r.FaultEnded()) < min(m.Within, facts.RealEnd)
 	})
-	for _, u := range uses {
-		if u.works || u.failed() && u.last().Hung || !r.unbroken() && !m.usable(u.name()) {
-			continue
-		}
-		var copies []row
-		left := mostOpened - len(slices.DeleteFunc(slices.Clone(u.rows), func(a row) bool { return len(u.tries(a.ID)) == 0 }))
-		for _, a := range slices.Backward(u.rows) {
-			n := len(u.tries(a.ID))
-			if n == 0 {
-				left--
-			}
-			if n < most && (n > 0 || left >= 0) {
-				copies = append(copies, a)
-			}
-		}
-		if copies != nil {
-			all = append(all, copies)
-		}
-	}
-	return all
 }

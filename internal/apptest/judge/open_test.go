@@ -10,11 +10,12 @@ import (
 
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
 
-func (s *story) open(a *row, failed string) *record.Open {
+func (s *story) open(a *facts.Attempt, failed string) *record.Open {
 	s.Opens = append(s.Opens, record.Open{Row: a.ID, From: s.pass(time.Millisecond), To: s.pass(time.Millisecond), Link: fmt.Sprint("/t/", a.ID), Failed: failed})
 	return &s.Opens[len(s.Opens)-1]
 }
@@ -106,9 +107,9 @@ func TestOnlyKindsThatWorkAreOpenedUntilOneCopyWorks(t *testing.T) {
 	})
 	require.NoError(t, Unopenable(l))
 	require.Contains(t, Conclude(l, nil).Untested(), `"Terms"`)
-	due := ModelOf(l).ToOpen((*Run)(&r), 1)
+	due := facts.ModelOf(l).ToOpen((*facts.Record)(&r), 1)
 	require.Len(t, due, customers-1)
-	require.Equal(t, []row{r.Rows[17], r.Rows[14]}, due[0])
+	require.Equal(t, []facts.Attempt{r.Rows[17], r.Rows[14]}, due[0])
 }
 
 func TestOpenThatFailsWithoutAFault(t *testing.T) {
@@ -133,10 +134,10 @@ func TestOpenThatFailsWithoutAFault(t *testing.T) {
 
 func TestProbesBracketTheStepOfTheClock(t *testing.T) {
 	l, r := tell(1, Settings{Open: true}, opening(retried(0, true)))
-	m := ModelOf(l)
-	require.True(t, m.ClockMayHaveExpired((*Run)(&r)))
+	m := facts.ModelOf(l)
+	require.True(t, ClockMayHaveExpired(m, (*facts.Record)(&r)))
 	var ages []string
-	for _, p := range slices.Compact(m.Probes((*Run)(&r))) {
+	for _, p := range slices.Compact(Probes(m, (*facts.Record)(&r))) {
 		ages = append(ages, About(p.Age))
 	}
 	require.Equal(t, []string{"15 min", "30 min"}, ages)

@@ -4,37 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/record"
+	"mailproof/internal/apptest/facts"
 )
 
-// What is different when an application sends through a provider's API, or in several ways.
-
-func IsSMS(subject string) bool { return strings.HasPrefix(subject, application.SMS) }
-
-// ofChannel keeps the promises that a line without a name stands for. If expect lists no text
-// message at all, a customer's address stands for those too.
-func ofChannel(own []promise, line record.Line, listsSMS bool) []promise {
-	kept := slices.DeleteFunc(slices.Clone(own), func(p promise) bool { return listsSMS && IsSMS(p.subject) != IsSMS(line.Name) })
-	if len(kept) == 0 {
-		p := anyEmail(line.Recipient)
-		p.optional = own[0].optional
-		return []promise{p}
-	}
-	return kept
-}
-
-// misled reports whether a reply said that a stored email had failed.
-func misled(a row) bool { return a.HTTP() && a.Stored && a.Code >= 500 }
-
-// failedInBatch reports whether an email failed inside a reply with status 200.
-func failedInBatch(a row) bool { return a.HTTP() && a.Code >= 400 && strings.HasPrefix(a.Reply, "200") }
-
 // whoRepeated says what the ledger shows about the sender of a duplicate, "" if nothing.
-func whoRepeated(first, second row) string {
+func whoRepeated(first, second facts.Attempt) string {
 	switch {
 	case first.Invocation != "" && first.Invocation == second.Invocation:
 		return "the SDK repeated the request by itself"
@@ -45,12 +21,12 @@ func whoRepeated(first, second row) string {
 }
 
 // whyUnavoidable is the detail of a duplicate over an API whose sender could not know.
-func whyUnavoidable(first, second row) string {
+func whyUnavoidable(first, second facts.Attempt) string {
 	who := whoRepeated(first, second)
 	switch {
 	case !first.HTTP():
 		return who
-	case misled(first):
+	case facts.Misled(first):
 		return fmt.Sprintf("it was stored, but the reply was %d; %s", first.Code, cmp.Or(who, "the request was repeated"))
 	case !first.ReplyWritten && !first.PeerGone:
 		return "the reply was lost; " + cmp.Or(who, "the request was repeated")
@@ -59,7 +35,7 @@ func whyUnavoidable(first, second row) string {
 }
 
 // overHTTP puts the cause of an avoidable duplicate into the words of an API.
-func overHTTP(c cause, first, second row) cause {
+func overHTTP(c cause, first, second facts.Attempt) cause {
 	if who := whoRepeated(first, second); who != "" {
 		c.detail += "; " + who
 	}
@@ -76,10 +52,10 @@ func overHTTP(c cause, first, second row) cause {
 
 // afterOtherChannel replaces the cause of a duplicate if what failed in between was the same customer's
 // message on another channel.
-func (t *tally) afterOtherChannel(first, second row, otherwise cause) cause {
-	for _, a := range t.history.rows {
-		failed := a.Fault != "" && (!a.Stored || !t.history.answered(a) || misled(a))
-		if failed && a.From >= first.From && a.From <= second.From && a.Recipient == first.Recipient && IsSMS(a.Subject) != IsSMS(first.Subject) {
+func afterOtherChannel(r *facts.Run, first, second facts.Attempt, otherwise cause) cause {
+	for _, a := range r.Attempts {
+		failed := a.Fault != "" && (!a.Stored || !r.GotReply(a) || facts.Misled(a))
+		if failed && a.From >= first.From && a.From <= second.From && a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject) {
 			return cause{
 				id:     channelRepeated,
 				detail: "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
@@ -88,19 +64,6 @@ func (t *tally) afterOtherChannel(first, second row, otherwise cause) cause {
 		}
 	}
 	return otherwise
-}
-
-// shownReply is a reply in a timeline. The body of an API's success has only ids, and is left out.
-func shownReply(a row) string {
-	text := strings.Join(strings.Fields(a.Reply), " ")
-	switch {
-	case a.HTTP() && a.Stored && a.Code/100 == 2:
-		status, _, _ := strings.Cut(text, " ")
-		return status
-	case a.HTTP() && strings.Contains(text, `"`) && !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
-		return text
-	}
-	return strconv.Quote(a.Reply)
 }
 
 // providerNotes say which ways of sending were seen, and what the fake could not serve.
@@ -118,7 +81,7 @@ func providerNotes(l Learned, records []Record) (notes []string) {
 	}
 	for _, r := range slices.Concat(l.Runs, records) {
 		for _, sentence := range r.Unanswered {
-			if !slices.Contains(notes, sentence) && len(notes) < mostUnanswered {
+			if !slices.Contains(notes, sentence) && len(notes) < maxUnserved {
 				notes = append(notes, sentence)
 			}
 		}
@@ -126,4 +89,4 @@ func providerNotes(l Learned, records []Record) (notes []string) {
 	return notes
 }
 
-const mostUnanswered = 8
+const maxUnserved = 8

@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
 
 // over sends the usual email of a customer through an API.
-func (s *story) over(provider string, n int) *row {
+func (s *story) over(provider string, n int) *facts.Attempt {
 	a := s.confirm(n)
 	a.Transport, a.Code, a.Reply = provider, 200, "200 OK"
 	return a
@@ -108,14 +109,14 @@ func TestEmailThatIsSentAgainWithItsSMSIsNamed(t *testing.T) {
 
 func TestReplyOfAnAPIIsShownWithoutNoise(t *testing.T) {
 	for _, c := range []struct {
-		attempt row
+		attempt facts.Attempt
 		shown   string
 	}{
-		{row{Transport: "smtp", Code: 250, Reply: "250 ok"}, `"250 ok"`},
-		{row{Transport: "postmark", Code: 200, Reply: `200 [{"ErrorCode":0,"Mess`}, "200"},
-		{row{Transport: "mailgun", Code: 200, Reply: `200 {} (test mode: nothing is sent)`}, `"200 {} (test mode: nothing is sent)"`},
-		{row{Transport: "mailgun", Code: 429, Reply: "429 {\"message\":\"slow down\"}\n"}, `429 {"message":"slow down"}`},
-		{row{Transport: "ses", Code: 500, Reply: "500 \"\x1b[2J"}, `"500 \"\x1b[2J"`},
+		{facts.Attempt{Transport: "smtp", Code: 250, Reply: "250 ok"}, `"250 ok"`},
+		{facts.Attempt{Transport: "postmark", Code: 200, Reply: `200 [{"ErrorCode":0,"Mess`}, "200"},
+		{facts.Attempt{Transport: "mailgun", Code: 200, Reply: `200 {} (test mode: nothing is sent)`}, `"200 {} (test mode: nothing is sent)"`},
+		{facts.Attempt{Transport: "mailgun", Code: 429, Reply: "429 {\"message\":\"slow down\"}\n"}, `429 {"message":"slow down"}`},
+		{facts.Attempt{Transport: "ses", Code: 500, Reply: "500 \"\x1b[2J"}, `"500 \"\x1b[2J"`},
 	} {
 		c.attempt.Stored = c.attempt.Transport == "postmark"
 		require.Equal(t, c.shown, shownReply(c.attempt))

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
@@ -167,7 +168,7 @@ func TestOnlyTheSecondEmailOfAReturningCustomerMustWork(t *testing.T) {
 			s.comeBack("")
 			s.Rows[1].Stored = false
 			second := s.send(customer(1), "Order 2", "Thank you for order 2")
-			require.Equal(t, 2, (*Run)(&s.Record).NumberFor(*second))
+			require.Equal(t, 2, (*facts.Record)(&s.Record).NumberFor(*second))
 			s.open(second, failed)
 		}))
 		require.Equal(t, want, fixture.Counts(Judge(l, r)))

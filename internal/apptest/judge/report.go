@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
 
 // report puts a judgement into counts and words. It decides nothing.
 func (j *judgement) report() reports.ApplicationFault {
-	r := j.record
+	r := j.Run
 	f := reports.ApplicationFault{
 		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
 		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil,
@@ -35,44 +36,44 @@ func (j *judgement) report() reports.ApplicationFault {
 
 func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	count := func(c class) int { return sum(j.findings, of(c)) }
-	flood, waiting := j.timeFlood(), sum(j.findings, func(f finding) bool { return f.waits })
-	f.Arrived = len(slices.DeleteFunc(j.arrived(), func(d delivery) bool { return d.optional }))
+	flood, waiting := timeFlood(j.Run), sum(j.findings, func(f finding) bool { return f.waits })
+	f.Arrived = len(slices.DeleteFunc(j.Arrived(), func(d facts.Delivery) bool { return d.Optional }))
 	f.Expected = f.Arrived + count(absent) + flood.missing
 	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
 	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
 	f.Unusable = count(unusable)
 	f.IdleP95Seconds, f.FloodP95Seconds = flood.idle.Seconds(), flood.behind.Seconds()
-	if j.record.Skipped == "" {
-		f.OrdersFailed = j.record.ordersFailed()
+	if j.Skipped == "" {
+		f.OrdersFailed = j.OrdersFailed()
 	}
 }
 
 func (j *judgement) addEmails(f *reports.ApplicationFault) {
 	for _, found := range j.findings {
-		if found.mail != nil && found.class != open {
+		if found.mail != nil && found.class != inconclusive {
 			f.Emails = append(f.Emails, *found.mail)
 		}
 	}
-	ended := j.faultEnded()
-	for _, d := range j.arrived() {
-		late := j.delayOf(d, ended)
+	ended := j.FaultEnded()
+	for _, d := range j.Arrived() {
+		late := delayOf(j.Run, d, ended)
 		if late.stepped {
 			f.Delayed, f.DelayedSeconds = f.Delayed+1, max(f.DelayedSeconds, late.took.Seconds())
 		}
 		if late.stepped && !late.overdue {
-			f.Emails = append(f.Emails, j.mail(reports.MailDelayed, d.promise.recipient, d.name(), late.String(), j.attempts(d)))
+			f.Emails = append(f.Emails, mailOf(j.Run, reports.MailDelayed, d.Promise.Recipient, d.Name(), late.String(), j.AttemptsOf(d)))
 		}
 	}
-	for _, e := range slices.Concat(j.strangers, j.others) {
+	for _, e := range slices.Concat(j.Strangers, j.Others) {
 		reported := slices.ContainsFunc(j.findings, func(f finding) bool { return f.about == e })
-		if !j.staff[e.recipient] && !j.emptied(e) && !reported { // their usual copies are no news
-			f.Others = append(f.Others, j.mail(reports.MailOther, e.recipient, e.subject, "", e.copies))
+		if !j.IsStaff[e.Recipient] && !j.Emptied(e) && !reported { // their usual copies are no news
+			f.Others = append(f.Others, mailOf(j.Run, reports.MailOther, e.Recipient, e.Subject, "", e.Copies))
 		}
 	}
 	slices.SortStableFunc(f.Emails, func(a, b reports.ApplicationMail) int {
 		return cmp.Compare(slices.Index(problems, a.What), slices.Index(problems, b.What))
 	})
-	f.Emails, f.Others = f.Emails[:min(len(f.Emails), mostEmails)], f.Others[:min(len(f.Others), mostEmails)]
+	f.Emails, f.Others = f.Emails[:min(len(f.Emails), maxEmails)], f.Others[:min(len(f.Others), maxEmails)]
 }
 
 // addCauses puts together the findings that have one id and one place.
@@ -94,7 +95,7 @@ func (j *judgement) merge(all []reports.ApplicationCause, f finding, advice []st
 	i := slices.IndexFunc(all, func(c reports.ApplicationCause) bool { return c.ID == string(f.id) && c.Place == f.place })
 	if i < 0 {
 		i, all = len(all), append(all, reports.ApplicationCause{
-			ID: string(f.id), Place: f.place, Finding: f.sentence(), Harm: len(defects) - f.id.rank(), Verdict: f.verdict, Command: j.commandFor(f),
+			ID: string(f.id), Place: f.place, Finding: f.sentence(), Harm: len(defects) - f.id.rank(), Verdict: f.verdict, Command: commandFor(j.Run, f),
 		})
 	}
 	c := &all[i]
@@ -120,7 +121,7 @@ func union(list []string, texts ...string) []string {
 
 // adviceOn adds to the advice for a cause what else may explain a missing email.
 func (j *judgement) adviceOn(f finding) []string {
-	r, advice := j.record, []string{f.advice}
+	r, advice := j.Run, []string{f.advice}
 	switch {
 	case f.verdict == verify.Invalid && r.WorkloadFailed != "":
 		return []string{useOrder}
@@ -129,7 +130,7 @@ func (j *judgement) adviceOn(f finding) []string {
 	case f.class != absent, r.Silence != nil, f.id.final():
 	case f.mayCome:
 		advice = append(advice, "pending counts a job, which may be this one. Wait longer to see whether a timer sends it.")
-	case r.clockMoved() && j.pending(r) == 0:
+	case r.ClockMoved() && j.PendingJobs() == 0:
 	case j.Processes:
 		advice = append(advice, "A timer of the application may still send the missing emails. Wait longer to find out.")
 	default:
@@ -143,89 +144,76 @@ func (j *judgement) adviceOn(f finding) []string {
 
 // addWait says what is known about the missing emails: not that they are lost.
 func (j *judgement) addWait(f *reports.ApplicationFault) {
-	r, longer := j.record, sum(j.findings, hangs) > 0
+	r, longer := j.Run, sum(j.findings, hangs) > 0
 	say := func(text string) { f.Reason = strings.TrimPrefix(f.Reason+"; "+text, "; ") }
 	if f.Verdict != verify.Invalid && (j.has(verify.Fail, absent) || j.has(verify.Undecided, absent)) {
-		waited, said := j.waited()
-		say(said)
-		f.WaitedSeconds, f.ClockMoved = waited.Seconds(), r.clockMoved()
+		waited, text := j.waited()
+		say(text)
+		f.WaitedSeconds, f.ClockMoved = waited.Seconds(), r.ClockMoved()
 		longer = r.Silence == nil || r.Silence.Lasted < r.Silence.Allowed
 	}
 	if r.CutOff > 0 {
 		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
 	}
-	if command, _, _ := strings.Cut(r.Command, " --within "); longer && command != "" {
-		f.LongerCommand = fmt.Sprintf("%s --within %.0fm", command, max(10*time.Minute, 5*j.Within).Minutes())
+	if longer {
+		f.LongerCommand = r.CommandWithin(max(10*time.Minute, 5*j.Within))
 	}
 }
 
 func (j *judgement) waited() (time.Duration, string) {
-	r, missing := j.record, Emails(sum(j.findings, of(absent)))
-	waited, said := j.Within, missing+": not arrived within "+About(j.Within)
+	r, missing := j.Run, Emails(sum(j.findings, of(absent)))
+	waited, text := j.Within, missing+": not arrived within "+About(j.Within)
 	switch {
 	case r.Silence != nil:
 		return r.Silence.Lasted, fmt.Sprintf("%s had not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
 			missing, About(r.Silence.Lasted), About(r.Silence.Allowed))
-	case r.clockMoved():
-		waited = r.passed(j.faultEnded(), r.Closed)
-		said += ", nor when the application's clock was moved forward by " + About(r.ahead(r.Closed))
+	case r.ClockMoved():
+		waited = r.Elapsed(j.FaultEnded(), r.Closed)
+		text += ", nor when the application's clock was moved forward by " + About(r.ClockAhead(r.Closed))
 	case r.Slept && j.Processes:
-		said += "; the application slept, and did not look at its fake clock"
+		text += "; the application slept, and did not look at its fake clock"
 	}
-	if n := j.pending(r); n > 0 {
-		said += fmt.Sprintf("; pending still counts %d, of any customer", n)
+	if n := j.PendingJobs(); n > 0 {
+		text += fmt.Sprintf("; pending still counts %d, of any customer", n)
 	}
-	return waited, said
+	return waited, text
 }
 
 // notes are the facts about a run that are no finding.
 func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
-	r := j.record
-	note := func(so bool, format string, values ...any) {
-		if so {
+	r := j.Run
+	note := func(ok bool, format string, values ...any) {
+		if ok {
 			notes = append(notes, fmt.Sprintf(format, values...))
 		}
 	}
-	missing, differ, flood, theirs := len(j.missing()), j.unusualTexts(), j.timeFlood(), "their emails may arrive or not"
+	missing, differ, flood, theirs := len(j.Missing()), unusualTexts(j.Run), timeFlood(j.Run), "their emails may arrive or not"
 	if j.Expect {
 		theirs = "expect decides about their emails"
 	}
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
 	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
-		Emails(f.Delayed), About(seconds(f.DelayedSeconds)), About(j.realDelay()))
+		Emails(f.Delayed), About(seconds(f.DelayedSeconds)), About(realDelay(j.Run)))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
-	note(r.recovered() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.recovered(), len(r.Orders))
-	note(f.OrdersFailed > r.recovered() && !r.unbroken(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
-		f.OrdersFailed-r.recovered(), len(r.Orders), theirs)
-	notes = append(notes, j.contentNotes()...)
-	notes = append(notes, j.openNotes()...)
-	note(flood.verdict == verify.Pass, "%s.", flood.said)
-	return append(notes, j.cancelNotes()...)
+	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
+	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
+		f.OrdersFailed-r.RecoveredOrders(), len(r.Orders), theirs)
+	notes = append(notes, contentNotes(j.Run)...)
+	notes = append(notes, openNotes(j.Run)...)
+	note(flood.verdict == verify.Pass, "%s.", flood.reason)
+	return append(notes, cancelNotes(j.Run)...)
 }
 
-// mostEmails limits the timelines per fault.
-const mostEmails = 200
+// maxEmails limits the timelines per fault.
+const maxEmails = 200
 
 // problems has the worst first.
 var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailUnusable, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
 
-func (t *tally) mail(what, recipient, name, detail string, attempts []row) reports.ApplicationMail {
+func mailOf(r *facts.Run, what, recipient, name, detail string, attempts []facts.Attempt) reports.ApplicationMail {
 	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: detail}
-	m.SetMoments(t.timeline(recipient, attempts, what == reports.MailNotArrived))
+	m.SetMoments(timeline(r, recipient, attempts, what == reports.MailNotArrived))
 	return m
-}
-
-// name is the subject, as far as it is known.
-func (d delivery) name() string {
-	switch {
-	case d.email != nil:
-		return d.email.subject
-	case d.fixed:
-		return d.promise.subject
-	case !d.kind.telling():
-		return ""
-	}
-	return strings.ReplaceAll(string(d.kind), anyWords, "…")
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

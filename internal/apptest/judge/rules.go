@@ -1,19 +1,18 @@
 package judge
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 )
 
 // rule gives a run its verdict. It also returns the reason, unless the findings are the reason.
 type rule struct {
 	name    string
 	verdict verify.Verdict
-	applies func(*judgement) (reason string, so bool)
+	applies func(*judgement) (reason string, ok bool)
 }
 
 // rules decide the verdict of a run: the first one that applies.
@@ -37,7 +36,7 @@ var rules = []rule{
 
 func (j *judgement) decide() (first rule, reason string) {
 	for _, first = range rules {
-		if reason, so := first.applies(j); so {
+		if reason, ok := first.applies(j); ok {
 			return first, reason
 		}
 	}
@@ -47,36 +46,36 @@ func (j *judgement) decide() (first rule, reason string) {
 // limit is how much of some classes a run may have in all.
 type limit struct {
 	name    string
-	most    application.Limit
+	max     facts.Limit
 	classes []class
 }
 
 // limits has each class once, the worst first.
-func limits(allow application.Allow) []limit {
+func limits(m *facts.Model) []limit {
 	return []limit{
-		{"unexpected emails", allow.Unexpected, []class{unwanted}},
-		{"missing emails", allow.Lost, []class{absent, overdue}},
+		{"unexpected emails", m.Allow.Unexpected, []class{unwanted}},
+		{"missing emails", m.Allow.Lost, []class{absent, overdue}},
 		{"unusable emails", 0, []class{unusable}},
-		{"avoidable duplicates", allow.Avoidable, []class{avoidable, willRepeat}},
-		{"unavoidable duplicates", allow.Unavoidable, []class{unavoidable}},
-		{"failed orders", *cmp.Or(allow.FailedOrders, new(application.Any)), []class{failedOrder}},
+		{"avoidable duplicates", m.Allow.Avoidable, []class{avoidable, willRepeat}},
+		{"unavoidable duplicates", m.Allow.Unavoidable, []class{unavoidable}},
+		{"failed orders", m.MaxFailedOrders(), []class{failedOrder}},
 		{"slow emails", 0, []class{slow}},
-		{"open questions", 0, []class{open}},
+		{"open questions", 0, []class{inconclusive}},
 	}
 }
 
 // weigh gives each finding its verdict. The baseline comes first, and allow limits what is left.
 func (j *judgement) weigh() {
-	doubted := j.doubtOfLoss() != ""
+	doubted := doubtOfLoss(j.Run) != ""
 	for i, f := range j.findings {
 		if f.class != absent || !doubted {
 			j.findings[i].known = j.knownAs(f)
 		}
 	}
-	for _, l := range limits(j.Allow) {
+	for _, l := range limits(j.Model) {
 		counts := func(f finding) bool { return f.known == nil && slices.Contains(l.classes, f.class) }
-		certain := func(f finding) bool { return counts(f) && !f.mayCome && f.class != open }
-		exceeded, certainly := l.most.Exceeded(sum(j.findings, counts)), l.most.Exceeded(sum(j.findings, certain))
+		certain := func(f finding) bool { return counts(f) && !f.mayCome && f.class != inconclusive }
+		exceeded, certainly := l.max.Exceeded(sum(j.findings, counts)), l.max.Exceeded(sum(j.findings, certain))
 		for i := range j.findings {
 			switch f := &j.findings[i]; {
 			case !slices.Contains(l.classes, f.class):
@@ -102,17 +101,17 @@ func (j *judgement) has(v verify.Verdict, classes ...class) bool {
 func (j *judgement) lost() (string, bool) { return "", j.has(verify.Fail, absent) }
 
 func (j *judgement) notInjected() (string, bool) {
-	return j.record.Skipped, j.record.Skipped != "" && !j.has(verify.Undecided) && !j.has(verify.Invalid)
+	return j.Skipped, j.Skipped != "" && !j.has(verify.Undecided) && !j.has(verify.Invalid)
 }
 
-func (j *judgement) failed() (reason string, so bool) {
+func (j *judgement) failed() (reason string, ok bool) {
 	switch {
 	case j.has(verify.Fail, willRepeat):
-		reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", j.pending(j.record))
+		reason = fmt.Sprintf("all emails arrived, and their sender could know it, but it will send %d of them again", j.PendingJobs())
 	case j.has(verify.Fail, slow):
-		reason = j.timeFlood().said
+		reason = timeFlood(j.Run).reason
 	case j.has(verify.Fail, failedOrder):
-		reason = fmt.Sprintf("%d of %d orders failed with the mail server, more than allow permits", sum(j.findings, of(failedOrder)), len(j.record.Orders))
+		reason = fmt.Sprintf("%d of %d orders failed with the mail server, more than allow permits", sum(j.findings, of(failedOrder)), len(j.Orders))
 	}
 	_, noEffect := j.noWitness()
 	return reason, j.has(verify.Fail) && !noEffect
@@ -120,38 +119,37 @@ func (j *judgement) failed() (reason string, so bool) {
 
 func floodIs(v verify.Verdict) func(*judgement) (string, bool) {
 	return func(j *judgement) (string, bool) {
-		times := j.timeFlood()
-		return times.said, times.verdict == v
+		times := timeFlood(j.Run)
+		return times.reason, times.verdict == v
 	}
 }
 
 func (j *judgement) noWitness() (string, bool) {
-	r := j.record
-	return "the fault had no effect: no email was being sent at that moment", r.Witness == "" && r.Skipped == "" && !r.unbroken()
+	r := j.Run
+	return "the fault had no effect: no email was being sent at that moment", r.Witness == "" && r.Skipped == "" && !r.FaultFree()
 }
 
 func (j *judgement) noRecipient() (string, bool) {
-	return "expect printed no recipient, so a lost email would not be noticed", len(j.deliveries) == 0 && j.record.ordersFailed() == 0
+	return "expect printed no recipient, so a lost email would not be noticed", len(j.Deliveries) == 0 && j.OrdersFailed() == 0
 }
 
-func (j *judgement) lossInDoubt() (string, bool) { return j.doubtOfLoss(), j.has(verify.Invalid) }
+func (j *judgement) lossInDoubt() (string, bool) { return doubtOfLoss(j.Run), j.has(verify.Invalid) }
 
 // doubtOfLoss says why the application may not be to blame for missing emails, "" if it is. A request that
 // the fake refuses in each run, while all emails arrive, was not for them.
-func (t *tally) doubtOfLoss() string {
-	r := t.record
-	if r.WorkloadFailed != "" && t.Processes && !t.Expect {
+func doubtOfLoss(r *facts.Run) string {
+	if r.WorkloadFailed != "" && r.Processes && !r.Expect {
 		return "the workload failed, so emails may be missing that were never ordered. " + r.WorkloadFailed
 	}
 	for _, request := range r.Unanswered {
-		if r.unbroken() || !slices.Contains(t.unanswered, request) {
-			return fmt.Sprintf("%s did not arrive, but the fake may be to blame. %s", Emails(len(t.missing())), request)
+		if r.FaultFree() || !slices.Contains(r.UsuallyUnserved, request) {
+			return fmt.Sprintf("%s did not arrive, but the fake may be to blame. %s", Emails(len(r.Missing())), request)
 		}
 	}
 	return ""
 }
 
-func (j *judgement) undecided() (reason string, so bool) {
+func (j *judgement) undecided() (reason string, ok bool) {
 	if hung := sum(j.findings, hangs); hung > 0 {
 		reason = fmt.Sprintf("%d orders had not ended long after the fault, and were killed: the application may hang", hung)
 	}
@@ -161,10 +159,10 @@ func (j *judgement) undecided() (reason string, so bool) {
 func hangs(f finding) bool { return f.id == ordersHang && f.verdict != verify.Pass }
 
 func (j *judgement) strangersGotEmails() (string, bool) {
-	if len(j.strangers) == 0 {
+	if len(j.Strangers) == 0 {
 		return "", false
 	}
 	return fmt.Sprintf(`%s arrived at recipients who got none without a fault, such as %s. Nothing says whether they were ordered.
 Write order instead of workload, or set expect to a command that prints the emails of a run. If they only come late, raise quiet (%s)`,
-		Emails(len(j.strangers)), j.strangers[0].recipient, j.Quiet), true
+		Emails(len(j.Strangers)), j.Strangers[0].Recipient, j.Quiet), true
 }

@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
@@ -133,18 +134,18 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l, r := tell(1, Settings{Grace: grace, Open: true}, c.plot)
 			l.Settings.Expect, l.Settings.Allow = l.Runs[0].Listed != nil, application.Allow{FailedOrders: new(application.Limit)}
-			require.Equal(t, c.want, reach(ModelOf(l).judge((*Run)(&r))))
+			require.Equal(t, c.want, reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r))))
 		})
 	}
 	for _, c := range contentStories {
 		l, r := tell(1, Settings{}, c.plot)
-		reach(ModelOf(l).judge((*Run)(&r)))
+		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r)))
 	}
 	paths, err := filepath.Glob(savedRecords + "*")
 	require.NoError(t, err)
 	for _, path := range paths {
 		s := fixture.ReadCase(t, path)
-		for _, j := range ModelOf(s.Learned).judgeAll(s.Learned, s.Records).runs {
+		for _, j := range judgeAll(facts.ModelOf(s.Learned), s.Learned, s.Records).runs {
 			reach(j)
 		}
 	}

@@ -4,53 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
-
-func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
-	t.Parallel()
-	at := func(second int) int64 { return int64(time.Duration(second) * time.Second) }
-	web := faults.Case{Label: "web: COMMIT", Customers: []string{"own@x"}, From: at(10), To: at(11)}
-	worker := web
-	worker.Label, worker.Sends = "worker: COMMIT", true
-	broker := faults.Case{Label: "rabbitmq", Sends: true, Queues: 2, From: at(10), To: at(11)}
-	for name, c := range map[string]struct {
-		faults.Case
-		to, transport string
-		copies        []int
-		excused       []bool
-	}{
-		"its own customer, once":            {web, "own@x", "smtp", []int{12, 13, 14}, []bool{true, false}},
-		"another, in the affected process":  {worker, "other@x", "smtp", []int{9, 13, 14}, []bool{true, false}},
-		"another, in another process":       {web, "other@x", "smtp", []int{9, 13}, []bool{false}},
-		"one that was sent long before":     {worker, "other@x", "smtp", []int{5, 13}, []bool{false}},
-		"one that was first sent later":     {worker, "other@x", "smtp", []int{12, 13}, []bool{false}},
-		"a duplicate from before the fault": {worker, "own@x", "smtp", []int{8, 9}, []bool{false}},
-		"two queues in a row":               {broker, "other@x", "smtp", []int{9, 30, 31, 32}, []bool{true, true, false}},
-		"two queues, and sent long before":  {broker, "other@x", "smtp", []int{5, 12, 13}, []bool{false, false}},
-		"an API that removes duplicates":    {worker, "own@x", "resend", []int{9, 13}, []bool{false}},
-	} {
-		var rows []row
-		for _, second := range c.copies {
-			rows = append(rows, row{Recipient: c.to, Transport: c.transport, Stored: true, ReplyWritten: true, From: at(second), To: at(second) + 1})
-		}
-		h := newHistory(rows, nil)
-		h.cases = []faults.Case{c.Case}
-		for i, want := range c.excused {
-			require.Equal(t, want, h.unavoidable(rows[i], rows[i+1]), "%s, duplicate %d", name, i+1)
-			if c.Queues > 0 && c.excused[0] {
-				require.Equal(t, want, h.excusedByOneOf(rows[i], rows[i+1]), "%s, duplicate %d in a schedule", name, i+1)
-			}
-		}
-	}
-}
 
 func TestTheCrashTableMarksTheGap(t *testing.T) {
 	t.Parallel()
@@ -116,9 +78,10 @@ func TestStepsThatWereNotTriedAreSaidOnce(t *testing.T) {
 
 func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	t.Parallel()
-	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer}}
+	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer, Name: "final dot"}}
 	at := func(fault string, i int) string {
-		c, _ := place{Case: faults.Case{Sends: true}, fault: fault, steps: steps, at: i}.whyMissing(false, "")
+		r := facts.Record{Fault: fault, Breaks: &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: steps[i].Label(), Sends: true}}}}
+		c, _ := whyMissingAt(r.AllCases()[0], false, "")
 		return c.advice
 	}
 	require.Equal(t, useOutbox, at(faults.KilledAfterStep, 0))

@@ -17,32 +17,32 @@ func (t test) summary(result reports.Application) string {
 	if len(t.Baseline) > 0 {
 		noun = "new finding"
 	}
-	var said []string
+	var text []string
 	if len(found) > 0 {
-		said = append(said, worstOf(found, noun))
+		text = append(text, worstOf(found, noun))
 	}
 	if len(found) > 0 && slices.ContainsFunc(known, func(k reports.ApplicationFinding) bool { return k.ID == found[0].ID }) {
 		where := found[0].Example.Name
 		if slices.ContainsFunc(found[0].Example.Accepted, func(c reports.ApplicationCause) bool { return c.Known && c.ID == found[0].ID }) {
 			where += ", at another step"
 		}
-		said = append(said, "It is new under "+where+".")
+		text = append(text, "It is new under "+where+".")
 	}
 	if len(known) > 0 {
-		said = append(said, "The baseline accepts "+worstOf(known, "known finding"))
+		text = append(text, "The baseline accepts "+worstOf(known, "known finding"))
 	}
-	if said = union(said, t.allowed(), t.failedOrders(), t.missedBefore()); len(said) == 0 {
+	if text = union(text, t.allowed(), t.failedOrders(), t.missedBefore()); len(text) == 0 {
 		return ""
 	}
 	switch {
 	case slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool {
 		return len(f.Causes) == 0 && f.Verdict != verify.Pass && f.Verdict != verify.SkippedRun
 	}):
-		said = append(said, "Not every fault could be evaluated.")
+		text = append(text, "Not every fault could be evaluated.")
 	case len(found) == 0 && len(known) > 0:
-		said = append(said, "No new finding.")
+		text = append(text, "No new finding.")
 	}
-	return strings.Join(said, " ")
+	return strings.Join(text, " ")
 }
 
 func worstOf(all []reports.ApplicationFinding, noun string) string {
@@ -60,44 +60,44 @@ func (j *judgement) allowed(classes ...class) int {
 }
 
 func (t test) allowed() string {
-	var said []string
-	for _, l := range limits(t.Settings.Allow) {
+	var text []string
+	for _, l := range limits(t.model) {
 		n, where := 0, []string(nil)
 		for _, j := range t.runs {
 			if own := j.allowed(l.classes...); own > 0 {
-				n, where = n+own, union(where, j.record.name())
+				n, where = n+own, union(where, j.FaultName())
 			}
 		}
 		if n == 1 {
 			l.name = strings.TrimSuffix(l.name, "s")
 		}
 		if n > 0 && l.classes[0] != unavoidable && l.classes[0] != failedOrder {
-			said = append(said, fmt.Sprintf("%d %s (%s)", n, l.name, Some(where)))
+			text = append(text, fmt.Sprintf("%d %s (%s)", n, l.name, Some(where)))
 		}
 	}
-	if len(said) == 0 {
+	if len(text) == 0 {
 		return ""
 	}
-	return "Accepted by allow: " + strings.Join(said, ", ") + "."
+	return "Accepted by allow: " + strings.Join(text, ", ") + "."
 }
 
 // failedOrders names the run in which the mail server has made most orders fail.
-func (t test) failedOrders() (said string) {
+func (t test) failedOrders() (text string) {
 	most := 0
 	for _, j := range t.runs {
 		if n := j.allowed(failedOrder); n > most {
-			most, said = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.record.Orders), j.record.Fault)
+			most, text = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.Orders), j.Fault)
 		}
 	}
-	return said
+	return text
 }
 
 // missedBefore names the faults whose repeat lacks fewer emails than the run that it replaces.
 func (t test) missedBefore() string {
 	n, where := 0, []string(nil)
 	for _, j := range t.runs {
-		if more := j.record.MissedBefore - sum(j.findings, of(absent)); more > 0 {
-			n, where = n+more, append(where, j.record.Fault)
+		if more := j.MissedBefore - sum(j.findings, of(absent)); more > 0 {
+			n, where = n+more, append(where, j.Fault)
 		}
 	}
 	return MissedAtFirst(n, where)

@@ -6,40 +6,41 @@ import (
 	"strings"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 )
 
 // Unclear returns an error if nothing says whether what the runs show is right or wrong.
 func Unclear(l Learned) error {
-	m := ModelOf(l)
+	m := facts.ModelOf(l)
 	if m.Order || m.Expect || len(l.Runs) < 2 {
 		return nil
 	}
-	if len(m.uneven[0])+len(m.uneven[1]) > 0 {
-		return m.runsDiffer()
+	if len(m.Uneven[0])+len(m.Uneven[1]) > 0 {
+		return runsDiffer(m)
 	}
-	var twice [2][]delivery
+	var twice [2][]facts.Delivery
 	for i := range twice {
-		twice[i] = slices.DeleteFunc(m.count(Run(l.Runs[i]).Unswept()).deliveries, func(d delivery) bool {
-			return d.email == nil || len(d.copies) < 2 || d.copies[0].MessageID != "" && d.copies[0].MessageID == d.copies[1].MessageID
+		twice[i] = slices.DeleteFunc(m.Read(facts.Record(l.Runs[i]).Unswept()).Deliveries, func(d facts.Delivery) bool {
+			return d.Email == nil || len(d.Copies) < 2 || d.Copies[0].MessageID != "" && d.Copies[0].MessageID == d.Copies[1].MessageID
 		})
 	}
-	same := slices.EqualFunc(twice[0], twice[1], func(a, b delivery) bool { return a.promise == b.promise && len(a.copies) == len(b.copies) })
-	if len(twice[0]) == 0 || !same || m.SameEmail || m.judgeAll(l, nil).withoutFault().Verdict == verify.Pass {
+	same := slices.EqualFunc(twice[0], twice[1], func(a, b facts.Delivery) bool { return a.Promise == b.Promise && len(a.Copies) == len(b.Copies) })
+	if len(twice[0]) == 0 || !same || m.SameEmail || judgeAll(m, l, nil).withoutFault().Verdict == verify.Pass {
 		return nil
 	}
 	d := twice[0][0]
 	return fmt.Errorf(`in both fault-free runs, %s got %q %d times, with the same text.
 If these are different emails, set same-email to a header that tells them apart (not for Resend), or use order, which gives each
-order its own customer. If not, the application sends emails twice`, d.promise.recipient, d.email.subject, len(d.copies))
+order its own customer. If not, the application sends emails twice`, d.Promise.Recipient, d.Email.Subject, len(d.Copies))
 }
 
-func (m *Model) runsDiffer() error {
+func runsDiffer(m *facts.Model) error {
 	var emails, recipients [2][]string
 	everybody := true
-	for i, promises := range m.uneven {
+	for i, promises := range m.Uneven {
 		for _, p := range promises {
-			emails[i], recipients[i] = append(emails[i], fmt.Sprintf("%s %q", p.recipient, p.subject)), append(recipients[i], p.recipient)
-			everybody = everybody && !slices.ContainsFunc(m.usual[p.recipient], func(q promise) bool { return !slices.Contains(promises, q) })
+			emails[i], recipients[i] = append(emails[i], fmt.Sprintf("%s %q", p.Recipient, p.Subject)), append(recipients[i], p.Recipient)
+			everybody = everybody && !slices.ContainsFunc(m.Usual[p.Recipient], func(q facts.Promise) bool { return !slices.Contains(promises, q) })
 		}
 	}
 	if everybody && len(emails[0]) > 0 && len(emails[1]) > 0 {

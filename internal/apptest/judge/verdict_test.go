@@ -12,6 +12,7 @@ import (
 
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
 )
@@ -35,12 +36,12 @@ func (s *story) pass(d time.Duration) int64 {
 }
 
 // send stores an email for recipients with commas between them. Its header names the last one.
-func (s *story) send(to, subject, text string) *row {
+func (s *story) send(to, subject, text string) *facts.Attempt {
 	from, dot, end := s.pass(time.Millisecond), s.pass(time.Millisecond), s.pass(8*time.Millisecond)
 	recipients := strings.Split(to, ",")
 	for _, recipient := range recipients {
 		id := int64(len(s.Rows) + 1)
-		s.Rows = append(s.Rows, row{
+		s.Rows = append(s.Rows, facts.Attempt{
 			ID: id, Session: from, Transport: "smtp", Sender: "shop@shop.test", Recipient: recipient, Subject: subject,
 			From: from, DotAt: dot, To: end, Stored: true, ReplyWritten: true, Code: 250,
 		})
@@ -59,7 +60,7 @@ func (s *story) loseReply() {
 }
 
 // confirm sends the usual email of a customer.
-func (s *story) confirm(n int) *row {
+func (s *story) confirm(n int) *facts.Attempt {
 	return s.send(customer(n), fmt.Sprint("Order ", n), fmt.Sprint("Thank you for order ", n))
 }
 
@@ -100,7 +101,7 @@ func (s *story) step(ahead time.Duration) {
 // nextDay moves the clock although nothing is awaited, as all runs but the first do.
 func (s *story) nextDay() bool {
 	if s.run > 0 {
-		s.step(Horizon)
+		s.step(facts.Horizon)
 		s.Swept = s.Closed
 	}
 	return s.run > 0
@@ -463,7 +464,7 @@ func TestFindingsWithoutAnyFault(t *testing.T) {
 			s.orders()
 			s.confirmAll()
 			s.Rows = s.Rows[1:]
-			s.step(Horizon)
+			s.step(facts.Horizon)
 			s.each(func(n int) { s.send(customer(n), "How was it?", "Tell us") })
 		}},
 		"one run loses a second email": {"fail lost=1", func(s *story) {
@@ -577,7 +578,7 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 				c.after(s)
 			}
 		})
-		require.Equal(t, c.want, ModelOf(l).ClockMayBeToBlame((*Run)(&r)), name)
+		require.Equal(t, c.want, facts.ModelOf(l).ClockMayBeToBlame((*facts.Record)(&r)), name)
 	}
 }
 

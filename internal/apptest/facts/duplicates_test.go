@@ -1,4 +1,4 @@
-package judge
+package facts
 
 import (
 	"testing"
@@ -13,28 +13,28 @@ import (
 
 func TestEachFaultOfAChainExcusesOneDuplicate(t *testing.T) {
 	at := func(s float64) int64 { return int64(s * float64(time.Second)) }
-	sent := func(s float64, answered bool) row {
-		return row{Recipient: "a@x", Subject: "Order", Transport: "smtp", Stored: true, ReplyWritten: answered, From: at(s), To: at(s + 0.1)}
+	sent := func(s float64, answered bool) Attempt {
+		return Attempt{Recipient: "a@x", Subject: "Order", Transport: "smtp", Stored: true, ReplyWritten: answered, From: at(s), To: at(s + 0.1)}
 	}
 	own := faults.Case{Label: "relay: DELETE", Customers: []string{"a@x"}, From: at(1), To: at(1)}
 	other := faults.Case{Label: "worker: UPDATE", From: at(9), To: at(9)}
 	paused := []application.Event{{At: at(2.2), Process: "worker", What: application.Paused}, {At: at(8.5), Process: "worker", What: application.Resumed}}
 	for name, c := range map[string]struct {
-		rows    []row
+		rows    []Attempt
 		cases   []faults.Case
 		events  []application.Event
 		excused bool // the last copy
 	}{
-		"two faults before the first copy":   {rows: []row{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own, own}, excused: true},
-		"one fault for two duplicates":       {rows: []row{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own}},
-		"a lost reply uses up no fault":      {rows: []row{sent(2, false), sent(3, true), sent(4, true)}, cases: []faults.Case{own}, excused: true},
-		"a fault long after the email":       {rows: []row{sent(2, true), sent(10, true)}, cases: []faults.Case{other}},
-		"the same, but its sender was held":  {rows: []row{sent(2, true), sent(10, true)}, cases: []faults.Case{other}, events: paused, excused: true},
-		"a duplicate from before the faults": {rows: []row{sent(0.1, true), sent(0.5, true)}, cases: []faults.Case{own}},
+		"two faults before the first copy":   {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own, own}, excused: true},
+		"one fault for two duplicates":       {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own}},
+		"a lost reply uses up no fault":      {rows: []Attempt{sent(2, false), sent(3, true), sent(4, true)}, cases: []faults.Case{own}, excused: true},
+		"a fault long after the email":       {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []faults.Case{other}},
+		"the same, but its sender was held":  {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []faults.Case{other}, events: paused, excused: true},
+		"a duplicate from before the faults": {rows: []Attempt{sent(0.1, true), sent(0.5, true)}, cases: []faults.Case{own}},
 	} {
 		h := newHistory(c.rows, c.events)
 		h.cases, h.chained = c.cases, true
-		require.Equal(t, c.excused, h.unavoidable(c.rows[len(c.rows)-2], c.rows[len(c.rows)-1]), name)
+		require.Equal(t, c.excused, h.Unavoidable(c.rows[len(c.rows)-2], c.rows[len(c.rows)-1]), name)
 	}
 }
 
@@ -74,6 +74,44 @@ func TestWhoCouldNotKnowThatTheEmailHadArrived(t *testing.T) {
 		"it got SIGTERM, and left without reading the reply": {first: left, events: []application.Event{event(second+1, application.Terminated)}},
 	} {
 		h := newHistory(append([]ledger.Attempt{c.first, again}, c.more...), c.events)
-		require.Equal(t, c.want, h.unavoidable(c.first, again), name)
+		require.Equal(t, c.want, h.Unavoidable(c.first, again), name)
+	}
+}
+
+func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
+	t.Parallel()
+	at := func(second int) int64 { return int64(time.Duration(second) * time.Second) }
+	web := faults.Case{Label: "web: COMMIT", Customers: []string{"own@x"}, From: at(10), To: at(11)}
+	worker := web
+	worker.Label, worker.Sends = "worker: COMMIT", true
+	broker := faults.Case{Label: "rabbitmq", Sends: true, Queues: 2, From: at(10), To: at(11)}
+	for name, c := range map[string]struct {
+		faults.Case
+		to, transport string
+		copies        []int
+		excused       []bool
+	}{
+		"its own customer, once":            {web, "own@x", "smtp", []int{12, 13, 14}, []bool{true, false}},
+		"another, in the affected process":  {worker, "other@x", "smtp", []int{9, 13, 14}, []bool{true, false}},
+		"another, in another process":       {web, "other@x", "smtp", []int{9, 13}, []bool{false}},
+		"one that was sent long before":     {worker, "other@x", "smtp", []int{5, 13}, []bool{false}},
+		"one that was first sent later":     {worker, "other@x", "smtp", []int{12, 13}, []bool{false}},
+		"a duplicate from before the fault": {worker, "own@x", "smtp", []int{8, 9}, []bool{false}},
+		"two queues in a row":               {broker, "other@x", "smtp", []int{9, 30, 31, 32}, []bool{true, true, false}},
+		"two queues, and sent long before":  {broker, "other@x", "smtp", []int{5, 12, 13}, []bool{false, false}},
+		"an API that removes duplicates":    {worker, "own@x", "resend", []int{9, 13}, []bool{false}},
+	} {
+		var rows []Attempt
+		for _, second := range c.copies {
+			rows = append(rows, Attempt{Recipient: c.to, Transport: c.transport, Stored: true, ReplyWritten: true, From: at(second), To: at(second) + 1})
+		}
+		h := newHistory(rows, nil)
+		h.cases = []faults.Case{c.Case}
+		for i, want := range c.excused {
+			require.Equal(t, want, h.Unavoidable(rows[i], rows[i+1]), "%s, duplicate %d", name, i+1)
+			if c.Queues > 0 && c.excused[0] {
+				require.Equal(t, want, h.excusedByOneOf(rows[i], rows[i+1]), "%s, duplicate %d in a schedule", name, i+1)
+			}
+		}
 	}
 }

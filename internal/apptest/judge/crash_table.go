@@ -6,77 +6,42 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
-
-// stepRow is one step in all runs. Each run learns its own steps, so one may lack it, or count it as #2.
-type stepRow struct {
-	faults.Step
-	id     string
-	labels map[string]string // by fault
-}
-
-// stepRows merges the steps of the runs: one that only a later run has seen stands behind the one that it
-// followed there. runs counts those that have learned steps.
-func stepRows(records []Record) (rows []stepRow, runs int) {
-	for _, r := range records {
-		if r.Breaks == nil || len(r.Breaks.Steps) == 0 {
-			continue
-		}
-		at, before := -1, map[string]int{}
-		runs++
-		for _, s := range r.Breaks.Steps {
-			id, _, _ := strings.Cut(s.Label(), " #")
-			if len(r.Orders) > 0 { // with a workload, steps with the same name are one
-				id += "\n" + s.Detail
-			}
-			before[id]++
-			id += fmt.Sprint("\n", before[id])
-			if i := slices.IndexFunc(rows, func(known stepRow) bool { return known.id == id }); i >= 0 {
-				at = i
-			} else {
-				at++
-				rows = slices.Insert(rows, at, stepRow{s, id, map[string]string{}})
-			}
-			rows[at].labels[r.Fault] = s.Label()
-		}
-	}
-	return rows, runs
-}
 
 // addStepRows returns what was not tested of them. A step that most runs do not have, such as the write of a
 // timer, is shown only if breaking it did harm.
 func addStepRows(result *reports.Application, records []Record) []string {
-	rows, runs := stepRows(records)
-	var untested []gap
+	rows, runs := facts.StepRows(records)
+	var untested []facts.Gap
 	for _, s := range rows {
 		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail}
-		var gaps []gap
-		for i, fault := range StepFaults {
-			label, seen := s.labels[fault]
+		var gaps []facts.Gap
+		for i, fault := range facts.StepFaults {
+			label, seen := s.Labels[fault]
 			c := cell(result.Faults, fault, label)
 			switch {
-			case s.Service == faults.TheMailServer:
+			case s.SendsEmail():
 				c = wholeRun(result.Faults, atFinalDot[i], s.Label())
 			case !seen:
-				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other stepRow) bool { return other.labels[fault] != "" }) {
-					gaps = append(gaps, gap{fault, s.Label(), "that run did not see this step"})
+				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other facts.StepRow) bool { return other.Labels[fault] != "" }) {
+					gaps = append(gaps, facts.Gap{Fault: fault, Label: s.Label(), Why: "that run did not see this step"})
 				}
 			case c.Result == reports.CaseUntried && c.Why != "":
-				gaps = append(gaps, gap{fault, label, c.Why})
+				gaps = append(gaps, facts.Gap{Fault: fault, Label: label, Why: c.Why})
 			}
 			row.Cells = append(row.Cells, c)
 		}
-		if 2*len(s.labels) >= runs || slices.ContainsFunc(row.Cells, harmed) {
+		if 2*len(s.Labels) >= runs || slices.ContainsFunc(row.Cells, harmed) {
 			result.Steps, untested = append(result.Steps, row), append(untested, gaps...)
 		}
 	}
 	for _, r := range records {
-		untested = append(untested, (*Run)(&r).uncancelled()...)
+		untested = append(untested, (*facts.Record)(&r).UncancelledSteps()...)
 	}
-	return sayGaps(untested, records)
+	return describeGaps(untested, records)
 }
 
 func harmed(c reports.ApplicationCase) bool {
@@ -88,10 +53,9 @@ var atFinalDot = []string{"killed-before-storing", "killed-after-storing", "repl
 
 // addCrashTable puts together the cases of all runs, and says what they have not tested.
 func addCrashTable(result *reports.Application, records []Record) {
-	var steps []faults.Step
 	var services, untested []string
 	for _, r := range records {
-		if Watched(r.Fault) && r.Inapplicable && r.Breaks == nil {
+		if facts.Watched(r.Fault) && r.Inapplicable && r.Breaks == nil {
 			untested = append(untested, "the gap between an order and its email ("+r.Skipped+")")
 		}
 		if r.Breaks == nil {
@@ -100,7 +64,6 @@ func addCrashTable(result *reports.Application, records []Record) {
 		if len(r.Orders) == 0 && r.Skipped == "" && r.Schedule == nil {
 			untested = append(untested, "the gap between an order and its email ("+NoOrder+")")
 		}
-		steps = append(steps, r.Breaks.Steps...)
 		for _, why := range r.Breaks.Unseen {
 			untested = append(untested, "steps that the proxy could not read ("+why+")")
 		}
@@ -108,12 +71,14 @@ func addCrashTable(result *reports.Application, records []Record) {
 			if c.Untried != "" && (len(r.Breaks.Steps) == 0 || r.Skipped != "") { // the others are in the rows
 				untested = append(untested, fmt.Sprintf("%s at %s (%s)", r.Fault, c.Label, c.Untried))
 			}
-			if slices.Contains(ServiceFaults, r.Fault) && !slices.Contains(services, c.Label) {
+			if slices.Contains(facts.ServiceFaults, r.Fault) && !slices.Contains(services, c.Label) {
 				services = append(services, c.Label)
 			}
 		}
 	}
-	if len(steps) > 0 && slices.ContainsFunc(records, func(r Record) bool { return len(r.Orders) > 0 }) && !slices.ContainsFunc(steps, faults.Step.InDatabase) {
+	steps, _ := facts.StepRows(records)
+	ordered := slices.ContainsFunc(records, func(r Record) bool { return len(r.Orders) > 0 })
+	if len(steps) > 0 && ordered && !slices.ContainsFunc(steps, facts.StepRow.InDatabase) {
 		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
 	}
 	for _, text := range append(untested, addStepRows(result, records)...) {
@@ -123,7 +88,7 @@ func addCrashTable(result *reports.Application, records []Record) {
 	}
 	for _, name := range services {
 		row := reports.ApplicationCrashRow{Name: name}
-		for _, fault := range ServiceFaults {
+		for _, fault := range facts.ServiceFaults {
 			row.Cells = append(row.Cells, cell(result.Faults, fault, name))
 		}
 		result.Services = append(result.Services, row)
@@ -149,11 +114,49 @@ func wholeRun(all []reports.ApplicationFault, fault, label string) reports.Appli
 		return c
 	}
 	f := all[i]
-	when := func(so bool, result string) string { return map[bool]string{true: result}[so] }
+	when := func(ok bool, result string) string { return map[bool]string{true: result}[ok] }
 	c.Fault, c.Why = fault, f.Text
 	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, reports.CaseMissing),
 		when(f.Unusable > 0, reports.CaseUnusable),
 		when(f.Avoidable+f.Again > 0, reports.CaseAvoidable), when(f.Verdict == verify.Undecided, reports.CaseUndecided),
 		when(f.Unavoidable > 0, reports.CaseTwice), reports.CaseSafe)
 	return c
+}
+
+// describeGaps says each reason once for the faults that have missed the same steps. A job queue can have twenty steps.
+func describeGaps(gaps []facts.Gap, records []Record) (text []string) {
+	var (
+		order  []facts.Gap // without labels
+		labels = map[facts.Gap][]string{}
+		orders int
+	)
+	for _, g := range gaps {
+		key := facts.Gap{Fault: g.Fault, Why: g.Why}
+		if labels[key] == nil {
+			order = append(order, key)
+		}
+		labels[key] = append(labels[key], g.Label)
+	}
+	for _, r := range facts.RecordsOf(records) {
+		if left := labels[facts.Gap{Fault: r.Fault, Why: facts.NoCustomerLeft}]; left != nil {
+			orders = max(orders, r.OrdersNeeded(len(left)))
+		}
+	}
+	for len(order) > 0 {
+		first := order[0]
+		var names []string
+		order = slices.DeleteFunc(order, func(g facts.Gap) bool {
+			same := g.Why == first.Why && slices.Equal(labels[g], labels[first])
+			if same {
+				names = append(names, g.Fault)
+			}
+			return same
+		})
+		why := first.Why
+		if why == facts.NoCustomerLeft {
+			why += fmt.Sprintf(" to at least %d", orders)
+		}
+		text = append(text, fmt.Sprintf("%s at %s (%s)", strings.Join(names, ", "), Some(labels[first]), why))
+	}
+	return text
 }

@@ -1,4 +1,4 @@
-package judge
+package facts
 
 import (
 	"regexp"
@@ -12,62 +12,62 @@ var role = regexp.MustCompile(`^(?:admins?|administrator|root|ops|operators?|onc
 // findStaff looks for the recipients that are no customers: those who get a copy of the customers'
 // emails, or notices of a kind that customers do not get. Whom order or expect names is a customer
 // whatever is found here.
-func (m *Model) findStaff(runs [2]map[string][]*email) {
+func (m *Model) findStaff(runs [2]map[string][]*Email) {
 	for i, run := range runs {
 		var counts []int
-		readers := map[string]int{} // of each shape
+		recipients := map[string]int{} // of each shape
 		for _, emails := range run {
-			counts = append(counts, copies(emails))
+			counts = append(counts, Copies(emails))
 			seen := map[string]bool{}
 			for _, e := range emails {
-				if !seen[e.shape] {
-					seen[e.shape], readers[e.shape] = true, readers[e.shape]+1
+				if !seen[e.Shape] {
+					seen[e.Shape], recipients[e.Shape] = true, recipients[e.Shape]+1
 				}
 			}
 		}
 		slices.Sort(counts)
 		for recipient, emails := range run {
-			n, many := copies(emails), len(run) > several
-			often := many && n >= several*counts[len(counts)/2]
-			ownKinds := many && !slices.ContainsFunc(emails, func(e *email) bool { return readers[e.shape] > max(1, len(run)/several) })
-			changing := n != copies(runs[1-i][recipient]) && n+copies(runs[1-i][recipient]) > several
+			n, many := Copies(emails), len(run) > Several
+			often := many && n >= Several*counts[len(counts)/2]
+			ownKinds := many && !slices.ContainsFunc(emails, func(e *Email) bool { return recipients[e.Shape] > max(1, len(run)/Several) })
+			changing := n != Copies(runs[1-i][recipient]) && n+Copies(runs[1-i][recipient]) > Several
 			switch {
 			case ridesAlong(recipient, run), often && (m.Expect || copiesOthers(recipient, run)), m.Expect && role.MatchString(recipient),
 				ownKinds && (often || changing || role.MatchString(recipient) || insider(emails[0], run)):
-				m.staff[recipient] = true
-			case ownKinds && readers[emails[0].shape] == 1 && 2*len(readers) < len(run):
+				m.IsStaff[recipient] = true
+			case ownKinds && recipients[emails[0].Shape] == 1 && 2*len(recipients) < len(run):
 				for _, e := range emails {
-					m.lone = append(m.lone, kind(e.shape))
+					m.lone = append(m.lone, Kind(e.Shape))
 				}
 			}
 		}
 	}
 }
 
-func copies(emails []*email) (n int) {
+func Copies(emails []*Email) (n int) {
 	for _, e := range emails {
-		n += len(e.copies)
+		n += len(e.Copies)
 	}
 	return n
 }
 
 // insider reports whether an email goes to the domain of its sender, although most others do not.
-func insider(e *email, run map[string][]*email) bool {
-	_, domain, _ := strings.Cut(strings.ToLower(e.copies[0].Sender), "@")
+func insider(e *Email, run map[string][]*Email) bool {
+	_, domain, _ := strings.Cut(strings.ToLower(e.Copies[0].Sender), "@")
 	n := 0
 	for recipient := range run {
 		if strings.HasSuffix(recipient, "@"+domain) {
 			n++
 		}
 	}
-	return strings.HasSuffix(e.recipient, "@"+domain) && several*n <= len(run)
+	return strings.HasSuffix(e.Recipient, "@"+domain) && Several*n <= len(run)
 }
 
 // ridesAlong reports whether each email of a recipient also went to somebody who gets far fewer.
-func ridesAlong(recipient string, run map[string][]*email) bool {
-	n := copies(run[recipient])
+func ridesAlong(recipient string, run map[string][]*Email) bool {
+	n := Copies(run[recipient])
 	for _, e := range run[recipient] {
-		if !slices.ContainsFunc(e.with, func(other string) bool { return 2*copies(run[other]) <= n }) {
+		if !slices.ContainsFunc(e.With, func(other string) bool { return 2*Copies(run[other]) <= n }) {
 			return false
 		}
 	}
@@ -75,16 +75,16 @@ func ridesAlong(recipient string, run map[string][]*email) bool {
 }
 
 // copiesOthers reports whether a recipient gets, by itself, a copy of an email of most others.
-func copiesOthers(recipient string, run map[string][]*email) bool {
+func copiesOthers(recipient string, run map[string][]*Email) bool {
 	own := map[string]bool{}
 	for _, e := range run[recipient] {
-		own[e.content.Text] = true
+		own[e.Content.Text] = true
 	}
 	n := 0
 	for other, emails := range run {
-		if other != recipient && slices.ContainsFunc(emails, func(e *email) bool { return own[e.content.Text] }) {
+		if other != recipient && slices.ContainsFunc(emails, func(e *Email) bool { return own[e.Content.Text] }) {
 			n++
 		}
 	}
-	return 2*n > len(run) && copies(run[recipient]) >= n
+	return 2*n > len(run) && Copies(run[recipient]) >= n
 }

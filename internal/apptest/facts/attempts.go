@@ -1,0 +1,131 @@
+package facts
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"mailproof/fakes/ledger"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
+)
+
+// Attempt is one attempt to hand over an email to one recipient.
+type Attempt = ledger.Attempt
+
+// Transaction is the same for the rows of all recipients of one attempt.
+type Transaction struct {
+	transport, hash string
+	session, dot    int64
+}
+
+func TransactionOf(a Attempt) Transaction {
+	return Transaction{a.Transport, a.BodyHash, a.Session, a.DotAt}
+}
+
+func RecipientOf(a Attempt) string { return strings.ToLower(a.Recipient) }
+
+func ByTime(a, b Attempt) int { return cmp.Compare(a.From, b.From) }
+
+func IsSMS(subject string) bool { return strings.HasPrefix(subject, application.SMS) }
+
+// Misled reports whether a reply said that a stored email had failed.
+func Misled(a Attempt) bool { return a.HTTP() && a.Stored && a.Code >= 500 }
+
+// FailedInBatch reports whether an email failed inside a reply with status 200.
+func FailedInBatch(a Attempt) bool {
+	return a.HTTP() && a.Code >= 400 && strings.HasPrefix(a.Reply, "200")
+}
+
+// Permanent reports whether a server has refused an attempt by itself, and would refuse the same one again.
+func Permanent(a Attempt) bool {
+	if a.Fault != "" {
+		return false
+	}
+	if !a.HTTP() {
+		return a.Code/100 == 5
+	}
+	return a.Code/100 == 4 && a.Code != 408 && a.Code != 429 && !strings.Contains(a.Reply, "concurrent_idempotent_requests")
+}
+
+// Event is something that happened to a process, a service or a step of the application.
+type Event struct {
+	At      int64
+	Process string
+	Kind    EventKind
+}
+
+// EventKind completes a sentence that begins with the name of the process.
+type EventKind string
+
+// The kinds on which a verdict depends.
+const (
+	started    EventKind = "started"
+	Killed     EventKind = application.Killed
+	Terminated EventKind = application.Terminated
+	Paused     EventKind = application.Paused
+)
+
+// History is the attempts and events of a run, from which follows what a sender could know.
+type History struct {
+	Attempts      []Attempt            // by beginning
+	AttemptsTo    map[string][]Attempt // the same for each recipient
+	ProcessEvents []Event
+	Parallel      int // max number of emails in progress at the same time
+
+	events         []application.Event
+	repeatedOrders []record.Repeat
+	cases          []faults.Case // of a fault that breaks steps or services
+	chained        bool          // the cases are those of a schedule
+}
+
+func newHistory(rows []Attempt, events []application.Event) *History {
+	h := &History{Attempts: slices.SortedStableFunc(slices.Values(rows), ByTime), AttemptsTo: map[string][]Attempt{}, events: events}
+	for _, e := range events {
+		h.ProcessEvents = append(h.ProcessEvents, Event{e.At, e.Process, EventKind(e.What)})
+	}
+	open := map[int64]int64{} // the end of each session's latest attempt
+	for _, a := range h.Attempts {
+		h.AttemptsTo[RecipientOf(a)] = append(h.AttemptsTo[RecipientOf(a)], a)
+		open[a.Session] = cmp.Or(a.To, math.MaxInt64)
+		for session, end := range open {
+			if end <= a.From && session != a.Session {
+				delete(open, session)
+			}
+		}
+		h.Parallel = max(h.Parallel, len(open))
+	}
+	return h
+}
+
+// GotReply reports whether the sender was there when the reply to an attempt was written.
+func (*History) GotReply(a Attempt) bool { return a.ReplyWritten && !a.PeerGone }
+
+// Happened reports whether a process had one of the events between two instants.
+func (h *History) Happened(from, to int64, kinds ...EventKind) bool {
+	return slices.ContainsFunc(h.ProcessEvents, func(e Event) bool { return e.At >= from && e.At <= to && slices.Contains(kinds, e.Kind) })
+}
+
+// Ever reports whether a process had one of the events.
+func (h *History) Ever(kinds ...EventKind) bool { return h.Happened(0, math.MaxInt64, kinds...) }
+
+// Routine reports whether an event is a start that follows no other event of its process, as those of a cron job.
+func (h *History) Routine(start Event) bool {
+	for _, e := range slices.Backward(h.ProcessEvents) {
+		if e.At < start.At && e.Process == start.Process {
+			return start.Kind == started && e.Kind == started
+		}
+	}
+	return start.Kind == started
+}
+
+// LackedReset reports whether a MAIL inside a transaction explains a missing email. That MAIL names no recipient.
+// So for an email with attempts of its own, it does only if nothing has arrived since.
+func (h *History) LackedReset(attempts []Attempt) bool {
+	return slices.ContainsFunc(h.AttemptsTo[""], func(nested Attempt) bool {
+		return !nested.HTTP() && nested.Code == 503 && nested.Fault == "" &&
+			(len(attempts) == 0 || !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && a.From > nested.From }))
+	})
+}

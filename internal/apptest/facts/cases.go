@@ -1,0 +1,268 @@
+package facts
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/harness/faults"
+	"mailproof/internal/apptest/record"
+)
+
+// Case is one step or service that a fault breaks, or one chain of a schedule.
+type Case struct {
+	faults.Case
+	fault string
+	steps []faults.Step // all of an order
+	at    int           // in steps; -1 for a service or a chain
+	story string        // of a chain
+}
+
+// AllCases includes those that were not tried.
+func (r *Record) AllCases() (all []Case) {
+	if r.Breaks == nil {
+		return nil
+	}
+	for _, c := range r.Breaks.Cases {
+		at := slices.IndexFunc(r.Breaks.Steps, func(s faults.Step) bool { return s.Label() == c.Label })
+		all = append(all, Case{Case: c, fault: r.Fault, steps: r.Breaks.Steps, at: at})
+	}
+	return all
+}
+
+func (r *Record) injectedCases() []Case {
+	return slices.DeleteFunc(r.AllCases(), func(c Case) bool { return c.Untried != "" })
+}
+
+// Met reports whether a customer's order met the case.
+func (p Case) Met(recipient string) bool { return met(p.Customers, recipient) }
+
+// AtStep is false for a service or a chain.
+func (p Case) AtStep() bool { return p.at >= 0 }
+
+// StepName is that of the broken step, without the number that tells equal ones apart.
+func (p Case) StepName() string { return unnumbered(p.steps[p.at].Name) }
+
+// InOrder reports whether the broken step is one of the process that takes the orders.
+func (p Case) InOrder() bool { return p.AtStep() && !p.Backlog && p.Process() == p.steps[0].Process }
+
+// Slow reports whether the step was only delayed.
+func (p Case) Slow() bool { return p.fault == faults.StepSlow }
+
+// DelaysCommit reports whether the case held back what an order writes to its database.
+func (p Case) DelaysCommit() bool { return p.Slow() && p.InOrder() && p.steps[p.at].InDatabase() }
+
+// FirstStep reports whether no step of an order was seen before the broken one.
+func (p Case) FirstStep() bool { return p.at == 0 }
+
+func unnumbered(step string) string {
+	name, _, _ := strings.Cut(step, " #")
+	return name
+}
+
+func met(customers []string, recipient string) bool {
+	return slices.ContainsFunc(customers, func(customer string) bool { return strings.EqualFold(customer, recipient) })
+}
+
+// CaseOf returns the case that met a customer's order.
+func (r *Record) CaseOf(recipient string) (Case, bool) {
+	if r.Schedule != nil {
+		return r.caseOfChain(recipient)
+	}
+	for _, c := range r.injectedCases() {
+		if met(c.Customers, recipient) {
+			return c, true
+		}
+	}
+	return Case{}, false
+}
+
+// LastCaseBefore returns the last case that began before a customer's order, or else the first one.
+func (r *Record) LastCaseBefore(recipient string) Case {
+	cases := r.injectedCases()
+	last, i := cases[0], slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient })
+	for _, c := range cases {
+		if i < 0 || c.From <= r.Orders[i].From {
+			last = c
+		}
+	}
+	return last
+}
+
+// SuspectCases are the cases of a workload that may have lost an email which none of them is known to have met.
+func (r *Record) SuspectCases() []Case {
+	if len(r.Orders) > 0 {
+		return nil
+	}
+	return r.injectedCases()
+}
+
+// neighbour returns the step before (-1) or after (1) this one in the same process.
+func (p Case) neighbour(direction int) (faults.Step, bool) {
+	for i := p.at + direction; i >= 0 && i < len(p.steps); i += direction {
+		if p.steps[i].Process == p.steps[p.at].Process {
+			return p.steps[i], true
+		}
+	}
+	return faults.Step{}, false
+}
+
+// String says what happened. A kill after one step and one before the next have the same words.
+func (p Case) String() string {
+	if p.story != "" {
+		return p.story
+	}
+	if p.at < 0 {
+		return p.Label + " " + faults.ServiceIs(p.fault)
+	}
+	s := p.steps[p.at]
+	switch p.fault {
+	case faults.KilledBeforeStep:
+		if before, ok := p.neighbour(-1); ok {
+			return fmt.Sprintf("%s is killed between %s and %s", s.Process, before.Name, s.Name)
+		}
+		return fmt.Sprintf("%s is killed before %s", s.Process, s.Name)
+	case faults.KilledAfterStep:
+		if next, ok := p.neighbour(1); ok {
+			return fmt.Sprintf("%s is killed between %s and %s", s.Process, s.Name, next.Name)
+		}
+		return fmt.Sprintf("%s is killed after %s", s.Process, s.Name)
+	case faults.StepReplyLost:
+		return fmt.Sprintf("%s gets no reply to %s", s.Process, s.Name)
+	case faults.StepFails:
+		return fmt.Sprintf("%s of %s fails", s.Name, s.Process)
+	}
+	return fmt.Sprintf("%s of %s is slow", s.Name, s.Process)
+}
+
+// BeforeQueue reports whether the case came after the order's write to its database, and before a queue had its job.
+func (p Case) BeforeQueue() bool {
+	enqueue := slices.IndexFunc(p.steps, func(s faults.Step) bool { return !s.InDatabase() })
+	if enqueue <= 0 || p.steps[enqueue].Service == faults.TheMailServer || p.steps[enqueue].Process != p.steps[0].Process {
+		return false
+	}
+	return p.at < enqueue || p.at == enqueue && (p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails)
+}
+
+// Process is that of the broken step, "" for a service or a chain.
+func (p Case) Process() string {
+	if p.at < 0 {
+		return ""
+	}
+	return p.steps[p.at].Process
+}
+
+// CutShort reports whether the case may have kept its process from one of its steps.
+func (p Case) CutShort() bool {
+	_, more := p.neighbour(1)
+	return more || p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails || p.steps[p.at].NoReply
+}
+
+var (
+	StepFaults    = []string{faults.KilledBeforeStep, faults.KilledAfterStep, faults.StepReplyLost, faults.StepFails, faults.StepSlow}
+	ServiceFaults = []string{faults.ServiceRestarted, faults.ServiceUnreachable, faults.ServicePaused}
+)
+
+// Watched reports whether a fault needs the services behind proxies.
+func Watched(fault string) bool {
+	return slices.Contains(StepFaults, fault) || slices.Contains(ServiceFaults, fault) || fault == faults.CancelledAtStep
+}
+
+// Chains returns those of a schedule in which a fault took effect.
+func (r *Record) Chains() []faults.Met {
+	if r.Breaks == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.Breaks.Chains), func(m faults.Met) bool { return len(m.Faults) == 0 })
+}
+
+// ChainOf returns the chain that met a customer's order. With a workload, the last one may have met each.
+func (r *Record) ChainOf(recipient string) (faults.Met, bool) {
+	for _, m := range slices.Backward(r.Chains()) {
+		if len(r.Orders) == 0 || met(m.Customers, recipient) {
+			return m, true
+		}
+	}
+	return faults.Met{}, false
+}
+
+// caseOfChain is a whole chain as one case.
+func (r *Record) caseOfChain(recipient string) (Case, bool) {
+	m, ok := r.ChainOf(recipient)
+	if !ok {
+		return Case{}, false
+	}
+	p := Case{Case: faults.Case{Customers: m.Customers, From: m.Faults[0].From}, at: -1, story: m.Story()}
+	for _, c := range r.injectedCases() {
+		p.Committed = append(p.Committed, c.Committed...)
+	}
+	for _, f := range m.Faults {
+		p.From, p.To = min(p.From, f.From), max(p.To, f.To)
+	}
+	return p, true
+}
+
+// Gap is a step that a fault has not met.
+type Gap struct{ Fault, Label, Why string }
+
+// UncancelledSteps returns the steps at which nobody cancelled.
+func (r *Record) UncancelledSteps() (gaps []Gap) {
+	if r.Breaks == nil {
+		return nil
+	}
+	for _, text := range r.Breaks.Uncancelled {
+		process, rest, _ := strings.Cut(text, ": ")
+		step, why, _ := strings.Cut(rest, ": ")
+		gaps = append(gaps, Gap{r.Fault, process + ": " + step, why})
+	}
+	return gaps
+}
+
+// StepRow is one step in all runs. Each run learns its own steps, so one may lack it, or count it as #2.
+type StepRow struct {
+	faults.Step
+	id     string
+	Labels map[string]string // by fault
+}
+
+// SendsEmail reports whether the step is the hand-over to the mail server.
+func (s StepRow) SendsEmail() bool { return s.Service == faults.TheMailServer }
+
+// NoCustomerLeft is the reason of a gap that more orders would close.
+const NoCustomerLeft = faults.NoCustomerLeft
+
+// OrdersNeeded is how many orders a run must have to try some more steps.
+func (r *Record) OrdersNeeded(steps int) int {
+	if r.Fault == faults.CancelledAtStep {
+		steps++ // the customer who is rejected, and does not cancel
+	}
+	return len(r.Orders) + steps
+}
+
+// StepRows merges the steps of the runs: one that only a later run has seen stands behind the one that it
+// followed there. runs counts those that have learned steps.
+func StepRows(records []record.Record) (rows []StepRow, runs int) {
+	for _, r := range records {
+		if r.Breaks == nil || len(r.Breaks.Steps) == 0 {
+			continue
+		}
+		at, before := -1, map[string]int{}
+		runs++
+		for _, s := range r.Breaks.Steps {
+			id := unnumbered(s.Label())
+			if len(r.Orders) > 0 { // with a workload, steps with the same name are one
+				id += "\n" + s.Detail
+			}
+			before[id]++
+			id += fmt.Sprint("\n", before[id])
+			if i := slices.IndexFunc(rows, func(known StepRow) bool { return known.id == id }); i >= 0 {
+				at = i
+			} else {
+				at++
+				rows = slices.Insert(rows, at, StepRow{s, id, map[string]string{}})
+			}
+			rows[at].Labels[r.Fault] = s.Label()
+		}
+	}
+	return rows, runs
+}

@@ -1,0 +1,157 @@
+package facts
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
+)
+
+// RecordingTime is how long after a reply a sender may take to note it. If it is killed within that time,
+// the duplicate that follows is unavoidable.
+const RecordingTime = 2 * time.Second
+
+// Unavoidable reports whether the sender could not know that the first attempt had stored the
+// email. Either the reply was lost, or the sender was killed before it could record it. A pause
+// that lasted until the second attempt counts too.
+func (h *History) Unavoidable(first, second Attempt) bool {
+	if first.Transport == "resend" {
+		return false // with the same Idempotency-Key, there is no second copy
+	}
+	switch {
+	case outcomeHidden(first):
+		return true
+	case len(h.cases) == 0:
+		return h.Interrupted(first, second)
+	case h.chained:
+		return h.excusedByOneOf(first, second)
+	}
+	return h.excusedByCase(first, second)
+}
+
+// outcomeHidden reports whether the reply to an attempt was lost, or said the opposite of what happened.
+func outcomeHidden(a Attempt) bool { return !a.ReplyWritten && !a.PeerGone && a.To != 0 || Misled(a) }
+
+// Interrupted reports whether a kill or a pause kept the sender from noting the first attempt.
+func (h *History) Interrupted(first, second Attempt) bool {
+	for i, e := range h.events {
+		if e.At < first.From {
+			continue
+		}
+		switch e.What {
+		case application.Killed:
+			// The event is noted when the process is gone. Its other workers may be quicker than that.
+			if e.At > second.From+RecordingTime.Nanoseconds() || e.At > second.From && !first.PeerGone {
+				continue
+			}
+			if first.To == 0 || e.At < first.To || (e.At-first.To < RecordingTime.Nanoseconds() && (first.PeerGone || !h.MovedOn(first, e.At))) {
+				return true
+			}
+		case application.Paused:
+			if e.At <= second.From && second.From < h.resumed(i) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// AllOutcomesKnown reports whether every sender could know the outcome of each email.
+func (h *History) AllOutcomesKnown() bool {
+	return !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && !h.GotReply(a) }) &&
+		!h.Ever(Killed, Paused) && len(h.cases) == 0
+}
+
+// MovedOn reports whether the sender began the next email after an attempt, before it was killed:
+// then it had the time to note the reply.
+func (h *History) MovedOn(a Attempt, killed int64) bool {
+	later := map[Transaction]bool{}
+	for _, other := range h.Attempts {
+		if other.From >= a.To && other.From < killed {
+			later[TransactionOf(other)] = true
+		}
+	}
+	return len(later) >= h.Parallel
+}
+
+// resumed is when the process of a pause was continued.
+func (h *History) resumed(pause int) int64 {
+	for _, e := range h.events[pause:] {
+		if e.What == application.Resumed && e.Process == h.events[pause].Process {
+			return e.At
+		}
+	}
+	return math.MaxInt64
+}
+
+// reconnectTime is how long after a service is back a client may still find its connection closed.
+const reconnectTime = 5 * time.Second
+
+// excusedByCase reports whether a duplicate is one that a case excuses for an email in progress: see [excuses].
+func (h *History) excusedByCase(first, second Attempt) bool {
+	copies := slices.DeleteFunc(slices.Clone(h.AttemptsTo[RecipientOf(first)]), func(a Attempt) bool {
+		return !a.Stored || a.From >= first.From || Shape(a.Subject) != Shape(first.Subject)
+	})
+	copies = append(copies, first)
+	return slices.ContainsFunc(h.cases, func(c faults.Case) bool {
+		if record.BrokeService(c) {
+			c.To += reconnectTime.Nanoseconds()
+		}
+		at := len(copies) - 1 // the copy that the case has met
+		for at > 0 && copies[at].From >= c.From {
+			at--
+		}
+		a := copies[at]
+		sending := (c.Backlog || c.Sends && a.From <= c.To) && (a.To == 0 || Since(c.From, a.To) < RecordingTime)
+		return second.From >= c.From && len(copies)-at <= maxExcused(c) && (sending || met(c.Customers, RecipientOf(first))) && !h.byRetry(c, first, second)
+	})
+}
+
+// maxExcused is how many duplicates of an email a case excuses. Each queue of a broker may deliver it again.
+func maxExcused(c faults.Case) int { return max(1, c.Queues) }
+
+// excusedByOneOf reports whether each duplicate up to this one has an excuse of its own. Faults that overlap
+// may cause their duplicates in any order, and long after they have ended.
+func (h *History) excusedByOneOf(first, second Attempt) bool {
+	copies := slices.DeleteFunc(slices.Clone(h.AttemptsTo[RecipientOf(first)]), func(a Attempt) bool {
+		return !a.Stored || a.From > first.From || a.Subject != first.Subject
+	})
+	copies = append(copies, second)
+	var left []faults.Case
+	for _, c := range h.cases {
+		left = append(left, slices.Repeat([]faults.Case{c}, min(maxExcused(c), len(copies)))...)
+	}
+	excused := false
+	for i := 1; i < len(copies); i++ {
+		if excused = outcomeHidden(copies[i-1]) || h.Interrupted(copies[i-1], copies[i]); excused {
+			continue
+		}
+		at := slices.IndexFunc(left, func(c faults.Case) bool { return c.From <= copies[i].From && h.inProgress(c, copies[:i]) })
+		if excused = at >= 0; excused {
+			left = slices.Delete(left, at, at+1)
+		}
+	}
+	return excused
+}
+
+// inProgress reports whether a case met an email. The time in which its sender may note the reply does not
+// pass while something else is broken.
+func (h *History) inProgress(c faults.Case, copies []Attempt) bool {
+	if record.BrokeService(c) {
+		c.To += reconnectTime.Nanoseconds()
+	}
+	return met(c.Customers, RecipientOf(copies[0])) || slices.ContainsFunc(copies, func(a Attempt) bool {
+		return (c.Backlog || a.From <= c.To) && (a.To == 0 || Healthy(h.events, a.To, c.From) < RecordingTime)
+	})
+}
+
+// byRetry reports whether a duplicate followed the retry of its order, and a broken step is no excuse for it: the
+// step was not the sender's, came before the first copy, or belonged to a later email.
+func (h *History) byRetry(c faults.Case, first, second Attempt) bool {
+	p, retried := LastRepeat(h.repeatedOrders, RecipientOf(first), second.From)
+	ofLater := !met(c.Customers, p.Email) && h.MovedOn(first, c.From) && Since(second.From, p.To) < RecordingTime
+	return retried && !record.BrokeService(c) && (!c.Sends || first.From > c.To || ofLater)
+}

@@ -1,0 +1,217 @@
+package facts
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"mailproof/internal/apptest/record"
+)
+
+// maxOpened limits the copies of one email that are opened.
+const maxOpened = 10
+
+// Use is an email that its customer must be able to use, and what the command open made of it.
+type Use struct {
+	Delivery
+	AllCopies []Attempt     // the copies, by time
+	Opens     []record.Open // by time
+	works     bool
+}
+
+func worked(o record.Open) bool { return o.Failed == "" }
+
+func (u Use) Failed() bool { return len(u.Opens) > 0 && !u.works }
+
+func (u Use) newest() Attempt { return u.AllCopies[len(u.AllCopies)-1] }
+
+func (u Use) Last() record.Open { return u.Opens[len(u.Opens)-1] }
+
+// Tries are those of one copy.
+func (u Use) Tries(id int64) []record.Open {
+	return slices.DeleteFunc(slices.Clone(u.Opens), func(o record.Open) bool { return o.Row != id })
+}
+
+// Uses leaves out the emails that an application may revoke: those of orders that were cancelled, that
+// expect no longer lists, or that a later order has replaced.
+func (r *Run) Uses() (all []Use) {
+	if !r.Open {
+		return nil
+	}
+	arrived := r.Arrived()
+	slices.SortStableFunc(arrived, func(a, b Delivery) int { return ByTime(a.Copies[0], b.Copies[0]) })
+	for _, d := range arrived {
+		customer := d.Promise.Recipient
+		if _, cancelled := r.CancelOf(customer); cancelled || r.Expect && d.Optional {
+			continue
+		}
+		orders := r.ordersUntil(customer, d.Copies[0].From)
+		i := slices.IndexFunc(all, func(u Use) bool {
+			return u.Promise.Recipient == customer && (u.Name() == d.Name() || len(orders) != 1 && r.OneKind(u.Name(), d.Name()))
+		})
+		switch {
+		case i < 0:
+			all = append(all, Use{Delivery: d, AllCopies: d.Copies})
+		case len(orders) > 1 && orders[len(orders)-1].From > all[i].newest().From:
+			all[i] = Use{Delivery: d, AllCopies: d.Copies}
+		default: // nothing says which of the two holds
+			all[i].AllCopies = slices.SortedStableFunc(slices.Values(slices.Concat(all[i].AllCopies, d.Copies)), ByTime)
+		}
+	}
+	all = slices.DeleteFunc(all, func(u Use) bool { // a later order may replace the token although its own email has not come
+		orders := r.ordersUntil(u.Promise.Recipient, r.Closed)
+		return len(orders) > 1 && orders[len(orders)-1].From > u.newest().From
+	})
+	r.addOpens(all)
+	return all
+}
+
+func (r *Record) ordersUntil(customer string, at int64) (own []record.Order) {
+	for _, o := range r.Orders {
+		if o.Email == customer && o.From <= at {
+			own = append(own, o)
+		}
+	}
+	if p, _ := LastRepeat(r.Repeats, customer, at); p.InPlaceOf != "" {
+		own = append(own, p.Order)
+	}
+	return own
+}
+
+// addOpens also counts an email as working if its link or code worked in another one: it may work only once.
+func (r *Record) addOpens(all []Use) {
+	of, spent := map[int64]*Use{}, map[[2]string]bool{}
+	for i, u := range all {
+		for _, a := range u.AllCopies {
+			of[a.ID] = &all[i]
+		}
+	}
+	for _, o := range r.Opens {
+		if u := of[o.Row]; u != nil {
+			value := [2]string{u.Promise.Recipient, strings.TrimSpace(o.Link + " " + o.Code)}
+			u.Opens, u.works = append(u.Opens, o), u.works || worked(o) || spent[value]
+			spent[value] = spent[value] || worked(o) && value[1] != ""
+		}
+	}
+}
+
+// OneKind compares two subjects.
+func (m *Model) OneKind(a, b string) bool {
+	if a == b || !m.Opened.severalKinds {
+		return true
+	}
+	a, b = Shape(a), Shape(b)
+	return a == b || slices.ContainsFunc(m.Kinds, func(k Kind) bool { return k.Telling() && k.Fits(a) && k.Fits(b) })
+}
+
+// opened is what the command open has shown without a fault.
+type opened struct {
+	severalKinds bool // a customer gets more than one email
+	// Usable has a subject of each kind that has worked, unusable an email of each other kind.
+	Usable    []string
+	Unusable  []Use
+	Lifetimes []record.Lifetime
+	// followUps are the emails that opening causes, by the shapes of their subject and text.
+	followUps map[[2]string]bool
+}
+
+func (m *Model) IsUsable(subject string) bool {
+	return slices.ContainsFunc(m.Opened.Usable, func(other string) bool { return m.OneKind(subject, other) })
+}
+
+func (m *Model) learnOpens(runs []*Record) {
+	if !m.Open {
+		return
+	}
+	o := &m.Opened
+	for _, promises := range m.Usual {
+		o.severalKinds = o.severalKinds || len(promises) > 1
+	}
+	var all []Use
+	for _, r := range runs {
+		uses := m.Read(r.Unswept()).Uses()
+		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, r.Survived(uses)...)
+	}
+	for _, u := range all {
+		if u.works && !m.IsUsable(u.Name()) {
+			o.Usable = append(o.Usable, u.Name())
+		}
+	}
+	for _, u := range all {
+		if u.Failed() && !m.IsUsable(u.Name()) && !slices.ContainsFunc(o.Unusable, func(v Use) bool { return m.OneKind(u.Name(), v.Name()) }) {
+			o.Unusable = append(o.Unusable, u)
+		}
+	}
+	o.followUps = map[[2]string]bool{}
+	for _, r := range runs {
+		follows := r.followsOpen()
+		for _, a := range r.Rows {
+			if a.Stored && follows(a) {
+				o.followUps[r.shapes(a)] = true
+			}
+		}
+	}
+}
+
+func (r *Record) shapes(a Attempt) [2]string {
+	return [2]string{Shape(a.Subject), r.Contents[a.ID].Shape}
+}
+
+// followsOpen tells, in a run without a fault, the emails that open has caused: those of a new kind that
+// came after it, and before the next step of the clock.
+func (r *Record) followsOpen() func(Attempt) bool {
+	after := func(a Attempt) bool {
+		return slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From < a.From && r.ClockAhead(o.From) == r.ClockAhead(a.From) })
+	}
+	usual := map[[2]string]bool{}
+	for _, a := range r.Rows {
+		if len(r.Opens) > 0 && a.Stored && !after(a) && (r.Swept == 0 || a.From < r.Swept) {
+			usual[r.shapes(a)] = true
+		}
+	}
+	return func(a Attempt) bool { return after(a) && !usual[r.shapes(a)] }
+}
+
+// setFollowUpsAside takes from a run the emails that open has caused. No order has promised them.
+func (r *Run) setFollowUpsAside() {
+	if len(r.Opens) == 0 {
+		return
+	}
+	for recipient, emails := range r.Emails {
+		r.Emails[recipient] = slices.DeleteFunc(emails, func(e *Email) bool {
+			return e.Copies[0].From > r.Opens[0].From && r.Opened.followUps[r.shapes(e.Copies[0])]
+		})
+	}
+}
+
+// ToOpen returns, for each email that has not worked yet, the copies with fewer tries than most, the newest first.
+// The last customer comes first too: then an earlier email that works shows that a later one has not expired.
+func (m *Model) ToOpen(r *Record, most int) (all [][]Attempt) {
+	uses, began := m.Read(r).Uses(), map[string]int64{}
+	for _, u := range slices.Backward(uses) {
+		began[u.Promise.Recipient] = u.AllCopies[0].From
+	}
+	slices.SortStableFunc(uses, func(a, b Use) int {
+		return cmp.Or(cmp.Compare(began[b.Promise.Recipient], began[a.Promise.Recipient]), cmp.Compare(a.Shape, b.Shape))
+	})
+	for _, u := range uses {
+		if u.works || u.Failed() && u.Last().Hung || !r.FaultFree() && !m.IsUsable(u.Name()) {
+			continue
+		}
+		var copies []Attempt
+		left := maxOpened - len(slices.DeleteFunc(slices.Clone(u.AllCopies), func(a Attempt) bool { return len(u.Tries(a.ID)) == 0 }))
+		for _, a := range slices.Backward(u.AllCopies) {
+			n := len(u.Tries(a.ID))
+			if n == 0 {
+				left--
+			}
+			if n < most && (n > 0 || left >= 0) {
+				copies = append(copies, a)
+			}
+		}
+		if copies != nil {
+			all = append(all, copies)
+		}
+	}
+	return all
+}

@@ -1,0 +1,223 @@
+// Package facts turns the record of a run of "mailproof test" into typed values: who was promised which emails,
+// which attempts belong to each, what was broken when, and what a sender could know. It decides no verdict.
+//
+// A [Model] is learned from the runs without a fault. [Model.Read] gives the [Run] that the checks of package judge
+// read. Only this package parses labels, commands and the formats of older records. It reads no file, no network
+// and no clock.
+package facts
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
+)
+
+// Record is a record with the questions that can be asked of it. Record itself is public, and so would its methods be.
+type Record record.Record
+
+func RecordsOf(records []record.Record) []*Record {
+	runs := make([]*Record, len(records))
+	for i := range records {
+		runs[i] = (*Record)(&records[i])
+	}
+	return runs
+}
+
+func Shape(text string) string { return record.Shape(text) }
+
+// ClockAhead is the distance between the two clocks at an instant.
+func (r *Record) ClockAhead(at int64) (d time.Duration) {
+	for _, s := range r.Steps {
+		if s.At <= at {
+			d = s.Ahead
+		}
+	}
+	return d
+}
+
+// Elapsed is the time between two instants on the application's clock.
+func (r *Record) Elapsed(from, to int64) time.Duration {
+	return time.Duration(to-from) + r.ClockAhead(to) - r.ClockAhead(from)
+}
+
+// NothingOrdered reports whether the workload has failed, or each order.
+func (r *Record) NothingOrdered() bool {
+	return r.WorkloadFailed != "" || len(r.Orders) > 0 && r.OrdersFailed() == len(r.Orders)
+}
+
+func (r *Record) OrdersFailed() (n int) {
+	for _, o := range r.Orders {
+		if o.Failed != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// Refuses reports whether the fault refuses the recipient of an attempt permanently.
+func (r *Record) Refuses(a Attempt) bool {
+	return slices.ContainsFunc(r.Excused, func(recipient string) bool { return strings.EqualFold(recipient, a.Recipient) })
+}
+
+// Acknowledged reports whether the application has confirmed a cancellation.
+func Acknowledged(c record.Cancel) bool { return c.To != 0 && c.Failed == "" }
+
+func (r *Record) CancelOf(address string) (record.Cancel, bool) {
+	i := slices.IndexFunc(r.Cancels, func(c record.Cancel) bool { return c.Email == address })
+	if i < 0 {
+		return record.Cancel{}, false
+	}
+	return r.Cancels[i], true
+}
+
+// CommandAtStep repeats the run for one step or service only; "" if there is none, or the run was already that.
+func (r *Record) CommandAtStep(label string) string {
+	if label == "" || r.Command == "" || strings.Contains(r.Command, " --step ") {
+		return ""
+	}
+	return r.Command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
+}
+
+// CommandWithin repeats the run with another within; "" if its command is not known.
+func (r *Record) CommandWithin(within time.Duration) string {
+	if r.Command == "" {
+		return ""
+	}
+	command, _, _ := strings.Cut(r.Command, " --within ")
+	return fmt.Sprintf("%s --within %.0fm", command, within.Minutes())
+}
+
+// CancelStepOf is the label of the step at which a customer cancelled, "" if there is none.
+func (r *Record) CancelStepOf(customer string) string {
+	c, _ := r.CancelOf(customer)
+	_, label, _ := strings.Cut(c.Step, " ") // before or after
+	return label
+}
+
+// Healthy is the time between two instants in which nothing of the application was broken. The mail
+// server is no part of it.
+func Healthy(events []application.Event, from, to int64) (sum time.Duration) {
+	broken := map[string]bool{}
+	for _, e := range events {
+		if at := min(e.At, to); at > from {
+			if len(broken) == 0 {
+				sum += Since(at, from)
+			}
+			from = at
+		}
+		switch {
+		case EventKind(e.What) == started, e.What == application.Resumed, e.What == application.Reachable, e.What == faults.StepGoesOn:
+			delete(broken, e.Process)
+		case slices.Contains([]string{application.Killed, application.Paused, application.Terminated, application.Unreachable, application.Frozen, faults.StepHeld}, e.What), strings.HasPrefix(e.What, application.Ended):
+			broken[e.Process] = true
+		}
+	}
+	if len(broken) == 0 && to > from {
+		sum += Since(to, from)
+	}
+	return sum
+}
+
+// HealthyTime is [Healthy] for this run.
+func (r *Record) HealthyTime(from, to int64) time.Duration { return Healthy(r.Events, from, to) }
+
+// NoFault names what is found without any fault.
+const NoFault = "no-fault"
+
+// Advice that the catalogue of faults gives too.
+const (
+	NoteAtOnce  = faults.NoteAtOnce
+	NoteEach    = faults.NoteEach
+	SurviveKill = faults.SurviveKill
+)
+
+// AdviceIfLost is the catalogue's advice for a fault.
+func AdviceIfLost(fault string) string {
+	k, _ := faults.Find(faults.InApplications, fault)
+	return k.Advice.Lost
+}
+
+// CustomerNumber is the $N of an address, 0 if it has none.
+func CustomerNumber(address string) int { return application.Number(address) }
+
+// Stored counts the copies of all emails.
+func (r *Record) Stored() (n int) {
+	for _, a := range r.Rows {
+		if a.Stored {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Record) List(lines []record.Line) {
+	other := lines
+	if r.Listed == nil || len(r.Steps)+len(r.Opens) == 0 && len(lines) > 0 {
+		r.Listed, other = lines, r.Listed
+	}
+	listed := map[record.Line]bool{}
+	for _, line := range r.Listed {
+		listed[line] = true
+	}
+	r.Unlisted = slices.DeleteFunc(slices.Concat(r.Unlisted, other), func(line record.Line) bool {
+		defer func() { listed[line] = true }()
+		return listed[line]
+	})
+}
+
+// ClockMayFollow is false if programs were seen, and none of them has the moved clock.
+func (r *Record) ClockMayFollow() bool {
+	return len(r.Followers) == 0 || slices.Contains(slices.Collect(maps.Values(r.Followers)), true)
+}
+
+// ClockMoved reports whether each program that was seen has the moved clock, and one has been awake at the horizon.
+func (r *Record) ClockMoved() bool {
+	follow := slices.Collect(maps.Values(r.Followers))
+	return r.ClockAhead(r.Closed) >= Horizon && len(follow) > 0 && !slices.Contains(follow, false) && !r.Slept
+}
+
+// Recipients lists those who got an email.
+func (r *Record) Recipients() []string { return slices.Sorted(maps.Keys(new(Model).EmailsOf(r))) }
+
+// StartedSince reports whether a process was started after an instant.
+func (r *Record) StartedSince(at int64) bool {
+	return newHistory(nil, r.Events).Happened(at, r.Closed, started)
+}
+
+// FaultFree reports whether it is one of the runs without a fault.
+func (r *Record) FaultFree() bool { return strings.HasPrefix(r.Fault, NoFault) }
+
+// FaultName is that of its fault, or [NoFault].
+func (r *Record) FaultName() string {
+	if r.FaultFree() {
+		return NoFault
+	}
+	return r.Fault
+}
+
+func (r *Record) OrderOf(customer string) (record.Order, bool) {
+	i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == customer })
+	if i < 0 {
+		return record.Order{}, false
+	}
+	return r.Orders[i], true
+}
+
+func (r *Record) OrderFailed(customer string) bool {
+	return slices.ContainsFunc(r.Orders, func(o record.Order) bool { return o.Email == customer && o.Failed != "" })
+}
+
+func (r *Record) OrdersBy(customer string) (n int) {
+	for _, o := range r.Orders {
+		if o.Email == customer {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,168 @@
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
+)
+
+// Run is what became of the promises of one run, and what else arrived. It is all that a check may read.
+type Run struct {
+	*Model
+	*Record
+	*History
+	// Cases are the steps or services that the fault has broken.
+	Cases []Case
+	// Promises and Emails are by recipient. Deliveries pair them.
+	Promises   map[string][]Promise
+	Emails     map[string][]*Email
+	Deliveries []Delivery
+	// Unexpected emails went to somebody who should not get them. Strangers look like those of customers,
+	// but nothing says whether they were ordered. Others are of another kind.
+	Unexpected, Strangers, Others []*Email
+}
+
+// Read turns a record into facts: it gives each email that arrived to its promise.
+func (m *Model) Read(rec *Record) *Run {
+	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
+	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
+	for _, c := range r.Cases {
+		r.cases = append(r.cases, c.Case)
+	}
+	r.Parallel = max(r.Parallel, m.usualParallel)
+	r.setAside()
+	recipients := slices.AppendSeq(slices.Collect(maps.Keys(r.Promises)), maps.Keys(r.Emails))
+	// customer2 comes before customer10.
+	slices.SortFunc(recipients, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
+	for _, recipient := range slices.Compact(recipients) {
+		if len(r.Promises[recipient]) == 0 {
+			r.unpromised(recipient)
+		} else {
+			r.deliver(recipient)
+		}
+	}
+	return r
+}
+
+// Missing returns the promises that were not kept.
+func (r *Run) Missing() []Delivery {
+	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email != nil || d.Optional })
+}
+
+func (r *Run) Arrived() []Delivery {
+	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email == nil })
+}
+
+// AttemptsOf returns all that belong to a delivery. One that ended before its subject was read may
+// belong to each email of its recipient.
+func (r *Run) AttemptsOf(d Delivery) []Attempt {
+	var all []Attempt
+	subject := d.Promise.Subject
+	if d.Email != nil {
+		all, subject = slices.Clone(d.Copies), d.Email.Subject
+	}
+	for _, a := range r.AttemptsTo[d.Promise.Recipient] {
+		own := strings.TrimSpace(a.Subject) == subject || (!d.FixedSubject || len(r.Promises[d.Promise.Recipient]) == 1) && d.kind.Fits(Shape(a.Subject))
+		if !a.Stored && (a.DotAt == 0 || own) {
+			all = append(all, a)
+		}
+	}
+	slices.SortStableFunc(all, ByTime)
+	return all
+}
+
+// Delivery is a promise, and what became of it.
+type Delivery struct {
+	Promise
+	*Email // nil if it has not arrived
+}
+
+// Name is the subject, as far as it is known.
+func (d Delivery) Name() string {
+	switch {
+	case d.Email != nil:
+		return d.Email.Subject
+	case d.FixedSubject:
+		return d.Promise.Subject
+	case !d.kind.Telling():
+		return ""
+	}
+	return strings.ReplaceAll(string(d.kind), AnyWords, "…")
+}
+
+// setAside takes from a run what is not matched with promises: notices of a cancellation, and bulk emails.
+// Who may have cancelled need not get the emails.
+func (r *Run) setAside() {
+	r.setBulkAside()
+	r.setFollowUpsAside()
+	for _, c := range r.Cancels {
+		listed := slices.ContainsFunc(r.Listed, func(l record.Line) bool { return l.Recipient == c.Email })
+		if Acknowledged(c) || !listed {
+			r.Promises[c.Email] = r.promisesTo(c.Email, true)
+		}
+		r.Emails[c.Email] = slices.DeleteFunc(r.Emails[c.Email], func(e *Email) bool {
+			notice := e.Copies[0].From >= c.From && !r.IsReminder(e.Copies[0]) && r.PurposeOf(e.Copies[0], c) != ForOrder
+			if notice {
+				r.Others = append(r.Others, e)
+			}
+			return notice
+		})
+	}
+}
+
+// HalfDone returns the customers whose order failed after a service had stored something for it, and
+// who have no email. Only expect can say whether they should have one.
+func (r *Run) HalfDone() (customers []string) {
+	if r.Expect || r.Silence != nil {
+		return nil
+	}
+	committed := slices.Clone(r.Committed)
+	for _, c := range r.Cases {
+		committed = append(committed, c.Committed...)
+	}
+	for _, o := range r.Orders {
+		if !r.confirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 && !r.Refuses(Attempt{Recipient: o.Email}) {
+			customers = append(customers, o.Email)
+		}
+	}
+	return customers
+}
+
+// StoppedCustomers returns the last customers of a run, if nothing was sent to any of them although one ordered when
+// all was repaired.
+func (r *Run) StoppedCustomers() (customers []string) {
+	injected, undisturbed := int64(0), false
+	for _, e := range r.Events {
+		if slices.Contains([]string{application.Killed, application.Terminated, application.Paused}, e.What) {
+			injected = e.At
+		}
+	}
+	for _, c := range r.Cases {
+		injected = max(injected, c.To)
+	}
+	for _, o := range slices.Backward(r.Orders) {
+		if len(r.AttemptsTo[o.Email]) > 0 {
+			break
+		}
+		if o.Failed == "" && slices.ContainsFunc(r.Promises[o.Email], required) {
+			customers, undisturbed = append(customers, o.Email), undisturbed || o.From > injected
+		}
+	}
+	if injected == 0 || !undisturbed || len(customers) < 2 {
+		return nil
+	}
+	return customers
+}
+
+// Forgotten reports whether a broken step or service has lost the order itself: expect does not list it,
+// and no service was seen to store it.
+func (r *Run) Forgotten(customer string) bool {
+	p, broken := r.CaseOf(customer)
+	listed := slices.ContainsFunc(slices.Concat(r.Listed, r.Unlisted), func(l record.Line) bool { return l.Recipient == customer })
+	return broken && r.Listed != nil && len(r.Orders) > 0 && !listed && len(r.Cases) > 0 && !slices.Contains(p.Committed, customer) &&
+		len(r.AttemptsTo[customer]) == 0
+}

@@ -1,0 +1,243 @@
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/internal/apptest/record"
+)
+
+// Served is when the last of a customer's usual emails had arrived, 0 if one has not.
+func (m *Model) Served(rows []Attempt, address string) (at int64) {
+	var own []Attempt
+	for _, a := range rows {
+		if a.Stored && strings.EqualFold(a.Recipient, address) {
+			own = append(own, a)
+		}
+	}
+	for _, p := range slices.DeleteFunc(m.promisesTo(address, false), func(p Promise) bool { return p.Optional }) {
+		i := slices.IndexFunc(own, func(a Attempt) bool { return Shape(a.Subject) == Shape(p.Subject) })
+		if i < 0 {
+			i = slices.IndexFunc(own, func(a Attempt) bool { return p.kind.Fits(Shape(a.Subject)) || FitsAny(m.Kinds, Shape(a.Subject)) })
+		}
+		if i < 0 {
+			return 0
+		}
+		at = max(at, own[i].StoredAt)
+		own = slices.Delete(own, i, i+1)
+	}
+	return at
+}
+
+// View is the state of a run. Its instants are those of the ledger.
+type View struct {
+	Active   int64 // an attempt last began or ended
+	Progress int64 // an email last arrived for the first time
+	Ended    int64 // the fault ended
+	Busy     bool  // an attempt is open
+	Silence  bool  // the fault has done the waiting
+	Missing  bool
+	Fewer    bool // than in the run before, both without a fault
+	Doubt    unsure
+	Asked    bool // expect and pending were asked after the last attempt
+	Pending  int  // -1 if unknown
+	Follows  bool // the clock of a program may follow the steps
+	// The clock is so far ahead now, and was so far ahead when the fault ended.
+	Ahead, AheadAtEnd time.Duration
+}
+
+// unsure is what the sender of an email that has arrived may not know.
+type unsure int
+
+const (
+	Sure        unsure = iota
+	Interrupted        // it got the reply, but may not have noted it
+	Unanswered         // it got no reply
+)
+
+// Horizon is how far the clock is moved for one email: past the retries of job queues and a daily job.
+const Horizon = 25 * time.Hour
+
+func Since(now, then int64) time.Duration { return time.Duration(now - then) }
+
+// RealEnd is the part of a within that the user wrote which passes in real time, so that a step
+// does not make an email late.
+const RealEnd = time.Minute
+
+// Fewer reports whether the customers have got fewer emails in a run than in an earlier one.
+func (m *Model) Fewer(r, earlier *Record) bool {
+	return m.distinct(r) < m.distinct(earlier) && r.OrdersFailed() <= earlier.OrdersFailed() && len(r.Listed) >= len(earlier.Listed)
+}
+
+// distinct counts the emails of a run, without duplicates and without those of the staff.
+func (m *Model) distinct(r *Record) (n int) {
+	for recipient, emails := range m.EmailsOf(r) {
+		if !m.IsStaff[recipient] && (!m.Order || slices.ContainsFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient })) {
+			n += len(emails)
+		}
+	}
+	return n
+}
+
+// pendingIn counts the emails that the application says it still has to send; -1 if it was not asked.
+func (m *Model) pendingIn(r *Record) int {
+	if r.Pending == nil {
+		return -1
+	}
+	return max(0, *r.Pending-m.scheduled)
+}
+
+// PendingJobs counts the emails that the application says it still has to send; -1 if pending has not run.
+func (r *Run) PendingJobs() int { return r.pendingIn(r.Record) }
+
+const (
+	// maxTouches limits the attempts to one recipient with which a fault goes on: a rule may never end.
+	maxTouches = 10
+	// LongestAttempt is for how long one that is open keeps the run from ending.
+	LongestAttempt = 2 * time.Minute
+)
+
+// FaultEnded is when within begins: after the orders, the fault, and the last attempt that it touched.
+func (r *Run) FaultEnded() int64 {
+	ended := max(r.Ordered, r.Repaired)
+	if r.Ever(Killed, Terminated) {
+		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
+	}
+	for _, attempts := range r.AttemptsTo {
+		touched := slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Fault == "" || !r.Matters(a) })
+		for _, a := range touched[:min(len(touched), maxTouches)] {
+			ended = max(ended, cmp.Or(a.To, min(r.Closed, a.From+LongestAttempt.Nanoseconds())))
+		}
+	}
+	return ended
+}
+
+// Matters is false for attempts that may go on for ever without harm to a customer.
+func (r *Run) Matters(a Attempt) bool {
+	_, customer := r.Promises[RecipientOf(a)]
+	return !r.Refuses(a) && (customer || a.Recipient == "" || len(r.Usual) == 0 || !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject)))
+}
+
+// view is what the runner needs to know about a run.
+func (r *Run) view() View {
+	v := View{Ended: r.FaultEnded(), Missing: len(r.Missing())+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
+	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
+	v.Follows = r.ClockMayFollow()
+	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
+		v.Pending = min(v.Pending, 0)
+	}
+	for _, a := range r.Rows {
+		if r.Matters(a) {
+			v.Active = max(v.Active, a.From, a.To)
+		}
+		v.Busy = v.Busy || a.To == 0 && !r.Refuses(a) && r.Silence == nil && time.Duration(r.Closed-a.From) < LongestAttempt
+	}
+	for _, d := range r.Deliveries {
+		if d.Email != nil {
+			v.Progress = max(v.Progress, d.Copies[0].From)
+			v.Doubt = max(v.Doubt, r.doubt(d))
+		}
+	}
+	if len(r.Usual) == 0 && len(r.Deliveries) == 0 { // nothing is known yet: each new email is progress
+		for _, emails := range r.Emails {
+			v.Progress = max(v.Progress, emails[0].Copies[0].From)
+		}
+	}
+	return v
+}
+
+// doubt says whether the sender of an email that has arrived may send it again.
+func (r *Run) doubt(d Delivery) unsure {
+	known := slices.DeleteFunc(r.AttemptsOf(d), func(a Attempt) bool { return !a.Stored && !a.Deduplicated })
+	switch last := known[len(known)-1]; {
+	case !r.GotReply(last) && !d.Optional:
+		return Unanswered
+	case r.Happened(last.From, last.To, Paused) && !r.wentOn(last):
+		return Unanswered // its time limit may have ended during the pause
+	case r.Happened(last.From, last.To+RecordingTime.Nanoseconds(), Killed, Paused, Terminated):
+		return Interrupted
+	}
+	return Sure
+}
+
+// wentOn reports whether the sender of an attempt has used its connection afterwards.
+func (r *Run) wentOn(a Attempt) bool {
+	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
+}
+
+// ClockMayBeToBlame reports whether a step before the end of within may have decided the verdict. It
+// ends the lease of a worker that is only slow, and it hides whether an email that a timer in memory
+// sends would have been in time.
+func (m *Model) ClockMayBeToBlame(rec *Record) bool {
+	r := m.Read(rec)
+	ended := r.FaultEnded()
+	first := slices.IndexFunc(r.Steps, func(s record.Step) bool { return s.Ahead > r.Delay })
+	if first < 0 || r.Steps[first].At == r.Swept || Since(r.Steps[first].At, ended) >= r.Within {
+		return false
+	}
+	stepped := r.Steps[first].At
+	for _, d := range r.Deliveries {
+		if d.Email == nil || d.Copies[0].From < stepped {
+			continue
+		}
+		if at := d.Copies[0].From; r.WithinWritten && Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within {
+			return true
+		}
+		for i := 1; i < len(d.Copies); i++ {
+			if !r.Unavoidable(d.Copies[i-1], d.Copies[i]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// View is the state of a run with a fault.
+func (m *Model) View(r *Record) View { return m.Read(r).view() }
+
+// LearningView is that of a run without a fault. There, only order and expect promise something. Besides, a run
+// must have what the one before had.
+func (m *Model) LearningView(r *Record, earlier []record.Record) View {
+	blank := ModelOf(record.Learned{Settings: m.Settings})
+	v := blank.View(r)
+	r = r.Unswept()
+	v.Missing = r.Stored() == 0 || blank.CountMissing(r) > 0
+	if len(earlier) > 0 {
+		v.Fewer, v.Pending = m.Fewer(r, Record(earlier[0]).Unswept()), m.pendingIn(r)
+	}
+	return v
+}
+
+// CountMissing counts the promised emails that have not arrived.
+func (m *Model) CountMissing(r *Record) int { return len(m.Read(r).Missing()) }
+
+// AllMissing reports whether emails were promised, and none of them has arrived.
+func (m *Model) AllMissing(rec *Record) bool {
+	r := m.Read(rec)
+	return len(r.Deliveries) > 0 && len(r.Missing()) == len(r.Deliveries)
+}
+
+// Arrivals returns the first copy of each promised email, by time.
+func (m *Model) Arrivals(r *Record) (first []Attempt) {
+	for _, d := range m.Read(r).Deliveries {
+		if d.Email != nil && !d.Optional {
+			first = append(first, d.Copies[0])
+		}
+	}
+	slices.SortFunc(first, ByTime)
+	return first
+}
+
+// IsCustomer reports whether an address gets emails of its own without a fault.
+func (m *Model) IsCustomer(address string) bool { return m.Usual[address] != nil }
+
+// Due counts the emails that an order promises to a customer.
+func (m *Model) Due(address string) int {
+	return len(slices.DeleteFunc(m.promisesTo(address, false), func(p Promise) bool { return p.Optional }))
+}
+
+// Staff lists the recipients that are no customers.
+func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }

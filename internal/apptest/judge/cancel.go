@@ -1,0 +1,106 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
+	"mailproof/reports"
+)
+
+const writeIfUnchanged = "The application may have read the email before the cancellation, and written it back or put it into a queue afterwards. " +
+	"Change its state only if it is still what was read: UPDATE … WHERE state = 'pending'."
+
+const checkEachAttempt = "Look whether the order still holds just before each attempt: also before a retry, and for each email of a batch. " +
+	"It is not enough to look when the email is put into the queue. If a cancellation needs longer to reach the sender, raise grace."
+
+// afterGrace returns the attempts for a purpose that began too long after an acknowledged cancellation.
+func afterGrace(r *facts.Run, c record.Cancel, wanted facts.Purpose) []facts.Attempt {
+	return slices.DeleteFunc(slices.Clone(r.AttemptsTo[c.Email]), func(a facts.Attempt) bool {
+		return !facts.Acknowledged(c) || r.HealthyTime(c.To, a.From) <= r.Grace ||
+			a.DotAt == 0 || r.IsReminder(a) || r.StillWanted(a) || r.PurposeOf(a, c) != wanted
+	})
+}
+
+// tenths rounds a time for a sentence.
+func tenths(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+// checkCancelled finds the emails that were tried too long after a cancellation.
+func checkCancelled(r *facts.Run) (all []finding) {
+	for _, c := range r.Cancels {
+		late := because(afterCancel, fmt.Sprintf("an attempt began more than the grace of %s after the cancellation was acknowledged", r.Grace), checkEachAttempt)
+		if c.Step != "" {
+			late.detail, late.advice = "the customer cancelled "+c.Step+"; "+late.detail, writeIfUnchanged+" "+late.advice
+		}
+		seen := map[string]bool{}
+		for _, a := range afterGrace(r, c, facts.ForOrder) {
+			if seen[a.Subject] {
+				continue
+			}
+			seen[a.Subject] = true
+			attempts := slices.DeleteFunc(slices.Clone(r.AttemptsTo[c.Email]), func(b facts.Attempt) bool {
+				return b.DotAt != 0 && (b.Subject != a.Subject || r.PurposeOf(b, c) == facts.ForNotice)
+			})
+			all = append(all, newFinding(r, unwanted, late, reports.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), attempts))
+		}
+	}
+	return all
+}
+
+func cancelNotes(r *facts.Run) (notes []string) {
+	var acknowledged, inTime, reminded int
+	for _, c := range r.Cancels {
+		if !facts.Acknowledged(c) {
+			continue
+		}
+		acknowledged++
+		own := r.AttemptsTo[c.Email]
+		if len(afterGrace(r, c, facts.ForOrder)) == 0 && slices.ContainsFunc(own, func(a facts.Attempt) bool {
+			return a.StoredAt > c.To && !r.IsReminder(a) && r.PurposeOf(a, c) == facts.ForOrder
+		}) {
+			inTime++
+		}
+		if slices.ContainsFunc(own, func(a facts.Attempt) bool { return a.Stored && r.IsReminder(a) }) {
+			reminded++
+		}
+	}
+	if acknowledged > 0 {
+		notes = append(notes, fmt.Sprintf("Cancellations that the application acknowledged: %d of %d.", acknowledged, len(r.Cancels)))
+	}
+	if inTime > 0 {
+		notes = append(notes, fmt.Sprintf("%s arrived after the cancellation. That is allowed: the attempt began before the grace of %s was over.", Emails(inTime), r.Grace))
+	}
+	if reminded > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the customers who had cancelled got a reminder when the clock was moved. mailproof cannot tell whether they should.", reminded))
+	}
+	return notes
+}
+
+func (j *judgement) cancelFailed() (string, bool) {
+	if len(j.Cancels) == 0 || slices.ContainsFunc(j.Cancels, facts.Acknowledged) || j.Schedule != nil { // there, another fault may be the cause
+		return "", false
+	}
+	return "cancel failed for each customer, so nobody had cancelled: " + j.Cancels[0].Failed, true
+}
+
+func (j *judgement) cancelRefused() (string, bool) {
+	_, failed := j.cancelFailed()
+	return "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)",
+		failed && !slices.ContainsFunc(j.Cancels, func(c record.Cancel) bool { return c.Broken || c.Step == "" && !j.UnderWay(c) })
+}
+
+func (j *judgement) cancelUnclear() (string, bool) {
+	for _, c := range j.Cancels {
+		if unclear := afterGrace(j.Run, c, facts.ForEither); len(unclear) > 0 {
+			return fmt.Sprintf("%s was sent %q after the cancellation and its grace. Neither the subject nor the text shows whether that is "+
+				"the email of the order or a notice of the cancellation", c.Email, unclear[0].Subject), true
+		}
+		if facts.Acknowledged(c) && j.HealthyTime(c.To, j.Closed) <= j.Grace {
+			return fmt.Sprintf("the grace of %s had not passed at the end of the run: a process or service of the application was not healthy", j.Grace), true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,151 @@
+package judge
+
+import (
+	"slices"
+
+	"mailproof/internal/apptest/facts"
+	"mailproof/reports"
+)
+
+// Remedies for what a broken step shows.
+const (
+	useOutbox = "Write the email into a table of the order's database, in the order's transaction, and let a worker send it or pass it to the queue from there " +
+		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
+	enqueueInside = "The job is in the queue before its order is committed. " + useOutbox
+	keepUntilSent = "A worker took the job, and no worker sent its email afterwards. Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
+		"Give it a time limit after which a worker gets it again."
+	lookForStopped = "Look in the logs for a worker that has stopped or hangs. After an error of a service, it must connect again and go on, or end so that it is started again. " +
+		"A lock or a running job that a dead worker leaves behind must expire."
+	addExpect = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
+)
+
+// NoOrder is why the steps of an order cannot be broken.
+const NoOrder = "it needs order instead of workload"
+
+// whyMissingAt explains the loss of an email that met a case; false if the case does not explain it.
+func whyMissingAt(p facts.Case, orderFailed bool, usual string) (cause, bool) {
+	detail := p.String() + ": the order exists, and its email does not come"
+	notQueued := orderFailed || !p.Sends || p.BeforeQueue()
+	switch {
+	case !p.AtStep() && orderFailed:
+		return because(dualWrite, detail, useOutbox), true
+	case !p.AtStep():
+		return because(lostInOutage, detail, "Which step lost it is not known. "+usual).in(p.Label), true
+	case p.Slow(): // nothing failed, so something was too early
+		return queuedEarly(detail).in(p.Process()), p.DelaysCommit() && !p.FirstStep()
+	case p.InOrder() && notQueued:
+		return because(dualWrite, detail, useOutbox).in(p.Process()), p.CutShort()
+	}
+	return because(jobLost, detail, keepUntilSent).in(p.Process()), true
+}
+
+// whyMissingInCase names the case that met the order, or else the last one before it.
+func whyMissingInCase(r *facts.Run, recipient string) cause {
+	p, ok := r.CaseOf(recipient)
+	switch suspects := r.SuspectCases(); {
+	case ok:
+	case len(suspects) == 1:
+		p = suspects[0]
+	case len(suspects) > 1:
+		return because(lostUnexplained, "nothing shows which of the broken steps or services had it",
+			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.")
+	default:
+		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), lookForStopped)
+	}
+	if c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.IfLost); explains {
+		return c
+	}
+	return unexplained(r, p.String()+", but nothing shows that this lost the email")
+}
+
+// inCase adds to a cause the case that met its order.
+func inCase(r *facts.Run, recipient string, c cause) cause {
+	if p, ok := r.CaseOf(recipient); ok {
+		c.place, c.detail = p.Process(), p.String()+": "+c.detail
+	}
+	return c
+}
+
+func checkHalfDone(r *facts.Run) (all []finding) {
+	c := because(dualWrite, "the order failed after a write was committed, and no email came. If the order exists, its email is lost", addExpect)
+	c.title = "The order may be committed before its email is stored"
+	for _, customer := range r.HalfDone() {
+		all = append(all, newFinding(r, inconclusive, inCase(r, customer, c), reports.MailNotArrived, customer, "", r.AttemptsTo[customer]))
+	}
+	return all
+}
+
+// commandFor repeats only the case of a finding, "" if that of the run does.
+func commandFor(r *facts.Run, f finding) string {
+	if f.mail == nil || r.Schedule != nil {
+		return ""
+	}
+	if p, ok := r.CaseOf(f.mail.Recipient); ok {
+		return r.CommandAtStep(p.Label)
+	}
+	return r.CommandAtStep(r.CancelStepOf(f.mail.Recipient))
+}
+
+// caseResults are the run's cells of the crash table.
+func (j *judgement) caseResults() (all []reports.ApplicationCase) {
+	r := j.Run
+	if r.Breaks == nil || r.Schedule != nil {
+		return nil
+	}
+	for _, c := range r.AllCases() {
+		result := reports.ApplicationCase{Label: c.Label, Result: reports.CaseUntried, Why: c.Untried}
+		if c.Untried == "" {
+			worst := 0
+			for _, f := range j.findings {
+				worst = max(worst, slices.Index(cellOrder, cellOf(j.Run, c, f)))
+			}
+			result.Result, result.Why = cellOrder[worst], c.String()
+		}
+		all = append(all, result)
+	}
+	return all
+}
+
+// cellOrder has the worst last.
+var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseUnusable, reports.CaseMissing, reports.CaseUnexpected}
+
+// cellOf is what one finding says about a case.
+func cellOf(r *facts.Run, c facts.Case, f finding) string {
+	if f.mail == nil || f.id == lostWithoutFault {
+		return reports.CaseSafe
+	}
+	customer := f.mail.Recipient
+	_, placed := r.CaseOf(customer)
+	suspected := f.class == absent && !placed && (len(r.Orders) == 0 || r.LastCaseBefore(customer).Label == c.Label)
+	switch {
+	case !c.Met(customer) && !suspected:
+	case f.class == inconclusive, f.mayCome, suspected && f.id == lostUnexplained:
+		return reports.CaseUndecided
+	case f.class == absent:
+		return reports.CaseMissing
+	case f.class == unwanted:
+		return reports.CaseUnexpected
+	case f.class == unusable:
+		return reports.CaseUnusable
+	case f.class == avoidable:
+		return reports.CaseAvoidable
+	case f.class == unavoidable:
+		return reports.CaseTwice
+	}
+	return reports.CaseSafe
+}
+
+const surviveTwice = "If the application survives each of these faults alone, look at the code that handles the first: " +
+	"it must never hold an email only in memory. Store the retry before the job is removed, or do both in one transaction."
+
+func whyMissingInChain(r *facts.Run, recipient string) cause {
+	m, ok := r.ChainOf(recipient)
+	if !ok {
+		return because(lostUnexplained, "it was not ordered during a fault", lookForStopped)
+	}
+	c := cause{id: lostUnexplained, title: m.Story() + ": the email does not come", detail: m.Story(), advice: facts.AdviceIfLost(m.Faults[len(m.Faults)-1].Name)}
+	if len(m.Faults) > 1 {
+		c.advice = surviveTwice
+	}
+	return c
+}

@@ -1,0 +1,133 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
+	"mailproof/reports"
+)
+
+// maxAttempts limits those of a timeline.
+const maxAttempts = 12
+
+// timeline lists the attempts of one email, and what happened meanwhile. For one that is missing, it
+// goes on to the end of the run.
+func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing bool) []reports.ApplicationMoment {
+	type moment struct {
+		at         int64
+		kind, text string
+	}
+	var all []moment
+	start, end := r.Began, r.Closed
+	if len(attempts) > 0 {
+		start = attempts[0].From
+	}
+	if i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient }); i >= 0 {
+		o := r.Orders[i]
+		if len(attempts) == 0 {
+			start = o.From
+		}
+		if o.Failed != "" {
+			all = append(all, moment{o.To, reports.MomentEvent, "the order failed"})
+		} else if missing || r.Resent(recipient) {
+			all = append(all, moment{o.To, reports.MomentEvent, "the order succeeded"})
+		}
+	}
+	for _, p := range r.Repeats {
+		if p.Email == recipient && p.Failed == "" {
+			all = append(all, moment{p.From, reports.MomentEvent, describeRepeat(p) + ", and succeeded"})
+		} else if p.Email == recipient {
+			all = append(all, moment{p.From, reports.MomentEvent, describeRepeat(p) + ", and failed"})
+		}
+	}
+	if c, ok := r.CancelOf(recipient); ok && c.To != 0 {
+		all = append(all, moment{c.To, reports.MomentEvent, map[bool]string{true: "the cancellation was acknowledged", false: "the cancellation failed"}[facts.Acknowledged(c)]})
+	}
+	for i, a := range attempts {
+		kind := map[bool]string{true: reports.MomentStored, false: reports.MomentNotStored}[a.Stored]
+		if i < maxAttempts-1 || i == len(attempts)-1 {
+			all = append(all, moment{a.From, kind, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
+		}
+		if !missing {
+			end = cmp.Or(a.To, r.Closed)
+		}
+	}
+	if len(attempts) == 0 && len(all) == 0 {
+		all = append(all, moment{start, reports.MomentEvent, "the workload began"})
+	}
+	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers
+		start, end = min(start, p.From), min(end, p.To+facts.RecordingTime.Nanoseconds())
+		if p.AtStep() {
+			all = append(all, moment{p.From, reports.MomentEvent, p.String()})
+		}
+	}
+	chain, _ := r.ChainOf(recipient)
+	for _, f := range chain.Faults {
+		all = append(all, moment{f.From, reports.MomentEvent, f.Text})
+	}
+	for _, e := range r.ProcessEvents {
+		if during := e.At >= start && e.At <= end; during && len(all) < 2*maxAttempts && !r.Routine(e) {
+			all = append(all, moment{e.At, reports.MomentEvent, strings.TrimSpace(e.Process + " " + string(e.Kind))})
+		}
+	}
+	steps := slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return s.At < start || s.At > end })
+	if len(steps) > 0 && (!missing || r.ClockMoved()) {
+		last := steps[len(steps)-1]
+		all = append(all, moment{last.At, reports.MomentEvent, "the application's clock had been moved forward by " + About(last.Ahead-r.ClockAhead(start))})
+	}
+	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
+	moments := make([]reports.ApplicationMoment, len(all))
+	for i, m := range all {
+		moments[i] = reports.ApplicationMoment{Seconds: time.Duration(m.at - all[0].at).Seconds(), Kind: m.kind, Text: m.text}
+	}
+	return moments
+}
+
+// describe says what became of an attempt, and what its sender could read.
+func describe(a facts.Attempt) string {
+	outcome := "not stored"
+	if a.Stored {
+		outcome = "stored"
+	}
+	switch {
+	case a.To == 0:
+		return outcome + ", still open at the end"
+	case a.PeerGone:
+		return outcome + "; the sender was gone before the reply"
+	case a.ReplyWritten:
+		return outcome + ", reply " + shownReply(a)
+	case a.Fault != "":
+		return outcome + "; mailproof closed the connection without a reply"
+	}
+	return outcome + "; the connection was closed before the email was complete"
+}
+
+// shownReply is a reply in a timeline. The body of an API's success has only ids, and is left out.
+func shownReply(a facts.Attempt) string {
+	text := strings.Join(strings.Fields(a.Reply), " ")
+	switch {
+	case a.HTTP() && a.Stored && a.Code/100 == 2:
+		status, _, _ := strings.Cut(text, " ")
+		return status
+	case a.HTTP() && strings.Contains(text, `"`) && !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
+		return text
+	}
+	return strconv.Quote(a.Reply)
+}
+
+// About rounds a time to one unit.
+func About(d time.Duration) string {
+	switch {
+	case d < 100*time.Second:
+		return fmt.Sprintf("%.0f s", d.Seconds())
+	case d < 59*time.Minute:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	}
+	return fmt.Sprintf("%.0f h", d.Hours())
+}
