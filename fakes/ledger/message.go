@@ -13,14 +13,22 @@ type Message struct {
 	// At is when it was stored, on the wall clock. It never decreases.
 	At time.Time
 	// These are as in its rows.
-	Transport, Client, Peer, Sender, Subject string
+	Transport, Client, Peer, Sender, Subject, Key string
 	// Recipients are those for which it was stored, and Rows the IDs of their rows.
 	Recipients []string
 	Rows       []int64
 	// Size is the number of bytes that the server keeps of it.
 	Size int64
 
+	first   *Row
 	release func()
+}
+
+// Fault names the faults that were injected into its first row so far, as [Attempt.Fault] does.
+func (m *Message) Fault() string {
+	m.first.l.mu.Lock()
+	defer m.first.l.mu.Unlock()
+	return m.first.a.Fault
 }
 
 // Retention is how much a ledger keeps before it drops the oldest. A limit of 0 means none.
@@ -72,6 +80,7 @@ func (l *Ledger) addMessage(m *Message, rows []*Row) (dropped []*Message) {
 	}
 	a := &rows[0].a
 	m.Transport, m.Client, m.Peer, m.Sender, m.Subject = a.Transport, a.Client, a.Peer, a.Sender, a.Subject
+	m.Key, m.first = a.Key, rows[0]
 	for i, r := range rows {
 		m.Recipients[i], m.Rows[i] = r.a.Recipient, r.a.ID
 	}
