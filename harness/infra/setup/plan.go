@@ -152,7 +152,7 @@ func (p Plan) String() string {
 	}
 	if p.unpackMariaDB {
 		dir, _ := mariaDBDir() // unpacking reports the error
-		fmt.Fprintf(&b, "  unpack MariaDB into %s, because installing it would remove MySQL: about 80 MB\n", dir)
+		fmt.Fprintf(&b, "  unpack MariaDB into %s, because installing it would remove MySQL: about 60 MB\n", dir)
 	}
 	b.WriteString("Not touched: no service is started or enabled, no database cluster is made or changed,\n" +
 		"no package that is there is upgraded or removed, no configuration outside the new packages.\n")
