@@ -97,7 +97,7 @@ func TestOtherSystemsNameAContainerForEachMissingCommand(t *testing.T) {
 	t.Parallel()
 	var missing []string
 	for _, cmd := range rootCommand("mailproof").Commands() {
-		if !slices.Contains([]string{"fake", "compare", "judge", "init", "version"}, cmd.Name()) {
+		if !slices.Contains([]string{"fake", "inbox", "compare", "judge", "init", "version"}, cmd.Name()) {
 			missing = append(missing, cmd.Name())
 		}
 	}

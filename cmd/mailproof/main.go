@@ -109,8 +109,8 @@ interrupts the database, then shows which emails are lost or arrive twice.
   mailproof init    write mailproof.yaml for the application in this folder
   mailproof test    inject the faults and report the findings
 
-"mailproof fake" starts a fake mail server for your own tests. "mailproof chaos"
-tests the notification system that comes with mailproof.
+"mailproof inbox" replaces Mailpit in your own tests, with faults. "mailproof
+chaos" tests the notification system that comes with mailproof.
 
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid,
 4 harness error, 64 an invalid command line or file (nothing was started), 130

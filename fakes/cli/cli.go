@@ -1,4 +1,4 @@
-// Package cli holds the commands "fake" and "compare". It imports nothing of this
+// Package cli holds the commands "fake", "inbox" and "compare". It imports nothing of this
 // module but the packages of fakes/.
 package cli
 
@@ -35,7 +35,7 @@ func Commands() []*cobra.Command {
 	}
 	fake.AddCommand(smtpCommand(), resendCommand())
 	fake.AddCommand(providerCommands()...)
-	return []*cobra.Command{fake, compareCommand(), judgeCommand()}
+	return []*cobra.Command{fake, inboxCommand(), compareCommand(), judgeCommand()}
 }
 
 type smtpFlags struct {

@@ -32,6 +32,7 @@ import (
 	"mailproof/fakes/control"
 	"mailproof/fakes/internal/dialect"
 	"mailproof/fakes/internal/httpcore"
+	"mailproof/fakes/internal/shared"
 )
 
 // The names of the providers. Rows of the ledger have them as their transport.
@@ -106,6 +107,9 @@ type Options struct {
 	CallbackAddr string
 	// RemoteWebhooks lets callbacks leave this machine.
 	RemoteWebhooks bool
+
+	// Shared is for "mailproof inbox". Leave it nil.
+	Shared *shared.State
 }
 
 // Server is the fake of one provider.
@@ -129,6 +133,7 @@ func Start(opt Options) (*Server, error) {
 	core, err := httpcore.Open(httpcore.Options{
 		Addr: opt.Addr, ControlAddr: opt.ControlAddr, More: opt.More, TLS: opt.TLS,
 		Seed: opt.Seed, Vocabulary: dialect.Vocabulary(dialects), NoMagic: opt.NoMagic, Clock: opt.Clock,
+		Shared: opt.Shared, Transport: opt.Provider,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fake %s: %w", opt.Provider, err)

@@ -36,6 +36,7 @@ type sightings struct {
 	mu    sync.Mutex
 	last  map[digest]sighting // by the email's contents
 	sweep int                 // how many there may be before old ones are removed
+	max   int                 // above it all are forgotten; 0 for no limit
 }
 
 type sighting struct {
@@ -53,6 +54,9 @@ func (s *sightings) swap(contents digest, now sighting) (before sighting, recent
 		s.sweep = 2*len(s.last) + 1000
 	}
 	before, seen := s.last[contents]
+	if s.max > 0 && len(s.last) >= s.max {
+		clear(s.last)
+	}
 	s.last[contents] = now
 	return before, seen && !old(contents, before)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/fakes/internal/httpcore"
+	"mailproof/fakes/internal/shared"
 )
 
 // Options of a server. The zero value accepts any API key and any sender on a
@@ -79,6 +80,9 @@ type Options struct {
 	// MaxKeys bounds the idempotency keys that are remembered; 0 keeps all. Beyond it the oldest are forgotten.
 	MaxKeys int
 
+	// Shared is for "mailproof inbox". Leave it nil.
+	Shared *shared.State
+
 	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
 	KeepRows int
 }
@@ -102,7 +106,7 @@ func (o *Options) core() httpcore.Options {
 		v.Check = checkActionOfAny
 	}
 	return httpcore.Options{
-		Addr: o.Addr, ControlAddr: o.ControlAddr, More: o.More, TLS: o.TLS,
+		Addr: o.Addr, ControlAddr: o.ControlAddr, More: o.More, TLS: o.TLS, Shared: o.Shared, Transport: "resend",
 		Seed: o.Seed, Vocabulary: v, NoMagic: o.NoMagic, Clock: o.Clock, MaxConnections: o.MaxConnections,
 		BodyTimeout: o.BodyTimeout, IdleTimeout: o.IdleTimeout, HoldTimeout: o.HoldTimeout, HangTimeout: o.HangTimeout,
 	}

@@ -115,7 +115,7 @@ func open(opt Options) (*Server, error) {
 		opt: opt, core: core, started: core.Started, engine: core.Engine, ledger: core.Ledger, random: core.Random,
 		keys:      &keys{opt: opt.Idempotency, max: opt.MaxKeys, all: map[string]record{}},
 		quota:     &quota{daily: opt.DailyQuota, monthly: opt.MonthlyQuota},
-		sightings: &sightings{last: map[digest]sighting{}},
+		sightings: &sightings{last: map[digest]sighting{}, max: core.Ledger.Retention.Rows},
 	}
 	s.hooks = newHooks(s)
 	core.OnAdvance(s.hooks.wake)

@@ -45,13 +45,19 @@ type Fault struct {
 
 // Engine holds the rules of one server. It is safe for concurrent use.
 type Engine struct {
-	seed  uint64
-	vocab Vocabulary
-	start time.Time
+	*ruleSet
+	vocab     Vocabulary
+	transport string // of an engine from Share
 	// OnAdvance is called after the clock was moved. Set it before use.
 	OnAdvance func()
 	// Magic lets an address ask for a fault: see [ParseMagic]. Set it before use.
 	Magic bool
+}
+
+// ruleSet is what engines can share.
+type ruleSet struct {
+	seed  uint64
+	start time.Time
 
 	offset atomic.Int64 // how far the clock was moved, ns
 	active atomic.Int64 // number of rules; without any, Decide takes no lock
@@ -59,23 +65,22 @@ type Engine struct {
 	mu        sync.Mutex
 	rules     []*entry
 	nextID    int
-	attempts  map[string]int // by subject
+	members   []*Engine // from Share
+	attempts  attemptCounts
 	greylist  greylist
 	decisions decisionLog
 }
 
 type entry struct {
 	Rule
+	unable   []*Engine // members that cannot carry it out
 	injected int
 	usage
 }
 
 // NewEngine returns an engine without rules.
 func NewEngine(seed uint64, vocab Vocabulary) *Engine {
-	return &Engine{
-		seed: seed, vocab: vocab, start: time.Now(),
-		attempts: map[string]int{}, greylist: greylist{},
-	}
+	return &Engine{vocab: vocab, ruleSet: &ruleSet{seed: seed, start: time.Now(), greylist: greylist{}}}
 }
 
 // Seed is the number that all draws come from.
@@ -90,8 +95,14 @@ func (e *Engine) Now() time.Duration {
 // ledger's times do not.
 func (e *Engine) Advance(d time.Duration) {
 	e.offset.Add(int64(d))
-	if e.OnAdvance != nil {
-		e.OnAdvance()
+	engines := e.members
+	if len(engines) == 0 {
+		engines = []*Engine{e}
+	}
+	for _, each := range engines {
+		if each.OnAdvance != nil {
+			each.OnAdvance()
+		}
 	}
 }
 
@@ -127,7 +138,8 @@ func (e *Engine) AddAll(rules []Rule) ([]string, error) {
 	added := make([]*entry, 0, len(rules))
 	ids := make([]string, 0, len(rules))
 	for i, r := range rules {
-		if err := e.vocab.Validate(r); err != nil {
+		unable, err := e.check(r)
+		if err != nil {
 			return nil, &RuleError{i + 1, err}
 		}
 		for r.ID == "" || (taken[r.ID] && rules[i].ID == "") {
@@ -138,7 +150,7 @@ func (e *Engine) AddAll(rules []Rule) ([]string, error) {
 			return nil, &RuleError{i + 1, fmt.Errorf("id %q is taken", r.ID)}
 		}
 		taken[r.ID] = true
-		added = append(added, &entry{Rule: r})
+		added = append(added, &entry{Rule: r, unable: unable})
 		ids = append(ids, r.ID)
 	}
 	e.nextID = next
@@ -168,7 +180,7 @@ func (e *Engine) Clear() {
 func (e *Engine) Forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	clear(e.attempts)
+	e.attempts.reset()
 	clear(e.greylist)
 	e.decisions = decisionLog{}
 	for _, r := range e.rules {
@@ -211,8 +223,7 @@ func (e *Engine) Quiet() bool { return e.active.Load() == 0 }
 func (e *Engine) CountAttempt(subject string) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.attempts[subject]++
-	return e.attempts[subject]
+	return e.attempts.add(subject)
 }
 
 // Decide returns the faults for an event, in the order of the rules: those
@@ -225,6 +236,7 @@ func (e *Engine) Decide(ev Event) []Fault {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := e.Now()
+	ev.Transport = cmp.Or(ev.Transport, e.transport)
 	if ev.BeginsEmail {
 		e.beginEmail(ev, now)
 	}
@@ -238,7 +250,8 @@ func (e *Engine) Decide(ev Event) []Fault {
 func (e *Engine) decideRules(ev Event, now time.Duration) []Fault {
 	var out []Fault
 	for _, r := range e.rules {
-		if r.Action.Stage != ev.Stage && r.Action.Also != ev.Stage || r.exhausted() || !r.Match.fits(ev, now) || !e.draw(r, ev, now) {
+		atStage := r.Action.Stage == ev.Stage || r.Action.Also == ev.Stage
+		if !atStage || !e.applies(r) || r.exhausted() || !r.Match.fits(ev, now) || !e.draw(r, ev, now) {
 			continue
 		}
 		r.injected++

@@ -67,7 +67,7 @@ func (r *entry) take(connection int64, n int) bool {
 // beginEmail gives a new email a place in each [Parallel] rule that has one free.
 func (e *Engine) beginEmail(ev Event, now time.Duration) {
 	for _, r := range e.rules {
-		if r.Action.Kind == Parallel && r.Match.fits(ev, now) {
+		if r.Action.Kind == Parallel && e.applies(r) && r.Match.fits(ev, now) {
 			r.take(ev.Connection, 1)
 		}
 	}
@@ -96,7 +96,9 @@ func (e *Engine) eachRule(do func(*entry)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range e.rules {
-		do(r)
+		if e.applies(r) {
+			do(r)
+		}
 	}
 }
 

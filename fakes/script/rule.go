@@ -283,12 +283,24 @@ type Vocabulary struct {
 	// KeyKnownAt lists the stages at which key, Message-ID and headers are
 	// known.
 	KeyKnownAt []Stage
+	// RecipientKnownAt lists the stages at which an address can ask for a fault; nil means those of Known.
+	RecipientKnownAt []Stage
 	// Known lists, by the name of a match's field ("recipient", "client" …), the
 	// stages at which it is known, where that is not everywhere: a rule that
 	// could never apply is refused.
 	Known map[string][]Stage
 	// Check refuses what only the server knows to be wrong (a reply code), or is nil.
 	Check func(Action) error
+}
+
+func (v Vocabulary) recipientStages() []Stage {
+	if v.RecipientKnownAt != nil {
+		return v.RecipientKnownAt
+	}
+	if stages, ok := v.Known["recipient"]; ok {
+		return stages
+	}
+	return v.Stages
 }
 
 // Validate names the first thing in the rule that could never work.

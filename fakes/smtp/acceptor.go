@@ -18,7 +18,7 @@ type Port struct {
 }
 
 func (s *Server) openPorts() error {
-	for _, port := range append([]Port{{Addr: s.opt.Addr}}, s.opt.More...) {
+	for _, port := range append([]Port{{Addr: s.opt.Addr, TLS: s.opt.ImplicitTLS}}, s.opt.More...) {
 		if port.TLS && s.opt.TLS == nil {
 			return errors.Join(fmt.Errorf("TLS on %s needs Options.TLS", port.Addr), s.eachPort((*socket.Listener).Close))
 		}

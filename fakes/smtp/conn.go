@@ -71,6 +71,7 @@ type conn struct {
 	client     string // EHLO name
 	secured    bool
 	introduced bool // by EHLO or HELO, since the greeting or STARTTLS
+	loggedIn   bool
 	resetting  bool // go-smtp gets a RSET that the client has not sent, and its reply is dropped
 	inAuth     bool // the next line answers a 334
 	mails      int  // MAIL commands so far

@@ -9,8 +9,10 @@ import (
 
 // Control is the control API and the page as a handler, for a server of the
 // caller's own. Options.HTTPAddr makes the fake serve it itself.
-func (s *Server) Control() http.Handler {
-	return control.Handler(control.API{
+func (s *Server) Control() http.Handler { return control.Handler(s.controlAPI()) }
+
+func (s *Server) controlAPI() control.API {
+	return control.API{
 		Name: "smtp",
 		Facts: map[string]string{
 			"address": s.Addr(), "mode": string(s.opt.Mode), "key header": s.opt.KeyHeader,
@@ -29,7 +31,7 @@ func (s *Server) Control() http.Handler {
 			}
 			return s.Refuse()
 		},
-	})
+	}
 }
 
 // URL of the control API, "" when there is none.

@@ -114,6 +114,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if !c.greeted {
 		return len(p), c.greet(whole)
 	}
+	c.loggedIn = c.loggedIn || c.verb == "AUTH" && whole[0] == '2'
 	if c.verb == "EHLO" || c.verb == "HELO" {
 		c.introduced = c.introduced || whole[0] == '2'
 		whole = c.capabilities(whole)

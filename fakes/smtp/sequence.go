@@ -26,6 +26,10 @@ func (c *conn) refusal(verb string, arg []byte) reply {
 	switch {
 	case is("MAIL", "AUTH") && !c.introduced:
 		return reply{503, "5.5.1", "Send EHLO first, and again after STARTTLS"}
+	case is("MAIL", "AUTH") && c.srv.opt.RequireTLS && !c.secured:
+		return reply{530, "5.7.0", "Must issue a STARTTLS command first"}
+	case is("MAIL") && c.srv.opt.RequireAuth && !c.loggedIn:
+		return usual[530]
 	case is("MAIL") && tx != nil:
 		return nestedMail
 	case is("AUTH") && tx != nil:

@@ -44,6 +44,7 @@ import (
 
 	"mailproof/fakes/base"
 	"mailproof/fakes/control"
+	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/socket"
@@ -127,6 +128,10 @@ type Options struct {
 	TLS *tls.Config
 	// NoSTARTTLS leaves TLS to the ports of More that begin with it.
 	NoSTARTTLS bool
+	// ImplicitTLS makes Addr begin with TLS, as [Port.TLS] does.
+	ImplicitTLS bool
+	// RequireTLS and RequireAuth refuse MAIL with 530 until the client has used STARTTLS, or has logged in.
+	RequireTLS, RequireAuth bool
 	// Users that AUTH accepts (PLAIN and LOGIN), name → password. nil accepts
 	// anybody.
 	Users map[string]string
@@ -159,6 +164,9 @@ type Options struct {
 	// BodyDir, if set, gets each stored email whole, as ID.eml by the ID of its row. No file is
 	// replaced or removed; [Server.Close] returns the first error.
 	BodyDir string
+
+	// Shared is for "mailproof inbox". Leave it nil.
+	Shared *shared.State
 
 	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
 	KeepRows int
@@ -226,12 +234,18 @@ func Start(opt Options) (*Server, error) {
 		served: make(chan error, 1+len(opt.More)),
 		conns:  map[*conn]struct{}{},
 	}
+	if all := opt.Shared; all != nil {
+		s.engine, s.holds, s.ledger = all.Engine.Share("smtp", vocabulary), all.Holds, all.Ledger
+	}
 	s.engine.Magic, s.ledger.Clock = !opt.NoMagic, opt.Clock
 	if err := s.addRules(); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
 	if err := s.listen(); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
+	}
+	if opt.Shared != nil {
+		opt.Shared.Join(s.controlAPI())
 	}
 	if opt.HTTPAddr != "" {
 		h, err := control.Serve(opt.HTTPAddr, s.Control())
@@ -332,13 +346,14 @@ func (s *Server) LimitConnections(n int) {
 }
 
 func (s *Server) enter(c *conn) bool {
+	sharedID := s.opt.Shared.NextConnection()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
 		return false
 	}
 	s.nextConn++
-	c.id = s.nextConn
+	c.id = cmp.Or(sharedID, s.nextConn)
 	s.conns[c] = struct{}{}
 	c.crowded = s.opt.MaxConnections > 0 && len(s.conns) > s.opt.MaxConnections
 	return true

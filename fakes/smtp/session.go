@@ -234,6 +234,7 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 	}
 	ev := c.event(StageMail)
 	ev.Sender, ev.BeginsEmail = from, true
+	ev.Nth = c.mails // so that each email of a connection has its own draw
 	err := s.refuse(t, t.list(), c.at(ev))
 	if err != nil {
 		s.Reset()
@@ -275,6 +276,9 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 		t.again() // a refused DATA has ended their rows
 	}
 	r := t.newRow(to)
+	if err := c.srv.engine.CheckAddress(to); err != nil {
+		return s.refuse(t, []*row{r}, outcome{answer: &reply{553, "5.1.3", err.Error()}})
+	}
 	nth := c.srv.engine.CountAttempt("rcpt:" + to)
 	if t.nth == 0 {
 		t.subject, t.nth = to, nth

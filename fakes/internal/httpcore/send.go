@@ -83,7 +83,7 @@ func (s *Server) CountAttempt(kind string, recipients []string, subject string) 
 }
 
 // AskEntry asks the rules of stage entry about the email that has these rows, and returns the Reply that refuses
-// it, if there is one. whole says that this refuses the whole request.
+// it, if there is one. An address whose fault cannot be injected is refused too. whole says that this refuses the whole request.
 func (c *Call) AskEntry(rows []*ledger.Row, header func(string) []string, whole bool) (script.Action, bool) {
 	if len(rows) == 0 {
 		return script.Action{}, false
@@ -95,6 +95,11 @@ func (c *Call) AskEntry(rows []*ledger.Row, header func(string) []string, whole 
 	}
 	if c.s.Engine.QuietFor(ev.Recipients...) {
 		return script.Action{}, false
+	}
+	for _, to := range ev.Recipients {
+		if err := c.s.Engine.CheckAddress(to); err != nil {
+			return script.Action{Kind: script.Reply, Stage: StageEntry, Code: http.StatusBadRequest, Text: err.Error()}, true
+		}
 	}
 	// An email that comes again alone, or in another batch, is the same email.
 	ev.Subject, ev.Nth = c.s.CountAttempt("entry:", ev.Recipients, first.Subject)

@@ -26,6 +26,7 @@ import (
 
 	"mailproof/fakes/base"
 	"mailproof/fakes/control"
+	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/socket"
@@ -47,6 +48,9 @@ type Options struct {
 	NoMagic           bool
 	Clock             func() int64
 	MaxConnections    int
+	// Shared replaces the server's own rules, holds and ledger. Transport is its name among the others.
+	Shared    *shared.State
+	Transport string
 
 	BodyTimeout, IdleTimeout, HoldTimeout, HangTimeout time.Duration
 }
@@ -87,7 +91,6 @@ func Open(opt Options) (*Server, error) {
 		opt: opt, holds: script.NewHolds(), pauses: script.NewHolds(),
 		done: make(chan struct{}), served: make(chan error, 1), conns: map[*conn]struct{}{},
 	}
-	s.Engine.Magic, s.Ledger.Clock = !opt.NoMagic, opt.Clock
 	for _, p := range slices.Concat([]Port{{Addr: cmp.Or(opt.Addr, "127.0.0.1:0")}}, opt.More) {
 		if p.TLS && opt.TLS == nil {
 			return nil, errors.Join(fmt.Errorf("port %s has TLS, and Options.TLS is nil", p.Addr), s.Close())
@@ -98,6 +101,10 @@ func Open(opt Options) (*Server, error) {
 		}
 		s.listeners = append(s.listeners, l)
 	}
+	if all := opt.Shared; all != nil {
+		s.Engine, s.holds, s.Ledger = all.Engine.Share(opt.Transport, opt.Vocabulary), all.Holds, all.Ledger
+	}
+	s.Engine.Magic, s.Ledger.Clock = !opt.NoMagic, opt.Clock
 	s.Fake = base.New(s.Engine, s.holds, s.Ledger, s.listeners[0]).WithListeners(s.listeners[1:]...)
 	return s, nil
 }
@@ -175,7 +182,7 @@ func (s *Server) Control(api control.API) http.Handler {
 		s.handshakes.forget()
 		forget()
 	}
-	if s.opt.ControlAddr != "" {
+	if s.opt.ControlAddr != "" || s.opt.Shared != nil {
 		// Without an address of its own the control API could shut itself out.
 		api.Open = func(open bool) error {
 			if open {
@@ -183,6 +190,9 @@ func (s *Server) Control(api control.API) http.Handler {
 			}
 			return s.Fake.Refuse()
 		}
+	}
+	if s.opt.Shared != nil {
+		return s.opt.Shared.Join(api)
 	}
 	return control.Handler(api)
 }
@@ -213,7 +223,9 @@ func (s *Server) Close() (err error) {
 	s.mu.Unlock()
 
 	close(s.done)
-	s.holds.Close()
+	if s.opt.Shared == nil {
+		s.holds.Close()
+	}
 	s.pauses.Close()
 	for _, l := range s.listeners {
 		err = errors.Join(err, l.Close())
@@ -239,13 +251,14 @@ func (s *Server) begin() bool {
 }
 
 func (s *Server) enter(c *conn) bool {
+	sharedID := s.opt.Shared.NextConnection()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing || (s.opt.MaxConnections > 0 && len(s.conns) >= s.opt.MaxConnections) {
 		return false
 	}
 	s.nextConn++
-	c.id = s.nextConn
+	c.id = cmp.Or(sharedID, s.nextConn)
 	s.conns[c] = struct{}{}
 	return true
 }

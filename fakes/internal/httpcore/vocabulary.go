@@ -50,7 +50,10 @@ func Vocabulary(check func(script.Action) error, own map[script.Kind][]script.St
 	for kind, at := range own {
 		actions[kind] = slices.Concat(at, actions[kind])
 	}
-	return script.Vocabulary{Stages: stages, Actions: actions, KeyKnownAt: stages[1:], Known: map[string][]script.Stage{"transport": stages[1:]}, Check: check}
+	return script.Vocabulary{
+		Stages: stages, Actions: actions, KeyKnownAt: stages[1:], Known: map[string][]script.Stage{"transport": stages[1:]}, Check: check,
+		RecipientKnownAt: []script.Stage{StageRequest, StageEntry, StageReserved, StageStored, StageReplied, StageLifecycle, StageWebhook},
+	}
 }
 
 // CheckStatus refuses a Reply whose code cannot be answered at its stage.

@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"mailproof/fakes/internal/inbox"
+	"mailproof/fakes/visible"
+)
+
+type inboxFlags struct {
+	fileFlags
+	opt inbox.Options
+}
+
+func inboxCommand() *cobra.Command {
+	var f inboxFlags
+	c := &cobra.Command{
+		Use:   "inbox",
+		Short: "One inbox for SMTP and six providers' APIs, with faults and Mailpit's API",
+		Long: `Runs until it is interrupted, with one page, one ledger and one set of rules.
+It drops its oldest messages and never refuses new ones. It reads Mailpit's MP_*
+variables, and warns about those that it ignores; flags come first.`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
+	}
+	all, fl, opt := c.PersistentFlags(), c.Flags(), &f.opt
+	all.StringVar(&opt.Host, "host", "127.0.0.1", "interface of all default addresses; 0.0.0.0 for every one")
+	all.StringVar(&opt.HTTPAddr, "http", "", "address of the page and its APIs (default port 8025)")
+	fl.StringVar(&opt.SMTP.Addr, "smtp", "", "address for SMTP (default port 1025)")
+	fl.IntVar(&opt.ProviderPort, "provider-port", 8026, "port of Resend, followed by SES, SendGrid, Twilio, Mailgun and Postmark; 0 for free ports")
+	fl.IntVar(&opt.MaxMessages, "max-messages", 5000, "messages that are kept; 0 for no limit")
+	fl.Int64Var(&opt.MaxBytes, "keep-bodies", 128<<20, "bytes of messages that are kept")
+	fl.Int64Var(&opt.SMTP.MaxMessageBytes, "max-size", 50<<20, "largest email over SMTP, in bytes")
+	fl.Uint64Var(&opt.SMTP.Seed, "seed", 1, "random seed, also for the ids")
+	fl.BoolVar(&opt.SMTP.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")
+	fl.StringVar(&opt.SMTP.KeyHeader, "key-header", "X-Dedupe-Key", "header of the email that is its key in the ledger")
+	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks and status callbacks leave this machine")
+	f.add(c)
+	c.AddCommand(&cobra.Command{
+		Use: "readyz", Short: "Fail unless the inbox responds, as a container's health check", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.checkReady(c) },
+	})
+	c.SetGlobalNormalizationFunc(mailpitFlag)
+	return c
+}
+
+// mailpitFlag accepts Mailpit's names for two flags.
+func mailpitFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	return pflag.NormalizedName(cmp.Or(map[string]string{"listen": "http", "max": "max-messages"}[name], name))
+}
+
+// options combines the flags that were given, the environment and the defaults, in this order.
+func (f *inboxFlags) options(flags *pflag.FlagSet) (opt inbox.Options, warnings []string, err error) {
+	given := map[*pflag.Flag]string{}
+	flags.Visit(func(flag *pflag.Flag) { given[flag] = flag.Value.String() })
+	if warnings, err = f.opt.ReadEnvironment(os.Environ()); err != nil {
+		return opt, nil, Verdict{exitMistake, visible.Text(err.Error())}
+	}
+	for flag, value := range given {
+		err = errors.Join(err, flag.Value.Set(value))
+	}
+	opt = f.opt
+	opt.SMTP.Addr = cmp.Or(opt.SMTP.Addr, net.JoinHostPort(opt.Host, "1025"))
+	opt.HTTPAddr = cmp.Or(opt.HTTPAddr, net.JoinHostPort(opt.Host, "8025"))
+	return opt, warnings, cmp.Or(err,
+		within("--provider-port", int64(opt.ProviderPort), 0, int64(1<<16-len(inbox.Providers()))),
+		within("--max-messages", int64(opt.MaxMessages), 0, 1<<30),
+		within("--keep-bodies", opt.MaxBytes, 1<<20, 1<<40),
+		within("--max-size", opt.SMTP.MaxMessageBytes, 1, inbox.MaxMessageBytes))
+}
+
+func within(flag string, value, minimum, maximum int64) error {
+	if value < minimum || value > maximum {
+		return mistake(flag, strconv.FormatInt(value, 10), fmt.Errorf("want a number from %d to %d", minimum, maximum))
+	}
+	return nil
+}
+
+func (f *inboxFlags) run(c *cobra.Command) error {
+	opt, warnings, err := f.options(c.Flags())
+	if err = cmp.Or(err, f.rules.read()); err != nil {
+		return err
+	}
+	opt.Rules = f.rules.Rules
+	in, err := inbox.Start(opt)
+	if err != nil {
+		return taken(f.rules.explain(err), "--smtp and --http choose other addresses")
+	}
+	for _, err := range in.Failed {
+		warnings = append(warnings, taken(err, "--provider-port chooses other ports").Error()+"; the rest runs without it")
+	}
+	return runUntilDone(c.Context(), in, f.ledger, func() {
+		for _, w := range warnings {
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "warning:", visible.Text(w))
+		}
+		describeInbox(c.OutOrStdout(), in, opt)
+	})
+}
+
+func describeInbox(out io.Writer, in *inbox.Inbox, opt inbox.Options) {
+	for _, name := range append([]string{"smtp"}, inbox.Providers()...) {
+		if addr, ok := in.Addrs[name]; ok {
+			_, _ = fmt.Fprintf(out, "%-9s %s\n", name, addr)
+		}
+	}
+	kept := fmt.Sprintf("%d MiB", opt.MaxBytes>>20)
+	if opt.MaxMessages > 0 {
+		kept = fmt.Sprintf("%d messages, at most %s", opt.MaxMessages, kept)
+	}
+	_, _ = fmt.Fprintf(out, "page      %s/\nkeeps     the newest %s\nseed      %d, %d rules\n", in.URL, kept, opt.SMTP.Seed, len(opt.Rules))
+	// Testcontainers and Quarkus wait for these words of Mailpit.
+	_, _ = fmt.Fprintf(out, "[http] accessible via %s/\n", in.URL)
+}
+
+func (f *inboxFlags) checkReady(c *cobra.Command) error {
+	opt, _, err := f.options(c.Flags())
+	if err != nil {
+		return err
+	}
+	if err := getOK(c.Context(), "http://"+inbox.Reachable(opt.HTTPAddr)+opt.WebRoot+"/healthz"); err != nil {
+		return Verdict{1, visible.Text("the inbox is not ready: " + err.Error())} // Docker defines only 0 and 1
+	}
+	return nil
+}
+
+func getOK(ctx context.Context, url string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}} // without a proxy
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s", url, resp.Status)
+	}
+	return errors.Join(err, resp.Body.Close())
+}
