@@ -79,6 +79,9 @@ type Options struct {
 	KeepMails int64
 	// MaxKeys bounds the idempotency keys that are remembered; 0 keeps all. Beyond it the oldest are forgotten.
 	MaxKeys int
+	// OnBody, if set, gets each email that was read to its end, stored or not, with the BodyHash of its
+	// rows. Calls may overlap, and must not change the email.
+	OnBody func(hash string, email []byte)
 
 	// Shared is for "mailproof inbox". Leave it nil.
 	Shared *shared.State

@@ -76,6 +76,9 @@ func (c *call) rowKey(n int) string {
 func (c *call) received(body []byte) (problem *APIError) {
 	c.mails, problem = parse(body, c.batch)
 	for i, m := range c.mails {
+		if onBody := c.s.opt.OnBody; onBody != nil {
+			onBody(httpcore.Hash(m.raw), m.mime("", c.s.wall()))
+		}
 		m.rows = c.AddEmail(Attempt{Key: c.mailKey(i, m), Sender: bare(m.From), Subject: m.Subject}, m.raw, m.recipients())
 	}
 	if len(c.mails) > 0 {

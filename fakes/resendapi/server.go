@@ -125,7 +125,7 @@ func open(opt Options) (*Server, error) {
 	if opt.OtherProviders {
 		s.others, err = dialect.NewSet(core, dialect.All(), dialect.Options{
 			KeyHeader: opt.KeyHeader, KeepMails: opt.KeepMails, DeliverAfter: opt.DeliverAfter,
-			RemoteWebhooks: opt.RemoteWebhooks, CallbackAddr: opt.CallbackAddr,
+			RemoteWebhooks: opt.RemoteWebhooks, CallbackAddr: opt.CallbackAddr, OnBody: opt.OnBody,
 		})
 	}
 	if err == nil {

@@ -164,6 +164,9 @@ type Options struct {
 	// BodyDir, if set, gets each stored email whole, as ID.eml by the ID of its row. No file is
 	// replaced or removed; [Server.Close] returns the first error.
 	BodyDir string
+	// OnBody, if set, gets each email that was read to its end, stored or not, with the BodyHash of its
+	// rows. Calls may overlap, and must not change the email.
+	OnBody func(hash string, email []byte)
 
 	// Shared is for "mailproof inbox". Leave it nil.
 	Shared *shared.State

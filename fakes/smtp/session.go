@@ -313,6 +313,9 @@ func (s *session) Data(r io.Reader) error {
 	if err != nil {
 		return s.bodyFailed(t, err)
 	}
+	if onBody := s.c.srv.opt.OnBody; onBody != nil && int64(len(t.head)) == size {
+		onBody(hash, t.head)
+	}
 	now := s.c.srv.Now()
 	t.dotAt, t.size = now, size
 	t.update(func(a *Attempt) {

@@ -222,8 +222,8 @@ type trial struct {
 
 	mu     sync.Mutex
 	record facts.Record
-	// withParts counts the contents of the record that have their parts.
-	withParts int
+	// These count the contents of the record that have their parts.
+	storedWithParts, failedWithParts int
 }
 
 // effect is what a fault tells about itself. It sets all of it before it reports its end;
@@ -256,8 +256,12 @@ func (t *trial) snapshot() *facts.Record {
 			id := a.ID
 			// Both servers count from 1.
 			a.ID, a.Session = a.ID+int64(i)<<32, a.Session+int64(i)<<32
-			if _, read := r.Contents[a.ID]; a.Stored && !read {
-				if raw, kept := server.Mail(id); kept {
+			if _, read := r.Contents[a.ID]; !read && (a.Stored || !a.Open()) {
+				raw, kept := t.Body(a.BodyHash)
+				if !kept {
+					raw, kept = server.Mail(id)
+				}
+				if kept {
 					r.Contents[a.ID] = t.contentOf(t.Shown(a), raw)
 				}
 			}
@@ -277,10 +281,14 @@ func (t *trial) snapshot() *facts.Record {
 // contentOf keeps the size of a record bounded. The caller holds t.mu.
 func (t *trial) contentOf(a row, raw []byte) record.Content {
 	bulk := t.record.Flood != nil && application.Number(facts.RecipientOf(a)) == 0
-	if bulk || t.withParts == record.MostParts {
+	count := &t.storedWithParts
+	if !a.Stored {
+		count = &t.failedWithParts
+	}
+	if bulk || *count == record.MostParts {
 		return record.OutlineOf(raw)
 	}
-	t.withParts++
+	*count++
 	return record.ContentOf(raw)
 }
 

@@ -99,6 +99,9 @@ func (r *request) record(s *send) {
 	r.messages, r.Test = s.messages, s.test
 	for _, m := range s.messages {
 		email := ledger.Attempt{Key: ledger.Clip(m.Headers.Get(r.set.opt.KeyHeader)), Sender: bare(m.From), Subject: m.title()}
+		if onBody := r.set.opt.OnBody; onBody != nil {
+			onBody(httpcore.Hash(m.contents), m.contents)
+		}
 		m.rows = r.AddEmail(email, m.contents, m.recipients)
 	}
 	if len(r.Recipients) > 0 {

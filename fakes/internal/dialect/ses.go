@@ -125,6 +125,7 @@ func (t *sesTemplate) apply(r *request, m *Message, own string) {
 	m.failure, data = cmp.Or(problem, ownProblem), replacement.over(data)
 	if c := t.TemplateContent; c != nil {
 		m.Subject, m.Text, m.HTML = c.Subject, c.Text, c.HTML
+		m.addHeaders(header{"X-Mailproof-Template", "inline"}) // its conditions and loops stay as they are
 		r.fill(m, handlebars, data)
 		return
 	}

@@ -22,6 +22,7 @@ type Options struct {
 	RemoteWebhooks bool
 	CallbackAddr   string
 	AuthToken      string
+	OnBody         func(hash string, email []byte)
 }
 
 // Set is some dialects on one server, with what they have stored. The nil Set has stored nothing.

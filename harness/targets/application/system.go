@@ -37,6 +37,7 @@ type System struct {
 	Resend *resendapi.Server
 
 	file         File
+	bodies       bodies
 	dir          string
 	machine      *Machine
 	guardian     *guardian.Guardian

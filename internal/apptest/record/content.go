@@ -25,7 +25,7 @@ type Content struct {
 	Parts *content.Email `json:"parts,omitempty"`
 }
 
-// MostParts is for how many emails of a run the parts are kept.
+// MostParts is for how many emails of a run the parts are kept, and for how many failed attempts.
 const MostParts = 2000
 
 const mostAddresses = 100 // of each kind in a Content

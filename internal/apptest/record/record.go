@@ -121,7 +121,7 @@ type Record struct {
 	Pending *int `json:"pending,omitempty"`
 
 	Rows []ledger.Attempt `json:"rows"`
-	// Contents of the stored rows, by their ID.
+	// Contents of the rows whose email was read, by their ID. Older records have only those of the stored rows.
 	Contents map[int64]Content   `json:"contents,omitempty"`
 	Events   []application.Event `json:"events,omitempty"`
 	// Quit lists the sessions that their sender has ended with QUIT.
