@@ -26,6 +26,8 @@ type Application struct {
 	Quiet   time.Duration // of its file
 	// Usual has one stored attempt for each email to a customer, by time.
 	Usual []ledger.Attempt
+	// Orders is how many a usual run has, 0 with a workload.
+	Orders int
 	// Staff are the recipients that are no customers, such as a constant Bcc.
 	Staff []string
 	// OneOfSeveral are recipients who share an email with others, each a different email.

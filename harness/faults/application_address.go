@@ -3,13 +3,17 @@ package faults
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/harness/targets/application"
 )
 
 // badAddress rejects the third customer permanently: some emails come before it, and most after it.
+// If an order has several recipients, it rejects the first of one order, a middle one of another, and the last of a third.
 func badAddress(s Site, p Params) Outage {
 	a := s.Application
 	customers := a.customers()
@@ -18,13 +22,22 @@ func badAddress(s Site, p Params) Outage {
 	}
 	reject := a.over(script.On(smtp.StageRcpt, script.Reply).Code(550), script.On(a.rejection(), script.Reply).Code(422))
 	before := min(min(2, (len(customers)-1)/2)+a.channel, len(customers)-1) // another customer on each channel
+	chosen := firstMiddleLast(a.recipientsByOrder())
+	if len(chosen) == 0 {
+		chosen = customers[before : before+1]
+	}
+	var rules []script.Rule
 	if a.SameCustomers {
-		return arm(s, p, after(0, reject.To(literal(customers[before]))), func(ctx context.Context, r *armed) (Witness, error) {
-			return rejected(customers[before]), r.until(ctx, r.Wait, r.applied)
+		for _, address := range chosen {
+			rules = append(rules, reject.To(literal(address)).Rule())
+		}
+		return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+			return rejected(chosen...), r.until(ctx, r.Wait, r.applied)
 		})
 	}
-	// The address is known only when it comes. Its first attempt is held until the rule for the later ones stands.
-	var rules []script.Rule
+	// The address is known only when it comes, so there is only one. Its first attempt is held until the rule
+	// for the later ones stands.
+	before = slices.Index(customers, chosen[0])
 	stage := a.over(reject, script.On(resendapi.StageRequest, script.Accept)).Rule().Action.Stage
 	if !a.singly() {
 		before = 0
@@ -45,8 +58,61 @@ func badAddress(s Site, p Params) Outage {
 	})
 }
 
-func rejected(address string) Witness {
-	return Witness{Text: fmt.Sprintf("every attempt to %s was rejected", address), Count: 1, Rejected: []string{address}}
+func rejected(addresses ...string) Witness {
+	return Witness{Text: fmt.Sprintf("every attempt to %s was rejected", strings.Join(addresses, ", ")), Count: len(addresses), Rejected: addresses}
+}
+
+// recipientsByOrder divides the recipients of a usual run, in the order of their emails. Each $EMAIL marks an order.
+// Where no email goes to one, the orders are taken to be of one size, or with a workload to have one subject each.
+func (a *Application) recipientsByOrder() (orders [][]string) {
+	var recipients []string
+	var marks, subjects []int
+	seen := map[string]bool{}
+	for i, row := range a.Usual {
+		ordered := application.Number(row.Recipient) > 0
+		if ordered && seen[row.Recipient] {
+			continue
+		}
+		if seen[row.Recipient] = true; ordered {
+			marks = append(marks, len(recipients))
+		}
+		if i == 0 || row.Subject != a.Usual[i-1].Subject {
+			subjects = append(subjects, len(recipients))
+		}
+		recipients = append(recipients, row.Recipient)
+	}
+	switch {
+	case len(marks) > 1:
+	case a.Orders > 0 && len(seen) >= 2*a.Orders:
+		return slices.Collect(slices.Chunk(recipients, len(recipients)/a.Orders))
+	case a.Orders > 0:
+		return nil
+	default:
+		marks = subjects
+	}
+	marks = append(marks, len(recipients)+marks[0])
+	for i := 1; i < len(marks); i++ { // as many may come before each $EMAIL as before the first
+		orders = append(orders, recipients[marks[i-1]-marks[0]:marks[i]-marks[0]])
+	}
+	return orders
+}
+
+// firstMiddleLast picks from different orders, which do not follow each other if there are enough.
+// It is empty unless some orders have several recipients.
+func firstMiddleLast(orders [][]string) (chosen []string) {
+	orders = slices.DeleteFunc(orders, func(recipients []string) bool {
+		return !slices.ContainsFunc(recipients, func(r string) bool { return r != recipients[0] })
+	})
+	if len(orders) < 2 {
+		return nil
+	}
+	first, middle, last := orders[len(orders)/4], orders[len(orders)/2], orders[3*len(orders)/4]
+	chosen = []string{first[0]}
+	if len(middle) > 2 && len(orders) > 2 {
+		chosen = append(chosen, middle[len(middle)/2])
+	}
+	chosen = append(chosen, last[len(last)-1])
+	return slices.Compact(chosen)
 }
 
 // PartlyRejected is the fault that needs [Application.OneOfSeveral].

@@ -71,7 +71,7 @@ var catalogue = []Kind{
 			script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500)),
 	},
 	{
-		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422); the other emails must arrive",
+		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients; the other emails must arrive",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer).Excusing(ev.RejectedAddress), Used: InApplications, Advice: Advice{goOn, NoteEach}, Make: onEachChannel(badAddress),
 	},
 	{

@@ -65,6 +65,7 @@ func (t *trial) site() faults.Site {
 			seen[application.Addressee(attempt)] = true
 		}
 		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual row) bool { return !seen[usual.Recipient] })
+		a.Orders = len(r.Orders)
 		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
 	}
 	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
