@@ -14,6 +14,7 @@ import (
 
 func TestOpenChoosesTheLinkAndTheCode(t *testing.T) {
 	const plain, page = "Subject: Hi\n\n", "Content-Type: text/html\n\n"
+	const token = "0f8fad5b-d9cb-469f-a165-70867728950"
 	// § differs between customers.
 	for name, c := range map[string]struct{ mail, link, code string }{
 		"the own link, not the shared one": {mail: plain + "Log in at https://a.test/login or https://a.test/t/§", link: "https://a.test/t/1"},
@@ -22,8 +23,14 @@ func TestOpenChoosesTheLinkAndTheCode(t *testing.T) {
 		"nor the one of the header":        {mail: "List-Unsubscribe: <https://a.test/u/§>\n\nhttps://a.test/u/§ https://a.test/t/§", link: "https://a.test/t/1"},
 		"a page with a logo and a pixel": {link: "https://a.test/t?a=b&c=1", mail: page + `<a href="https://a.test/"><img src="https://a.test/logo.png"></a>
 			<img src="https://a.test/p/§.gif"><a href="https://a.test/u/§">Unsubscribe</a> <a href="https://a.test/t?a=b&amp;c=§">Go</a>`},
-		"the code, not the order's number": {mail: plain + "Order 10000§ from 2026. Your code is 73519§", code: "735191"},
-		"too long for a variable":          {mail: plain + "https://a.test/" + strings.Repeat("x", longestValue)},
+		"the link after a long unsubscribe link": {link: "https://a.test/t/" + token + "1", mail: plain +
+			"Mute: https://a.test/unsubscribe/" + token + token + "§\nRead the answer: https://a.test/t/" + token + "§\nhttps://a.test/"},
+		"the own token, not the own address": {mail: plain + "Log in: https://a.test/login?user=§ oder https://a.test/t/" + token + "§", link: "https://a.test/t/" + token + "1"},
+		"not a token that all get":           {mail: plain + "https://a.test/?c=" + token + "&u=§ https://a.test/t/" + token + "§", link: "https://a.test/t/" + token + "1"},
+		"words of an earlier sentence":       {mail: plain + "You can cancel at any time. Your ticket:\n\nhttps://a.test/t/§ https://a.test/", link: "https://a.test/t/1"},
+		"an anchor in another language":      {mail: page + `<a href='https://a.test/u/§'><b>Abmelden</b></a> <a href=https://a.test/t/§>Weiter</a>`, link: "https://a.test/t/1"},
+		"the code, not the order's number":   {mail: plain + "Order 10000§ from 2026. Your code is 73519§", code: "735191"},
+		"too long for a variable":            {mail: plain + "https://a.test/" + strings.Repeat("x", longestValue)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var b inbox

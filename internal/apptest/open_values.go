@@ -1,12 +1,12 @@
 package apptest
 
 import (
-	"html"
 	"regexp"
 	"slices"
 	"strings"
 
 	"mailproof/fakes/decode"
+	"mailproof/internal/apptest/content"
 	"mailproof/internal/apptest/facts"
 )
 
@@ -25,13 +25,10 @@ type candidates struct{ links, codes []string }
 
 var (
 	// Following one of these would change what the application sends, or revoke the token.
-	optOut    = regexp.MustCompile(`(?i)unsub|opt[-_ ]?out|\b(preferences|cancel|decline|revoke)\b`)
-	action    = regexp.MustCompile(`(?i)confirm|verif|activat|reset|magic|invit|accept|log[-_ ]?in|sign[-_ ]?in|download`)
-	tokenLike = regexp.MustCompile(`(?i)token|[\w-]{16}`)
-	origin    = regexp.MustCompile(`^\w+://[^/?#]*`)
-	// phraseEnd ends what is said about another link.
-	phraseEnd = regexp.MustCompile(`(?s)^.*(://\S+|[.!?]\s)`)
-	markup    = regexp.MustCompile(`<[^>]*>`)
+	optOut = regexp.MustCompile(`(?i)unsub|opt[-_ ]?out|\b(preferences|cancel|decline|revoke)\b|no more of|stop (receiving|these)|` +
+		`abmeld|abbestell|austragen|d[ée]sabonn|d[ée]sinscri|de baja|cancelar|descadastr|disiscri|afmeld|uitschrijv|avregistrera|wypisz|отпис|配信停止|配信解除|退订|수신 ?거부`)
+	action = regexp.MustCompile(`(?i)confirm|verif|activat|reset|magic|invit|accept|log[-_ ]?in|sign[-_ ]?in|download`)
+	origin = regexp.MustCompile(`^\w+://[^/?#]*`)
 )
 
 func (b *inbox) add(a row, raw []byte) {
@@ -39,21 +36,18 @@ func (b *inbox) add(a row, raw []byte) {
 		*b = inbox{map[int64]candidates{}, map[string]bool{}, map[string]map[string]bool{}}
 	}
 	m := decode.Email(raw)
-	page := html.UnescapeString(m.HTML)
 	codes, _ := m.Codes()
+	labels := content.Labels(m)
 	c := candidates{
-		links: ranked(m.Links(), func(link string) int {
-			path := origin.ReplaceAllString(link, "")
-			label := path + " " + phraseBefore(m.Text, link) + " " + anchorText(page, link)
-			if optOut.MatchString(path) || optOut.MatchString(label) && !action.MatchString(path) || strings.Contains(m.Header.Get("List-Unsubscribe"), "<"+link+">") {
-				return -1
-			}
-			return 2*matches(action, label) + matches(tokenLike, path)
-		}),
+		links: ranked(m.Links(), func(link string) int { return linkScore(link, labels[link], m.Header.Get("List-Unsubscribe")) }),
 		codes: ranked(codes, func(string) int { return 0 }),
 	}
 	b.mails[a.ID], b.recipients[facts.RecipientOf(a)] = c, true
-	for _, value := range slices.Concat(c.links, c.codes) {
+	values := slices.Concat(c.links, c.codes)
+	for _, link := range c.links {
+		values = append(values, content.Tokens(link)...)
+	}
+	for _, value := range values {
 		if b.holders[value] == nil {
 			b.holders[value] = map[string]bool{}
 		}
@@ -61,15 +55,40 @@ func (b *inbox) add(a row, raw []byte) {
 	}
 }
 
-// choose prefers the customer's own values to those that most customers get.
-func (b *inbox) choose(id int64) (link, code string) {
-	best := func(values []string) string {
-		if len(values) == 0 {
-			return ""
-		}
-		return values[max(0, slices.IndexFunc(values, func(v string) bool { return 2*len(b.holders[v]) <= len(b.recipients) }))]
+// linkScore judges a link by its own path and label. It is negative for one that must not be followed.
+func linkScore(link, label, listUnsubscribe string) int {
+	path := origin.ReplaceAllString(link, "")
+	switch {
+	case optOut.MatchString(path), strings.Contains(listUnsubscribe, "<"+link+">"):
+		return -1
+	case action.MatchString(path):
+		return 2
+	case optOut.MatchString(label):
+		return -1
+	case action.MatchString(label):
+		return 1
 	}
-	return best(b.mails[id].links), best(b.mails[id].codes)
+	return 0
+}
+
+// choose prefers a link with the customer's own token, and then any value that most customers do not get.
+func (b *inbox) choose(id int64) (link, code string) {
+	own := func(value string) bool { return 2*len(b.holders[value]) <= max(2, len(b.recipients)) }
+	hasOwnToken := func(link string) bool { return slices.ContainsFunc(content.Tokens(link), own) }
+	return preferred(b.mails[id].links, hasOwnToken, own), preferred(b.mails[id].codes, own)
+}
+
+// preferred is the first value that passes the earliest test, or else the first of all.
+func preferred(values []string, tests ...func(string) bool) string {
+	for _, test := range tests {
+		if i := slices.IndexFunc(values, test); i >= 0 {
+			return values[i]
+		}
+	}
+	if len(values) == 0 {
+		return ""
+	}
+	return values[0]
 }
 
 // ranked sorts values by their score. It drops those with a negative one, those that no variable can hold,
@@ -82,21 +101,4 @@ func ranked(values []string, score func(string) int) []string {
 	})
 	slices.SortStableFunc(values, func(a, b string) int { return scores[b] - scores[a] })
 	return values
-}
-
-func matches(pattern *regexp.Regexp, text string) int {
-	return len(pattern.FindAllStringIndex(text, 1))
-}
-
-// phraseBefore returns the words that lead up to a value.
-func phraseBefore(text, value string) string {
-	const longest = 80
-	at := max(0, strings.Index(text, value))
-	return phraseEnd.ReplaceAllString(text[max(0, at-longest):at], "")
-}
-
-func anchorText(page, link string) string {
-	_, rest, _ := strings.Cut(page, link+`"`)
-	text, _, _ := strings.Cut(rest, "</a>")
-	return markup.ReplaceAllString("<"+text, "")
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// maxSearched is how many bytes of a body are read.
+const maxSearched = 1 << 20
+
 var (
 	// Times, dates and prices are one word. Scripts without spaces put a code directly beside their own letters.
 	word = regexp.MustCompile(`\{\{|\[object Object\]|<no value>|\d[\dT-]*(?:[:/,.]\d+)+\w*|` +

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"regexp"
 	"strings"
 
 	"mailproof/fakes/decode"
@@ -15,6 +16,7 @@ const (
 	mostLinkBytes = 6 << 10
 	mostFiles     = 30
 	mostCodes     = 10
+	maxAmounts    = 40
 	longestValue  = 80
 )
 
@@ -32,6 +34,9 @@ type Email struct {
 	Files []File   `json:"files,omitempty"`
 	// MoreLinks is true if some did not fit.
 	MoreLinks bool `json:"more_links,omitempty"`
+	// Amounts are the numbers that stand beside a currency. Older records lack them, and the flaws.
+	Amounts []string `json:"amounts,omitempty"`
+	Flaws   Flaws    `json:"flaws,omitzero"`
 }
 
 // File is an attachment or an inline image.
@@ -53,6 +58,7 @@ var formats = map[string]string{
 func Of(m decode.Message) *Email {
 	subject, text, html := m.Prose()
 	e := &Email{Subject: words(subject), Text: words(text), HTML: words(html), Closed: strings.Contains(strings.ToLower(m.HTML), "</html>")}
+	e.Amounts, e.Flaws = amounts(subject+"\n"+text+"\n"+html), flawsOf(m)
 	size := 0
 	for _, link := range m.Links() {
 		if size += len(link) + len(`"",`); size > mostLinkBytes {
@@ -74,6 +80,20 @@ func Of(m decode.Message) *Email {
 		e.Files = append(e.Files, f)
 	}
 	return e
+}
+
+const (
+	currency = `(?:\p{Sc}|\b(?:USD|EUR|GBP|CHF|JPY|CNY|INR|BRL|CAD|AUD|NZD|MXN|SEK|NOK|DKK|PLN|CZK|HUF|RON|RUB|UAH|TRY|TL|KRW|ZAR|AED|SAR|IDR|Rp|Rs|kr|Ft|[Ee]uros?|dollars?)\b|zł|Kč|руб|грн|円|元|원|บาท|ر\.س|ريال|درهم)`
+	number   = `\p{Nd}{1,12}(?:[.,'٫٬]\p{Nd}{1,3}|[ \x{a0}\x{202f}]\d{3}\b){0,5}`
+)
+
+var amount = regexp.MustCompile(currency + `[\s\p{Zs}]{0,3}` + number + `|` + number + `[\s\p{Zs}]{0,3}` + currency)
+
+func amounts(text string) (all []string) {
+	for _, found := range amount.FindAllString(text, maxAmounts) {
+		all = append(all, strings.Clone(strings.Join(strings.Fields(found), " ")))
+	}
+	return all
 }
 
 func words(text string) string {

@@ -97,6 +97,16 @@ func (e *Email) Parts(template map[string]bool) (parts []Part) {
 	return parts
 }
 
+// Tokens are the values of a link that look random.
+func Tokens(link string) (tokens []string) {
+	for _, p := range linkParts(link) {
+		if p.Name != "" && !route.MatchString(p.Value) && IsToken(p.Value) {
+			tokens = append(tokens, p.Value)
+		}
+	}
+	return tokens
+}
+
 // linkParts are the host, the segments of the path, and the parameters. Host and port may differ in each run,
 // so they are in no slot's name.
 func linkParts(link string) (parts []Part) {

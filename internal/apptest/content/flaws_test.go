@@ -1,0 +1,64 @@
+package content
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/charmap"
+
+	"mailproof/fakes/decode"
+)
+
+const (
+	asText = "Content-Type: text/plain; charset=utf-8\n\n"
+	asHTML = "Content-Type: text/html; charset=utf-8\n\n"
+)
+
+func read(raw string) *Email { return Of(decode.Email([]byte(raw))) }
+
+func TestHTMLThatIsShownAsTextIsAFlaw(t *testing.T) {
+	for _, raw := range []string{
+		asText + "<!DOCTYPE html><title>Hi</title>", asText + "<p>Thank you</p>\n", asText + "Hi,<br>thanks<br/>Ann",
+		asText + `Click <a href="https://x.test/">here</a>.`, "\n<h1>Hi</h1> Order <b>1</b> is paid.",
+		asHTML + "<div>&lt;p&gt;Thank &lt;b&gt;you&lt;/b&gt;&lt;/p&gt;</div>",
+	} {
+		require.NotEmpty(t, read(raw).Flaws.Markup, raw)
+	}
+}
+
+func TestTemplateSyntaxIsAFlaw(t *testing.T) {
+	for _, raw := range []string{
+		asText + "Hi {{ user.name }},", asText + "Hi {{.Name}}", asText + "{% if paid %}Thanks", asText + "Hi <%= name %>", asText + "Hi ${name}",
+		asText + "Hi #{name}", asText + "Hallo %{name}", asText + "Hi {name},", asText + "Order {0}", asText + "Hi %(name)s", asText + "Hi %s, thanks",
+		asText + "Hi %!s(MISSING)", asText + "Hi [object Object]", asText + "{{名前}}様", asText + "https://x.test/?token={token}",
+		"Subject: Order {{id}}\n\nHi", asHTML + `<a href="https://x.test/%7B%7Btoken%7D%7D">Go</a>`, asHTML + `<a href="{{ url }}">Go</a>`,
+	} {
+		require.NotEmpty(t, read(raw).Flaws.Template, raw)
+	}
+}
+
+func TestUTF8ReadAsLatin1IsAFlaw(t *testing.T) {
+	for _, text := range []string{"Grüße", "Merci à vous", "Dziękujemy", "Спасибо", "ご注文", "شكرا", "It’s paid", "5 €", "£5", "Thanks 🎉", "MÜLLER"} {
+		twice, err := charmap.ISO8859_1.NewDecoder().String(text)
+		require.NoError(t, err)
+		require.NotEmpty(t, read(asText+twice).Flaws.Garbled, twice)
+		require.NotEmpty(t, read("Content-Type: text/html; charset=iso-8859-1\n\n"+text).Flaws.Garbled, text)
+		require.Zero(t, read(asText+text).Flaws, text)
+	}
+	require.Equal(t, "M\uFFFDller", read(asText+"Herr M\uFFFDller").Flaws.Garbled)
+}
+
+func TestCorrectEmailsHaveNoFlaw(t *testing.T) {
+	for _, raw := range []string{
+		asText + "Ann <a@x.test>, <b@x.test> wrote <https://x.test/a>: 1 < 2 > 0, and <b>this</b> is bold",
+		asText + "Use `{{ name }}` or\n```\n<p>a</p><p>b</p>\n```", asHTML + "Use <code>${HOME}</code>",
+		asHTML + "<style>@media x{a{color:red}}</style><!-- {{ note }} --><p>Ann wrote: &lt;b&gt;hi&lt;/b&gt;</p>",
+		"Content-Type: multipart/alternative; boundary=b\n\n--b\n\n<p>Hi</p>\n--b\n" + asHTML + "<p>Hi</p>\n--b--\n",
+		asText + `GET /users/{id} gives {"a":{"b":1}}; 20% off, %20 indirim, 5 %d'acompte, https://x.test/%s%d0`,
+		asText + "{{{ pm:unsubscribe }}} {{amazonSESUnsubscribeUrl}} {{{RESEND_UNSUBSCRIBE_URL}}} %recipient.name% *|UNSUB|* <%asm_group_unsubscribe_url%>",
+		asHTML + `<a href="{{unsubscribe}}">Stop</a>`, "X-MC-MergeVars: {}\n\nHi {{name}}", "X-Mailproof-Template: a\n\n" + `{"body":"<p>{{a}}</p><p>b</p>"}`,
+		asText + "„Viel Spaß“, «\u00a0Commande confirmée, expédié\u00a0», “IRMÃ”, NÃO, Âge, ÉTÉ\u00a0!, Úžasné, ĐÃ\u00a0GỬI, voilà…», Það",
+	} {
+		require.Zero(t, read(raw).Flaws, raw)
+	}
+}
