@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 )
 
 func setupCommand() *cobra.Command {
@@ -58,10 +60,14 @@ func doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
 		Short: "List what a run needs, what is there and what is missing",
-		Long: `Lists the programs that a run uses. It changes nothing. The exit code is 3 when a
-program is missing.`,
+		Long: `Lists the programs that a run uses. It also tries the namespaces that "mailproof test"
+needs. It changes nothing. The exit code is 3 when a program is missing.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if apptest.IsJob() {
+				apptest.TryIsolation()
+				return nil
+			}
 			return doctor(cmd.Context(), cmd.OutOrStdout(), os.Args[0])
 		},
 	}
@@ -85,7 +91,12 @@ func doctor(ctx context.Context, out io.Writer, binary string) error {
 			fmt.Fprintf(t, "\t\t%s\t\n", line)
 		}
 	}
-	if err := t.Flush(); err != nil {
+	state, advice := "ok", ""
+	if err := apptest.CheckIsolation(ctx, "doctor"); err != nil {
+		state, advice = "denied", fmt.Sprintf("\n%s test cannot run: %v\n", binary, err)
+	}
+	_, err := fmt.Fprintf(t, "%s\tnamespaces\tfor mailproof test\t\n%s", state, advice)
+	if err = errors.Join(err, t.Flush()); err != nil {
 		return err
 	}
 	if missing > 0 {

@@ -49,7 +49,7 @@ func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, err
 func inJobs(c Config, jobs Jobs) *schedule {
 	t := &schedule{Config: c, missed: map[string]int{}, Jobs: jobs, load: new(meter).read}
 	t.newRunner = func(services string, beside bool) (runner, error) {
-		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
+		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Copies: t.copies.Dir, Beside: beside})
 	}
 	return t
 }

@@ -124,7 +124,8 @@ type jobSettings struct {
 	Dir      string
 	Seed     uint64
 	Services string
-	Beside   bool // other jobs run at the same time
+	Copies   string // folder of the first job's snapshots
+	Beside   bool   // other jobs run at the same time
 }
 
 // job is a runner in a second process, with a network and mounts of its own. It ends when the pipe
@@ -133,11 +134,6 @@ type job struct {
 	cmd             *exec.Cmd
 	tasks, outcomes *os.File
 	decoder         *json.Decoder
-}
-
-func noIsolation(err error) error {
-	return fmt.Errorf("the kernel does not allow a network of its own for the test: %w; "+
-		"--network host runs the test without it, and the application can then reach real systems", err)
 }
 
 func startJob(settings jobSettings) (*job, error) {
@@ -258,7 +254,7 @@ func enterJob(configure func(dir string, seed uint64) (Config, error)) (*localRu
 		return nil, noIsolation(err)
 	}
 	if settings.Beside {
-		err = application.OwnTemporaryFolders(c.File.Dir, c.Dir)
+		err = application.OwnTemporaryFoldersWith(settings.Copies, c.File.Dir, c.Dir)
 	}
 	return &localRunner{config: c, services: settings.Services}, err
 }

@@ -73,6 +73,8 @@ type File struct {
 	Flood string `yaml:"flood"`
 	// PrepareEachRun says that no run may begin from a copy of what Prepare has made.
 	PrepareEachRun bool `yaml:"prepare-each-run"`
+	// CopyFolder says that each run gets a real copy of Dir, instead of an overlay.
+	CopyFolder bool `yaml:"copy-folder"`
 	// StartTimeout is how long a process may take until it answers at [Program.Ready]; 0 means a minute.
 	StartTimeout time.Duration `yaml:"start-timeout"`
 	// SMTPPorts are the fixed ports of the mail server; nil means the usual ones.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// protectFolder gives the run's commands a temporary overlay of the application's folder. So a
+// protectFolder gives the run's commands a temporary overlay or copy of the application's folder. So a
 // test does not change a developer's database file, and each run begins with the same files.
 //
 // Without [Isolate] the commands work in the real folder.
@@ -39,32 +39,43 @@ func (s *System) protectFolder(ctx context.Context) error {
 		return err
 	}
 	s.folder = filepath.Join(s.scratch, "seen")
-	options := "lowerdir=%s,upperdir=%s,workdir=%s"
-	if os.Getuid() != 0 {
-		options += ",userxattr" // the kernel keeps the other attributes for root
-	}
-	// An overlay cannot keep its changes on every file system, but always in memory.
-	err = s.mount("tmpfs", s.scratch, "tmpfs", 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid()))
-	for _, name := range []string{"changes", "work", "seen", "data"} {
-		err = errors.Join(err, os.Mkdir(filepath.Join(s.scratch, name), 0o777))
-	}
-	if err == nil && s.restored {
-		err = s.machine.Snapshots.Restore(ctx, filesArchive, s.scratch)
-	}
-	if err == nil {
-		err = s.overlay(s.folder, options, s.file.Dir, filepath.Join(s.scratch, "changes"), filepath.Join(s.scratch, "work"))
-	}
-	if err != nil {
-		return fmt.Errorf("protect the folder %s from changes: %w; --network host runs the test in the real folder, "+
-			"and the application can then reach real systems", s.file.Dir, err)
+	if err := s.fillScratch(ctx); err != nil {
+		return fmt.Errorf("protect the folder %s from changes: %w", s.file.Dir, err)
 	}
 	return nil
+}
+
+func (s *System) fillScratch(ctx context.Context) error {
+	if err := s.mount(s.machine.memory, s.scratch, s.machine.memory, 0, fmt.Sprintf("mode=755,uid=%d", os.Getuid())); err != nil {
+		return err
+	}
+	for _, dir := range []string{filepath.Dir(s.changes()), s.folder, s.runDir()} {
+		if err := os.Mkdir(dir, 0o777); err != nil {
+			return err
+		}
+	}
+	if err := s.makeLayers(); err != nil {
+		return err
+	}
+	if s.restored {
+		if err := s.machine.Snapshots.Restore(ctx, filesArchive, s.scratch); err != nil {
+			return err
+		}
+	}
+	if s.file.CopyFolder {
+		return s.showCopy(ctx)
+	}
+	return s.showOverlay(ctx)
 }
 
 // showScratch keeps the scratch folder visible to an application that lies above it, as in /tmp.
 func (s *System) showScratch() error {
 	if inside, ok := below(s.file.Dir, s.scratch); ok && s.scratch != "" {
-		return s.mount(s.scratch, filepath.Join(s.folder, inside), "", unix.MS_BIND|unix.MS_REC, "")
+		target := filepath.Join(s.folder, inside)
+		if err := os.MkdirAll(target, 0o755); err != nil { // a copy lacks it
+			return err
+		}
+		return s.mount(s.scratch, target, "", unix.MS_BIND|unix.MS_REC, "")
 	}
 	return nil
 }
@@ -122,6 +133,7 @@ func (s *System) forgetFolders() (err error) {
 		}
 	}
 	s.mounts = nil
+	_ = os.RemoveAll(s.disk) // a process that the run has left may still write; the guardian removes the rest
 	if s.scratch != "" && !s.saves && !s.restored {
 		err = errors.Join(err, os.Remove(s.scratch))
 	}

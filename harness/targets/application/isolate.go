@@ -67,7 +67,13 @@ func IsolatedCopy() *exec.Cmd {
 
 // furnish makes the new namespaces usable.
 func furnish() error {
-	return errors.Join(loopbackUp(), addAddresses(), unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return fmt.Errorf("mount: %w", err)
+	}
+	if err := loopbackUp(); err != nil {
+		return err
+	}
+	return addAddresses()
 }
 
 // loopbackUp starts the loopback interface, which a new network has and does not use.

@@ -3,6 +3,7 @@
 package application
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -50,19 +51,26 @@ func realPath(path string) (string, error) {
 // OwnTemporaryFolders gives this isolated process and its children a copy of the
 // [TemporaryFolders], so that runs side by side do not meet there. The copy is in memory and ends
 // with them. The folders in real stay the real ones.
-func OwnTemporaryFolders(real ...string) error {
+func OwnTemporaryFolders(real ...string) error { return OwnTemporaryFoldersWith("", real...) }
+
+// OwnTemporaryFoldersWith is [OwnTemporaryFolders] with a folder on disk, which stays real too. It
+// takes the changes where memory cannot, and the caller removes it.
+func OwnTemporaryFoldersWith(disk string, real ...string) error {
+	if disk != "" {
+		real = append([]string{disk}, real...)
+	}
 	if !Isolated() {
 		return errors.New("only an isolated process can have temporary folders of its own")
 	}
 	for _, folder := range TemporaryFolders() {
-		if err := copyFolder(folder, real); err != nil {
+		if err := overlayTemporary(folder, "tmpfs", disk, real); err != nil {
 			return fmt.Errorf("make a copy of %s for the run: %w", folder, err)
 		}
 	}
 	return nil
 }
 
-func copyFolder(folder string, real []string) error {
+func overlayTemporary(folder, memory, disk string, real []string) error {
 	fd, err := unix.Open(folder, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -74,19 +82,24 @@ func copyFolder(folder string, real []string) error {
 			kept = append(kept, strings.TrimPrefix(path, folder))
 		}
 	}
-	hidden := fmt.Sprintf("/proc/self/fd/%d", fd) // the only way there after the first mount
-	if err := unix.Mount("tmpfs", folder, "tmpfs", 0, ""); err != nil {
+	hidden := descriptorPath(fd) // the only way there after the first mount
+	if path, err := realPath(disk); disk != "" && err == nil && Inside(folder, path) {
+		disk = hidden + "/." + strings.TrimPrefix(path, folder)
+	}
+	if err := unix.Mount(memory, folder, memory, 0, ""); err != nil {
 		return err
 	}
-	changes, work := filepath.Join(folder, "changes"), filepath.Join(folder, "work")
+	layers, err := diskFor(folder, disk)
+	if err != nil {
+		return err
+	}
+	layers = cmp.Or(layers, folder)
+	changes, work := filepath.Join(layers, "changes"), filepath.Join(layers, "work")
 	if err := errors.Join(os.Mkdir(changes, 0o700), os.Chmod(changes, os.ModeSticky|0o777), os.Mkdir(work, 0o700)); err != nil {
 		return err
 	}
-	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", hidden, changes, work)
-	if os.Getuid() != 0 {
-		options += ",userxattr" // the kernel keeps the other attributes for root
-	}
-	if err := unix.Mount("overlay", folder, "overlay", 0, options); err != nil {
+	options, _ := overlayOptions(layers)
+	if err := new(System).overlay(folder, "lowerdir=%s,upperdir=%s,workdir=%s"+options, hidden, changes, work); err != nil {
 		return err
 	}
 	for _, path := range kept {

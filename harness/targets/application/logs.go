@@ -29,8 +29,8 @@ func (s *System) keepWritten() (err error) {
 		return nil
 	}
 	room := int64(mostKeptTotal)
-	changes := filepath.Join(s.scratch, "changes")
-	paths := slices.Concat(logsIn(changes), logsIn(s.runDir()), filesIn(s.runDir(), false))
+	changes := s.changes()
+	paths := slices.Concat(s.changedLogs(), logsIn(s.runDir()), filesIn(s.runDir(), func(name string) bool { return !isLog(name) }))
 	for _, path := range paths[:min(len(paths), mostKeptFiles)] {
 		name, inFolder := strings.CutPrefix(path, changes+"/")
 		earlier, to := filepath.Join(s.file.Dir, name), filepath.Join(s.dir, "written", name)
@@ -101,12 +101,27 @@ func tail(path string, n int64) (text string, size int64) {
 }
 
 // logsIn lists the logs below a folder.
-func logsIn(dir string) []string { return filesIn(dir, true) }
+func logsIn(dir string) []string { return filesIn(dir, isLog) }
 
-// filesIn lists the logs below a folder, or the other files. It leaves out links and what cannot be read.
-func filesIn(dir string, logs bool) (paths []string) {
+// changedLogs lists the logs that the run has written in the application's folder. A copy also has the others.
+func (s *System) changedLogs() []string {
+	if s.scratch == "" {
+		return nil
+	}
+	return filesIn(s.changes(), func(name string) bool {
+		if !isLog(name) {
+			return false
+		}
+		now, gone := os.Stat(filepath.Join(s.changes(), name))
+		before, isNew := os.Stat(filepath.Join(s.file.Dir, name))
+		return gone == nil && (isNew != nil || !now.ModTime().Equal(before.ModTime()) || now.Size() != before.Size())
+	})
+}
+
+// filesIn lists some of the files below a folder. It leaves out links and what cannot be read.
+func filesIn(dir string, include func(name string) bool) (paths []string) {
 	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if name, _ := filepath.Rel(dir, path); err == nil && entry.Type().IsRegular() && isLog(name) == logs {
+		if name, _ := filepath.Rel(dir, path); err == nil && entry.Type().IsRegular() && include(name) {
 			paths = append(paths, path)
 		}
 		if len(paths) == mostKeptFiles {

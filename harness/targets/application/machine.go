@@ -32,13 +32,14 @@ type Machine struct {
 	redis               string          // path of redis-server, "" if it is not needed
 	mysql, mysqlInstall string          // the same for mariadbd and mariadb-install-db
 	slowPrepare         atomic.Bool     // in the last run
+	memory              string          // tmpfs; a test stages an older kernel with ramfs
 	senders             map[string]bool // services of the compose file that have sent an email
 	roles               map[string]role // of those that listen
 }
 
 // Open starts the brokers that the file names; each system has database servers of its own. dir receives their logs.
 func Open(ctx context.Context, f File, dir string, progress func(service, state string)) (m *Machine, err error) {
-	m = &Machine{senders: map[string]bool{}, roles: map[string]role{}}
+	m = &Machine{memory: "tmpfs", senders: map[string]bool{}, roles: map[string]role{}}
 	if slices.Contains(f.Services, Postgres) {
 		if m.postgres = setup.Locate().PostgresBin; m.postgres == "" {
 			return nil, fmt.Errorf("no Postgres server (%d or newer) found: run \"mailproof setup\"", setup.MinPostgres)

@@ -113,7 +113,7 @@ func realPaths(paths ...string) (found []string) {
 
 // save copies the files and the servers' data, or says why not. It may leave servers stopped.
 func (s *System) save(ctx context.Context) error {
-	if err := s.archive(ctx, filesArchive, s.scratch, "changes", "data"); err != nil {
+	if err := s.archive(ctx, filesArchive, s.scratch, changesFolder, "data"); err != nil {
 		return err
 	}
 	for _, v := range s.servers {

@@ -62,22 +62,28 @@ func (s *System) portInUse() string {
 	if !fixed && !s.file.hasHostNames() {
 		return ""
 	}
-	const searched = 16 << 10
-	logs := logsIn(s.dir)
-	changes := filepath.Join(s.scratch, "changes")
-	for _, path := range slices.Concat(logs, logsIn(s.runDir()), logsIn(changes)) {
-		text, size := tail(path, searched)
-		if name, ok := strings.CutPrefix(path, changes+"/"); ok { // not what it said before the test
-			if f, err := os.Open(path); err == nil {
-				text, _ = tail(path, min(searched, max(0, size-added(f, filepath.Join(s.file.Dir, name)))))
-				_ = f.Close()
-			}
-		}
+	for _, text := range s.logTails() {
 		if line := inUse.FindString(text); line != "" && !strings.Contains(line, ":"+s.port) && (fixed || httpsPort.MatchString(line)) {
 			return clip(strings.TrimSpace(line))
 		}
 	}
 	return ""
+}
+
+// logTails are the ends of the run's logs.
+func (s *System) logTails() (tails []string) {
+	const searched = 16 << 10
+	for _, path := range slices.Concat(logsIn(s.dir), logsIn(s.runDir()), s.changedLogs()) {
+		text, size := tail(path, searched)
+		if name, ok := strings.CutPrefix(path, s.changes()+"/"); ok { // not what it said before the test
+			if f, err := os.Open(path); err == nil {
+				text, _ = tail(path, min(searched, max(0, size-added(f, filepath.Join(s.file.Dir, name)))))
+				_ = f.Close()
+			}
+		}
+		tails = append(tails, text)
+	}
+	return tails
 }
 
 // Seen says what the application did instead of sending emails, a sentence for each kind: failed
@@ -134,7 +140,8 @@ func (s *System) seenAtFakes() []string {
 	return counted(times)
 }
 
-// Unanswered names the requests that the fake of the providers' APIs could not serve, a sentence for each.
+// Unanswered names the requests that the fake of the providers' APIs could not serve, a sentence for each,
+// and what the application could not do in its folder.
 func (s *System) Unanswered() []string {
 	times := map[string]int{}
 	for _, route := range s.Resend.UnknownRoutes() {
@@ -148,6 +155,9 @@ func (s *System) Unanswered() []string {
 			continue // its process was killed at that moment
 		}
 		times[fmt.Sprintf("A TLS handshake failed with %s. If the application has its own list of certificates, give it $SMTP_CA_FILE", clip(failure))]++
+	}
+	if hint := s.folderHint(); hint != "" {
+		return append(counted(times), hint)
 	}
 	return counted(times)
 }

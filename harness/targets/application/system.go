@@ -49,6 +49,9 @@ type System struct {
 	services     func(context.Context) error
 	scratch      string // in memory; "" without [Isolate]
 	folder       string // see protectFolder
+	disk         string // has the changes of folder, if scratch does not
+	userOverlay  bool   // folder is an overlay with [userOptions]
+	noXattrs     bool   // see [overlayOptions]
 	mounts       []string
 	certificates string // folder of the files that trust names
 	trust        map[string]string
@@ -95,6 +98,9 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			err = fmt.Errorf("%w: %w", ErrHarness, err)
 		}
 		if err != nil {
+			if hint := s.folderHint(); hint != "" {
+				err = fmt.Errorf("%w\n%s", err, hint)
+			}
 			err = errors.Join(f.explainMariaDB(err), s.Close(context.WithoutCancel(ctx)))
 		}
 	}()

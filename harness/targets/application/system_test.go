@@ -5,7 +5,6 @@ package application
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -206,17 +205,5 @@ func TestSetUpsWorkForAUserWhoIsNotRoot(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("the other tests run as such a user")
 	}
-	const nobody = 65534
-	self, err := os.ReadFile("/proc/self/exe")
-	require.NoError(t, err)
-	send, err := os.ReadFile("testdata/send.py")
-	require.NoError(t, err)
-	dir := folderWith(t, t.TempDir(), texts{"testdata/send.py": string(send)})
-	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "test"), self, 0o755))
-	test := exec.CommandContext(t.Context(), "./test", "-test.run=TestEveryWayToSend|TestMailServerOf|TestLogsAreKept|TestServicesAnswer")
-	test.Dir, test.Env = dir, []string{"PATH=/usr/local/bin:/usr/bin:/bin"}
-	test.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
-	out, err := test.CombinedOutput()
-	require.NoError(t, err, string(out))
+	runAs(t, 65534, "TestEveryWayToSend|TestMailServerOf|TestLogsAreKept|TestServicesAnswer")
 }

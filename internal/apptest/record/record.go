@@ -126,7 +126,7 @@ type Record struct {
 	Events   []application.Event `json:"events,omitempty"`
 	// Quit lists the sessions that their sender has ended with QUIT.
 	Quit []int64 `json:"quit,omitempty"`
-	// Unanswered names the requests that the fake of the APIs could not serve.
+	// Unanswered names the requests that the fake of the APIs could not serve, and what the test's folder refused.
 	Unanswered []string `json:"unanswered,omitempty"`
 	// Unconnected counts the connections that the application could not open.
 	Unconnected int `json:"unconnected,omitempty"`

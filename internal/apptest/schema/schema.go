@@ -23,13 +23,13 @@ type object = map[string]any
 
 // Write prints the JSON Schema.
 func Write(w io.Writer) error {
-	root, err := of(reflect.TypeFor[application.File](), "")
+	root, err := ofStruct(reflect.TypeFor[application.File](), "")
 	if err != nil {
 		return err
 	}
-	root["$schema"], root["title"], root["type"] = "http://json-schema.org/draft-07/schema#", "mailproof.yaml", "object"
+	root["$schema"], root["title"] = "http://json-schema.org/draft-07/schema#", "mailproof.yaml"
 	root["patternProperties"] = object{"^(x-|<<$)": true}
-	root["anyOf"] = requireAny("order", "workload")
+	demand(root, "order", "workload")
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
 	out.SetIndent("", "  ")
@@ -44,36 +44,43 @@ func of(kind reflect.Type, path string) (object, error) {
 	case path == "services":
 		names := []string{application.Postgres, application.MySQL, application.Redis, application.RabbitMQ, application.Kafka}
 		word := anyCase(strings.Join(names, "|") + "|postgresql|mariadb|valkey")
-		item := value(word, "string")
+		wanted := strings.Join(names[:len(names)-1], ", ") + " or " + names[len(names)-1]
+		item := value(matching(word, wanted))
 		item["examples"] = names
-		return list(item, word, "string"), nil
+		return value(list(item), words(word, wanted)), nil
 	case path == "env":
-		s := value("", "object", "array")
-		s["additionalProperties"], s["patternProperties"] = text(), merge()
-		s["items"] = object{"type": "string", "pattern": "^[^=]+="}
-		return s, nil
+		assignment := matching(`[^=]+=[\s\S]*`, "NAME=value")
+		return value(mapOf(value(scalars()...)), list(assignment)), nil
 	case kind == reflect.TypeFor[[]int]():
-		return list(number(whole, "integer"), whole, "string", "integer"), nil
+		port := value(number("integer"), matching(whole, "a port"))
+		return value(list(port), number("integer"), words(whole, "ports such as 25, 587")), nil
 	case kind == reflect.TypeFor[time.Duration]():
+		inUnits := `\+?(\s*(\d+(\.\d*)?|\.\d+)\s*` + anyCase("ns|us|µs|μs|ms|s|m|h") + ")+"
 		inWords := `\d+(\.\d+)?\s*` + anyCase("secs?|seconds?|mins?|minutes?|hrs?|hours?|d|days?") + "?"
-		return number(`\+?(\s*(\d+(\.\d*)?|\.\d+)\s*`+anyCase("ns|us|µs|μs|ms|s|m|h")+")+|"+inWords, "number"), nil
+		return value(matching(inUnits+"|"+inWords, "a time such as 30s, 5m or 1h"), number("number")), nil
 	case kind == reflect.TypeFor[application.Limit]():
-		s := number(whole+"|"+anyCase("any"), "integer")
+		s := value(number("integer"), matching(whole+"|"+anyCase("any"), "a whole number, or any"))
 		s["examples"] = []any{0, "any"}
 		return s, nil
 	case kind.Kind() == reflect.Int:
-		return number(whole, "integer"), nil
+		return value(number("integer"), matching(whole, "a whole number")), nil
 	case kind.Kind() == reflect.Bool:
-		return value(anyCase("yes|y|true|on|no|n|false|off"), "boolean", "string"), nil
+		return value(typed("boolean"), matching(anyCase("yes|y|true|on|no|n|false|off"), "yes or no")), nil
 	case kind.Kind() == reflect.String:
-		return text(), nil
+		return value(scalars()...), nil
 	case kind.Kind() == reflect.Map:
 		member, err := of(kind.Elem(), path+".NAME")
-		s := value("", "object")
-		s["additionalProperties"], s["patternProperties"] = member, merge()
-		return s, err
+		return value(mapOf(member)), err
+	case kind == reflect.TypeFor[application.Program](): // or its command alone
+		s, err := ofStruct(kind, path)
+		if err != nil {
+			return nil, err
+		}
+		demand(s, "run")
+		return object{"anyOf": append([]object{s}, scalars()...)}, nil
 	case kind.Kind() == reflect.Struct:
-		return ofStruct(kind, path)
+		s, err := ofStruct(kind, path)
+		return value(s), err
 	}
 	return nil, fmt.Errorf("%s: no schema for the type %s", path, kind)
 }
@@ -102,48 +109,54 @@ func ofStruct(kind reflect.Type, path string) (object, error) {
 		}
 		s["description"], properties[name] = f.text, s
 	}
-	s := value("", "object")
-	s["properties"], s["patternProperties"], s["additionalProperties"] = properties, merge(), false
-	if kind == reflect.TypeFor[application.Program]() { // or its command alone
-		s["type"], s["anyOf"] = []string{"object", "string", "number", "boolean"}, requireAny("run")
-	}
-	return s, nil
+	return object{"type": "object", "properties": properties, "patternProperties": merge(), "additionalProperties": false}, nil
 }
 
 const whole = `\+?\d+`
 
-// value has one of the types, or is empty. The pattern applies to strings only.
-func value(pattern string, types ...string) object {
-	s := object{"type": append(types, "null")}
-	if pattern != "" {
-		s["pattern"] = `^\s*(` + pattern + `)\s*$`
+// value has one of the forms, each of another type, or is empty. Ajv's strict mode refuses a list of
+// types, and with anyOf an editor reports each mistake as a wrong type.
+func value(forms ...object) object {
+	s := object{"if": typed("null"), "else": forms[0]}
+	for _, form := range forms[1:] {
+		s = object{"if": typed(form["type"].(string)), "then": form, "else": s}
 	}
 	return s
 }
 
-func text() object { return value("", "string", "number", "boolean") }
+func typed(name string) object { return object{"type": name} }
 
-func number(pattern, kind string) object {
-	s := value(pattern, kind, "string")
-	s["minimum"] = 0
-	return s
+func scalars() []object { return []object{typed("string"), typed("number"), typed("boolean")} }
+
+func number(kind string) object { return object{"type": kind, "minimum": 0} }
+
+func list(item object) object { return object{"type": "array", "items": item} }
+
+func mapOf(member object) object {
+	return object{"type": "object", "additionalProperties": member, "patternProperties": merge()}
 }
 
-// list also accepts its words in one value: "postgres, redis".
-func list(item object, word string, types ...string) object {
-	s := value(`[\s,]*(`+word+`([\s,]+|$))*`, append([]string{"array"}, types...)...)
-	s["items"] = item
-	return s
+// matching is a string with a pattern. Validators quote the pattern that fails, so the one that fails
+// says in words what is wanted. patternErrorMessage would do that too, but Ajv refuses unknown keywords.
+func matching(pattern, wanted string) object {
+	return object{"type": "string", "if": object{"not": object{"pattern": `^\s*(` + pattern + `)\s*$`}}, "then": object{"pattern": wanted}}
 }
+
+// words is a list in one value: "postgres, redis".
+func words(word, wanted string) object { return matching(`[\s,]*(`+word+`([\s,]+|$))*`, wanted) }
 
 // merge allows the key "<<", which a YAML 1.2 reader does not resolve.
 func merge() object { return object{"^<<$": true} }
 
-func requireAny(names ...string) (choices []object) {
-	for _, name := range append(names, "<<") {
-		choices = append(choices, object{"required": []string{name}})
+// demand makes s need a property, unless it has one of the others or a merge.
+func demand(s object, name string, others ...string) {
+	has := func(name string) object { return object{"required": []string{name}, "properties": object{name: true}} }
+	for _, other := range others {
+		next := object{}
+		s["if"], s["else"] = has(other), next
+		s = next
 	}
-	return choices
+	s["if"], s["else"] = has("<<"), has(name)
 }
 
 // anyCase stands in for (?i), which JSON Schema lacks.

@@ -125,3 +125,44 @@ func TestSchemaAcceptsTheExamples(t *testing.T) {
 		assert.NoError(t, validate(string(text)), file)
 	}
 }
+
+func TestMessagesSayWhatIsWanted(t *testing.T) {
+	validate := validator(t)
+	for line, want := range map[string]string{"services: [mongo]": "redis, rabbitmq or kafka", "within: soon": "30s, 5m or 1h", "orders: many": "a whole number"} {
+		err := validate("order: x\n" + line)
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), `\s`, "no regular expression")
+	}
+}
+
+// Ajv's strict mode refuses unknown keywords, lists of types, and a required property that is not defined beside it.
+func TestSchemaKeepsAjvsStrictRules(t *testing.T) {
+	known := strings.Fields("$schema title description default examples pattern minimum")
+	var check func(schema any)
+	check = func(schema any) {
+		s, _ := schema.(object) // or true or false
+		for keyword, v := range s {
+			switch keyword {
+			case "properties", "patternProperties":
+				for _, member := range v.(object) {
+					check(member)
+				}
+			case "anyOf", "allOf":
+				for _, member := range v.([]any) {
+					check(member)
+				}
+			case "if", "then", "else", "not", "items", "additionalProperties":
+				check(v)
+			case "type":
+				assert.IsType(t, "", v)
+			case "required":
+				assert.Contains(t, s["properties"], v.([]any)[0])
+			default:
+				assert.Contains(t, known, keyword)
+			}
+		}
+	}
+	doc, err := jsonschema.UnmarshalJSON(strings.NewReader(printed(t)))
+	require.NoError(t, err)
+	check(doc)
+}
