@@ -26,6 +26,8 @@ type Application struct {
 	// Summary is the headline, worded from the evidence.
 	Summary string `json:"summary,omitempty"`
 	Jobs    int    `json:"jobs,omitempty"` // most faults that ran at the same time
+	// Error ended the test early. Without Faults, the test could not start.
+	Error string `json:"error,omitempty"`
 	// Version is that of the program which ran the test, as "mailproof version" prints it.
 	Version string `json:"version,omitempty"`
 	// Steps and Services are the crash table.
@@ -211,6 +213,12 @@ func applicationJUnit(a Application) ([]byte, error) {
 	}
 	if a.Search != nil && len(a.Faults) == 0 {
 		suite.add(junitCase{Name: "search", Class: "mailproof.test", Time: junitTime(a.Seconds)}, a.Verdict, &junitFault{Message: visible.Text(a.Search.Line())})
+	}
+	if a.Error != "" {
+		first, _, _ := strings.Cut(a.Error, "\n")
+		suite.add(junitCase{Name: "test", Class: "mailproof.test", Time: junitTime(0)}, verify.HarnessError, &junitFault{
+			Message: visible.Text(first), Text: visible.Text(a.Error + "\nrun it again: " + a.Command + "\n"),
+		})
 	}
 	if a.Verdict.ExitCode() != 0 && suite.Failures+suite.Errors == 0 { // it ended early
 		suite.add(junitCase{Name: "test", Class: "mailproof.test", Time: junitTime(0)}, a.Verdict, &junitFault{Message: visible.Text(a.Headline())})

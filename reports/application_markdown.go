@@ -22,6 +22,9 @@ const (
 func applicationMarkdown(a Application) ([]byte, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## mailproof: %s\n\n%s\n\n%s, seed %d, %.0f s\n\n", shout(a.Verdict), Markdown(a.Headline()), inline(a.File), a.Seed, a.Seconds)
+	if a.Error != "" {
+		b.WriteString(block(strings.Split(a.Error, "\n")) + "\n")
+	}
 	if len(a.Faults) > 0 {
 		b.WriteString("| fault | verdict | arrived | missing | late | unexpected | avoidable duplicates | unavoidable duplicates |\n|---|---|--:|--:|--:|--:|--:|--:|\n")
 	}

@@ -99,3 +99,12 @@ func TestThePageLinksLogsAndKeepsTextAsText(t *testing.T) {
 	require.NoError(t, json.Unmarshal(summary, &saved))
 	require.Equal(t, []string{"refused/web #1.log", "refused/written/var/out.txt"}, saved.Faults[0].Logs)
 }
+
+func TestJUnitTextBeginsWithTheReason(t *testing.T) { // GitLab drops the attribute message
+	body, err := applicationJUnit(Application{Faults: []ApplicationFault{
+		{Name: "paused", Verdict: verify.SkippedRun, Reason: "web has kill: no"}, {Name: "refused", Verdict: verify.Invalid, Reason: "no effect"},
+	}})
+	require.NoError(t, err)
+	require.Contains(t, string(body), ">skipped: web has kill: no&#xA;")
+	require.Contains(t, string(body), ">invalid: no effect&#xA;")
+}

@@ -48,6 +48,9 @@ type junitFault struct {
 // add puts a case into the suite. Only fail is a failure. Invalid, undecided and harness-error
 // are errors, so that a dashboard keeps them apart.
 func (s *junitSuite) add(c junitCase, v verify.Verdict, detail *junitFault) {
+	if !strings.HasPrefix(detail.Text, detail.Message) { // GitLab shows only the text
+		detail.Text = detail.Message + "\n" + detail.Text
+	}
 	switch v {
 	case verify.Pass:
 	case verify.SkippedRun:

@@ -346,7 +346,6 @@ func stopInfra(ctx context.Context, infra *scenarios.InfraLauncher) error {
 // newRunDir makes the run's folder, named by time and seed. Git ignores the folder of all runs
 // if this makes it.
 func newRunDir(out string, seed uint64) (string, error) {
-	dir := filepath.Join(out, time.Now().UTC().Format("20060102-150405")+fmt.Sprintf("-%d", seed))
 	_, missing := os.Stat(out)
 	err := os.MkdirAll(out, 0o755)
 	if err == nil && missing != nil {
@@ -355,10 +354,15 @@ func newRunDir(out string, seed uint64) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the folder of all runs: %w", err)
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", fmt.Errorf("the run's folder: %w", err)
+	for at := time.Now().UTC(); ; at = at.Add(time.Second) { // a run with this seed may have begun in the same second
+		dir := filepath.Join(out, at.Format("20060102-150405")+fmt.Sprintf("-%d", seed))
+		switch err := os.Mkdir(dir, 0o755); {
+		case err == nil:
+			return dir, nil
+		case !os.IsExist(err):
+			return "", fmt.Errorf("the run's folder: %w", err)
+		}
 	}
-	return dir, nil
 }
 
 // linkLatest points runs/latest at the run.

@@ -94,6 +94,8 @@ func checkTest(out io.Writer, dir string) error {
 	show, files := newTestScreen(out), notWritten
 	again, err := apptest.Check(dir)
 	switch {
+	case result.Error != "" && len(result.Faults) == 0:
+		show.say("nothing was evaluated again: the test ended with this error before its first result:\n" + result.Error)
 	case errors.Is(err, fs.ErrNotExist) && !hasRecords(dir):
 		show.say("nothing was evaluated again: the folder holds no records, as after a test by an earlier release. This is its saved result.")
 	case err != nil:
@@ -117,7 +119,7 @@ func checkTest(out io.Writer, dir string) error {
 // error, because it may have been the one that failed.
 func withSavedDetails(again, saved reports.Application) (reports.Application, error) {
 	again.File, again.Command, again.Seconds, again.Jobs = saved.File, saved.Command, saved.Seconds, saved.Jobs
-	again.Version = saved.Version
+	again.Version, again.Error = saved.Version, saved.Error
 	ofFaults := verify.SkippedRun
 	for _, then := range saved.Faults {
 		ofFaults = verify.Worse(ofFaults, then.Verdict)

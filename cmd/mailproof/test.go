@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -165,15 +166,19 @@ func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) 
 		}
 	}
 	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault))
-	return err
+	if err != nil {
+		return fileError{err}
+	}
+	return nil
 }
 
 // config reads the file. It leaves out the folder, and where the results are shown.
 func (f testFlags) config(binary, path string) (apptest.Config, error) {
 	file, err := application.Load(path)
-	if err == nil {
-		err = f.check(file)
+	if err != nil {
+		return apptest.Config{}, fileError{err}
 	}
+	err = f.check(file)
 	if f.within > 0 {
 		file.Within, file.WithinWritten = f.within, true
 	}
@@ -233,6 +238,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if err != nil {
 		return usage(err)
 	}
+	_ = os.Remove(filepath.Join(f.out, "latest")) // if this process is killed, CI must not find an older result
 	dir, err := newRunDir(f.out, f.seed)
 	if err != nil {
 		return err
@@ -245,11 +251,15 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		err = errors.Join(context.Cause(ctx), err)
 	}
 	result.File, result.Command, result.Version = path, c.Again(""), version()
-	if len(result.Faults) == 0 {
-		if errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil {
+	if len(result.Faults) == 0 && err != nil {
+		notTestable := errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil
+		if err = errors.Join(err, reportUnstarted(dir, result, err)); notTestable {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
 		}
 		return err
+	}
+	if err != nil && ctx.Err() == nil {
+		result.Error = err.Error()
 	}
 	all, chosen := len(apptest.FaultsOf(c.File)), len(c.Only)
 	if len(f.only) > 0 && chosen < all && result.Jobs > 0 {

@@ -100,5 +100,9 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 	}
 	markUsage(root)
 	root.SetArgs(args)
-	return root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	if errors.As(err, new(usageError)) {
+		return errors.Join(err, reportMistake(cmd, args, err))
+	}
+	return err
 }

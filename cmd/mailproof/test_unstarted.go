@@ -1,0 +1,65 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
+	"mailproof/reports"
+)
+
+// fileError is a mistake in the application's file or its baseline, and not in the command line.
+type fileError struct{ error }
+
+func (e fileError) Unwrap() error { return e.error }
+
+// reportUnstarted makes a test that ended with err before its first result the latest run, so that CI shows no older one.
+func reportUnstarted(dir string, result reports.Application, err error) error {
+	result.Error, result.Version = strings.TrimSpace(err.Error()), version()
+	switch {
+	case errors.Is(err, errInterrupted):
+		result.Verdict, result.Summary = verify.Undecided, "The test was interrupted before its first result."
+	case errors.Is(err, apptest.ErrNotTestable):
+		result.Verdict, result.Summary = verify.Invalid, "The application does not work without a fault, so nothing was tested."
+	default:
+		result.Verdict, result.Summary = verify.HarnessError, "The test could not start."
+	}
+	result.Faults = []reports.ApplicationFault{}
+	return errors.Join(reports.WriteApplication(dir, result), linkLatest(dir))
+}
+
+// reportMistake is [reportUnstarted] for the usage error of a command line, which cobra may have
+// refused. A typing mistake leaves no folder, unless there is an older result to replace.
+func reportMistake(cmd *cobra.Command, args []string, mistake error) error {
+	if cmd.Name() != "test" {
+		return nil
+	}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError) // cobra stops at the first mistake, perhaps before --out
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	flags.SetOutput(io.Discard)
+	out := flags.String("out", cmd.Flag("out").Value.String(), "")
+	_ = flags.Parse(args) // mistake says it
+	if _, err := os.Lstat(filepath.Join(*out, "latest")); err != nil && !errors.As(mistake, new(fileError)) {
+		return nil
+	}
+	seed, _ := cmd.Flags().GetUint64("seed") // the command has it
+	dir, err := newRunDir(*out, seed)
+	if err != nil {
+		return err
+	}
+	words := []string{cmd.Root().Name()}
+	for _, arg := range args {
+		words = append(words, shellWord(arg))
+	}
+	return reportUnstarted(dir, reports.Application{File: cmp.Or(cmd.Flags().Arg(0), "mailproof.yaml"), Seed: seed, Command: strings.Join(words, " ")}, mistake)
+}
