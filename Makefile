@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick mutants crash-table fuzz search engines plans growth clients postfix sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -142,6 +142,10 @@ clients: ## show what real mail clients report after each SMTP fault; writes doc
 
 postfix: ## compare the SMTP fake's replies with those of Postfix (Debian, as root)
 	@bash fakes/smtp/postfix.sh $(ARGS)
+
+bench-inbox: ## measure "mailproof inbox" beside Mailpit (MAILPIT=path, ARGS='-emails 5000')
+	@$(GO) build -o $(BIN)/ ./cmd/mailproof
+	@$(GO) run ./fakes/internal/inbox/bench -mailproof $(BIN)/mailproof -mailpit $(or $(MAILPIT),mailpit) $(ARGS)
 
 sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 	@bash fakes/resendapi/sdks/run.sh
