@@ -108,8 +108,8 @@ type Options struct {
 	// RemoteWebhooks lets callbacks leave this machine.
 	RemoteWebhooks bool
 
-	// Shared is for "mailproof inbox". Leave it nil.
-	Shared *shared.State
+	// Shared is for "mailproof inbox". Leave it zero.
+	Shared shared.Handle
 }
 
 // Server is the fake of one provider.
@@ -133,7 +133,7 @@ func Start(opt Options) (*Server, error) {
 	core, err := httpcore.Open(httpcore.Options{
 		Addr: opt.Addr, ControlAddr: opt.ControlAddr, More: opt.More, TLS: opt.TLS,
 		Seed: opt.Seed, Vocabulary: dialect.Vocabulary(dialects), NoMagic: opt.NoMagic, Clock: opt.Clock,
-		Shared: opt.Shared, Transport: opt.Provider,
+		Shared: shared.Of(opt.Shared), Transport: opt.Provider,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fake %s: %w", opt.Provider, err)

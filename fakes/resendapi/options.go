@@ -83,8 +83,8 @@ type Options struct {
 	// rows. Calls may overlap, and must not change the email.
 	OnBody func(hash string, email []byte)
 
-	// Shared is for "mailproof inbox". Leave it nil.
-	Shared *shared.State
+	// Shared is for "mailproof inbox". Leave it zero.
+	Shared shared.Handle
 
 	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
 	KeepRows int
@@ -109,7 +109,7 @@ func (o *Options) core() httpcore.Options {
 		v.Check = checkActionOfAny
 	}
 	return httpcore.Options{
-		Addr: o.Addr, ControlAddr: o.ControlAddr, More: o.More, TLS: o.TLS, Shared: o.Shared, Transport: "resend",
+		Addr: o.Addr, ControlAddr: o.ControlAddr, More: o.More, TLS: o.TLS, Shared: shared.Of(o.Shared), Transport: "resend",
 		Seed: o.Seed, Vocabulary: v, NoMagic: o.NoMagic, Clock: o.Clock, MaxConnections: o.MaxConnections,
 		BodyTimeout: o.BodyTimeout, IdleTimeout: o.IdleTimeout, HoldTimeout: o.HoldTimeout, HangTimeout: o.HangTimeout,
 	}

@@ -168,8 +168,8 @@ type Options struct {
 	// rows. Calls may overlap, and must not change the email.
 	OnBody func(hash string, email []byte)
 
-	// Shared is for "mailproof inbox". Leave it nil.
-	Shared *shared.State
+	// Shared is for "mailproof inbox". Leave it zero.
+	Shared shared.Handle
 
 	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
 	KeepRows int
@@ -237,7 +237,7 @@ func Start(opt Options) (*Server, error) {
 		served: make(chan error, 1+len(opt.More)),
 		conns:  map[*conn]struct{}{},
 	}
-	if all := opt.Shared; all != nil {
+	if all := shared.Of(opt.Shared); all != nil {
 		s.engine, s.holds, s.ledger = all.Engine.Share("smtp", vocabulary), all.Holds, all.Ledger
 	}
 	s.engine.Magic, s.ledger.Clock = !opt.NoMagic, opt.Clock
@@ -247,8 +247,8 @@ func Start(opt Options) (*Server, error) {
 	if err := s.listen(); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
-	if opt.Shared != nil {
-		opt.Shared.Join(s.controlAPI())
+	if all := shared.Of(opt.Shared); all != nil {
+		all.Join(s.controlAPI())
 	}
 	if opt.HTTPAddr != "" {
 		h, err := control.Serve(opt.HTTPAddr, s.Control())
@@ -349,7 +349,7 @@ func (s *Server) LimitConnections(n int) {
 }
 
 func (s *Server) enter(c *conn) bool {
-	sharedID := s.opt.Shared.NextConnection()
+	sharedID := shared.Of(s.opt.Shared).NextConnection()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {

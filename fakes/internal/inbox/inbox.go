@@ -84,7 +84,7 @@ func Start(opt Options) (*Inbox, error) {
 }
 
 func (in *Inbox) start(opt Options) (http.Handler, error) {
-	opt.SMTP.Shared, opt.SMTP.KeepBodies, opt.SMTP.KeepBody = in.state, math.MaxInt64, int(opt.SMTP.MaxMessageBytes)
+	opt.SMTP.Shared, opt.SMTP.KeepBodies, opt.SMTP.KeepBody = in.state.Handle(), math.MaxInt64, int(opt.SMTP.MaxMessageBytes)
 	srv, err := smtp.Start(opt.SMTP)
 	if err != nil {
 		return nil, err
@@ -131,13 +131,13 @@ func (in *Inbox) startProvider(name, addr string, opt Options) (err error) {
 	contents := opt.MaxBytes + 256<<20
 	if name == resend {
 		srv, err = resendapi.Start(resendapi.Options{
-			Shared: in.state, Addr: addr, Seed: opt.SMTP.Seed, NoMagic: opt.SMTP.NoMagic, KeyHeader: opt.SMTP.KeyHeader,
+			Shared: in.state.Handle(), Addr: addr, Seed: opt.SMTP.Seed, NoMagic: opt.SMTP.NoMagic, KeyHeader: opt.SMTP.KeyHeader,
 			KeepMails: contents, MaxKeys: opt.retention().Rows, RemoteWebhooks: opt.RemoteWebhooks,
 			AllowExampleDomains: true, AllowNoUserAgent: true,
 		})
 	} else {
 		srv, err = providers.Start(providers.Options{
-			Shared: in.state, Addr: addr, Seed: opt.SMTP.Seed, NoMagic: opt.SMTP.NoMagic, KeyHeader: opt.SMTP.KeyHeader,
+			Shared: in.state.Handle(), Addr: addr, Seed: opt.SMTP.Seed, NoMagic: opt.SMTP.NoMagic, KeyHeader: opt.SMTP.KeyHeader,
 			KeepMails: contents, Provider: name, RemoteWebhooks: opt.RemoteWebhooks,
 		})
 	}

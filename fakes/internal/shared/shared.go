@@ -26,6 +26,15 @@ type State struct {
 	opened      chan struct{}
 }
 
+// Handle carries a State through public options without making its members public.
+type Handle struct{ state *State }
+
+// Handle returns the handle of s.
+func (s *State) Handle() Handle { return Handle{s} }
+
+// Of returns nil for the zero Handle.
+func Of(h Handle) *State { return h.state }
+
 // New returns a state whose servers take no connection yet.
 func New(seed uint64, keep ledger.Retention) *State {
 	s := &State{Engine: script.NewEngine(seed, script.Vocabulary{}), Holds: script.NewHolds(), Ledger: ledger.New(), opened: make(chan struct{})}
