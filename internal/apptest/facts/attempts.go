@@ -41,13 +41,28 @@ func FailedInBatch(a Attempt) bool {
 
 // Permanent reports whether a server has refused an attempt by itself, and would refuse the same one again.
 func Permanent(a Attempt) bool {
-	if a.Fault != "" {
-		return false
-	}
 	if !a.HTTP() {
-		return a.Code/100 == 5
+		return a.Fault == "" && a.Code/100 == 5
 	}
-	return a.Code/100 == 4 && a.Code != 408 && a.Code != 429 && !strings.Contains(a.Reply, "concurrent_idempotent_requests")
+	temporary := a.Code == 408 || a.Code == 429 || strings.Contains(a.Reply, "concurrent_idempotent_requests")
+	return a.Fault == "" && a.Code/100 == 4 && !temporary
+}
+
+// Disturbed reports whether a fault has failed an attempt, as far as its sender can tell.
+func (h *History) Disturbed(a Attempt) bool {
+	succeeded := a.Stored && h.GotReply(a) && !Misled(a)
+	return a.Fault != "" && !succeeded
+}
+
+// SameTransaction reports whether a rejected recipient belongs to the email of one that was accepted.
+func SameTransaction(rejected, accepted Attempt) bool {
+	overlap := rejected.From < accepted.DotAt && rejected.To >= accepted.From
+	return accepted.Stored && rejected.Session == accepted.Session && overlap
+}
+
+// Abandoned lists the SMTP transactions without a recipient that ended with this code although no fault met them.
+func (h *History) Abandoned(code int) []Attempt {
+	return Filter(h.AttemptsTo[""], func(a Attempt) bool { return !a.HTTP() && a.Code == code && a.Fault == "" })
 }
 
 // Event is something that happened to a process, a service or a step of the application.
@@ -124,8 +139,7 @@ func (h *History) Routine(start Event) bool {
 // LackedReset reports whether a MAIL inside a transaction explains a missing email. That MAIL names no recipient.
 // So for an email with attempts of its own, it does only if nothing has arrived since.
 func (h *History) LackedReset(attempts []Attempt) bool {
-	return slices.ContainsFunc(h.AttemptsTo[""], func(nested Attempt) bool {
-		return !nested.HTTP() && nested.Code == 503 && nested.Fault == "" &&
-			(len(attempts) == 0 || !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && a.From > nested.From }))
+	return slices.ContainsFunc(h.Abandoned(503), func(nested Attempt) bool {
+		return len(attempts) == 0 || !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && a.From > nested.From })
 	})
 }

@@ -32,10 +32,11 @@ func (r *Run) PurposeOf(a Attempt, c record.Cancel) Purpose {
 			continue
 		}
 		exact = exact || before(func(b Attempt) bool { return b.Subject == a.Subject })
-		switch texts := r.textsOfKind(p); {
+		texts := r.textsOfKind(p)
+		switch oneText := p.Form != "" || len(texts) == 1; {
 		case read && slices.Contains(texts, content.Shape):
 			return ForOrder
-		case read && (p.Form != "" || len(texts) == 1) && content.Shape != noText: // the order's email always has another text
+		case read && oneText && content.Shape != noText: // the order's email always has another text
 		case exact && read:
 			return ForOrder
 		default:
@@ -55,11 +56,12 @@ func (r *Run) textsOfKind(p Promise) (all []string) {
 	}
 	for _, a := range r.Rows { // a retry may have other words than a first attempt
 		_, cancelled := r.CancelOf(RecipientOf(a))
-		if content, read := r.Contents[a.ID]; read && !cancelled && r.Usual[RecipientOf(a)] != nil && fits(Shape(a.Subject)) {
+		stays := !cancelled && r.IsCustomer(RecipientOf(a))
+		if content, read := r.Contents[a.ID]; read && stays && fits(Shape(a.Subject)) {
 			all = append(all, content.Shape)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(all)))
+	return distinct(all)
 }
 
 // StillWanted reports whether expect names this email of a cancelled order, but not all its emails: a
@@ -71,5 +73,6 @@ func (r *Run) StillWanted(a Attempt) bool {
 
 // UnderWay reports whether an email of the customer had arrived, or was being sent, when the cancellation was answered.
 func (r *Run) UnderWay(c record.Cancel) bool {
-	return slices.ContainsFunc(r.AttemptsTo[c.Email], func(a Attempt) bool { return a.From < c.To && (a.Stored || a.To == 0 || a.To > c.From) })
+	overlaps := func(a Attempt) bool { return a.Stored || a.To == 0 || a.To > c.From }
+	return slices.ContainsFunc(r.AttemptsTo[c.Email], func(a Attempt) bool { return a.From < c.To && overlaps(a) })
 }

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,6 +50,11 @@ func (p Case) InOrder() bool { return p.AtStep() && !p.Backlog && p.Process() ==
 // Slow reports whether the step was only delayed.
 func (p Case) Slow() bool { return p.fault == faults.StepSlow }
 
+// skipsStep reports whether the broken step did not take place.
+func (p Case) skipsStep() bool {
+	return p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails
+}
+
 // DelaysCommit reports whether the case held back what an order writes to its database.
 func (p Case) DelaysCommit() bool { return p.Slow() && p.InOrder() && p.steps[p.at].InDatabase() }
 
@@ -69,12 +75,7 @@ func (r *Record) CaseOf(recipient string) (Case, bool) {
 	if r.Schedule != nil {
 		return r.caseOfChain(recipient)
 	}
-	for _, c := range r.injectedCases() {
-		if met(c.Customers, recipient) {
-			return c, true
-		}
-	}
-	return Case{}, false
+	return find(r.injectedCases(), func(c Case) bool { return c.Met(recipient) })
 }
 
 // LastCaseBefore returns the last case that began before a customer's order, or else the first one.
@@ -89,14 +90,6 @@ func (r *Record) LastCaseBefore(recipient string) Case {
 	return last
 }
 
-// SuspectCases are the cases of a workload that may have lost an email which none of them is known to have met.
-func (r *Record) SuspectCases() []Case {
-	if len(r.Orders) > 0 {
-		return nil
-	}
-	return r.injectedCases()
-}
-
 // neighbour returns the step before (-1) or after (1) this one in the same process.
 func (p Case) neighbour(direction int) (faults.Step, bool) {
 	for i := p.at + direction; i >= 0 && i < len(p.steps); i += direction {
@@ -109,27 +102,24 @@ func (p Case) neighbour(direction int) (faults.Step, bool) {
 
 // String says what happened. A kill after one step and one before the next have the same words.
 func (p Case) String() string {
-	if p.story != "" {
-		return p.story
-	}
-	if p.at < 0 {
-		return p.Label + " " + faults.ServiceIs(p.fault)
+	if !p.AtStep() {
+		return cmp.Or(p.story, p.Label+" "+faults.ServiceIs(p.fault))
 	}
 	s := p.steps[p.at]
-	switch p.fault {
-	case faults.KilledBeforeStep:
-		if before, ok := p.neighbour(-1); ok {
-			return fmt.Sprintf("%s is killed between %s and %s", s.Process, before.Name, s.Name)
-		}
+	before, hasBefore := p.neighbour(-1)
+	next, hasNext := p.neighbour(1)
+	switch {
+	case p.fault == faults.KilledBeforeStep && hasBefore:
+		return fmt.Sprintf("%s is killed between %s and %s", s.Process, before.Name, s.Name)
+	case p.fault == faults.KilledBeforeStep:
 		return fmt.Sprintf("%s is killed before %s", s.Process, s.Name)
-	case faults.KilledAfterStep:
-		if next, ok := p.neighbour(1); ok {
-			return fmt.Sprintf("%s is killed between %s and %s", s.Process, s.Name, next.Name)
-		}
+	case p.fault == faults.KilledAfterStep && hasNext:
+		return fmt.Sprintf("%s is killed between %s and %s", s.Process, s.Name, next.Name)
+	case p.fault == faults.KilledAfterStep:
 		return fmt.Sprintf("%s is killed after %s", s.Process, s.Name)
-	case faults.StepReplyLost:
+	case p.fault == faults.StepReplyLost:
 		return fmt.Sprintf("%s gets no reply to %s", s.Process, s.Name)
-	case faults.StepFails:
+	case p.fault == faults.StepFails:
 		return fmt.Sprintf("%s of %s fails", s.Name, s.Process)
 	}
 	return fmt.Sprintf("%s of %s is slow", s.Name, s.Process)
@@ -141,7 +131,7 @@ func (p Case) BeforeQueue() bool {
 	if enqueue <= 0 || p.steps[enqueue].Service == faults.TheMailServer || p.steps[enqueue].Process != p.steps[0].Process {
 		return false
 	}
-	return p.at < enqueue || p.at == enqueue && (p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails)
+	return p.at < enqueue || p.at == enqueue && p.skipsStep()
 }
 
 // Process is that of the broken step, "" for a service or a chain.
@@ -155,7 +145,7 @@ func (p Case) Process() string {
 // CutShort reports whether the case may have kept its process from one of its steps.
 func (p Case) CutShort() bool {
 	_, more := p.neighbour(1)
-	return more || p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails || p.steps[p.at].NoReply
+	return more || p.skipsStep() || p.steps[p.at].NoReply
 }
 
 var (

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -18,10 +17,9 @@ const RecordingTime = 2 * time.Second
 // email. Either the reply was lost, or the sender was killed before it could record it. A pause
 // that lasted until the second attempt counts too.
 func (h *History) Unavoidable(first, second Attempt) bool {
-	if first.Transport == "resend" {
-		return false // with the same Idempotency-Key, there is no second copy
-	}
 	switch {
+	case first.Transport == "resend":
+		return false // with the same Idempotency-Key, there is no second copy
 	case outcomeHidden(first):
 		return true
 	case len(h.cases) == 0:
@@ -33,30 +31,28 @@ func (h *History) Unavoidable(first, second Attempt) bool {
 }
 
 // outcomeHidden reports whether the reply to an attempt was lost, or said the opposite of what happened.
-func outcomeHidden(a Attempt) bool { return !a.ReplyWritten && !a.PeerGone && a.To != 0 || Misled(a) }
+func outcomeHidden(a Attempt) bool {
+	replyLost := a.To != 0 && !a.ReplyWritten && !a.PeerGone
+	return replyLost || Misled(a)
+}
 
-// Interrupted reports whether a kill or a pause kept the sender from noting the first attempt.
+// Interrupted reports whether a kill or a pause kept the sender from recording the first attempt.
 func (h *History) Interrupted(first, second Attempt) bool {
-	for i, e := range h.events {
-		if e.At < first.From {
-			continue
-		}
-		switch e.What {
-		case application.Killed:
+	return slices.ContainsFunc(h.ProcessEvents, func(e Event) bool {
+		switch {
+		case e.At < first.From:
+		case e.Kind == Killed:
 			// The event is noted when the process is gone. Its other workers may be quicker than that.
-			if e.At > second.From+RecordingTime.Nanoseconds() || e.At > second.From && !first.PeerGone {
-				continue
-			}
-			if first.To == 0 || e.At < first.To || (e.At-first.To < RecordingTime.Nanoseconds() && (first.PeerGone || !h.MovedOn(first, e.At))) {
-				return true
-			}
-		case application.Paused:
-			if e.At <= second.From && second.From < h.resumed(i) {
-				return true
-			}
+			beforeRetry := e.At <= second.From || first.PeerGone && Since(e.At, second.From) <= RecordingTime
+			beforeReply := first.To == 0 || e.At < first.To
+			recording := Since(e.At, first.To) < RecordingTime && (first.PeerGone || !h.MovedOn(first, e.At))
+			return beforeRetry && (beforeReply || recording)
+		case e.Kind == Paused:
+			resume, resumed := find(h.ProcessEvents, func(o Event) bool { return o.Kind == application.Resumed && o.Process == e.Process && o.At >= e.At })
+			return e.At <= second.From && (!resumed || second.From < resume.At)
 		}
-	}
-	return false
+		return false
+	})
 }
 
 // AllOutcomesKnown reports whether every sender could know the outcome of each email.
@@ -77,37 +73,30 @@ func (h *History) MovedOn(a Attempt, killed int64) bool {
 	return len(later) >= h.Parallel
 }
 
-// resumed is when the process of a pause was continued.
-func (h *History) resumed(pause int) int64 {
-	for _, e := range h.events[pause:] {
-		if e.What == application.Resumed && e.Process == h.events[pause].Process {
-			return e.At
-		}
-	}
-	return math.MaxInt64
-}
-
-// reconnectTime is how long after a service is back a client may still find its connection closed.
-const reconnectTime = 5 * time.Second
-
-// excusedByCase reports whether a duplicate is one that a case excuses for an email in progress: see [excuses].
+// excusedByCase reports whether a duplicate is one that a case excuses for an email in progress: see [maxExcused].
 func (h *History) excusedByCase(first, second Attempt) bool {
-	copies := slices.DeleteFunc(slices.Clone(h.AttemptsTo[RecipientOf(first)]), func(a Attempt) bool {
-		return !a.Stored || a.From >= first.From || Shape(a.Subject) != Shape(first.Subject)
-	})
-	copies = append(copies, first)
+	copies := append(Filter(h.AttemptsTo[RecipientOf(first)], func(a Attempt) bool {
+		return a.Stored && a.From < first.From && Shape(a.Subject) == Shape(first.Subject)
+	}), first)
 	return slices.ContainsFunc(h.cases, func(c faults.Case) bool {
-		if record.BrokeService(c) {
-			c.To += reconnectTime.Nanoseconds()
-		}
 		at := len(copies) - 1 // the copy that the case has met
 		for at > 0 && copies[at].From >= c.From {
 			at--
 		}
 		a := copies[at]
-		sending := (c.Backlog || c.Sends && a.From <= c.To) && (a.To == 0 || Since(c.From, a.To) < RecordingTime)
-		return second.From >= c.From && len(copies)-at <= maxExcused(c) && (sending || met(c.Customers, RecipientOf(first))) && !h.byRetry(c, first, second)
+		begun, recording := c.Backlog || c.Sends && a.From <= reconnected(c), a.To == 0 || Since(c.From, a.To) < RecordingTime
+		affected := begun && recording || met(c.Customers, RecipientOf(first))
+		allowed := second.From >= c.From && len(copies)-at <= maxExcused(c)
+		return affected && allowed && !h.byRetry(c, first, second)
 	})
+}
+
+// reconnected is when a case has ended. For 5 s after a service is back, a client may still find its connection closed.
+func reconnected(c faults.Case) int64 {
+	if record.BrokeService(c) {
+		return c.To + (5 * time.Second).Nanoseconds()
+	}
+	return c.To
 }
 
 // maxExcused is how many duplicates of an email a case excuses. Each queue of a broker may deliver it again.
@@ -140,11 +129,9 @@ func (h *History) excusedByOneOf(first, second Attempt) bool {
 // inProgress reports whether a case met an email. The time in which its sender may note the reply does not
 // pass while something else is broken.
 func (h *History) inProgress(c faults.Case, copies []Attempt) bool {
-	if record.BrokeService(c) {
-		c.To += reconnectTime.Nanoseconds()
-	}
 	return met(c.Customers, RecipientOf(copies[0])) || slices.ContainsFunc(copies, func(a Attempt) bool {
-		return (c.Backlog || a.From <= c.To) && (a.To == 0 || Healthy(h.events, a.To, c.From) < RecordingTime)
+		begun := c.Backlog || a.From <= reconnected(c)
+		return begun && (a.To == 0 || Healthy(h.events, a.To, c.From) < RecordingTime)
 	})
 }
 
@@ -153,5 +140,6 @@ func (h *History) inProgress(c faults.Case, copies []Attempt) bool {
 func (h *History) byRetry(c faults.Case, first, second Attempt) bool {
 	p, retried := LastRepeat(h.repeatedOrders, RecipientOf(first), second.From)
 	ofLater := !met(c.Customers, p.Email) && h.MovedOn(first, c.From) && Since(second.From, p.To) < RecordingTime
-	return retried && !record.BrokeService(c) && (!c.Sends || first.From > c.To || ofLater)
+	noExcuse := !c.Sends || first.From > c.To || ofLater
+	return retried && !record.BrokeService(c) && noExcuse
 }

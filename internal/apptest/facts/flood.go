@@ -62,7 +62,7 @@ func (r *Run) Timings() (idle, behind []Timing) {
 			bulk[TransactionOf(a)] = a.From
 		}
 	}
-	for _, o := range slices.DeleteFunc(slices.Clone(r.Orders), func(o record.Order) bool { return !r.Timed(o) }) {
+	for _, o := range Filter(r.Orders, func(o record.Order) bool { return r.Timed(o) }) {
 		served := r.Served(r.AttemptsTo[o.Email], o.Email)
 		end := cmp.Or(served, r.Ordered)
 		own := Timing{Order: o, Arrived: served != 0, Took: Since(end, o.From)}

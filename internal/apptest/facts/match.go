@@ -24,13 +24,13 @@ type Email struct {
 // EmailsOf groups the stored attempts of each recipient.
 func (m *Model) EmailsOf(r *Record) map[string][]*Email {
 	together := map[Transaction][]string{}
-	stored := slices.DeleteFunc(slices.Clone(r.Rows), func(a Attempt) bool { return !a.Stored })
-	slices.SortStableFunc(stored, ByTime)
-	for _, a := range stored {
+	copies := Filter(r.Rows, stored)
+	slices.SortStableFunc(copies, ByTime)
+	for _, a := range copies {
 		together[TransactionOf(a)] = append(together[TransactionOf(a)], RecipientOf(a))
 	}
 	all, known := map[string][]*Email{}, map[[3]string]*Email{}
-	for _, a := range stored {
+	for _, a := range copies {
 		e := &Email{Recipient: RecipientOf(a), Subject: strings.TrimSpace(a.Subject), Content: r.Contents[a.ID]}
 		e.Mark = e.Content.Text
 		if m.SameEmail && a.Key != "" && a.Transport != "resend" {
@@ -61,9 +61,12 @@ func (r *Run) IsReminder(a Attempt) bool {
 func (r *Run) unpromised(recipient string) {
 	_, ordered := r.Promises[recipient]
 	for _, e := range r.Emails[recipient] {
+		byClock := r.tomorrow[recipient] && !r.Expect || r.ClockAhead(e.Copies[0].From) > r.Delay
+		companion := r.Accompanied && len(e.With) > 0
+		noCustomer := r.Order || role.MatchString(recipient) || companion
 		switch {
-		case FitsAny(r.Later, e.Shape) && (r.tomorrow[recipient] && !r.Expect || r.ClockAhead(e.Copies[0].From) > r.Delay):
-		case r.IsStaff[recipient], !FitsAny(r.Kinds, e.Shape), !ordered && (r.Order || role.MatchString(recipient) || r.Accompanied && len(e.With) > 0):
+		case byClock && FitsAny(r.Later, e.Shape):
+		case r.IsStaff[recipient], !FitsAny(r.Kinds, e.Shape), !ordered && noCustomer:
 			r.Others = append(r.Others, e)
 		case !r.Expect:
 			r.Strangers = append(r.Strangers, e)
@@ -137,7 +140,8 @@ func (r *Run) matchers() []func(Promise, *Email) bool {
 func (r *Run) splitTwins(own []Delivery) {
 	for i := range own {
 		from := slices.IndexFunc(own, func(d Delivery) bool {
-			return d.Email != nil && len(d.Copies) > 1 && (d.Promise.Subject == own[i].Promise.Subject || r.ofSecondOrder(own[i].Promise, d.Email))
+			spare := d.Email != nil && len(d.Copies) > 1
+			return spare && (d.Promise.Subject == own[i].Promise.Subject || r.ofSecondOrder(own[i].Promise, d.Email))
 		})
 		if !own[i].twin || own[i].Email != nil || from < 0 {
 			continue
@@ -167,9 +171,7 @@ func (r *Run) surplus(own []Delivery, e *Email) {
 			return last.From < e.Copies[0].From && r.Unavoidable(last, e.Copies[0])
 		}))]
 		d.Copies = slices.SortedStableFunc(slices.Values(slices.Concat(d.Copies, e.Copies)), ByTime)
-	case named && !FitsAny(r.Merged, e.Shape) && slices.ContainsFunc(slices.Concat(r.Listed, r.Unlisted), func(l record.Line) bool {
-		return l.Name != "" && Shape(l.Name) == e.Shape
-	}):
+	case named && !FitsAny(r.Merged, e.Shape) && r.lists(func(l record.Line) bool { return l.Name != "" && Shape(l.Name) == e.Shape }):
 		e.Why = "expect does not list it for this recipient"
 		r.Unexpected = append(r.Unexpected, e)
 	default:
@@ -179,25 +181,25 @@ func (r *Run) surplus(own []Delivery, e *Email) {
 
 // rewritten reports whether e is the email of a delivery once more.
 func (r *Run) rewritten(d Delivery, e *Email) bool {
-	switch id := e.Copies[0].MessageID; {
+	id, usual, first := e.Copies[0].MessageID, d.Promise.Subject, d.Email.Subject
+	neverVaries, threeSubjects := d.FixedSubject && d.Promise.mark != "", len(distinct([]string{usual, first, e.Subject})) == 3
+	switch {
 	case id != "" && id == d.Copies[0].MessageID && d.Shape == e.Shape:
 		return true
-	case IsSMS(e.Subject) != IsSMS(d.Email.Subject):
+	case IsSMS(e.Subject) != IsSMS(first):
 		return false
-	case e.Subject == d.Email.Subject && e.Copies[0].Transport != d.Copies[0].Transport && !r.repeatsSubject:
+	case e.Subject == first && e.Copies[0].Transport != d.Copies[0].Transport && !r.repeatsSubject:
 		return true // after a fail-over, each provider builds the text in its own way
-	case FitsAny(r.Merged, e.Shape), FitsAny(r.lone, e.Shape), len(r.Usual) == 0:
+	case FitsAny(r.Merged, e.Shape), FitsAny(r.lone, e.Shape), len(r.Usual) == 0, d.named && first != e.Subject:
 		return false
-	case !r.Resent(e.Recipient) && d.FixedSubject && d.Promise.mark != "" && d.Promise.Subject != d.Email.Subject && d.Promise.Subject != e.Subject && d.Email.Subject != e.Subject:
+	case neverVaries && threeSubjects && !r.Resent(e.Recipient):
 		return false // two parts of a digest that is usually one
-	case d.named && d.Email.Subject != e.Subject:
-		return false
-	case d.Shape == e.Shape:
-	case slices.ContainsFunc(r.varying, func(k Kind) bool { return k.Telling() && k.Fits(e.Shape) && k.Fits(d.Shape) }):
-	case !d.kind.Fits(e.Shape), !d.kind.Telling() && strings.Count(d.Shape, " ") != strings.Count(e.Shape, " "):
-		return false
 	}
-	return d.Form == "" || d.Form == e.Content.Shape || sameWords(d.Content.Parts, e.Content.Parts) && r.Unavoidable(d.Copies[len(d.Copies)-1], e.Copies[0])
+	fitsPromise := d.kind.Fits(e.Shape) && (d.kind.Telling() || strings.Count(d.Shape, " ") == strings.Count(e.Shape, " "))
+	sameSubject := d.Shape == e.Shape || shareKind(r.varying, d.Shape, e.Shape) || fitsPromise
+	sameText := d.Form == "" || d.Form == e.Content.Shape
+	retried := sameWords(d.Content.Parts, e.Content.Parts) && r.Unavoidable(d.Copies[len(d.Copies)-1], e.Copies[0])
+	return sameSubject && (sameText || retried)
 }
 
 // MeantFor returns the other customer whose email this is, "" if nothing shows that.
@@ -216,13 +218,13 @@ func (r *Run) MeantFor(e *Email) string {
 		return ""
 	}
 	owner := cmp.Or(r.owner[e.Subject], r.owner[e.Mark])
-	sharers := slices.DeleteFunc(slices.Clone(e.With), func(other string) bool { return !customer(other) })
-	switch {
+	sharers := Filter(e.With, func(other string) bool { return customer(other) })
+	switch batches := r.share || r.alike || len(r.Usual) == 0; {
 	case owner == e.Recipient:
 		return ""
 	case owner != "" && (slices.Contains(sharers, owner) || r.stillOwns(owner, e)):
 		return owner
-	case len(sharers) == 0 || r.share || r.alike || len(r.Usual) == 0:
+	case len(sharers) == 0 || batches:
 		return ""
 	}
 	// A mailer that keeps its recipients adds the right one last.
@@ -245,7 +247,8 @@ func (r *Run) stillOwns(owner string, e *Email) bool {
 	if i := slices.IndexFunc(theirs, func(o *Email) bool { return o.Subject == e.Subject && o.Mark == e.Mark }); i >= 0 {
 		return hasOwn || !shifted && r.GotReply(theirs[i].Copies[0])
 	}
-	return len(theirs) == 0 && hasOwn && !shifted && r.GotReply(r.Emails[e.Recipient][0].Copies[0]) && slices.ContainsFunc(r.Promises[owner], required)
+	misdirected := len(theirs) == 0 && hasOwn && slices.ContainsFunc(r.Promises[owner], required)
+	return misdirected && !shifted && r.GotReply(r.Emails[e.Recipient][0].Copies[0])
 }
 
 // firstTried is the ID of the first attempt to a recipient.
@@ -255,7 +258,8 @@ func (r *Run) firstTried(recipient string) int64 {
 
 // sameWords reports whether two emails differ only in their links and files.
 func sameWords(a, b *content.Email) bool {
-	return a != nil && b != nil && a.Text+a.HTML != "" && slices.Equal(a.Words(), b.Words())
+	kept := a != nil && b != nil
+	return kept && a.Text+a.HTML != "" && slices.Equal(a.Words(), b.Words())
 }
 
 // ofChannel keeps the promises that a line without a name stands for. If expect lists no text

@@ -115,6 +115,9 @@ type Limit = application.Limit
 // MaxFailedOrders has no limit unless the file sets one.
 func (m *Model) MaxFailedOrders() Limit { return *cmp.Or(m.Allow.FailedOrders, new(application.Any)) }
 
+// NamesCustomers reports whether the file has order or expect.
+func (m *Model) NamesCustomers() bool { return m.Order || m.Expect }
+
 // Unswept is a run without a fault, but without what moving the clock has caused by the way.
 func (r Record) Unswept() *Record {
 	r.Rows, _ = r.split()
@@ -172,14 +175,14 @@ func (m *Model) measure(r *Record) {
 	if r.Pending != nil {
 		m.scheduled = max(m.scheduled, *r.Pending)
 	}
-	stored := slices.DeleteFunc(slices.Clone(r.Rows), func(a Attempt) bool { return !a.Stored })
-	if len(stored) == 0 {
+	copies := Filter(r.Rows, stored)
+	if len(copies) == 0 {
 		return
 	}
-	m.Transport = stored[0].Transport
-	m.Delay = max(m.Delay, r.ClockAhead(stored[len(stored)-1].From))
-	if r.ClockAhead(stored[0].From) == 0 {
-		m.Latency = max(m.Latency, time.Duration(stored[0].From-ordered))
+	m.Transport = copies[0].Transport
+	m.Delay = max(m.Delay, r.ClockAhead(copies[len(copies)-1].From))
+	if r.ClockAhead(copies[0].From) == 0 {
+		m.Latency = max(m.Latency, time.Duration(copies[0].From-ordered))
 	}
 }
 
@@ -199,7 +202,7 @@ func (m *Model) keepCustomers(r *Record, run map[string][]*Email) {
 		}
 	}
 	maps.DeleteFunc(run, func(recipient string, _ []*Email) bool {
-		return m.IsStaff[recipient] || (m.Order || m.Expect) && !customers[recipient]
+		return m.IsStaff[recipient] || m.NamesCustomers() && !customers[recipient]
 	})
 	customer := func(address string) bool { return run[address] != nil || customers[address] }
 	texts := map[[2]string]bool{}
@@ -263,20 +266,15 @@ func (m *Model) addSingle(run int, e *Email, stranger bool) {
 	has := func(promises []Promise) bool {
 		return slices.ContainsFunc(promises, func(p Promise) bool { return p.kind.Fits(e.Shape) })
 	}
-	others := 0
-	for _, promises := range m.Usual {
-		if has(promises) {
-			others++
-		}
-	}
-	switch {
+	others := len(Filter(slices.Collect(maps.Values(m.Usual)), has))
+	switch rare := stranger && others == 0; {
 	case !stranger && has(m.Usual[e.Recipient]):
 		m.Merged = append(m.Merged, p.kind)
 		return
-	case !m.Order && !m.Expect && stranger && others == 0 && len(m.Usual)-len(m.Uneven[0])-len(m.Uneven[1]) >= Several:
+	case !m.NamesCustomers() && rare && len(m.Usual)-len(m.Uneven[0])-len(m.Uneven[1]) >= Several:
 		m.IsStaff[e.Recipient] = true // such as a warning at the start
 		return
-	case (m.Order || m.Expect) && !stranger && 2*others < len(m.Usual):
+	case m.NamesCustomers() && !stranger && 2*others < len(m.Usual):
 		p.Optional = true // few customers get it, and not always
 	}
 	m.Usual[e.Recipient] = append(m.Usual[e.Recipient], p)
@@ -334,8 +332,8 @@ func (m *Model) findKinds() {
 			}
 		}
 	}
-	m.Kinds = slices.Compact(slices.Sorted(slices.Values(append(m.Kinds, families(subjects)...))))
-	m.varying = slices.Compact(slices.Sorted(slices.Values(m.varying)))
+	m.Kinds = distinct(append(m.Kinds, families(subjects)...))
+	m.varying = distinct(m.varying)
 }
 
 // findOwners looks for subjects and texts that belong to one customer. If those of others change from
@@ -367,15 +365,15 @@ func (m *Model) findLater(r *Record) {
 	_, later := r.split()
 	for _, a := range slices.DeleteFunc(later, func(a Attempt) bool { return !a.Stored }) {
 		recipient, own := RecipientOf(a), Shape(a.Subject)
-		kinds := append(slices.DeleteFunc(slices.Clone(m.varying), func(k Kind) bool { return !k.Fits(own) }), Kind(own))
+		kinds := append(Filter(m.varying, func(k Kind) bool { return k.Fits(own) }), Kind(own))
 		if m.Later = append(m.Later, kinds...); m.Usual[recipient] == nil {
 			m.tomorrow[recipient] = true
 			continue
 		}
 		subjects[recipient], m.Reminders = append(subjects[recipient], a.Subject), append(m.Reminders, kinds...)
 	}
-	m.Reminders = slices.Compact(slices.Sorted(slices.Values(append(m.Reminders, families(subjects)...))))
-	m.Later = slices.Compact(slices.Sorted(slices.Values(append(m.Later, m.Reminders...))))
+	m.Reminders = distinct(append(m.Reminders, families(subjects)...))
+	m.Later = distinct(append(m.Later, m.Reminders...))
 }
 
 // promised returns the emails that each recipient of a run must or may get. A customer who must get
@@ -392,10 +390,10 @@ func (m *Model) promised(r *Record) map[string][]Promise {
 		}
 	}
 	for _, o := range r.Orders {
-		switch {
+		switch owed := !failed(o) && m.IsCustomer(o.Email) && !m.Cancelled[o.Email]; {
 		case r.Listed == nil:
 			all[o.Email] = m.promisesTo(o.Email, o.Failed != "")
-		case o.Failed == "" && m.Usual[o.Email] != nil && !m.Cancelled[o.Email] && !slices.ContainsFunc(all[o.Email], required):
+		case owed && !slices.ContainsFunc(all[o.Email], required):
 			all[o.Email] = m.promisesTo(o.Email, false) // the application has forgotten an order that it had confirmed
 		case all[o.Email] == nil:
 			all[o.Email] = nil
@@ -420,8 +418,8 @@ func (m *Model) promisesTo(recipient string, optional bool) []Promise {
 	}
 	seen := map[Kind]bool{}
 	for i, p := range promises {
-		promises[i].Optional = p.Optional || optional || seen[p.kind] && FitsAny(m.Merged, Shape(p.Subject))
-		seen[p.kind] = true
+		furtherDigest := seen[p.kind] && FitsAny(m.Merged, Shape(p.Subject))
+		promises[i].Optional, seen[p.kind] = p.Optional || optional || furtherDigest, true
 	}
 	return promises
 }
@@ -461,5 +459,6 @@ func (m *Model) addListed(all map[string][]Promise, lines []record.Line, optiona
 
 // GetsOwnEmails reports whether a recipient is a customer without a fault, today or when the clock is moved.
 func (m *Model) GetsOwnEmails(address string) bool {
-	return m.IsCustomer(address) || m.tomorrow[address] && !m.IsStaff[address] && !role.MatchString(address)
+	staff := m.IsStaff[address] || role.MatchString(address)
+	return m.IsCustomer(address) || m.tomorrow[address] && !staff
 }

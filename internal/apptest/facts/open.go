@@ -23,6 +23,9 @@ func worked(o record.Open) bool { return o.Failed == "" }
 
 func (u Use) Failed() bool { return len(u.Opens) > 0 && !u.works }
 
+// Hung reports whether mailproof had to end the last try of an email that has not worked.
+func (u Use) Hung() bool { return u.Failed() && u.Last().Hung }
+
 func (u Use) newest() Attempt { return u.AllCopies[len(u.AllCopies)-1] }
 
 func (u Use) Last() record.Open { return u.Opens[len(u.Opens)-1] }
@@ -47,7 +50,8 @@ func (r *Run) Uses() (all []Use) {
 		}
 		orders := r.ordersUntil(customer, d.Copies[0].From)
 		i := slices.IndexFunc(all, func(u Use) bool {
-			return u.Promise.Recipient == customer && (u.Name() == d.Name() || len(orders) != 1 && r.OneKind(u.Name(), d.Name()))
+			same := u.Name() == d.Name() || len(orders) != 1 && r.OneKind(u.Name(), d.Name())
+			return u.Promise.Recipient == customer && same
 		})
 		switch {
 		case i < 0:
@@ -97,11 +101,7 @@ func (r *Record) addOpens(all []Use) {
 
 // OneKind compares two subjects.
 func (m *Model) OneKind(a, b string) bool {
-	if a == b || !m.Opened.severalKinds {
-		return true
-	}
-	a, b = Shape(a), Shape(b)
-	return a == b || slices.ContainsFunc(m.Kinds, func(k Kind) bool { return k.Telling() && k.Fits(a) && k.Fits(b) })
+	return !m.Opened.severalKinds || Shape(a) == Shape(b) || shareKind(m.Kinds, Shape(a), Shape(b))
 }
 
 // opened is what the command open has shown without a fault.
@@ -165,7 +165,7 @@ func (r *Record) followsOpen() func(Attempt) bool {
 	}
 	usual := map[[2]string]bool{}
 	for _, a := range r.Rows {
-		if len(r.Opens) > 0 && a.Stored && !after(a) && (r.Swept == 0 || a.From < r.Swept) {
+		if unswept := r.Swept == 0 || a.From < r.Swept; unswept && a.Stored && !after(a) {
 			usual[r.shapes(a)] = true
 		}
 	}
@@ -184,9 +184,9 @@ func (r *Run) setFollowUpsAside() {
 	}
 }
 
-// ToOpen returns, for each email that has not worked yet, the copies with fewer tries than most, the newest first.
+// ToOpen returns, for each email that has not worked yet, the copies with fewer tries than maxTries, the newest first.
 // The last customer comes first too: then an earlier email that works shows that a later one has not expired.
-func (m *Model) ToOpen(r *Record, most int) (all [][]Attempt) {
+func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
 	uses, began := m.Read(r).Uses(), map[string]int64{}
 	for _, u := range slices.Backward(uses) {
 		began[u.Promise.Recipient] = u.AllCopies[0].From
@@ -195,7 +195,7 @@ func (m *Model) ToOpen(r *Record, most int) (all [][]Attempt) {
 		return cmp.Or(cmp.Compare(began[b.Promise.Recipient], began[a.Promise.Recipient]), cmp.Compare(a.Shape, b.Shape))
 	})
 	for _, u := range uses {
-		if u.works || u.Failed() && u.Last().Hung || !r.FaultFree() && !m.IsUsable(u.Name()) {
+		if worthTrying := r.FaultFree() || m.IsUsable(u.Name()); u.works || u.Hung() || !worthTrying {
 			continue
 		}
 		var copies []Attempt
@@ -205,7 +205,7 @@ func (m *Model) ToOpen(r *Record, most int) (all [][]Attempt) {
 			if n == 0 {
 				left--
 			}
-			if n < most && (n > 0 || left >= 0) {
+			if n < maxTries && (n > 0 || left >= 0) {
 				copies = append(copies, a)
 			}
 		}

@@ -7,6 +7,7 @@
 package facts
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,20 @@ func RecordsOf(records []record.Record) []*Record {
 	}
 	return runs
 }
+
+// Filter returns the values that have a property.
+func Filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+func find[T any](all []T, is func(T) bool) (first T, ok bool) {
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i], true
+	}
+	return first, false
+}
+
+func distinct[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 func Shape(text string) string { return record.Shape(text) }
 
@@ -51,29 +66,19 @@ func (r *Record) NothingOrdered() bool {
 	return r.WorkloadFailed != "" || len(r.Orders) > 0 && r.OrdersFailed() == len(r.Orders)
 }
 
-func (r *Record) OrdersFailed() (n int) {
-	for _, o := range r.Orders {
-		if o.Failed != "" {
-			n++
-		}
-	}
-	return n
-}
+func (r *Record) OrdersFailed() int { return len(Filter(r.Orders, failed)) }
 
-// Refuses reports whether the fault refuses the recipient of an attempt permanently.
-func (r *Record) Refuses(a Attempt) bool {
-	return slices.ContainsFunc(r.Excused, func(recipient string) bool { return strings.EqualFold(recipient, a.Recipient) })
-}
+func failed(o record.Order) bool { return o.Failed != "" }
+
+// Refuses reports whether the fault refuses a recipient permanently.
+func (r *Record) Refuses(recipient string) bool { return met(r.Excused, recipient) }
 
 // Acknowledged reports whether the application has confirmed a cancellation.
 func Acknowledged(c record.Cancel) bool { return c.To != 0 && c.Failed == "" }
 
+// CancelOf returns a customer's cancellation.
 func (r *Record) CancelOf(address string) (record.Cancel, bool) {
-	i := slices.IndexFunc(r.Cancels, func(c record.Cancel) bool { return c.Email == address })
-	if i < 0 {
-		return record.Cancel{}, false
-	}
-	return r.Cancels[i], true
+	return find(r.Cancels, func(c record.Cancel) bool { return c.Email == address })
 }
 
 // CommandAtStep repeats the run for one step or service only; "" if there is none, or the run was already that.
@@ -147,14 +152,9 @@ func AdviceIfLost(fault string) string {
 func CustomerNumber(address string) int { return application.Number(address) }
 
 // Stored counts the copies of all emails.
-func (r *Record) Stored() (n int) {
-	for _, a := range r.Rows {
-		if a.Stored {
-			n++
-		}
-	}
-	return n
-}
+func (r *Record) Stored() int { return len(Filter(r.Rows, stored)) }
+
+func stored(a Attempt) bool { return a.Stored }
 
 func (r *Record) List(lines []record.Line) {
 	other := lines
@@ -178,8 +178,8 @@ func (r *Record) ClockMayFollow() bool {
 
 // ClockMoved reports whether each program that was seen has the moved clock, and one has been awake at the horizon.
 func (r *Record) ClockMoved() bool {
-	follow := slices.Collect(maps.Values(r.Followers))
-	return r.ClockAhead(r.Closed) >= Horizon && len(follow) > 0 && !slices.Contains(follow, false) && !r.Slept
+	allFollow := len(r.Followers) > 0 && !slices.Contains(slices.Collect(maps.Values(r.Followers)), false)
+	return r.ClockAhead(r.Closed) >= Horizon && allFollow && !r.Slept
 }
 
 // Recipients lists those who got an email.
@@ -201,23 +201,21 @@ func (r *Record) FaultName() string {
 	return r.Fault
 }
 
+// OrderOf returns a customer's first order.
 func (r *Record) OrderOf(customer string) (record.Order, bool) {
-	i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == customer })
-	if i < 0 {
-		return record.Order{}, false
-	}
-	return r.Orders[i], true
+	return find(r.Orders, func(o record.Order) bool { return o.Email == customer })
 }
 
 func (r *Record) OrderFailed(customer string) bool {
 	return slices.ContainsFunc(r.Orders, func(o record.Order) bool { return o.Email == customer && o.Failed != "" })
 }
 
-func (r *Record) OrdersBy(customer string) (n int) {
-	for _, o := range r.Orders {
-		if o.Email == customer {
-			n++
-		}
-	}
-	return n
+// OrdersBy counts the orders of a customer.
+func (r *Record) OrdersBy(customer string) int {
+	return len(Filter(r.Orders, func(o record.Order) bool { return o.Email == customer }))
+}
+
+// lists reports whether expect has printed such a line, last or at another time.
+func (r *Record) lists(is func(record.Line) bool) bool {
+	return slices.ContainsFunc(r.Listed, is) || slices.ContainsFunc(r.Unlisted, is)
 }

@@ -20,7 +20,7 @@ func LastRepeat(all []record.Repeat, customer string, before int64) (record.Repe
 
 // Resent reports whether a customer's order was sent again with the same $N.
 func (r *Record) Resent(customer string) bool {
-	return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return p.Email == customer && p.InPlaceOf == "" })
+	return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return resends(p, customer) })
 }
 
 // Returned reports whether a customer has placed a second order.
@@ -40,13 +40,18 @@ func (r *Record) NumberFor(a Attempt) int {
 
 // confirmed reports whether an order has succeeded, at first or when it was sent again.
 func (r *Record) confirmed(o record.Order) bool {
-	return o.Failed == "" || slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return p.Email == o.Email && p.InPlaceOf == "" && p.Failed == "" })
+	return !failed(o) || slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return resends(p, o.Email) && !failed(p.Order) })
 }
+
+func resends(p record.Repeat, customer string) bool { return p.Email == customer && p.InPlaceOf == "" }
+
+// unconfirmed reports whether each try of an order has failed, and not because its address is refused.
+func (r *Record) unconfirmed(o record.Order) bool { return !r.confirmed(o) && !r.Refuses(o.Email) }
 
 // Unconfirmed lists the customers who have a reason to send their order again.
 func (m *Model) Unconfirmed(r *Record) (customers []string) {
 	for _, o := range r.Orders {
-		if _, cancelled := r.CancelOf(o.Email); !r.confirmed(o) && !cancelled && m.IsCustomer(o.Email) && !r.Refuses(Attempt{Recipient: o.Email}) {
+		if _, cancelled := r.CancelOf(o.Email); r.unconfirmed(o) && !cancelled && m.IsCustomer(o.Email) {
 			customers = append(customers, o.Email)
 		}
 	}
@@ -56,16 +61,13 @@ func (m *Model) Unconfirmed(r *Record) (customers []string) {
 // Owes reports whether the application has taken the order of a returning customer: it succeeded, or it failed
 // because the provider refused its email.
 func (r *Record) Owes(p record.Repeat) bool {
-	return p.Failed == "" || slices.ContainsFunc(r.Rows, func(a Attempt) bool { return RecipientOf(a) == p.Email && a.From >= p.From && Permanent(a) })
+	refused := func(a Attempt) bool { return RecipientOf(a) == p.Email && a.From >= p.From && Permanent(a) }
+	return !failed(p.Order) || slices.ContainsFunc(r.Rows, refused)
 }
 
 // Hung counts the runs of order that mailproof had to end.
 func (r *Record) Hung() int {
-	all := slices.Clone(r.Orders)
-	for _, p := range r.Repeats {
-		all = append(all, p.Order)
-	}
-	return len(slices.DeleteFunc(all, func(o record.Order) bool { return !o.Hung }))
+	return len(Filter(r.Orders, func(o record.Order) bool { return o.Hung })) + len(Filter(r.Repeats, func(p record.Repeat) bool { return p.Hung }))
 }
 
 // Repeated is the witness of a fault in which customers order twice.

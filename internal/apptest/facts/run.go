@@ -53,8 +53,9 @@ func (r *Run) Missing() []Delivery {
 	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email != nil || d.Optional })
 }
 
+// Arrived returns the promises that have their email.
 func (r *Run) Arrived() []Delivery {
-	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email == nil })
+	return Filter(r.Deliveries, func(d Delivery) bool { return d.Email != nil })
 }
 
 // AttemptsOf returns all that belong to a delivery. One that ended before its subject was read may
@@ -66,7 +67,8 @@ func (r *Run) AttemptsOf(d Delivery) []Attempt {
 		all, subject = slices.Clone(d.Copies), d.Email.Subject
 	}
 	for _, a := range r.AttemptsTo[d.Promise.Recipient] {
-		own := strings.TrimSpace(a.Subject) == subject || (!d.FixedSubject || len(r.Promises[d.Promise.Recipient]) == 1) && d.kind.Fits(Shape(a.Subject))
+		ofKind := (!d.FixedSubject || len(r.Promises[d.Promise.Recipient]) == 1) && d.kind.Fits(Shape(a.Subject))
+		own := strings.TrimSpace(a.Subject) == subject || ofKind
 		if !a.Stored && (a.DotAt == 0 || own) {
 			all = append(all, a)
 		}
@@ -125,7 +127,7 @@ func (r *Run) HalfDone() (customers []string) {
 		committed = append(committed, c.Committed...)
 	}
 	for _, o := range r.Orders {
-		if !r.confirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 && !r.Refuses(Attempt{Recipient: o.Email}) {
+		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 {
 			customers = append(customers, o.Email)
 		}
 	}
@@ -161,8 +163,9 @@ func (r *Run) StoppedCustomers() (customers []string) {
 // Forgotten reports whether a broken step or service has lost the order itself: expect does not list it,
 // and no service was seen to store it.
 func (r *Run) Forgotten(customer string) bool {
-	p, broken := r.CaseOf(customer)
-	listed := slices.ContainsFunc(slices.Concat(r.Listed, r.Unlisted), func(l record.Line) bool { return l.Recipient == customer })
-	return broken && r.Listed != nil && len(r.Orders) > 0 && !listed && len(r.Cases) > 0 && !slices.Contains(p.Committed, customer) &&
-		len(r.AttemptsTo[customer]) == 0
+	p, met := r.CaseOf(customer)
+	broken := met && len(r.Cases) > 0 && len(r.Orders) > 0
+	unlisted := r.Listed != nil && !r.lists(func(l record.Line) bool { return l.Recipient == customer })
+	traceless := !slices.Contains(p.Committed, customer) && len(r.AttemptsTo[customer]) == 0
+	return broken && unlisted && traceless
 }

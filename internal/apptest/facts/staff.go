@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,9 +32,11 @@ func (m *Model) findStaff(runs [2]map[string][]*Email) {
 			often := many && n >= Several*counts[len(counts)/2]
 			ownKinds := many && !slices.ContainsFunc(emails, func(e *Email) bool { return recipients[e.Shape] > max(1, len(run)/Several) })
 			changing := n != Copies(runs[1-i][recipient]) && n+Copies(runs[1-i][recipient]) > Several
+			archive := often && (m.Expect || copiesOthers(recipient, run))
+			named := role.MatchString(recipient) && (m.Expect || ownKinds)
+			notified := often || changing || insider(emails[0], run)
 			switch {
-			case ridesAlong(recipient, run), often && (m.Expect || copiesOthers(recipient, run)), m.Expect && role.MatchString(recipient),
-				ownKinds && (often || changing || role.MatchString(recipient) || insider(emails[0], run)):
+			case ridesAlong(recipient, run), archive, named, ownKinds && notified:
 				m.IsStaff[recipient] = true
 			case ownKinds && recipients[emails[0].Shape] == 1 && 2*len(recipients) < len(run):
 				for _, e := range emails {
@@ -54,24 +57,14 @@ func Copies(emails []*Email) (n int) {
 // insider reports whether an email goes to the domain of its sender, although most others do not.
 func insider(e *Email, run map[string][]*Email) bool {
 	_, domain, _ := strings.Cut(strings.ToLower(e.Copies[0].Sender), "@")
-	n := 0
-	for recipient := range run {
-		if strings.HasSuffix(recipient, "@"+domain) {
-			n++
-		}
-	}
-	return strings.HasSuffix(e.Recipient, "@"+domain) && Several*n <= len(run)
+	inside := func(recipient string) bool { return strings.HasSuffix(recipient, "@"+domain) }
+	return inside(e.Recipient) && Several*len(Filter(slices.Collect(maps.Keys(run)), inside)) <= len(run)
 }
 
 // ridesAlong reports whether each email of a recipient also went to somebody who gets far fewer.
 func ridesAlong(recipient string, run map[string][]*Email) bool {
-	n := Copies(run[recipient])
-	for _, e := range run[recipient] {
-		if !slices.ContainsFunc(e.With, func(other string) bool { return 2*Copies(run[other]) <= n }) {
-			return false
-		}
-	}
-	return true
+	getsFewer := func(other string) bool { return 2*Copies(run[other]) <= Copies(run[recipient]) }
+	return !slices.ContainsFunc(run[recipient], func(e *Email) bool { return !slices.ContainsFunc(e.With, getsFewer) })
 }
 
 // copiesOthers reports whether a recipient gets, by itself, a copy of an email of most others.

@@ -34,6 +34,11 @@ func FitsAny(kinds []Kind, shape string) bool {
 	return slices.ContainsFunc(kinds, func(k Kind) bool { return k.Fits(shape) })
 }
 
+// shareKind reports whether two shapes have one of the kinds, other than that which any subject fits.
+func shareKind(kinds []Kind, a, b string) bool {
+	return slices.ContainsFunc(kinds, func(k Kind) bool { return k.Telling() && k.Fits(a) && k.Fits(b) })
+}
+
 // kindOf keeps the words that all subjects have in the same place.
 func kindOf(subjects ...string) Kind {
 	first := strings.Fields(subjects[0])
@@ -138,7 +143,7 @@ func (m *Model) hasText(subject string) bool {
 	seen := m.Texts[subject]
 	if seen == nil { // a name or a drawn word is in the subject
 		for other, texts := range m.Texts {
-			if slices.ContainsFunc(m.Kinds, func(k Kind) bool { return k.Telling() && k.Fits(subject) && k.Fits(other) }) {
+			if shareKind(m.Kinds, subject, other) {
 				seen = append(seen, texts...)
 			}
 		}

@@ -12,13 +12,8 @@ import (
 
 // Served is when the last of a customer's usual emails had arrived, 0 if one has not.
 func (m *Model) Served(rows []Attempt, address string) (at int64) {
-	var own []Attempt
-	for _, a := range rows {
-		if a.Stored && strings.EqualFold(a.Recipient, address) {
-			own = append(own, a)
-		}
-	}
-	for _, p := range slices.DeleteFunc(m.promisesTo(address, false), func(p Promise) bool { return p.Optional }) {
+	own := Filter(rows, func(a Attempt) bool { return a.Stored && strings.EqualFold(a.Recipient, address) })
+	for _, p := range Filter(m.promisesTo(address, false), required) {
 		i := slices.IndexFunc(own, func(a Attempt) bool { return Shape(a.Subject) == Shape(p.Subject) })
 		if i < 0 {
 			i = slices.IndexFunc(own, func(a Attempt) bool { return p.kind.Fits(Shape(a.Subject)) || FitsAny(m.Kinds, Shape(a.Subject)) })
@@ -41,7 +36,7 @@ type View struct {
 	Silence  bool  // the fault has done the waiting
 	Missing  bool
 	Fewer    bool // than in the run before, both without a fault
-	Doubt    unsure
+	Doubt    Doubt
 	Asked    bool // expect and pending were asked after the last attempt
 	Pending  int  // -1 if unknown
 	Follows  bool // the clock of a program may follow the steps
@@ -49,13 +44,13 @@ type View struct {
 	Ahead, AheadAtEnd time.Duration
 }
 
-// unsure is what the sender of an email that has arrived may not know.
-type unsure int
+// Doubt is what the sender of an email that has arrived may not know.
+type Doubt int
 
 const (
-	Sure        unsure = iota
-	Interrupted        // it got the reply, but may not have noted it
-	Unanswered         // it got no reply
+	Sure        Doubt = iota
+	Interrupted       // it got the reply, but may not have noted it
+	Unanswered        // it got no reply
 )
 
 // Horizon is how far the clock is moved for one email: past the retries of job queues and a daily job.
@@ -69,11 +64,11 @@ const RealEnd = time.Minute
 
 // Fewer reports whether the customers have got fewer emails in a run than in an earlier one.
 func (m *Model) Fewer(r, earlier *Record) bool {
-	return m.distinct(r) < m.distinct(earlier) && r.OrdersFailed() <= earlier.OrdersFailed() && len(r.Listed) >= len(earlier.Listed)
+	return m.countEmails(r) < m.countEmails(earlier) && r.OrdersFailed() <= earlier.OrdersFailed() && len(r.Listed) >= len(earlier.Listed)
 }
 
-// distinct counts the emails of a run, without duplicates and without those of the staff.
-func (m *Model) distinct(r *Record) (n int) {
+// countEmails counts the emails of a run, without duplicates and without those of the staff.
+func (m *Model) countEmails(r *Record) (n int) {
 	for recipient, emails := range m.EmailsOf(r) {
 		if !m.IsStaff[recipient] && (!m.Order || slices.ContainsFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient })) {
 			n += len(emails)
@@ -118,7 +113,9 @@ func (r *Run) FaultEnded() int64 {
 // Matters is false for attempts that may go on for ever without harm to a customer.
 func (r *Run) Matters(a Attempt) bool {
 	_, customer := r.Promises[RecipientOf(a)]
-	return !r.Refuses(a) && (customer || a.Recipient == "" || len(r.Usual) == 0 || !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject)))
+	unknown, alike := a.Recipient == "" || len(r.Usual) == 0, !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject))
+	mayBeCustomer := customer || unknown || alike
+	return mayBeCustomer && !r.Refuses(a.Recipient)
 }
 
 // view is what the runner needs to know about a run.
@@ -133,13 +130,12 @@ func (r *Run) view() View {
 		if r.Matters(a) {
 			v.Active = max(v.Active, a.From, a.To)
 		}
-		v.Busy = v.Busy || a.To == 0 && !r.Refuses(a) && r.Silence == nil && time.Duration(r.Closed-a.From) < LongestAttempt
+		inProgress := a.To == 0 && Since(r.Closed, a.From) < LongestAttempt && r.Silence == nil
+		v.Busy = v.Busy || inProgress && !r.Refuses(a.Recipient)
 	}
-	for _, d := range r.Deliveries {
-		if d.Email != nil {
-			v.Progress = max(v.Progress, d.Copies[0].From)
-			v.Doubt = max(v.Doubt, r.doubt(d))
-		}
+	for _, d := range r.Arrived() {
+		v.Progress = max(v.Progress, d.Copies[0].From)
+		v.Doubt = max(v.Doubt, r.doubt(d))
 	}
 	if len(r.Usual) == 0 && len(r.Deliveries) == 0 { // nothing is known yet: each new email is progress
 		for _, emails := range r.Emails {
@@ -150,7 +146,7 @@ func (r *Run) view() View {
 }
 
 // doubt says whether the sender of an email that has arrived may send it again.
-func (r *Run) doubt(d Delivery) unsure {
+func (r *Run) doubt(d Delivery) Doubt {
 	known := slices.DeleteFunc(r.AttemptsOf(d), func(a Attempt) bool { return !a.Stored && !a.Deduplicated })
 	switch last := known[len(known)-1]; {
 	case !r.GotReply(last) && !d.Optional:
@@ -235,9 +231,7 @@ func (m *Model) Arrivals(r *Record) (first []Attempt) {
 func (m *Model) IsCustomer(address string) bool { return m.Usual[address] != nil }
 
 // Due counts the emails that an order promises to a customer.
-func (m *Model) Due(address string) int {
-	return len(slices.DeleteFunc(m.promisesTo(address, false), func(p Promise) bool { return p.Optional }))
-}
+func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address, false), required)) }
 
 // Staff lists the recipients that are no customers.
 func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }

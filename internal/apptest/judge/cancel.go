@@ -17,12 +17,31 @@ const writeIfUnchanged = "The application may have read the email before the can
 const checkEachAttempt = "Look whether the order still holds just before each attempt: also before a retry, and for each email of a batch. " +
 	"It is not enough to look when the email is put into the queue. If a cancellation needs longer to reach the sender, raise grace."
 
-// afterGrace returns the attempts for a purpose that began too long after an acknowledged cancellation.
-func afterGrace(r *facts.Run, c record.Cancel, wanted facts.Purpose) []facts.Attempt {
-	return slices.DeleteFunc(slices.Clone(r.AttemptsTo[c.Email]), func(a facts.Attempt) bool {
-		return !facts.Acknowledged(c) || r.HealthyTime(c.To, a.From) <= r.Grace ||
-			a.DotAt == 0 || r.IsReminder(a) || r.StillWanted(a) || r.PurposeOf(a, c) != wanted
-	})
+// cancelledAttempt is one to a customer who has run the command cancel.
+type cancelledAttempt struct {
+	facts.Attempt
+	cancel record.Cancel
+}
+
+var cancelExemptions = exemptions[cancelledAttempt]{
+	{"cancel-not-acknowledged", func(_ *facts.Run, a cancelledAttempt) bool { return !facts.Acknowledged(a.cancel) }},
+	{"within-grace", func(r *facts.Run, a cancelledAttempt) bool { return r.HealthyTime(a.cancel.To, a.From) <= r.Grace }},
+	{"no-body-sent", func(_ *facts.Run, a cancelledAttempt) bool { return a.DotAt == 0 }},
+	{"reminder-after-cancel", func(r *facts.Run, a cancelledAttempt) bool { return r.IsReminder(a.Attempt) }},
+	{"still-listed", func(r *facts.Run, a cancelledAttempt) bool { return r.StillWanted(a.Attempt) }},
+	{"cancel-notice", func(r *facts.Run, a cancelledAttempt) bool {
+		return r.PurposeOf(a.Attempt, a.cancel) == facts.ForNotice
+	}},
+	{cancelNoticeOrNot, func(r *facts.Run, a cancelledAttempt) bool {
+		return r.PurposeOf(a.Attempt, a.cancel) == facts.ForEither
+	}},
+}
+
+const cancelNoticeOrNot = "may-be-cancel-notice"
+
+// attemptsWith returns those to a customer who has cancelled that have this exemption, or none.
+func attemptsWith(r *facts.Run, c record.Cancel, exemption string) []facts.Attempt {
+	return facts.Filter(r.AttemptsTo[c.Email], func(a facts.Attempt) bool { return cancelExemptions.find(r, cancelledAttempt{a, c}) == exemption })
 }
 
 // tenths rounds a time for a sentence.
@@ -36,8 +55,11 @@ func checkCancelled(r *facts.Run) (all []finding) {
 			late.detail, late.advice = "the customer cancelled "+c.Step+"; "+late.detail, writeIfUnchanged+" "+late.advice
 		}
 		seen := map[string]bool{}
-		for _, a := range afterGrace(r, c, facts.ForOrder) {
-			if seen[a.Subject] {
+		for _, a := range r.AttemptsTo[c.Email] {
+			if name := cancelExemptions.find(r, cancelledAttempt{a, c}); name != "" {
+				all = append(all, finding{exemption: name})
+				continue
+			} else if seen[a.Subject] {
 				continue
 			}
 			seen[a.Subject] = true
@@ -58,7 +80,7 @@ func cancelNotes(r *facts.Run) (notes []string) {
 		}
 		acknowledged++
 		own := r.AttemptsTo[c.Email]
-		if len(afterGrace(r, c, facts.ForOrder)) == 0 && slices.ContainsFunc(own, func(a facts.Attempt) bool {
+		if len(attemptsWith(r, c, "")) == 0 && slices.ContainsFunc(own, func(a facts.Attempt) bool {
 			return a.StoredAt > c.To && !r.IsReminder(a) && r.PurposeOf(a, c) == facts.ForOrder
 		}) {
 			inTime++
@@ -88,13 +110,14 @@ func (j *judgement) cancelFailed() (string, bool) {
 
 func (j *judgement) cancelRefused() (string, bool) {
 	_, failed := j.cancelFailed()
+	unexplained := func(c record.Cancel) bool { return c.Broken || c.Step == "" && !j.UnderWay(c) }
 	return "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)",
-		failed && !slices.ContainsFunc(j.Cancels, func(c record.Cancel) bool { return c.Broken || c.Step == "" && !j.UnderWay(c) })
+		failed && !slices.ContainsFunc(j.Cancels, unexplained)
 }
 
 func (j *judgement) cancelUnclear() (string, bool) {
 	for _, c := range j.Cancels {
-		if unclear := afterGrace(j.Run, c, facts.ForEither); len(unclear) > 0 {
+		if unclear := attemptsWith(j.Run, c, cancelNoticeOrNot); len(unclear) > 0 {
 			return fmt.Sprintf("%s was sent %q after the cancellation and its grace. Neither the subject nor the text shows whether that is "+
 				"the email of the order or a notice of the cancellation", c.Email, unclear[0].Subject), true
 		}

@@ -30,8 +30,8 @@ func overlap(r *facts.Run, first, second facts.Attempt) bool {
 
 // anyDuplicate reports whether an avoidable duplicate of the run has some evidence.
 func anyDuplicate(r *facts.Run, has func(r *facts.Run, first, second facts.Attempt) bool) bool {
-	return slices.ContainsFunc(r.Deliveries, func(d facts.Delivery) bool {
-		return d.Email != nil && len(d.Copies) > 1 && has(r, d.Copies[0], d.Copies[1]) && !r.Unavoidable(d.Copies[0], d.Copies[1])
+	return slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
+		return len(d.Copies) > 1 && has(r, d.Copies[0], d.Copies[1]) && !r.Unavoidable(d.Copies[0], d.Copies[1])
 	})
 }
 
@@ -48,17 +48,21 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 		return c
 	}
 	between := func(what ...facts.EventKind) bool { return r.Happened(first.From, second.From, what...) }
+	rejected := func(a facts.Attempt) bool { return !a.Stored && a.Fault != "" && a.DotAt == 0 }
+	// With several workers and an undisturbed first attempt, another worker may have sent the second.
+	rivals := r.Copies > 1 && r.GotReply(first) && !between(facts.Killed)
+	race := rivals && facts.Since(second.From, first.To) < facts.RecordingTime
 	const had = "the sender had the 250"
 	switch {
 	case first.Transport == "resend":
 		return because(noKey, "the second attempt did not have the key of the first", sameKey)
 	case endedInBatch(r, first, second):
 		return because(batchRepeated, had+", and had gone on to other emails when it was interrupted", facts.NoteAtOnce)
-	case len(r.Cases) > 0 && (r.Copies < 2 || facts.Since(second.From, first.To) >= facts.RecordingTime || !r.GotReply(first) || between(facts.Killed)):
+	case len(r.Cases) > 0 && !race:
 		return inCase(r, facts.RecipientOf(first), because(repeatedInOutage,
 			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another",
 			"Its job was queued or taken again; the evidence does not show which. "+r.IfAvoidable))
-	case overlap(r, first, second), r.GotReply(first) && anyDuplicate(r, overlap), r.Copies > 1 && !between(facts.Killed) && r.GotReply(first):
+	case overlap(r, first, second), r.GotReply(first) && anyDuplicate(r, overlap), rivals:
 		return because(twoSenders, "its job was taken twice, or queued twice",
 			"A sender must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED, and for longer than sending can take. "+
 				"A cron job needs a lock. If a process never runs twice at once, say so with single: yes.")
@@ -71,15 +75,13 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 			"Wait up to ten minutes after the end of an email (RFC 5321, 4.5.3.2.6); short limits are fine before that.")
 	case between(facts.Killed):
 		return because(batchRepeated, had+" long before it was killed", facts.NoteAtOnce)
-	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool {
-		return !a.Stored && a.Session == first.Session && a.Fault != "" && a.DotAt == 0 && a.From < first.DotAt && a.To >= first.From
-	}):
+	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return rejected(a) && facts.SameTransaction(a, first) }):
 		return because(recipientsRepeated, "it was sent again to all recipients after one was rejected", "Send again only to the recipients that were rejected.")
 	case between(facts.Paused), first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
 		return because(shortTimeout, "the 250 came late, and the email was sent again after it",
 			"Look for a time limit that is shorter than sending can take. If it is the job's lease, the job is taken twice; "+
 				"if it is that of a transaction, the record of the 250 is rolled back.")
-	case failedBetween(r, first, second) && bystanderRepeated(r):
+	case len(failedBetween(r, first, second)) > 0 && bystanderRepeated(r):
 		return afterOtherChannel(r, first, second, because(batchRepeated, had+", and sent it again after another email failed", facts.NoteEach))
 	}
 	return because(repeated, had+", and nothing disturbed that attempt",
@@ -94,27 +96,19 @@ func endedInBatch(r *facts.Run, first, second facts.Attempt) bool {
 	})
 }
 
-func failedBetween(r *facts.Run, first, second facts.Attempt) bool {
-	return slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool {
-		return a.Fault != "" && a.From >= first.From && a.From <= second.From && (!a.Stored || !r.GotReply(a) || facts.Misled(a))
-	})
+func failedBetween(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
+	return facts.Filter(r.Attempts, func(a facts.Attempt) bool { return r.Disturbed(a) && a.From >= first.From && a.From <= second.From })
 }
 
 // bystanderRepeated reports whether the failure of one email can explain the duplicates of others. It cannot if
 // only emails come twice that had failed themselves, and one of them although nothing failed after its first copy:
 // that looks like a retry which is queued twice.
 func bystanderRepeated(r *facts.Run) bool {
-	explained := true
-	for _, d := range r.Deliveries {
-		if d.Email == nil || len(d.Copies) < 2 {
-			continue
-		}
-		if r.AttemptsOf(d)[0].Fault == "" {
-			return true
-		}
-		explained = explained && failedBetween(r, d.Copies[len(d.Copies)-2], d.Copies[len(d.Copies)-1])
-	}
-	return explained
+	twice := facts.Filter(r.Arrived(), func(d facts.Delivery) bool { return len(d.Copies) > 1 })
+	bystander := func(d facts.Delivery) bool { return r.AttemptsOf(d)[0].Fault == "" }
+	return slices.ContainsFunc(twice, bystander) || !slices.ContainsFunc(twice, func(d facts.Delivery) bool {
+		return len(failedBetween(r, d.Copies[len(d.Copies)-2], d.Copies[len(d.Copies)-1])) == 0
+	})
 }
 
 func whyUnexpected(r *facts.Run, e *facts.Email) cause {

@@ -162,34 +162,49 @@ func checkUnexpected(r *facts.Run) (all []finding) {
 	return all
 }
 
-// checkPending finds emails that will be sent again, but only if nothing else can be what pending counts.
-func checkPending(r *facts.Run) []finding {
-	switch {
-	case r.PendingJobs() <= 0, r.FaultFree(), r.Silence != nil, !r.AllOutcomesKnown():
-	case len(r.Missing())+r.OrdersFailed()+len(r.Excused)+len(r.Cancels) > 0:
-	case slices.ContainsFunc(r.Rows, func(a facts.Attempt) bool { return !a.Stored && !r.Matters(a) }):
-	case sum(checkCopies(r), of(avoidable)) == 0:
-		return []finding{{cause: because(stillPending, "", r.IfAvoidable), class: willRepeat, n: r.PendingJobs()}}
-	}
-	return nil
+var pendingExemptions = exemptions[int]{
+	{"pending-without-fault", func(r *facts.Run, _ int) bool { return r.FaultFree() }},
+	{"pending-on-silent-connection", func(r *facts.Run, _ int) bool { return r.Silence != nil }},
+	{"pending-outcome-unknown", func(r *facts.Run, _ int) bool { return !r.AllOutcomesKnown() }},
+	{"pending-may-be-missing-email", func(r *facts.Run, _ int) bool { return len(r.Missing()) > 0 }},
+	{"pending-may-be-void-order", func(r *facts.Run, _ int) bool { return r.OrdersFailed()+len(r.Excused)+len(r.Cancels) > 0 }},
+	{"pending-may-be-notice", func(r *facts.Run, _ int) bool {
+		return slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return !a.Stored && !r.Matters(a) })
+	}},
+	{"pending-already-repeated", func(r *facts.Run, _ int) bool { return sum(checkCopies(r), of(avoidable)) > 0 }},
 }
 
-// checkOrders finds those that hang, and those that fail because the mail server does. An order may fail
-// if its own process or database is broken, or its address is refused.
-func checkOrders(r *facts.Run) (all []finding) {
-	hung := r.Hung()
-	onlyMail := !r.FaultFree() && !r.Kills && r.Flood == nil && len(r.Cases) == 0 && !r.Ever(facts.Killed, facts.Terminated, facts.Paused)
-	for _, o := range r.Orders {
-		if o.Failed == "" || !onlyMail || !r.IsCustomer(o.Email) || r.Refuses(facts.Attempt{Recipient: o.Email}) {
-			continue
-		}
-		own := r.AttemptsTo[o.Email]
-		touched := slices.ContainsFunc(own, func(a facts.Attempt) bool { return a.Fault != "" && a.From < o.To })
-		if touched || r.InRequest && len(own) == 0 {
-			all = append(all, finding{cause: because(ordersFail, "", useQueue), class: failedOrder, n: 1})
-		}
+// checkPending finds emails that will be sent again, but only if nothing else can be what pending counts.
+func checkPending(r *facts.Run) []finding {
+	if r.PendingJobs() <= 0 {
+		return nil
 	}
-	if hung > 1 {
+	return pendingExemptions.findings(r, []int{r.PendingJobs()}, func(n int) finding {
+		return finding{cause: because(stillPending, "", r.IfAvoidable), class: willRepeat, n: n}
+	})
+}
+
+var failedOrderExemptions = exemptions[record.Order]{
+	{"order-fails-without-fault", func(r *facts.Run, o record.Order) bool { return r.FaultFree() || !r.IsCustomer(o.Email) }},
+	{"order-met-broken-process", func(r *facts.Run, _ record.Order) bool {
+		return r.Kills || r.Ever(facts.Killed, facts.Terminated, facts.Paused)
+	}},
+	{"order-met-broken-step", func(r *facts.Run, _ record.Order) bool { return len(r.Cases) > 0 }},
+	{"order-met-flood", func(r *facts.Run, _ record.Order) bool { return r.Flood != nil }},
+	{"order-of-refused-address", func(r *facts.Run, o record.Order) bool { return r.Refuses(o.Email) }},
+	{"order-met-no-fault", func(r *facts.Run, o record.Order) bool {
+		own := r.AttemptsTo[o.Email]
+		couldNotConnect := r.InRequest && len(own) == 0
+		return !couldNotConnect && !slices.ContainsFunc(own, func(a facts.Attempt) bool { return a.Fault != "" && a.From < o.To })
+	}},
+}
+
+// checkOrders finds those that hang, and those that fail because the mail server does.
+func checkOrders(r *facts.Run) []finding {
+	all := failedOrderExemptions.findings(r, facts.Filter(r.Orders, func(o record.Order) bool { return o.Failed != "" }), func(record.Order) finding {
+		return finding{cause: because(ordersFail, "", useQueue), class: failedOrder, n: 1}
+	})
+	if hung := r.Hung(); hung > 1 {
 		all = append(all, finding{cause: because(ordersHang, "", "The cause is not known. Look in the logs for what the orders wait for, and give it a time limit."), class: inconclusive, n: hung})
 	}
 	return all

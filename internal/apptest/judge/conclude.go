@@ -49,7 +49,8 @@ func Conclude(l Learned, records []Record) reports.Application {
 func (t test) withoutFault() (worst reports.ApplicationFault) {
 	for i, j := range t.runs[:len(t.Runs)] {
 		f := j.report()
-		if i == 0 || verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict || f.Verdict == worst.Verdict && len(f.Accepted) > len(worst.Accepted) {
+		worse, acceptsMore := verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict, f.Verdict == worst.Verdict && len(f.Accepted) > len(worst.Accepted)
+		if i == 0 || worse || acceptsMore {
 			worst = f
 		}
 	}
@@ -60,7 +61,8 @@ func (t test) withoutFault() (worst reports.ApplicationFault) {
 // notKilled says what was not tested if no fault could end the process that sends.
 func notKilled(m *facts.Model, records []Record) string {
 	i := slices.IndexFunc(records, func(r Record) bool { return r.Kills && r.Skipped != "" && !r.Inapplicable })
-	if i < 0 || slices.ContainsFunc(records, func(r Record) bool { return r.Kills && r.Skipped == "" && r.Fault != "killed-at-random" }) {
+	killed := func(r Record) bool { return r.Kills && r.Skipped == "" && r.Fault != atRandom }
+	if i < 0 || slices.ContainsFunc(records, killed) {
 		return ""
 	}
 	why := records[i].Skipped

@@ -32,10 +32,6 @@ func took(t facts.Timing) time.Duration { return t.Took }
 
 func notArrived(t facts.Timing) bool { return !t.Arrived }
 
-func those(all []facts.Timing, are func(facts.Timing) bool) []facts.Timing {
-	return slices.DeleteFunc(slices.Clone(all), func(t facts.Timing) bool { return !are(t) })
-}
-
 // floodTimes compares the time from an order to its emails with allow.p95. It is zero for a run without a flood.
 type floodTimes struct {
 	verdict      verify.Verdict
@@ -51,13 +47,13 @@ func timeFlood(r *facts.Run) (f floodTimes) {
 	idle, behind := r.Timings()
 	f.verdict, f.reason = judgeTimes(r, idle, behind)
 	if len(idle) > 0 && len(behind) > 0 && r.Flood.Failed == "" {
-		f.idle, f.behind, f.missing = p95(idle, took), p95(behind, took), len(those(behind, notArrived))
+		f.idle, f.behind, f.missing = p95(idle, took), p95(behind, took), len(facts.Filter(behind, notArrived))
 	}
 	return f
 }
 
 func judgeTimes(r *facts.Run, idle, behind []facts.Timing) (verify.Verdict, string) {
-	flood, most := r.Flood, r.Allow.MostP95()
+	flood, maxP95 := r.Flood, r.Allow.MostP95()
 	switch {
 	case len(idle) == 0, slices.ContainsFunc(idle, notArrived):
 		return verify.Invalid, fmt.Sprintf("before the flood, the orders failed or their emails had not arrived within %s", About(r.Within))
@@ -67,24 +63,24 @@ func judgeTimes(r *facts.Run, idle, behind []facts.Timing) (verify.Verdict, stri
 		return verify.Invalid, fmt.Sprintf("no order could be timed behind the flood: no bulk email came within %s, or the orders failed (see flood.log and order.log)", About(r.Within))
 	}
 	before, after := p95(idle, took), p95(behind, took)
-	missing := len(those(behind, notArrived))
+	missing := len(facts.Filter(behind, notArrived))
 	text := fmt.Sprintf("p95 from an order to its emails: %s idle, %s%s behind the bulk emails; allowed: %s",
-		tenths(before), map[bool]string{true: "more than "}[missing > 0], tenths(after), most)
+		tenths(before), map[bool]string{true: "more than "}[missing > 0], tenths(after), maxP95)
 	// On any machine, the orders wait for as long as the mail server takes for the bulk emails in front of them.
 	certain := p95(behind, func(o facts.Timing) time.Duration {
 		return time.Duration(o.Ahead) * facts.BulkSendTime / time.Duration(r.Parallel)
 	})
-	waited := func(o facts.Timing) bool { return o.Took > most && (o.Ahead > 0 || o.Overtook) }
+	waited := func(o facts.Timing) bool { return o.Took > maxP95 && (o.Ahead > 0 || o.Overtook) }
 	switch {
-	case after > most && certain <= most && flood.FreeCPU < minFreeCPU:
+	case after > maxP95 && certain <= maxP95 && flood.FreeCPU < minFreeCPU:
 		return verify.Invalid, text + ". Not judged: the machine was too busy to time emails"
-	case after > most && before > most && certain <= most:
+	case after > maxP95 && before > maxP95 && certain <= maxP95:
 		return verify.Undecided, text + ". The emails take longer without the flood too: raise allow.p95"
-	case after > most && slices.ContainsFunc(behind, waited):
+	case after > maxP95 && slices.ContainsFunc(behind, waited):
 		return verify.Fail, text
-	case after > most, missing > 0:
+	case after > maxP95, missing > 0:
 		return verify.Invalid, text + ". Not judged: the flood was not waiting, or the run ended at its limit of emails"
-	case 2*len(those(behind, func(o facts.Timing) bool { return o.Overtook })) < len(behind):
+	case 2*len(facts.Filter(behind, func(o facts.Timing) bool { return o.Overtook })) < len(behind):
 		return verify.Invalid, fmt.Sprintf("%s. Not judged: the flood was over too soon. "+largerFlood, text, facts.BulkSendTime)
 	}
 	return verify.Pass, text
@@ -95,7 +91,7 @@ func checkFlood(r *facts.Run) (all []finding) {
 		return nil
 	}
 	_, behind := r.Timings()
-	for _, o := range those(behind, func(o facts.Timing) bool { return o.Took > r.Allow.MostP95() }) {
+	for _, o := range facts.Filter(behind, func(o facts.Timing) bool { return o.Took > r.Allow.MostP95() }) {
 		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent", ownQueue), reports.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
 		end := reports.ApplicationMoment{Seconds: o.Took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.Ahead)}
 		if !o.Arrived {

@@ -48,7 +48,8 @@ func (j *judgement) knownAs(f finding) *record.Known {
 // step separates two defects. A single step cannot identify one, because runs learn slightly different steps.
 func (j *judgement) span(f finding) (steps []string) {
 	r, reached := j.Run, false
-	if f.place == "" || f.mail == nil || f.id == sendingStops || len(r.Orders) == 0 || !slices.Contains(facts.StepFaults, r.Fault) {
+	ofOneEmail := f.place != "" && f.mail != nil && f.id != sendingStops
+	if !ofOneEmail || len(r.Orders) == 0 || !slices.Contains(facts.StepFaults, r.Fault) {
 		return nil
 	}
 	for _, c := range r.Cases {
@@ -101,7 +102,8 @@ func (t test) tried(place, fault string) (ran bool) {
 		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.AllCases(), func(c facts.Case) bool {
 			return c.Untried != "" && (place == "" || place == cmp.Or(c.Process(), c.Label))
 		}))
-		if partly || j.rule.verdict == verify.Invalid || j.rule.verdict == verify.SkippedRun || r.Skipped != "" || j.has(verify.Invalid) {
+		invalid, skipped := j.rule.verdict == verify.Invalid || j.has(verify.Invalid), j.rule.verdict == verify.SkippedRun || r.Skipped != ""
+		if partly || invalid || skipped {
 			return false
 		}
 		ran = true
@@ -153,7 +155,8 @@ func Baseline(l Learned, records []Record) []record.Known {
 	for _, placed := range []bool{true, false} { // so that a finding without a place joins one that has it
 		for _, j := range t.runs {
 			for _, f := range j.findings {
-				if (f.place != "") == placed && j.rule.verdict != verify.Invalid && (f.verdict == verify.Fail || f.verdict == verify.Undecided) {
+				counts := j.rule.verdict != verify.Invalid && (f.verdict == verify.Fail || f.verdict == verify.Undecided)
+				if counts && (f.place != "") == placed {
 					all = enter(all, f.cause, j.FaultName())
 				}
 			}

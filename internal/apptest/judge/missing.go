@@ -3,28 +3,30 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
 
-// awaited returns the missing emails that count. A run whose fault was not injected is cut short: there,
-// those of acknowledged orders count that it has awaited for all of within.
-func awaited(r *facts.Run) []facts.Delivery {
-	missing := r.Missing()
-	if r.Silence != nil && len(missing) <= r.Silence.Emails {
-		return nil
-	}
-	return slices.DeleteFunc(missing, func(d facts.Delivery) bool {
+var missingExemptions = exemptions[facts.Delivery]{
+	// Its order failed or was cancelled, its address is refused, or it does not always come.
+	{"not-promised", func(_ *facts.Run, d facts.Delivery) bool { return d.Optional }},
+	{"on-silent-connection", func(r *facts.Run, _ facts.Delivery) bool {
+		return r.Silence != nil && len(r.Missing()) <= r.Silence.Emails
+	}},
+	// A run whose fault was not injected ends early. Only what it has awaited for all of within counts.
+	{"run-cut-short", func(r *facts.Run, d facts.Delivery) bool {
 		o, ordered := r.OrderOf(d.Promise.Recipient)
-		due := ordered && o.Failed == "" && r.IsCustomer(o.Email) && facts.Since(r.Closed, o.From) >= r.Within && r.ClockAhead(r.Closed) >= r.Delay
-		return r.Skipped != "" && !due
-	})
+		confirmed := ordered && o.Failed == "" && r.IsCustomer(o.Email)
+		overdue := confirmed && facts.Since(r.Closed, o.From) >= r.Within && r.ClockAhead(r.Closed) >= r.Delay
+		return r.Skipped != "" && !overdue
+	}},
 }
 
 // Awaited counts the missing emails that would be findings if the run ended now.
-func Awaited(m *facts.Model, r *facts.Record) int { return len(awaited(m.Read(r))) }
+func Awaited(m *facts.Model, r *facts.Record) int { return sum(checkMissing(m.Read(r)), of(absent)) }
 
 // final reports whether waiting cannot bring an email: it has no job, or each attempt is refused.
 func (d defect) final() bool {
@@ -33,14 +35,16 @@ func (d defect) final() bool {
 
 // checkMissing also shares out what pending counts. That is one number for all customers, so it speaks only
 // for emails that can have a job.
-func checkMissing(r *facts.Run) (all []finding) {
+func checkMissing(r *facts.Run) []finding {
 	jobs, stopped := r.PendingJobs(), r.StoppedCustomers()
-	for _, d := range awaited(r) {
+	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
+		_, metCase := r.CaseOf(d.Promise.Recipient)
+		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, retryIgnored}, f.id)
 		switch {
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
-		case jobs <= 0, len(r.Excused) > 0, f.id.final(), (f.id == dualWrite || f.id == retryIgnored) && neverQueued(r, d.Promise.Recipient):
+		case jobs <= 0, len(r.Excused) > 0, f.id.final(), neverQueued:
 		case f.id == jobLost, f.id == sendingStops:
 			// A job that has not moved is not late. Unless the clock was moved, a lease may still bring it back in time.
 			jobs--
@@ -52,15 +56,8 @@ func checkMissing(r *facts.Run) (all []finding) {
 				f.title, f.advice = "After a temporary error of the mail server, the retry has not come in time", sendSooner
 			}
 		}
-		all = append(all, f)
-	}
-	return all
-}
-
-// neverQueued reports whether a broken step or service kept an order from storing its job.
-func neverQueued(r *facts.Run, customer string) bool {
-	_, broken := r.CaseOf(customer)
-	return broken && r.Schedule == nil
+		return f
+	})
 }
 
 const lookInLog = "The cause is not known. Look for this recipient in the application's log."
@@ -94,7 +91,7 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case r.LackedReset(attempts):
 		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open",
 			"A rejected RCPT or DATA does not end the SMTP transaction. Send RSET before the next email, or open a new connection.")
-	case slices.ContainsFunc(r.Rows, r.Refuses):
+	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return r.Refuses(a.Recipient) }):
 		return because(badAddressBlocks, "it was not sent after another address was refused",
 			"A permanent error is final for that recipient only. Note the email as failed, and go on with the next one.")
 	case len(attempts) > 0:
@@ -113,26 +110,24 @@ func unexplained(r *facts.Run, detail string) cause {
 	return because(lostUnexplained, detail, advice)
 }
 
-// beforeAnyFault reports whether a customer's email was missing before a fault had struck.
+// beforeAnyFault reports whether a customer's email was missing before a fault had taken effect.
 func beforeAnyFault(r *facts.Run, customer string) bool {
-	if r.FaultFree() || r.Skipped != "" || r.Witness == "" {
+	_, metCase := r.CaseOf(customer)
+	o, ordered := r.OrderOf(customer)
+	switch {
+	case r.FaultFree(), r.Skipped != "", r.Witness == "":
 		return true
-	}
-	if _, broken := r.CaseOf(customer); broken || len(r.Cases) == 0 || r.Schedule != nil || len(r.AttemptsTo[customer]) > 0 {
+	case metCase, len(r.Cases) == 0, r.Schedule != nil, len(r.AttemptsTo[customer]) > 0:
 		return false
+	case ordered:
+		return o.To < r.Cases[0].From && r.Delay == 0
 	}
-	injected := r.Cases[0].From
-	if o, ordered := r.OrderOf(customer); ordered {
-		return o.To < injected && r.Delay == 0
-	}
-	overtaken := 0 // by emails that always come after it
-	for other, attempts := range r.AttemptsTo {
-		own, theirs := r.Turns[customer], r.Turns[other]
-		if attempts[0].From < injected && own[0] > 0 && theirs[0] > own[0] && theirs[1] > own[1] {
-			overtaken++
-		}
-	}
-	return overtaken >= r.Parallel
+	own := r.Turns[customer]
+	overtakers := facts.Filter(slices.Collect(maps.Keys(r.AttemptsTo)), func(other string) bool {
+		alwaysLater := own[0] > 0 && r.Turns[other][0] > own[0] && r.Turns[other][1] > own[1]
+		return alwaysLater && r.AttemptsTo[other][0].From < r.Cases[0].From
+	})
+	return len(overtakers) >= r.Parallel
 }
 
 func whyMissingWithoutFault(r *facts.Run) cause {
@@ -185,10 +180,9 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 		then = fmt.Sprintf("that was the last of %d attempts", len(attempts))
 	}
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
+	emptyRetry := func(a facts.Attempt) bool { return a.From > last.From && a.Sender != "" && a.To != 0 }
 	switch {
-	case last.Code/100 != 2 && slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool {
-		return !a.HTTP() && a.From > last.From && a.Sender != "" && a.Code == 0 && a.Fault == "" && a.To != 0
-	}):
+	case last.Code/100 != 2 && slices.ContainsFunc(r.Abandoned(0), emptyRetry):
 		return because(notRetried, "the attempt failed, and later ones ended after MAIL FROM, without a recipient",
 			"A retry may have run with an empty list of recipients. Build the recipients and the body again for each attempt.")
 	case !r.GotReply(last):
@@ -202,9 +196,7 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 		return because(notRetried, rejected(""), `This response means "try again later". Retry such emails after a delay: most job queues have a setting for it.`)
 	case last.DotAt > 0:
 		return because(notRetried, rejected(" after the final dot"), "Read the reply to the end of the email: only 250 means that it was accepted. After a 4xx, try again later.")
-	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool {
-		return a.Stored && a.Session == last.Session && last.From < a.DotAt && last.To >= a.From
-	}):
+	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return facts.SameTransaction(last, a) }):
 		return because(recipientIgnored, rejected(", while another recipient of the email was accepted"),
 			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones (smtplib: the result of sendmail; Nodemailer: info.rejected). "+
 				"Read that result, and try again later for those recipients.")

@@ -11,28 +11,35 @@ import (
 	"mailproof/reports"
 )
 
-// explanation is why no copy of an email has worked.
-type explanation int
-
-const (
-	// The application is to blame.
-	invalidToken explanation = iota
-	expiredToken
-	// mailproof may be, so it is a note.
-	openedLate
-	openMetFault
-	// The evidence does not decide it.
-	openHung
-	notRecovered
-	ageUnknown
-)
-
 // failure is an email of which no copy has worked, although its kind works without a fault.
 type failure struct {
 	facts.Use
 	facts.Ages
 	lifetime facts.Lifetime
-	why      explanation
+	why      string // the name of its exemption, "" if the application is to blame
+}
+
+// young reports whether an email of this age has worked.
+func (f failure) young() bool { return f.lifetime.Works >= f.MaxAge }
+
+// mailproof may be to blame for the first two, so they are notes. The others leave the run undecided.
+const (
+	openedLate   = "opened-late"
+	openMetFault = "open-met-fault"
+	openHung     = "open-hung"
+	notRecovered = "not-recovered"
+	ageUnknown   = "age-unknown"
+)
+
+var openExemptions = exemptions[failure]{
+	{openMetFault, func(r *facts.Run, f failure) bool { return metFault(r, f.Use) }},
+	{openHung, func(_ *facts.Run, f failure) bool { return f.Hung() }},
+	{notRecovered, func(r *facts.Run, f failure) bool { return !r.Recovered(f.Opens[0].From) || spentByFailure(r, f.Use) }},
+	{ageUnknown, func(_ *facts.Run, f failure) bool { return !f.young() && f.lifetime.Fails == 0 }},
+	{openedLate, func(_ *facts.Run, f failure) bool {
+		expiredInQueue := f.lifetime.Fails <= f.MinAge && f.lifetime.Works >= f.Waited
+		return !f.young() && !expiredInQueue
+	}},
 }
 
 func failures(r *facts.Run) (all []failure) {
@@ -41,7 +48,7 @@ func failures(r *facts.Run) (all []failure) {
 	for _, u := range uses {
 		if u.Failed() && r.IsUsable(u.Name()) {
 			f := failure{Use: u, Ages: r.AgesOf(u), lifetime: r.LifetimeOf(u.Name(), known)}
-			f.why = explain(r, f)
+			f.why = openExemptions.find(r, f)
 			all = append(all, f)
 		}
 	}
@@ -56,30 +63,13 @@ func failures(r *facts.Run) (all []failure) {
 	})
 }
 
-func explain(r *facts.Run, f failure) explanation {
-	switch l := f.lifetime; {
-	case metFault(r, f.Use):
-		return openMetFault
-	case f.Last().Hung:
-		return openHung
-	case !r.Recovered(f.Opens[0].From), spentByFailure(r, f.Use):
-		return notRecovered
-	case l.Works >= f.MaxAge:
-		return invalidToken
-	case l.Fails == 0:
-		return ageUnknown
-	case l.Fails <= f.MinAge && l.Works >= f.Waited:
-		return expiredToken
-	}
-	return openedLate
-}
-
 // metFault reports whether the mail server has failed an email that opening this one may have caused.
 func metFault(r *facts.Run, u facts.Use) bool {
-	return slices.ContainsFunc(r.Rows, func(a facts.Attempt) bool {
+	return slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool {
 		_, customer := r.Promises[facts.RecipientOf(a)]
-		return a.Fault != "" && (!customer || facts.RecipientOf(a) == u.Promise.Recipient) &&
-			slices.ContainsFunc(u.Opens, func(o record.Open) bool { return o.From <= a.From && a.From <= o.To })
+		ofAnother := customer && facts.RecipientOf(a) != u.Promise.Recipient
+		during := func(o record.Open) bool { return o.From <= a.From && a.From <= o.To }
+		return a.Fault != "" && !ofAnother && slices.ContainsFunc(u.Opens, during)
 	})
 }
 
@@ -88,8 +78,8 @@ func metFault(r *facts.Run, u facts.Use) bool {
 func spentByFailure(r *facts.Run, u facts.Use) bool {
 	tries := u.Tries(u.Opens[0].Row)
 	n := len(tries)
-	return n > 2 && tries[0].Failed != tries[n-1].Failed && tries[n-2].Failed == tries[n-1].Failed &&
-		r.LastBreak(tries[0].From) > 0 && !r.OrderFailed(u.Promise.Recipient)
+	firstDiffers := n > 2 && tries[0].Failed != tries[n-1].Failed && tries[n-2].Failed == tries[n-1].Failed
+	return firstDiffers && r.LastBreak(tries[0].From) > 0 && !r.OrderFailed(u.Promise.Recipient)
 }
 
 const (
@@ -98,22 +88,18 @@ const (
 	renewToken = "Start the token's lifetime when its email is sent: renew it in each attempt, or make it outlast all retries."
 )
 
-func checkOpens(r *facts.Run) (all []finding) {
-	for _, f := range failures(r) {
-		if f.why != invalidToken && f.why != expiredToken {
-			continue
-		}
+func checkOpens(r *facts.Run) []finding {
+	return openExemptions.findings(r, failures(r), func(f failure) finding {
 		c := because(doesNotWork, lastTry(f.Use), keepToken)
-		if f.why == expiredToken {
+		if !f.young() {
 			c = because(arrivesExpired, fmt.Sprintf("it waited at least %s to be sent, and without a fault it no longer works at that age; %s", About(f.MinAge), lastTry(f.Use)), renewToken)
 		} else if r.OrderFailed(f.Promise.Recipient) {
 			c.detail = "the order failed, but its email arrived; " + c.detail
 		}
 		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), reports.MailUnusable)
 		addTry(r, found.mail, f.Use)
-		all = append(all, found)
-	}
-	return all
+		return found
+	})
 }
 
 // addTry ends a timeline with the last try.
@@ -125,7 +111,7 @@ func addTry(r *facts.Run, m *reports.ApplicationMail, u facts.Use) {
 	m.SetMoments(moments)
 }
 
-var openDoubts = map[explanation]string{
+var openDoubts = map[string]string{
 	openHung:     "the command may hang",
 	notRecovered: "the application may not have recovered from the fault",
 	ageUnknown:   "it may have expired while mailproof waited, and too few emails were left to measure that (raise orders)",
@@ -141,7 +127,7 @@ func (j *judgement) openUnclear() (string, bool) {
 }
 
 func openNotes(r *facts.Run) (notes []string) {
-	n := map[explanation]int{}
+	n := map[string]int{}
 	for _, f := range failures(r) {
 		n[f.why]++
 	}
@@ -174,9 +160,10 @@ func Unopenable(l Learned) error {
 	m := facts.ModelOf(l)
 	for _, rec := range facts.RecordsOf(l.Runs) {
 		r := m.Read(rec.Unswept())
-		blamed := len(checkOpens(r)) > 0
-		failed := slices.DeleteFunc(r.Uses(), func(u facts.Use) bool {
-			return !u.Failed() || !u.Last().Hung && m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
+		blamed := sum(checkOpens(r), of(unusable)) > 0
+		failed := facts.Filter(r.Uses(), func(u facts.Use) bool {
+			explained := m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
+			return u.Hung() || u.Failed() && !explained
 		})
 		if len(failed) == 0 {
 			continue
@@ -202,7 +189,7 @@ func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
 	left := slices.DeleteFunc(failures(m.Read(r)), func(f failure) bool { return f.why != ageUnknown })
 	for len(left) > 0 {
 		subject, known := left[0].Name(), left[0].lifetime.Works
-		var waited, least, most []facts.Probe
+		var waited, youngest, oldest []facts.Probe
 		left = slices.DeleteFunc(left, func(f failure) bool {
 			if !m.OneKind(subject, f.Name()) {
 				return false
@@ -214,13 +201,13 @@ func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
 				return facts.Probe{Subject: subject, Age: age, Real: age, AtMost: atMost}
 			}
 			margin := min(f.MinAge/10, 10*time.Second) + 2*facts.Since(f.Last().To, f.Last().From) // the probe takes time too
-			waited, least, most = append(waited, at(f.Waited, false)), append(least, at(f.MinAge-margin, true)), append(most, at(f.MaxAge, false))
+			waited, youngest, oldest = append(waited, at(f.Waited, false)), append(youngest, at(f.MinAge-margin, true)), append(oldest, at(f.MaxAge, false))
 			return true
 		})
 		// Each uses up an email, so only the extremes are asked.
-		own := []facts.Probe{slices.MinFunc(most, byAge), slices.MaxFunc(most, byAge)}
-		if longest := slices.MaxFunc(least, byAge); longest.Age > known {
-			own = append(own, slices.MaxFunc(waited, byAge), slices.MinFunc(least, byAge), longest)
+		own := []facts.Probe{slices.MinFunc(oldest, byAge), slices.MaxFunc(oldest, byAge)}
+		if longest := slices.MaxFunc(youngest, byAge); longest.Age > known {
+			own = append(own, slices.MaxFunc(waited, byAge), slices.MinFunc(youngest, byAge), longest)
 		}
 		all = append(all, slices.DeleteFunc(own, func(p facts.Probe) bool { return p.Age <= known })...)
 	}

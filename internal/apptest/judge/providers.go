@@ -53,9 +53,8 @@ func overHTTP(c cause, first, second facts.Attempt) cause {
 // afterOtherChannel replaces the cause of a duplicate if what failed in between was the same customer's
 // message on another channel.
 func afterOtherChannel(r *facts.Run, first, second facts.Attempt, otherwise cause) cause {
-	for _, a := range r.Attempts {
-		failed := a.Fault != "" && (!a.Stored || !r.GotReply(a) || facts.Misled(a))
-		if failed && a.From >= first.From && a.From <= second.From && a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject) {
+	for _, a := range failedBetween(r, first, second) {
+		if a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject) {
 			return cause{
 				id:     channelRepeated,
 				detail: "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",

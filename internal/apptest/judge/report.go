@@ -136,7 +136,7 @@ func (j *judgement) adviceOn(f finding) []string {
 	default:
 		advice = append(advice, "The file names no processes. If a worker or a cron job would send the missing emails later, add it, or wait longer.")
 	}
-	if f.class == absent && j.Serves && !j.Order && !j.Expect {
+	if f.class == absent && j.Serves && !j.NamesCustomers() {
 		advice = append(advice, useOrder)
 	}
 	return advice

@@ -42,15 +42,15 @@ func whyMissingAt(p facts.Case, orderFailed bool, usual string) (cause, bool) {
 // whyMissingInCase names the case that met the order, or else the last one before it.
 func whyMissingInCase(r *facts.Run, recipient string) cause {
 	p, ok := r.CaseOf(recipient)
-	switch suspects := r.SuspectCases(); {
+	switch {
 	case ok:
-	case len(suspects) == 1:
-		p = suspects[0]
-	case len(suspects) > 1:
+	case len(r.Orders) > 0:
+		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), lookForStopped)
+	case len(r.Cases) > 1:
 		return because(lostUnexplained, "nothing shows which of the broken steps or services had it",
 			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.")
 	default:
-		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), lookForStopped)
+		p = r.Cases[0]
 	}
 	if c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.IfLost); explains {
 		return c
@@ -116,7 +116,8 @@ func cellOf(r *facts.Run, c facts.Case, f finding) string {
 	}
 	customer := f.mail.Recipient
 	_, placed := r.CaseOf(customer)
-	suspected := f.class == absent && !placed && (len(r.Orders) == 0 || r.LastCaseBefore(customer).Label == c.Label)
+	closest := len(r.Orders) == 0 || r.LastCaseBefore(customer).Label == c.Label
+	suspected := f.class == absent && !placed && closest
 	switch {
 	case !c.Met(customer) && !suspected:
 	case f.class == inconclusive, f.mayCome, suspected && f.id == lostUnexplained:

@@ -83,10 +83,10 @@ func (t test) allowed() string {
 
 // failedOrders names the run in which the mail server has made most orders fail.
 func (t test) failedOrders() (text string) {
-	most := 0
+	worst := 0
 	for _, j := range t.runs {
-		if n := j.allowed(failedOrder); n > most {
-			most, text = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.Orders), j.Fault)
+		if n := j.allowed(failedOrder); n > worst {
+			worst, text = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.Orders), j.Fault)
 		}
 	}
 	return text

@@ -28,8 +28,7 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 	if len(attempts) > 0 {
 		start = attempts[0].From
 	}
-	if i := slices.IndexFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient }); i >= 0 {
-		o := r.Orders[i]
+	if o, ordered := r.OrderOf(recipient); ordered {
 		if len(attempts) == 0 {
 			start = o.From
 		}
@@ -72,7 +71,8 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 		all = append(all, moment{f.From, reports.MomentEvent, f.Text})
 	}
 	for _, e := range r.ProcessEvents {
-		if during := e.At >= start && e.At <= end; during && len(all) < 2*maxAttempts && !r.Routine(e) {
+		during := e.At >= start && e.At <= end
+		if during && len(all) < 2*maxAttempts && !r.Routine(e) {
 			all = append(all, moment{e.At, reports.MomentEvent, strings.TrimSpace(e.Process + " " + string(e.Kind))})
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // Unclear returns an error if nothing says whether what the runs show is right or wrong.
 func Unclear(l Learned) error {
 	m := facts.ModelOf(l)
-	if m.Order || m.Expect || len(l.Runs) < 2 {
+	if m.NamesCustomers() || len(l.Runs) < 2 {
 		return nil
 	}
 	if len(m.Uneven[0])+len(m.Uneven[1]) > 0 {
@@ -20,12 +20,14 @@ func Unclear(l Learned) error {
 	}
 	var twice [2][]facts.Delivery
 	for i := range twice {
-		twice[i] = slices.DeleteFunc(m.Read(facts.Record(l.Runs[i]).Unswept()).Deliveries, func(d facts.Delivery) bool {
-			return d.Email == nil || len(d.Copies) < 2 || d.Copies[0].MessageID != "" && d.Copies[0].MessageID == d.Copies[1].MessageID
+		twice[i] = facts.Filter(m.Read(facts.Record(l.Runs[i]).Unswept()).Arrived(), func(d facts.Delivery) bool {
+			id := d.Copies[0].MessageID
+			return len(d.Copies) > 1 && (id == "" || id != d.Copies[1].MessageID)
 		})
 	}
 	same := slices.EqualFunc(twice[0], twice[1], func(a, b facts.Delivery) bool { return a.Promise == b.Promise && len(a.Copies) == len(b.Copies) })
-	if len(twice[0]) == 0 || !same || m.SameEmail || judgeAll(m, l, nil).withoutFault().Verdict == verify.Pass {
+	ambiguous := len(twice[0]) > 0 && same && !m.SameEmail
+	if !ambiguous || judgeAll(m, l, nil).withoutFault().Verdict == verify.Pass {
 		return nil
 	}
 	d := twice[0][0]
@@ -58,12 +60,12 @@ instead of workload, or set expect to a command that prints the recipients of a 
 }
 
 func Some(all []string) string {
-	const most = 3
+	const shown = 3
 	switch {
 	case len(all) == 0:
 		return "none"
-	case len(all) > most:
-		return fmt.Sprintf("%s, and %d more", strings.Join(all[:most], ", "), len(all)-most)
+	case len(all) > shown:
+		return fmt.Sprintf("%s, and %d more", strings.Join(all[:shown], ", "), len(all)-shown)
 	}
 	return strings.Join(all, ", ")
 }
