@@ -43,7 +43,13 @@ imports() {
     $1 ~ /apptest\/(judge|facts|record|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content)|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
   # A verdict is a function of the records.
-  git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- internal/apptest/judge ':!*_test.go' | sed 's/$/: the judge must not look at the machine/'
+  local judge=internal/apptest/judge facts=internal/apptest/facts no_tests=':!*_test.go' dense
+  git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- "$judge/*.go" "$facts/*.go" "$no_tests" | sed 's/$/: the judge must not look at the machine/'
+  # The checks read facts. Only those of the content take text apart: that of the emails.
+  git grep -nE '"mailproof/harness/(faults|targets/application)"|\.Events\b' -- "$judge/*.go" "$no_tests" | sed 's/$/: get this from package facts/'
+  git grep -nE 'strings\.(Cut|Split|Fields|Index|Contains|Has)|regexp\.' -- "$judge/*.go" "$no_tests" ":!$judge/content*" | sed 's/$/: parse text in package facts/'
+  dense=$(git grep -nE '((&&|\|\|).*){3}' -- "$judge/*.go" "$facts/*.go" "$no_tests")
+  if (($(wc -l <<<"$dense") >= 15)); then sed 's/$/: name the parts of this condition/' <<<"$dense"; fi
   return 0
 }
 shell_syntax() { local f; for f in $(git ls-files "*.sh") .ci/run; do bash -n "$f"; done; }

@@ -123,7 +123,8 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 		return Record{}, err
 	}
 	r.Command = c.Again(f.Name)
-	return Record(*r), record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
+	return Record(*r), errors.Join(record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r),
+		record.Save(filepath.Join(c.Dir, f.Name, "exemptions.json"), judge.Exempted(l, Record(*r))))
 }
 
 // repeat runs a fault again, patiently. It returns the run that counts, and leaves its logs in the fault's folder.

@@ -19,6 +19,10 @@ func TestMistakesOfTheFileAreNamedAsTheCause(t *testing.T) {
 	require.Contains(t, refused, `refused an email with "550 no"`)
 	require.Contains(t, nothingArrived(&facts.Record{Rows: []row{{Stage: "mail"}}}, time.Second), "single quotes")
 	require.Contains(t, nothingArrived(&facts.Record{}, time.Second), "address of its mail server")
+	require.Contains(t, nothingArrived(&facts.Record{Pending: new(0)}, time.Second), "address of its mail server")
+	queued := nothingArrived(&facts.Record{Pending: new(10)}, time.Second)
+	require.Contains(t, queued, "were queued")
+	require.NotContains(t, queued, "address")
 
 	const why = "the email was not sent by one of the processes, but by the workload or by another program"
 	file := func(run string) application.File {

@@ -23,6 +23,8 @@ func nothingArrived(r *facts.Record, within time.Duration) string {
 The mail server refuses a recipient that is no address with 501. Check the recipient: a shell does not replace $EMAIL in single quotes.`, within)
 	case len(r.Rows) > 0:
 		return fmt.Sprintf("the application reached the mail server, but finished no email within %s.", within)
+	case r.Pending != nil && *r.Pending > 0:
+		return fmt.Sprintf("the emails were queued, and nothing sent them: after %s, pending still counts %d, and no attempt was seen.\n%s", within, *r.Pending, judge.AddSender)
 	}
 	text := fmt.Sprintf(`no email arrived within %s, neither at $SMTP_HOST:$SMTP_PORT nor at the API of a provider.
 Check that env gives the application the address of its mail server.`, within)

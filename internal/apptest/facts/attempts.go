@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"mailproof/fakes/ledger"
@@ -142,4 +143,17 @@ func (h *History) LackedReset(attempts []Attempt) bool {
 	return slices.ContainsFunc(h.Abandoned(503), func(nested Attempt) bool {
 		return len(attempts) == 0 || !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && a.From > nested.From })
 	})
+}
+
+// ShownReply is a reply in a timeline. The body of an API's success has only ids, and is left out.
+func ShownReply(a Attempt) string {
+	text := strings.Join(strings.Fields(a.Reply), " ")
+	switch {
+	case a.HTTP() && a.Stored && a.Code/100 == 2:
+		status, _, _ := strings.Cut(text, " ")
+		return status
+	case a.HTTP() && strings.Contains(text, `"`) && !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
+		return text
+	}
+	return strconv.Quote(a.Reply)
 }

@@ -84,7 +84,8 @@ func (h *History) excusedByCase(first, second Attempt) bool {
 			at--
 		}
 		a := copies[at]
-		begun, recording := c.Backlog || c.Sends && a.From <= reconnected(c), a.To == 0 || Since(c.From, a.To) < RecordingTime
+		begun := c.Backlog || c.Sends && a.From <= reconnected(c)
+		recording := a.To == 0 || Since(c.From, a.To) < RecordingTime
 		affected := begun && recording || met(c.Customers, RecipientOf(first))
 		allowed := second.From >= c.From && len(copies)-at <= maxExcused(c)
 		return affected && allowed && !h.byRetry(c, first, second)

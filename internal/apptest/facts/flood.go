@@ -27,14 +27,16 @@ func (m *Model) Timed(o record.Order) bool {
 	return (o.Failed == "" || o.Hung) && slices.ContainsFunc(m.Usual[o.Email], required)
 }
 
-// setBulkAside leaves the bulk emails unchecked. An order's email that has not arrived is not lost,
-// because the run ends before the flood does.
+// setBulkAside takes the bulk emails from those that are matched with promises. An order's email that has not
+// arrived is not lost, because the run ends before the flood does.
 func (r *Run) setBulkAside() {
 	if r.Flood == nil {
 		return
 	}
-	for recipient, emails := range r.Emails {
-		r.Emails[recipient] = slices.DeleteFunc(emails, func(e *Email) bool { return r.Bulk(e.Copies[0]) })
+	isBulk := func(e *Email) bool { return r.Bulk(e.Copies[0]) }
+	for _, recipient := range slices.Sorted(maps.Keys(r.Emails)) {
+		r.bulk = append(r.bulk, Filter(r.Emails[recipient], isBulk)...)
+		r.Emails[recipient] = slices.DeleteFunc(r.Emails[recipient], isBulk)
 	}
 	maps.DeleteFunc(r.Emails, func(_ string, emails []*Email) bool { return len(emails) == 0 })
 	for recipient := range r.Promises {

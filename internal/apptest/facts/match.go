@@ -162,6 +162,8 @@ func (r *Run) surplus(own []Delivery, e *Email) {
 		return
 	}
 	alike := slices.DeleteFunc(slices.Clone(own), func(d Delivery) bool { return d.Email == nil || !r.rewritten(d, e) })
+	lacking := slices.IndexFunc(own, func(d Delivery) bool { return d.Email == nil && !d.Optional && r.mayReplace(d.Promise, e) })
+	listedKind := func(l record.Line) bool { return l.Name != "" && Shape(l.Name) == e.Shape }
 	named := slices.ContainsFunc(own, func(d Delivery) bool { return d.named })
 	switch {
 	case len(alike) > 0:
@@ -171,12 +173,27 @@ func (r *Run) surplus(own []Delivery, e *Email) {
 			return last.From < e.Copies[0].From && r.Unavoidable(last, e.Copies[0])
 		}))]
 		d.Copies = slices.SortedStableFunc(slices.Values(slices.Concat(d.Copies, e.Copies)), ByTime)
-	case named && !FitsAny(r.Merged, e.Shape) && r.lists(func(l record.Line) bool { return l.Name != "" && Shape(l.Name) == e.Shape }):
+	case lacking >= 0:
+		own[lacking].Email, own[lacking].Changed = new(*e), true
+	case named && !FitsAny(r.Merged, e.Shape) && r.lists(listedKind):
 		e.Why = "expect does not list it for this recipient"
 		r.Unexpected = append(r.Unexpected, e)
 	default:
 		r.Others = append(r.Others, e)
 	}
+}
+
+// mayReplace reports whether an email can be that of a promise with another subject: it is no other known email.
+func (r *Run) mayReplace(p Promise, e *Email) bool {
+	otherKind := !p.kind.Fits(e.Shape) && FitsAny(r.Kinds, e.Shape)
+	otherEmail := otherKind || r.lists(func(l record.Line) bool { return l.Name == e.Subject })
+	return len(r.Usual) > 0 && IsSMS(p.Subject) == IsSMS(e.Subject) && !otherEmail
+}
+
+// OnlyExtended reports whether a changed email has its usual text, and its usual subject with more words.
+func (r *Run) OnlyExtended(d Delivery) bool {
+	usual := Shape(d.Promise.Subject)
+	return d.Shape != usual && strings.Contains(d.Shape, usual) && slices.Contains(r.Texts[usual], d.Content.Shape)
 }
 
 // rewritten reports whether e is the email of a delivery once more.

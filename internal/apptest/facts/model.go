@@ -25,6 +25,8 @@ type Model struct {
 	typical int
 	// IsStaff are the recipients that are no customers, such as a constant Bcc.
 	IsStaff map[string]bool
+	// usualUnpromised are the emails of the first run to others than customers.
+	usualUnpromised []*Email
 	// Cancelled customers ordered, but expect did not list them.
 	Cancelled map[string]bool
 	// Kinds are those of the customers' emails; varying those whose subject differs from run to run.
@@ -103,6 +105,11 @@ func ModelOf(l record.Learned) *Model {
 	}
 	m.findPromises(runs)
 	m.findKinds()
+	for recipient, emails := range m.EmailsOf(m.FaultFreeRuns[0].Unswept()) {
+		if !m.IsCustomer(recipient) {
+			m.usualUnpromised = append(m.usualUnpromised, emails...)
+		}
+	}
 	m.findOwners()
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
 	m.learnOpens(RecordsOf(l.Runs))

@@ -22,12 +22,11 @@ import (
 // Record is a record with the questions that can be asked of it. Record itself is public, and so would its methods be.
 type Record record.Record
 
-func RecordsOf(records []record.Record) []*Record {
-	runs := make([]*Record, len(records))
+func RecordsOf(records []record.Record) (all []*Record) {
 	for i := range records {
-		runs[i] = (*Record)(&records[i])
+		all = append(all, (*Record)(&records[i]))
 	}
-	return runs
+	return all
 }
 
 // Filter returns the values that have a property.

@@ -24,6 +24,7 @@ type Run struct {
 	// Unexpected emails went to somebody who should not get them. Strangers look like those of customers,
 	// but nothing says whether they were ordered. Others are of another kind.
 	Unexpected, Strangers, Others []*Email
+	bulk                          []*Email // of a flood
 }
 
 // Read turns a record into facts: it gives each email that arrived to its promise.
@@ -53,6 +54,16 @@ func (r *Run) Missing() []Delivery {
 	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email != nil || d.Optional })
 }
 
+// AllQueued reports whether pending counts exactly the missing emails.
+func (r *Run) AllQueued() bool {
+	return r.Record.Pending != nil && *r.Record.Pending == len(r.Missing())
+}
+
+// Outstanding counts the emails that are worth waiting for. A changed one may be a notice, with the real one still to come.
+func (r *Run) Outstanding() int {
+	return len(r.Missing()) + len(Filter(r.Deliveries, func(d Delivery) bool { return d.Changed && !r.OnlyExtended(d) }))
+}
+
 // Arrived returns the promises that have their email.
 func (r *Run) Arrived() []Delivery {
 	return Filter(r.Deliveries, func(d Delivery) bool { return d.Email != nil })
@@ -68,7 +79,8 @@ func (r *Run) AttemptsOf(d Delivery) []Attempt {
 	}
 	for _, a := range r.AttemptsTo[d.Promise.Recipient] {
 		ofKind := (!d.FixedSubject || len(r.Promises[d.Promise.Recipient]) == 1) && d.kind.Fits(Shape(a.Subject))
-		own := strings.TrimSpace(a.Subject) == subject || ofKind
+		original := d.Changed && Shape(a.Subject) == Shape(d.Promise.Subject)
+		own := strings.TrimSpace(a.Subject) == subject || ofKind || original
 		if !a.Stored && (a.DotAt == 0 || own) {
 			all = append(all, a)
 		}
@@ -81,6 +93,8 @@ func (r *Run) AttemptsOf(d Delivery) []Attempt {
 type Delivery struct {
 	Promise
 	*Email // nil if it has not arrived
+	// Changed is true if only its recipient ties the email to the promise: its subject matches nothing.
+	Changed bool
 }
 
 // Name is the subject, as far as it is known.

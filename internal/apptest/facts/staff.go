@@ -73,11 +73,31 @@ func copiesOthers(recipient string, run map[string][]*Email) bool {
 	for _, e := range run[recipient] {
 		own[e.Content.Text] = true
 	}
-	n := 0
-	for other, emails := range run {
-		if other != recipient && slices.ContainsFunc(emails, func(e *Email) bool { return own[e.Content.Text] }) {
-			n++
+	n := len(Filter(slices.Collect(maps.Keys(run)), func(other string) bool {
+		return other != recipient && slices.ContainsFunc(run[other], func(e *Email) bool { return own[e.Content.Text] })
+	}))
+	return 2*n > len(run) && Copies(run[recipient]) >= n
+}
+
+// Unpromised lists the emails that no order has promised: to staff, to other people of an order, and in bulk.
+func (r *Run) Unpromised() []*Email {
+	return slices.Concat(Filter(r.Others, func(e *Email) bool { return !r.IsCustomer(e.Recipient) }), r.bulk)
+}
+
+// SentOnce reports whether such an unpromised email has only one cause. The run without a fault shows that if
+// each order has its own. A bulk email has, unless all go to a few test addresses.
+func (r *Run) SentOnce(e *Email) bool {
+	texts, emails, repeated, accompanies := map[string]bool{}, 0, false, false
+	for _, o := range r.usualUnpromised {
+		if 2*likeness(o.Subject, e.Subject) > max(len(strings.Fields(o.Subject)), len(strings.Fields(e.Subject))) {
+			texts[o.Subject+o.Mark], emails = true, emails+1
+			repeated, accompanies = repeated || len(o.Copies) > 1, accompanies || len(o.With) > 0
 		}
 	}
-	return 2*n > len(run) && Copies(run[recipient]) >= n
+	if emails == 0 {
+		return slices.Contains(r.bulk, e) && len(r.bulk) >= Several
+	}
+	orders := max(Several, len(r.Usual))
+	causedByOrders := emails >= orders || accompanies
+	return len(texts) >= orders || causedByOrders && !repeated
 }

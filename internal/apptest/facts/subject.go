@@ -74,17 +74,12 @@ func kindOf(subjects ...string) Kind {
 func sameWord(a, b string) bool { return a == b || Shape(a) == Shape(b) && Shape(a) != "#" }
 
 // likeness counts the words that two subjects share; an equal shape outweighs them.
-func likeness(a, b string) (n int) {
+func likeness(a, b string) int {
 	if a, b = Shape(a), Shape(b); a == b {
 		return 1 << 20
 	}
 	theirs := strings.Fields(b)
-	for _, w := range strings.Fields(a) {
-		if slices.Contains(theirs, w) {
-			n++
-		}
-	}
-	return n
+	return len(Filter(strings.Fields(a), func(w string) bool { return slices.Contains(theirs, w) }))
 }
 
 // families finds the kinds whose subjects differ from customer to customer by words, such as a

@@ -120,7 +120,7 @@ func (r *Run) Matters(a Attempt) bool {
 
 // view is what the runner needs to know about a run.
 func (r *Run) view() View {
-	v := View{Ended: r.FaultEnded(), Missing: len(r.Missing())+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
+	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
 	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
 	v.Follows = r.ClockMayFollow()
 	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
@@ -207,8 +207,8 @@ func (m *Model) LearningView(r *Record, earlier []record.Record) View {
 	return v
 }
 
-// CountMissing counts the promised emails that have not arrived.
-func (m *Model) CountMissing(r *Record) int { return len(m.Read(r).Missing()) }
+// CountMissing counts the promised emails that have not arrived as promised.
+func (m *Model) CountMissing(r *Record) int { return m.Read(r).Outstanding() }
 
 // AllMissing reports whether emails were promised, and none of them has arrived.
 func (m *Model) AllMissing(rec *Record) bool {

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +23,7 @@ var checks = []check{
 	checkTexts,
 	checkContent,
 	checkReminders,
+	checkChanged,
 	checkUnexpected,
 	checkCancelled,
 	checkOpens,
@@ -52,7 +54,7 @@ type finding struct {
 	class class
 	n     int                      // emails, copies or orders
 	mail  *reports.ApplicationMail // nil if no email shows it
-	about *facts.Email             // set by the check of the content
+	about *facts.Email             // an email that is wrong; only its first finding counts
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
 	// exemption is set, and nothing else, for a candidate that is no finding.
@@ -70,40 +72,6 @@ func newFinding(r *facts.Run, class class, c cause, what, recipient, name string
 
 func findingIn(r *facts.Run, d facts.Delivery, class class, c cause, what string) finding {
 	return newFinding(r, class, c, what, d.Promise.Recipient, d.Name(), r.AttemptsOf(d))
-}
-
-// companions are the emails to further recipients of a customer's email, such as a partner, that the customer
-// did not get: otherwise its copies show the same. Only those count who get one email without a fault.
-func companions(r *facts.Run) (all []facts.Delivery) {
-	if !r.Accompanied || len(r.Others) == 0 || r.FaultFree() || len(r.Repeats) > 0 {
-		return nil
-	}
-	usual := r.EmailsOf(r.FaultFreeRuns[0])
-	for _, e := range r.Others {
-		if facts.Copies(usual[e.Recipient]) == 1 && usual[e.Recipient][0].Shape == e.Shape && !r.IsCustomer(e.Recipient) && !slices.ContainsFunc(e.With, r.IsCustomer) && !facts.FitsAny(r.Later, e.Shape) {
-			all = append(all, facts.Delivery{Promise: facts.AnyEmail(e.Recipient), Email: e})
-		}
-	}
-	return all
-}
-
-func checkCopies(r *facts.Run) (all []finding) {
-	for _, d := range slices.Concat(r.Arrived(), companions(r)) {
-		first := len(all)
-		for i := 1; i < len(d.Copies); i++ {
-			a, b := d.Copies[i-1], d.Copies[i]
-			class, what, c := unavoidable, reports.MailUnavoidable, because(manyUnavoidable, whyUnavoidable(a, b), noDuplicates)
-			if !r.Unavoidable(a, b) {
-				class, what, c = avoidable, reports.MailAvoidable, overHTTP(whyAgain(r, a, b), a, b)
-			}
-			if at := slices.IndexFunc(all[first:], func(f finding) bool { return f.id == c.id }); at >= 0 {
-				all[first+at].n++
-			} else {
-				all = append(all, findingIn(r, d, class, c, what))
-			}
-		}
-	}
-	return all
 }
 
 // delay is that of an email which has arrived.
@@ -162,11 +130,25 @@ func checkUnexpected(r *facts.Run) (all []finding) {
 	return all
 }
 
+var changeExemptions = exemptions[facts.Delivery]{{"subject-only-extended", (*facts.Run).OnlyExtended}}
+
+// checkChanged finds the emails that arrived with a subject which matches nothing, in place of a promised one.
+func checkChanged(r *facts.Run) []finding {
+	const advice = "Store all that an email is built from with its job, such as the language, and build each attempt from that. " +
+		"If the second is only a notice of the failure, the first must still be sent."
+	return changeExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Changed }), func(d facts.Delivery) finding {
+		original := facts.Delivery{Promise: d.Promise}
+		c := because(emailChanged, fmt.Sprintf("its subject should be %q, and is %q", original.Name(), d.Name()), advice)
+		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), reports.MailUnexpected)
+		f.about, f.mayCome = d.Email, r.PendingJobs() > 0
+		return f
+	})
+}
+
 var pendingExemptions = exemptions[int]{
-	{"pending-without-fault", func(r *facts.Run, _ int) bool { return r.FaultFree() }},
 	{"pending-on-silent-connection", func(r *facts.Run, _ int) bool { return r.Silence != nil }},
 	{"pending-outcome-unknown", func(r *facts.Run, _ int) bool { return !r.AllOutcomesKnown() }},
-	{"pending-may-be-missing-email", func(r *facts.Run, _ int) bool { return len(r.Missing()) > 0 }},
+	{"pending-may-be-missing-email", func(r *facts.Run, _ int) bool { return r.Outstanding() > 0 }},
 	{"pending-may-be-void-order", func(r *facts.Run, _ int) bool { return r.OrdersFailed()+len(r.Excused)+len(r.Cancels) > 0 }},
 	{"pending-may-be-notice", func(r *facts.Run, _ int) bool {
 		return slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return !a.Stored && !r.Matters(a) })
@@ -176,7 +158,7 @@ var pendingExemptions = exemptions[int]{
 
 // checkPending finds emails that will be sent again, but only if nothing else can be what pending counts.
 func checkPending(r *facts.Run) []finding {
-	if r.PendingJobs() <= 0 {
+	if r.PendingJobs() <= 0 { // never without a fault: what pending counts there is usual
 		return nil
 	}
 	return pendingExemptions.findings(r, []int{r.PendingJobs()}, func(n int) finding {
@@ -222,4 +204,26 @@ func sum(all []finding, is func(finding) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// whyLate is the advice for an email that has arrived after within.
+func whyLate(r *facts.Run, d facts.Delivery) string {
+	if r.FaultFree() && r.AttemptsOf(d)[0].Stored && r.Unconnected == 0 {
+		return sendFaster
+	}
+	return sendSooner
+}
+
+func whyUnexpected(r *facts.Run, e *facts.Email) cause {
+	switch {
+	case r.MeantFor(e) != "":
+		return because(wrongRecipient, e.Why, "Make a new message for each email. A mailer object that is used again may keep its recipients or its text after an error.")
+	case !r.OrderFailed(e.Recipient) || r.Cancelled[e.Recipient] || len(r.Promises[e.Recipient]) > 0:
+		return because(unlisted, e.Why, "Send an email only after its order is committed, and check just before sending that the order still holds.")
+	}
+	const detail = "the order failed and was rolled back, but its email arrived"
+	if r.InRequest {
+		return inCase(r, e.Recipient, because(beforeCommit, detail, "An email cannot be rolled back. "+useOutbox))
+	}
+	return inCase(r, e.Recipient, cause{id: beforeCommit, title: "The email is queued before COMMIT", detail: detail, advice: enqueueInside})
 }

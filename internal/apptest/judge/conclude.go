@@ -88,7 +88,7 @@ func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (no
 		}
 	}
 	if len(listed) > 0 {
-		notes = append(notes, fmt.Sprintf("Emails to %s are not checked: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
+		notes = append(notes, fmt.Sprintf("Emails to %s are checked only for duplicates: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
 	}
 	if len(m.Merged) > 0 {
 		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.Merged)))
@@ -127,4 +127,22 @@ func clockNote(l Learned) string {
 		return ""
 	}
 	return fmt.Sprintf("The clock of %s cannot be moved (a Go or static program, or its parent does not pass on LD_PRELOAD and FAKETIME_*), so a retry after minutes looks like a lost email.", Some(slices.Compact(deaf)))
+}
+
+// providerNotes say which ways of sending were seen, and what the fake could not serve.
+func providerNotes(l Learned, records []Record) (notes []string) {
+	var ways []string
+	for _, r := range l.Runs {
+		for _, a := range facts.Filter(r.Rows, func(a facts.Attempt) bool { return a.Stored }) {
+			ways = union(ways, a.Transport)
+		}
+	}
+	if slices.Sort(ways); len(ways) > 1 {
+		notes = append(notes, fmt.Sprintf("The application sends over %s. Most faults of the mail server are tried on each of them, and the report shows what happened on each. The other faults are tried on only one.", strings.Join(ways, " and ")))
+	}
+	for _, r := range slices.Concat(l.Runs, records) {
+		notes = union(notes, r.Unanswered...)
+	}
+	const maxNotes = 8
+	return notes[:min(len(notes), maxNotes)]
 }

@@ -81,11 +81,7 @@ func addCrashTable(result *reports.Application, records []Record) {
 	if len(steps) > 0 && ordered && !slices.ContainsFunc(steps, facts.StepRow.InDatabase) {
 		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
 	}
-	for _, text := range append(untested, addStepRows(result, records)...) {
-		if !slices.Contains(result.NotTested, text) {
-			result.NotTested = append(result.NotTested, text)
-		}
-	}
+	result.NotTested = union(result.NotTested, append(untested, addStepRows(result, records)...)...)
 	for _, name := range services {
 		row := reports.ApplicationCrashRow{Name: name}
 		for _, fault := range facts.ServiceFaults {

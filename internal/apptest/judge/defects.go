@@ -13,6 +13,7 @@ const (
 	wrongRecipient     defect = "wrong-recipient"
 	leakedValue        defect = "leaked-content"
 	lostWithoutFault   defect = "lost-without-fault"
+	neverSent          defect = "queued-not-sent"
 	orderForgotten     defect = "order-forgotten"
 	badAddressBlocks   defect = "bad-address-blocks"
 	noReset            defect = "no-rset"
@@ -24,10 +25,12 @@ const (
 	batchErrorIgnored  defect = "batch-error-ignored"
 	jobLost            defect = "job-not-recovered"
 	dualWrite          defect = "dual-write"
+	jobTooEarly        defect = "job-before-commit"
 	retryIgnored       defect = "seen-but-not-sent"
 	returnIgnored      defect = "returning-customer-skipped"
 	lostInOutage       defect = "lost-in-outage"
 	lostUnexplained    defect = "lost-unexplained"
+	emailChanged       defect = "email-changed"
 	missingFile        defect = "missing-attachment"
 	missingValue       defect = "missing-value"
 	emptyText          defect = "empty-text"
@@ -67,6 +70,7 @@ var defects = []description{
 	{wrongRecipient, "Customers get the emails of other customers"},
 	{leakedValue, "Emails contain the link, code, name or attachment of another customer"},
 	{lostWithoutFault, "Emails go missing without any fault"},
+	{neverSent, "Emails are queued, and nothing sends them"},
 	{orderForgotten, "Orders are acknowledged that do not exist"},
 	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
 	{noReset, "After a rejection, the connection is reused without RSET, and later emails are refused"},
@@ -78,12 +82,14 @@ var defects = []description{
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},
 	{jobLost, "An email is not picked up again after the process that had it was interrupted"},
 	{dualWrite, "The order is committed before its email is stored"},
+	{jobTooEarly, "The job runs before its order is committed, and gives up"},
 	{retryIgnored, "The retry of a failed order is acknowledged, but its email is never sent"},
 	{returnIgnored, "A customer who orders again does not get the emails of both orders"},
 	{lostInOutage, "Emails go missing when a database or a queue is down"},
 	{doesNotWork, "Emails arrive with a link or code that does not work"},
 	{arrivesExpired, "A link or code expires while its email waits to be sent"},
 	{lostUnexplained, "Emails go missing, and the cause is not known"},
+	{emailChanged, "An email arrives, but it has changed"},
 	{missingFile, "Emails arrive with a missing, empty or truncated attachment"},
 	{missingValue, "Emails arrive without their link, code or another value"},
 	{emptyText, "Emails arrive with an empty text"},

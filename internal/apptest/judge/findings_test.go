@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -101,4 +104,34 @@ func TestAFindingWithoutAFaultSpeaksOfWhatTheFileHas(t *testing.T) {
 	require.Empty(t, f.Emails[0].Name)
 	require.Equal(t, "No fault was injected.", f.Circumstances())
 	require.Contains(t, strings.Join(f.Advice, " "), "set expect")
+}
+
+func TestAnEmailThatArrivedIsNeverCalledLost(t *testing.T) {
+	l, r := tell(1, Settings{}, stories["a retry in another language"].plot)
+	f := Judge(l, r)
+	require.Equal(t, "fail unexpected=1", fixture.Counts(f))
+	require.Regexp(t, "Order 3.*Bestellung 3|Thank you.*Danke", f.Emails[0].Detail)
+	require.Contains(t, fmt.Sprint(f.Emails[0].Moments), "attempt 2")
+	require.True(t, facts.ModelOf(l).View((*facts.Record)(&r)).Missing, "it may be a notice, so the run waits")
+	plots{
+		"a notice, and then the email": {"pass others=1", instead(func(s *story) { s.send(customer(3), "Sorry", "Later"); s.confirm(3) })},
+		"more words, and another text": {"fail unexpected=1", instead(func(s *story) { s.send(customer(3), "Order 3 failed", "Sorry") })},
+		"an email of another known kind": {"fail lost=1 others=1", func(s *story) {
+			s.orders()
+			s.each(func(n int) { s.send(customer(n), "Invoice", "Please pay") })
+			if s.confirmAll(3); s.broken() {
+				s.send(customer(3), "Invoice", "It is overdue")
+			}
+		}},
+		"another code than expect printed": {"fail unexpected=1", func(s *story) {
+			s.each(func(n int) {
+				s.Listed = append(s.Listed, record.Line{Recipient: customer(n), Name: "Code " + s.code()})
+				if s.broken() && n == 3 {
+					s.send(customer(n), "Code "+s.code(), "Hello")
+				} else {
+					s.send(customer(n), s.Listed[n-1].Name, "Hello")
+				}
+			})
+		}},
+	}.judge(t, Settings{})
 }

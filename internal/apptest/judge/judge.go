@@ -6,6 +6,8 @@
 package judge
 
 import (
+	"slices"
+
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
@@ -33,16 +35,29 @@ func judgeRun(m *facts.Model, r *facts.Record) *judgement {
 	}
 	for _, check := range active {
 		for _, f := range check(j.Run) {
-			if f.exemption != "" {
-				j.exempted[f.exemption]++
-			} else {
-				j.findings = append(j.findings, f)
-			}
+			j.add(f)
 		}
 	}
 	j.weigh()
 	j.rule, j.reason = j.decide()
 	return j
+}
+
+func (j *judgement) add(f finding) {
+	sameEmail := func(g finding) bool { return g.about != nil && g.about.Copies[0].ID == f.about.Copies[0].ID }
+	if f.exemption != "" {
+		j.exempted[f.exemption]++
+	} else if f.about == nil || !slices.ContainsFunc(j.findings, sameEmail) {
+		j.findings = append(j.findings, f)
+	} else {
+		first := &j.findings[slices.IndexFunc(j.findings, sameEmail)]
+		first.formerIDs = slices.Concat(first.formerIDs, f.formerIDs)
+	}
+}
+
+// Exempted counts, by the name of each exemption, what the checks have looked at in a run and not reported.
+func Exempted(l Learned, r Record) map[string]int {
+	return judgeRun(facts.ModelOf(l), (*facts.Record)(&r)).exempted
 }
 
 // Broken names the limits of allow that a run has not kept, the worst first.
@@ -68,7 +83,7 @@ func Counting(m *facts.Model, first, repeat *facts.Record) *facts.Record {
 
 // Certain reports whether a finding is a loss that no delay explains.
 func Certain(c reports.ApplicationCause) bool {
-	return defect(c.ID).final() && defect(c.ID) != beforeCommit // that one is inferred from the missing email
+	return defect(c.ID).final() && defect(c.ID) != jobTooEarly // that one is inferred from the missing email
 }
 
 // The evidence.

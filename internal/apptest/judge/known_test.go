@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -110,4 +111,29 @@ func TestARepeatCannotTakeBackALoss(t *testing.T) {
 	m, lost, clean := facts.ModelOf(s.Learned), facts.Record(s.Records[0]), facts.Record(s.Learned.Runs[0])
 	require.True(t, Counting(m, &lost, &clean) == &lost)
 	require.Equal(t, lost.Fault, Counting(m, &clean, &lost).Fault)
+}
+
+func TestAnEntryWithAFormerIDStillAcceptsItsDefect(t *testing.T) {
+	for former, plot := range map[defect]func(*story){
+		notRetried:       stories["a retry in another language"].plot,
+		lostUnexplained:  stories["a slow COMMIT loses the email"].plot,
+		lostWithoutFault: queued,
+	} {
+		l, r := tell(1, Settings{}, plot)
+		records := []Record{r}
+		if former == lostWithoutFault {
+			records = nil
+		}
+		now := Baseline(l, records)
+		require.NotEqual(t, string(former), now[0].ID)
+		l.Baseline = []record.Known{{ID: string(former), Faults: now[0].Faults, Reason: "planned"}}
+		result := Conclude(l, records)
+		require.Equal(t, verify.Pass, result.Verdict, former)
+		require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
+		now[0].Reason = "planned"
+		require.Contains(t, Baseline(l, records), now[0])
+
+		l.Baseline[0].ID = string(jobLost)
+		require.Equal(t, verify.Fail, Conclude(l, records).Verdict, "another id")
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -30,7 +31,7 @@ func Awaited(m *facts.Model, r *facts.Record) int { return sum(checkMissing(m.Re
 
 // final reports whether waiting cannot bring an email: it has no job, or each attempt is refused.
 func (d defect) final() bool {
-	return slices.Contains([]defect{orderForgotten, beforeCommit, keyReused, refusedForGood}, d)
+	return slices.Contains([]defect{orderForgotten, jobTooEarly, keyReused, refusedForGood}, d)
 }
 
 // checkMissing also shares out what pending counts. That is one number for all customers, so it speaks only
@@ -62,6 +63,10 @@ func checkMissing(r *facts.Run) []finding {
 
 const lookInLog = "The cause is not known. Look for this recipient in the application's log."
 
+// AddSender is the advice for emails that stay in their queue.
+const AddSender = "If a worker or a cron job sends them, add it to processes, or read its log. " +
+	"If the application has none, it needs one: a queue that runs only on a visit or by hand sends nothing until then."
+
 // whyMissing says only what was seen: an application that seems to have given up may try again tomorrow.
 func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	attempts, customer := r.AttemptsOf(d), d.Promise.Recipient
@@ -73,6 +78,8 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return because(noTimeout, "it waits behind the silent connection", "Give the mail client a time limit for connecting and for each reply, and try again after it.")
 	case len(attempts) > 0 && facts.Permanent(attempts[len(attempts)-1]) && len(r.Excused) == 0:
 		return whyRefused(attempts[len(attempts)-1])
+	case len(attempts) == 0 && r.FaultFree() && r.AllQueued():
+		return because(neverSent, "pending counts it, and no attempt was seen", AddSender).formerly(lostWithoutFault)
 	case beforeAnyFault(r, customer):
 		return whyMissingWithoutFault(r)
 	case r.Forgotten(customer):
@@ -203,3 +210,55 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 	}
 	return because(notRetried, rejected(""), retryRejected)
 }
+
+const (
+	uniqueKey = "Store the id of the order or event under a unique constraint, in the transaction that stores its email, and queue the email only if that insert added a row. " +
+		"A SELECT before the INSERT lets two requests pass; a set in memory ends with its process, and a unique job id with its job."
+	markWithEmail = "Mark an order as seen only in the transaction that stores its email. Or let a repeat finish what the first request left undone."
+	keyByOrder    = "Build each key that removes duplicates from the order's id and the kind of email, not from the customer or the text: " +
+		"unique constraints, \"already sent\" flags, job ids, and the provider's Idempotency-Key."
+)
+
+var occasionTexts = map[record.Occasion]string{
+	record.AtOnce:       "at the same time",
+	record.AfterSuccess: "right after the first request",
+	record.AfterEmail:   "after the email had arrived",
+	record.AfterRestart: "after a restart",
+	record.AfterFailure: "after it had failed",
+}
+
+func describeRepeat(p record.Repeat) string {
+	if p.InPlaceOf != "" {
+		return "the customer placed a new order " + occasionTexts[p.When]
+	}
+	return "the same order was sent again " + occasionTexts[p.When]
+}
+
+// whyMissingAfterRepeat explains a missing email, if a second run of order does.
+func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attempt, stopped []string) (cause, bool) {
+	p, _ := facts.LastRepeat(r.Repeats, customer, r.Closed)
+	switch {
+	case r.Returned(customer):
+		detail := describeRepeat(p)
+		if slices.ContainsFunc(r.AttemptsTo[customer], func(a facts.Attempt) bool { return a.Deduplicated || a.Transport == "resend" && a.Code == 409 }) {
+			detail += "; the provider had already seen its Idempotency-Key"
+		}
+		return because(returnIgnored, detail, keyByOrder), len(r.Emails[customer]) > 0
+	case p.When != record.AfterFailure, p.Failed != "":
+		return cause{}, false
+	case len(attempts) > 0 && (!r.InRequest || attempts[len(attempts)-1].From >= p.From): // its sender has lost it
+		return cause{}, false
+	case len(stopped) > 0:
+		return whyStopped(r, stopped[0]), true
+	}
+	return inCase(r, customer, because(retryIgnored, "the order failed and its retry succeeded, but no attempt followed", markWithEmail)), true
+}
+
+const (
+	useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
+		"which orders succeeded, and may kill the process that takes them."
+	useQueue       = "Send from a queue instead of the request, so that an order does not depend on the mail server. " + useOutbox
+	retryRejected  = `A 4xx reply means "try again later", and any mail server may send one. Retry such emails after a delay: most job queues have a setting for it.`
+	retryClosed    = "Keep each email until a mail server has accepted it. After an error, open a new connection and try again, for hours, not for seconds."
+	finishWhenTold = "After SIGTERM, take no new emails, finish those in progress, and note them as sent. Most job queues have a setting for this (graceful or warm shutdown)."
+)

@@ -119,6 +119,6 @@ func TestReplyOfAnAPIIsShownWithoutNoise(t *testing.T) {
 		{facts.Attempt{Transport: "ses", Code: 500, Reply: "500 \"\x1b[2J"}, `"500 \"\x1b[2J"`},
 	} {
 		c.attempt.Stored = c.attempt.Transport == "postmark"
-		require.Equal(t, c.shown, shownReply(c.attempt))
+		require.Equal(t, c.shown, facts.ShownReply(c.attempt))
 	}
 }

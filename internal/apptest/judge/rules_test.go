@@ -36,6 +36,16 @@ func (s *story) outage(customers ...string) {
 	s.Breaks = &record.Breaks{Cases: []faults.Case{{Label: "redis", Customers: customers, From: s.pass(1), To: s.pass(1)}}}
 }
 
+// slowCommit delays the only step of the third order that a proxy can see.
+func (s *story) slowCommit() {
+	commit := faults.Step{Process: "web", Service: application.Postgres, Name: "COMMIT"}
+	s.Fault = faults.StepSlow
+	s.Breaks = &record.Breaks{Steps: []faults.Step{commit}, Cases: []faults.Case{{Label: commit.Label(), Customers: []string{customer(3)}}}}
+}
+
+// queued leaves the emails of all customers but the first in their queue.
+func queued(s *story) { s.orders(); s.confirm(1); s.Pending = new(customers - 1) }
+
 // stories reach the rules and the ids that no saved record has. want is the rule, and the ids.
 var stories = plots{
 	"a loss while the steps are learned": {"loss lost-without-fault", instead(func(s *story) { s.Skipped = "not learned"; s.pass(time.Minute) })},
@@ -97,6 +107,10 @@ var stories = plots{
 	"cancel is refused":             {"cancel-refused", instead(func(s *story) { s.confirm(3); s.cancel("409") })},
 	"cancel fails":                  {"cancel-failed", instead(func(s *story) { s.cancel("500"); s.confirm(3) })},
 	"the grace does not pass":       {"cancel-unclear", instead(func(s *story) { s.cancel("") })},
+	"a retry in another language":   {"finding email-changed", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.send(customer(3), "Bestellung 3", "Danke") })},
+	"a notice while a job waits":    {"open-finding email-changed", instead(func(s *story) { s.send(customer(3), "Sorry", "Later"); s.Pending = new(1) })},
+	"a slow COMMIT loses the email": {"loss job-before-commit", instead((*story).slowCommit)},
+	"the same, but its job waits":   {"open-finding lost-unexplained", instead(func(s *story) { s.slowCommit(); s.Pending = new(1) })},
 	"a stranger": {"strangers", func(s *story) {
 		if s.confirmAll(); s.broken() {
 			s.confirm(20)
@@ -137,6 +151,8 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 			require.Equal(t, c.want, reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r))))
 		})
 	}
+	unsent, _ := tell(1, Settings{}, queued)
+	require.Equal(t, "loss queued-not-sent", reach(judgeAll(facts.ModelOf(unsent), unsent, nil).runs[0]))
 	for _, c := range contentStories {
 		l, r := tell(1, Settings{}, c.plot)
 		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r)))

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"slices"
 
 	"mailproof/internal/apptest/facts"
@@ -12,6 +13,7 @@ const (
 	useOutbox = "Write the email into a table of the order's database, in the order's transaction, and let a worker send it or pass it to the queue from there " +
 		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
 	enqueueInside = "The job is in the queue before its order is committed. " + useOutbox
+	orSkippedRow  = "Or let a job that finds no order try again. A worker that polls for rows newer than its last one loses a late COMMIT in the same way."
 	keepUntilSent = "A worker took the job, and no worker sent its email afterwards. Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
 		"Give it a time limit after which a worker gets it again."
 	lookForStopped = "Look in the logs for a worker that has stopped or hangs. After an error of a service, it must connect again and go on, or end so that it is started again. " +
@@ -23,7 +25,7 @@ const (
 const NoOrder = "it needs order instead of workload"
 
 // whyMissingAt explains the loss of an email that met a case; false if the case does not explain it.
-func whyMissingAt(p facts.Case, orderFailed bool, usual string) (cause, bool) {
+func whyMissingAt(p facts.Case, orderFailed, jobAlive bool, usual string) (cause, bool) {
 	detail := p.String() + ": the order exists, and its email does not come"
 	notQueued := orderFailed || !p.Sends || p.BeforeQueue()
 	switch {
@@ -31,8 +33,11 @@ func whyMissingAt(p facts.Case, orderFailed bool, usual string) (cause, bool) {
 		return because(dualWrite, detail, useOutbox), true
 	case !p.AtStep():
 		return because(lostInOutage, detail, "Which step lost it is not known. "+usual).in(p.Label), true
+	case p.Slow() && p.FirstStep(): // the queue was not seen, so only a finished job shows that it was too early
+		c := because(jobTooEarly, detail, enqueueInside+" "+orSkippedRow).formerly(lostUnexplained)
+		return c.in(p.Process()), p.DelaysCommit() && !orderFailed && !jobAlive
 	case p.Slow(): // nothing failed, so something was too early
-		return queuedEarly(detail).in(p.Process()), p.DelaysCommit() && !p.FirstStep()
+		return because(jobTooEarly, detail, enqueueInside).formerly(beforeCommit).in(p.Process()), p.DelaysCommit()
 	case p.InOrder() && notQueued:
 		return because(dualWrite, detail, useOutbox).in(p.Process()), p.CutShort()
 	}
@@ -52,7 +57,7 @@ func whyMissingInCase(r *facts.Run, recipient string) cause {
 	default:
 		p = r.Cases[0]
 	}
-	if c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.IfLost); explains {
+	if c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.PendingJobs() > 0 || len(r.AttemptsTo[recipient]) > 0, r.IfLost); explains {
 		return c
 	}
 	return unexplained(r, p.String()+", but nothing shows that this lost the email")
@@ -109,6 +114,12 @@ func (j *judgement) caseResults() (all []reports.ApplicationCase) {
 // cellOrder has the worst last.
 var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseUnusable, reports.CaseMissing, reports.CaseUnexpected}
 
+// cells say what a finding of each class means for its case.
+var cells = map[class]string{
+	absent: reports.CaseMissing, unwanted: reports.CaseUnexpected, unusable: reports.CaseUnusable,
+	avoidable: reports.CaseAvoidable, unavoidable: reports.CaseTwice, inconclusive: reports.CaseUndecided,
+}
+
 // cellOf is what one finding says about a case.
 func cellOf(r *facts.Run, c facts.Case, f finding) string {
 	if f.mail == nil || f.id == lostWithoutFault {
@@ -120,20 +131,11 @@ func cellOf(r *facts.Run, c facts.Case, f finding) string {
 	suspected := f.class == absent && !placed && closest
 	switch {
 	case !c.Met(customer) && !suspected:
-	case f.class == inconclusive, f.mayCome, suspected && f.id == lostUnexplained:
+		return reports.CaseSafe
+	case f.mayCome, suspected && f.id == lostUnexplained:
 		return reports.CaseUndecided
-	case f.class == absent:
-		return reports.CaseMissing
-	case f.class == unwanted:
-		return reports.CaseUnexpected
-	case f.class == unusable:
-		return reports.CaseUnusable
-	case f.class == avoidable:
-		return reports.CaseAvoidable
-	case f.class == unavoidable:
-		return reports.CaseTwice
 	}
-	return reports.CaseSafe
+	return cmp.Or(cells[f.class], reports.CaseSafe)
 }
 
 const surviveTwice = "If the application survives each of these faults alone, look at the code that handles the first: " +

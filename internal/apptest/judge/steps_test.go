@@ -81,7 +81,7 @@ func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer, Name: "final dot"}}
 	at := func(fault string, i int) string {
 		r := facts.Record{Fault: fault, Breaks: &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: steps[i].Label(), Sends: true}}}}
-		c, _ := whyMissingAt(r.AllCases()[0], false, "")
+		c, _ := whyMissingAt(r.AllCases()[0], false, false, "")
 		return c.advice
 	}
 	require.Equal(t, useOutbox, at(faults.KilledAfterStep, 0))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -101,24 +100,11 @@ func describe(a facts.Attempt) string {
 	case a.PeerGone:
 		return outcome + "; the sender was gone before the reply"
 	case a.ReplyWritten:
-		return outcome + ", reply " + shownReply(a)
+		return outcome + ", reply " + facts.ShownReply(a)
 	case a.Fault != "":
 		return outcome + "; mailproof closed the connection without a reply"
 	}
 	return outcome + "; the connection was closed before the email was complete"
-}
-
-// shownReply is a reply in a timeline. The body of an API's success has only ids, and is left out.
-func shownReply(a facts.Attempt) string {
-	text := strings.Join(strings.Fields(a.Reply), " ")
-	switch {
-	case a.HTTP() && a.Stored && a.Code/100 == 2:
-		status, _, _ := strings.Cut(text, " ")
-		return status
-	case a.HTTP() && strings.Contains(text, `"`) && !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
-		return text
-	}
-	return strconv.Quote(a.Reply)
 }
 
 // About rounds a time to one unit.

@@ -184,7 +184,7 @@ func TestOnlyAnOrderThatSucceededIsAPromise(t *testing.T) {
 			s.confirmAll()
 			s.each(func(n int) { s.send(customer(n), "Your invoice", fmt.Sprint(n)) }, 5)
 		}},
-		"an apology does not replace the email": {"fail lost=1 others=1", func(s *story) {
+		"an apology does not replace the email": {"fail unexpected=1", func(s *story) {
 			s.orders()
 			if s.confirmAll(3); s.broken() {
 				s.send(customer(3), "Something went wrong", "Sorry")
