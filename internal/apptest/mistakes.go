@@ -27,7 +27,7 @@ The mail server refuses a recipient that is no address with 501. Check the recip
 		return fmt.Sprintf("the emails were queued, and nothing sent them: after %s, pending still counts %d, and no attempt was seen.\n%s", within, *r.Pending, judge.AddSender)
 	}
 	text := fmt.Sprintf(`no email arrived within %s, neither at $SMTP_HOST:$SMTP_PORT nor at the API of a provider.
-Check that env gives the application the address of its mail server.`, within)
+Check that env gives the application the address of its mail server, and that processes has the worker that sends.`, within)
 	if len(r.Orders) > 0 && strings.HasSuffix(r.Orders[0].Email, "example.com") {
 		text += "\nSome applications send nothing to addresses that end with example.com. Then add this line to the file: domain: shop.example"
 	}

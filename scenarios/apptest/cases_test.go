@@ -22,7 +22,7 @@ import (
 	"mailproof/reports"
 )
 
-// With these flags the cases are run, which takes minutes and needs Python, curl, Postgres and libfaketime:
+// With these flags the cases are run, which takes minutes and needs Python with psycopg, curl, Postgres and libfaketime:
 //
 //	go test ./scenarios/apptest -run TestCases -timeout 1h -mailproof $PWD/bin/mailproof -update
 var (
@@ -107,10 +107,16 @@ var cases = []struct {
 	{file: "content/name-lost", verdict: verify.Fail, says: "missing-value", faults: []string{"rejected-once: fail unexpected=10"}},
 	{file: "content/link-of-another", verdict: verify.Fail, says: "leaked-content", faults: []string{`rejected-after-dot: fail unexpected=\d`}},
 	{file: "content/text-cut", verdict: verify.Fail, says: "empty-text", faults: []string{`rejected-after-dot: fail unexpected=\d`}},
+	{file: "content/subject-changes-on-retry", verdict: verify.Fail, says: "email-changed", faults: []string{
+		"rejected-once: fail unexpected=10", `rejected-after-dot: fail unexpected=\d+`,
+	}},
+	{file: "content/subject-changes-on-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "rejected-after-dot: pass"}},
+	{file: "job-before-commit", verdict: verify.Fail, says: "runs before its order is committed", faults: []string{"step-slow: fail lost=1"}},
+	{file: "job-before-commit", fixed: true, verdict: verify.Pass, faults: []string{"step-slow: pass"}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
 	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
 	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"partly-rejected: fail lost=1"}},
-	{file: "two-recipients/resends", verdict: verify.Fail, says: "sent again to all", faults: []string{"partly-rejected: fail avoidable=1"}},
+	{file: "two-recipients/resends", verdict: verify.Fail, says: "sent again to all", faults: []string{"partly-rejected: fail avoidable=2"}},
 	{file: "two-recipients/no-rset", verdict: verify.Fail, says: "without RSET", faults: []string{"rejected-once: fail lost=8"}},
 	{file: "two-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "partly-rejected: pass"}},
 	{file: "no-timeout", verdict: verify.Fail, says: "never responds", faults: []string{`silent-connection: fail lost=\d+`}},

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"mailproof/fakes/ledger"
-	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
@@ -89,12 +88,12 @@ type History struct {
 	Attempts      []Attempt            // by beginning
 	AttemptsTo    map[string][]Attempt // the same for each recipient
 	ProcessEvents []Event
-	Parallel      int // max number of emails in progress at the same time
+	Cases         []Case // the steps or services that the fault has broken
+	Parallel      int    // max number of emails in progress at the same time
 
 	events         []application.Event
 	repeatedOrders []record.Repeat
-	cases          []faults.Case // of a fault that breaks steps or services
-	chained        bool          // the cases are those of a schedule
+	chained        bool // the cases are those of a schedule
 }
 
 func newHistory(rows []Attempt, events []application.Event) *History {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
@@ -22,7 +21,7 @@ func (h *History) Unavoidable(first, second Attempt) bool {
 		return false // with the same Idempotency-Key, there is no second copy
 	case outcomeHidden(first):
 		return true
-	case len(h.cases) == 0:
+	case len(h.Cases) == 0:
 		return h.Interrupted(first, second)
 	case h.chained:
 		return h.excusedByOneOf(first, second)
@@ -58,7 +57,7 @@ func (h *History) Interrupted(first, second Attempt) bool {
 // AllOutcomesKnown reports whether every sender could know the outcome of each email.
 func (h *History) AllOutcomesKnown() bool {
 	return !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && !h.GotReply(a) }) &&
-		!h.Ever(Killed, Paused) && len(h.cases) == 0
+		!h.Ever(Killed, Paused) && len(h.Cases) == 0
 }
 
 // MovedOn reports whether the sender began the next email after an attempt, before it was killed:
@@ -78,7 +77,7 @@ func (h *History) excusedByCase(first, second Attempt) bool {
 	copies := append(Filter(h.AttemptsTo[RecipientOf(first)], func(a Attempt) bool {
 		return a.Stored && a.From < first.From && Shape(a.Subject) == Shape(first.Subject)
 	}), first)
-	return slices.ContainsFunc(h.cases, func(c faults.Case) bool {
+	return slices.ContainsFunc(h.Cases, func(c Case) bool {
 		at := len(copies) - 1 // the copy that the case has met
 		for at > 0 && copies[at].From >= c.From {
 			at--
@@ -86,22 +85,22 @@ func (h *History) excusedByCase(first, second Attempt) bool {
 		a := copies[at]
 		begun := c.Backlog || c.Sends && a.From <= reconnected(c)
 		recording := a.To == 0 || Since(c.From, a.To) < RecordingTime
-		affected := begun && recording || met(c.Customers, RecipientOf(first))
+		affected := begun && recording || c.Met(RecipientOf(first))
 		allowed := second.From >= c.From && len(copies)-at <= maxExcused(c)
 		return affected && allowed && !h.byRetry(c, first, second)
 	})
 }
 
 // reconnected is when a case has ended. For 5 s after a service is back, a client may still find its connection closed.
-func reconnected(c faults.Case) int64 {
-	if record.BrokeService(c) {
+func reconnected(c Case) int64 {
+	if record.BrokeService(c.Case) {
 		return c.To + (5 * time.Second).Nanoseconds()
 	}
 	return c.To
 }
 
 // maxExcused is how many duplicates of an email a case excuses. Each queue of a broker may deliver it again.
-func maxExcused(c faults.Case) int { return max(1, c.Queues) }
+func maxExcused(c Case) int { return max(1, c.Queues) }
 
 // excusedByOneOf reports whether each duplicate up to this one has an excuse of its own. Faults that overlap
 // may cause their duplicates in any order, and long after they have ended.
@@ -110,16 +109,16 @@ func (h *History) excusedByOneOf(first, second Attempt) bool {
 		return !a.Stored || a.From > first.From || a.Subject != first.Subject
 	})
 	copies = append(copies, second)
-	var left []faults.Case
-	for _, c := range h.cases {
-		left = append(left, slices.Repeat([]faults.Case{c}, min(maxExcused(c), len(copies)))...)
+	var left []Case
+	for _, c := range h.Cases {
+		left = append(left, slices.Repeat([]Case{c}, min(maxExcused(c), len(copies)))...)
 	}
 	excused := false
 	for i := 1; i < len(copies); i++ {
 		if excused = outcomeHidden(copies[i-1]) || h.Interrupted(copies[i-1], copies[i]); excused {
 			continue
 		}
-		at := slices.IndexFunc(left, func(c faults.Case) bool { return c.From <= copies[i].From && h.inProgress(c, copies[:i]) })
+		at := slices.IndexFunc(left, func(c Case) bool { return c.From <= copies[i].From && h.inProgress(c, copies[:i]) })
 		if excused = at >= 0; excused {
 			left = slices.Delete(left, at, at+1)
 		}
@@ -129,8 +128,8 @@ func (h *History) excusedByOneOf(first, second Attempt) bool {
 
 // inProgress reports whether a case met an email. The time in which its sender may note the reply does not
 // pass while something else is broken.
-func (h *History) inProgress(c faults.Case, copies []Attempt) bool {
-	return met(c.Customers, RecipientOf(copies[0])) || slices.ContainsFunc(copies, func(a Attempt) bool {
+func (h *History) inProgress(c Case, copies []Attempt) bool {
+	return c.Met(RecipientOf(copies[0])) || slices.ContainsFunc(copies, func(a Attempt) bool {
 		begun := c.Backlog || a.From <= reconnected(c)
 		return begun && (a.To == 0 || Healthy(h.events, a.To, c.From) < RecordingTime)
 	})
@@ -138,9 +137,9 @@ func (h *History) inProgress(c faults.Case, copies []Attempt) bool {
 
 // byRetry reports whether a duplicate followed the retry of its order, and a broken step is no excuse for it: the
 // step was not the sender's, came before the first copy, or belonged to a later email.
-func (h *History) byRetry(c faults.Case, first, second Attempt) bool {
+func (h *History) byRetry(c Case, first, second Attempt) bool {
 	p, retried := LastRepeat(h.repeatedOrders, RecipientOf(first), second.From)
-	ofLater := !met(c.Customers, p.Email) && h.MovedOn(first, c.From) && Since(second.From, p.To) < RecordingTime
+	ofLater := !c.Met(p.Email) && h.MovedOn(first, c.From) && Since(second.From, p.To) < RecordingTime
 	noExcuse := !c.Sends || first.From > c.To || ofLater
-	return retried && !record.BrokeService(c) && noExcuse
+	return retried && !record.BrokeService(c.Case) && noExcuse
 }

@@ -16,24 +16,24 @@ func TestEachFaultOfAChainExcusesOneDuplicate(t *testing.T) {
 	sent := func(s float64, answered bool) Attempt {
 		return Attempt{Recipient: "a@x", Subject: "Order", Transport: "smtp", Stored: true, ReplyWritten: answered, From: at(s), To: at(s + 0.1)}
 	}
-	own := faults.Case{Label: "relay: DELETE", Customers: []string{"a@x"}, From: at(1), To: at(1)}
-	other := faults.Case{Label: "worker: UPDATE", From: at(9), To: at(9)}
+	own := Case{Case: faults.Case{Label: "relay: DELETE", Customers: []string{"a@x"}, From: at(1), To: at(1)}}
+	other := Case{Case: faults.Case{Label: "worker: UPDATE", From: at(9), To: at(9)}}
 	paused := []application.Event{{At: at(2.2), Process: "worker", What: application.Paused}, {At: at(8.5), Process: "worker", What: application.Resumed}}
 	for name, c := range map[string]struct {
 		rows    []Attempt
-		cases   []faults.Case
+		cases   []Case
 		events  []application.Event
 		excused bool // the last copy
 	}{
-		"two faults before the first copy":   {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own, own}, excused: true},
-		"one fault for two duplicates":       {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []faults.Case{own}},
-		"a lost reply uses up no fault":      {rows: []Attempt{sent(2, false), sent(3, true), sent(4, true)}, cases: []faults.Case{own}, excused: true},
-		"a fault long after the email":       {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []faults.Case{other}},
-		"the same, but its sender was held":  {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []faults.Case{other}, events: paused, excused: true},
-		"a duplicate from before the faults": {rows: []Attempt{sent(0.1, true), sent(0.5, true)}, cases: []faults.Case{own}},
+		"two faults before the first copy":   {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []Case{own, own}, excused: true},
+		"one fault for two duplicates":       {rows: []Attempt{sent(2, true), sent(3, true), sent(4, true)}, cases: []Case{own}},
+		"a lost reply uses up no fault":      {rows: []Attempt{sent(2, false), sent(3, true), sent(4, true)}, cases: []Case{own}, excused: true},
+		"a fault long after the email":       {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []Case{other}},
+		"the same, but its sender was held":  {rows: []Attempt{sent(2, true), sent(10, true)}, cases: []Case{other}, events: paused, excused: true},
+		"a duplicate from before the faults": {rows: []Attempt{sent(0.1, true), sent(0.5, true)}, cases: []Case{own}},
 	} {
 		h := newHistory(c.rows, c.events)
-		h.cases, h.chained = c.cases, true
+		h.Cases, h.chained = c.cases, true
 		require.Equal(t, c.excused, h.Unavoidable(c.rows[len(c.rows)-2], c.rows[len(c.rows)-1]), name)
 	}
 }
@@ -106,7 +106,7 @@ func TestACaseExcusesOneDuplicateOfEachEmailInProgress(t *testing.T) {
 			rows = append(rows, Attempt{Recipient: c.to, Transport: c.transport, Stored: true, ReplyWritten: true, From: at(second), To: at(second) + 1})
 		}
 		h := newHistory(rows, nil)
-		h.cases = []faults.Case{c.Case}
+		h.Cases = []Case{{Case: c.Case}}
 		for i, want := range c.excused {
 			require.Equal(t, want, h.Unavoidable(rows[i], rows[i+1]), "%s, duplicate %d", name, i+1)
 			if c.Queues > 0 && c.excused[0] {

@@ -51,7 +51,7 @@ type Timing struct {
 	record.Order
 	Arrived bool
 	Took    time.Duration // at least, unless arrived
-	// Ahead is the number of bulk messages that began while the emails waited. overtook is true if one began after them.
+	// Ahead is the number of bulk messages that began while the emails waited. Overtook is true if one began after them.
 	Ahead    int
 	Overtook bool
 }

@@ -186,7 +186,7 @@ func (r *Run) surplus(own []Delivery, e *Email) {
 // mayReplace reports whether an email can be that of a promise with another subject: it is no other known email.
 func (r *Run) mayReplace(p Promise, e *Email) bool {
 	otherKind := !p.kind.Fits(e.Shape) && FitsAny(r.Kinds, e.Shape)
-	otherEmail := otherKind || r.lists(func(l record.Line) bool { return l.Name == e.Subject })
+	otherEmail := otherKind || r.lists(func(l record.Line) bool { return l.Name != "" && l.Name == e.Subject })
 	return len(r.Usual) > 0 && IsSMS(p.Subject) == IsSMS(e.Subject) && !otherEmail
 }
 

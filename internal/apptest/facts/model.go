@@ -23,7 +23,7 @@ type Model struct {
 	// without a fault had.
 	Usual   map[string][]Promise
 	typical int
-	// IsStaff are the recipients that are no customers, such as a constant Bcc.
+	// IsStaff holds the recipients that are no customers, such as a constant Bcc.
 	IsStaff map[string]bool
 	// usualUnpromised are the emails of the first run to others than customers.
 	usualUnpromised []*Email
@@ -33,7 +33,7 @@ type Model struct {
 	Kinds, varying []Kind
 	// Merged kinds come in changing numbers, as digests do. lone ones go to a single recipient among many.
 	Merged, lone []Kind
-	// Later kinds come when the clock is moved. Of these, reminders go to customers who had an email
+	// Later kinds come when the clock is moved. Of these, Reminders go to customers who had an email
 	// before; the recipients of the others are tomorrow's.
 	Later, Reminders []Kind
 	tomorrow         map[string]bool
@@ -46,7 +46,7 @@ type Model struct {
 	share, toOthers, nameOthers, alike, repeatsSubject bool
 	// Texts are those of all emails, also of reminders.
 	Texts texts
-	// FaultFreeRuns are those without a fault, with their reminders. templates is what they show about content.
+	// FaultFreeRuns are those without a fault, with their reminders.
 	FaultFreeRuns []*Record
 	// Uneven are the emails that only one of the runs had.
 	Uneven [2][]Promise
@@ -56,7 +56,7 @@ type Model struct {
 	Opened          opened
 
 	Transport     string
-	usualParallel int           // most emails in progress at the same time
+	usualParallel int           // max number of emails in progress at the same time
 	Workload      time.Duration // the longest
 	LongestOrder  time.Duration
 	Latency       time.Duration // from the first order to the first email
@@ -68,7 +68,7 @@ type Model struct {
 type Promise struct {
 	Recipient, Subject string
 	kind               Kind
-	// mark and form are those of [email], if each run has the same.
+	// mark and Form are the Mark and the shape of the text, if each run has the same.
 	mark, Form   string
 	FixedSubject bool // each run has this subject
 	named        bool // expect says the subject

@@ -114,6 +114,7 @@ type opened struct {
 	followUps map[[2]string]bool
 }
 
+// IsUsable reports whether open has worked for such an email without a fault.
 func (m *Model) IsUsable(subject string) bool {
 	return slices.ContainsFunc(m.Opened.Usable, func(other string) bool { return m.OneKind(subject, other) })
 }

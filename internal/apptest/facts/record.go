@@ -19,7 +19,7 @@ import (
 	"mailproof/internal/apptest/record"
 )
 
-// Record is a record with the questions that can be asked of it. Record itself is public, and so would its methods be.
+// Record adds methods to a [record.Record]. That type is public, and so would its methods be.
 type Record record.Record
 
 func RecordsOf(records []record.Record) (all []*Record) {
@@ -43,6 +43,7 @@ func find[T any](all []T, is func(T) bool) (first T, ok bool) {
 
 func distinct[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
+// Shape replaces the numbers, codes, addresses and dates of a text by #.
 func Shape(text string) string { return record.Shape(text) }
 
 // ClockAhead is the distance between the two clocks at an instant.
@@ -155,6 +156,7 @@ func (r *Record) Stored() int { return len(Filter(r.Rows, stored)) }
 
 func stored(a Attempt) bool { return a.Stored }
 
+// List notes what expect has printed. Lines that it printed only at another time become Unlisted.
 func (r *Record) List(lines []record.Line) {
 	other := lines
 	if r.Listed == nil || len(r.Steps)+len(r.Opens) == 0 && len(lines) > 0 {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
 
@@ -15,8 +14,6 @@ type Run struct {
 	*Model
 	*Record
 	*History
-	// Cases are the steps or services that the fault has broken.
-	Cases []Case
 	// Promises and Emails are by recipient. Deliveries pair them.
 	Promises   map[string][]Promise
 	Emails     map[string][]*Email
@@ -31,9 +28,6 @@ type Run struct {
 func (m *Model) Read(rec *Record) *Run {
 	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
-	for _, c := range r.Cases {
-		r.cases = append(r.cases, c.Case)
-	}
 	r.Parallel = max(r.Parallel, m.usualParallel)
 	r.setAside()
 	recipients := slices.AppendSeq(slices.Collect(maps.Keys(r.Promises)), maps.Keys(r.Emails))
@@ -152,8 +146,8 @@ func (r *Run) HalfDone() (customers []string) {
 // all was repaired.
 func (r *Run) StoppedCustomers() (customers []string) {
 	injected, undisturbed := int64(0), false
-	for _, e := range r.Events {
-		if slices.Contains([]string{application.Killed, application.Terminated, application.Paused}, e.What) {
+	for _, e := range r.ProcessEvents {
+		if slices.Contains([]EventKind{Killed, Terminated, Paused}, e.Kind) {
 			injected = e.At
 		}
 	}

@@ -47,6 +47,7 @@ func (m *Model) findStaff(runs [2]map[string][]*Email) {
 	}
 }
 
+// Copies counts those of all emails.
 func Copies(emails []*Email) (n int) {
 	for _, e := range emails {
 		n += len(e.Copies)

@@ -11,6 +11,7 @@ import (
 // Kind describes the subjects of one kind of email: a shape, in which anyWords may stand.
 type Kind string
 
+// AnyWords stands in a [Kind] for the words that differ.
 const AnyWords = "\x00"
 
 // Fits reports whether a shape is of this kind.
@@ -136,7 +137,7 @@ func textsOf(runs []record.Record) texts {
 // hasText reports whether such an email was seen without a fault, and never with an empty text.
 func (m *Model) hasText(subject string) bool {
 	seen := m.Texts[subject]
-	if seen == nil { // a name or a drawn word is in the subject
+	if seen == nil { // a name or a random word is in the subject
 		for other, texts := range m.Texts {
 			if shareKind(m.Kinds, subject, other) {
 				seen = append(seen, texts...)

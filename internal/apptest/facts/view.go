@@ -77,7 +77,7 @@ func (m *Model) countEmails(r *Record) (n int) {
 	return n
 }
 
-// pendingIn counts the emails that the application says it still has to send; -1 if it was not asked.
+// pendingIn counts the emails that the application says it still has to send; -1 if pending has not run.
 func (m *Model) pendingIn(r *Record) int {
 	if r.Pending == nil {
 		return -1

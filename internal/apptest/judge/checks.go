@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
@@ -30,48 +29,6 @@ var checks = []check{
 	checkPending,
 	checkFlood,
 	checkOrders,
-}
-
-// class is what happened to a customer. It says where a finding is counted, and which limit of allow it has.
-type class int
-
-const (
-	absent  class = iota // an email has not arrived
-	overdue              // it arrived after a within that the user wrote
-	unwanted
-	unusable // open failed for each copy
-	avoidable
-	willRepeat
-	unavoidable
-	slow // behind a flood
-	failedOrder
-	inconclusive // the evidence cannot decide it
-)
-
-// finding is one thing that happened to one customer, with its cause.
-type finding struct {
-	cause
-	class class
-	n     int                      // emails, copies or orders
-	mail  *reports.ApplicationMail // nil if no email shows it
-	about *facts.Email             // an email that is wrong; only its first finding counts
-	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
-	mayCome, waits bool
-	// exemption is set, and nothing else, for a candidate that is no finding.
-	exemption string
-
-	// Set by [judgement.weigh].
-	verdict verify.Verdict
-	known   *record.Known
-}
-
-// newFinding is a finding about one email.
-func newFinding(r *facts.Run, class class, c cause, what, recipient, name string, attempts []facts.Attempt) finding {
-	return finding{cause: c, class: class, n: 1, mail: new(mailOf(r, what, recipient, name, c.detail, attempts))}
-}
-
-func findingIn(r *facts.Run, d facts.Delivery, class class, c cause, what string) finding {
-	return newFinding(r, class, c, what, d.Promise.Recipient, d.Name(), r.AttemptsOf(d))
 }
 
 // delay is that of an email which has arrived.
@@ -192,26 +149,16 @@ func checkOrders(r *facts.Run) []finding {
 	return all
 }
 
-func of(classes ...class) func(finding) bool {
-	return func(f finding) bool { return slices.Contains(classes, f.class) }
-}
-
-// sum counts the emails, copies or orders of some findings.
-func sum(all []finding, is func(finding) bool) (n int) {
-	for _, f := range all {
-		if is(f) {
-			n += f.n
-		}
-	}
-	return n
-}
+const (
+	useQueue   = "Send from a queue instead of the request, so that an order does not depend on the mail server. " + useOutbox
+	sendSooner = "Look at the delays between the retries, and at the time after which the job queue gives the jobs of a dead worker to another one."
+	sendFaster = "Nothing failed: the first attempt began late. If the application is only slow, or the machine is busy, raise within or lower orders."
+)
 
 // whyLate is the advice for an email that has arrived after within.
 func whyLate(r *facts.Run, d facts.Delivery) string {
-	if r.FaultFree() && r.AttemptsOf(d)[0].Stored && r.Unconnected == 0 {
-		return sendFaster
-	}
-	return sendSooner
+	nothingFailed := r.FaultFree() && r.AttemptsOf(d)[0].Stored && r.Unconnected == 0
+	return either(nothingFailed, sendFaster, sendSooner)
 }
 
 func whyUnexpected(r *facts.Run, e *facts.Email) cause {

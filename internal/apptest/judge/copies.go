@@ -10,6 +10,12 @@ import (
 	"mailproof/reports"
 )
 
+const (
+	sameKey        = "Send an Idempotency-Key with each email, and the same one in each attempt. Then Resend removes the duplicates."
+	noDuplicates   = "To avoid the unavoidable duplicates too, use a provider that removes them by a key (Resend: Idempotency-Key), with the same key in each attempt."
+	finishWhenTold = "After SIGTERM, take no new emails, finish those in progress, and note them as sent. Most job queues have a setting for this (graceful or warm shutdown)."
+)
+
 // checkCopies finds the emails that somebody got more than once, whether a customer or not.
 func checkCopies(r *facts.Run) (all []finding) {
 	for _, d := range r.Arrived() {
@@ -207,10 +213,3 @@ func whyOrderedTwice(r *facts.Run, first, second facts.Attempt) (cause, bool) {
 	knew := r.GotReply(first) && !facts.Misled(first) && !r.Interrupted(first, second)
 	return because(orderDoubled, describeRepeat(p), uniqueKey), repeated && p.InPlaceOf == "" && knew
 }
-
-const (
-	sendSooner   = "Look at the delays between the retries, and at the time after which the job queue gives the jobs of a dead worker to another one."
-	sendFaster   = "Nothing failed: the first attempt began late. If the application is only slow, or the machine is busy, raise within or lower orders."
-	sameKey      = "Send an Idempotency-Key with each email, and the same one in each attempt. Then Resend removes the duplicates."
-	noDuplicates = "To avoid the unavoidable duplicates too, use a provider that removes them by a key (Resend: Idempotency-Key), with the same key in each attempt."
-)

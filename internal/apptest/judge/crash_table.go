@@ -110,7 +110,7 @@ func wholeRun(all []reports.ApplicationFault, fault, label string) reports.Appli
 		return c
 	}
 	f := all[i]
-	when := func(ok bool, result string) string { return map[bool]string{true: result}[ok] }
+	when := func(ok bool, result string) string { return either(ok, result, "") }
 	c.Fault, c.Why = fault, f.Text
 	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, reports.CaseMissing),
 		when(f.Unusable > 0, reports.CaseUnusable),

@@ -116,6 +116,10 @@ func TestAnEmailThatArrivedIsNeverCalledLost(t *testing.T) {
 	plots{
 		"a notice, and then the email": {"pass others=1", instead(func(s *story) { s.send(customer(3), "Sorry", "Later"); s.confirm(3) })},
 		"more words, and another text": {"fail unexpected=1", instead(func(s *story) { s.send(customer(3), "Order 3 failed", "Sorry") })},
+		"no subject": {"fail unexpected=1", func(s *story) {
+			s.expect()
+			instead(func(s *story) { s.send(customer(3), "", "Thank you for order 3") })(s)
+		}},
 		"an email of another known kind": {"fail lost=1 others=1", func(s *story) {
 			s.orders()
 			s.each(func(n int) { s.send(customer(n), "Invoice", "Please pay") })

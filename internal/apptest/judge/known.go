@@ -129,13 +129,8 @@ func byChance(k record.Known) bool {
 // goneNotes name the entries that no longer occur.
 func (t test) goneNotes() (notes []string) {
 	for _, k := range t.Baseline {
-		name, then := k.ID, "--update-baseline removes it."
-		if k.Place != "" {
-			name += " in " + k.Place
-		}
-		if byChance(k) {
-			then = "It depends on chance: remove it yourself once it is fixed."
-		}
+		name := either(k.Place != "", k.ID+" in "+k.Place, k.ID)
+		then := either(byChance(k), "It depends on chance: remove it yourself once it is fixed.", "--update-baseline removes it.")
 		if t.gone(k) {
 			notes = append(notes, fmt.Sprintf("The baseline's entry %s no longer occurs. %s", name, then))
 		}

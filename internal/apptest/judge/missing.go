@@ -11,6 +11,13 @@ import (
 	"mailproof/reports"
 )
 
+const (
+	useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
+		"which orders succeeded, and may kill the process that takes them."
+	retryRejected = `A 4xx reply means "try again later", and any mail server may send one. Retry such emails after a delay: most job queues have a setting for it.`
+	retryClosed   = "Keep each email until a mail server has accepted it. After an error, open a new connection and try again, for hours, not for seconds."
+)
+
 var missingExemptions = exemptions[facts.Delivery]{
 	// Its order failed or was cancelled, its address is refused, or it does not always come.
 	{"not-promised", func(_ *facts.Run, d facts.Delivery) bool { return d.Optional }},
@@ -175,17 +182,12 @@ func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
 	if r.PendingJobs() > 0 {
 		advice = keepUntilSent
 	}
-	if len(attempts) > 0 {
-		return because(jobLost, "its sender "+how+"; no later attempt was seen", advice)
-	}
-	return because(jobLost, "no attempt was seen; a process "+how, advice)
+	return because(jobLost, either(len(attempts) > 0, "its sender "+how+"; no later attempt was seen", "no attempt was seen; a process "+how), advice)
 }
 
 func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
-	last, then := attempts[len(attempts)-1], "no later attempt was seen"
-	if len(attempts) > 1 {
-		then = fmt.Sprintf("that was the last of %d attempts", len(attempts))
-	}
+	last := attempts[len(attempts)-1]
+	then := either(len(attempts) > 1, fmt.Sprintf("that was the last of %d attempts", len(attempts)), "no later attempt was seen")
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
 	emptyRetry := func(a facts.Attempt) bool { return a.From > last.From && a.Sender != "" && a.To != 0 }
 	switch {
@@ -228,10 +230,7 @@ var occasionTexts = map[record.Occasion]string{
 }
 
 func describeRepeat(p record.Repeat) string {
-	if p.InPlaceOf != "" {
-		return "the customer placed a new order " + occasionTexts[p.When]
-	}
-	return "the same order was sent again " + occasionTexts[p.When]
+	return either(p.InPlaceOf != "", "the customer placed a new order ", "the same order was sent again ") + occasionTexts[p.When]
 }
 
 // whyMissingAfterRepeat explains a missing email, if a second run of order does.
@@ -253,12 +252,3 @@ func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attem
 	}
 	return inCase(r, customer, because(retryIgnored, "the order failed and its retry succeeded, but no attempt followed", markWithEmail)), true
 }
-
-const (
-	useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
-		"which orders succeeded, and may kill the process that takes them."
-	useQueue       = "Send from a queue instead of the request, so that an order does not depend on the mail server. " + useOutbox
-	retryRejected  = `A 4xx reply means "try again later", and any mail server may send one. Retry such emails after a delay: most job queues have a setting for it.`
-	retryClosed    = "Keep each email until a mail server has accepted it. After an error, open a new connection and try again, for hours, not for seconds."
-	finishWhenTold = "After SIGTERM, take no new emails, finish those in progress, and note them as sent. Most job queues have a setting for this (graceful or warm shutdown)."
-)

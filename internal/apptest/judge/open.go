@@ -204,7 +204,7 @@ func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
 			waited, youngest, oldest = append(waited, at(f.Waited, false)), append(youngest, at(f.MinAge-margin, true)), append(oldest, at(f.MaxAge, false))
 			return true
 		})
-		// Each uses up an email, so only the extremes are asked.
+		// Each uses up an email, so only the extremes are probed.
 		own := []facts.Probe{slices.MinFunc(oldest, byAge), slices.MaxFunc(oldest, byAge)}
 		if longest := slices.MaxFunc(youngest, byAge); longest.Age > known {
 			own = append(own, slices.MaxFunc(waited, byAge), slices.MinFunc(youngest, byAge), longest)

@@ -119,6 +119,14 @@ func union(list []string, texts ...string) []string {
 	return list
 }
 
+// either chooses between two wordings.
+func either(first bool, a, b string) string {
+	if first {
+		return a
+	}
+	return b
+}
+
 // adviceOn adds to the advice for a cause what else may explain a missing email.
 func (j *judgement) adviceOn(f finding) []string {
 	r, advice := j.Run, []string{f.advice}
@@ -187,10 +195,8 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 			notes = append(notes, fmt.Sprintf(format, values...))
 		}
 	}
-	missing, differ, flood, theirs := len(j.Missing()), unusualTexts(j.Run), timeFlood(j.Run), "their emails may arrive or not"
-	if j.Expect {
-		theirs = "expect decides about their emails"
-	}
+	missing, differ, flood := len(j.Missing()), unusualTexts(j.Run), timeFlood(j.Run)
+	theirs := either(j.Expect, "expect decides about their emails", "their emails may arrive or not")
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
 	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
 		Emails(f.Delayed), About(seconds(f.DelayedSeconds)), About(realDelay(j.Run)))
@@ -218,9 +224,5 @@ func mailOf(r *facts.Run, what, recipient, name, detail string, attempts []facts
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-func Emails(n int) string {
-	if n == 1 {
-		return "1 email"
-	}
-	return fmt.Sprintf("%d emails", n)
-}
+// Emails is a count with its noun.
+func Emails(n int) string { return either(n == 1, "1 email", fmt.Sprintf("%d emails", n)) }

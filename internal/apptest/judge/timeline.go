@@ -37,18 +37,14 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 			all = append(all, moment{o.To, reports.MomentEvent, "the order succeeded"})
 		}
 	}
-	for _, p := range r.Repeats {
-		if p.Email == recipient && p.Failed == "" {
-			all = append(all, moment{p.From, reports.MomentEvent, describeRepeat(p) + ", and succeeded"})
-		} else if p.Email == recipient {
-			all = append(all, moment{p.From, reports.MomentEvent, describeRepeat(p) + ", and failed"})
-		}
+	for _, p := range facts.Filter(r.Repeats, func(p record.Repeat) bool { return p.Email == recipient }) {
+		all = append(all, moment{p.From, reports.MomentEvent, describeRepeat(p) + either(p.Failed == "", ", and succeeded", ", and failed")})
 	}
 	if c, ok := r.CancelOf(recipient); ok && c.To != 0 {
-		all = append(all, moment{c.To, reports.MomentEvent, map[bool]string{true: "the cancellation was acknowledged", false: "the cancellation failed"}[facts.Acknowledged(c)]})
+		all = append(all, moment{c.To, reports.MomentEvent, "the cancellation " + either(facts.Acknowledged(c), "was acknowledged", "failed")})
 	}
 	for i, a := range attempts {
-		kind := map[bool]string{true: reports.MomentStored, false: reports.MomentNotStored}[a.Stored]
+		kind := either(a.Stored, reports.MomentStored, reports.MomentNotStored)
 		if i < maxAttempts-1 || i == len(attempts)-1 {
 			all = append(all, moment{a.From, kind, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
 		}
@@ -90,10 +86,7 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 
 // describe says what became of an attempt, and what its sender could read.
 func describe(a facts.Attempt) string {
-	outcome := "not stored"
-	if a.Stored {
-		outcome = "stored"
-	}
+	outcome := either(a.Stored, "stored", "not stored")
 	switch {
 	case a.To == 0:
 		return outcome + ", still open at the end"
