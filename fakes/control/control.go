@@ -1,5 +1,5 @@
 // Package control is the HTTP side of a fake server, the same for every
-// protocol: ledger, verdicts, rules, holds, clock, metrics, and a page for
+// protocol: ledger, verdicts, rules, holds, clock, metrics, the APIs of Mailpit and MailHog, and a page for
 // people. It changes nothing by itself but what a request asks for.
 //
 // It is meant for loopback and test networks: there is no login. A browser is
@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"mailproof/fakes/internal/mailpit"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/socket"
@@ -59,6 +60,8 @@ type API struct {
 	Extra map[string]http.HandlerFunc
 	// Open lets new connections in, or refuses them; nil if the server cannot.
 	Open func(open bool) error
+	// Origins may use Mailpit's routes and /wait from a browser: "*", or hosts with their ports.
+	Origins []string
 }
 
 // Preset is a rule with a name for people.
@@ -71,6 +74,7 @@ const maxBody = 1 << 20
 
 type handler struct {
 	API
+	inbox *mailpit.API
 	since atomic.Pointer[time.Time] // the ledger is complete from then on
 }
 
@@ -81,12 +85,14 @@ func (h *handler) began() {
 }
 
 // Handler serves the control API and the page. Mount it at "/", or below a
-// prefix by http.StripPrefix; all its links are relative.
+// prefix by http.StripPrefix. Each Handler has its own read marks, tags and deleted messages.
 func Handler(api API) http.Handler {
 	if api.Now == nil {
 		api.Now = socket.Monotonic
 	}
 	h := &handler{API: api}
+	h.inbox = mailpit.New(mailpit.Fake{Ledger: api.Ledger, Engine: api.Engine, Now: api.Now, Mail: api.Mail})
+	h.Mail = h.inbox.Mail
 	h.began()
 	mux := http.NewServeMux()
 	for pattern, f := range h.routes() {
@@ -99,7 +105,14 @@ func Handler(api API) http.Handler {
 		mux.HandleFunc(pattern, f)
 	}
 	mux.Handle("GET /", Strict(h.page().ServeHTTP, parameters["/"]...))
-	return guard(mux)
+	return guard(api.Origins, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if mailpit.Owns(r.URL.Path) {
+			h.inbox.ServeHTTP(w, r)
+			return
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		mux.ServeHTTP(w, r)
+	}))
 }
 
 // routes is the API, as docs/fakes-smtp.md and web/openapi.json describe it.
@@ -113,7 +126,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /decisions":                  h.decisions,
 		"GET /rules":                      h.rules,
 		"POST /rules":                     h.addRules,
-		"DELETE /rules":                   h.clearRules,
+		"DELETE /rules":                   Strict(h.clearRules, "recipient"),
 		"DELETE /rules/{id}":              h.removeRule,
 		"GET /holds":                      h.holds,
 		"POST /release":                   h.release,
@@ -126,25 +139,11 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /mails/{id}/html":            h.htmlMail,
 		"GET /mails/{id}/attachments/{n}": h.attachment,
 		"GET /quiet":                      h.quiet,
+		"GET /wait":                       h.wait,
 		"GET /status":                     h.status,
 		"GET /healthz":                    h.health,
 		"GET /metrics":                    h.metrics,
 	}
-}
-
-// guard refuses what a foreign web page could make a browser send, and bounds
-// bodies.
-func guard(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if o := r.Header.Get("Origin"); o != "" {
-			if u, err := url.Parse(o); err != nil || u.Host != r.Host {
-				fail(w, http.StatusForbidden, errors.New("requests from other origins are refused"))
-				return
-			}
-		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-		next.ServeHTTP(w, r)
-	})
 }
 
 func (h *handler) page() http.Handler {
@@ -377,7 +376,11 @@ func (h *handler) log(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	w.Header().Set("Log-Reach", strconv.FormatInt(int64(time.Since(*h.since.Load())/time.Second), 10))
+	reach := time.Since(*h.since.Load())
+	if dropped, until := h.Ledger.Dropped(); dropped > 0 {
+		reach = min(reach, time.Duration(h.Now()-until))
+	}
+	w.Header().Set("Log-Reach", strconv.FormatInt(int64(reach/time.Second), 10))
 	enc := lines(w)
 	if running {
 		for _, a := range h.Ledger.Running() {
@@ -423,12 +426,27 @@ func (h *handler) addRules(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusUnprocessableEntity, err)
 		return
 	}
+	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusCreated)
 	write(w, map[string]any{"ids": ids})
 }
 
-func (h *handler) clearRules(w http.ResponseWriter, _ *http.Request) {
-	h.Engine.Clear()
+// clearRules removes all rules, or only those of one recipient, so that a test leaves the others' alone.
+func (h *handler) clearRules(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	switch recipient := plusForSpace(q.Get("recipient")); {
+	case !q.Has("recipient"):
+		h.Engine.Clear()
+	case recipient == "":
+		fail(w, http.StatusBadRequest, errors.New("recipient is empty; leave it out to remove all rules"))
+		return
+	default:
+		for _, rule := range h.Engine.Rules() {
+			if strings.EqualFold(rule.Match.Recipient, recipient) {
+				h.Engine.Remove(rule.ID)
+			}
+		}
+	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
@@ -478,6 +496,7 @@ func (h *handler) reset(w http.ResponseWriter, r *http.Request) {
 	}
 	h.Holds.ReleaseAll()
 	h.Ledger.Reset()
+	h.inbox.Forget()
 	h.began()
 	h.Engine.Forget()
 	if h.Forget != nil {

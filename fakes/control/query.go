@@ -23,6 +23,7 @@ var parameters = map[string][]string{
 	"/decisions":       {"since"},
 	"/verdict":         {"key", "only"},
 	"/mails/{id}/html": {"images"},
+	"/wait":            {"query", "recipient", "timeout", "after", "tz"},
 	"/quiet":           {"for", "within"},
 }
 

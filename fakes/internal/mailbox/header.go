@@ -1,0 +1,179 @@
+package mailbox
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"fmt"
+	"mime"
+	"net/mail"
+	"net/textproto"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jhillyerd/enmime/v2"
+
+	"mailproof/fakes/decode"
+)
+
+// Header is what lists and searches need of a message's header, decoded.
+type Header struct {
+	From                 mail.Address
+	To, Cc, Bcc, ReplyTo []*mail.Address // Bcc includes the recipients that only the envelope names
+	Subject              string
+	MessageID            string // without angle brackets
+	Size                 int64  // of [Message.Raw], also if its end was not kept
+
+	tags []string
+	// For searches, in lower case.
+	from, to, cc, bcc, replyTo, subject string
+}
+
+// maxHeader is how much of a message is read for its header.
+const maxHeader = 256 << 10
+
+// Header is parsed once.
+func (m *Message) Header() *Header {
+	if h := m.header.Load(); h != nil {
+		return h
+	}
+	raw, _ := m.stored()
+	fields := ReadFields(raw)
+	h := &Header{
+		To: addresses(fields.Get("To")), Cc: addresses(fields.Get("Cc")), Bcc: addresses(fields.Get("Bcc")),
+		ReplyTo: addresses(fields.Get("Reply-To")), Subject: decode.Header(fields.Get("Subject")),
+		MessageID: strings.Trim(fields.Get("Message-Id"), "<>"),
+	}
+	if from := addresses(fields.Get("From")); len(from) > 0 {
+		h.From = *from[0]
+	} else {
+		h.From.Name = decode.Header(fields.Get("From"))
+	}
+	m.addEnvelope(h, fields)
+	h.Size = max(int64(len(raw)), m.Size) + int64(len(m.addedFields(h, fields)))
+	h.tags = tagsOf(h, decode.Header(fields.Get("X-Tags")))
+	h.from, h.to, h.cc, h.bcc = searchable(&h.From), searchable(h.To...), searchable(h.Cc...), searchable(h.Bcc...)
+	h.replyTo, h.subject = searchable(h.ReplyTo...), strings.ToLower(h.Subject)
+	m.header.Store(h)
+	return h
+}
+
+// addEnvelope adds what only the ledger knows.
+func (m *Message) addEnvelope(h *Header, fields textproto.MIMEHeader) {
+	h.MessageID = cmp.Or(h.MessageID, m.PublicID()+"@mailproof")
+	if m.Transport != "smtp" { // an SMS has no subject, and phone numbers are no addresses
+		h.Subject = cmp.Or(h.Subject, m.Subject)
+		if h.From.Address == "" {
+			h.From = mail.Address{Address: m.Sender}
+		}
+	}
+	named := map[string]bool{}
+	for _, a := range slices.Concat(h.To, h.Cc, h.Bcc) {
+		named[strings.ToLower(a.Address)] = true
+	}
+	others := &h.Bcc
+	if m.Transport != "smtp" && len(h.To) == 0 && fields.Get("To") != "" {
+		others = &h.To
+	}
+	for _, to := range m.Recipients {
+		if !named[strings.ToLower(to)] {
+			*others = append(*others, &mail.Address{Address: to})
+		}
+	}
+}
+
+// addedFields are the lines that Mailpit puts before a message.
+func (m *Message) addedFields(h *Header, fields textproto.MIMEHeader) []byte {
+	var b []byte
+	if len(h.Bcc) > len(addresses(fields.Get("Bcc"))) {
+		var all []string
+		for _, a := range h.Bcc {
+			all = append(all, a.Address)
+		}
+		b = appendField(b, "Bcc", strings.Join(all, ", "))
+	}
+	if fields.Get("Message-Id") == "" {
+		b = appendField(b, "Message-ID", "<"+h.MessageID+">")
+	}
+	if strings.Trim(fields.Get("Return-Path"), "<>") != m.Sender {
+		b = appendField(b, "Return-Path", "<"+m.Sender+">")
+	}
+	if m.Transport == "smtp" {
+		b = appendField(b, "Received", "from "+m.Client+" (["+m.Peer+"]) by mailproof with SMTP for <"+
+			m.Recipients[0]+">; "+m.At.Format(time.RFC1123Z))
+	}
+	return b
+}
+
+var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
+
+func appendField(b []byte, name, value string) []byte {
+	return append(b, name+": "+oneLine.Replace(value)+"\r\n"...)
+}
+
+// stored returns the bytes as they were sent. If some are missing, problem says so.
+func (m *Message) stored() (raw []byte, problem string) {
+	raw, ok := m.box.mail(m.Rows[0])
+	if _, first, _ := m.box.ledger.MessagesChanged(); m.ID < first {
+		ok = false // after a reset the row's ID belongs to another email
+	}
+	switch {
+	case !ok:
+		problem = "The content of this message was dropped to make room for newer ones."
+		raw = appendField(appendField(nil, "From", m.Sender), "To", strings.Join(m.Recipients, ", "))
+		raw = appendField(raw, "Subject", mime.QEncoding.Encode("utf-8", m.Subject))
+		return append(raw, "\r\n"+problem+"\r\n"...), problem
+	case m.Transport == "smtp" && int64(len(raw)) < m.Size:
+		return raw, fmt.Sprintf("The message has %d bytes, and only the first %d were kept.", m.Size, len(raw))
+	}
+	return raw, ""
+}
+
+// Sent returns the message as it was sent.
+func (m *Message) Sent() []byte {
+	raw, _ := m.stored()
+	return raw
+}
+
+// Raw returns the message with its envelope in the header: Bcc, Return-Path and Received.
+func (m *Message) Raw() []byte { return m.withEnvelope(m.Sent()) }
+
+func (m *Message) withEnvelope(raw []byte) []byte {
+	return append(m.addedFields(m.Header(), ReadFields(raw)), raw...)
+}
+
+// ReadFields returns the header of a message or a part, unfolded but not decoded. It skips what is no field.
+func ReadFields(raw []byte) textproto.MIMEHeader {
+	r := bufio.NewReaderSize(bytes.NewReader(raw[:min(len(raw), maxHeader)]), 512)
+	fields, err := enmime.ReadHeader(r, ignoreErrors{})
+	if err != nil || fields == nil {
+		return textproto.MIMEHeader{}
+	}
+	return fields
+}
+
+type ignoreErrors struct{}
+
+func (ignoreErrors) AddError(string, string, ...any)   {}
+func (ignoreErrors) AddWarning(string, string, ...any) {}
+
+// addresses returns none for a list that cannot be parsed.
+func addresses(list string) []*mail.Address {
+	if list == "" {
+		return nil
+	}
+	parsed, err := enmime.ParseAddressList(list)
+	if err != nil || len(parsed) == 0 {
+		return nil
+	}
+	return parsed
+}
+
+func searchable(list ...*mail.Address) string {
+	var words []string
+	for _, a := range list {
+		words = append(words, normalize(a.Name), normalize(a.Address))
+	}
+	return strings.Join(words, "\n")
+}

@@ -1,0 +1,174 @@
+// Package mailbox is a view of a ledger as an inbox: one message for each stored transaction, with
+// read marks, tags and Mailpit's search.
+//
+// Guarantees:
+//
+//   - Nothing happens at intake. A message is parsed when a request first needs it.
+//   - Deleting a message leaves the ledger alone, and an ID is never used again.
+//   - What is cached of a message goes when the ledger drops it. Searchable text has a limit of its own.
+//
+// It imports nothing of this module but the packages ledger and decode.
+package mailbox
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"mailproof/fakes/ledger"
+)
+
+// Box is safe for concurrent use.
+type Box struct {
+	ledger *ledger.Ledger
+	mail   func(row int64) ([]byte, bool)
+	prefix string // of IDs, so that those of an earlier process name nothing
+
+	mu       sync.Mutex
+	messages []*Message // oldest first; readers share the array, so it is only appended to
+	last     int64      // the newest of the ledger's messages that was taken
+	similar  map[similarity][]*Message
+	deleted  int
+}
+
+// Message is one stored transaction.
+type Message struct {
+	*ledger.Message
+	box *Box
+
+	read    atomic.Bool
+	tags    atomic.Pointer[[]string] // nil while they are those of the header
+	header  atomic.Pointer[Header]
+	summary atomic.Pointer[Summary]
+	text    atomic.Pointer[string] // what a bare term searches
+}
+
+// An ID has 22 letters and digits, as Mailpit's: a random prefix, and the number in the ledger.
+const prefixLen, numberLen = 10, 12
+
+// New returns the view of l. mail returns the bytes of a stored row, or their beginning.
+func New(l *ledger.Ledger, mail func(row int64) ([]byte, bool)) *Box {
+	return &Box{ledger: l, mail: mail, prefix: rand.Text()[:prefixLen], similar: map[similarity][]*Message{}}
+}
+
+// PublicID is the ID of the message in the APIs.
+func (m *Message) PublicID() string { return m.box.PublicID(m.ID) }
+
+// PublicID is the ID in the APIs of the ledger's message with this number.
+func (b *Box) PublicID(number int64) string {
+	return fmt.Sprintf("%s%0*d", b.prefix, numberLen, number)
+}
+
+// Number is the reverse of [Box.PublicID]. It also works for a message that is gone.
+func (b *Box) Number(id string) (int64, bool) {
+	n, err := strconv.ParseInt(strings.TrimPrefix(id, b.prefix), 10, 64)
+	return n, err == nil && id == b.PublicID(n)
+}
+
+// Read reports whether the message is marked as read.
+func (m *Message) Read() bool { return m.read.Load() }
+
+// SetRead reports whether it changed the mark.
+func (m *Message) SetRead(read bool) bool { return m.read.Swap(read) != read }
+
+// All returns the messages, oldest first. The caller must not change the slice.
+func (b *Box) All() []*Message {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, first, _ := b.ledger.MessagesChanged()
+	if n := position(b.messages, first); n > 0 {
+		b.remove(b.messages[:n])
+	}
+	for _, stored := range b.ledger.Messages(b.last) {
+		m := &Message{Message: stored, box: b}
+		b.messages, b.last = append(b.messages, m), m.ID
+		for s := range m.similarities() {
+			b.similar[s] = append(b.similar[s], m)
+		}
+	}
+	return slices.Clip(b.messages)
+}
+
+// After returns the messages with a higher number, oldest first.
+func (b *Box) After(number int64) []*Message {
+	all := b.All()
+	return all[position(all, number+1):]
+}
+
+// position is the index of the first message whose number is at least n.
+func position(list []*Message, n int64) int {
+	i, _ := slices.BinarySearchFunc(list, n, func(m *Message, n int64) int { return cmp.Compare(m.ID, n) })
+	return i
+}
+
+// Get returns the messages that have one of the IDs. It ignores unknown ones.
+func (b *Box) Get(ids ...string) []*Message {
+	all := b.All()
+	var found []*Message
+	for _, id := range ids {
+		n, ok := b.Number(id)
+		if i := position(all, n); ok && i < len(all) && all[i].ID == n {
+			found = append(found, all[i])
+		}
+	}
+	return found
+}
+
+// Delete takes messages out of the view.
+func (b *Box) Delete(messages []*Message) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := len(b.messages)
+	b.remove(messages)
+	b.deleted += before - len(b.messages)
+}
+
+// Deleted counts the messages that [Box.Delete] has taken out.
+func (b *Box) Deleted() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.deleted
+}
+
+func (b *Box) remove(messages []*Message) {
+	gone, groups := make(map[*Message]bool, len(messages)), map[similarity]bool{}
+	for _, m := range messages {
+		gone[m] = true
+		for s := range m.similarities() {
+			groups[s] = true
+		}
+	}
+	without := func(list []*Message) []*Message {
+		return slices.DeleteFunc(slices.Clone(list), func(m *Message) bool { return gone[m] })
+	}
+	b.messages = without(b.messages)
+	for s := range groups {
+		if b.similar[s] = without(b.similar[s]); len(b.similar[s]) == 0 {
+			delete(b.similar, s)
+		}
+	}
+}
+
+// Wait returns the oldest match with a number above after as soon as there is one, or nil when ctx ends.
+func (b *Box) Wait(ctx context.Context, q Query, after int64) *Message {
+	for {
+		changed, _, _ := b.ledger.MessagesChanged()
+		for _, m := range b.After(after) {
+			if q.match(&candidate{Message: m}) {
+				return m
+			}
+			after = m.ID
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}

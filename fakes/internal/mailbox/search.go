@@ -1,0 +1,255 @@
+package mailbox
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Query is a search in Mailpit's grammar. All its terms must match, so the zero Query matches everything.
+type Query struct {
+	terms []term
+	// Recipients are the texts that the search expects in a recipient, in lower case.
+	Recipients []string
+}
+
+type term struct {
+	match   func(*candidate) bool
+	negated bool
+	slow    bool // it parses the content
+}
+
+// candidate is a message during one search.
+type candidate struct {
+	*Message
+	searched *string // its text, if a term needed it
+}
+
+func (c *candidate) contains(text string) bool {
+	if c.searched == nil {
+		if c.searched = c.text.Load(); c.searched == nil {
+			c.searched = new(c.searchText())
+		}
+	}
+	return strings.Contains(*c.searched, text)
+}
+
+func (q Query) match(c *candidate) bool {
+	for _, t := range q.terms {
+		if t.match(c) == t.negated {
+			return false
+		}
+	}
+	return true
+}
+
+// maxCachedText bounds the searchable text in memory. The newest messages keep theirs.
+const maxCachedText = 64 << 20
+
+// Search returns the matches, newest first.
+func (b *Box) Search(q Query) []*Message { return b.search(q, maxCachedText) }
+
+func (b *Box) search(q Query, room int) []*Message {
+	var found []*Message
+	var c candidate
+	for _, m := range slices.Backward(b.All()) {
+		c = candidate{m, m.text.Load()}
+		if q.match(&c) {
+			found = append(found, m)
+		}
+		if c.searched == nil {
+			continue
+		}
+		if room -= len(*c.searched); room < 0 {
+			c.searched = nil
+		}
+		m.text.Store(c.searched)
+	}
+	return found
+}
+
+// And adds a condition.
+func (q Query) And(match func(*Message) bool) Query {
+	q.terms = append([]term{{match: func(c *candidate) bool { return match(c.Message) }}}, q.terms...)
+	return q
+}
+
+const maxTerms = 100
+
+// ParseQuery reads a search. Dates without a zone are in the named one, or else in the local one.
+func ParseQuery(search, zone string) (Query, error) {
+	var q Query
+	words := split(search)
+	if len(words) > maxTerms {
+		return q, fmt.Errorf("the search has %d terms, and the limit is %d", len(words), maxTerms)
+	}
+	var slow []term
+	for _, word := range words {
+		if normalize(word) == "" {
+			continue
+		}
+		negated := len(word) > 1 && (word[0] == '-' || word[0] == '!')
+		if negated {
+			word = word[1:]
+		}
+		t, err := parseTerm(word, zone)
+		t.negated = negated
+		switch {
+		case err != nil:
+			return q, err
+		case t.match == nil: // a prefix without a value
+		case t.slow:
+			slow = append(slow, t)
+		default:
+			q.terms = append(q.terms, t)
+		}
+		if name, value, _ := strings.Cut(normalize(word), ":"); !negated && slices.Contains(recipientPrefixes, name) {
+			q.Recipients = append(q.Recipients, strings.TrimSpace(value))
+		} else if !negated && value == "" && strings.Contains(name, "@") {
+			q.Recipients = append(q.Recipients, name)
+		}
+	}
+	q.terms = append(q.terms, slow...)
+	return q, nil
+}
+
+var recipientPrefixes = []string{"to", "cc", "bcc", "addressed"}
+
+// split cuts at spaces outside double quotes, and removes the quotes.
+func split(search string) []string {
+	quoted := false
+	words := strings.FieldsFunc(search, func(r rune) bool {
+		quoted = quoted != (r == '"')
+		return r == ' ' && !quoted
+	})
+	for i, w := range words {
+		words[i] = strings.TrimSpace(strings.ReplaceAll(w, `"`, ""))
+	}
+	return words
+}
+
+// flags are the terms without a value.
+var flags = map[string]term{
+	"is:read":         {match: func(c *candidate) bool { return c.Read() }},
+	"is:unread":       {match: func(c *candidate) bool { return !c.Read() }},
+	"is:tagged":       {match: func(c *candidate) bool { return len(c.Tags()) > 0 }},
+	"is:duplicate":    {match: func(c *candidate) bool { return c.Copy() > 1 }, slow: true},
+	"has:attachment":  {match: hasAttachment, slow: true},
+	"has:attachments": {match: hasAttachment, slow: true},
+	"has:inline":      {match: hasInline, slow: true},
+	"has:inlines":     {match: hasInline, slow: true},
+}
+
+func hasAttachment(c *candidate) bool { return c.Summary().Attachments > 0 }
+
+func hasInline(c *candidate) bool { return c.Summary().inline > 0 }
+
+// prefixes are the terms whose value is a text, which they get normalized.
+var prefixes = map[string]func(c *candidate, value string) bool{
+	"from":       func(c *candidate, v string) bool { return strings.Contains(c.Header().from, v) },
+	"to":         func(c *candidate, v string) bool { return strings.Contains(c.Header().to, v) },
+	"cc":         func(c *candidate, v string) bool { return strings.Contains(c.Header().cc, v) },
+	"bcc":        func(c *candidate, v string) bool { return strings.Contains(c.Header().bcc, v) },
+	"reply-to":   func(c *candidate, v string) bool { return strings.Contains(c.Header().replyTo, v) },
+	"subject":    func(c *candidate, v string) bool { return strings.Contains(c.Header().subject, v) },
+	"message-id": func(c *candidate, v string) bool { return strings.Contains(strings.ToLower(c.Header().MessageID), v) },
+	"tag":        func(c *candidate, v string) bool { return c.HasTag(v) },
+	"transport":  func(c *candidate, v string) bool { return c.Transport == v },
+	"addressed": func(c *candidate, v string) bool {
+		h := c.Header()
+		return slices.ContainsFunc([]string{h.to, h.from, h.cc, h.bcc, h.replyTo}, func(s string) bool { return strings.Contains(s, v) })
+	},
+}
+
+func parseTerm(word, zone string) (term, error) {
+	lower := strings.ToLower(word)
+	if t, ok := flags[lower]; ok {
+		return t, nil
+	}
+	name, value, prefixed := strings.Cut(lower, ":")
+	if name != "subject" {
+		value = normalize(value)
+	}
+	isDate := name == "before" || name == "after"
+	switch match, size := prefixes[name], parseSize(value); {
+	case !prefixed:
+	case value == "" && (match != nil || isDate):
+		return term{}, nil
+	case match != nil:
+		return term{match: func(c *candidate) bool { return match(c, value) }}, nil
+	case isDate:
+		return dateTerm(name, value, zone)
+	case name == "larger" && size > 0:
+		return term{match: func(c *candidate) bool { return c.Header().Size > size }}, nil
+	case name == "smaller" && size > 0:
+		return term{match: func(c *candidate) bool { return c.Header().Size < size }}, nil
+	}
+	text := normalize(word)
+	return term{match: func(c *candidate) bool { return c.contains(text) }, slow: true}, nil
+}
+
+func dateTerm(name, value, zone string) (term, error) {
+	t, err := ParseDate(value, zone)
+	if name == "before" {
+		return term{match: func(c *candidate) bool { return c.At.UnixMilli() <= t.UnixMilli() }}, err
+	}
+	return term{match: func(c *candidate) bool { return c.At.UnixMilli() >= t.UnixMilli() }}, err
+}
+
+var sizePattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([km])b?)?$`)
+
+// parseSize reads 2000, 2kb or 1.5m, and returns 0 for anything else.
+func parseSize(text string) int64 {
+	m := sizePattern.FindStringSubmatch(text)
+	if m == nil {
+		return 0
+	}
+	n, _ := strconv.ParseFloat(m[1], 64) // too large is infinite
+	switch m[2] {
+	case "k":
+		n *= 1 << 10
+	case "m":
+		n *= 1 << 20
+	}
+	return int64(min(n, 1<<62))
+}
+
+var (
+	dayLayouts = []string{
+		"2006-1-2", "2006/1/2", "2006.1.2", "1/2/2006", "1/2/06", "20060102", "Jan 2 2006", "January 2 2006",
+		"2 Jan 2006", "2 January 2006", "Mon 2 Jan 2006", "Mon Jan 2 2006", "2006-01", "2006/01", "2006",
+	}
+	timeLayouts = []string{"", "T15:04:05", " 15:04:05", "T15:04", " 15:04", " 3:04:05 PM", " 3:04 PM", " 3:04PM"}
+	zoneLayouts = []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " MST"}
+)
+
+// ParseDate reads a date with or without a time, or Unix time in seconds or milliseconds.
+func ParseDate(text, zone string) (time.Time, error) {
+	location := time.Local
+	if zone != "" {
+		var err error
+		if location, err = time.LoadLocation(zone); err != nil {
+			return time.Time{}, fmt.Errorf("tz=%q is no time zone such as Europe/Paris", zone)
+		}
+	}
+	text = strings.ToUpper(normalize(text))
+	switch n, err := strconv.ParseInt(text, 10, 64); {
+	case err == nil && len(text) == 10:
+		return time.Unix(n, 0), nil
+	case err == nil && len(text) == 13:
+		return time.UnixMilli(n), nil
+	}
+	for _, day := range dayLayouts {
+		for _, clock := range timeLayouts {
+			for _, offset := range zoneLayouts {
+				if t, err := time.ParseInLocation(day+clock+offset, text, location); err == nil {
+					return t, nil
+				}
+			}
+		}
+	}
+	return time.Time{}, fmt.Errorf("%q is no date such as 2025-04-30 or 2025-04-30T15:04:05Z", text)
+}
