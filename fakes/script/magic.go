@@ -57,6 +57,9 @@ func parseMagic(spec string, vocab Vocabulary) (Rule, error) {
 		}
 		r.Action.For = Duration(d)
 	}
+	if needsDuration := action.Kind == Delay || action.Kind == Greylist; needsDuration && r.Action.For == 0 {
+		return Rule{}, fmt.Errorf("%s needs a duration, as in %[1]s-2s", action.Kind)
+	}
 	return r, vocab.Validate(r)
 }
 

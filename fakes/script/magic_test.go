@@ -27,6 +27,13 @@ func TestAnAddressAsksForAFault(t *testing.T) {
 	}
 }
 
+func TestTheNameOfAKindMayHaveHyphens(t *testing.T) {
+	vocab := Vocabulary{Stages: []Stage{"stored"}, Actions: map[Kind][]Stage{"alter-no-id": {"stored"}}}
+	got, ok := ParseMagic("a+fault-stored-alter-no-id-x1@x", vocab)
+	require.True(t, ok)
+	require.Equal(t, On("stored", "alter-no-id").First(1).To("*").ID("magic:stored-alter-no-id-x1").Rule(), got)
+}
+
 func TestRulesComeBeforeAddresses(t *testing.T) {
 	e := NewEngine(1, small)
 	ev := Event{Stage: "rcpt", Recipients: []string{"a+fault-rcpt-451@x"}, Nth: 1}
