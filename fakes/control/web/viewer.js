@@ -1,0 +1,152 @@
+'use strict';
+// One message, or one attempt with the email that it stored.
+
+const MAX_TEXT = 1_000_000, MAX_LINKS = 1000, MAX_TIMELINE = 100, MAX_TIMELINE_RECIPIENTS = 10;
+const WEB_LINK = /(https?:\/\/[^\s<>"]*[^\s<>"'.,;:!?)\]])/i;
+const REMOTE_IMAGE = /(?:src|srcset|background|url)\s*[=(]\s*(?:["']|&quot;)?\s*(?:https?:)?\/\/(?!(?:127\.0\.0\.1|(?:[\w.-]+\.)?localhost)[:/])/i;
+const WIDTHS = { Phone: '375px', Tablet: '768px', Full: '100%' };
+
+/** The reader's choices, which outlast the message. */
+const preview = { width: 'Full', remoteImages: false };
+
+const notice = text => el('p', { className: 'banner warn' }, text);
+const scrolling = (...children) => el('div', { className: 'scroll' }, ...children);
+const cutNotice = text => text.length > MAX_TEXT && notice(`Only the first ${count(MAX_TEXT, 'character')} are shown. Download the email to see the rest.`);
+const linkOrText = url => /^(https?|mailto|tel):/i.test(url) ? newTab(url, url) : url;
+
+function textPane(text) {
+  const pre = el('pre', { dir: 'auto', className: 'prose' });
+  text.slice(0, MAX_TEXT).split(WEB_LINK).forEach((piece, i) => pre.append(i % 2 && i < 2 * MAX_LINKS ? newTab(piece, piece) : piece));
+  return scrolling(cutNotice(text), pre);
+}
+
+async function sourcePane(path) {
+  const source = await api(`${path}/raw`);
+  return scrolling(cutNotice(source), el('pre', {}, source.slice(0, MAX_TEXT)));
+}
+
+function htmlPane(path, message) {
+  const pane = el('div', { className: 'preview' });
+  const src = `${path}/html${preview.remoteImages ? '?images=all' : ''}`;
+  // The response's own policy sets the same sandbox: see previewPolicy in mail_html.go.
+  const frame = el('iframe', { sandbox: 'allow-popups allow-popups-to-escape-sandbox', src, title: 'The HTML of the email' });
+  const widths = Object.keys(WIDTHS).map(name => el('button', { onclick: () => setWidth(name) }, name));
+  function setWidth(name) {
+    preview.width = name;
+    frame.style.width = WIDTHS[name];
+    for (const choice of widths) choice.ariaPressed = String(choice.textContent === name);
+  }
+  function toggleImages(event) {
+    preview.remoteImages = event.target.checked;
+    pane.replaceWith(htmlPane(path, message));
+  }
+  setWidth(preview.width);
+  const images = el('label', {}, el('input', { type: 'checkbox', checked: preview.remoteImages, onchange: toggleImages }), ' Load remote images');
+  const offerImages = !message || preview.remoteImages || REMOTE_IMAGE.test(message.HTML);
+  pane.append(frame, el('div', { className: 'bar' },
+    el('span', { className: 'widths', role: 'group', ariaLabel: 'Width' }, ...widths), el('span', { className: 'grow' }, offerImages && images), newTab(src, 'Open in a tab')));
+  return pane;
+}
+
+function linksPane({ Links, Codes }) {
+  return scrolling(
+    Codes.length > 0 && fields([['Codes', Codes.join(', ')]]),
+    el('ul', { className: 'links' }, ...Links.slice(0, MAX_LINKS).map(url => el('li', {}, linkOrText(url)))));
+}
+
+function attachmentsPane(path, attachments) {
+  return scrolling(...attachments.map((file, n) => el('div', { className: 'file' },
+    newTab(`${path}/attachments/${n}`, isolated(file.name || 'attachment')), el('small', {}, `${file.type}, ${bytes(file.size)}`),
+    file.text && el('details', {}, el('summary', {}, 'Show its text'), el('pre', { dir: 'auto' }, file.text)))));
+}
+
+/** The tabs of a stored email, as [label, function that makes the pane]. */
+function emailTabs(mail, message) {
+  if (!mail) return [];
+  const path = `mails/${mail.id}`, text = mail.text || message?.Text || '';
+  const found = message ?? { Links: [], Codes: [] };
+  return [
+    mail.has_html && ['HTML', () => htmlPane(path, message)],
+    (text || !mail.has_html) && ['Text', () => textPane(text)],
+    found.Links.length + found.Codes.length > 0 && [found.Links.length ? `Links (${found.Links.length})` : 'Codes', () => linksPane(found)],
+    mail.attachments.length > 0 && [`Attachments (${mail.attachments.length})`, () => attachmentsPane(path, mail.attachments)],
+    ['Headers', () => scrolling(fields([...mail.headers, ...mail.other_headers]))],
+    ['Source', () => sourcePane(path)],
+  ].filter(Boolean);
+}
+
+function tabbed(tabs) {
+  const panel = el('div', { className: 'panel', role: 'tabpanel' });
+  const buttons = tabs.map(([label], i) => el('button', { role: 'tab', onclick: () => select(i) }, label));
+  async function select(i) {
+    buttons.forEach((tab, j) => { tab.ariaSelected = String(i === j); });
+    const pane = await Promise.resolve(tabs[i][1]()).catch(error => notice(error.message));
+    if (buttons[i].ariaSelected === 'true') panel.replaceChildren(pane);
+  }
+  select(0);
+  return [el('div', { className: 'tabs', role: 'tablist' }, ...buttons), panel];
+}
+
+const closed = () => linkTo({ message: '', row: '' });
+const toolbar = (...tools) => el('div', { className: 'bar' }, el('span', { className: 'grow' }, el('a', { className: 'back', href: closed() }, '← Back')), ...tools);
+const download = mail => mail && el('a', { className: 'button', href: `mails/${mail.id}/raw`, download: `${mail.id}.eml` }, 'Download');
+
+function summary(title, pairs, labels, problem) {
+  return el('div', { className: 'summary' }, el('h2', {}, isolated(title)), fields(pairs.filter(([, value]) => value)), labels,
+    ...(problem ? problem.split('\n').map(notice) : []));
+}
+
+async function attemptsPane(recipients, ids) {
+  const queries = recipients.slice(0, MAX_TIMELINE_RECIPIENTS).map(recipient => ledgerRows({ recipient }));
+  const [lists] = await Promise.all([Promise.all(queries), loadDuplicates()]);
+  const rows = lists.flatMap(({ rows }) => attemptsOfEmail(rows, ids).slice(-MAX_TIMELINE));
+  return scrolling(el('p', { className: 'dim' }, 'Attempts with this recipient and subject or key, oldest first.'), timeline(rows.sort((a, b) => a.id - b.id), ids));
+}
+
+/** The body of an old email may be gone while its row stays. */
+const storedEmail = row => api(`mails/${row}`).then(mail => ({ mail, problem: mail.problem }), error => ({ problem: error.message }));
+
+async function messageView(id) {
+  const message = await api(`api/v1/message/${encodeURIComponent(id)}`); // marks it read
+  const rows = message.Mailproof.Rows, { mail, problem } = await storedEmail(rows[0]);
+  const addresses = list => (list ?? []).filter(Boolean).map(({ Name, Address }) => Name && Address ? `\u2068${Name}\u2069 <${Address}>` : Address || Name).join(', ');
+  const closeAfter = (method, body) => async () => {
+    await api('api/v1/messages', method, { IDs: [message.ID], ...body });
+    location.hash = closed();
+  };
+  return [
+    toolbar(button('Mark unread', closeAfter('PUT', { Read: false })), download(mail), button('Delete', closeAfter('DELETE'))),
+    summary(subjectOf(message), [
+      ['From', addresses([message.From])], ['To', addresses(message.To)], ['Cc', addresses(message.Cc)], ['Bcc', addresses(message.Bcc)],
+      ['Reply-To', addresses(message.ReplyTo)], ['Date', `${new Date(message.Date).toLocaleString()} · ${bytes(message.Size)}`],
+    ], marks(...messageMarks(message)), problem),
+    ...tabbed([...emailTabs(mail, message), ['Attempts', () => attemptsPane([...new Set(message.Mailproof.Recipients)], rows)]]),
+  ];
+}
+
+async function attemptView(id) {
+  const isIt = row => String(row.id) === id, { q, only } = route();
+  const row = (await attemptsFor({ q, only })).rows.find(isIt);
+  if (!row) throw new Error(`Attempt ${id} is not among those listed.`);
+  const { mail, problem } = row.stored ? await storedEmail(row.id) : {};
+  const attempts = () => row.recipient ? attemptsPane([row.recipient], [row.id]) : scrolling(timeline([row], []));
+  return [
+    toolbar(download(mail)),
+    summary(attemptTitle(row), [['From', row.sender], ['To', row.recipient], ['Key', row.key]], attemptMarks(row), problem),
+    ...tabbed([['Attempts', attempts], ...emailTabs(mail, null)]),
+  ];
+}
+
+let viewing = '';
+
+/** Shows the message or attempt that the route names. */
+async function drawViewer({ message, row }) {
+  const wanted = message ? `message ${message}` : row ? `row ${row}` : '';
+  $('viewer').querySelector('.back')?.setAttribute('href', closed());
+  if (wanted === viewing) return;
+  viewing = wanted;
+  const parts = wanted ? await (message ? messageView(message) : attemptView(row)).catch(error => [toolbar(), notice(error.message)]) : [];
+  if (wanted !== viewing) return; // another one was opened meanwhile
+  $('viewer').replaceChildren(...parts);
+  $('viewer').hidden = !wanted;
+}
