@@ -151,6 +151,10 @@ sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 	@bash fakes/resendapi/sdks/run.sh
 	@bash reports/sdktable/run.sh
 
+.PHONY: inbox-examples
+inbox-examples: build ## run the pytest and Playwright tests of examples/inbox, which also test the web page
+	@examples/inbox/run.sh $(ARGS)
+
 pictures: build ## take the screenshots of docs/img/ from the demo, the fake and a chaos run (RUN=runs/latest)
 	@bash reports/pictures/run.sh "$(RUN)"
 

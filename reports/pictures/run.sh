@@ -25,9 +25,9 @@ until grep -qs '^page' "$dir/fake.log"; do
   sleep 0.2
 done
 address() { awk -v name="$1" '$1 == name {print $2}' "$dir/fake.log"; }
-printf 'Subject: Your ticket\r\n\r\nRow 7\r\n' >"$dir/ticket.eml"
 for to in bob eve+fault-dot-451-x1 ann+fault-stored-drop-x1; do
-  curl -s --retry 1 --retry-all-errors -T "$dir/ticket.eml" "smtp://$(address smtp)" --mail-from shop@shop.test --mail-rcpt "$to@shop.test"
+  printf 'From: Shop <shop@shop.test>\r\nTo: %s@shop.test\r\nSubject: Your ticket\r\n\r\nHamlet, row 7\r\n' "$to" >"$dir/ticket.eml"
+  curl -s --retry 1 --retry-all-errors -T "$dir/ticket.eml" "smtp://$(address smtp)/shop.test" --mail-from shop@shop.test --mail-rcpt "$to@shop.test"
 done
 
 node "$dir/shoot.mjs" "$chromium" "file://$dir/runs/demo/latest/careless/index.html" "file://$dir/chaos/index.html" "$(address page)"

@@ -20,7 +20,10 @@ try {
   await show(chaos, {width: 1280, height: 1200}, 'table');
   await page.screenshot({path: 'docs/img/report.png'});
 
-  await show(fake, {width: 1280, height: 560}, '::-p-text(bob@shop.test)');
+  await show(fake, {width: 1280, height: 560}, '#message-rows tr');
+  await page.click('#message-rows tr');
+  await page.locator('::-p-aria(Attempts[role="tab"])').click();
+  await page.waitForSelector('.timeline');
   await page.screenshot({path: 'docs/img/fake.png'});
 } finally {
   await browser.close();

@@ -1,0 +1,130 @@
+// Tests of mailproof's own web page. run.sh starts the inbox.
+import { createServer } from 'node:http';
+import { expect, test as base } from '@playwright/test';
+import nodemailer from 'nodemailer';
+
+const inbox = `${process.env.INBOX_URL ?? 'http://127.0.0.1:8025'}/`;
+const smtp = nodemailer.createTransport({ host: '127.0.0.1', port: Number(process.env.SMTP_PORT ?? 1025), ignoreTLS: true });
+const send = mail => smtp.sendMail({ from: 'Shop <shop@shop.test>', to: 'ann@shop.test', subject: 'Hello', ...mail });
+
+const test = base.extend({
+  page: async ({ page, request }, use) => {
+    await expect(await request.post(`${inbox}reset`, { data: { rules: true } })).toBeOK();
+    const errors = [];
+    page.on('pageerror', error => errors.push(error.message));
+    await use(page);
+    expect(errors).toEqual([]);
+  },
+  // A web server that records what the browser requests.
+  site: async ({}, use) => {
+    const paths = [];
+    const server = createServer((request, response) => {
+      paths.push(request.url);
+      response.setHeader('Content-Type', 'text/html');
+      response.end('<script>document.title = `opener: ${window.opener}`</script>');
+    });
+    await new Promise(resolve => server.listen(0, '127.0.0.1', resolve));
+    await use({ url: `http://127.0.0.1:${server.address().port}`, paths });
+    server.close();
+  },
+});
+
+const rows = page => page.locator('.list:visible tbody tr');
+const viewer = page => page.getByRole('article');
+const overflows = page => page.evaluate(() =>
+  [document.documentElement, ...document.querySelectorAll('.list, #viewer, .summary, #faults')].some(e => e.scrollWidth > e.clientWidth));
+
+test('search, open, follow a link, delete', async ({ page, site }) => {
+  await send({ subject: 'Invoice', cc: 'bob@shop.test', bcc: 'eve@shop.test', text: 'Total: 5' });
+  await page.goto(inbox);
+  await expect(rows(page)).toHaveText([/Shop.*ann@shop.test.*bob@shop.test.*eve@shop.test.*Invoice.*Total: 5/]);
+  await send({ subject: 'Welcome', html: `<img src="${site.url}/logo"><a href="${site.url}/confirm?a=1&amp;b=2" target="_self">Confirm</a> your account` });
+  await expect(rows(page)).toHaveText([/Welcome/, /Invoice/]);
+  await expect(page).toHaveTitle(/^\(2\)/);
+
+  await page.getByLabel('Search').fill('to:ann account');
+  await expect(rows(page)).toHaveText([/Welcome/]);
+  await rows(page).click();
+  await expect(page).toHaveTitle(/^\(1\)/);
+  const opened = page.context().waitForEvent('page');
+  await page.frameLocator('iframe').getByText('Confirm').click();
+  await expect(await opened).toHaveURL(`${site.url}/confirm?a=1&b=2`);
+  await expect(await opened).toHaveTitle('opener: null'); // the application's own scripts do run
+  expect(site.paths).toContain('/logo');
+
+  await page.reload();
+  await viewer(page).getByRole('button', { name: 'Delete' }).click();
+  await expect(page.getByText('No message matches')).toBeVisible();
+  await page.getByLabel('Search').fill('');
+  await expect(rows(page)).toHaveText([/Invoice/]);
+});
+
+test('an email runs no script, and its text stays text', async ({ page, site }) => {
+  const code = `document.body.append('script ran')`, tag = `<img src=x onerror="${code}">`;
+  await send({
+    from: { name: tag, address: 'shop@shop.test' }, subject: tag, text: tag, attachments: [{ filename: tag, content: tag }],
+    html: `<meta http-equiv="refresh" content="0; url=${site.url}/refresh"><body><script>${code}</script>${tag}<script src="${site.url}/script"></script>
+      <iframe src="${site.url}/frame"></iframe><a href="javascript:${code}">Link</a><form action="${site.url}/form"><button>Submit</button></form>`,
+  });
+  await page.goto(inbox);
+  await rows(page).click();
+  await expect(viewer(page).getByRole('heading')).toHaveText(tag);
+
+  const alone = await page.context().newPage(); // without the frame's sandbox attribute
+  await alone.goto(await page.locator('iframe').evaluate(frame => frame.src));
+  for (const email of [alone, page.frameLocator('iframe')]) {
+    await email.getByText('Link').click();
+    await email.getByText('Submit').click({ noWaitAfter: true });
+    expect(await email.locator('body').innerText()).not.toContain('script ran');
+  }
+  for (const name of ['Text', 'Attachments', 'Headers']) {
+    await page.getByRole('tab', { name }).click();
+    await expect(page.getByRole('tabpanel')).toContainText('<img src=x');
+    await expect(page.locator('img')).toHaveCount(0);
+  }
+  expect(site.paths).toEqual([]);
+});
+
+test('two password resets are two emails, and a retry is a duplicate', async ({ page }) => {
+  for (const token of [1, 2]) await send({ subject: 'Reset', text: `http://shop.test/reset/${token}` });
+  const ticket = { to: 'bob+fault-stored-drop-x1@shop.test', subject: 'Ticket', text: 'Row 7' };
+  await expect(send(ticket)).rejects.toThrow();
+  await send(ticket);
+
+  await page.goto(inbox);
+  await expect(rows(page)).toHaveCount(4);
+  await expect(rows(page).filter({ hasText: 'duplicate' })).toHaveText([/Ticket/]);
+  await rows(page).first().click();
+  await page.getByRole('tab', { name: 'Attempts' }).click();
+  await expect(viewer(page).getByRole('listitem')).toHaveText([/stored:drop.*no reply/, /duplicate/]);
+
+  await page.getByRole('link', { name: /^Attempts/ }).click();
+  await expect(page.getByRole('link', { name: '1 Duplicates' })).toBeVisible();
+  await expect(rows(page).filter({ hasText: 'duplicate' })).toHaveText([/Ticket/]);
+  await page.goto(`${inbox}?row=2`);
+  await page.getByRole('tab', { name: 'Text' }).click();
+  await expect(viewer(page).getByRole('link', { name: 'reset/2' })).toHaveAttribute('target', '_blank');
+});
+
+test('on a phone, add a rule, release its hold and read the email', async ({ page }) => {
+  await page.setViewportSize({ width: 400, height: 800 });
+  await page.goto(`${inbox}#view=faults`);
+  await page.getByRole('button', { name: 'hold before the store' }).first().click();
+  await page.getByRole('button', { name: 'Add rule' }).click();
+  await expect(page.locator('#rules')).toContainText('dot: hold');
+  const to = `${'a'.repeat(60)}@shop.test`, sent = send({ to, subject: 'W'.repeat(300), text: 'W'.repeat(300) });
+  await page.getByRole('button', { name: 'Release', exact: true }).click();
+  await sent;
+  expect(await overflows(page)).toBe(false);
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await expect(page.locator('#rules')).toBeEmpty();
+
+  await page.getByRole('link', { name: /^Messages/ }).click();
+  await expect(rows(page)).toContainText(to);
+  expect(await overflows(page)).toBe(false);
+  await rows(page).click();
+  await expect(page.getByRole('tabpanel')).toContainText('WWW');
+  expect(await overflows(page)).toBe(false);
+  await page.getByRole('link', { name: 'Back' }).click();
+  await expect(rows(page)).toBeVisible();
+});
