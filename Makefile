@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -146,6 +146,9 @@ postfix: ## compare the SMTP fake's replies with those of Postfix (Debian, as ro
 bench-inbox: ## measure "mailproof inbox" beside Mailpit (MAILPIT=path, ARGS='-emails 5000')
 	@$(GO) build -o $(BIN)/ ./cmd/mailproof
 	@$(GO) run ./fakes/internal/inbox/bench -mailproof $(BIN)/mailproof -mailpit $(or $(MAILPIT),mailpit) $(ARGS)
+
+mailpit: ## compare the fakes with the real Mailpit, and run its clients against them
+	@bash fakes/internal/mailpit/mailpit.sh $(ARGS)
 
 sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 	@bash fakes/resendapi/sdks/run.sh

@@ -156,6 +156,7 @@ func (in *Inbox) api(opt Options) control.API {
 	api.Name, api.Engine, api.Stages = "inbox", in.state.Engine, nil
 	api.Facts, api.Extra = maps.Clone(in.Addrs), map[string]http.HandlerFunc{}
 	api.Facts["address"] = in.Addrs["smtp"]
+	api.Origins = opt.Origins
 	for _, part := range parts[1:] {
 		maps.Copy(api.Extra, part.Extra)
 		if part.Name == providers.SendGrid { // its presets are those that all providers have in common

@@ -1,0 +1,102 @@
+package mailbox
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/ledger"
+)
+
+type store struct {
+	*Box
+	mails map[int64][]byte
+	reads int
+}
+
+func newStore(keep ledger.Retention) *store {
+	s, l := &store{mails: map[int64][]byte{}}, ledger.New()
+	l.Retention = keep
+	s.Box = New(l, func(row int64) ([]byte, bool) {
+		s.reads++
+		raw, ok := s.mails[row]
+		return raw, ok
+	})
+	return s
+}
+
+func (s *store) add(to, raw string) {
+	row := s.ledger.Begin(ledger.Attempt{Transport: "smtp", Sender: "shop@x", Recipient: to, Subject: "Hello"})
+	row.Store("", 1)
+	s.mails[row.ID()] = []byte(raw)
+	s.ledger.AddMessage([]*ledger.Row{row}, int64(len(raw)), func() { delete(s.mails, row.ID()) })
+	row.Finish(2, nil)
+}
+
+func query(t testing.TB, search string) Query {
+	q, err := ParseQuery(search, "")
+	require.NoError(t, err)
+	return q
+}
+
+func TestTheViewFollowsALedgerThatDrops(t *testing.T) {
+	s := newStore(ledger.Retention{Messages: 3})
+	for i := range 20 {
+		s.add(fmt.Sprint(i, "@x"), "\r\ntext")
+		require.Len(t, s.Search(query(t, "text")), min(i+1, 3))
+	}
+	require.Len(t, s.similar, 3)
+	require.Empty(t, s.Get(s.PublicID(17)))
+	require.Len(t, s.Get(s.PublicID(18)), 1)
+}
+
+func TestOnlyTheNewestMessagesKeepTheirText(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	for range 10 {
+		s.add("ann@x", "\r\n"+strings.Repeat("word ", 200))
+	}
+	require.Len(t, s.All(), 10)
+	require.Zero(t, s.reads)
+	require.Len(t, s.search(query(t, "word"), 3500), 10)
+	s.reads = 0
+	require.Len(t, s.search(query(t, "bcc:ann word"), 3500), 10)
+	require.Equal(t, 7, s.reads)
+}
+
+func TestAMessageWithoutItsContentStaysListed(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", "\r\none")
+	s.add("ann@x", "\r\ntwo")
+	clear(s.mails)
+	found := s.Search(query(t, "to:ann subject:hello"))
+	require.Len(t, found, 2)
+	require.Contains(t, found[0].Summary().Problem, "dropped")
+	require.Equal(t, 1, found[0].Copy())
+}
+
+func TestSearchHasNoWildcardsAndIgnoresAnyCase(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", "Subject: Ärger a-b\r\n\r\n100 percent")
+	for search, want := range map[string]int{"subject:ärger": 1, "subject:a_b": 0, "100%": 0, "after:1600000000": 1, "before:2020-01-01T10:00:00Z": 0, `before:"Mar 4, 2020"`: 0} {
+		require.Len(t, s.Search(query(t, search)), want, search)
+	}
+}
+
+func FuzzAnyEmailAndSearch(f *testing.F) {
+	f.Add("Content-Type: multipart/mixed\r\n\r\nno boundary", "boundary")
+	f.Add("no header at all", `-"a b" larger:1k`)
+	f.Add(strings.Repeat("Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n", 200), "has:inline")
+	f.Add("Content-Type: text/html\r\nTo: <<\r\n\r\n"+strings.Repeat("<div>é", 2000), "İ:İ")
+	f.Fuzz(func(t *testing.T, raw, search string) {
+		s := newStore(ledger.Retention{})
+		s.add("ann@x", raw)
+		if q, err := ParseQuery(search, ""); err == nil {
+			s.Search(q)
+		}
+		m := s.All()[0]
+		require.True(t, strings.HasSuffix(string(m.Content().Raw), raw))
+		require.LessOrEqual(t, len(m.Summary().Snippet), maxSnippet+len("..."))
+	})
+}

@@ -1,0 +1,3 @@
+package mailpit
+
+type Row = row
