@@ -354,3 +354,29 @@ func TestEachEmailOfAConnectionHasItsOwnDrawAtMail(t *testing.T) {
 	require.Len(t, outcomes, 2)
 	require.NoError(t, c.Quit())
 }
+
+func TestOneSearchFindsTheKeptMessagesOfEveryTransport(t *testing.T) {
+	in := start(t, Options{MaxMessages: 7})
+	for _, transport := range append([]string{"smtp", "resend", "smtp"}, Providers()...) {
+		require.Empty(t, send(t, in, transport, "ann@shop.test", "hi"))
+	}
+	for query, want := range map[string]int{"hello": 7, "to:ann@shop.test": 6, "to:14155550123": 1} {
+		var found struct{ Messages []any }
+		_, text := request(t, "GET", in.URL+"/api/v1/search?query="+query, "")
+		require.NoError(t, json.Unmarshal([]byte(text), &found))
+		require.Len(t, found.Messages, want, query)
+	}
+}
+
+func TestOnlyTheNamedOriginsMayCallMailpitsAPI(t *testing.T) {
+	in := start(t, Options{}, "MP_API_CORS=a.test, b.test")
+	for origin, want := range map[string]int{"http://b.test": http.StatusOK, "http://c.test": http.StatusForbidden} {
+		req, err := http.NewRequest("GET", in.URL+"/api/v1/messages", nil)
+		require.NoError(t, err)
+		req.Header.Set("Origin", origin)
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, want, resp.StatusCode, origin)
+	}
+}
