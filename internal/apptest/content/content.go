@@ -1,4 +1,5 @@
-// Package content reduces a decoded email to its links, codes, words and files. It judges nothing.
+// Package content reduces a decoded email to its links, codes, words and files, and compares such emails: what those
+// of one template have in common, and who gets which value. It knows no faults, and makes no findings.
 package content
 
 import (
@@ -32,3 +33,20 @@ func IsToken(value string) bool {
 
 // HasDigit reports whether a value has one of 0 to 9.
 func HasDigit(value string) bool { return strings.ContainsAny(value, "0123456789") }
+
+var (
+	// Scripts without spaces put a code directly beside their own letters.
+	asciiWord = regexp.MustCompile(`[!-~]+`)
+	calendar  = regexp.MustCompile(`^\W*(?:(?:Mon|Tues?|Wed(?:nes)?|Thu(?:rs)?|Fri|Sat(?:ur)?|Sun)(?:day)?|Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|` +
+		`Apr(?:il)?|May|June?|July?|Aug(?:ust)?|Sep(?:t|tember)?|Oct(?:ober)?|Nov(?:ember)?|Dec(?:ember)?|AM|PM)\W*$`)
+)
+
+// Shape replaces the words that may differ in another run by #: numbers, codes, addresses, dates.
+func Shape(text string) string {
+	return asciiWord.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), func(w string) string {
+		if strings.ContainsAny(w, "0123456789@") || calendar.MatchString(w) {
+			return "#"
+		}
+		return w
+	})
+}

@@ -87,11 +87,22 @@ const (
 	number   = `\p{Nd}{1,12}(?:[.,'٫٬]\p{Nd}{1,3}|[ \x{a0}\x{202f}]\d{3}\b){0,5}`
 )
 
-var amount = regexp.MustCompile(currency + `[\s\p{Zs}]{0,3}` + number + `|` + number + `[\s\p{Zs}]{0,3}` + currency)
+// amountForms has the closest bond first: a currency may stand between its amount and another number.
+var amountForms = []*regexp.Regexp{
+	regexp.MustCompile(`\p{Sc}` + number),
+	regexp.MustCompile(currency + `\p{Zs}[\d,.']{1,15}[.,]\d\d(?:\.?\s|$)`),
+	regexp.MustCompile(number + `\p{Zs}?` + currency),
+	regexp.MustCompile(currency + `\p{Zs}?` + number),
+}
 
 func amounts(text string) (all []string) {
-	for _, found := range amount.FindAllString(text, maxAmounts) {
-		all = append(all, strings.Clone(strings.Join(strings.Fields(found), " ")))
+	for _, form := range amountForms {
+		text = form.ReplaceAllStringFunc(text, func(found string) string {
+			if len(all) < maxAmounts {
+				all = append(all, strings.Clone(strings.TrimRight(found, ". \r\n")))
+			}
+			return "\n"
+		})
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package content
 
 import (
+	"html"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,7 +35,7 @@ var (
 	oneBlock = regexp.MustCompile(`(?is)^\s*<(?:` + elements + `)[\s>].*</(?:` + elements + `)>\s*$`)
 
 	quotedInText = regexp.MustCompile("(?s)```.*?```|`[^`\n]+`")
-	quotedInHTML = regexp.MustCompile(`(?is)<code[\s>].*?</code>`)
+	quotedInHTML = regexp.MustCompile(`(?is)<code\b[^>]*>(.*?)</code>`)
 
 	syntax = regexp.MustCompile(strings.Join([]string{
 		`\{\{\{?-?\s*[#/.$]?[\pL_][^{}\n]{0,80}\}\}`,            // Handlebars, Jinja, Liquid, Blade, Go
@@ -57,7 +58,13 @@ var (
 
 func flawsOf(m decode.Message) Flaws {
 	plain := m.Text[:min(len(m.Text), maxSearched)]
-	m.Text, m.HTML = quotedInText.ReplaceAllString(plain, " "), quotedInHTML.ReplaceAllString(m.HTML[:min(len(m.HTML), maxSearched)], " ")
+	page := m.HTML[:min(len(m.HTML), maxSearched)]
+	for _, quoted := range quotedInHTML.FindAllStringSubmatch(page, 20) { // the text has the same code, without a mark
+		if code := html.UnescapeString(quoted[1]); strings.ContainsAny(code, "{<%") {
+			plain = strings.ReplaceAll(plain, code, " ")
+		}
+	}
+	m.Text, m.HTML = quotedInText.ReplaceAllString(plain, " "), quotedInHTML.ReplaceAllString(page, " ")
 	subject, _, visible := m.Prose()
 	f := Flaws{Garbled: garbled(subject + "\n" + m.Text + "\n" + visible)}
 	if m.Header.Get(templateHeaders[0]) == "" { // or else the text is the data of a template

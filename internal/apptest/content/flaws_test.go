@@ -54,6 +54,7 @@ func TestCorrectEmailsHaveNoFlaw(t *testing.T) {
 		asText + "Use `{{ name }}` or\n```\n<p>a</p><p>b</p>\n```", asHTML + "Use <code>${HOME}</code>",
 		asHTML + "<style>@media x{a{color:red}}</style><!-- {{ note }} --><p>Ann wrote: &lt;b&gt;hi&lt;/b&gt;</p>",
 		"Content-Type: multipart/alternative; boundary=b\n\n--b\n\n<p>Hi</p>\n--b\n" + asHTML + "<p>Hi</p>\n--b--\n",
+		"Content-Type: multipart/alternative; boundary=b\n\n--b\n\nPut {{ a }}\n--b\n" + asHTML + "Put <code>{{ a }}</code>\n--b--\n",
 		asText + `GET /users/{id} gives {"a":{"b":1}}; 20% off, %20 indirim, 5 %d'acompte, https://x.test/%s%d0`,
 		asText + "{{{ pm:unsubscribe }}} {{amazonSESUnsubscribeUrl}} {{{RESEND_UNSUBSCRIBE_URL}}} %recipient.name% *|UNSUB|* <%asm_group_unsubscribe_url%>",
 		asHTML + `<a href="{{unsubscribe}}">Stop</a>`, "X-MC-MergeVars: {}\n\nHi {{name}}", "X-Mailproof-Template: a\n\n" + `{"body":"<p>{{a}}</p><p>b</p>"}`,

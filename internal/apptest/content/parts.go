@@ -2,6 +2,7 @@ package content
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"path"
 	"regexp"
@@ -18,7 +19,6 @@ const (
 	InFileName      // which stays when a file is rendered again
 	InLink
 	InText
-	InEnvelope
 )
 
 // Slot is the place of a part. It is the same in all emails that one template makes.
@@ -64,6 +64,13 @@ func (f File) Slot() Slot {
 		return Slot{InFile, ext}
 	}
 	return Slot{InFile, f.Type}
+}
+
+// FilesIn are those of a slot, the largest first.
+func (e *Email) FilesIn(slot Slot) []File {
+	files := slices.DeleteFunc(slices.Clone(e.Files), func(f File) bool { return f.Slot() != slot })
+	slices.SortStableFunc(files, func(a, b File) int { return b.Size - a.Size })
+	return files
 }
 
 // Words lists those of the subject and both bodies.
@@ -114,7 +121,7 @@ func linkParts(link string) (parts []Part) {
 		if plain, err := url.PathUnescape(value); err == nil {
 			value = plain
 		}
-		parts = append(parts, Part{Slot: Slot{InLink, name}, Value: value, Label: label, Link: link})
+		parts = append(parts, Part{Slot: Slot{InLink, name}, Value: short(value), Label: label, Link: link})
 	}
 	host, name := origin.FindStringSubmatch(link), ""
 	if add("", "", host[1]); host[0] != "" && Blank(host[1]) {
@@ -141,4 +148,49 @@ func linkParts(link string) (parts []Part) {
 		}
 	}
 	return parts
+}
+
+// Counting cannot tell a token from the id of a batch that had one email without a fault, nor a shared
+// secret from a coupon. What the email calls them can.
+var (
+	technical = regexp.MustCompile(`(?i)(?:\b|_)(?:utm_\w+|(?:batch|run|trace|worker|process|pid|host|server|instance|build|version|campaign|mailing|error|attempt)(?:e?s|_?id)?)(?:\b|_)`)
+	access    = regexp.MustCompile(`(?i)reset|verif|confirm(?:\b|_|ation_token)|activat|magic|log-?in|sign.?in|password|one-time|\botp\b`)
+	tokenKey  = regexp.MustCompile(`(?i)\?(?:\w*token|key|code|secret|t)$`)
+)
+
+// Incidental reports whether a value says when or by what an email was sent, not to whom.
+func (p Part) Incidental() bool {
+	label := p.Label
+	if p.Type == InLink {
+		label = label[strings.LastIndexAny(label, "/?")+1:]
+	}
+	return Blank(p.Value) || p.Type != InFile && IsTime(p.Value) || technical.MatchString(label)
+}
+
+// Technical reports whether a slot is for tracking or debugging.
+func (s Slot) Technical() bool { return technical.MatchString(s.Name) }
+
+// InPath reports whether a value is a segment of a link's path.
+func (p Part) InPath() bool {
+	return p.Type == InLink && p.Name != "" && !strings.Contains(p.Label, "?")
+}
+
+// Credential reports whether the email says that a value gives access to an account.
+func (p Part) Credential() bool {
+	return access.MatchString(p.Label) && (p.Code || p.InPath() || tokenKey.MatchString(p.Label))
+}
+
+// Describe names a part in a sentence.
+func (p Part) Describe() string {
+	switch {
+	case p.Type == InFile, p.Type == InFileName:
+		return "the attachment " + p.Label
+	case p.Type == InLink && len(p.Link) > 120:
+		return fmt.Sprintf("the link %.120s…", p.Link)
+	case p.Type == InLink:
+		return "the link " + p.Link
+	case p.Code:
+		return "the code " + p.Value
+	}
+	return fmt.Sprintf("%q", strings.TrimSpace(p.Label+" "+p.Value))
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"mailproof/harness/targets/application"
@@ -48,6 +49,7 @@ type Model struct {
 	Texts texts
 	// FaultFreeRuns are those without a fault, with their reminders.
 	FaultFreeRuns []*Record
+	UsualContent  func() *UsualContent
 	// Uneven are the emails that only one of the runs had.
 	Uneven [2][]Promise
 
@@ -87,7 +89,7 @@ func ModelOf(l record.Learned) *Model {
 		Usual: map[string][]Promise{}, typical: 1,
 		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}
-	m.FaultFreeRuns = RecordsOf(l.Runs)
+	m.FaultFreeRuns, m.UsualContent = RecordsOf(l.Runs), sync.OnceValue(m.learnContent)
 	if len(l.Runs) == 0 {
 		return m
 	}

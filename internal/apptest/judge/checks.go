@@ -21,6 +21,7 @@ var checks = []check{
 	checkDelays,
 	checkTexts,
 	checkContent,
+	checkRecipients,
 	checkReminders,
 	checkChanged,
 	checkUnexpected,

@@ -9,7 +9,7 @@ import (
 	"mailproof/reports"
 )
 
-// withReminders is the tally of the whole run: one without a fault is judged without what moving the clock caused.
+// withReminders is the whole run: one without a fault is judged without what moving the clock caused.
 func withReminders(r *facts.Run) *facts.Run {
 	for _, whole := range r.FaultFreeRuns {
 		if r.FaultFree() && whole.Fault == r.Fault && len(whole.Rows) > len(r.Rows) {
@@ -19,72 +19,103 @@ func withReminders(r *facts.Run) *facts.Run {
 	return r
 }
 
-func reads(r *facts.Run, address string) bool {
-	return len(r.Promises[address]) > 0 || r.GetsOwnEmails(address)
-}
-
-// byTemplate groups the messages whose content can be judged.
-func byTemplate(r *facts.Run) (order []*template, groups map[*template][]*message) {
-	groups = map[*template][]*message{}
-	templates := learnTemplates(r.Model)
-	for _, s := range messages(r.Record, r.Emails, func(address string) bool { return reads(r, address) }) {
-		usual := templateOf(r.Model, templates, s.of.Shape)
-		cancel, cancelled := r.CancelOf(s.of.Recipient)
-		switch {
-		case usual == nil, slices.Contains(r.Unexpected, s.of), r.Emptied(s.of):
-		case cancelled && s.row.From > cancel.From: // a notice may have the subject of the order's email
-		case (slices.Contains(r.Others, s.of) || r.IsReminder(s.row) && unexplored(r, s.row)) && usual.newWords(s) > 0: // of another kind
-		default:
-			if usual.read(s, r.Model); groups[usual] == nil {
-				order = append(order, usual)
-			}
-			groups[usual] = append(groups[usual], s)
-		}
-	}
-	return order, groups
-}
-
-// checkContent compares each email with those of its kind without a fault. An email has one finding at most.
+// checkContent looks into each email that arrived. An email has one finding at most.
 func checkContent(r *facts.Run) (all []finding) {
 	r = withReminders(r)
-	order, groups := byTemplate(r)
+	messages := r.Messages()
+	read := slices.DeleteFunc(slices.Clone(messages), func(s *facts.Message) bool { return !r.HasOwnEmails(s.Recipient) })
+	var contents []*content.Message
+	for _, s := range read {
+		contents = append(contents, s.Message)
+	}
+	held, retries, piled := content.HoldersOf(contents, content.Anywhere), retriesOf(r, read), content.PiledFiles(contents)
 	reported := map[*facts.Email]bool{}
-	for _, usual := range order {
-		leaks := leaks(r, usual, groups[usual])
-		for _, s := range groups[usual] {
-			c, found := leaks[s]
-			if !found {
-				c = usual.damage(s)
-				found = c.id != "" && !inPieces(r, usual, s, groups[usual])
-			}
-			if found && !reported[s.of] {
-				attempts := attemptsOf(r, s)
-				if len(attempts) > 1 {
-					c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a facts.Attempt) bool { return a.ID == s.row.ID }), c.detail)
-				}
-				f := newFinding(r, unwanted, c, reports.MailUnexpected, s.of.Recipient, s.of.Subject, attempts)
-				f.about, reported[s.of] = s.of, true
-				all = append(all, f)
+	for _, s := range messages {
+		if s.Of == nil || among(r.Unexpected, s.Attempt) || r.Emptied(s.Of) { // other checks report these
+			continue
+		}
+		var found []finding
+		if r.HasOwnEmails(s.Recipient) {
+			found = slices.Concat(leaksOf(r, s, held, piled[s.Message]), damageOf(r, s, messages), changeOf(r, retries[s]))
+		}
+		for _, f := range append(found, flawsOf(r, s)...) {
+			switch {
+			case f.id == "":
+			case f.exemption != "":
+				all = append(all, finding{exemption: f.exemption})
+			case !reported[s.Of]:
+				all, reported[s.Of] = append(all, findingInMessage(r, s, f.cause)), true
 			}
 		}
 	}
 	return all
 }
 
-// inPieces reports whether a message is one piece of a digest: another piece lacks something else.
-func inPieces(r *facts.Run, usual *template, s *message, group []*message) bool {
-	return slices.ContainsFunc(group, func(o *message) bool {
-		return o.of.Recipient == s.of.Recipient && o.of != s.of && (slices.Contains(r.Others, o.of) || slices.Contains(r.Others, s.of)) && usual.damage(o).id != ""
-	})
+func among(emails []*facts.Email, a facts.Attempt) bool {
+	return slices.ContainsFunc(emails, func(e *facts.Email) bool { return hasAttempt(e.Copies, a) })
 }
 
-func attemptsOf(r *facts.Run, s *message) []facts.Attempt {
+func hasAttempt(all []facts.Attempt, a facts.Attempt) bool {
+	return slices.ContainsFunc(all, func(b facts.Attempt) bool { return a.ID == b.ID })
+}
+
+// deliveryOf is the promise that a message keeps, if any.
+func deliveryOf(r *facts.Run, s *facts.Message) (facts.Delivery, bool) {
 	for _, d := range r.Deliveries {
-		if d.Email != nil && slices.ContainsFunc(d.Copies, func(a facts.Attempt) bool { return a.ID == s.row.ID }) {
-			return r.AttemptsOf(d)
+		if d.Email != nil && hasAttempt(d.Copies, s.Attempt) {
+			return d, true
 		}
 	}
-	return s.of.Copies
+	return facts.Delivery{}, false
+}
+
+func findingInMessage(r *facts.Run, s *facts.Message, c cause) finding {
+	attempts := s.Of.Copies
+	if d, promised := deliveryOf(r, s); promised {
+		attempts = r.AttemptsOf(d)
+	}
+	if len(attempts) > 1 {
+		c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a facts.Attempt) bool { return a.ID == s.Attempt.ID }), c.detail)
+	}
+	f := newFinding(r, unwanted, c, reports.MailUnexpected, s.Recipient, s.Of.Subject, attempts)
+	f.about = s.Of
+	return f
+}
+
+// flaw is one kind of mistake that needs no comparison.
+type flaw struct {
+	cause
+	excerpt func(content.Flaws) string
+	in      *facts.Message
+}
+
+var flaws = []flaw{
+	{cause: because(htmlAsText, "it shows HTML as text", "Send HTML as text/html, keep that type when the email is queued, and escape it only once."),
+		excerpt: func(f content.Flaws) string { return f.Markup }},
+	{cause: because(unfilledTemplate, "it has template syntax", "Render the subject and each body with their data before the email is sent."),
+		excerpt: func(f content.Flaws) string { return f.Template }},
+	{cause: because(garbledText, "it has garbled characters", "Read, store and send the text as UTF-8, and name that charset in Content-Type."),
+		excerpt: func(f content.Flaws) string { return f.Garbled }},
+}
+
+var flawExemptions = exemptions[flaw]{
+	// An alert may quote a traceback or a template.
+	{"alert-to-staff", func(r *facts.Run, f flaw) bool { return !r.FaultFree() && !r.HasOwnEmails(f.in.Recipient) }},
+	// Those runs report it, so that one entry of the baseline accepts it.
+	{"flawed-without-a-fault", func(r *facts.Run, f flaw) bool {
+		flawed := func(s *content.Message) bool { return f.excerpt(s.Flaws) != "" }
+		return !r.FaultFree() && f.in.Template != nil && slices.ContainsFunc(f.in.Template.Samples, flawed)
+	}},
+}
+
+func flawsOf(r *facts.Run, s *facts.Message) (all []finding) {
+	for _, f := range flaws {
+		if f.in = s; f.excerpt(s.Flaws) != "" {
+			f.detail += fmt.Sprintf(": %q", f.excerpt(s.Flaws))
+			all = append(all, finding{cause: f.cause, exemption: flawExemptions.find(r, f)})
+		}
+	}
+	return all
 }
 
 // contentNotes name the copies that differ in a link or code, and what was not checked.
@@ -97,7 +128,7 @@ func contentNotes(r *facts.Run) (notes []string) {
 			continue
 		}
 		for _, a := range d.Copies[1:] {
-			if change := changedSecret(first, r.Contents[a.ID].Parts); change != "" {
+			if change := content.ReplacedSecret(first, r.Contents[a.ID].Parts); change != "" {
 				if differ++; example == "" {
 					example = d.Promise.Recipient + " got " + change
 				}
@@ -108,7 +139,7 @@ func contentNotes(r *facts.Run) (notes []string) {
 	if differ > 0 {
 		notes = append(notes, fmt.Sprintf("The copies of %s differ in a link or code: %s. If only the last one works, create it once, with the order.", Emails(differ), example))
 	}
-	if unread > 0 && len(learnTemplates(r.Model)) > 0 {
+	if unread > 0 && len(r.UsualContent().Templates) > 0 {
 		notes = append(notes, fmt.Sprintf("The content of %s was not checked: the run had too many, or too large ones.", Emails(unread)))
 	}
 	return append(notes, reminderNotes(r)...)
@@ -123,7 +154,7 @@ func sentTwiceNote(m *facts.Model) string {
 				if next.Email.Recipient != d.Email.Recipient || d.Content.Parts == nil {
 					break
 				}
-				if change := changedSecret(d.Content.Parts, next.Content.Parts); change != "" && next.Email.Subject == d.Email.Subject {
+				if change := content.ReplacedSecret(d.Content.Parts, next.Content.Parts); change != "" && next.Email.Subject == d.Email.Subject {
 					return fmt.Sprintf("Without any fault, %s gets %q twice: with %s. Both count as expected; if one is meant, it is a duplicate, and the first may no longer work.",
 						d.Email.Recipient, d.Email.Subject, change)
 				}
@@ -134,27 +165,11 @@ func sentTwiceNote(m *facts.Model) string {
 }
 
 func reminderNotes(r *facts.Run) (notes []string) {
-	if _, explained := doubledReminders(r); explained > 0 {
+	noted := reminderExemptions[len(reminderExemptions)-1].name
+	if explained := len(slices.DeleteFunc(repeatedReminders(r), func(f finding) bool { return f.exemption != noted })); explained > 0 {
 		notes = append(notes, fmt.Sprintf("%s came several times after one step of the clock. The step may have skipped several due times, so this is no finding.", Emails(explained)))
 	}
 	return notes
-}
-
-// changedSecret shows a link or code that a second copy has replaced, "" if there is none.
-func changedSecret(first, second *content.Email) string {
-	if second == nil {
-		return ""
-	}
-	only := func(a, b *content.Email) []content.Part {
-		theirs := b.Parts(nil)
-		return slices.DeleteFunc(a.Parts(nil), func(p content.Part) bool {
-			return !p.Code && (p.Type != content.InLink || p.Name == "") || incidental(p) || slices.ContainsFunc(theirs, func(q content.Part) bool { return p.Value == q.Value })
-		})
-	}
-	if was, is := only(first, second), only(second, first); len(was) > 0 && len(is) > 0 {
-		return showPart(was[0]) + ", then " + showPart(is[0])
-	}
-	return ""
 }
 
 // contentUnchecked is the note for the records of a release that kept no content.
@@ -167,20 +182,4 @@ func contentUnchecked(l Learned) []string {
 		}
 	}
 	return []string{"Content was not checked: these records hold no links, codes or attachments. Run the test again to check them."}
-}
-
-func showPart(p content.Part) string {
-	switch {
-	case p.Type == content.InFile, p.Type == content.InFileName:
-		return "the attachment " + p.Label
-	case p.Type == content.InLink && len(p.Link) > 120:
-		return fmt.Sprintf("the link %.120s…", p.Link)
-	case p.Type == content.InLink:
-		return "the link " + p.Link
-	case p.Code:
-		return "the code " + p.Value
-	case p.Label == "":
-		return fmt.Sprintf("%q", p.Value)
-	}
-	return fmt.Sprintf("%q", p.Label+" "+p.Value)
 }

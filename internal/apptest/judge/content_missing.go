@@ -18,143 +18,151 @@ const (
 		"If a value cannot be loaded, fail the attempt."
 )
 
-// essentials are the slots that each of some samples has filled.
-type essentials struct {
-	samples []*message
-	slots   []content.Slot
+// damage is something that a message lacks, although it always has it without a fault.
+type damage struct {
+	cause
+	*facts.Message
+	inText bool
+	all    []*facts.Message // of the run
 }
 
-func essentialsOf(samples []*message) *essentials {
-	e, tried := &essentials{samples: samples}, map[content.Slot]bool{}
-	for _, s := range samples {
-		for _, p := range s.parts {
-			if tried[p.Slot] || content.Blank(p.Value) || p.Type == content.InEnvelope || p.Type == content.InFileName {
-				continue
-			}
-			if tried[p.Slot] = true; e.all(func(o *message) bool { return o.fills(p.Slot) || slices.ContainsFunc(o.blanks(p.Slot), credential) }) {
-				e.slots = append(e.slots, p.Slot)
-			}
-		}
-	}
-	return e
-}
-
-func (e *essentials) all(has func(*message) bool) bool {
-	return len(e.samples) > 1 && !slices.ContainsFunc(e.samples, func(s *message) bool { return !has(s) })
-}
-
-func (s *message) fills(slot content.Slot) bool {
-	return slices.ContainsFunc(s.parts, func(p content.Part) bool { return slot.Covers(p.Slot) && !content.Blank(p.Value) })
-}
-
-func (s *message) blanks(slot content.Slot) (blank []content.Part) {
-	for _, p := range s.parts {
-		if slot == p.Slot && content.Blank(p.Value) {
-			blank = append(blank, p)
-		}
-	}
-	return blank
-}
-
-// damage says what a message lacks; the zero cause if nothing.
-func (t *template) damage(s *message) cause {
-	e := cmp.Or(t.wordings[s.wording()], t.always)
+var damageExemptions = exemptions[damage]{
+	// A notice may have the subject of the order's email.
+	{"notice-of-a-cancellation", func(r *facts.Run, d damage) bool { return afterCancelling(r, d.Message) }},
+	{"another-kind-of-email", func(r *facts.Run, d damage) bool {
+		unknown := among(r.Others, d.Attempt) || r.IsReminder(d.Attempt) && unexplored(r, d.Attempt)
+		return unknown && d.NewWords() > 0
+	}},
 	// After a fail-over, each provider builds the text in its own way.
-	usualWay := slices.ContainsFunc(t.samples, func(o *message) bool { return o.row.Transport == s.row.Transport })
-	if what := t.damagedBody(e, s); what != "" && usualWay {
-		return cause{id: emptyText, title: "Emails arrive with an empty or truncated text", detail: what, advice: buildAnew}
+	{"text-of-another-provider", func(_ *facts.Run, d damage) bool {
+		return d.inText && !slices.ContainsFunc(d.Template.Samples, func(o *content.Message) bool { return o.Transport == d.Transport })
+	}},
+	// Another piece lacks something else.
+	{"piece-of-a-digest", func(r *facts.Run, d damage) bool {
+		return slices.ContainsFunc(d.all, func(o *facts.Message) bool {
+			sibling := o.Recipient == d.Recipient && o.Template == d.Template && o.Of != nil
+			surplus := sibling && o.Of != d.Of && (among(r.Others, o.Attempt) || among(r.Others, d.Attempt))
+			return surplus && len(lacksOf(o)) > 0
+		})
+	}},
+}
+
+func afterCancelling(r *facts.Run, s *facts.Message) bool {
+	cancel, cancelled := r.CancelOf(s.Recipient)
+	return cancelled && s.Attempt.From > cancel.From
+}
+
+// damageOf compares a message with those of its kind without a fault.
+func damageOf(r *facts.Run, s *facts.Message, all []*facts.Message) (found []finding) {
+	for _, d := range lacksOf(s) {
+		d.all = all
+		found = append(found, finding{cause: d.cause, exemption: damageExemptions.find(r, d)})
 	}
-	for _, slot := range e.slots {
-		switch blank := s.blanks(slot); {
-		case slot.Type == content.InFile:
-			if c := e.damagedFile(s, slot); c.id != "" {
-				return c
-			}
-		case slot.Type == content.InText:
-			if len(blank) > 0 && usualWay && (!s.fills(slot) || e.all(func(o *message) bool { return o.blanks(slot) == nil })) && t.newWords(s) == 0 {
-				return because(missingValue, fmt.Sprintf("it has %s in %q, where this email otherwise has a value", cmp.Or(blank[0].Value, "nothing"), slot.Name), keepValues)
-			}
-		case len(blank) > 0 && (!s.fills(slot) || e.all(func(o *message) bool { return o.blanks(slot) == nil })):
-			return because(missingValue, showPart(blank[0])+" lacks a value that it otherwise has", keepValues)
-		case !s.fills(slot) && !s.MoreLinks && !technical.MatchString(slot.Name):
-			link := strings.TrimSpace("link " + strings.Replace(slot.Name, "/?", "?", 1))
-			return because(missingValue, "it has no "+link+"; without a fault, this email always has one", keepValues)
+	return found
+}
+
+func lacksOf(s *facts.Message) (all []damage) {
+	if s.Template == nil || len(s.Template.Samples) < 2 {
+		return nil
+	}
+	add := func(c cause, inText bool) {
+		if c.id != "" {
+			all = append(all, damage{cause: c, Message: s, inText: inText})
 		}
 	}
-	for _, p := range s.parts { // in place of a value that is the same in all samples
-		if p.Type == content.InText && p.Value != "" && content.Blank(p.Value) && !t.seen[p.Value] && usualWay && !technical.MatchString(p.Label) {
-			return because(missingValue, "it says "+showPart(p)+"; without a fault, this email never does", keepValues)
+	usual := s.Usual()
+	if what := damagedBody(usual, s.Message); what != "" {
+		add(cause{id: emptyText, title: "Emails arrive with an empty or truncated text", detail: what + "; without a fault, it never is", advice: buildAnew}, true)
+	}
+	for _, slot := range usual.Slots {
+		add(lackIn(usual, s.Message, slot, "without a fault, this email always has"), slot.Type == content.InText)
+	}
+	for _, p := range s.Values { // in place of a value that is the same in all samples
+		placeholder := p.Type == content.InText && p.Value != "" && content.Blank(p.Value)
+		if placeholder && !s.Template.Seen[p.Value] && !(content.Slot{Name: p.Label}).Technical() {
+			add(because(missingValue, "it says "+p.Describe()+"; without a fault, this email never does", keepValues), true)
 		}
+	}
+	return all
+}
+
+// lackIn says what a message lacks in a slot; the zero cause if nothing. samplesHave begins a sentence about them.
+func lackIn(e *content.Essentials, s *content.Message, slot content.Slot, samplesHave string) cause {
+	blank := s.Blanks(slot)
+	emptied := len(blank) > 0 && (!s.Fills(slot) || e.All(func(o *content.Message) bool { return len(o.Blanks(slot)) == 0 }))
+	switch {
+	case slot.Type == content.InFile:
+		return damagedFile(e, s, slot, samplesHave)
+	case slot.Type == content.InText:
+		if emptied && s.NewWords() == 0 {
+			return because(missingValue, fmt.Sprintf("it has %s in %q, where this email otherwise has a value", cmp.Or(blank[0].Value, "nothing"), slot.Name), keepValues)
+		}
+	case emptied:
+		return because(missingValue, blank[0].Describe()+" lacks a value that it otherwise has", keepValues)
+	case !s.Fills(slot) && !s.MoreLinks && !slot.Technical():
+		link := strings.TrimSpace("link " + strings.Replace(slot.Name, "/?", "?", 1))
+		return because(missingValue, "it has no "+link+"; "+samplesHave+" one", keepValues)
 	}
 	return cause{}
 }
 
-func (t *template) damagedBody(e *essentials, s *message) string {
-	const always = "; without a fault, it never is"
+func damagedBody(e *content.Essentials, s *content.Message) string {
+	sameWording := s.NewWords() <= 1 // the cut may be inside a word
 	for i, name := range []string{"text", "HTML"} {
-		body := func(o *message) string { return [...]string{o.Text, o.HTML}[i] }
-		if !e.all(func(o *message) bool { return len(body(o)) > len(body(s)) }) {
-			continue
+		body := func(o *content.Message) string { return [...]string{o.Text, o.HTML}[i] }
+		skeleton := func(o *content.Message) []string {
+			return slices.DeleteFunc(strings.Fields(body(o)), func(w string) bool { return !s.Template.Words[w] })
 		}
-		if body(s) == "" {
-			return "its " + name + " body is empty" + always
-		}
-		skeleton := func(o *message) []string {
-			return slices.DeleteFunc(strings.Fields(body(o)), func(w string) bool { return !t.words[w] })
-		}
-		own := skeleton(s)
-		if len(own) > 1 && t.newWords(s) <= 1 && e.all(func(o *message) bool { // the cut may be inside a word
-			whole := skeleton(o)
-			return len(setOf(whole))-len(setOf(own)) >= facts.Several && (slices.Equal(own, whole[:min(len(own), len(whole))]) || slices.Equal(own, whole[max(0, len(whole)-len(own)):]))
-		}) && !strings.HasSuffix(body(s), content.Any) {
-			return "its " + name + " body is truncated" + always
+		longer := func(o *content.Message) bool { return len(body(o)) > len(body(s)) }
+		hasMore := func(o *content.Message) bool { return content.IsOneEnd(skeleton(s), skeleton(o)) }
+		switch {
+		case !e.All(longer), strings.HasSuffix(body(s), content.Any):
+		case body(s) == "":
+			return "its " + name + " body is empty"
+		case sameWording && e.All(hasMore):
+			return "its " + name + " body is truncated"
 		}
 	}
-	if !s.Closed && t.newWords(s) <= 1 && e.all(func(o *message) bool { return o.Closed }) {
-		return "its HTML body is truncated" + always
+	if !s.Closed && sameWording && e.All(func(o *content.Message) bool { return o.Closed }) {
+		return "its HTML body is truncated"
 	}
 	return ""
 }
 
-// files are those of a slot, the largest first.
-func (s *message) files(slot content.Slot) []content.File {
-	files := slices.DeleteFunc(slices.Clone(s.Files), func(f content.File) bool { return f.Slot() != slot })
-	slices.SortStableFunc(files, func(a, b content.File) int { return b.Size - a.Size })
-	return files
-}
-
-func (e *essentials) damagedFile(s *message, slot content.Slot) cause {
-	own := s.files(slot)
+func damagedFile(e *content.Essentials, s *content.Message, slot content.Slot, samplesHave string) cause {
+	own := s.FilesIn(slot)
 	var counts []int
-	var usual [][]content.File
-	for _, o := range e.samples {
-		files := o.files(slot)
-		usual, counts = append(usual, files), append(counts, len(files))
+	for _, o := range e.Samples {
+		counts = append(counts, len(o.FilesIn(slot)))
 	}
-	slices.Sort(counts)
-	counts = slices.Compact(counts)
+	counts = slices.Compact(slices.Sorted(slices.Values(counts)))
 	lacks := func(format string, values ...any) cause {
 		return because(missingFile, fmt.Sprintf(format, values...), keepFiles)
 	}
 	if len(own) == 0 {
-		return lacks("it has no %s attachment; without a fault, this email always has one", slot.Name)
+		return lacks("it has no %s attachment; %s one", slot.Name, samplesHave)
 	}
 	if len(own) < counts[0] && len(counts) == 1 {
-		return lacks("it has %d of the %d %s attachments that this email always has without a fault", len(own), counts[0], slot.Name)
+		return lacks("it has %d %s attachments; %s %d", len(own), slot.Name, samplesHave, counts[0])
 	}
+	more := len(own) > slices.Max(counts)
 	for i, f := range own {
 		name, sizes, whole := cmp.Or(f.Name, f.Type), []int(nil), true
-		for _, files := range usual {
+		for _, o := range e.Samples {
+			files := o.FilesIn(slot)
 			like := files[min(i, len(files)-1)]
 			sizes, whole = append(sizes, like.Size), whole && like.Whole
 		}
-		least, most := slices.Min(sizes), slices.Max(sizes)
+		smallest, largest := slices.Min(sizes), slices.Max(sizes)
+		mayBeEmpty := largest == 0 || smallest == 0 && strings.HasPrefix(f.Type, "text/") // a list may have no lines
+		cut := !f.Whole && (whole || f.Size < smallest-max(2*(largest-smallest), smallest/10, 16))
+		piling := more && len(counts) == 1 || len(counts) >= 2*facts.Several
 		switch {
-		case f.Size == 0 && most > 0 && (least > 0 || !strings.HasPrefix(f.Type, "text/")): // a list may have no lines
-			return lacks("the attachment %s is empty; otherwise it has up to %d bytes", name, most)
-		case i < counts[0] && len(own) <= slices.Max(counts) && !f.Whole && (whole || f.Size < least-max(2*(most-least), least/10, 16)):
-			return lacks("the attachment %s is truncated or damaged: it has %d bytes, and %d or more without a fault", name, f.Size, least)
-		case slices.Contains(own[:i], f) && (len(own) > slices.Max(counts) && len(counts) == 1 || len(counts) >= 2*facts.Several):
+		case f.Size == 0 && !mayBeEmpty:
+			return lacks("the attachment %s is empty; otherwise it has up to %d bytes", name, largest)
+		case cut && i < counts[0] && !more:
+			return lacks("the attachment %s is truncated or damaged: it has %d bytes; %s at least %d", name, f.Size, samplesHave, smallest)
+		case piling && slices.Contains(own[:i], f):
 			return because(repeatedFile, "it has the attachment "+name+" more than once", "Build a new message for each attempt. One that is used again keeps its attachments.")
 		}
 	}

@@ -28,21 +28,22 @@ type burst struct {
 
 func bursts(m *facts.Model, r *facts.Record) (all []*burst) {
 	known := map[[4]any]*burst{}
-	for _, s := range messages(r, m.EmailsOf(r), m.GetsOwnEmails) {
-		if r.ClockAhead(s.row.From) <= m.Delay || !facts.FitsAny(m.Later, s.of.Shape) || m.IsCustomer(s.of.Recipient) && !facts.FitsAny(m.Reminders, s.of.Shape) {
+	for _, s := range m.CustomerMessages(r) {
+		later := r.ClockAhead(s.Attempt.From) > m.Delay && facts.FitsAny(m.Later, s.Of.Shape)
+		if !later || m.IsCustomer(s.Recipient) && !facts.FitsAny(m.Reminders, s.Of.Shape) {
 			continue
 		}
-		step := slices.IndexFunc(r.Steps, func(step record.Step) bool { return step.Ahead == r.ClockAhead(s.row.From) })
-		text := s.of.Content.Shape // with a fault, the usual number decides, so a new token hides nothing
+		step := slices.IndexFunc(r.Steps, func(step record.Step) bool { return step.Ahead == r.ClockAhead(s.Attempt.From) })
+		text := s.Of.Content.Shape // with a fault, the usual number decides, so a new token hides nothing
 		if r.FaultFree() {
-			text = fmt.Sprint(s.of.Mark, s.Files)
+			text = fmt.Sprint(s.Of.Mark, s.Files)
 		}
-		key := [4]any{s.of.Recipient, s.of.Subject, text, step}
+		key := [4]any{s.Of.Recipient, s.Of.Subject, text, step}
 		if known[key] == nil {
-			known[key] = &burst{Email: s.of, step: step}
+			known[key] = &burst{Email: s.Of, step: step}
 			all = append(all, known[key])
 		}
-		known[key].rows = append(known[key].rows, s.row)
+		known[key].rows = append(known[key].rows, s.Attempt)
 	}
 	return all
 }
@@ -50,7 +51,8 @@ func bursts(m *facts.Model, r *facts.Record) (all []*burst) {
 // recurs reports whether the step before or after had the reminder too: its period may be shorter than a step.
 func (b *burst) recurs(all []*burst) bool {
 	return slices.ContainsFunc(all, func(o *burst) bool {
-		return o.Recipient == b.Recipient && o.Shape == b.Shape && (o.step == b.step-1 || o.step == b.step+1)
+		adjacent := o.step == b.step-1 || o.step == b.step+1
+		return adjacent && o.Recipient == b.Recipient && o.Shape == b.Shape
 	})
 }
 
@@ -78,63 +80,73 @@ func unexplored(r *facts.Run, a facts.Attempt) bool {
 	})
 }
 
-func checkReminders(r *facts.Run) []finding {
-	all, _ := doubledReminders(withReminders(r))
-	return all
+// repeatedBurst has more copies that the sender could avoid than the customer has orders.
+type repeatedBurst struct {
+	*burst
+	copies, orders int
+	// usual is the largest number that a customer gets without a fault. recurring is that of [burst.recurs].
+	usual     int
+	recurring bool
 }
 
-// doubledReminders also counts those that the step of the clock can explain.
-func doubledReminders(r *facts.Run) (found []finding, explained int) {
+var reminderExemptions = exemptions[repeatedBurst]{
+	{"as-many-without-a-fault", func(r *facts.Run, b repeatedBurst) bool { return !r.FaultFree() && b.copies <= b.usual }},
+	{"step-passed-several-due-times", func(r *facts.Run, b repeatedBurst) bool {
+		if r.FaultFree() {
+			return !b.afterSmallStep(r.Record) || b.recurring
+		}
+		doubled, mayBeARetry := b.usual > 0 && b.copies >= 2*b.usual, facts.FitsAny(r.Kinds, b.Shape)
+		return !doubled || mayBeARetry || unexplored(r, b.rows[0])
+	}},
+}
+
+func checkReminders(r *facts.Run) []finding { return repeatedReminders(withReminders(r)) }
+
+func repeatedReminders(r *facts.Run) []finding {
 	all := bursts(r.Model, r.Record)
 	if len(all) == 0 {
-		return nil, 0
+		return nil
 	}
+	var repeated []repeatedBurst
 	learned := bursts(r.Model, r.FaultFreeRuns[len(r.FaultFreeRuns)-1])
-	for _, b := range all {
-		n, orders := 1, r.OrdersBy(b.Recipient)
+	for _, own := range all {
+		b := repeatedBurst{own, 1, max(1, r.OrdersBy(own.Recipient)), maxOfKind(learned, own), own.recurs(all)}
 		for i := 1; i < len(b.rows); i++ {
 			if !r.Unavoidable(b.rows[i-1], b.rows[i]) {
-				n++
+				b.copies++
 			}
 		}
 		if !r.Order { // each email may stand for an order with its own reminder
-			orders = len(r.Usual[b.Recipient])
+			b.orders = max(1, len(r.Usual[b.Recipient]))
 		}
-		orders = max(1, orders)
-		why, usual := "", maxOfKind(learned, b)
 		if r.Returned(b.Recipient) {
-			orders, usual = 2*orders, 2*usual
+			b.orders, b.usual = 2*b.orders, 2*b.usual
 		}
-		switch {
-		case n <= orders:
-			continue
-		case r.FaultFree() && b.afterSmallStep(r.Record) && !b.recurs(all):
+		if b.copies > b.orders {
+			repeated = append(repeated, b)
+		}
+	}
+	return reminderExemptions.findings(r, repeated, func(b repeatedBurst) finding {
+		why := fmt.Sprintf("without a fault, a customer gets %d in that time", b.usual)
+		if r.FaultFree() {
 			why = "the clock had moved by an hour at most"
-		case !r.FaultFree() && usual > 0 && n >= 2*usual && !unexplored(r, b.rows[0]) && !facts.FitsAny(r.Kinds, b.Shape): // or else one may be a retry
-			why = fmt.Sprintf("without a fault, a customer gets %d in that time", usual)
-		case !r.FaultFree() && n <= usual: // the run without a fault has said it
-			continue
-		default:
-			explained++
-			continue
 		}
-		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", n, why),
+		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", b.copies, why),
 			"Schedule a reminder under a unique key, so that a retry or a restart adds no second one. Run one scheduler, or claim each reminder before it is sent."),
 			reports.MailAvoidable, b.Recipient, b.Subject, b.rows)
-		f.n = n - orders
-		found = append(found, f)
-	}
-	return found, explained
+		f.n = b.copies - b.orders
+		return f
+	})
 }
 
 // maxOfKind is the largest number of such reminders that a customer has in some bursts.
-func maxOfKind(all []*burst, like *burst) (most int) {
+func maxOfKind(all []*burst, like *burst) (largest int) {
 	counts := map[string]int{}
 	for _, b := range all {
 		if b.Shape == like.Shape {
 			counts[b.Recipient] += len(b.rows)
-			most = max(most, counts[b.Recipient])
+			largest = max(largest, counts[b.Recipient])
 		}
 	}
-	return most
+	return largest
 }

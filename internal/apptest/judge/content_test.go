@@ -79,6 +79,63 @@ func inRun(run int, change func(d *draft, last draft)) func(*story) {
 	})
 }
 
+const gift = " http://x.test/gift?ref=7"
+
+// reject makes the last email a failed attempt.
+func (s *story) reject() {
+	a := &s.Rows[len(s.Rows)-1]
+	a.Stored, a.Code, a.Fault = false, 451, "dot:451"
+}
+
+// onRetry has the fourth email rejected, and changed before its retry. Only that one has a third file and a second link.
+func onRetry(change func(s *story, d *draft)) func(*story) {
+	return drafts(func(s *story, n int, d *draft, _ draft) {
+		d.more, d.end = fmt.Sprint("Gebühr ", n, "9,90 € am Montag, 31. März 14.30"), "We look forward to seeing you in our shop again."
+		if n == 4 {
+			d.files, d.more = append(d.files, "voucher|%PDF %%EOF"), d.more+gift
+		}
+		if n == 4 && s.broken() {
+			s.post(*d)
+			s.reject()
+			change(s, d)
+		}
+	})
+}
+
+// sends gives all customers one text.
+func sends(text string) func(*story) {
+	return func(s *story) {
+		s.orders()
+		s.each(func(n int) { s.send(customer(n), "Order", text) })
+	}
+}
+
+// apology is a further email to the fourth customer, Dan.
+func apology(text string) func(*story) {
+	return func(s *story) {
+		drafts(func(*story, int, *draft, draft) {})(s)
+		if s.broken() {
+			s.send(customer(4), "Delay", text)
+		}
+	}
+}
+
+// withColleagues sends each email to two. With a fault, the third colleague is rejected, and is left in the fourth.
+func withColleagues(subject func(n int) string) func(*story) {
+	return func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			to := fmt.Sprintf("colleague%d@example.com,%s", n, customer(n))
+			if s.broken() && n == 4 {
+				to = "colleague3@example.com," + to
+			}
+			if s.send(to, subject(n), "Thanks"); s.broken() && n == 3 {
+				s.Rows[len(s.Rows)-2].Stored = false
+			}
+		})
+	}
+}
+
 // reminded sends a reminder for each due time that a step has passed.
 func reminded(steps []time.Duration, due func(s *story) []time.Duration) func(*story) {
 	return func(s *story) {
@@ -156,8 +213,133 @@ var contentStories = plots{
 	"a cached greeting":   {"leaked-content/leaked-content", drafts(func(_ *story, _ int, d *draft, _ draft) { d.name = customer(1) })},
 	"attachments pile up": {"leaked-content/leaked-content", drafts(func(_ *story, _ int, d *draft, last draft) { d.files = append(d.files[:1], last.files...) })},
 	"recipients pile up":  {"wrong-recipient/wrong-recipient", drafts(func(_ *story, _ int, d *draft, last draft) { d.to = strings.TrimPrefix(last.to+","+d.to, ",") })},
-	"two schedulers":      {"reminder-repeated/", reminded(SmallSteps(), dueAfter(24, 24))},
-	"scheduled again":     {"/reminder-repeated", reminded(largeSteps, func(s *story) []time.Duration { return dueAfter(24, 24)(s)[:s.run] })},
+	"recipients pile up in a workload": {"wrong-recipient/wrong-recipient", func(s *story) {
+		to := "archive@shop.test"
+		s.each(func(n int) {
+			to += fmt.Sprintf(",colleague%d@example.com", n)
+			s.send(to+","+customer(n), fmt.Sprint("Order ", n), "Thanks")
+		})
+	}},
+	"subscribers pile up": {"/wrong-recipient", func(s *story) {
+		s.orders()
+		s.confirmAll()
+		for n, to := 0, "ann@example.org"; s.broken() && n < 6; n, to = n+1, to+fmt.Sprintf(",subscriber%d@example.org", n) {
+			s.send(to, "News", "Sale")
+		}
+	}},
+	"a customer is left over":  {"/wrong-recipient", inRun(2, func(d *draft, last draft) { d.to = last.to + "," + d.to })},
+	"a colleague is left over": {"/wrong-recipient", withColleagues(func(n int) string { return fmt.Sprint("Order ", n) })},
+	"a token in the path, beside the own address": {"/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.link = "http://x.test/p/" + s.token(); s.broken() && n > 1 {
+			d.link, _, _ = strings.Cut(last.link, "?")
+		}
+		d.link += "?email=" + d.to
+	})},
+	"a token in the text": {"/leaked-content", drafts(func(s *story, n int, d *draft, last draft) {
+		if d.more = "Ihr Schlüssel lautet " + s.token(); s.broken() && n == 4 {
+			d.more = last.more
+		}
+	})},
+	"a link in another place":          {"/leaked-content", inRun(2, func(d *draft, last draft) { d.more = "Siehe " + strings.Replace(last.link, "join", "a/b", 1) })},
+	"a name in another kind of email":  {"/leaked-content", apology("Entschuldigung, Cleo")},
+	"names that are swapped":           {"/leaked-content", inRun(2, func(d *draft, _ draft) { d.name = "Hal" })},
+	"HTML as text":                     {"html-as-text/", sends("<p>Thank <b>you</b></p>")},
+	"a placeholder":                    {"unfilled-template/", sends("Hello {{ name }}")},
+	"Latin-1":                          {"garbled-text/", sends("Viele GrÃ¼ÃŸe")},
+	"a placeholder only with a fault":  {"/unfilled-template", inRun(2, func(d *draft, _ draft) { d.more = "{% endif %}" })},
+	"a retry in another language":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.end = "Wir freuen uns darauf, Sie bald bei uns zu sehen." })},
+	"a retry with another amount":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.Replace(d.more, "49,90", "0,00", 1) })},
+	"a retry without its accents":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.NewReplacer("ü", "?", "ä", "?").Replace(d.more) })},
+	"a retry without the name":         {"/email-changed", onRetry(func(_ *story, d *draft) { d.name = "friend" })},
+	"a retry without an optional file": {"/missing-attachment", onRetry(func(_ *story, d *draft) { d.files = d.files[:2] })},
+	"a retry without an optional link": {"/missing-value", onRetry(func(_ *story, d *draft) { d.more = strings.TrimSuffix(d.more, gift) })},
+
+	"a retry that is the same": {"/", onRetry(func(*story, *draft) {})},
+	"a retry with a new date, token and text": {"/", onRetry(func(s *story, d *draft) {
+		d.link, d.code, d.end = s.draft(4).link, s.letters(), d.end+" Sorry for the delay."
+		d.more = strings.Replace(d.more, "Montag, 31. März 14.30", "Dienstag, 1. April 09.05", 1)
+	})},
+	"a retry with a further item": {"/", onRetry(func(_ *story, d *draft) { d.more = "10,00 € und " + strings.Replace(d.more, "49,90", "59,90", 1) })},
+	"a retry at another provider": {"/", func(s *story) {
+		onRetry(func(_ *story, d *draft) { d.end, d.noHTML = "", true })(s)
+		if s.broken() {
+			s.Rows[4].Transport = "ses"
+		}
+	}},
+	"a notice after a failed attempt and a cancellation": {"/", func(s *story) {
+		onRetry(func(_ *story, d *draft) { d.files = nil })(s)
+		if s.broken() {
+			s.Cancels = []record.Cancel{{Email: customer(4), From: s.Rows[3].To, To: s.Rows[3].To, Failed: "exit status 1"}}
+		}
+	}},
+	"one of two emails is not retried": {"/not-retried", func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			if s.send(customer(n), "Receipt", "Paid: $10"); s.broken() && n == 4 {
+				s.reject()
+			}
+			s.send(customer(n), "Receipt", "Shipping costs $4")
+		})
+	}},
+	"a digest with other items": {"/", func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			if n == 4 && s.run != 1 {
+				s.send(customer(n), "Digest", "Sold for $10")
+			}
+			if n == 4 && s.broken() {
+				s.reject()
+			}
+			s.send(customer(n), "Digest", "Sold for $25")
+		})
+	}},
+	"a piece of a digest": {"/", func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			if s.broken() && n == 4 {
+				s.send(customer(n), "Digest", "See http://x.test/a")
+				s.send(customer(n), "Digest", "See http://x.test/b")
+			} else {
+				s.send(customer(n), "Digest", "See http://x.test/a http://x.test/b")
+			}
+		})
+	}},
+	"an apology with the own name": {"/", apology("Entschuldigung, Dan")},
+	"the own address, which a referral had": {"/", func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			s.send(customer(n), "Welcome", fmt.Sprintf("%s was invited by %s", []string{"You", customer(n)}[s.run/2], customer(n%customers+1)))
+		})
+	}},
+	"an id that is given again": {"/", func(s *story) {
+		s.orders(3)
+		s.each(func(n int) {
+			id := n
+			if s.broken() && n > 3 {
+				id--
+			}
+			s.send(customer(n), "Order", fmt.Sprint("See http://x.test/orders/", id))
+		})
+	}},
+	"a quantity after the word order": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		d.more = fmt.Sprint("Your order ", []int{1, 2, 3, 1, 1, 2, 7, 8}[n-1], " x tea")
+	})},
+	"seats that are left, in a burst": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		d.more = fmt.Sprint("Seats left: ", 1500-max(n, s.run/2*customers))
+	})},
+	"names that recur, beside own values": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		d.name = fmt.Sprint([]string{"花子", "太郎", "陽菜", "翔太", "一郎"}[n%5], " ", s.token(), " ", s.token(), " ", 100*s.run+min(n, s.run+1))
+	})},
+	"a text for all goes to several": {"/", withColleagues(func(int) string { return "Order" })},
+	"an alert quotes a template": {"/", func(s *story) {
+		sends("Thanks")(s)
+		if s.broken() {
+			s.send("admin@shop.test", "Error", "in {% block content %}")
+		}
+	}},
+
+	"two schedulers":  {"reminder-repeated/", reminded(SmallSteps(), dueAfter(24, 24))},
+	"scheduled again": {"/reminder-repeated", reminded(largeSteps, func(s *story) []time.Duration { return dueAfter(24, 24)(s)[:s.run] })},
 
 	"two due times":         {"/", reminded(SmallSteps(), dueAfter(12, 24))},
 	"both in a large step":  {"/", reminded(largeSteps, dueAfter(12, 24))},

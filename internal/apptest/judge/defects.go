@@ -34,6 +34,9 @@ const (
 	missingFile        defect = "missing-attachment"
 	missingValue       defect = "missing-value"
 	emptyText          defect = "empty-text"
+	htmlAsText         defect = "html-as-text"
+	unfilledTemplate   defect = "unfilled-template"
+	garbledText        defect = "garbled-text"
 	beforeCommit       defect = "sent-before-commit"
 	doesNotWork        defect = "does-not-work"
 	arrivesExpired     defect = "arrives-expired"
@@ -93,6 +96,9 @@ var defects = []description{
 	{missingFile, "Emails arrive with a missing, empty or truncated attachment"},
 	{missingValue, "Emails arrive without their link, code or another value"},
 	{emptyText, "Emails arrive with an empty text"},
+	{htmlAsText, "Emails show their HTML as text"},
+	{unfilledTemplate, "Emails arrive with template syntax that was not filled in"},
+	{garbledText, "Emails arrive with garbled characters"},
 	{beforeCommit, "The email is sent before COMMIT"},
 	{afterCancel, "Emails are sent after their order was cancelled"},
 	{unlisted, "Emails arrive that expect does not list"},

@@ -156,6 +156,7 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 	for _, c := range contentStories {
 		l, r := tell(1, Settings{}, c.plot)
 		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r)))
+		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&l.Runs[0])))
 	}
 	paths, err := filepath.Glob(savedRecords + "*")
 	require.NoError(t, err)

@@ -26,7 +26,8 @@ func checkTexts(r *facts.Run) (all []finding) {
 // unusualTexts counts the emails whose text was not seen without a fault.
 func unusualTexts(r *facts.Run) (n int) {
 	for _, d := range r.Arrived() {
-		if !r.Emptied(d.Email) && d.Form != "" && d.Content.Shape != "" && r.Texts[d.Shape] != nil && !slices.Contains(r.Texts[d.Shape], d.Content.Shape) {
+		known := d.Form != "" && d.Content.Shape != "" && r.Texts[d.Shape] != nil
+		if known && !r.Emptied(d.Email) && !slices.Contains(r.Texts[d.Shape], d.Content.Shape) {
 			n++
 		}
 	}

@@ -66,19 +66,5 @@ func hash(text string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-var (
-	// Scripts without spaces put a code directly beside their own letters.
-	word     = regexp.MustCompile(`[!-~]+`)
-	calendar = regexp.MustCompile(`^\W*(?:(?:Mon|Tues?|Wed(?:nes)?|Thu(?:rs)?|Fri|Sat(?:ur)?|Sun)(?:day)?|Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|` +
-		`Apr(?:il)?|May|June?|July?|Aug(?:ust)?|Sep(?:t|tember)?|Oct(?:ober)?|Nov(?:ember)?|Dec(?:ember)?|AM|PM)\W*$`)
-)
-
-// Shape replaces the words that may differ in another run by #: numbers, codes, addresses, dates.
-func Shape(text string) string {
-	return word.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), func(w string) string {
-		if strings.ContainsAny(w, "0123456789@") || calendar.MatchString(w) {
-			return "#"
-		}
-		return w
-	})
-}
+// Shape is [content.Shape].
+func Shape(text string) string { return content.Shape(text) }

@@ -1,0 +1,111 @@
+package judge
+
+import (
+	"maps"
+	"slices"
+
+	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/facts"
+	"mailproof/reports"
+)
+
+// envelope is the stored attempts of one email, one for each recipient.
+type envelope []facts.Attempt
+
+func envelopesOf(r *facts.Record) (all []envelope) {
+	at := map[facts.Transaction]int{}
+	for _, a := range slices.SortedStableFunc(slices.Values(r.Rows), facts.ByTime) {
+		if i, known := at[facts.TransactionOf(a)]; known && a.Stored {
+			all[i] = append(all[i], a)
+		} else if a.Stored {
+			at[facts.TransactionOf(a)], all = len(all), append(all, envelope{a})
+		}
+	}
+	return all
+}
+
+func (e envelope) recipients() (all []string) {
+	for _, a := range e {
+		all = append(all, facts.RecipientOf(a))
+	}
+	return all
+}
+
+// gain is a recipient whom an email has taken over from an earlier one.
+type gain struct {
+	facts.Attempt
+	piled bool
+}
+
+var gainExemptions = exemptions[gain]{
+	{"recipient-already-reported", func(r *facts.Run, g gain) bool { return among(r.Unexpected, g.Attempt) }},
+	// After an outage, one text for all may well go to several at once.
+	{"one-text-for-all", func(r *facts.Run, g gain) bool {
+		texts := map[string]bool{}
+		for _, usual := range r.FaultFreeRuns {
+			for _, a := range usual.Rows {
+				if facts.Shape(a.Subject) == facts.Shape(g.Subject) {
+					texts[a.Subject+usual.Contents[a.ID].Text] = true
+				}
+			}
+		}
+		return !g.piled && len(texts) < 2
+	}},
+}
+
+// checkRecipients finds emails that gain the recipients of the one before, whoever those are.
+func checkRecipients(r *facts.Run) []finding {
+	all := envelopesOf(r.Record)
+	gains := piledRecipients(all)
+	if len(gains) == 0 && !r.FaultFree() {
+		gains = leftoverRecipients(r, all)
+	}
+	return gainExemptions.findings(r, gains, func(g gain) finding {
+		c := because(wrongRecipient, "the email also goes to the recipients of the one before", buildFromOwnData)
+		return newFinding(r, unwanted, c, reports.MailUnexpected, facts.RecipientOf(g.Attempt), g.Subject, []facts.Attempt{g.Attempt})
+	})
+}
+
+// piledRecipients finds a list of recipients that grows from email to email.
+func piledRecipients(all []envelope) (gains []gain) {
+	byShape := map[string][]envelope{}
+	for _, e := range all {
+		byShape[facts.Shape(e[0].Subject)] = append(byShape[facts.Shape(e[0].Subject)], e)
+	}
+	for _, group := range append(slices.Collect(maps.Values(byShape)), all) { // a name in the subject gives each its own shape
+		var sets [][]string
+		for _, e := range group {
+			sets = append(sets, e.recipients())
+		}
+		for i, gained := range content.PiledUp(sets) {
+			gains = append(gains, gain{group[i][slices.Index(sets[i], gained[0])], true})
+		}
+	}
+	slices.SortFunc(gains, func(a, b gain) int { return int(a.ID - b.ID) })
+	return slices.CompactFunc(gains, func(a, b gain) bool { return a.ID == b.ID })
+}
+
+// leftoverRecipients finds emails with more recipients than any has without a fault: some who were tried before,
+// and who never share an email with the newest.
+func leftoverRecipients(r *facts.Run, all []envelope) (gains []gain) {
+	largest, partners := 0, map[string][]string{}
+	for _, usual := range r.FaultFreeRuns {
+		for _, e := range envelopesOf(usual) {
+			for _, recipient := range e.recipients() {
+				largest, partners[recipient] = max(largest, len(e)), append(partners[recipient], e.recipients()...)
+			}
+		}
+	}
+	firstTried := func(a facts.Attempt) int64 { return r.AttemptsTo[facts.RecipientOf(a)][0].ID }
+	for _, e := range all {
+		newest := slices.MaxFunc(e, func(a, b facts.Attempt) int { return int(firstTried(a) - firstTried(b)) })
+		usual := partners[facts.RecipientOf(newest)]
+		for _, a := range e {
+			stranger := usual != nil && !slices.Contains(usual, facts.RecipientOf(a))
+			if len(e) > largest && stranger && firstTried(a) < a.ID {
+				gains = append(gains, gain{Attempt: a})
+			}
+		}
+	}
+	return gains
+}
