@@ -2,6 +2,7 @@ package content
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -54,9 +55,22 @@ type Spread struct {
 	Erratic bool
 	// Numbered is true if more than a third of the values have the $N of a customer who got them.
 	Numbered bool
-	// Space estimates how many values are possible.
-	Space float64
+	// spaces is by [formOf], because one slot may have a code, a price and a quantity.
+	spaces map[int]float64
 }
+
+// Space estimates how many values like this one are possible. It is 1 unless such values were mostly one customer's.
+func (f Spread) Space(value string) float64 { return max(1, f.spaces[formOf(value)]) }
+
+// formOf is the length of what may be a code, the same for all long ones, and 0 for a price or a date.
+func formOf(value string) int {
+	if separated.MatchString(value) {
+		return 0
+	}
+	return min(len(value), 16)
+}
+
+var separated = regexp.MustCompile(`^\d+[.,:/][\d.,:/]+$`)
 
 // Personal reports whether each customer has a value of their own, but for what looks like a race.
 func (f Spread) Personal() bool {
@@ -98,6 +112,7 @@ func (t *Template) learnSlots() {
 
 func (t *Template) spreadOf(held [2]Holders) (f Spread) {
 	sharers, values, numbered := [2]map[string]bool{{}, {}}, map[string]bool{}, map[string]bool{}
+	alone, shared := map[int]map[string]bool{}, map[int]int{} // by form
 	for i, h := range held {
 		for value, holders := range h {
 			var names []string
@@ -114,13 +129,25 @@ func (t *Template) spreadOf(held [2]Holders) (f Spread) {
 			default:
 				f.Alone++
 			}
+			if form := formOf(value); len(holders) > 1 {
+				shared[form] += len(holders)
+			} else if alone[form] == nil {
+				alone[form] = map[string]bool{value: true}
+			} else {
+				alone[form][value] = true
+			}
 			if values[value] = true; slices.ContainsFunc(holders, Holder.Numbered) {
 				numbered[value] = true
 			}
 		}
 	}
 	f.Erratic = len(held[0]) > 0 && len(held[1]) > 0 && !maps.Equal(sharers[0], sharers[1])
-	f.Numbered, f.Space = len(numbered) >= several && several*len(numbered) > len(values), spaceOf(values)
+	f.Numbered, f.spaces = len(numbered) >= several && several*len(numbered) > len(values), map[int]float64{}
+	for form, own := range alone {
+		if form > 0 && len(own) >= max(2*several, 2*shared[form]) {
+			f.spaces[form] = spaceOf(own)
+		}
+	}
 	return f
 }
 

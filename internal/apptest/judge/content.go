@@ -154,7 +154,10 @@ func sentTwiceNote(m *facts.Model) string {
 				if next.Email.Recipient != d.Email.Recipient || d.Content.Parts == nil {
 					break
 				}
-				if change := content.ReplacedSecret(d.Content.Parts, next.Content.Parts); change != "" && next.Email.Subject == d.Email.Subject {
+				if next.Email.Subject != d.Email.Subject {
+					continue
+				}
+				if change := content.ReplacedSecret(d.Content.Parts, next.Content.Parts); change != "" {
 					return fmt.Sprintf("Without any fault, %s gets %q twice: with %s. Both count as expected; if one is meant, it is a duplicate, and the first may no longer work.",
 						d.Email.Recipient, d.Email.Subject, change)
 				}

@@ -179,9 +179,9 @@ func (l leak) beyondChance(r *facts.Run) bool {
 	}) {
 		pairs = float64(len(failed)) // it directly follows a failed attempt with this value
 	}
-	space := l.owner.Spread().Space
+	space := l.owner.Spread().Space(value)
 	if home.Credential() && len(l.held[value]) > facts.Several { // too few different ones for an estimate
 		space = max(space, math.Pow(10, float64(min(len(value), 6))))
 	}
-	return content.BeyondChance(equal, pairs, max(1, space))
+	return content.BeyondChance(equal, pairs, space)
 }

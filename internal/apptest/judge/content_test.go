@@ -330,6 +330,9 @@ var contentStories = plots{
 	"names that recur, beside own values": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
 		d.name = fmt.Sprint([]string{"花子", "太郎", "陽菜", "翔太", "一郎"}[n%5], " ", s.token(), " ", s.token(), " ", 100*s.run+min(n, s.run+1))
 	})},
+	"a price that many pay, beside own values": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		d.more = fmt.Sprint(s.token(), " ", s.code(), " ", []int{n, 10 + n, 99}[s.run], ",99")
+	})},
 	"a text for all goes to several": {"/", withColleagues(func(int) string { return "Order" })},
 	"an alert quotes a template": {"/", func(s *story) {
 		sends("Thanks")(s)
