@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/targets"
 )
 
 func TestPlanDependsOnSeedScenarioAndLoadAlone(t *testing.T) {
@@ -158,7 +159,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 67, "without those on demand")
+	require.Len(t, cells(), 58+3*len(targets.Releases()), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))
