@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
-// compose writes RFC 5322 in pure ASCII: multipart/alternative, or plain text if there is no HTML.
-// Its bytes must not change: after an upgrade, an email may be rendered again under the same idempotency key.
+// compose writes RFC 5322: multipart/alternative, or plain text if there is no HTML. It is ASCII
+// unless an address needs SMTPUTF8. Retries send the stored bytes, but change those of a correct
+// email only for a good reason: after a restore, it is rendered again under the same idempotency key.
 func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	if in.Date.IsZero() {
 		return nil, errors.New("the email has no date")
@@ -36,7 +38,7 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	w.token(contract.MailHeaderDedupeKey, in.DedupeKey)
 	w.folded("From", r.fromHeader)
 	// net/mail leaves a backslash in an encoded word, and then cannot read what it wrote.
-	w.folded("To", (&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: in.To}).String())
+	w.folded("To", (&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: address.Punycode(in.To)}).String())
 	if p.markup == "" {
 		w.part("text/plain", p.text)
 	} else {
@@ -75,13 +77,18 @@ func (w *mimeWriter) write(texts ...string) {
 // A line may have 998 characters (RFC 5322 2.1.1).
 func (w *mimeWriter) token(name, value string) { w.write(name, ": ", value, "\r\n") }
 
-// folded writes a header with a line break before each word that would make its line too long.
+// folded writes a header with a line break before each word that would make its line too long,
+// except the first: some DKIM signers fail on an empty first line, and some readers show a blank.
 func (w *mimeWriter) folded(name, value string) {
 	const width = 72
 	w.write(name, ":")
 	used := len(name) + 1
-	for word := range strings.SplitSeq(value, " ") {
-		if used += 1 + len(word); used > width {
+	all := strings.Split(value, " ")
+	if used+1+len(all[0]) > maxEncodedLine {
+		all = append(splitEncodedWord(all[0]), all[1:]...)
+	}
+	for i, word := range all {
+		if used += 1 + len(word); used > width && i > 0 {
 			w.write("\r\n")
 			used = 1 + len(word)
 		}

@@ -14,18 +14,31 @@ func trimLink(s string) string { return paddedLink.ReplaceAllString(s, "$1") }
 
 // contextFuncs are called by the actions that [fitToContext] has changed.
 var contextFuncs = map[string]any{
-	"inText": func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
-	"inURL": func(value any) any {
+	"inText":     func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
+	"inPre":      func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>") },
+	"inURL":      trimming("\n"),
+	"atURLStart": trimming("\n\t "), // html/template would take a blank for a part of the scheme
+}
+
+func trimming(cutset string) func(any) any {
+	return func(value any) any {
 		if s, ok := value.(string); ok {
-			return strings.Trim(s, "\n")
+			return strings.Trim(s, cutset)
 		}
 		return value
-	},
+	}
 }
+
+// showsLineEnds finds HTML in which a line end after <br> may show as a second break.
+var showsLineEnds = regexp.MustCompile(`(?i)<pre[\s>]|white-space(-collapse)?\s*:\s*(pre|break-spaces)`)
 
 // fitToContext makes the line breaks of a value <br> in text, and drops those around it in a URL.
 // The list must be escaped already: html/template shows an action's context only by the escapers that it adds.
-func fitToContext(nodes *parse.ListNode) {
+func fitToContext(nodes *parse.ListNode, source string) {
+	inText := "inText"
+	if showsLineEnds.MatchString(source) {
+		inText = "inPre"
+	}
 	eachAction(nodes, "", func(n *parse.ActionNode, _ string) {
 		insert := func(at int, name string) {
 			call := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: []parse.Node{parse.NewIdentifier(name).SetPos(n.Pos)}}
@@ -34,9 +47,12 @@ func fitToContext(nodes *parse.ListNode) {
 		for i, cmd := range n.Pipe.Cmds {
 			switch cmd.Args[0].String() {
 			case "_html_template_htmlescaper":
-				insert(i+1, "inText")
+				insert(i+1, inText)
 				return
-			case "_html_template_urlfilter", "_html_template_urlnormalizer", "_html_template_urlescaper":
+			case "_html_template_urlfilter":
+				insert(i, "atURLStart")
+				return
+			case "_html_template_urlnormalizer", "_html_template_urlescaper":
 				insert(i, "inURL")
 				return
 			}

@@ -8,7 +8,7 @@ import (
 
 func TestLineBreaksBecomeTagsOnlyInText(t *testing.T) {
 	t.Parallel()
-	const fields = `{"link":" https://x.test/?a=1&t=abc\r\n","path":"/a\n","token":"a&b\n","note":"a<b\nc","notes":["a&\nb","c"]}`
+	const fields = `{"link":" https://x.test/?a=1&t=abc\r\n","path":"/a\n","token":"a&b\n","blanks":" \thttps://x.test/a b ","note":"a<b\nc","notes":["a&\nb","c"]}`
 	for markup, want := range map[string]string{
 		`<a href="{{.link}}">`:                                        `<a href="https://x.test/?a=1&amp;t=abc">`,
 		`<a href="{{printf "%s#top" .link}}">`:                        `<a href="https://x.test/?a=1&amp;t=abc#top">`,
@@ -17,12 +17,15 @@ func TestLineBreaksBecomeTagsOnlyInText(t *testing.T) {
 		`<a href="/?t={{urlquery .note}}">`:                           `<a href="/?t=a%3Cb%0Ac">`,
 		`<title>{{.note}}</title><img alt="{{.note}}">`:               "<title>a&lt;b\nc</title><img alt=\"a&lt;b\nc\">",
 		`<script type="application/ld+json">{{.note}}</script>`:       `<script type="application/ld+json">"a\u003cb\nc"</script>`,
+		`<a href="{{.blanks}}">`:                                      `<a href="https://x.test/a%20b">`,
+		`<PRE class="log">{{.note}}</PRE>{{.note}}`:                   `<PRE class="log">a&lt;b<br>c</PRE>a&lt;b<br>c`,
+		`<p style="white-space: pre-wrap">{{.note}}</p>`:              `<p style="white-space: pre-wrap">a&lt;b<br>c</p>`,
 		`{{join .notes}}`:                                             "a&amp;<br>\nb, c",
 		`{{if not .note}}{{else}}{{range .notes}}{{.}}{{end}}{{end}}`: "a&amp;<br>\nbc",
 
 		`{{define "n"}}{{.note}}{{end}}{{template "n" .}}<a href="?{{template "n" .}}">`: "a&lt;b<br>\nc<a href=\"?a%3cb%0ac\">",
 	} {
-		r := files{"reset.en.txt": textFile("s", "<{{.link}}>{{.path}}{{.token}}{{.note}}{{join .notes}}"), "reset.en.html": markup}.renderer(t)
+		r := files{"reset.en.txt": textFile("s", "<{{.link}}>{{.path}}{{.blanks}}{{.token}}{{.note}}{{join .notes}}"), "reset.en.html": markup}.renderer(t)
 		got := content(t, r, reset(fields))
 		assert.Equal(t, want, got.HTML, markup)
 		assert.Contains(t, got.Text, "<https://x.test/?a=1&t=abc>")

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/system/internal/address"
 )
 
 // row is one kind of reply. docs/replies.md is made from the rows.
@@ -235,6 +237,9 @@ var (
 // becomes {to}, unless the reply names the sender too. Its domain becomes {domain}.
 func wording(f Failure, from, to string) string {
 	text := codeOfALine.ReplaceAllString(strings.ToLower(fmt.Sprint(f.Err)), "")
+	if strings.Contains(text, "xn--") { // the server quotes the address as it was sent
+		to = address.Punycode(to)
+	}
 	from, to = strings.ToLower(from), strings.ToLower(to)
 	if local, domain, ok := cutLast(to, '@'); ok {
 		text = strings.ReplaceAll(text, to, " {to} ")

@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
 // ResendTagKey names the tag that carries an email's dedupe key at Resend. Webhooks and GET
@@ -68,7 +69,7 @@ func (r *Renderer) composeResend(in Rendering, p parts) ([]byte, error) {
 		Tags    []resendTag       `json:"tags"`
 		Files   []file            `json:"attachments,omitempty"`
 	}{
-		From: r.plainFrom(), To: []string{in.To}, Subject: p.subject, HTML: p.markup, Text: p.text,
+		From: r.plainFrom(), To: []string{address.Punycode(in.To)}, Subject: p.subject, HTML: p.markup, Text: p.text,
 		Headers: headers,
 		Tags:    []resendTag{{ResendTagKey, ResendTag(in.DedupeKey)}},
 		Files:   p.files,

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"mailproof/system/internal/address"
 )
 
 const (
@@ -205,6 +207,12 @@ func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() er
 
 // sendOver sends over one session. toDot ends it before the final dot, ctx after it.
 func (s *SMTPSender) sendOver(ctx, toDot context.Context, place *slot, c *session, m Message, beforeCommit func() error) (string, error) {
+	// An earlier release stored Unicode in To. Where that can be sent, it keeps the envelope of its earlier attempts.
+	if to := address.Punycode(m.To); to != m.To {
+		if utf8, _ := c.client.Extension("SMTPUTF8"); !utf8 || !bytes.Contains(m.Bytes, []byte("<"+m.To+">\r\n")) {
+			m.To = to
+		}
+	}
 	id, err := c.send(ctx, toDot, m, beforeCommit)
 	if c.broken {
 		c.closeHard()

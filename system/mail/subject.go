@@ -2,8 +2,14 @@ package mail
 
 import (
 	"encoding/base64"
-	"slices"
+	"mime"
 	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxEncodedLine = 76 // characters of a line that has an encoded word (RFC 2047 section 2)
+	maxWordBytes   = 39 // so that "Subject: " and one encoded word fit such a line
 )
 
 // literal encodes a subject that looks as if it were encoded (RFC 2047): a mail client would decode
@@ -12,10 +18,27 @@ func literal(subject string) string {
 	if !strings.Contains(subject, "=?") || !isASCII([]byte(subject)) {
 		return subject
 	}
-	const wordBytes = 39 // so that "Subject: " and one word fit a line of 76 characters
-	var words []string
-	for part := range slices.Chunk([]byte(subject), wordBytes) {
-		words = append(words, "=?UTF-8?b?"+base64.StdEncoding.EncodeToString(part)+"?=")
+	return strings.Join(encodedWords(subject), " ")
+}
+
+// encodedWords cuts valid UTF-8 between its characters, as RFC 2047 section 5 requires.
+func encodedWords(text string) (words []string) {
+	for text != "" {
+		n := min(len(text), maxWordBytes)
+		for n < len(text) && !utf8.RuneStart(text[n]) {
+			n--
+		}
+		words = append(words, "=?UTF-8?b?"+base64.StdEncoding.EncodeToString([]byte(text[:n]))+"?=")
+		text = text[n:]
 	}
-	return strings.Join(words, " ")
+	return words
+}
+
+// splitEncodedWord makes shorter words with the same text. Any other word stays whole.
+func splitEncodedWord(word string) []string {
+	text, err := new(mime.WordDecoder).Decode(word)
+	if err != nil || text == "" || !utf8.ValidString(text) {
+		return []string{word}
+	}
+	return encodedWords(text)
 }

@@ -102,7 +102,7 @@ func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Tem
 	case !ok:
 		for _, t := range markup.Templates() {
 			if t.Tree != nil {
-				fitToContext(t.Tree.Root)
+				fitToContext(t.Tree.Root, f.source)
 			}
 		}
 		return markup, nil

@@ -1,4 +1,4 @@
-// Package address knows when two email addresses are the same, and how a campaign's key names one.
+// Package address knows when two email addresses are the same, how one is sent, and how a campaign's key names one.
 package address
 
 import (
@@ -40,6 +40,20 @@ func Spellings(address string) []string {
 		}
 	}
 	return distinct
+}
+
+// Punycode writes the domain in ASCII, so that no server needs SMTPUTF8 for the address. It changes
+// no address that needs SMTPUTF8 anyway: one whose local part is not ASCII, or whose domain has no such form.
+func Punycode(address string) string {
+	local, domain, _ := strings.Cut(address, "@")
+	if isASCII(domain) || !isASCII(local) {
+		return address
+	}
+	ascii, err := idna.Lookup.ToASCII(domain)
+	if err != nil {
+		return address
+	}
+	return local + "@" + ascii
 }
 
 func isASCII(s string) bool { return !strings.ContainsFunc(s, func(r rune) bool { return r > '~' }) }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/address"
 )
 
 // ResendList looks an email up in the list of emails that Resend keeps: GET /emails
@@ -154,7 +155,9 @@ func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (
 	ours := len(m.To) == 0 // without recipients it may be the row's email
 	for _, to := range m.To {
 		// Match loosely: a missed address would be a false proof of absence, while a false match costs one request.
-		ours = ours || strings.Contains(strings.ToLower(to), strings.ToLower(row.Recipient))
+		for _, spelling := range address.Spellings(row.Recipient) {
+			ours = ours || strings.Contains(strings.ToLower(to), spelling)
+		}
 	}
 	if !ours {
 		return false, nil
