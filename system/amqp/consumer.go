@@ -88,6 +88,8 @@ type ConsumerConfig struct {
 	// Prefetch is per consumer: the messages it holds, in progress or waiting.
 	Consumers int
 	Prefetch  int
+	// MaxConsumers limits [Consumer.Resize]. Default: Consumers.
+	MaxConsumers int
 	// Parallel is the number of handlers of one consumer, default 1. With 8 consumers and prefetch
 	// 10, 8 emails are in progress and up to 72 wait (M6-03). A handler of a lost session still
 	// counts.
@@ -132,7 +134,10 @@ type Consumer struct {
 	setup  *setup
 
 	mu        sync.Mutex
-	consuming int // channels that consume now
+	consuming int // channels that consume now, without the added ones
+
+	size    atomic.Int64    // see Resize
+	resized []chan struct{} // wakes each of the consumers that can be added
 
 	handlers sync.WaitGroup
 }
@@ -142,7 +147,11 @@ func NewConsumer(cfg ConsumerConfig) *Consumer {
 	cfg.Config = cfg.withDefaults()
 	cfg.Parallel = cmp.Or(cfg.Parallel, 1)
 	cfg.UnackedGrace = cmp.Or(cfg.UnackedGrace, DefaultUnackedGrace)
-	return &Consumer{cfg: cfg, states: &states{cfg: cfg.Config}, setup: &setup{cfg: cfg.Config}}
+	c := &Consumer{cfg: cfg, states: &states{cfg: cfg.Config}, setup: &setup{cfg: cfg.Config}}
+	for range cfg.MaxConsumers - cfg.Consumers {
+		c.resized = append(c.resized, make(chan struct{}, 1))
+	}
+	return c
 }
 
 // Connected reports whether every consumer of the queue is consuming now, from a node that
@@ -169,7 +178,7 @@ func (c *Consumer) Run(ctx context.Context, drain time.Duration) error {
 	d.states = c.states
 	work, cancelWork := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelWork()
-	channels := make([]*channelConsumer, c.cfg.Consumers)
+	channels := make([]*channelConsumer, c.cfg.Consumers+len(c.resized))
 	for i := range channels {
 		channels[i] = &channelConsumer{c: c, n: i, work: work, places: make(chan struct{}, c.cfg.Parallel)}
 	}
@@ -293,7 +302,7 @@ type channelConsumer struct {
 // serve keeps a channel consuming until the connection's context, sess, ends.
 func (cc *channelConsumer) serve(sess context.Context, conn *Connection) {
 	repeat(sess, func() {
-		err := cc.consume(sess, conn)
+		err := cc.consumeWhileNeeded(sess, conn)
 		if sess.Err() != nil || conn.IsClosed() || errors.Is(err, errQuiet) { // a closed connection ends sess next
 			return
 		}
@@ -334,16 +343,23 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 		s.close(conn)
 		return err
 	}
-	cc.c.channelUp()
+	if !cc.added() {
+		cc.c.channelUp()
+	}
 	cause := cc.pump(sess, s)
 	stopping := sess.Err() != nil && !conn.IsClosed()
-	cc.c.channelDown(cause, stopping || errors.Is(cause, errQuiet))
+	if !cc.added() {
+		cc.c.channelDown(cause, stopping || errors.Is(cause, errQuiet))
+	}
 	if s.ch.IsClosed() {
 		s.ended.Store(true)
 		return cause
 	}
 	s.stop(conn)
 	if stopping { // running handlers still ack over this channel
+		return cause
+	}
+	if errors.Is(cause, errRemoved) && !s.awaitHandlers(sess) {
 		return cause
 	}
 	cc.idle(sess)
@@ -353,7 +369,7 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 
 func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
 	s := &channelSession{tag: "c" + strconv.Itoa(cc.n), unacked: make(chan struct{}, 1)}
-	cfg := cc.c.cfg
+	cfg := cc.config()
 	err := conn.Within(context.Background(), setupTimeout, func(context.Context) (err error) {
 		if s.ch, err = conn.Channel(); err != nil {
 			return fmt.Errorf("open channel: %w", err)
@@ -407,6 +423,10 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 			return closeCause("channel", err)
 		case <-s.cancelled:
 			return errors.New("consumer cancelled by the broker")
+		case <-cc.resized():
+			if !cc.needed() {
+				return errRemoved
+			}
 		case <-s.unacked:
 			if grace == nil {
 				grace = time.After(cc.c.cfg.UnackedGrace)

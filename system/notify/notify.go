@@ -488,6 +488,7 @@ func (s *service) addLanes() error {
 	}
 	// Only tickets share statements: a request's attachments would delay the others of its batch.
 	sharing := tickets
+	sharing.maxConsumers = s.cfg.TicketMaxConsumers
 	sharing.store, sharing.ackWithin = delivery.NewLowLatencyStore(s.store, s.cfg.StatementTimeout), ackWithin
 	if err := s.addLane(sharing); err != nil {
 		return err
@@ -520,6 +521,7 @@ const ackWithin = 50 * time.Millisecond
 type laneSpec struct {
 	mailType                      contract.MailType
 	consumers, prefetch, parallel int
+	maxConsumers                  int // in a burst; 0: the lane does not grow
 	ackWithin                     time.Duration
 	storeLate                     bool
 	store                         worker.Store
@@ -531,7 +533,8 @@ type laneSpec struct {
 	attachments                   func(context.Context, delivery.Row) ([]contract.Attachment, error)
 }
 
-func (l laneSpec) workers() int { return l.consumers * l.parallel }
+// workers is their highest number.
+func (l laneSpec) workers() int { return max(l.consumers, l.maxConsumers) * l.parallel }
 
 // slowSends returns the places for slow attempts, at most limit: those that fill the
 // prefetch windows would stop the lane.
@@ -568,10 +571,14 @@ func (s *service) consumersOf(l laneSpec, w *worker.Worker) []*amqp.Consumer {
 	t := l.mailType
 	single := amqp.ConsumerConfig{
 		Config: s.amqp("lane "+t.Lane(), t), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
-		AckWithin: l.ackWithin, Handle: w.Handle,
+		MaxConsumers: l.maxConsumers, AckWithin: l.ackWithin, Handle: w.Handle,
 	}
 	if t != contract.Marketing {
-		return []*amqp.Consumer{amqp.NewConsumer(single)}
+		c := amqp.NewConsumer(single)
+		if l.maxConsumers > l.consumers {
+			w.Grow(l.consumers, l.maxConsumers, c.Resize)
+		}
+		return []*amqp.Consumer{c}
 	}
 	chunks, prefetch := worker.NewChunks(w, l.workers(), s.marketingStore.ByIDs), worker.ChunkPrefetch(l.workers())
 	single.Handle = chunks.HandleOne

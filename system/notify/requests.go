@@ -40,7 +40,9 @@ func (s *service) laneNames() (names []string) {
 // addRequestLanes adds lanes that are like that of the tickets.
 func (s *service) addRequestLanes(like laneSpec) error {
 	for _, t := range s.requestLanes() {
-		switch like.mailType = t; {
+		switch like.mailType, like.maxConsumers = t, 0; {
+		case t == contract.Urgent:
+			like.consumers, like.maxConsumers = s.cfg.UrgentConsumers, s.cfg.UrgentMaxConsumers
 		case t.IsUrgent():
 			like.consumers = s.cfg.UrgentConsumers
 		case t == contract.TextMessage:

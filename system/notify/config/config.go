@@ -11,6 +11,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -85,7 +86,8 @@ type Config struct {
 	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue"`
 	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
-	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel"`
+	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel; if it is set, the lane grows only with TICKET_MAX_CONSUMERS"`
+	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst, while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; in addition, a process holds three chunks of up to 250 emails"`
@@ -96,6 +98,7 @@ type Config struct {
 	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"as TICKET_POLICY, for marketing; a missing advertisement is better than a duplicate"`
 
 	UrgentConsumers        int             `env:"URGENT_CONSUMERS" envDefault:"4" doc:"urgent emails sent in parallel, and as many urgent SMS; the prefetch is that of tickets"`
+	UrgentMaxConsumers     int             `env:"URGENT_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"as TICKET_MAX_CONSUMERS, for urgent emails"`
 	TransactionalConsumers int             `env:"TRANSACTIONAL_CONSUMERS" envDefault:"4" doc:"other emails of POST /notifications sent in parallel"`
 	SMSConsumers           int             `env:"SMS_CONSUMERS" envDefault:"4" doc:"SMS sent in parallel, without the urgent ones"`
 	SMSPolicy              delivery.Policy `env:"SMS_POLICY" envDefault:"at-most-once" doc:"when the outcome of an attempt to send an SMS is unknown: at-most-once, which looks it up at Twilio first, or at-least-once"`
@@ -153,6 +156,8 @@ func load(vars map[string]string) (Config, error) {
 	c.earlier = old
 	if len(problems) == 0 {
 		c = c.withDefaults()
+		c.TicketMaxConsumers = cmp.Or(c.TicketMaxConsumers, defaultMaxConsumers(c.TicketConsumers, vars[Prefix+"TICKET_CONSUMERS"] != ""))
+		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
 		problems = c.problems()
 	}
 	problems = slices.Concat(problems, conflicts, c.transportProblems())
@@ -160,6 +165,14 @@ func load(vars map[string]string) (Config, error) {
 		return c, fmt.Errorf("configuration (\"notifyd config\" explains every variable): %w", errors.Join(problems...))
 	}
 	return c, nil
+}
+
+// defaultMaxConsumers keeps the number that an operator has set: it may be all that the provider allows.
+func defaultMaxConsumers(consumers int, isSet bool) int {
+	if isSet {
+		return consumers
+	}
+	return 128
 }
 
 func (c Config) withDefaults() Config {
@@ -284,7 +297,18 @@ func (c Config) checkAddresses(bad report) {
 // delivers all its messages again.
 const ackWithin = 25 * time.Minute
 
+// maxGrowth leaves room below RabbitMQ's default of 2,047 channels for a connection.
+const maxGrowth = 1000
+
+func checkMaxConsumers(bad report, lane string, consumers, maxConsumers int) {
+	if maxConsumers < consumers || maxConsumers > max(consumers, maxGrowth) {
+		bad(lane+"_MAX_CONSUMERS", "is %d, must be from %s%s_CONSUMERS = %d to %d", maxConsumers, Prefix, lane, consumers, max(consumers, maxGrowth))
+	}
+}
+
 func (c Config) checkLanes(bad report) {
+	checkMaxConsumers(bad, "TICKET", c.TicketConsumers, c.TicketMaxConsumers)
+	checkMaxConsumers(bad, "URGENT", c.UrgentConsumers, c.UrgentMaxConsumers)
 	if ahead := c.MarketingConsumers * c.MarketingPrefetch; c.MarketingRate > 0 && float64(ahead) > c.MarketingRate*ackWithin.Seconds() {
 		bad("MARKETING_RATE", "is %g a second: %sMARKETING_CONSUMERS × %sMARKETING_PREFETCH = %d deliveries would wait for longer than %s, and RabbitMQ ends a channel that does not ack for 30 minutes; a smaller prefetch helps",
 			c.MarketingRate, Prefix, Prefix, ahead, ackWithin)

@@ -177,3 +177,24 @@ func TestTransport(t *testing.T) {
 	require.ErrorContains(t, load("SMTP_ADDR", "m:25", "PROVIDER_LOG_URL", "localhost"), "NOTIFYD_PROVIDER_LOG_URL")
 	require.ErrorContains(t, load("SMTP_ADDR", "m:25", "RECONCILER", "maybe"), "NOTIFYD_RECONCILER")
 }
+
+func TestLanesGrowUnlessTheirConsumersAreSet(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		vars           map[string]string
+		ticket, urgent int
+	}{
+		{good(), 128, 128},
+		{with("TICKET_CONSUMERS", ""), 128, 128},
+		{with("TICKET_CONSUMERS", "8"), 8, 128},
+		{with("TICKET_CONSUMERS", "2000", "URGENT_CONSUMERS", "4"), 2000, 4},
+		{with("TICKET_CONSUMERS", "2", "TICKET_MAX_CONSUMERS", "20", "URGENT_MAX_CONSUMERS", "4"), 20, 4},
+	} {
+		got, err := load(c.vars)
+		require.NoError(t, err)
+		require.Equal(t, []int{c.ticket, c.urgent}, []int{got.TicketMaxConsumers, got.UrgentMaxConsumers}, c.vars)
+	}
+	_, err := load(with("TICKET_MAX_CONSUMERS", "7", "URGENT_MAX_CONSUMERS", "1001"))
+	require.ErrorContains(t, err, "NOTIFYD_TICKET_MAX_CONSUMERS: is 7")
+	require.ErrorContains(t, err, "NOTIFYD_URGENT_MAX_CONSUMERS: is 1001")
+}

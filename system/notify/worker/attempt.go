@@ -171,6 +171,8 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	// extendWhileSlow changes held in the background, so the check below reads a copy.
 	began, leaseEnd := w.cfg.Now(), held.until
 	defer w.extendWhileSlow(ctx, d, row, held, permit)()
+	var res result
+	defer w.growth.send(queued(row))(&res)
 	id, err := w.cfg.Sender.Send(ctx, mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
@@ -180,7 +182,7 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 		}
 		return nil
 	})
-	res := classify(id, w.cfg.Account.run.Observe(row.Recipient, err))
+	res = classify(id, w.cfg.Account.run.Observe(row.Recipient, err))
 	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}

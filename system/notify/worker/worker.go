@@ -159,6 +159,7 @@ type Worker struct {
 	lane    string
 	breaker *circuitBreaker
 	slow    *slowSends
+	growth  *growth // nil: the number of workers is fixed
 
 	suspects suspects
 	reserved reservations

@@ -1,0 +1,73 @@
+package amqp
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"mailproof/system/retry"
+)
+
+var errRemoved = errors.New("the consumer is no longer needed")
+
+// Resize sets the number of consumers, within [ConsumerConfig.Consumers] and
+// [ConsumerConfig.MaxConsumers], and does not wait for the broker. A consumer that is removed
+// requeues what no handler has seen, and keeps its channel until its handlers have returned.
+// Added consumers do not count for [Consumer.Connected].
+func (c *Consumer) Resize(consumers int) {
+	c.size.Store(int64(consumers))
+	for _, resized := range c.resized {
+		select {
+		case resized <- struct{}{}:
+		default: // it has not read the last change yet
+		}
+	}
+}
+
+// added reports whether only [Consumer.Resize] makes cc consume.
+func (cc *channelConsumer) added() bool { return cc.n >= cc.c.cfg.Consumers }
+
+func (cc *channelConsumer) needed() bool { return !cc.added() || int64(cc.n) < cc.c.size.Load() }
+
+// resized is nil for a consumer that is always needed.
+func (cc *channelConsumer) resized() <-chan struct{} {
+	if !cc.added() {
+		return nil
+	}
+	return cc.c.resized[cc.n-cc.c.cfg.Consumers]
+}
+
+// config gives an added consumer one delivery ahead, so that a backlog stays in the queue for
+// those that are added next.
+func (cc *channelConsumer) config() ConsumerConfig {
+	cfg := cc.c.cfg
+	if cc.added() {
+		cfg.Prefetch = min(cfg.Prefetch, cfg.Parallel+1)
+	}
+	return cfg
+}
+
+// consumeWhileNeeded consumes whenever cc is needed, until its channel fails or sess ends.
+func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connection) error {
+	for sess.Err() == nil {
+		if !cc.needed() {
+			select {
+			case <-cc.resized():
+			case <-sess.Done():
+			}
+		} else if err := cc.consume(sess, conn); !errors.Is(err, errRemoved) {
+			return err
+		}
+	}
+	return context.Cause(sess)
+}
+
+// awaitHandlers also waits for those that have left their place. It returns false if sess ends first.
+func (s *channelSession) awaitHandlers(sess context.Context) bool {
+	for s.working.Load() > 0 {
+		if retry.Sleep(sess, 50*time.Millisecond) != nil {
+			return false
+		}
+	}
+	return true
+}
