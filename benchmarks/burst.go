@@ -25,6 +25,8 @@ const (
 	burstConnections = 128
 	// burstBound limits the wait for the last ticket.
 	burstBound = 5 * time.Minute
+	// shrinkTime is how long a lane that grew in the warm-up needs to be at rest again.
+	shrinkTime = 11 * time.Second
 )
 
 // burstCase is one configuration of the system in a burst, beside River with as many SMTP connections.
@@ -32,9 +34,11 @@ type burstCase struct {
 	EmailMillis int64 `json:"email_ms"`
 	Notifyds    int   `json:"notifyds"`
 	// Consumers is NOTIFYD_TICKET_CONSUMERS, or 0 for its default.
-	Consumers int       `json:"consumers,omitempty"`
-	System    burstRuns `json:"system"`
-	River     burstRuns `json:"river"`
+	Consumers int `json:"consumers,omitempty"`
+	// Alone is false in saved results whose runs overlapped.
+	Alone  bool      `json:"alone,omitempty"`
+	System burstRuns `json:"system"`
+	River  burstRuns `json:"river"`
 }
 
 // burstRun is one burst. Its times count from the start of the burst.
@@ -65,7 +69,7 @@ func (s *system) confirmBooking(ctx context.Context, id string) error {
 	return err
 }
 
-// burstSection measures the cases that have enough connections, one at a time.
+// burstSection measures the cases that have enough connections from the start.
 func (r *runner) burstSection(ctx context.Context) error {
 	slow := slowEmail.Milliseconds()
 	r.result.Burst = []burstCase{
@@ -74,68 +78,56 @@ func (r *runner) burstSection(ctx context.Context) error {
 		{EmailMillis: slow, Notifyds: 1, Consumers: burstConnections},
 		{EmailMillis: slow, Notifyds: 3, Consumers: (burstConnections + 2) / 3},
 	}
-	return r.measureBursts(ctx, r.result.Burst, false)
+	return r.measureBursts(ctx, r.result.Burst)
 }
 
-// slowBurstSection measures the default settings with a slow mail server. These cases wait for it for
-// minutes and need little CPU time, so each starts when the one before has its confirmations.
+// slowBurstSection measures the default settings with a slow mail server. The lane must grow.
 func (r *runner) slowBurstSection(ctx context.Context) error {
 	slow := slowEmail.Milliseconds()
 	r.result.SlowBurst = []burstCase{{EmailMillis: slow, Notifyds: 1}, {EmailMillis: slow, Notifyds: 3}}
-	return r.measureBursts(ctx, r.result.SlowBurst, true)
+	return r.measureBursts(ctx, r.result.SlowBurst)
 }
 
-func (r *runner) measureBursts(ctx context.Context, cases []burstCase, overlap bool) error {
+func (r *runner) measureBursts(ctx context.Context, cases []burstCase) error {
 	built, err := r.buildRiver(ctx)
 	for i := 0; i < r.size.longRepeats && err == nil; i++ {
-		err = r.burstRound(ctx, built, i, cases, overlap)
+		err = r.burstRound(ctx, built, i, cases)
 	}
 	return err
 }
 
 // burstRound sends the same burst through the system and River, case by case.
-func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, cases []burstCase, overlap bool) (err error) {
+func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, cases []burstCase) error {
 	warm, err1 := drawBurst(r.cfg.Seed, "warm", 5*warmUp)
 	tickets, err2 := drawBurst(r.cfg.Seed, fmt.Sprint("burst", repeat), r.size.burst)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	var draining []func() error
-	defer func() {
-		for _, finish := range draining {
-			err = errors.Join(err, finish())
-		}
-	}()
-	measure := func(name string, s ticketSender, into *burstRuns) error {
-		collect, err := startWarmBurst(ctx, s, warm, tickets)
+	measure := func(name string, s ticketSender, rest time.Duration, into *burstRuns) error {
+		run, err := warmBurst(ctx, s, warm, rest, tickets)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, errors.Join(err, s.stop(ctx)))
 		}
-		finish := func() error {
-			run, err := collect()
-			if err == nil {
-				*into = append(*into, run)
-				r.say("burst: %s, %d connections: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
-					name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, Repeats{run.Tickets}.P95().Millis())
-			}
-			return errors.Join(err, s.stop(ctx))
-		}
-		if !overlap {
-			return finish()
-		}
-		draining = append(draining, finish)
-		return nil
+		*into = append(*into, run)
+		r.say("burst: %s, %d connections: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
+			name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, Repeats{run.Tickets}.P95().Millis())
+		return s.stop(ctx)
 	}
 	for i, c := range cases {
 		config := systemConfig{name: "burst", defaults: true, notifyds: c.Notifyds, rules: takes(time.Duration(c.EmailMillis) * time.Millisecond)}
 		if c.Consumers > 0 {
 			config.env = map[string]string{"NOTIFYD_TICKET_CONSUMERS": strconv.Itoa(c.Consumers)}
 		}
+		var rest time.Duration
+		if c.Consumers == 0 && c.EmailMillis > 0 {
+			rest = shrinkTime
+		}
+		cases[i].Alone = true
 		s, err := r.start(ctx, config)
 		if err != nil {
 			return err
 		}
-		if err := measure(fmt.Sprintf("%d notifyd, %d ms", c.Notifyds, c.EmailMillis), s, &cases[i].System); err != nil {
+		if err := measure(fmt.Sprintf("%d notifyd, %d ms", c.Notifyds, c.EmailMillis), s, rest, &cases[i].System); err != nil {
 			return err
 		}
 		// The default is counted at the mail server, so that River follows a change of it.
@@ -143,7 +135,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		if err != nil {
 			return err
 		}
-		if err := measure(fmt.Sprintf("River, %d ms", c.EmailMillis), peer, &cases[i].River); err != nil {
+		if err := measure(fmt.Sprintf("River, %d ms", c.EmailMillis), peer, 0, &cases[i].River); err != nil {
 			return err
 		}
 	}
@@ -161,17 +153,17 @@ func drawBurst(seed uint64, purpose string, n int) (schedule, error) {
 	return tickets, err
 }
 
-func startWarmBurst(ctx context.Context, s ticketSender, warm, tickets schedule) (collect func() (burstRun, error), err error) {
+func warmBurst(ctx context.Context, s ticketSender, warm schedule, rest time.Duration, tickets schedule) (burstRun, error) {
 	if err := insertBookings(ctx, s.bookingDatabase(), slices.Concat(warm, tickets)); err != nil {
-		return nil, err
+		return burstRun{}, err
 	}
-	if collect, err = startBurst(ctx, s, warm); err == nil {
-		_, err = collect()
+	if _, err := runBurst(ctx, s, warm); err != nil {
+		return burstRun{}, fmt.Errorf("warm-up: %w", err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("warm-up: %w", err)
+	if !loadgen.Wait(ctx, rest) {
+		return burstRun{}, context.Cause(ctx)
 	}
-	return startBurst(ctx, s, tickets)
+	return runBurst(ctx, s, tickets)
 }
 
 // insertBookings gives the system and River the same rows.
@@ -191,8 +183,8 @@ func insertBookings(ctx context.Context, database string, tickets schedule) erro
 	return errors.Join(err, conn.Close(ctx))
 }
 
-// startBurst returns when every booking is confirmed. collect waits for the emails.
-func startBurst(ctx context.Context, s ticketSender, tickets schedule) (collect func() (burstRun, error), err error) {
+// runBurst confirms the bookings and waits for their emails.
+func runBurst(ctx context.Context, s ticketSender, tickets schedule) (burstRun, error) {
 	load, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var retries atomic.Int64
@@ -212,15 +204,16 @@ func startBurst(ctx context.Context, s ticketSender, tickets schedule) (collect 
 		}
 	})
 	run := burstRun{DueSeconds: tickets[len(tickets)-1].At.Seconds(), ConfirmedSeconds: time.Duration(evidence.Now() - start).Seconds(), Retries: retries.Load()}
-	return func() (burstRun, error) {
-		err := await(ctx, pollEvery, burstBound, func() (bool, error) {
-			return s.stored() >= before+len(tickets) && run.read(s.ledger(), tickets, start) == 0, nil
-		})
-		if missing := run.read(s.ledger(), tickets, start); err == nil && missing > 0 {
-			err = fmt.Errorf("%d of %d tickets did not arrive within %s", missing, len(tickets), burstBound)
-		}
+	if err := context.Cause(load); err != nil {
 		return run, err
-	}, context.Cause(load)
+	}
+	err := await(ctx, pollEvery, burstBound, func() (bool, error) {
+		return s.stored() >= before+len(tickets) && run.read(s.ledger(), tickets, start) == 0, nil
+	})
+	if missing := run.read(s.ledger(), tickets, start); err == nil && missing > 0 {
+		err = fmt.Errorf("%d of %d tickets did not arrive within %s", missing, len(tickets), burstBound)
+	}
+	return run, err
 }
 
 // read takes the first copy of each ticket from the ledger.
