@@ -82,20 +82,19 @@ func findingInMessage(r *facts.Run, s *facts.Message, c cause) finding {
 	return f
 }
 
-// flaw is one kind of mistake that needs no comparison.
+// flaw is a mistake in a message that needs no comparison.
 type flaw struct {
 	cause
-	excerpt func(content.Flaws) string
-	in      *facts.Message
+	excerpt string
+	in      *content.Message
 }
 
-var flaws = []flaw{
-	{cause: because(htmlAsText, "it shows HTML as text", "Send HTML as text/html, keep that type when the email is queued, and escape it only once."),
-		excerpt: func(f content.Flaws) string { return f.Markup }},
-	{cause: because(unfilledTemplate, "it has template syntax", "Render the subject and each body with their data before the email is sent."),
-		excerpt: func(f content.Flaws) string { return f.Template }},
-	{cause: because(garbledText, "it has garbled characters", "Read, store and send the text as UTF-8, and name that charset in Content-Type."),
-		excerpt: func(f content.Flaws) string { return f.Garbled }},
+func flawsIn(s *content.Message) []flaw {
+	return slices.DeleteFunc([]flaw{
+		{because(htmlAsText, "it shows HTML as text", "Send HTML as text/html, keep that type when the email is queued, and escape it only once."), s.Flaws.Markup, s},
+		{because(unfilledTemplate, "it has template syntax", "Render the subject and each body with their data before the email is sent."), s.Flaws.Template, s},
+		{because(garbledText, "it has garbled characters", "Read, store and send the text as UTF-8, and name that charset in Content-Type."), s.Flaws.Garbled, s},
+	}, func(f flaw) bool { return f.excerpt == "" })
 }
 
 var flawExemptions = exemptions[flaw]{
@@ -103,17 +102,17 @@ var flawExemptions = exemptions[flaw]{
 	{"alert-to-staff", func(r *facts.Run, f flaw) bool { return !r.FaultFree() && !r.HasOwnEmails(f.in.Recipient) }},
 	// Those runs report it, so that one entry of the baseline accepts it.
 	{"flawed-without-a-fault", func(r *facts.Run, f flaw) bool {
-		flawed := func(s *content.Message) bool { return f.excerpt(s.Flaws) != "" }
+		flawed := func(s *content.Message) bool {
+			return slices.ContainsFunc(flawsIn(s), func(usual flaw) bool { return usual.id == f.id })
+		}
 		return !r.FaultFree() && f.in.Template != nil && slices.ContainsFunc(f.in.Template.Samples, flawed)
 	}},
 }
 
 func flawsOf(r *facts.Run, s *facts.Message) (all []finding) {
-	for _, f := range flaws {
-		if f.in = s; f.excerpt(s.Flaws) != "" {
-			f.detail += fmt.Sprintf(": %q", f.excerpt(s.Flaws))
-			all = append(all, finding{cause: f.cause, exemption: flawExemptions.find(r, f)})
-		}
+	for _, f := range flawsIn(s.Message) {
+		f.detail += fmt.Sprintf(": %q", f.excerpt)
+		all = append(all, finding{cause: f.cause, exemption: flawExemptions.find(r, f)})
 	}
 	return all
 }
@@ -145,6 +144,14 @@ func contentNotes(r *facts.Run) (notes []string) {
 	return append(notes, reminderNotes(r)...)
 }
 
+func reminderNotes(r *facts.Run) (notes []string) {
+	noted := reminderExemptions[len(reminderExemptions)-1].name
+	if explained := len(slices.DeleteFunc(repeatedReminders(r), func(f finding) bool { return f.exemption != noted })); explained > 0 {
+		notes = append(notes, fmt.Sprintf("%s came several times after one step of the clock. The step may have skipped several due times, so this is no finding.", Emails(explained)))
+	}
+	return notes
+}
+
 // sentTwiceNote names emails that always come twice with another link or code. They may be two tickets, or a form that is submitted twice.
 func sentTwiceNote(m *facts.Model) string {
 	for _, r := range m.FaultFreeRuns {
@@ -165,14 +172,6 @@ func sentTwiceNote(m *facts.Model) string {
 		}
 	}
 	return ""
-}
-
-func reminderNotes(r *facts.Run) (notes []string) {
-	noted := reminderExemptions[len(reminderExemptions)-1].name
-	if explained := len(slices.DeleteFunc(repeatedReminders(r), func(f finding) bool { return f.exemption != noted })); explained > 0 {
-		notes = append(notes, fmt.Sprintf("%s came several times after one step of the clock. The step may have skipped several due times, so this is no finding.", Emails(explained)))
-	}
-	return notes
 }
 
 // contentUnchecked is the note for the records of a release that kept no content.

@@ -113,7 +113,8 @@ func (l *leak) findOwner(r *facts.Run) (greeted bool) {
 	// If the owner has not got it, a number may have gone to the next order, and so may all values when an order fails.
 	owner, owned := r.UsualContent().Owners[value]
 	sameOrders := r.OrdersFailed()+len(r.Repeats) == 0 && owner.Message != nil && owner.Spread().Stable == owner.Spread().Alone
-	if owned && (l.held.Has(value, owner.Recipient) || sameOrders && isName(owner.Part)) {
+	staysOwn := sameOrders && isName(owner.Part)
+	if owned && (staysOwn || l.held.Has(value, owner.Recipient)) {
 		l.owner, l.owned = owner, true
 	} else if len(holders) > 0 {
 		l.owner = holders[0]
@@ -135,13 +136,16 @@ func isName(p content.Part) bool {
 // sharedSecret reports whether a random value gives access to something, so that no two customers may have it.
 func (l leak) sharedSecret(r *facts.Run) bool {
 	p := l.Part
-	named := p.Credential() || p.Type == content.InLink && l.Spread().Erratic && private.MatchString(p.Label)
+	race := p.Type == content.InLink && l.Spread().Erratic && private.MatchString(p.Label)
+	named := p.Credential() || race
 	if !r.Order || !named || l.owner.Template == nil {
 		return false
 	}
 	// In a link that has another token, or that is the customer's own in another way, it may be that of a tenant.
-	only := p.Code || slices.Contains(l.owner.Links, p.Link) || !p.InPath() && len(content.Tokens(p.Link)) < 2
-	return only && r.UsualContent().Random(p.Value) && (content.IsToken(p.Value) || p.Credential() && l.beyondChance(r))
+	onlyParameter := !p.InPath() && len(content.Tokens(p.Link)) < 2
+	only := p.Code || onlyParameter || slices.Contains(l.owner.Links, p.Link)
+	unguessable := content.IsToken(p.Value) || p.Credential() && l.beyondChance(r)
+	return only && unguessable && r.UsualContent().Random(p.Value)
 }
 
 // identifies reports whether a value tells one customer from all others, however few such values there are.

@@ -41,8 +41,8 @@ var damageExemptions = exemptions[damage]{
 	{"piece-of-a-digest", func(r *facts.Run, d damage) bool {
 		return slices.ContainsFunc(d.all, func(o *facts.Message) bool {
 			sibling := o.Recipient == d.Recipient && o.Template == d.Template && o.Of != nil
-			surplus := sibling && o.Of != d.Of && (among(r.Others, o.Attempt) || among(r.Others, d.Attempt))
-			return surplus && len(lacksOf(o)) > 0
+			surplus := sibling && (among(r.Others, o.Attempt) || among(r.Others, d.Attempt))
+			return surplus && o.Of != d.Of && len(lacksOf(o)) > 0
 		})
 	}},
 }

@@ -58,12 +58,13 @@ func mayRepeat(r *facts.Run, s, failed *facts.Message) bool {
 	sameKind := s.Of.Shape == facts.Shape(failed.Attempt.Subject) || s.Template != nil && s.Template == failed.Template
 	switch {
 	case failed.Of != nil: // it was stored, so the next promise is that of another email
-		return sameKind && (!promised || hasAttempt(d.Copies, failed.Attempt)) && !r.IsReminder(s.Attempt)
+		samePromise := !promised || hasAttempt(d.Copies, failed.Attempt)
+		return sameKind && samePromise && !r.IsReminder(s.Attempt)
 	case sameKind:
 		return true
 	}
-	outstanding := len(r.Promises[s.Recipient]) == 1 || d.Changed
-	return promised && outstanding && failed.Template != nil && !r.IsReminder(failed.Attempt)
+	outstanding := promised && (len(r.Promises[s.Recipient]) == 1 || d.Changed)
+	return outstanding && failed.Template != nil && !r.IsReminder(failed.Attempt)
 }
 
 // changeOf compares a retry with its own failed attempt. That shows more than other runs do: what only this customer gets.
