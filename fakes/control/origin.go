@@ -24,6 +24,9 @@ func guard(allowed []string, next http.Handler) http.Handler {
 			w.Header().Set("Access-Control-Allow-Origin", origin)
 			w.Header().Set("Access-Control-Allow-Methods", "GET, POST, PUT, DELETE, OPTIONS")
 			w.Header().Set("Access-Control-Allow-Headers", "*, Authorization") // * leaves it out
+		case ofMailbox:
+			fail(w, http.StatusForbidden, errors.New(`requests from other origins are refused; "mailproof inbox" allows those in MP_API_CORS`))
+			return
 		default:
 			fail(w, http.StatusForbidden, errors.New("requests from other origins are refused"))
 			return

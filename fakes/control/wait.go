@@ -14,6 +14,8 @@ import (
 
 	"mailproof/fakes/internal/mailbox"
 	"mailproof/fakes/internal/mailpit"
+	"mailproof/fakes/ledger"
+	"mailproof/fakes/script"
 )
 
 const defaultWait, maxWait = 10 * time.Second, 10 * time.Minute
@@ -22,7 +24,7 @@ type waitRequest struct {
 	search, recipient string
 	query             mailbox.Query
 	timeout           time.Duration
-	after             int64
+	after, searched   int64 // numbers of messages: the cursor, and the newest that was looked at
 }
 
 // wait returns the oldest message after the cursor that matches. On a timeout it says what happened instead.
@@ -36,7 +38,8 @@ func (h *handler) wait(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), req.timeout)
 	defer cancel()
 	w.Header().Set("Cache-Control", "no-store")
-	m := h.inbox.Box.Wait(ctx, req.query, req.after)
+	var m *mailbox.Message
+	m, req.searched = h.inbox.Box.Wait(ctx, req.query, req.after)
 	switch {
 	case m != nil:
 		write(w, struct {
@@ -49,7 +52,12 @@ func (h *handler) wait(w http.ResponseWriter, r *http.Request) {
 		history, attempts := h.explain(req, began)
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusRequestTimeout)
-		_ = json.NewEncoder(w).Encode(map[string]any{"error": req.failure() + "; " + history, "attempts": attempts})
+		enc := json.NewEncoder(w)
+		enc.SetEscapeHTML(false)
+		_ = enc.Encode(struct {
+			Error    string           `json:"error"` // first, because test runners cut a long response off
+			Attempts []ledger.Attempt `json:"attempts"`
+		}{req.failure() + "; " + history, attempts})
 	}
 }
 
@@ -58,13 +66,15 @@ func (h *handler) parseWait(q url.Values) (req waitRequest, err error) {
 	if req.search == "" && req.recipient == "" {
 		return req, errors.New("say what to wait for: query=to:ann@example.com, or recipient=ann@example.com")
 	}
+	if strings.HasSuffix(req.recipient, ">") {
+		return req, fmt.Errorf("recipient=%q: give the address without a name or angle brackets", q.Get("recipient"))
+	}
 	if req.query, err = mailbox.ParseQuery(req.search, q.Get("tz")); err != nil {
 		return req, err
 	}
-	if to := req.recipient; to != "" {
-		req.query = req.query.And(func(m *mailbox.Message) bool {
-			return slices.ContainsFunc(m.Recipients, func(r string) bool { return strings.EqualFold(r, to) })
-		})
+	if req.recipient != "" {
+		concerns := req.concerns
+		req.query = req.query.And(func(m *mailbox.Message) bool { return slices.ContainsFunc(m.Recipients, concerns) })
 	}
 	if cursor := q.Get("after"); cursor != "" {
 		var ok bool
@@ -116,7 +126,8 @@ func (req waitRequest) failure() string {
 // concerns reports whether the request waits for an email to this recipient.
 func (req waitRequest) concerns(recipient string) bool {
 	if req.recipient != "" {
-		return strings.EqualFold(req.recipient, recipient)
+		isPattern := strings.Contains(req.recipient, "*")
+		return strings.EqualFold(req.recipient, recipient) || isPattern && script.Glob(req.recipient, recipient)
 	}
 	lower := strings.ToLower(recipient)
 	return slices.ContainsFunc(req.query.Recipients, func(text string) bool { return strings.Contains(lower, text) })

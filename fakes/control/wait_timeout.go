@@ -23,21 +23,31 @@ func (h *handler) explain(req waitRequest, began int64) (string, []ledger.Attemp
 	for _, hold := range h.Holds.List() {
 		held[hold.Session] = true
 	}
+	messages := map[int64]int64{} // by row
+	for _, m := range h.inbox.Box.All() {
+		for _, row := range m.Rows {
+			messages[row] = m.ID
+		}
+	}
 	var own, others history
 	for _, a := range h.Ledger.Snapshot() {
 		switch recent := a.Open() || a.To >= since; {
 		case a.Recipient != "" && (req.concerns(a.Recipient) || !named && recent):
-			own.add(a, a.Recipient, held[a.Session])
+			own.add(a, a.Recipient, held[a.Session], req.whyNot(messages[a.ID]))
 		case a.Recipient == "" && recent:
-			others.add(a, "before a recipient was named", held[a.Session])
+			others.add(a, "before a recipient was named", held[a.Session], "")
 		}
 	}
 	if len(own.attempts) > 0 {
 		return own.String(), own.attempts
 	}
 	for _, s := range h.Ledger.Sessions() {
-		if s.To >= since && s.Fault != "" {
+		switch {
+		case s.To < since:
+		case s.Fault != "":
 			others.count(outcome{"a connection", "hit by " + s.Fault, byRules(s.Rules)})
+		case s.Refusal != "":
+			others.count(outcome{"a connection", "refused", " (" + s.Refusal + ")"})
 		}
 	}
 	text := "nothing was sent lately"
@@ -50,6 +60,19 @@ func (h *handler) explain(req waitRequest, began int64) (string, []ledger.Attemp
 	return text, append([]ledger.Attempt{}, others.attempts...)
 }
 
+// whyNot says why the stored message with this number was not returned. A message that is gone has 0.
+func (req waitRequest) whyNot(message int64) string {
+	switch {
+	case message == 0:
+		return "deleted"
+	case message <= req.after:
+		return "not after the cursor"
+	case message > req.searched:
+		return "too late"
+	}
+	return "the search does not match"
+}
+
 // history counts equal outcomes, and keeps the latest attempts.
 type history struct {
 	outcomes []outcome // in the order of their first occurrence
@@ -60,13 +83,13 @@ type history struct {
 // outcome reads "who: what twice, cause".
 type outcome struct{ who, what, cause string }
 
-func (h *history) add(a ledger.Attempt, who string, held bool) {
+func (h *history) add(a ledger.Attempt, who string, held bool, whyNot string) {
 	h.attempts = append(h.attempts[max(len(h.attempts)+1-maxExplained, 0):], a)
 	o := outcome{who: who, cause: byRules(a.Rules)}
 	switch {
 	case a.Stored:
 		o.what = "stored"
-		o.cause = fmt.Sprintf(", with the subject %q (deleted, before the cursor, or no match)", a.Subject)
+		o.cause = fmt.Sprintf(", with the subject %q, but %s", a.Subject, whyNot)
 	case a.Open() && held:
 		o.what = "held at stage " + a.Stage
 	case a.Open():

@@ -14,6 +14,8 @@ type Session struct {
 	// rules.
 	Fault string   `json:"fault,omitempty"`
 	Rules []string `json:"rules,omitempty"`
+	// Refusal is the first error reply before any email, such as to a wrong password.
+	Refusal string `json:"refusal,omitempty"`
 	// PeerClosed: the client closed first.
 	PeerClosed bool `json:"peer_closed"`
 }

@@ -76,6 +76,7 @@ type conn struct {
 	inAuth     bool // the next line answers a 334
 	mails      int  // MAIL commands so far
 	errs       int
+	refused    string // the first error reply before any email
 
 	readDeadline time.Time
 	waited       bool // since the last answer: the client may be gone
@@ -786,7 +787,7 @@ func (c *conn) record() ledger.Session {
 	defer c.mu.Unlock()
 	s := ledger.Session{
 		ID: c.id, Client: c.client, From: c.since, To: c.srv.Now(),
-		Last: c.verb, Mails: c.mails, TLS: c.secured, PeerClosed: c.peerClosed,
+		Last: c.verb, Mails: c.mails, TLS: c.secured, PeerClosed: c.peerClosed, Refusal: c.refused,
 	}
 	for _, st := range c.faults {
 		s.Fault = strings.TrimPrefix(s.Fault+","+st.Action.Name(), ",")

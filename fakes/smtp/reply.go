@@ -176,6 +176,9 @@ func (c *conn) send(whole []byte) error {
 	mods, ends := c.mods, c.takePending()
 	c.mods = nil
 	first := firstLine(whole)
+	if isError := first >= "4"; isError && c.mails == 0 && c.refused == "" {
+		c.refused = first
+	}
 	if len(ends) > 0 {
 		gone := c.waited && c.peerGone()
 		for _, e := range ends {

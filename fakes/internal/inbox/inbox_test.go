@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -341,6 +342,17 @@ func TestLoginAndTLSCanBeRequired(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, c.Mail("a@shop.test"))
 	require.NoError(t, c.Close())
+}
+
+func TestATimeoutNamesARefusedLogin(t *testing.T) {
+	in := start(t, Options{}, "MP_SMTP_AUTH=ann:a")
+	require.Contains(t, send(t, in, "smtp", "bob@shop.test", "s"), "530")
+	wrong := netsmtp.PlainAuth("", "ann", "wrong", "127.0.0.1")
+	require.ErrorContains(t, netsmtp.SendMail(in.Addr(), wrong, "shop@shop.test", []string{"bob@shop.test"}, nil), "535")
+	require.Eventually(t, func() bool { return len(in.state.Ledger.Sessions()) == 2 }, time.Minute, time.Millisecond)
+	_, text := request(t, "GET", in.URL+"/wait?recipient=bob@shop.test&timeout=0", "")
+	require.Contains(t, text, "a connection: refused once (530 ")
+	require.Contains(t, text, "a connection: refused once (535 ")
 }
 
 func TestEachEmailOfAConnectionHasItsOwnDrawAtMail(t *testing.T) {

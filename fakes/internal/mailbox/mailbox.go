@@ -156,19 +156,20 @@ func (b *Box) remove(messages []*Message) {
 }
 
 // Wait returns the oldest match with a number above after as soon as there is one, or nil when ctx ends.
-func (b *Box) Wait(ctx context.Context, q Query, after int64) *Message {
+// searched is the number of the newest message that it has looked at.
+func (b *Box) Wait(ctx context.Context, q Query, after int64) (match *Message, searched int64) {
 	for {
 		changed, _, _ := b.ledger.MessagesChanged()
 		for _, m := range b.After(after) {
 			if q.match(&candidate{Message: m}) {
-				return m
+				return m, m.ID
 			}
 			after = m.ID
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil
+			return nil, after
 		}
 	}
 }

@@ -235,6 +235,7 @@ func ParseDate(text, zone string) (time.Time, error) {
 			return time.Time{}, fmt.Errorf("tz=%q is no time zone such as Europe/Paris", zone)
 		}
 	}
+	given := text
 	text = strings.ToUpper(normalize(text))
 	switch n, err := strconv.ParseInt(text, 10, 64); {
 	case err == nil && len(text) == 10:
@@ -251,5 +252,5 @@ func ParseDate(text, zone string) (time.Time, error) {
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is no date such as 2025-04-30 or 2025-04-30T15:04:05Z", text)
+	return time.Time{}, fmt.Errorf("%q is no date such as 2025-04-30 or 2025-04-30T15:04:05Z", given)
 }

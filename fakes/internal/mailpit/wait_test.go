@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,7 @@ func (s server) timeout(query string) (text string, attempts []ledger.Attempt) {
 	s.t.Helper()
 	r := s.do("GET", "/wait?timeout=0&"+query, "")
 	require.Equal(s.t, http.StatusRequestTimeout, r.status, r.body)
+	require.Regexp(s.t, `^{"error":`, r.body, "test runners cut a long response off")
 	var body struct {
 		Error    string
 		Attempts []ledger.Attempt
@@ -50,7 +52,21 @@ func TestWaitReturnsTheOldestMatchAndTheCursorTheNext(t *testing.T) {
 	require.NoError(t, <-sent)
 	require.Equal(t, []string{"https://x.test/2"}, second.Links)
 	text, _ := f.timeout("query=to:ann&after=" + second.Cursor)
-	require.Contains(t, text, `ann@x.test: stored twice, with the subject "Reset"`)
+	require.Contains(t, text, `; ann@x.test: stored once, with the subject "Reset", but deleted; `+
+		`ann@x.test: stored once, with the subject "Reset", but not after the cursor`)
+	text, _ = f.timeout("recipient=joann@x.test&query=subject:welcome")
+	require.Contains(t, text, `joann@x.test: stored once, with the subject "Reset", but the search does not match`)
+}
+
+func TestWaitTakesAPatternAsARuleDoes(t *testing.T) {
+	f := start(t, smtp.On(smtp.StageRcpt, smtp.Reply).Code(451).To("bob@*"))
+	f.mail("ann@x.test", "Reset", "t")
+	var m awaited
+	f.get("/wait?timeout=0&recipient=*@X.test", &m)
+	require.Equal(t, "Reset", m.Subject)
+	require.Error(t, f.send(plain("bob@x.test", "s", "t")))
+	text, _ := f.timeout("recipient=bob@*")
+	require.Contains(t, text, "bob@x.test: refused with 451 once")
 }
 
 func TestATimeoutSaysWhatHappenedToTheRecipient(t *testing.T) {
@@ -108,7 +124,7 @@ func TestAWrongWaitOrRemovalIsRefused(t *testing.T) {
 	f := start(t, smtp.On(smtp.StageRcpt, smtp.Drop))
 	for query, cause := range map[string]string{
 		"": "what to wait for", "query=a&timeout=soon": "soon", "query=a&timeout=5000": "seconds", "query=a&after=7": "Cursor",
-		"query=after:never": "no date",
+		"query=after:never": `never\" is no date`, "recipient=Ann+<ann@x.test>": "without a name",
 	} {
 		r := f.do("GET", "/wait?"+query, "")
 		require.Equal(t, http.StatusBadRequest, r.status, query)
@@ -140,5 +156,6 @@ func TestAllowedOriginsMayUseOnlyTheMailbox(t *testing.T) {
 		r := server{t: t, url: web.URL}.do(c.method, c.path, "", "Origin", c.origin)
 		require.Equal(t, c.status, r.status, c)
 		require.Equal(t, c.status != 403, r.header.Get("Access-Control-Allow-Origin") == c.origin, c)
+		require.Equal(t, c.status == 403 && c.path != "/rules", strings.Contains(r.body, "MP_API_CORS"), c)
 	}
 }
