@@ -9,7 +9,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,8 @@ import (
 
 type inboxFlags struct {
 	fileFlags
-	opt inbox.Options
+	opt       inbox.Options
+	variables map[string]string // that Mailpit's flags stand for
 }
 
 func inboxCommand() *cobra.Command {
@@ -31,7 +34,7 @@ func inboxCommand() *cobra.Command {
 		Short: "One inbox for SMTP and six providers' APIs, with faults and Mailpit's API",
 		Long: `Runs until it is interrupted, with one page, one ledger and one set of rules.
 It drops its oldest messages and never refuses new ones. It reads Mailpit's MP_*
-variables, and warns about those that it ignores; flags come first.`,
+variables and common flags, and warns about those that it ignores; flags come first.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
@@ -48,12 +51,44 @@ variables, and warns about those that it ignores; flags come first.`,
 	fl.StringVar(&opt.SMTP.KeyHeader, "key-header", "X-Dedupe-Key", "header of the email that is its key in the ledger")
 	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks and status callbacks leave this machine")
 	f.add(c)
+	f.addMailpitFlags(all)
 	c.AddCommand(&cobra.Command{
 		Use: "readyz", Short: "Fail unless the inbox responds, as a container's health check", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.checkReady(c) },
 	})
 	c.SetGlobalNormalizationFunc(mailpitFlag)
 	return c
+}
+
+// addMailpitFlags adds hidden flags, each of which stands for the variable of its name, as in Mailpit.
+func (f *inboxFlags) addMailpitFlags(flags *pflag.FlagSet) {
+	f.variables = map[string]string{}
+	add := func(names, bare string) {
+		for name := range strings.FieldsSeq(names) {
+			flags.Func(name, "as in Mailpit", func(value string) error {
+				f.variables["MP_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = value
+				return nil
+			})
+			flag := flags.Lookup(name)
+			flag.Hidden, flag.NoOptDefVal = true, bare
+		}
+	}
+	add("webroot api-cors max-message-size smtp-max-recipients smtp-tls-cert smtp-tls-key database max-age label", "")
+	add(`smtp-auth-accept-any smtp-auth-allow-insecure smtp-require-tls smtp-require-starttls smtp-disable-rdns
+		disable-version-check enable-chaos verbose quiet`, "true")
+}
+
+// environ is the environment, with Mailpit's flags in place of their variables.
+func (f *inboxFlags) environ() []string {
+	environ := slices.DeleteFunc(os.Environ(), func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		_, replaced := f.variables[name]
+		return replaced
+	})
+	for name, value := range f.variables {
+		environ = append(environ, name+"="+value)
+	}
+	return environ
 }
 
 // mailpitFlag accepts Mailpit's names for two flags.
@@ -65,7 +100,7 @@ func mailpitFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 func (f *inboxFlags) options(flags *pflag.FlagSet) (opt inbox.Options, warnings []string, err error) {
 	given := map[*pflag.Flag]string{}
 	flags.Visit(func(flag *pflag.Flag) { given[flag] = flag.Value.String() })
-	if warnings, err = f.opt.ReadEnvironment(os.Environ()); err != nil {
+	if warnings, err = f.opt.ReadEnvironment(f.environ()); err != nil {
 		return opt, nil, Verdict{exitMistake, visible.Text(err.Error())}
 	}
 	for flag, value := range given {

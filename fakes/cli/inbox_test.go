@@ -13,14 +13,15 @@ import (
 func TestTheInboxStartsAsMailpitDoesAndFlagsComeFirst(t *testing.T) {
 	t.Setenv("MP_SMTP_BIND_ADDR", "127.0.0.1:0")
 	t.Setenv("MP_MAX_MESSAGES", "7")
-	t.Setenv("MP_WEBROOT", "mail")
+	t.Setenv("MP_WEBROOT", "other")
 	t.Setenv("MP_DATABASE", "x.db")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	r, w := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		err := execute(ctx, w, "inbox", "--listen", "127.0.0.1:0", "--provider-port", "0", "--max-messages", "9")
+		err := execute(ctx, w, "inbox", "--listen", "127.0.0.1:0", "--provider-port", "0", "--max-messages", "9",
+			"--webroot", "mail", "--smtp-auth-accept-any", "--smtp-require-tls=false", "--max-age=3d")
 		_ = w.Close()
 		done <- err
 	}()
@@ -29,12 +30,11 @@ func TestTheInboxStartsAsMailpitDoesAndFlagsComeFirst(t *testing.T) {
 		printed += lines.Text() + "\n"
 		_, addr, _ = strings.Cut(lines.Text(), "[http] accessible via http://")
 	}
-	for _, want := range []string{"warning: MP_DATABASE is ignored", "newest 9 messages", "postmark  http://127.0.0.1:", "/mail/\n"} {
+	for _, want := range []string{"warning: MP_DATABASE is ignored", "warning: MP_MAX_AGE is ignored", "newest 9 messages", "postmark  http://127.0.0.1:", "/mail/\n"} {
 		require.Contains(t, printed, want)
 	}
 	t.Setenv("MP_UI_BIND_ADDR", strings.TrimSuffix(addr, "/mail/"))
-	require.NoError(t, execute(t.Context(), io.Discard, "inbox", "readyz"))
-	t.Setenv("MP_WEBROOT", "other")
+	require.NoError(t, execute(t.Context(), io.Discard, "inbox", "readyz", "--webroot=mail"))
 	var unhealthy Verdict
 	require.ErrorAs(t, execute(t.Context(), io.Discard, "inbox", "readyz"), &unhealthy)
 	require.Equal(t, 1, unhealthy.Code)
