@@ -184,6 +184,9 @@ func collapse(text string) string { return strings.Join(strings.FieldsFunc(text,
 
 // normalize is applied to search terms and to what they search, so that a phrase spans line breaks and punctuation.
 func normalize(text string) string {
+	if isOneWord := consistsOf(text, "@.+-_"); isOneWord || text == "" {
+		return strings.ToLower(text)
+	}
 	words := strings.FieldsFunc(text, func(r rune) bool {
 		switch r {
 		case '<', '>', '"', ',', ';', '(', ')':

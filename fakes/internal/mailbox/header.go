@@ -1,13 +1,10 @@
 package mailbox
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"fmt"
 	"mime"
 	"net/mail"
-	"net/textproto"
 	"slices"
 	"strings"
 	"time"
@@ -23,15 +20,11 @@ type Header struct {
 	To, Cc, Bcc, ReplyTo []*mail.Address // Bcc includes the recipients that only the envelope names
 	Subject              string
 	MessageID            string // without angle brackets
-	Size                 int64  // of [Message.Raw], also if its end was not kept
 
 	tags []string
 	// For searches, in lower case.
 	from, to, cc, bcc, replyTo, subject string
 }
-
-// maxHeader is how much of a message is read for its header.
-const maxHeader = 256 << 10
 
 // Header is parsed once.
 func (m *Message) Header() *Header {
@@ -39,7 +32,7 @@ func (m *Message) Header() *Header {
 		return h
 	}
 	raw, _ := m.stored()
-	fields := ReadFields(raw)
+	fields := readListed(raw)
 	h := &Header{
 		To: addresses(fields.Get("To")), Cc: addresses(fields.Get("Cc")), Bcc: addresses(fields.Get("Bcc")),
 		ReplyTo: addresses(fields.Get("Reply-To")), Subject: decode.Header(fields.Get("Subject")),
@@ -51,7 +44,6 @@ func (m *Message) Header() *Header {
 		h.From.Name = decode.Header(fields.Get("From"))
 	}
 	m.addEnvelope(h, fields)
-	h.Size = max(int64(len(raw)), m.Size) + int64(len(m.addedFields(h, fields)))
 	h.tags = tagsOf(h, decode.Header(fields.Get("X-Tags")))
 	h.from, h.to, h.cc, h.bcc = searchable(&h.From), searchable(h.To...), searchable(h.Cc...), searchable(h.Bcc...)
 	h.replyTo, h.subject = searchable(h.ReplyTo...), strings.ToLower(h.Subject)
@@ -59,9 +51,20 @@ func (m *Message) Header() *Header {
 	return h
 }
 
+// RawSize is the size of [Message.Raw], also if its end was not kept.
+func (m *Message) RawSize() int64 {
+	if m.rawSize.Load() == 0 {
+		raw := m.Sent()
+		m.rawSize.Store(max(int64(len(raw)), m.Size) + int64(len(m.addedFields(m.Header(), readListed(raw)))))
+	}
+	return m.rawSize.Load()
+}
+
 // addEnvelope adds what only the ledger knows.
-func (m *Message) addEnvelope(h *Header, fields textproto.MIMEHeader) {
-	h.MessageID = cmp.Or(h.MessageID, m.PublicID()+"@mailproof")
+func (m *Message) addEnvelope(h *Header, fields *listedFields) {
+	if h.MessageID == "" {
+		h.MessageID = m.PublicID() + "@mailproof"
+	}
 	if m.Transport != "smtp" { // an SMS has no subject, and phone numbers are no addresses
 		h.Subject = cmp.Or(h.Subject, m.Subject)
 		if h.From.Address == "" {
@@ -84,7 +87,7 @@ func (m *Message) addEnvelope(h *Header, fields textproto.MIMEHeader) {
 }
 
 // addedFields are the lines that Mailpit puts before a message.
-func (m *Message) addedFields(h *Header, fields textproto.MIMEHeader) []byte {
+func (m *Message) addedFields(h *Header, fields *listedFields) []byte {
 	var b []byte
 	if len(h.Bcc) > len(addresses(fields.Get("Bcc"))) {
 		var all []string
@@ -140,28 +143,16 @@ func (m *Message) Sent() []byte {
 func (m *Message) Raw() []byte { return m.withEnvelope(m.Sent()) }
 
 func (m *Message) withEnvelope(raw []byte) []byte {
-	return append(m.addedFields(m.Header(), ReadFields(raw)), raw...)
+	return append(m.addedFields(m.Header(), readListed(raw)), raw...)
 }
-
-// ReadFields returns the header of a message or a part, unfolded but not decoded. It skips what is no field.
-func ReadFields(raw []byte) textproto.MIMEHeader {
-	r := bufio.NewReaderSize(bytes.NewReader(raw[:min(len(raw), maxHeader)]), 512)
-	fields, err := enmime.ReadHeader(r, ignoreErrors{})
-	if err != nil || fields == nil {
-		return textproto.MIMEHeader{}
-	}
-	return fields
-}
-
-type ignoreErrors struct{}
-
-func (ignoreErrors) AddError(string, string, ...any)   {}
-func (ignoreErrors) AddWarning(string, string, ...any) {}
 
 // addresses returns none for a list that cannot be parsed.
 func addresses(list string) []*mail.Address {
 	if list == "" {
 		return nil
+	}
+	if local, domain, _ := strings.Cut(list, "@"); isDotAtom(local) && isDotAtom(domain) { // the usual case, faster
+		return []*mail.Address{{Address: list}}
 	}
 	parsed, err := enmime.ParseAddressList(list)
 	if err != nil || len(parsed) == 0 {
@@ -170,8 +161,12 @@ func addresses(list string) []*mail.Address {
 	return parsed
 }
 
+func isDotAtom(text string) bool {
+	return consistsOf(text, ".+-_") && text[0] != '.' && text[len(text)-1] != '.' && !strings.Contains(text, "..")
+}
+
 func searchable(list ...*mail.Address) string {
-	var words []string
+	words := make([]string, 0, 2)
 	for _, a := range list {
 		words = append(words, normalize(a.Name), normalize(a.Address))
 	}

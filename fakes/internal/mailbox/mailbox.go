@@ -43,6 +43,7 @@ type Message struct {
 	box *Box
 
 	read    atomic.Bool
+	rawSize atomic.Int64
 	tags    atomic.Pointer[[]string] // nil while they are those of the header
 	header  atomic.Pointer[Header]
 	summary atomic.Pointer[Summary]

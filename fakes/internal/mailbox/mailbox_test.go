@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jhillyerd/enmime/v2"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/ledger"
@@ -99,4 +100,38 @@ func FuzzAnyEmailAndSearch(f *testing.F) {
 		require.True(t, strings.HasSuffix(string(m.Content().Raw), raw))
 		require.LessOrEqual(t, len(m.Summary().Snippet), maxSnippet+len("..."))
 	})
+}
+
+func FuzzTheFastPathsAgreeWithEnmime(f *testing.F) {
+	for _, header := range []string{
+		"to:  a@b \r\nTO: c@d", "To:\r\nTo: c@d", "Subject:\r\n a \r\n\t\r\n\tb\r\nCc: a..b@c", "To : a@b", " To: a@b\r\nCc: c@d",
+		"Subject: a\r\nb\r\nTo: a.@b", "Subject: a\rb\nTo: a@b@c", "X\r\n Y: 1\r\nTo: a@b.", "To: A+b@c-d.e\r\nSubject: \x00é", "\r\n To: a@b",
+	} {
+		f.Add(header + "\r\n\r\nFrom: body")
+	}
+	f.Fuzz(func(t *testing.T, raw string) {
+		all, listed := ReadFields([]byte(raw)), readListed([]byte(raw))
+		for _, name := range listedNames {
+			require.Equal(t, all.Get(name), listed.Get(name), name)
+		}
+		if want, _ := enmime.ParseAddressList(all.Get("To")); len(want) > 0 {
+			require.Equal(t, want, addresses(all.Get("To")))
+		} else {
+			require.Empty(t, addresses(all.Get("To")))
+		}
+	})
+}
+
+// BenchmarkFirstSearch shows what a search by recipient costs for each message that is new to it.
+func BenchmarkFirstSearch(b *testing.B) {
+	s, q := newStore(ledger.Retention{}), query(b, "to:user7@")
+	for i := range 5000 {
+		to := fmt.Sprintf("user%d@shop.test", i)
+		s.add(to, "From: Shop <shop@shop.test>\r\nTo: "+to+"\r\nSubject: Your order\r\nMessage-ID: <1@shop.test>\r\n"+
+			"Date: Mon, 2 Jan 2006 15:04:05 +0000\r\nMIME-Version: 1.0\r\nContent-Type: text/html\r\n\r\n"+strings.Repeat("<p>text</p>\r\n", 800))
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		require.Len(b, New(s.ledger, s.mail).Search(q), 1)
+	}
 }

@@ -183,9 +183,9 @@ func parseTerm(word, zone string) (term, error) {
 	case isDate:
 		return dateTerm(name, value, zone)
 	case name == "larger" && size > 0:
-		return term{match: func(c *candidate) bool { return c.Header().Size > size }}, nil
+		return term{match: func(c *candidate) bool { return c.RawSize() > size }}, nil
 	case name == "smaller" && size > 0:
-		return term{match: func(c *candidate) bool { return c.Header().Size < size }}, nil
+		return term{match: func(c *candidate) bool { return c.RawSize() < size }}, nil
 	}
 	text := normalize(word)
 	return term{match: func(c *candidate) bool { return c.contains(text) }, slow: true}, nil

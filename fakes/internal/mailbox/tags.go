@@ -40,9 +40,9 @@ func CountTags(messages []*Message) (names []string, counts map[string]int) {
 }
 
 func tagsOf(h *Header, field string) []string {
-	tags := strings.Split(field, ",")
+	tags := strings.FieldsFunc(field, func(r rune) bool { return r == ',' })
 	for _, a := range slices.Concat(h.To, h.Cc, h.Bcc, []*mail.Address{&h.From}) {
-		if local, _, isAddress := strings.Cut(a.Address, "@"); isAddress {
+		if local, _, isAddress := strings.Cut(a.Address, "@"); isAddress && strings.Contains(local, "+") {
 			tags = append(tags, strings.Split(local, "+")[1:]...)
 		}
 	}

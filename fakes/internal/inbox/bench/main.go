@@ -6,7 +6,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,20 +93,22 @@ func measure(ctx context.Context, n int, command ...string) ([]figure, error) {
 		return nil, err
 	}
 	intake, intakeCPU := time.Since(began), s.cpu()-idle
-	var times []float64
+	var times, cpuTimes []float64
 	for i := range searches {
-		began := time.Now()
+		cpu, began := s.cpu(), time.Now()
 		if err := s.search(i * n / searches); err != nil {
 			return nil, err
 		}
 		times = append(times, time.Since(began).Seconds()*1000)
+		cpuTimes = append(cpuTimes, (s.cpu()-cpu)*1000)
 	}
 	return []figure{
 		{"intake, emails/s", float64(n) / intake.Seconds()},
 		{"intake, server's CPU s", intakeCPU},
 		{"first search, ms", times[0]},
+		{"first search, server's CPU ms", cpuTimes[0]},
 		{"median search, ms", slices.Sorted(slices.Values(times))[searches/2]},
-		{fmt.Sprintf("%d searches, server's CPU s", searches), s.cpu() - idle - intakeCPU},
+		{"median search, server's CPU ms", slices.Sorted(slices.Values(cpuTimes))[searches/2]},
 		{"peak resident memory, MiB", s.memory("VmHWM:")},
 	}, nil
 }
@@ -169,14 +171,14 @@ func (s *server) stop() {
 	_ = s.cmd.Wait()
 }
 
-// cpu is the user and system time in seconds: fields 14 and 15 of proc_pid_stat(5).
+// cpu is the time in seconds that the server's threads have run. Unlike wall time, it holds on a busy machine.
 func (s *server) cpu() (seconds float64) {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
-	if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 12 {
-		for _, field := range fields[11:13] {
-			ticks, _ := strconv.ParseFloat(string(field), 64)
-			seconds += ticks / 100
-		}
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.cmd.Process.Pid))
+	for _, thread := range threads {
+		stat, _ := os.ReadFile(thread)
+		var nanoseconds float64
+		_, _ = fmt.Sscan(string(stat), &nanoseconds)
+		seconds += nanoseconds / 1e9
 	}
 	return seconds
 }
