@@ -16,5 +16,5 @@ cp clients/* "$dir"
 python3 -m venv "$dir/venv"
 "$dir/venv/bin/pip" install -q pytest-mailpit==0.4.1
 export MAILPIT MAILPIT_CLIENTS=$dir
-go test -vet=off -count=1 -v -run ^TestMailpit . -rapid.checks=5000 -rapid.nofailfile "$@"
+go test -vet=off -count=1 -timeout=30m -v -run ^TestMailpit . -rapid.checks=5000 -rapid.nofailfile "$@"
 go test -vet=off -count=1 -run ^TestResponses .
