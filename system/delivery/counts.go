@@ -18,7 +18,7 @@ type Counts struct {
 	// database's clock; 0 when there is none.
 	OldestDue time.Duration
 	Sending   int64
-	// LeasesExpired are SENDING rows past their lease.
+	// LeasesExpired are SENDING rows past their lease that no cancellation holds.
 	LeasesExpired int64
 	Unknown       int64
 	// OldestUnknown is for how long the longest UNKNOWN one has been so.
@@ -31,17 +31,19 @@ type Counts struct {
 // sqlCounts reads only partial indexes, so it costs as much as there are unfinished rows.
 const sqlCounts = `-- counts
 SELECT
-  due.count + (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` > ` + clock + `),
+  due.with_held + (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` > ` + clock + `),
   due.count,
   coalesce(` + clock + ` - (SELECT ` + dueSince + ` FROM notifications n
-    WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` ORDER BY ` + dueSince + ` LIMIT 1), interval '0'),
+    WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND NOT ` + onHold + `
+    ORDER BY ` + dueSince + ` LIMIT 1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1),
-  (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1 AND n.locked_until < ` + clock + `),
+  (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1 AND n.locked_until < ` + clock + ` AND NOT ` + onHold + `),
   (SELECT count(*) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1),
   coalesce(` + clock + ` - (SELECT min(n.changed_at) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.type = $1),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.type = $1)
-FROM (SELECT count(*) FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + `) due`
+FROM (SELECT count(*) FILTER (WHERE NOT ` + onHold + `), count(*) AS with_held
+  FROM notifications n WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + `) due`
 
 // Count counts the rows of a type that are not finished.
 func (s *Store) Count(ctx context.Context, t contract.MailType) (Counts, error) {

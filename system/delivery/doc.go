@@ -11,8 +11,8 @@
 //
 //	statement        from, guard                                          to
 //	insert           absent                                               PENDING (EXPIRED when the event came too late)
-//	claim            W, due, sendable, no cancellation                    SENDING; token, attempts, unsettled +1
-//	                 SENDING, takeover, sendable, no cancellation         SENDING; token, attempts, unsettled +1
+//	claim            W, due, sendable                                     SENDING; token, attempts, unsettled +1
+//	                 SENDING, takeover, sendable                          SENDING; token, attempts, unsettled +1
 //	extend           SENDING, own token                                   unchanged; its lease ends one lease from now
 //	accepted         SENDING, own token                                   SENT
 //	accepted_late    W or UNKNOWN                                         SENT
@@ -21,7 +21,7 @@
 //	permanent        SENDING, own token                                   unsettled -1; *end*
 //	ambiguous        SENDING, own token                                   at-most-once, used up or cancel requested: UNKNOWN; else FAILED
 //	*end*            unsettled > 0 / = 0, cancel requested / = 0          UNKNOWN / CANCELLED / DEAD, dead letter not published
-//	lease_over       SENDING, lease over, not (resendable and sendable)   UNKNOWN (SENT if flagged)
+//	lease_over       SENDING, lease over, not (resendable and viable)     UNKNOWN (SENT if flagged)
 //	cancel           absent                                               CANCELLED tombstone without event id
 //	                 W with unsettled 0, DEAD                             CANCELLED
 //	                 W with unsettled > 0                                 UNKNOWN, cancel requested
@@ -37,9 +37,8 @@
 //	replay           DEAD, no cancel request                              PENDING; limit = attempts + N; token kept
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1
-//	ask_again        UNKNOWN, own token, idempotent, key alive, sendable      PENDING; limit ≥ attempts + 1; unsettled kept
+//	ask_again        UNKNOWN, own token, idempotent, key alive, viable    PENDING; limit ≥ attempts + 1; unsettled kept
 //	send_again       SENT, EXPIRED or UNKNOWN, no cancellation            (its row stays) a PENDING row under "<key>:resend:<n>"
-//	hold, release    the emails of a booking whose cancellation is parked  unchanged; send_after (package bridge)
 //	stamp_dlq        DEAD, the version of the confirmed dead letter       marked as published
 //
 // claim, store_mail, accepted, and cancel_campaign and expire of a waiting row, also
@@ -58,7 +57,8 @@
 //
 //	postponed   send_after is ahead
 //	due         next_attempt_at has passed, not postponed
-//	sendable    attempts < limit, no cancel request, no late 250 flagged, not
+//	sendable    viable, and no cancellation held or stored
+//	viable      attempts < limit, no cancel request, no late 250 flagged, not
 //	            past expires_at, a channel with a sender, campaign not stopped, not suppressed
 //	suppressed  marketing to an address in table suppressions; it can be lifted
 //	lease over  locked_until has passed, and this server has accepted writes
@@ -69,8 +69,8 @@
 //
 // A cancellation names a booking up to a generation, or a request, whatever rows they have or get. It is
 // held from when it is received (package holds), and then stored. The function cancellation_of
-// reads both, and its trigger refuses the claim of any statement and any release (migration 00014).
-// Only an operator who discards a parked cancellation ends a hold in another way.
+// reads both: for sendable, and for a trigger that also refuses the claims of earlier releases (migration 00014).
+// A hold changes no row. Only an operator ends it without storing its cancellation.
 //
 // unsettled counts the attempts whose outcome is not durably known. A claim adds one; a definite
 // refusal by the token's holder takes it back; a lost reply, a crash and a takeover leave it. It is

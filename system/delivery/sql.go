@@ -53,15 +53,24 @@ const (
 	// hasSender: an SMS needs the type of a lane that sends SMS.
 	hasSender = `(n.channel = 'EMAIL' OR n.type IN ('SMS', 'URGENT_SMS'))`
 
-	// cancellation is 'stored', 'held' or 'none'. A trigger refuses each claim unless it is 'none' (migration 00014).
+	// cancellation is 'stored', 'held' or 'none'. A trigger repeats the question after a claim has waited
+	// for its lock, and for the workers of earlier releases (migration 00014).
 	cancellation = `CASE WHEN n.campaign_id IS NULL THEN cancellation_of(n.booking_id, n.generation, n.dedupe_key) ELSE 'none' END`
+
+	// onHold is for statements that read a whole backlog: the hashed subqueries spare most rows the call.
+	onHold = `CASE WHEN n.campaign_id IS NOT NULL THEN false
+    WHEN 'booking:' || n.booking_id IN (SELECT subject FROM cancellation_holds)
+      OR split_part(n.dedupe_key, ':resend:', 1) IN (SELECT subject FROM cancellation_holds) THEN ` + cancellation + ` = 'held'
+    ELSE false END`
 
 	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
-	// sendable is required for a first claim and for a takeover. A row with late_accepted has a 250
-	// and needs no further attempt.
-	sendable = `n.attempts < n.attempt_limit
+	// sendable is required for a first claim and for a takeover.
+	sendable = viable + ` AND ` + cancellation + ` = 'none'`
+
+	// viable: the row itself allows another attempt. One with late_accepted has a 250 and needs none.
+	viable = `n.attempts < n.attempt_limit
   AND NOT ` + suppressed + `
   AND NOT n.cancel_requested
   AND NOT n.late_accepted
@@ -78,6 +87,9 @@ const (
 
 	// takeover is required, in addition to sendable, to claim the row of another worker.
 	takeover = leaseOver + ` AND ` + resendable + ` AND NOT ` + postponed
+
+	// abandoned: nobody will take the row over. It asks for viable, because a hold may end.
+	abandoned = leaseOver + ` AND NOT (` + resendable + ` AND ` + viable + `)`
 
 	// resendable, with the types whose policy is idempotent or at-least-once as $3.
 	resendable = `n.type = ANY($3::text[])`
@@ -144,8 +156,8 @@ const (
 )
 
 // sqlInsert: absent → PENDING (EXPIRED for an event that came too late). Ordered by key, so that
-// two batches cannot deadlock. A booking's row has its send_after also in next_attempt_at, because a hold
-// overwrites the first.
+// two batches cannot deadlock. A booking's row has its send_after also in next_attempt_at, because the hold
+// of an earlier release overwrites the first.
 const sqlInsert = `-- insert
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload,
@@ -211,7 +223,6 @@ SELECT id FROM picked`
 const picked = `WITH due AS (
   SELECT n.id FROM notifications n
   WHERE n.type = $4 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND ` + due + ` AND ` + sendable + `
-    AND ` + cancellation + ` NOT IN ('stored', 'held')
   ORDER BY ` + dueSince + `
   LIMIT $1 FOR UPDATE SKIP LOCKED
 ), over AS (
@@ -252,7 +263,7 @@ SELECT ` + columns + `, ` + claimedMail + `,
     WHEN ` + waiting + ` AND ` + unwanted + ` OR ` + leaseOver + ` AND NOT n.cancel_requested AND ` + unwanted + ` THEN 'stopped'
     WHEN ` + waiting + ` AND ` + pastExpiry + ` THEN 'expired'
     WHEN ` + waiting + ` AND NOT ` + hasSender + ` THEN 'unsupported'
-    WHEN ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `) THEN 'lease over'
+    WHEN ` + abandoned + ` THEN 'lease over'
     WHEN ` + waiting + ` AND ` + postponed + ` AND ` + unannounced + ` THEN 'postponed'
     WHEN (` + waiting + ` OR n.status = 'SENDING') AND ` + cancellation + ` = 'held' THEN 'held'
     WHEN ` + waiting + ` OR n.status = 'SENDING' THEN 'wait'
@@ -401,13 +412,13 @@ RETURNING ` + columns + `, ` + waitColumn
 // SENT when a late 250 was flagged.
 const sqlLeaseOver = `-- lease_over
 UPDATE notifications n SET ` + setLeaseOver + `
-WHERE n.id = $1 AND ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `)
+WHERE n.id = $1 AND ` + abandoned + `
 RETURNING ` + columns
 
 const sqlLeaseOverBatch = `-- lease_over_batch
 WITH over AS (
   SELECT n.id FROM notifications n
-  WHERE ` + leaseOver + ` AND NOT (` + resendable + ` AND ` + sendable + `)
+  WHERE ` + abandoned + `
   ORDER BY n.locked_until
   LIMIT $1 FOR UPDATE SKIP LOCKED
 )
@@ -568,7 +579,7 @@ WITH late AS (
   WHERE n.type = $3 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` - $2::interval
     AND greatest(` + dueSince + `, n.rescued_at) <= ` + clock + ` - $2::interval * power(2, least(n.rescues, 10))
     AND NOT ` + pastExpiry + ` AND (n.send_after IS NULL OR n.published_at >= n.send_after)
-    AND ` + cancellation + ` <> 'held'
+    AND NOT ` + onHold + `
   ORDER BY ` + dueSince + `
   LIMIT $1 FOR UPDATE SKIP LOCKED
 )
@@ -576,11 +587,11 @@ UPDATE notifications n SET rescues = n.rescues + 1, rescued_at = ` + clock + `
 FROM late WHERE n.id = late.id
 RETURNING ` + columns
 
-// sqlOverdueLease is overdue for leases that a worker may take over.
+// sqlOverdueLease is overdue for leases that a worker may take over, or must end for a stored cancellation.
 const sqlOverdueLease = `-- overdue_lease
 WITH late AS (
   SELECT n.id FROM notifications n
-  WHERE n.type = $5 AND ` + takeover + ` AND ` + sendable + `
+  WHERE n.type = $5 AND ` + takeover + ` AND ` + viable + ` AND NOT ` + onHold + `
     AND greatest(n.locked_until, n.rescued_at) <= ` + clock + ` - $4::interval * power(2, least(n.rescues, 10))
   ORDER BY n.locked_until
   LIMIT $1 FOR UPDATE SKIP LOCKED
@@ -591,7 +602,7 @@ RETURNING ` + columns
 
 const sqlCountDue = `-- count_due
 SELECT count(*) FROM notifications n
-WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock
+WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND NOT ` + onHold
 
 const sqlDeadUnpublished = `-- unstamped
 SELECT ` + columns + ` FROM notifications n

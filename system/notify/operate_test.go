@@ -113,6 +113,8 @@ func TestEmailWaitsOnlyWhileItsCancellationIsParked(t *testing.T) {
 		s.insert(t, booking, false)
 		require.NoError(t, holds.Park(t.Context(), parked.Event{Topic: "t", Offset: int64(i), BookingID: booking, Generation: 1}))
 	}
+	_, err := s.pool.Exec(t.Context(), `UPDATE notifications SET send_after = '2200-01-01Z'`) // as earlier releases hold them
+	require.NoError(t, err)
 	held := func() (bookings []string) {
 		t.Helper()
 		require.NoError(t, holds.HoldRest(t.Context()))
@@ -120,7 +122,7 @@ func TestEmailWaitsOnlyWhileItsCancellationIsParked(t *testing.T) {
 		return bookings
 	}
 	require.Equal(t, []string{"gone", "kept", "left"}, held())
-	_, err := s.pool.Exec(t.Context(), `DELETE FROM parked_events WHERE booking_id <> 'kept'`)
+	_, err = s.pool.Exec(t.Context(), `DELETE FROM parked_events WHERE booking_id <> 'kept'`)
 	require.NoError(t, err)
 	_, err = s.pool.Exec(t.Context(), `UPDATE notifications SET status = 'SENDING', locked_until = now() - interval '1 s' WHERE booking_id = 'left'`)
 	require.NoError(t, err)

@@ -30,7 +30,7 @@ func (p *place) awaitHold(booking string, repair func()) {
 	})
 	repair()
 	p.eventually("the email waits", func() (bool, string) {
-		return p.count("SELECT count(*) FROM notifications WHERE booking_id = $1 AND send_after > now()", booking) == 1, ""
+		return p.count("SELECT count(*) FROM notifications WHERE booking_id = $1 AND cancellation_of(booking_id, generation, dedupe_key) <> 'none'", booking) == 1, ""
 	})
 }
 

@@ -215,7 +215,7 @@ func TestRequestsOverKafka(t *testing.T) {
 	p.awaitState("request:kept", "PENDING")
 	p.produceRaw("b2", []byte(`{"event_type":"BookingCancelled","booking_id":"b2"}`))
 	p.eventually("it is held", func() (bool, string) {
-		return p.count("SELECT count(*) FROM notifications WHERE send_after > '2100-01-01'") == 1, ""
+		return p.count("SELECT count(*) FROM cancellation_holds WHERE parked") == 1, ""
 	})
 	p.parked("discard", parkedID("booking_id = 'b2'"), "--why", "not cancelled")
 	require.Equal(t, 1, p.count("SELECT count(*) FROM notifications WHERE dedupe_key = 'request:kept' AND send_after = $1", tomorrow))

@@ -149,6 +149,10 @@ func (m Model) Insert(r Row) (Row, bool) {
 }
 
 func (m Model) sendable(r Row) bool {
+	return m.viable(r) && (!r.Held || !m.on(ClaimHeld)) && (!r.Stored || !m.on(ClaimStored))
+}
+
+func (m Model) viable(r Row) bool {
 	return (r.Attempts < r.Limit || !m.on(ClaimLimit)) &&
 		(!r.Cancel || !m.on(ClaimCancel)) &&
 		(!r.Late || !m.on(ClaimFlag)) &&
@@ -162,7 +166,7 @@ func (m Model) sendable(r Row) bool {
 func (m Model) Claim(r Row) (Row, bool) {
 	first := r.Status.Waiting() && (r.Due || !m.on(ClaimDue)) || r.Status.Finished() && !m.on(ClaimWaiting)
 	takeover := r.Status == Sending && (r.Over || !m.on(ClaimLeaseOver)) && (m.Resendable() || !m.on(ClaimResendable))
-	if !m.sendable(r) || !first && !takeover || r.Later && m.on(ClaimLater) || r.Held && m.on(ClaimHeld) || r.Stored && m.on(ClaimStored) {
+	if !m.sendable(r) || !first && !takeover || r.Later && m.on(ClaimLater) {
 		return r, false
 	}
 	r.Status = Sending
@@ -307,12 +311,12 @@ func (m Model) LeaseOver(r Row) (Row, bool) {
 	if r.Status != Sending || !r.Over && m.on(LeaseOverPast) {
 		return r, false
 	}
-	claimable := m.Resendable() && m.sendable(r)
+	claimable := m.Resendable() && m.viable(r)
 	if r.Cancel && !m.on(LeaseOverCancel) {
 		// The defect: lease_over and claim disagree about a cancelled row.
 		asked := r
 		asked.Cancel = false
-		claimable = m.Resendable() && m.sendable(asked)
+		claimable = m.Resendable() && m.viable(asked)
 	}
 	if claimable && m.on(LeaseOverNobody) {
 		return r, false

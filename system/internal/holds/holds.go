@@ -40,6 +40,9 @@ func (h Hold) String() string {
 	return "booking " + h.Booking
 }
 
+// PostponedUntil is the send_after that earlier releases give the emails of a booking on hold.
+func PostponedUntil() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }
+
 // everyGeneration stands for one that is not known.
 const everyGeneration = math.MaxInt32
 
@@ -98,6 +101,12 @@ WHERE p.decided_at IS NULL
 	releaseSQL = `-- release
 DELETE FROM cancellation_holds h
 WHERE h.parked AND h.source NOT IN (SELECT ` + parkedSource + ` FROM parked_events p WHERE p.decided_at IS NULL)`
+
+	// Releases before c6dccd07 store a cancellation and leave its hold. A young one may be about to be deleted.
+	storedSQL = `-- release_stored
+DELETE FROM cancellation_holds h
+WHERE NOT h.parked AND starts_with(h.subject, 'booking:') AND h.created_at < statement_timestamp() - interval '1 minute'
+  AND cancellation_of(substr(h.subject, length('booking:') + 1), h.generation, '') = 'stored'`
 
 	receivedSQL = `-- received
 SELECT cancellation_of($1, $2, $3) <> 'none'`
@@ -165,9 +174,9 @@ func Adopt(ctx context.Context, db delivery.DB) error {
 	return Put(ctx, db, all...)
 }
 
-// Release ends the holds of cancellations that were parked, and are decided or deleted now.
+// Release ends the holds of cancellations that were parked and are decided or deleted now, or that an earlier release has stored.
 func Release(ctx context.Context, db delivery.DB) error {
-	for _, sql := range []string{markSQL, releaseSQL} {
+	for _, sql := range []string{markSQL, releaseSQL, storedSQL} {
 		if _, err := db.Exec(ctx, sql); err != nil {
 			return fmt.Errorf("end the holds of parked cancellations: %w", err)
 		}

@@ -74,8 +74,9 @@ type Store interface {
 // Parker stores events that are put aside. Parking the same one again changes nothing.
 type Parker interface {
 	Park(ctx context.Context, events ...parked.Event) error
-	// Hold lets the emails of those bookings wait that have a parked cancellation, and
-	// returns the ids of their rows. The bridge does not call it: their claims are refused.
+	// Hold returns the ids of the bookings' rows that wait for a parked cancellation.
+	//
+	// Deprecated: Park holds them, and the bridge does not call it.
 	Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error)
 }
 
