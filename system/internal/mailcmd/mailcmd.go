@@ -1,5 +1,5 @@
 // Package mailcmd has the commands for operators that notifyd and monolithd share: dlq, send-again,
-// unknown, trace, erase and purge. Results go to [Program.Out].
+// unknown, holds, trace, erase and purge. Results go to [Program.Out].
 //
 // It must not read a configuration or open a connection: the [Program] does.
 package mailcmd
@@ -50,9 +50,9 @@ type Program struct {
 	DeadLetters bool
 }
 
-// Commands returns dlq, send-again, unknown, trace, erase and purge.
+// Commands returns dlq, send-again, unknown, holds, trace, erase and purge.
 func (p Program) Commands() []*cobra.Command {
-	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.traceCommand(), p.eraseCommand(), p.purgeCommand()}
+	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.holdsCommand(), p.traceCommand(), p.eraseCommand(), p.purgeCommand()}
 	p.name(commands)
 	return commands
 }
