@@ -23,15 +23,22 @@ func (s *Store) AskAgain(ctx context.Context, id uuid.UUID, token int64, lifetim
 	return s.orRefused(ctx, "ask again", id, out, found, err)
 }
 
+// Discard marks an UNKNOWN email as given up: it gets no further attempt, and lists and counts leave it out.
+// Proof of a copy still makes it SENT. Applied is false in another state, and for a repetition.
+func (s *Store) Discard(ctx context.Context, id uuid.UUID) (Outcome, error) {
+	out, found, err := s.transition(ctx, sqlDiscard, id)
+	return s.orRefused(ctx, "discard", id, out, found, err)
+}
+
 // Idempotent reports whether a type's mail server deduplicates.
 func (c Config) Idempotent(t contract.MailType) bool { return c.Policies[t] == Idempotent }
 
 // sqlResolveUnknown ends the alerts about emails that were UNKNOWN and no longer
-// are, whatever moved them.
+// are, whatever moved them, and about discarded ones.
 const sqlResolveUnknown = `-- resolve_unknown
 UPDATE alerts a SET resolved_at = ` + clock + `
 WHERE a.kind = $1 AND a.resolved_at IS NULL
-  AND NOT EXISTS (SELECT FROM notifications n WHERE n.dedupe_key = a.dedupe_key AND n.status = 'UNKNOWN')`
+  AND NOT EXISTS (SELECT FROM notifications n WHERE n.dedupe_key = a.dedupe_key AND ` + undecided + `)`
 
 // ResolveUnknown resolves the alerts of a kind whose email is no longer UNKNOWN, and returns their
 // number. It reads only the present states, so it may be repeated and catches up after a crash.

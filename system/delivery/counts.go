@@ -20,7 +20,7 @@ type Counts struct {
 	Sending   int64
 	// LeasesExpired are SENDING rows past their lease that no cancellation holds.
 	LeasesExpired int64
-	Unknown       int64
+	Unknown       int64 // without discarded ones
 	// OldestUnknown is for how long the longest UNKNOWN one has been so.
 	OldestUnknown time.Duration
 	Dead          int64
@@ -38,8 +38,8 @@ SELECT
     ORDER BY ` + dueSince + ` LIMIT 1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1),
   (SELECT count(*) FROM notifications n WHERE n.status = 'SENDING' AND n.type = $1 AND n.locked_until < ` + clock + ` AND NOT ` + onHold + `),
-  (SELECT count(*) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1),
-  coalesce(` + clock + ` - (SELECT min(n.changed_at) FROM notifications n WHERE n.status = 'UNKNOWN' AND n.type = $1), interval '0'),
+  (SELECT count(*) FROM notifications n WHERE ` + undecided + ` AND n.type = $1),
+  coalesce(` + clock + ` - (SELECT min(n.changed_at) FROM notifications n WHERE ` + undecided + ` AND n.type = $1), interval '0'),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.type = $1),
   (SELECT count(*) FROM notifications n WHERE n.status = 'DEAD' AND n.dlq_published_at IS NULL AND n.type = $1)
 FROM (SELECT count(*) FILTER (WHERE NOT ` + onHold + `), count(*) AS with_held

@@ -89,6 +89,8 @@ type Row struct {
 	ChangedAt      time.Time // of the last transition
 	SentAt         *time.Time
 	Version        int64 // rises with each transition
+	// DiscardedAt is when an operator gave it up as UNKNOWN.
+	DiscardedAt *time.Time
 
 	// Attachments are set only for rendering, from [Store.Attachments].
 	Attachments []contract.Attachment
@@ -110,6 +112,7 @@ func (r *Row) dest() []any {
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
 		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Recoveries, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
+		&r.DiscardedAt,
 	}
 }
 

@@ -38,6 +38,7 @@
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1
 //	ask_again        UNKNOWN, own token, idempotent, key alive, viable    PENDING; limit ≥ attempts + 1; unsettled kept
+//	discard          UNKNOWN                                              marked, and never PENDING again; not in rowmodel
 //	send_again       SENT, EXPIRED or UNKNOWN, no cancellation            (its row stays) a PENDING row under "<key>:resend:<n>"
 //	stamp_dlq        DEAD, the version of the confirmed dead letter       marked as published
 //

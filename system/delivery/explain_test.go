@@ -131,6 +131,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.Expire(ctx, batch))(t)
 	must(s.Replay(ctx, r.dead, 1))(t)
 	explainOnly(t, s, sqlForgetMail, r.dead)
+	must(s.Discard(ctx, r.unknown))(t)
 	must(s.Found(ctx, r.unknown, "p"))(t)
 	must(s.ProvenAbsent(ctx, r.sending, 77))(t)
 	must(s.AskAgain(ctx, r.sending, 77, time.Hour))(t)

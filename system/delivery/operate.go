@@ -114,12 +114,13 @@ SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 	sqlSendAgainCheck = `-- send_again_check
 SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
-    WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') THEN 'its data was erased'
+    WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') AND n.discarded_at IS NULL THEN 'its data was erased'
     WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR ` + cancellation + ` = 'stored'
       THEN CASE WHEN n.booking_id = '' OR n.dedupe_key LIKE 'request:%' THEN 'it is cancelled' ELSE 'the booking is cancelled' END
     WHEN ` + cancellation + ` = 'held' THEN 'its cancellation is in progress or parked'
-    WHEN n.status = 'DEAD' AND n.recipient = '' THEN 'its content was deleted after the retention: request it again under a new key'
+    WHEN n.recipient = '' AND (n.status = 'DEAD' OR n.discarded_at IS NOT NULL)
+      THEN 'its content was deleted after the retention: request it again under a new key'
     WHEN n.status = 'DEAD' THEN 'it is dead: replay it'
     WHEN n.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
     WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("n") + `)

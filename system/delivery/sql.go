@@ -94,6 +94,9 @@ const (
 	// resendable, with the types whose policy is idempotent or at-least-once as $3.
 	resendable = `n.type = ANY($3::text[])`
 
+	// undecided: UNKNOWN, and no operator has given it up.
+	undecided = `n.status = 'UNKNOWN' AND n.discarded_at IS NULL`
+
 	cancellable = `(n.status IN ('PENDING', 'FAILED', 'DEAD')
   OR (n.status IN ('SENDING', 'UNKNOWN') AND NOT n.cancel_requested))`
 )
@@ -143,7 +146,8 @@ const (
   n.status, n.generation, n.attempts, n.attempt_limit, n.token, n.unsettled,
   n.cancel_requested, n.late_accepted, n.late_provider_id,
   n.locked_until, n.next_attempt_at, n.send_after, n.expires_at, n.published_at, n.dlq_published_at,
-  n.first_claimed_at, n.provider_msg_id, n.last_error, n.rescues, n.created_at, n.changed_at, n.sent_at, n.version`
+  n.first_claimed_at, n.provider_msg_id, n.last_error, n.rescues, n.created_at, n.changed_at, n.sent_at, n.version,
+  n.discarded_at`
 
 	mailColumn = `(SELECT m.mail FROM notification_mails m WHERE m.notification_id = n.id)`
 
@@ -539,6 +543,12 @@ UPDATE notifications n SET
 WHERE n.id = $1 AND n.status = 'UNKNOWN'
 RETURNING ` + columns + `, ` + waitColumn
 
+// sqlDiscard: UNKNOWN → marked. A trigger then keeps it from becoming PENDING (migration 00017).
+const sqlDiscard = `-- discard
+UPDATE notifications n SET discarded_at = ` + clock + `
+WHERE n.id = $1 AND coalesce(` + undecided + `, false)
+RETURNING ` + columns + `, ` + waitColumn
+
 // sqlProvenAbsent: UNKNOWN → CANCELLED if a cancellation was requested, else PENDING
 // with at least one more attempt. Only for the attempts that the proof covers: the
 // row may have been tried again, and be UNKNOWN again, since it was made.
@@ -618,7 +628,7 @@ WHERE n.id = u.id AND n.version = u.version AND n.status = 'DEAD' AND n.dlq_publ
 
 const sqlListUnknown = `-- list_unknown
 SELECT ` + columns + ` FROM notifications n
-WHERE n.status = 'UNKNOWN' AND (n.changed_at, n.id) > ($1, $2)
+WHERE ` + undecided + ` AND (n.changed_at, n.id) > ($1, $2)
 ORDER BY n.changed_at, n.id
 LIMIT $3`
 

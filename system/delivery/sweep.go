@@ -140,7 +140,7 @@ type After struct {
 	ID        uuid.UUID
 }
 
-// UnknownRows lists UNKNOWN rows, the longest unknown first (OB-07).
+// UnknownRows lists UNKNOWN rows that are not discarded, the longest unknown first (OB-07).
 func (s *Store) UnknownRows(ctx context.Context, after After, limit int) ([]Row, error) {
 	rows, err := s.rows(ctx, sqlListUnknown, after.ChangedAt, after.ID, limit)
 	if err != nil {

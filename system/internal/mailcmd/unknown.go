@@ -18,10 +18,11 @@ func (p Program) unknownCommand() *cobra.Command {
 			"See docs/runbooks/reconcile-unknown.md.",
 		Example: `  $program unknown list
   $program unknown reconcile --key ticket:b1
-  $program unknown sent ticket:b1 --why "the provider has a copy"`,
+  $program unknown sent ticket:b1 --why "the provider has a copy"
+  $program unknown discard ticket:b2 --why "the event is over"`,
 		Args: cobra.NoArgs, RunE: HelpOnly,
 	}
-	root.AddCommand(p.listUnknownCommand(), p.reconcileCommand(), p.sentCommand())
+	root.AddCommand(p.listUnknownCommand(), p.reconcileCommand(), p.sentCommand(), p.discardUnknownCommand())
 	return root
 }
 
@@ -74,6 +75,16 @@ func (p Program) sentCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "sent KEY", Short: "Record that the customer has the email; its alert ends, and it is not sent again", Args: cobra.ExactArgs(1),
 		RunE: operation(p, &r, dlq.Operator.Found),
+	}
+	auditFlags(cmd, &r)
+	return cmd
+}
+
+func (p Program) discardUnknownCommand() *cobra.Command {
+	var r dlq.Request
+	cmd := &cobra.Command{
+		Use: "discard KEY", Short: "Give the email up: it stays UNKNOWN, its alert ends, and $PROGRAM_RETENTION later its content is deleted", Args: cobra.ExactArgs(1),
+		RunE: operation(p, &r, dlq.Operator.DiscardUnknown),
 	}
 	auditFlags(cmd, &r)
 	return cmd

@@ -14,7 +14,7 @@ WITH due AS (
   RETURNING notification_id, row_version
 ), purged AS (
   UPDATE notifications n SET recipient = '', payload = '{}', last_error = '` + Reason + `'
-  FROM due WHERE n.id = due.notification_id AND (n.version = due.row_version OR n.status = 'CANCELLED')
+  FROM due WHERE n.id = due.notification_id AND (n.version = due.row_version OR n.status = 'CANCELLED' OR n.discarded_at IS NOT NULL)
   RETURNING n.id, n.dedupe_key
 )
 SELECT (SELECT count(*) FROM due), array_agg(id), array_agg(dedupe_key) FROM purged`
@@ -53,7 +53,8 @@ SELECT count(*) FILTER (WHERE at` + isDue + `), count(*) FILTER (WHERE NOT at` +
 	// $2 is true in a dry run.
 	sqlAdoptMails = `-- purge_adopt_mails
 WITH kept AS (
-  SELECT n.id, n.version, a.at FROM dlq_audit a JOIN notifications n ON n.id = a.notification_id AND n.version = a.row_version
+  SELECT n.id, n.version, a.at FROM dlq_audit a JOIN notifications n
+    ON n.id = a.notification_id AND (n.version = a.row_version OR a.at >= n.discarded_at)
   WHERE a.action = 'discard' AND n.last_error IS DISTINCT FROM '` + Reason + `'
 ), scheduled AS (
   INSERT INTO discarded_mails (notification_id, row_version, discarded_at) SELECT * FROM kept WHERE NOT $2 ON CONFLICT DO NOTHING

@@ -30,7 +30,7 @@ const (
 	insertAudit = `
 WITH seen AS (
   SELECT n.id, n.dedupe_key, n.version FROM notifications n
-  WHERE n.id = $2 AND n.version = $3 AND ($1 <> 'discard' OR n.status = 'DEAD')
+  WHERE n.id = $2 AND n.version = $3 AND ($1 <> 'discard' OR n.status IN ('DEAD', 'UNKNOWN'))
   FOR UPDATE
 )
 INSERT INTO dlq_audit (action, notification_id, dedupe_key, row_version, actor, reason)

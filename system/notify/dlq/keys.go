@@ -43,6 +43,8 @@ func (o Operator) hint(ctx context.Context, key string) (string, error) {
 	switch row, err := o.Store.ByKey(ctx, key); {
 	case err == nil && row.Status == delivery.Dead:
 		return key + " is DEAD, but another filter leaves it out", nil
+	case err == nil && row.Status == delivery.Unknown:
+		return key + " is UNKNOWN, not DEAD: see the commands unknown sent and unknown discard", nil
 	case err == nil:
 		return fmt.Sprintf("%s is %s, not DEAD", key, row.Status), nil
 	case !errors.Is(err, delivery.ErrNoRow), key == "":

@@ -121,7 +121,7 @@ func (o Operator) Inspect(ctx context.Context, r Request) (*Case, error) {
 	if err != nil {
 		return nil, o.withHint(ctx, r.Key, err)
 	}
-	c := &Case{Mail: View(row)}
+	c := &Case{Mail: View(row), Discarded: row.Status == delivery.Unknown && row.DiscardedAt != nil}
 	if c.Audit, err = (Audit{DB: o.DB}).Of(ctx, row.ID); err != nil {
 		return nil, err
 	}
