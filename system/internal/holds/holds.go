@@ -40,6 +40,11 @@ func (h Hold) String() string {
 	return "booking " + h.Booking
 }
 
+// Covers reports whether h names every message that other does. If the generation of other is not known, any will do.
+func (h Hold) Covers(other Hold) bool {
+	return h.String() == other.String() && (h.Generation >= other.Generation || other.Generation == everyGeneration)
+}
+
 // PostponedUntil is the send_after that earlier releases give the emails of a booking on hold.
 func PostponedUntil() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }
 
@@ -79,10 +84,12 @@ func sourceOf(r *kgo.Record) string {
 const (
 	parkedSource = `concat_ws('/', p.topic, p.partition, p."offset", p.body_digest)`
 
-	// Ordered, so that two readers of one batch cannot deadlock.
+	// Ordered, so that two readers of one batch cannot deadlock. NOT EXISTS, because a conflict would wait for
+	// the transaction that is storing the same cancellation.
 	putSQL = `-- hold
 INSERT INTO cancellation_holds (subject, source, generation, parked)
-SELECT * FROM unnest($1::text[], $2::text[], $3::integer[], $4::boolean[]) ORDER BY 1, 2
+SELECT * FROM unnest($1::text[], $2::text[], $3::integer[], $4::boolean[]) AS u(subject, source, generation, parked)
+WHERE NOT EXISTS (SELECT FROM cancellation_holds h WHERE h.subject = u.subject AND h.source = u.source) ORDER BY 1, 2
 ON CONFLICT DO NOTHING`
 
 	markSQL = `-- hold_parked
@@ -110,6 +117,11 @@ WHERE NOT h.parked AND starts_with(h.subject, 'booking:') AND h.created_at < sta
 
 	receivedSQL = `-- received
 SELECT cancellation_of($1, $2, $3) <> 'none'`
+
+	ofRowSQL = `-- holds_of_row
+SELECT subject, parked, created_at FROM cancellation_holds
+WHERE subject IN ('booking:' || $1::text, split_part($3, ':resend:', 1)) AND generation >= $2::integer
+ORDER BY created_at LIMIT 100`
 
 	abandonedSQL = `-- abandoned
 SELECT subject FROM cancellation_holds WHERE source = '' AND created_at < statement_timestamp() - $1::interval
@@ -146,7 +158,7 @@ func PutRecords(ctx context.Context, db delivery.DB, records []*kgo.Record) erro
 	return Put(ctx, db, all...)
 }
 
-// OfParked returns what a parked event cancels.
+// OfParked returns what a parked event cancels, as far as it shows without its headers: see [OfEvents].
 func OfParked(e parked.Event) (h Hold, ok bool) {
 	if h, ok = OfRecord(e.Record()); e.BookingID != "" { // its headers are gone
 		h, ok = Hold{Booking: e.BookingID, Generation: e.Generation, source: sourceOf(e.Record())}, true
@@ -192,6 +204,26 @@ func Received(ctx context.Context, db delivery.DB, r delivery.Row) (bool, error)
 		return false, fmt.Errorf("find the cancellation of %s: %w", r.DedupeKey, err)
 	}
 	return received, nil
+}
+
+// Summary is a hold as the caller of a request sees it.
+type Summary struct {
+	Of     string    `json:"of"` // "booking:ID" or "request:KEY"
+	Parked bool      `json:"parked"`
+	Since  time.Time `json:"since"`
+}
+
+// OfRow returns the holds that name the row, the oldest first.
+func OfRow(ctx context.Context, db delivery.DB, r delivery.Row) ([]Summary, error) {
+	rows, _ := db.Query(ctx, ofRowSQL, r.BookingID, r.Generation, r.DedupeKey) // CollectRows returns its error
+	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Summary])
+	if err != nil {
+		return nil, fmt.Errorf("find the holds of %s: %w", r.DedupeKey, err)
+	}
+	for i := range all {
+		all[i].Since = all[i].Since.UTC()
+	}
+	return all, nil
 }
 
 // Abandoned returns some keys whose cancellation came over HTTP at least so long ago, and is not stored.

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/parked"
 )
@@ -41,6 +44,10 @@ ORDER BY h.created_at, h.subject`
 	parkedSQL = `-- parked_holds
 SELECT p.id FROM parked_events p WHERE p.decided_at IS NULL AND ` + parkedSource + ` = $1`
 
+	ofEventsSQL = `-- holds_of_events
+SELECT p.id, h.subject, h.generation FROM parked_events p JOIN cancellation_holds h ON h.source = ` + parkedSource + `
+WHERE p.id = ANY($1)`
+
 	liftSQL = `-- lift
 DELETE FROM cancellation_holds WHERE subject = $1 AND source = $2`
 )
@@ -59,6 +66,37 @@ func List(ctx context.Context, db delivery.DB, subject string, limit int) ([]Ent
 		return nil, fmt.Errorf("list holds: %w", err)
 	}
 	return entries, nil
+}
+
+// OfEvents returns what the cancellations among parked events hold, by their ids. The table also
+// knows those that only a header named.
+func OfEvents(ctx context.Context, db delivery.DB, events []parked.Event) (map[int64]Hold, error) {
+	out, ids := map[int64]Hold{}, make([]int64, len(events))
+	for i, e := range events {
+		ids[i] = e.ID
+		if h, ok := OfParked(e); ok {
+			out[e.ID] = h
+		}
+	}
+	var id int64
+	var subject string
+	var generation int
+	rows, _ := db.Query(ctx, ofEventsSQL, ids) // ForEachRow returns its error
+	_, err := pgx.ForEachRow(rows, []any{&id, &subject, &generation}, func() error {
+		if key, ok := strings.CutPrefix(subject, contract.RequestKey("")); ok {
+			out[id] = Hold{Key: key}
+		} else {
+			out[id] = Hold{Booking: strings.TrimPrefix(subject, "booking:"), Generation: generation}
+		}
+		return nil
+	})
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "42P01" { // bookingd has no such table
+		err = nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the holds of parked events: %w", err)
+	}
+	return out, nil
 }
 
 // Lift ends a hold without storing its cancellation. A parked one is discarded, or [Adopt] would bring the hold back.

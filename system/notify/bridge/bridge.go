@@ -122,7 +122,7 @@ func New(cfg Config) *Bridge {
 // batch holds the records of one poll by what they ask for. Their order does not matter, also when a
 // booking was reopened, because a cancellation changes only its own generation and older ones.
 type batch struct {
-	parked   []parked.Event
+	parked   []parking
 	mails    []mailEvent
 	texts    []mailEvent
 	requests []*requestEvent
@@ -248,13 +248,21 @@ func (b *Bridge) newRow(e contract.Event, now time.Time) (delivery.NewRow, error
 	}, nil
 }
 
-// putAside returns a record as an event to park.
-func putAside(r *kgo.Record, reason string) parked.Event {
+// parking is an event to park, and the text of its alert.
+type parking struct {
+	event  parked.Event
+	detail string
+}
+
+// putAside reads what a record cancels while it still has its headers.
+func putAside(r *kgo.Record, reason string) parking {
 	e := parked.Of(r, logging.Plain(reason, 1000))
-	if h, ok := holds.OfRecord(r); ok {
-		e.BookingID, e.Generation = h.Booking, h.Generation
+	h, ok := holds.OfRecord(r)
+	if !ok {
+		return parking{e, e.Reason}
 	}
-	return e
+	e.BookingID, e.Generation = h.Booking, h.Generation
+	return parking{e, fmt.Sprintf("cancellation of %s, its emails wait for your decision (notifyd parked list): %s", h, e.Reason)}
 }
 
 // Park puts one record aside, with an alert.
@@ -262,24 +270,22 @@ func (b *Bridge) Park(ctx context.Context, r *kgo.Record, reason string) error {
 	return b.park(ctx, putAside(r, reason))
 }
 
-func (b *Bridge) park(ctx context.Context, events ...parked.Event) error {
-	if len(events) == 0 {
+func (b *Bridge) park(ctx context.Context, all ...parking) error {
+	if len(all) == 0 {
 		return nil
+	}
+	events, raised := make([]parked.Event, len(all)), make([]alerts.Alert, len(all))
+	for i, p := range all {
+		e := p.event
+		events[i], raised[i] = e, alerts.Alert{
+			Kind: alerts.EventParked, Subject: fmt.Sprintf("%s/%d/%d", e.Topic, e.Partition, e.Offset),
+			Occurrence: parked.Digest(e.Body), Detail: p.detail,
+		}
 	}
 	if err := b.limited(ctx, func(ctx context.Context) error { return b.cfg.Parker.Park(ctx, events...) }); err != nil {
 		return err
 	}
 	failpoint.At(fpAfterPark)
-	raised := make([]alerts.Alert, len(events))
-	for i, e := range events {
-		raised[i] = alerts.Alert{
-			Kind: alerts.EventParked, Subject: fmt.Sprintf("%s/%d/%d", e.Topic, e.Partition, e.Offset),
-			Occurrence: parked.Digest(e.Body), Detail: e.Reason,
-		}
-		if h, ok := holds.OfParked(e); ok {
-			raised[i].Detail = fmt.Sprintf("cancellation of %s, its emails wait for your decision (notifyd parked list): %s", h, e.Reason)
-		}
-	}
 	if err := b.raise(ctx, raised...); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
-	"mailproof/system/parked"
 	"mailproof/system/retry"
 )
 
@@ -66,7 +65,7 @@ func (b *Bridge) applyRequests(ctx context.Context, requests []*requestEvent) er
 	if err != nil {
 		return err
 	}
-	var refused []parked.Event
+	var refused []parking
 	for _, r := range requests {
 		if r.reason != "" {
 			refused = append(refused, putAside(r.record, r.reason))

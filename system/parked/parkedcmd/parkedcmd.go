@@ -94,7 +94,11 @@ func listCommand(out io.Writer, open Open) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printEvents(out, events)
+				held, err := holds.OfEvents(ctx, o.DB, events)
+				if err != nil {
+					return err
+				}
+				return printEvents(out, events, held)
 			})
 		},
 	}
@@ -103,22 +107,18 @@ func listCommand(out io.Writer, open Open) *cobra.Command {
 	return cmd
 }
 
-func printEvents(out io.Writer, events []parked.Event) error {
+func printEvents(out io.Writer, events []parked.Event, held map[int64]holds.Hold) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tPARKED\tKEY\tON HOLD\tREASON")
 	for _, e := range events {
-		terminal.Row(w, e.ID, e.ParkedAt.UTC().Format(time.RFC3339), short(string(e.Key), 40), onHold(e), short(e.Reason, 100))
+		onHold := "-"
+		if h, ok := held[e.ID]; ok {
+			onHold = short(h.String(), 48)
+		}
+		terminal.Row(w, e.ID, e.ParkedAt.UTC().Format(time.RFC3339), short(string(e.Key), 40), onHold, short(e.Reason, 100))
 	}
 	fmt.Fprintf(w, "%d parked events\n", len(events))
 	return w.Flush()
-}
-
-// onHold names the booking or the request whose messages wait for the decision.
-func onHold(e parked.Event) string {
-	if h, ok := holds.OfParked(e); ok {
-		return short(h.String(), 48)
-	}
-	return "-"
 }
 
 // short returns the first line of a text that others wrote, cut after `most` characters.
@@ -164,7 +164,7 @@ func replayCommand(service string, out io.Writer, open Open) *cobra.Command {
 				return err
 			}
 			return open(cmd, func(ctx context.Context, o parked.Operator) error {
-				return each(ctx, out, o, &s, args, "replayed", "its emails that are not sent yet are cancelled", func(e parked.Event) error {
+				return each(ctx, out, o, &s, args, "replayed", replayCancels(body), func(e parked.Event) error {
 					if !dryRun {
 						return o.Replay(ctx, e, body, audit)
 					}
@@ -179,6 +179,18 @@ func replayCommand(service string, out io.Writer, open Open) *cobra.Command {
 	s.changes(cmd, &audit, &dryRun)
 	cmd.Flags().StringVar(&file, "body", "", "handle the content of this file instead; for one ID")
 	return cmd
+}
+
+// replayCancels reports whether a replay with this body, which may be nil, cancels all that the event holds.
+func replayCancels(body []byte) func(parked.Event, holds.Hold) bool {
+	return func(e parked.Event, held holds.Hold) bool {
+		if body == nil {
+			return true
+		}
+		e.Body = body
+		h, ok := holds.OfRecord(e.Record())
+		return ok && h.Covers(held)
+	}
 }
 
 func readBody(file string, ids []string) ([]byte, error) {
@@ -203,7 +215,7 @@ func discardCommand(service string, out io.Writer, open Open) *cobra.Command {
 				return errors.New("events not discarded: say --why, for the audit")
 			}
 			return open(cmd, func(ctx context.Context, o parked.Operator) error {
-				return each(ctx, out, o, &s, args, "discarded", "its emails that wait are sent", func(e parked.Event) error {
+				return each(ctx, out, o, &s, args, "discarded", func(parked.Event, holds.Hold) bool { return false }, func(e parked.Event) error {
 					if dryRun {
 						return nil
 					}
@@ -216,13 +228,17 @@ func discardCommand(service string, out io.Writer, open Open) *cobra.Command {
 	return cmd
 }
 
-// each decides about each selected event, and prints one line for it, with the effect on a
-// booking on hold. One that fails does not stop the others.
+// each decides about each selected event, and prints one line for it, with the effect on what it
+// holds. It announces a release before it decides. One that fails does not stop the others.
 func each(
 	ctx context.Context, out io.Writer, o parked.Operator, s *selection, args []string,
-	done, effect string, decide func(parked.Event) error, dryRun bool,
+	done string, cancels func(parked.Event, holds.Hold) bool, decide func(parked.Event) error, dryRun bool,
 ) error {
 	events, err := s.choose(ctx, o, args)
+	if err != nil {
+		return err
+	}
+	held, err := holds.OfEvents(ctx, o.DB, events)
 	if err != nil {
 		return err
 	}
@@ -232,8 +248,14 @@ func each(
 	failed := 0
 	for _, e := range events {
 		result := done
-		if _, ok := holds.OfParked(e); ok {
-			result += ": cancellation of " + onHold(e) + ", " + effect
+		switch h, ok := held[e.ID]; {
+		case ok && cancels(e, h):
+			result += fmt.Sprintf(": cancellation of %s, its emails that are not sent yet are cancelled", h)
+		case ok:
+			if !dryRun {
+				terminal.Row(out, e.ID, short(string(e.Key), 40), fmt.Sprintf("this ends the hold of %s: its emails that wait will be sent", h))
+			}
+			result += fmt.Sprintf(": cancellation of %s, its emails that wait are sent", h)
 		}
 		if err := decide(e); err != nil {
 			failed++
