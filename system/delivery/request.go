@@ -32,11 +32,9 @@ UPDATE notification_requests SET digest = coalesce(digest, $2) WHERE dedupe_key 
 WITH stored AS (DELETE FROM cancellation_holds WHERE subject = $1)
 UPDATE notification_requests SET cancelled_at = coalesce(cancelled_at, ` + clock + `) WHERE dedupe_key = $1`
 
-	sqlGetRequest = `-- get_request
-SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1`
-
 	sqlGetDeleted = `-- get_deleted
-SELECT status, created_at, ended_at FROM notification_requests WHERE dedupe_key = $1 AND status IS NOT NULL`
+SELECT coalesce(status, ''), created_at, coalesce(ended_at, created_at), coalesce(resent_key, ''), resent_at
+FROM notification_requests WHERE dedupe_key = $1`
 
 	sqlStoreAttachment = `-- store_attachment
 INSERT INTO notification_attachments (dedupe_key, position, filename, content_type, content) VALUES ($1, $2, $3, $4, $5)`
@@ -44,6 +42,12 @@ INSERT INTO notification_attachments (dedupe_key, position, filename, content_ty
 	sqlAttachments = `-- attachments
 SELECT filename, content_type, content FROM notification_attachments WHERE dedupe_key = $1 ORDER BY position`
 )
+
+// sqlGetRequest reads the row of a request, and then its second sendings.
+var sqlGetRequest = `-- get_request
+SELECT ` + columns + ` FROM (SELECT $1::text AS dedupe_key) o, notifications n
+WHERE n.dedupe_key = ANY(o.dedupe_key || ` + resendKeys("o") + `)
+ORDER BY n.dedupe_key <> $1, n.created_at`
 
 // sqlUnfinished finds the rows of a request that a cancellation can stop: its own, and second sendings.
 var sqlUnfinished = `-- unfinished
@@ -60,6 +64,8 @@ type Requested struct {
 	Row     Row
 	Deleted bool
 	New     bool // this call made the row
+	// Resends are its second sendings, the oldest first. Of the deleted ones, only the last that was SENT is known.
+	Resends []Requested
 }
 
 // Request makes the row of a valid request, or finds what became of the same request before. An
@@ -144,19 +150,40 @@ func (s *Store) requested(ctx context.Context, key string) (Requested, error) {
 	if err != nil {
 		return Requested{}, err
 	}
-	if len(rows) == 1 {
-		return Requested{Row: rows[0]}, nil
+	out := Requested{Row: Row{DedupeKey: key}, Deleted: true}
+	for _, r := range rows {
+		if r.DedupeKey == key {
+			out.Row, out.Deleted = r, false
+		} else {
+			out.Resends = append(out.Resends, Requested{Row: r})
+		}
 	}
-	res, _ := s.db.Query(ctx, sqlGetDeleted, key) // CollectExactlyOneRow returns its error
-	out, err := pgx.CollectExactlyOneRow(res, func(r pgx.CollectableRow) (Requested, error) {
-		row := Row{DedupeKey: key}
-		err := r.Scan(&row.Status, &row.CreatedAt, &row.ChangedAt)
-		return Requested{Row: row, Deleted: true}, err
-	})
-	if errors.Is(err, pgx.ErrNoRows) {
-		err = ErrNoRow
+	if neverAttempted := out.Row.Status == Pending && out.Row.Token == 0; neverAttempted { // so it was not sent again
+		return out, nil
 	}
-	return out, err
+	return s.withDeleted(ctx, out)
+}
+
+// withDeleted adds what retention has left of a request's rows. It reads after them, so a row that is
+// deleted meanwhile is not missed.
+func (s *Store) withDeleted(ctx context.Context, out Requested) (Requested, error) {
+	first, resent := Row{DedupeKey: out.Row.DedupeKey}, Row{Status: Sent}
+	res, _ := s.db.Query(ctx, sqlGetDeleted, first.DedupeKey) // ForEachRow returns its error
+	columns := []any{&first.Status, &first.CreatedAt, &first.ChangedAt, &resent.DedupeKey, &resent.SentAt}
+	if _, err := pgx.ForEachRow(res, columns, func() error { return nil }); err != nil {
+		return Requested{}, err
+	}
+	if out.Deleted {
+		if first.Status == "" {
+			return Requested{}, ErrNoRow
+		}
+		out.Row = first
+	}
+	if resent.SentAt != nil {
+		resent.ChangedAt = *resent.SentAt
+		out.Resends = append([]Requested{{Row: resent, Deleted: true}}, out.Resends...)
+	}
+	return out, nil
 }
 
 // CancelRequested stops the request of a caller's key, and its second sendings. A key that is not

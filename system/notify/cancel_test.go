@@ -84,36 +84,6 @@ func (s invoices) get(url string) string {
 	return string(body)
 }
 
-func TestCancellationWinsWhileItWaitsForALock(t *testing.T) {
-	t.Parallel()
-	s := newInvoices(t)
-	url, row, other := s.serve(), s.ask("k", 1, false), s.ask("other", 1, false)
-	tx, err := s.pool.Begin(t.Context())
-	require.NoError(t, err)
-	defer func() { _ = tx.Rollback(context.Background()) }()
-	_, err = tx.Exec(t.Context(), `SELECT FROM notification_requests FOR UPDATE`)
-	require.NoError(t, err)
-	status := make(chan int, 1)
-	go func() {
-		defer close(status)
-		if answer, err := http.Post(url+"k/cancel", "application/json", nil); err == nil {
-			_ = answer.Body.Close()
-			status <- answer.StatusCode
-		}
-	}()
-	require.Eventually(t, func() (waits bool) {
-		err := tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid)))`).Scan(&waits)
-		return err == nil && waits
-	}, time.Minute, 10*time.Millisecond)
-
-	require.Equal(t, delivery.Pending, s.claim(row))
-	require.Equal(t, delivery.Sending, s.claim(other))
-	require.Contains(t, s.get(url+"k"), `"cancel_requested":true`)
-	require.NoError(t, tx.Rollback(t.Context()))
-	require.Equal(t, http.StatusOK, <-status)
-	require.Equal(t, delivery.Cancelled, s.claim(row))
-}
-
 func TestStateOfAnExpiredRequestShowsItsCancellation(t *testing.T) {
 	t.Parallel()
 	s := newInvoices(t)

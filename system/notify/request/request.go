@@ -17,7 +17,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
-	"mailproof/system/internal/holds"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -62,6 +61,7 @@ type Service struct {
 	cfg Config
 	// Places for callers over HTTP: see http.go.
 	usual, urgent, large places
+	holding, cancelling  places
 	uploads              uploads
 }
 
@@ -70,6 +70,7 @@ func New(cfg Config) *Service {
 	cfg.Metrics.StartRequests(accepted, repeated, cancelled, invalid, conflict)
 	return &Service{
 		cfg: cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
+		holding: make(places, atOnce/2), cancelling: make(places, atOnce),
 		uploads: uploads{places: make(places, maxUploads)},
 	}
 }
@@ -101,7 +102,7 @@ func (s *Service) Apply(ctx context.Context, e contract.RequestEvent, staleAfter
 	defer cancel()
 	r := e.Notification
 	if e.EventType == contract.NotificationCancelled {
-		_, err := s.storeCancel(ctx, r.Key)
+		_, err := s.storeCancel(ctx, r.Key) // the bridge has written its hold
 		return err
 	}
 	now, err := s.cfg.Store.Now(ctx)
@@ -179,45 +180,6 @@ func (s *Service) store(ctx context.Context, r contract.Request, now time.Time, 
 		s.note(repeated, got.Row)
 	}
 	return got, nil
-}
-
-// cancel is for a caller that waits. An event has its hold from the bridge.
-func (s *Service) cancel(ctx context.Context, key string) (delivery.Requested, error) {
-	if s.cfg.Holds != nil {
-		if err := holds.Put(ctx, s.cfg.Holds, holds.Hold{Key: key}); err != nil {
-			return delivery.Requested{}, err
-		}
-	}
-	failpoint.At(fpAfterHold)
-	return s.storeCancel(ctx, key)
-}
-
-// FinishCancellations repeats those that failed over HTTP. If their callers do not, the messages would wait for ever.
-func (s *Service) FinishCancellations(ctx context.Context) error {
-	if s.cfg.Holds == nil {
-		return nil
-	}
-	finding, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-	defer cancel()
-	keys, err := holds.Abandoned(finding, s.cfg.Holds, s.cfg.Timeout)
-	for _, key := range keys {
-		e := contract.RequestEvent{EventType: contract.NotificationCancelled, Notification: contract.Request{Key: key}}
-		err = errors.Join(err, s.Apply(ctx, e, 0))
-	}
-	return err
-}
-
-func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Requested, error) {
-	got, err := s.cfg.Store.CancelRequested(ctx, key)
-	if err != nil {
-		return got, err
-	}
-	failpoint.At(fpAfterCancel)
-	s.note(cancelled, got.Row)
-	if got.Row.Status == delivery.Unknown && !got.Deleted {
-		err = s.cfg.Alerts.Raise(ctx, dlq.Alert(alerts.MailUnknown, got.Row))
-	}
-	return got, err
 }
 
 func (s *Service) note(result string, r delivery.Row) {
