@@ -205,6 +205,11 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	if f != nil {
 		return fmt.Sprintf("%s delayed other emails to its domain, so it was postponed", f.Name)
 	}
+	for _, a := range m.Attempts {
+		if a.From < c.At && aboutSender(a) && !throttled(a) {
+			return fmt.Sprintf("attempt %d was %s, so it waited for its turn as a probe", a.ID, replyOf(a))
+		}
+	}
 	o := m.request()
 	if o == nil {
 		return ""

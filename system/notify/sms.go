@@ -64,19 +64,26 @@ func (s *service) smsCaps() smscap.Caps {
 	return smscap.Caps{DB: s.pool, Countries: s.cfg.SMSCountries, Total: s.cfg.SMSDailyCap, PerRecipient: s.cfg.SMSDailyCapPerRecipient}
 }
 
-// senderErrors are Twilio's late errors about the sender: a messaging service without senders, a full queue, a
-// suspended account, and a sender that is not registered with the carriers.
-var senderErrors = []string{"21704", "30001", "30002", "30024", "30032", "30034"}
+// Twilio's late errors about the sender (https://www.twilio.com/docs/api/errors).
+var (
+	// senderErrors hold for every country: a messaging service without senders, a full queue, a suspended account.
+	senderErrors = []string{"21704", "30001", "30002"}
+	// countryErrors come from the carriers of one country: the sender is not registered with them (30024, 30032,
+	// 30034), or its US campaign is over its rate (30022) or suspended (30033).
+	countryErrors = []string{"30022", "30024", "30032", "30033", "30034"}
+)
 
 // smsEnded takes the final status of an SMS that Twilio had accepted. Failures raise one alert an hour for each error.
 func (s *service) smsEnded(ctx context.Context, row delivery.Row, delivered bool, code string) error {
 	b := s.smsOriginOf(row.Type).budget
-	if delivered {
-		b.Delivered()
+	switch {
+	case delivered:
+		b.Delivered(row.Recipient)
 		return nil
-	}
-	if slices.Contains(senderErrors, code) {
+	case slices.Contains(senderErrors, code):
 		b.SenderFailed(row.Recipient)
+	case slices.Contains(countryErrors, code):
+		b.CountryFailed(row.Recipient)
 	}
 	cause := "error " + cmp.Or(code, "unknown")
 	return s.alerts.Raise(ctx, alerts.Alert{

@@ -64,6 +64,8 @@ const (
 	// Later reports about an accepted SMS.
 	delivered
 	senderFailed
+	countryFailed
+	probed // an SMS goes to a paused country
 )
 
 // Reply is what became of a request.
@@ -107,6 +109,7 @@ type Budget struct {
 	busy      [classes]int
 	hold      time.Duration // the end of a Retry-After, which must not wait for the database
 	used      time.Duration // when the last place was asked for
+	offset    time.Duration // that of shared, when the view was last set
 	driving   bool
 	throttles int    // since the last report
 	lastReply string // the text of the last throttle
@@ -126,7 +129,8 @@ func New(cfg Config) *Budget {
 	b := &Budget{cfg: cfg, name: uuid.NewString()[:8], began: time.Now(), kicks: make(chan struct{}, 1), incidents: map[string]incident{}}
 	b.limited = b.view.limited(cfg.Limits)
 	b.window = window{head: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
-	b.shared.offset = time.Duration(b.began.UnixNano())
+	b.offset = time.Duration(b.began.UnixNano())
+	b.shared.offset = b.offset
 	return b
 }
 

@@ -162,7 +162,7 @@ func (b *Budget) carryOut(p plan) {
 	if b.events = b.events[p.events:]; p.changed && b.limited {
 		b.own = nil
 	}
-	b.view = p.state
+	b.view, b.offset = p.state, b.shared.offset
 	b.limited = len(b.events) > 0 || b.view.limited(b.cfg.Limits) || now < b.hold
 	for _, g := range p.given {
 		class := g.place.event.class
@@ -217,7 +217,7 @@ func (b *Budget) exchange(next *state) (holds bool) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.view = stored
+	b.view, b.offset = stored, b.shared.offset
 	return false
 }
 

@@ -1,54 +1,82 @@
 package budget
 
 import (
-	"hash/crc32"
-	"slices"
+	"maps"
 	"time"
+
+	"mailproof/system/internal/pause"
 )
 
-const (
-	// failingRun is for how many recipients in a row the sender must fail before sending pauses.
-	failingRun = 5
-	// failingProbeGap is the time between two SMS during that pause. Each of them may be lost.
-	failingProbeGap = 15 * time.Second
-	// failingFor ends a run without further failures, because some carriers report no delivery.
-	failingFor = 2 * time.Minute
-)
+// failingProbeGap is the time between two SMS while accepted ones fail. Each of them may be lost.
+const failingProbeGap = 15 * time.Second
 
-// failing is a run of SMS that the provider accepted, and that then failed because of their sender.
-type failing struct {
-	Recipients [failingRun]uint16 // hashes, too short to identify a number
-	Count      int
-	At         instant // of the last failure
+var countryProbeGaps = pause.Gaps{Fresh: failingProbeGap, Retry: 2 * failingProbeGap}
+
+// failures are the runs of SMS that the provider accepted, and that then failed because of their sender.
+type failures struct {
+	Failing   pause.Run     `json:",omitzero"` // with an error that holds for every country
+	Countries pause.Regions `json:",omitempty"`
 }
 
-func (f *failing) paused() bool { return f.Count >= failingRun }
-
-func (f *failing) add(at instant, recipient uint16) {
-	if f.At = at; !f.paused() && !slices.Contains(f.Recipients[:f.Count], recipient) {
-		f.Recipients[f.Count] = recipient
-		f.Count++
+func (f *failures) expire(now instant) {
+	if f.Countries.Expire(now); f.Failing.Over(now) {
+		f.Failing = pause.Run{}
 	}
 }
 
-func (f *failing) age(now instant) {
-	if now > f.At+failingFor {
-		*f = failing{}
+func (f *failures) record(e event) {
+	switch e.Kind {
+	case delivered:
+		f.Failing = pause.Run{}
+		delete(f.Countries, e.to.Region)
+	case senderFailed:
+		f.Failing.Fail(e.at, e.to.Hash)
+	case countryFailed:
+		f.Countries.Fail(e.at, e.to)
+	case probed:
+		f.admit(e.at, e.to)
 	}
 }
 
-// SenderFailed notes that an accepted SMS failed because of its sender. A run of these pauses all processes.
-func (b *Budget) SenderFailed(recipient string) {
-	b.note(event{Reply: Reply{Kind: senderFailed}, recipient: uint16(crc32.ChecksumIEEE([]byte(recipient)))})
+func (f *failures) admit(now instant, to pause.Destination) (wait time.Duration) {
+	return f.Countries.Admit(now, to.Region, countryProbeGaps, f.Countries[to.Region].Has(to.Hash))
 }
 
-// Delivered notes that an SMS has arrived, which ends such a run.
-func (b *Budget) Delivered() { b.note(event{Reply: Reply{Kind: delivered}}) }
+// SenderFailed notes that an accepted SMS failed because its sender can reach nobody. A run of these pauses
+// the account in all processes.
+func (b *Budget) SenderFailed(recipient string) { b.note(senderFailed, recipient) }
 
-func (b *Budget) note(e event) {
+// CountryFailed notes that an accepted SMS failed because the recipient's carrier refuses its sender. A run of
+// these pauses that country in all processes: see [Budget.Admit].
+func (b *Budget) CountryFailed(recipient string) { b.note(countryFailed, recipient) }
+
+// Delivered notes that an SMS has arrived, which ends the runs of the account and of its country.
+func (b *Budget) Delivered(recipient string) { b.note(delivered, recipient) }
+
+func (b *Budget) note(kind Kind, recipient string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e.at = b.clock()
-	b.events = append(b.events, e)
+	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: pause.To(recipient)})
 	b.kick()
+}
+
+// Admit returns 0 if an SMS may be sent now, and else how long its country is paused for it. It does not wait for
+// the database, so processes that ask at the same moment may each send a probe.
+func (b *Budget) Admit(recipient string) (wait time.Duration) {
+	if !b.cfg.SMS {
+		return 0
+	}
+	to := pause.To(recipient)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	known, now := failures{Countries: maps.Clone(b.view.Countries)}, b.clock()
+	for _, e := range b.events {
+		e.at += b.offset
+		known.record(e)
+	}
+	if wait = known.admit(now+b.offset, to); wait == 0 && known.Countries[to.Region].Paused() {
+		b.events = append(b.events, event{Reply: Reply{Kind: probed}, at: now, to: to})
+		b.kick()
+	}
+	return wait
 }

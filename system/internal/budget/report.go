@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"mailproof/system/internal/pause"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/retry"
@@ -58,9 +59,15 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 				raise(b.rateAlert())
 			}
 		}
-		if s.Failing.paused() {
+		if s.Failing.Paused() {
 			raise(alerts.SMSFailed, "sender", fmt.Sprintf("SMS to %d numbers in a row failed because of the sender: one is sent every %s until one is delivered, and the others wait",
-				failingRun, failingProbeGap))
+				pause.Threshold, failingProbeGap))
+		}
+		for country, run := range s.Countries {
+			if run.Paused() {
+				raise(alerts.SMSFailed, "country "+country, fmt.Sprintf("carriers refused the sender for %d numbers in a row: one SMS to %s is sent every %s until one is delivered. Other countries are not affected",
+					pause.Threshold, country, failingProbeGap))
+			}
 		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
 			raise(alerts.ProviderLimit, "daily quota", fmt.Sprintf("%d of %d emails were sent in the last 24 hours: marketing waits, the last %d are kept for tickets",
@@ -92,7 +99,9 @@ func (b *Budget) quote() string {
 func (b *Budget) refresh() (s state, throttles int, waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.clock() < b.used+activeFor || b.busy != [classes]int{} || b.cfg.DailyQuota > 0 || b.view.Failing.paused() {
+	active := b.clock() < b.used+activeFor || b.busy != [classes]int{}
+	failing := b.view.Failing.Paused() || len(b.view.Countries) > 0
+	if active || failing || b.cfg.DailyQuota > 0 {
 		b.kick()
 	}
 	throttles, b.throttles = b.throttles, 0

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"mailproof/system/internal/pause"
 )
 
 // instant is a time of the database's clock, since 1970.
@@ -51,7 +53,7 @@ type state struct {
 	Closure          closure
 	TicketsFreeUntil instant // see uselessCuts
 	Peers            map[string]peer
-	Failing          failing `json:",omitzero"`
+	failures
 }
 
 // peer is what one process does.
@@ -63,13 +65,14 @@ type peer struct {
 
 func (s state) clone() state {
 	s.Accepted, s.Day, s.Peers = slices.Clone(s.Accepted), slices.Clone(s.Day), maps.Clone(s.Peers)
+	s.Countries = maps.Clone(s.Countries)
 	return s
 }
 
 // limited reports whether requests must take turns.
 func (s *state) limited(l Limits) bool {
 	return l.Rate > 0 || l.DailyQuota > 0 || s.Pace.Limit > 0 || s.Connections.Limit > 0 || s.ClosedAt > 0 || s.Closure.Highest > 0 ||
-		s.Failing.paused()
+		s.Failing.Paused()
 }
 
 // age forgets what is too old to be true.
@@ -87,7 +90,7 @@ func (s *state) age(now instant) {
 	if now > max(s.ThrottledAt, s.Hold)+3*mostProbeGap {
 		s.ClosedAt, s.Closure = 0, closure{}
 	}
-	s.Failing.age(now)
+	s.expire(now)
 	s.Accepted = s.Accepted.recent(now)
 	s.Day = slices.DeleteFunc(s.Day, func(c cell) bool { return now > c.At+dayCell+day })
 	maps.DeleteFunc(s.Peers, func(_ string, p peer) bool { return now > p.Seen+peerLife })
@@ -139,7 +142,7 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 	if s.ClosedAt > 0 {
 		at = max(at, s.ProbeAt[class])
 	}
-	if s.Failing.paused() && class != Lookup {
+	if s.Failing.Paused() && class != Lookup {
 		at = max(at, s.Last+failingProbeGap)
 	}
 	busy, yields, second := own.Busy, class != Ticket && own.Waiting[Ticket] > 0, false
@@ -206,10 +209,10 @@ type event struct {
 	Reply
 	class     Class
 	began, at instant
-	gap       time.Duration // since the request before it
-	waited    bool          // a limit held it back
-	counted   bool          // by [state.take]
-	recipient uint16        // see [failing]
+	gap       time.Duration     // since the request before it
+	waited    bool              // a limit held it back
+	counted   bool              // by [state.take]
+	to        pause.Destination // of a later report
 }
 
 func (s *state) apply(e event, l Limits) {
@@ -219,11 +222,8 @@ func (s *state) apply(e event, l Limits) {
 	if l.Rate > 0 && e.Segments > 1 {
 		s.Next += time.Duration(e.Segments-1) * s.interval(l)
 	}
+	s.record(e)
 	switch e.Kind {
-	case delivered:
-		s.Failing = failing{}
-	case senderFailed:
-		s.Failing.add(e.at, e.recipient)
 	case Accepted:
 		s.accepted(e)
 	case Throttled:

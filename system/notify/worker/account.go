@@ -48,6 +48,7 @@ func NewAccount(b *budget.Budget) *Account {
 type refusals struct {
 	count, strikes   int
 	struck           bool      // by the last one
+	suspect          bool      // the cause may be its recipient
 	kept             time.Time // since when a worker keeps it
 	accepted, passed int       // of the account, at the last one
 }
@@ -91,6 +92,23 @@ func (a *Account) goesFirst(id uuid.UUID) bool {
 	defer a.mu.Unlock()
 	r, refused := a.refused[id]
 	return refused && r.count <= 3
+}
+
+// suspect notes that the refusal of an email may depend on its recipient.
+func (a *Account) suspect(id uuid.UUID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := a.refused[id]
+	r.suspect = true
+	a.refused[id] = r
+}
+
+// isSuspect reports such an email, until it loses attempts: from then on its retry delays hold it back.
+func (a *Account) isSuspect(id uuid.UUID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := a.refused[id]
+	return r.suspect && r.strikes == 0
 }
 
 func (r refusals) blamed() bool { return r.struck && r.strikes >= strikesToBlame }
@@ -141,7 +159,7 @@ func (w *Worker) weigh(row delivery.Row, res *result) budget.Reply {
 	f, replied := mail.FailureOf(res.err)
 	switch {
 	case res.outcome == accepted:
-		w.suspects.clear()
+		w.suspects.pass(row.Recipient)
 		return budget.Reply{Kind: budget.Accepted, Again: w.cfg.Account.pass(row.ID), Segments: res.segments}
 	case res.outcome == ambiguous:
 		w.weighLostReply(row, res)

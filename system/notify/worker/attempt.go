@@ -156,6 +156,9 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	if row.Channel != w.cfg.Type.Channel() {
 		return otherChannel(row), nil
 	}
+	if wait := w.pausedFor(row); wait > 0 {
+		return w.postpone(errPaused, wait), nil
+	}
 	if wait := w.awaitRoom(ctx, domainOf(row.Recipient)); wait > 0 {
 		return w.postpone(errSlowDomain, wait), nil
 	}

@@ -13,15 +13,20 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/pause"
 	"mailproof/system/mail"
+	"mailproof/system/notify/alerts"
 )
 
-// rejectsBad fails for the recipients that begin with "bad".
+// rejectsBad fails for the recipients that begin with "bad" or +1202.
 type rejectsBad struct{ *world }
 
 func (s rejectsBad) Send(_ context.Context, m mail.Message, _ func() error) (string, error) {
-	if strings.HasPrefix(m.To, "bad") {
+	s.dots++
+	if strings.HasPrefix(m.To, "bad") || strings.HasPrefix(m.To, "+1202") {
 		return "", s.sendErr
 	}
 	return "server-id", nil
@@ -71,18 +76,95 @@ func TestRejectionWithoutOtherTrafficAlertsAndCostsNothing(t *testing.T) {
 	})
 }
 
-func TestSecondRejectedRecipientPausesTheLane(t *testing.T) {
-	failingFor(t, rejectedAt(mail.StageResponse, 400), func(w *world, worker *Worker, attempt func(...string) time.Duration) {
-		attempt("bad0", "bad1")
-		require.Positive(t, worker.breaker.left())
-		require.Len(t, w.alerts, 1)
-		attempt("bad0", "bad1", "bad0")
-		require.Zero(t, worker.breaker.left(), "the same two do not prolong it")
-		for i := range 4 * mostSuspects {
-			attempt(fmt.Sprint("bad", i%mostSuspects))
+// numbered returns n recipients, whose number replaces each # of the pattern.
+func numbered(pattern string, n int) (recipients []string) {
+	for i := range n {
+		recipients = append(recipients, strings.ReplaceAll(pattern, "#", fmt.Sprintf("%02d", i)))
+	}
+	return recipients
+}
+
+func TestRejectedRecipientsDelayNoOtherMessage(t *testing.T) {
+	for name, c := range map[string]struct {
+		rejected []string
+		other    string
+	}{
+		"another country":  {numbered("+120255501#", 12), "+4915112345678"},
+		"the same country": {numbered("+120255501#", 60), "+14155550100"},
+		"another domain":   {numbered("bad#@one.test", 60), "anna@example.test"},
+		"several domains":  {numbered("bad@#.test", 12), "anna@example.test"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failingFor(t, rejectedAt(mail.StageResponse, 400), func(w *world, _ *Worker, attempt func(...string) time.Duration) {
+				require.Zero(w.t, attempt(slices.Repeat(c.rejected, 3)...))
+				require.Zero(w.t, attempt(c.other))
+				require.Contains(w.t, w.steps, "accepted")
+				require.NotContains(w.t, w.steps, "transient")
+				require.Len(w.t, slices.CompactFunc(w.alerts, sameIncident), 1)
+			})
+		})
+	}
+}
+
+func sameIncident(a, b alerts.Alert) bool { return a.Kind == b.Kind && a.Occurrence == b.Occurrence }
+
+func TestPausedCountryRetriesOneMessageAtATime(t *testing.T) {
+	failingFor(t, rejectedAt(mail.StageResponse, 400), func(w *world, _ *Worker, attempt func(...string) time.Duration) {
+		rejected := numbered("+120255501#", 12)
+		attempt(append(rejected, "+4915112345678")...)
+		time.Sleep(delays[0])
+		w.dots = 0
+		attempt(rejected...)
+		require.Equal(w.t, 1, w.dots)
+		require.Equal(w.t, delivery.Refusal{Err: errPaused.Error(), Free: true, RetryAfter: delays[0]}, w.refusal)
+		attempt(slices.Repeat(rejected[1:], 50)...)
+		require.Equal(w.t, delays[1], w.refusal.RetryAfter, "a large backlog comes back later")
+
+		attempt("+14155550100")
+		w.dots = 0
+		attempt(rejected...)
+		require.Equal(w.t, len(rejected), w.dots, "a success in the country ends its pause")
+	})
+}
+
+func TestEvidenceAboutTheAccountStopsTheLaneUntilAFreshMessagePasses(t *testing.T) {
+	quota := &mail.SenderRejectedError{Failure: mail.Failure{Stage: mail.StageDot, Code: 550, Limit: mail.LimitQuota, Err: errors.New("quota")}}
+	for name, c := range map[string]struct {
+		lane     contract.MailType
+		err      error
+		rejected []string
+	}{
+		"many domains": {contract.TicketConfirmation, rejectedAt(mail.StageRcpt, 554), numbered("bad@#.test", accountRegions)},
+		"a quota":      {contract.TicketConfirmation, quota, numbered("bad#@one.test", 2)},
+		"marketing":    {contract.Marketing, rejectedAt(mail.StageRcpt, 554), numbered("bad#@one.test", 2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failingFor(t, c.err, func(w *world, worker *Worker, attempt func(...string) time.Duration) {
+				worker.cfg.Type = c.lane
+				attempt(c.rejected...)
+				require.Positive(w.t, worker.breaker.left())
+				time.Sleep(delays[0])
+				w.dots = 0
+				require.Zero(w.t, attempt(slices.Repeat(c.rejected, 3)...), "known failures prolong no pause")
+				require.Equal(w.t, 1, w.dots)
+				require.Zero(w.t, attempt("anna@example.test"))
+				require.False(w.t, worker.breaker.stopped())
+				require.NotContains(w.t, w.steps, "transient")
+			})
+		})
+	}
+}
+
+func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
+	failingFor(t, nil, func(w *world, worker *Worker, attempt func(...string) time.Duration) {
+		worker.cfg.Account = NewAccount(budget.New(budget.Config{SMS: true}))
+		for _, number := range numbered("+141555501#", pause.Threshold) {
+			worker.cfg.Account.budget.CountryFailed(number)
 		}
-		require.Equal(t, outagePause, worker.breaker.left())
-		require.NotContains(t, w.steps, "transient")
+		require.Zero(w.t, attempt(append(numbered("+141555502#", 6), "+4915112345678")...))
+		require.Equal(w.t, 1, w.dots)
+		require.Equal(w.t, "accepted", w.steps[len(w.steps)-3])
+		require.NotContains(w.t, w.steps, "transient")
 	})
 }
 

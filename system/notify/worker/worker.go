@@ -18,8 +18,8 @@
 //   - An email is claimed only when the account's budget has a place for it. A throttled
 //     email loses no attempt, and waits for the next place without a lease (OB-10).
 //   - While the mail server is unavailable or rejects the sender, the lane pauses, and
-//     no email loses an attempt. An error that may belong to one recipient pauses it only when
-//     another recipient gets one too.
+//     no email loses an attempt. An error that may depend on the recipient holds back only what the
+//     failures cover: that message, its country or domain, or the lane.
 //   - Emails with large attachments stay within the memory limit, and wait for it without a
 //     lease or a worker.
 //   - An email that is throttled or rejected again and again while others pass does lose its
@@ -161,6 +161,7 @@ type Worker struct {
 	slow    *slowSends
 	growth  *growth // nil: the number of workers is fixed
 
+	began    time.Time
 	suspects suspects
 	reserved reservations
 	memory   *memory.Limit // nil: no limit
@@ -182,7 +183,7 @@ func New(cfg Config) *Worker {
 	cfg.Retry.Works = cfg.Works
 	lane := cfg.Type.Lane()
 	w := &Worker{
-		cfg: cfg, lane: lane, slow: &slowSends{places: make(chan struct{}, cfg.SlowSends), domains: map[string]slowDomain{}},
+		cfg: cfg, lane: lane, began: cfg.Now(), slow: &slowSends{places: make(chan struct{}, cfg.SlowSends), domains: map[string]slowDomain{}},
 		breaker: newBreaker(cfg.Pause, cfg.Now, func(paused bool) { cfg.Metrics.LanePaused(lane, paused) }),
 	}
 	w.stopping, w.Stop = context.WithCancel(context.Background())
