@@ -145,7 +145,7 @@ groups:
         expr: sum(increase(notifyd_alerts_total{kind="sms-cap"}[15m])) > 0
         labels: {severity: page}
         annotations:
-          summary: "The daily cap on SMS is reached, and further SMS are DEAD. Look for abuse before you raise it."
+          summary: "A cap refuses SMS, which become DEAD. The table alerts names the cap. Look for abuse before you raise it."
           runbook: docs/runbooks/README.md#smscapreached
       - alert: MarketingMailsReturned
         # The provider stops senders above 4 %. Below 20 emails, a percentage says little.

@@ -64,6 +64,16 @@ func (s *service) smsCaps() smscap.Caps {
 	return smscap.Caps{DB: s.pool, Countries: s.cfg.SMSCountries, Total: s.cfg.SMSDailyCap, PerRecipient: s.cfg.SMSDailyCapPerRecipient}
 }
 
+// DeleteFinished also deletes the SMS that a cap refused, as far as the limit leaves room.
+func (n sweeperStore) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+	finished, err := n.Store.DeleteFinished(ctx, keep, limit)
+	if err != nil || finished >= int64(limit) {
+		return finished, err
+	}
+	refused, err := smscap.Caps{DB: n.pool}.DeleteRefused(ctx, keep, limit-int(finished))
+	return finished + refused, err
+}
+
 // Twilio's late errors about the sender (https://www.twilio.com/docs/api/errors).
 var (
 	// senderErrors hold for every country: a messaging service without senders, a full queue, a suspended account.

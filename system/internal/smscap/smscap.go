@@ -2,6 +2,9 @@
 //
 // An attempt is counted in Postgres before it is made, and taken back only if the provider has
 // certainly refused it. So neither several processes nor a crash exceed a cap.
+//
+// A refused SMS is DEAD and can be replayed, but waits for no operator: it has no dead letter and no alert of
+// its own, and is deleted after the retention.
 package smscap
 
 import (
@@ -27,9 +30,9 @@ type Caps struct {
 
 // Reasons why an SMS may not be sent.
 var (
-	ErrCountry   = errors.New("not sent: the number's country code is not in NOTIFYD_SMS_COUNTRIES")
-	ErrRecipient = errors.New("not sent: the daily cap for this recipient is reached")
-	ErrTotal     = errors.New("not sent: the daily cap on all SMS is reached")
+	ErrCountry   = errors.New(reasonCountry)
+	ErrRecipient = errors.New(reasonRecipient)
+	ErrTotal     = errors.New(reasonTotal)
 )
 
 // Refused reports whether err is one of these reasons.

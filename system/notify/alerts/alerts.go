@@ -46,7 +46,7 @@ const (
 	ProviderLimit Kind = "provider-limit"
 	// SMSFailed: Twilio accepted an SMS, and then could not deliver it.
 	SMSFailed Kind = "sms-failed"
-	// SMSCap: the daily cap on all SMS is reached.
+	// SMSCap: a cap refuses SMS. It is raised once for each cap and day.
 	SMSCap Kind = "sms-cap"
 )
 

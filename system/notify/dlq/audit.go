@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/smscap"
 )
 
 // Entry is one line of the audit.
@@ -44,7 +45,7 @@ WHERE a.action = 'discard'`
 
 	countDeadLettersSQL = `
 SELECT count(*) FROM notifications n
-WHERE n.status = 'DEAD' AND n.dlq_published_at IS NOT NULL AND NOT EXISTS (
+WHERE n.status = 'DEAD' AND n.dlq_published_at IS NOT NULL AND NOT ` + smscap.IsRefused + ` AND NOT EXISTS (
   SELECT FROM dlq_audit a WHERE a.action = 'discard' AND a.notification_id = n.id AND a.row_version = n.version)`
 
 	auditOfSQL = `

@@ -2,7 +2,7 @@
 // and lets operators list, replay and discard these emails.
 //
 // The table notifications is the source of truth. The dead-letter queue mirrors
-// it: one dead letter for each DEAD row that no operator discarded ([Syncer]).
+// it: one dead letter for each DEAD row that no operator discarded and no SMS cap refused ([Syncer]).
 // [Operator] therefore reads the table, never the queue.
 //
 // It must not decide whether an email is dead: the row says so.
@@ -11,10 +11,12 @@ package dlq
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"mailproof/system/amqp"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/smscap"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/retry"
@@ -41,7 +43,8 @@ type Counter interface{ DeadLetter(lane, cause string) }
 // Publisher publishes dead letters. The order is: dead letter confirmed → alert
 // committed → row marked. After a crash in between, the next worker or sweeper
 // that finds the unmarked row repeats all three. So a DEAD row always has at least
-// one dead letter and exactly one alert per incident (M6-04).
+// one dead letter and exactly one alert per incident (M6-04). The SMS that a cap refuses
+// share one alert a day, and have no dead letter.
 type Publisher struct {
 	Store    Marker
 	Messages wakeup.Publisher
@@ -56,16 +59,20 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	deadLetters := make([]amqp.Message, len(rows))
+	var deadLetters []amqp.Message
 	raised := make([]alerts.Alert, len(rows))
 	for i, r := range rows {
-		deadLetters[i], raised[i] = wakeup.DeadLetter(r, Reason(r)), Alert(alerts.MailDead, r)
+		if raised[i] = Alert(alerts.MailDead, r); needsDeadLetter(r) {
+			deadLetters = append(deadLetters, wakeup.DeadLetter(r, Reason(r)))
+		}
 	}
 	if err := p.Messages.Publish(ctx, deadLetters...); err != nil {
 		return err
 	}
 	for _, r := range rows {
-		p.Count.DeadLetter(r.Type.Lane(), "dead")
+		if needsDeadLetter(r) {
+			p.Count.DeadLetter(r.Type.Lane(), "dead")
+		}
 	}
 	failpoint.At(fpAfterPublish)
 	err := p.Retry.Do(ctx, "alert", nil, func(ctx context.Context) error { return p.Alerts.Raise(ctx, raised...) })
@@ -81,11 +88,17 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 	return nil
 }
 
+// needsDeadLetter reports a DEAD row that waits for an operator. An SMS that a cap refused does not.
+func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && smscap.Of(r) == "" }
+
 // Alert returns the alert for an email whose state an operator must see. Finding
 // the same state again gives the same alert; the state after a replay gives a new one.
 func Alert(kind alerts.Kind, r delivery.Row) alerts.Alert {
 	if kind == alerts.MailExpired && r.CampaignID != nil {
 		return expiredCampaign(*r.CampaignID)
+	}
+	if name := smscap.Of(r); kind == alerts.MailDead && name != "" {
+		return capReached(name, r)
 	}
 	return alerts.Alert{
 		Kind: kind, Subject: r.DedupeKey, Occurrence: "version " + strconv.FormatInt(r.Version, 10),
@@ -99,6 +112,15 @@ func expiredCampaign(id string) alerts.Alert {
 	return alerts.Alert{
 		Kind: alerts.MailExpired, Subject: "campaign:" + id, Occurrence: "expired",
 		Detail: "some emails of the campaign expired before they were sent; notifyd campaign show " + id + " counts them",
+	}
+}
+
+// capReached returns one alert for all SMS that a cap refuses on one day: anybody who can fill in a form
+// can cause them, and they must not crowd out other alerts.
+func capReached(name string, r delivery.Row) alerts.Alert {
+	return alerts.Alert{
+		Kind: alerts.SMSCap, Subject: name, Occurrence: r.ChangedAt.UTC().Format(time.DateOnly),
+		Detail: Reason(r) + "; notifyd dlq list shows each refused SMS, and further ones of this day (UTC) raise no alert",
 	}
 }
 

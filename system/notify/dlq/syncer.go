@@ -64,7 +64,7 @@ type Tally struct {
 
 // Syncer makes the dead-letter queue agree with the table:
 //
-//   - The row is DEAD and was not discarded: one dead letter stays.
+//   - The row is DEAD, and was neither discarded nor refused by a cap: one dead letter stays.
 //   - The email is still to be sent: a wake-up message is published and confirmed,
 //     then the dead letter is removed. Either RabbitMQ moved the message there at
 //     its delivery limit, or a replay died before it published.
@@ -121,7 +121,7 @@ func (s Syncer) Sync(ctx context.Context, published map[uuid.UUID]bool) (Tally, 
 			case !found:
 				tally.Unreadable++
 				continue
-			case row.Status == delivery.Dead && !discarded[row.ID] && !kept[row.ID]:
+			case needsDeadLetter(row) && !discarded[row.ID] && !kept[row.ID]:
 				kept[row.ID] = true
 				tally.Kept++
 				continue

@@ -2,21 +2,16 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/smscap"
-	"mailproof/system/notify/alerts"
 )
 
 // withinCaps calls send, unless the SMS is over a cap: that is a permanent failure.
 func (w *Worker) withinCaps(ctx context.Context, row delivery.Row, send func() (result, error)) (result, error) {
 	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.caps.Reserve(ctx, row) })
 	switch {
-	case errors.Is(err, smscap.ErrTotal):
-		day := row.ChangedAt.UTC().Format(time.DateOnly)
-		return resultOf(permanent, err), w.raise(ctx, alerts.Alert{Kind: alerts.SMSCap, Subject: "daily cap", Occurrence: day, Detail: err.Error()})
 	case smscap.Refused(err):
 		return resultOf(permanent, err), nil
 	case err != nil:
