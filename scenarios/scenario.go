@@ -242,7 +242,7 @@ func everyEmail() []string {
 	return []string{
 		"nothing-lost", "enough-delivered", "duplicates-explained", "no-needless-send", "no-unrequested-email",
 		"sent-is-true", "failures-have-a-cause", "unknown-justified", "dead-justified", "quiesced",
-		"retry-discipline", "on-time", "single-flight", "dot-within-lease", "terminal-is-final", "legal-transitions", "one-row-per-key",
+		"retry-discipline", "on-time", "untouched-on-time", "single-flight", "dot-within-lease", "terminal-is-final", "legal-transitions", "one-row-per-key",
 		"key-discipline", "content-and-recipient", "provider-id-is-own",
 		"outbox-atomicity", "relay-complete", "queue-conservation", "quorum-queues", "sweeper-explained", "messages-have-a-reason",
 		"repeats-explained", "row-is-true", "cancel-was-asked", "reported-status-is-true", "answers-are-kept", "mistakes-are-refused", "no-crash", "logs-name-nobody", "counters-are-true", "alerts-are-true",
@@ -281,6 +281,7 @@ func All(d Draw) []Scenario {
 		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
 		mailServerDown(),
 		stalledDomain(),
+		refusedCountry(),
 		dlqReplay(),
 		marketingFlood(),
 		campaignIntake(),

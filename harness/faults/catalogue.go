@@ -543,6 +543,10 @@ var catalogue = []Kind{
 		Name: "sms-refusals", Text: "the SMS provider rejects numbers, permanently or temporarily",
 		Harm: ev.Breaking(ev.Rejects, ev.SMSProvider), Used: InScenarios,
 	},
+	{
+		Name: "sms-sender-refused", Text: "the SMS provider refuses the sender for the numbers of one country",
+		Harm: ev.Breaking(ev.Rejects, ev.SMSProvider), Used: InScenarios,
+	},
 
 	// Postgres.
 	{

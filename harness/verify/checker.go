@@ -32,7 +32,7 @@ func Checkers() []Checker {
 		nothingLost, enoughDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
-		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent,
+		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent, untouchedOnTime,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,
 		outboxAtomicity, relayComplete, repeatsExplained, queueConservation, quorumQueues, sweeperExplained, messagesHaveAReason,
 		reportedStatusIsTrue, answersAreKept, mistakesAreRefused, commandsAreTrue, lookupsWait, noCrash, logsNameNobody, countersAreTrue, alertsAreTrue,
@@ -90,6 +90,8 @@ type rule struct {
 	// rare means that a good run may have nothing to evaluate, such as no DEAD email. For any other
 	// rule, that makes the run invalid.
 	rare bool
+	// namedOnly leaves it out for a history that names no checks, so that saved runs keep their list.
+	namedOnly bool
 	// countsAttempts means that a timeout can break the rule: see [Evidence.AfterTimeouts].
 	countsAttempts bool
 	check          func(e *Evidence, r *report)
@@ -136,10 +138,13 @@ func (e *Evidence) mails(f func(m *Mail)) {
 	}
 }
 
-// choose picks the checkers that a run names; all when it names none.
+// choose picks the checkers that a run names; all but the namedOnly ones when it names none.
 func choose(names []string, more []Checker) (chosen []Checker, unknownNames []string) {
 	if len(names) == 0 {
-		return Checkers(), nil
+		return slices.DeleteFunc(Checkers(), func(c Checker) bool {
+			r, ok := c.(rule)
+			return ok && r.namedOnly
+		}), nil
 	}
 	all := append(Checkers(), more...)
 	for _, c := range all {

@@ -62,7 +62,9 @@ func counts(a *evidence.Attempt) bool {
 // aboutSender reports a reply about the server or the sender, and not about the email: a
 // throttle, a limit of the account, or an API that is unavailable or rejects the client.
 func aboutSender(a *evidence.Attempt) bool {
-	return throttled(a) || aboutAccount(a) || a.Transport != "smtp" && refused(a) && slices.Contains([]string{"401", "403", "503"}, code(a))
+	rejectsClient := a.Transport != "smtp" && refused(a) && slices.Contains([]string{"401", "403", "503"}, code(a))
+	invalidFrom := isSMS(a) && refused(a) && strings.Contains(a.Fault, ":21212")
+	return throttled(a) || aboutAccount(a) || rejectsClient || invalidFrom
 }
 
 // throttled reports a reply that asks the sender to wait: HTTP 429, SMTP 421.

@@ -77,6 +77,23 @@ func duringSMSOutage(w *world, wait time.Duration) {
 	w.fault("sms-provider-down", "SMS provider", time.Duration(w.now-began)).Harm = evidence.Breaking(evidence.Down, evidence.SMSProvider)
 }
 
+// besideRefusedNumbers lets three urgent SMS wait so long, during a fault that delays these recipients.
+func besideRefusedNumbers(w *world, wait time.Duration, delays ...string) {
+	w.meta.Invariants = []string{"untouched-on-time"}
+	w.mail("b1").delivered()
+	began := w.now
+	var codes []*mail
+	for i := range 3 {
+		codes = append(codes, w.asked(simName(i), evidence.Terms{SMS: true, Urgent: true}))
+	}
+	w.pass(wait)
+	for _, m := range codes {
+		m.claimed(worker).try(byTwilio).sent()
+	}
+	f := w.fault("sms-sender-refused", "SMS provider", time.Duration(w.now-began))
+	f.Harm, f.Delays = evidence.Breaking(evidence.Rejects, evidence.SMSProvider), delays
+}
+
 // leaver has got one campaign, and a second one waits.
 func leaver(w *world) (first, second *mail) {
 	w.mail("b1").delivered()
@@ -99,6 +116,9 @@ func goldensOfTerms() []golden {
 		})},
 		{invariant: "urgent-goes-first", name: "one queue", mode: hold, text: "38 of the 40", build: func(w *world) { behindBacklog(w, 38) }},
 		{invariant: "channels-are-independent", name: "emails wait for the SMS provider", mode: hold, text: "5 of 5", build: func(w *world) { duringSMSOutage(w, 2*time.Second) }},
+		{invariant: "untouched-on-time", name: "codes wait for refused numbers", mode: hold, text: "3 of the 3 urgent SMS", build: func(w *world) {
+			besideRefusedNumbers(w, 6*time.Second, "+1*")
+		}},
 		{invariant: "unsubscribe-is-honoured", name: "a later campaign", mode: hold, text: "before the campaign was submitted", build: func(w *world) {
 			first, second := leaver(w)
 			first.unsubscribes(evidence.OpOK)
@@ -145,8 +165,19 @@ func goldensOfTerms() []golden {
 func TestGoodHistoriesWithOtherMessagesPass(t *testing.T) {
 	t.Parallel()
 	for name, build := range map[string]func(w *world){
-		"urgent ones overtake": func(w *world) { behindBacklog(w, 8) },
-		"emails go on":         func(w *world) { duringSMSOutage(w, 100*time.Millisecond) },
+		"urgent ones overtake":        func(w *world) { behindBacklog(w, 8) },
+		"emails go on":                func(w *world) { duringSMSOutage(w, 100*time.Millisecond) },
+		"codes pass refused numbers":  func(w *world) { besideRefusedNumbers(w, time.Second, "+1*") },
+		"the fault aims at the codes": func(w *world) { besideRefusedNumbers(w, 6*time.Second, "+999*") },
+		"the fault delays everybody":  func(w *world) { besideRefusedNumbers(w, 6*time.Second) },
+		"codes wait for an outage beside the refused numbers": func(w *world) {
+			besideRefusedNumbers(w, 6*time.Second, "+1*")
+			w.fault("sms-provider-down", "SMS provider", 5*time.Second).Harm = evidence.Breaking(evidence.Down, evidence.SMSProvider)
+		},
+		"late codes in a history that names no checks": func(w *world) {
+			besideRefusedNumbers(w, 6*time.Second, "+1*")
+			w.meta.Invariants = nil
+		},
 		"a ticket on both channels": func(w *world) {
 			sms := w.mail("b1").withSMS()
 			sms.arrives().claimed(worker).try(byTwilio).sent().booking = "b1"

@@ -1,0 +1,78 @@
+package verify
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// minLateUntouched late messages are no accident.
+const minLateUntouched = 3
+
+// untouchedOnTime looks at each fault and each kind of message alone. In the whole run's p95, which on-time
+// checks, a few login codes disappear among the tickets.
+var untouchedOnTime = rule{
+	name:      "untouched-on-time",
+	statement: "While a fault hits some recipients only, the messages of the others keep their limit of 5 s. It is missed if three or more, and over half, of the emails, SMS, urgent emails or urgent SMS take longer.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		for i := range e.Faults {
+			f := &e.Faults[i]
+			if f.Outcome != evidence.Installed || f.Delays == nil {
+				continue
+			}
+			byKind := e.untouchedDuring(f)
+			for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+				waits := byKind[kind]
+				r.looked(len(waits))
+				late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= ticketBound })
+				if len(late) < minLateUntouched || 2*len(late) <= len(waits) {
+					continue
+				}
+				w := slices.MaxFunc(late, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
+				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s",
+					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond))
+			}
+		}
+	},
+}
+
+// untouchedDuring returns the waits of the messages that became due during f, by their kind.
+func (e *Evidence) untouchedDuring(f *evidence.Fault) map[string][]wait {
+	byKind := map[string][]wait{}
+	e.mails(func(m *Mail) {
+		if m.Campaign != "" {
+			return
+		}
+		w, ok := e.ticketTime(m)
+		due := w.until - w.lasted.Nanoseconds()
+		if ok && due >= f.Start && due <= f.End && !e.touched(m, w.until) {
+			byKind[m.kind()] = append(byKind[m.kind()], w)
+		}
+	})
+	return byKind
+}
+
+// touched reports a message that a fault aims at, or that its provider refused. A fault that can delay everybody
+// touches all later messages too, because nothing says how long its backlog lasts.
+func (e *Evidence) touched(m *Mail, until int64) bool {
+	aimedAt := e.installed(func(f *evidence.Fault) bool { return f.Delays != nil && m.DelayedBy(f) }) != nil
+	return aimedAt || slices.ContainsFunc(m.Attempts, refused) ||
+		e.brokenBetween(m, e.Start, until, serverDatabase, serverBroker, serverTopic, m.provider())
+}
+
+func (m *Mail) kind() string {
+	kind := "emails"
+	if m.SMS() {
+		kind = "SMS"
+	}
+	if m.terms.Urgent {
+		return "urgent " + kind
+	}
+	return kind
+}

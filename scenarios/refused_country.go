@@ -1,0 +1,55 @@
+package scenarios
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"mailproof/fakes/providers"
+	"mailproof/fakes/script"
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+)
+
+const (
+	faultSenderRefused = "sms-sender-refused"
+	// refusedPrefix begins numbers that are reserved for fiction, and refusedNumbers of them come in a row.
+	refusedPrefix, refusedNumbers = "+120255501", 12
+)
+
+// refusedCountry lets Twilio refuse the sender for the first SMS, which all go to one country. The SMS to another
+// country stay fast.
+func refusedCountry() Scenario {
+	s := Scenario{
+		Name:     "refused-country",
+		Title:    "the SMS provider refuses the sender for one country",
+		Proves:   []string{"AC6"},
+		Variants: []Variant{atMostOnce()},
+		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
+		Checks:   append(everyEmail(), smsTakePart),
+		System:   fast(),
+		Load:     Load{Baseline: 10, Bookings: 300, PerSecond: 16},
+		Adjust: func(p *Plan, _ *rand.Rand) {
+			for i := range p.DuringFaults {
+				if i < refusedNumbers {
+					p.DuringFaults[i].Phone = fmt.Sprintf("%s%02d", refusedPrefix, i)
+				} else if i%8 == 0 {
+					p.DuringFaults[i].Phone = phoneNumber(acceptedNumber, i)
+				}
+			}
+		},
+		FaultNames: []string{faultSenderRefused},
+		Expect:     35 * time.Second,
+	}
+	s.System.SMS = true
+	// An SMS that is refused while others pass loses its attempts.
+	s.Undelivered = func(Variant, Plan) int { return refusedNumbers }
+	s.Faults = func(env *Env) []faults.Fault {
+		const numbers = refusedPrefix + "*"
+		rule := script.On(providers.StageRequest, script.Reply).Error("21212").To(numbers).ID(faultSenderRefused).Rule()
+		fault := faults.SMSRules(faultSenderRefused, env.sms, []script.Rule{rule})
+		fault.Only = []string{numbers}
+		return []faults.Fault{fault}
+	}
+	return s
+}
