@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -25,7 +26,7 @@ func first(n int, smtp, http script.Builder) maker {
 	}
 }
 
-// aThird applies a rule to the first attempt of every third message. They are counted, not drawn, so
+// aThird applies a rule to the first attempt of a third of the messages. They are counted, not drawn, so
 // each seed has the same.
 func aThird(smtp, http script.Builder) maker {
 	return func(s Site, p Params) Outage {
@@ -34,11 +35,24 @@ func aThird(smtp, http script.Builder) maker {
 			return arm(s, p, after(0, b.Times(n)), nil)
 		}
 		rules := after(0, b.Times(1))
-		for range (n - 1) / 3 {
-			rules = append(rules, after(2, b.Times(1))...)
+		for _, gap := range s.Application.gaps() {
+			rules = append(rules, after(gap, b.Times(1))...)
 		}
 		return arm(s, p, rules, nil)
 	}
+}
+
+// gaps says how many messages pass before each further one that [aThird] affects. If an order has several,
+// equal gaps could meet the same one of each order. These meet all, whether an order goes on after a failure or not.
+func (a *Application) gaps() (gaps []int) {
+	cycle := []int{2}
+	if len(a.Staff) > 0 || a.sends() > cmp.Or(a.Orders, len(a.customers())) {
+		cycle = []int{1, 2, 1, 4, 1, 3}
+	}
+	for i := range (a.sends() - 1) / 3 {
+		gaps = append(gaps, cycle[i%len(cycle)])
+	}
+	return gaps
 }
 
 func greylisted(s Site, p Params) Outage {
