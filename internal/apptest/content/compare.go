@@ -9,17 +9,19 @@ import (
 )
 
 var (
-	price = regexp.MustCompile(`^\d[\d.,]*[.,]\d\d$`)
+	price = regexp.MustCompile(`^\d+(?:,\d\d)*(?:[.,]\d{3})*[.,]\d\d$`)
 	// clockOrDay is 14.30 or 28.12, which some languages write for a time or a date.
 	clockOrDay = regexp.MustCompile(`^(?:[1-9]|[012]\d|3[01])\.[0-5]\d$`)
 	nonDigit   = regexp.MustCompile(`\P{Nd}`)
+	symbol     = regexp.MustCompile(`\p{Sc}`)
+	accents    = regexp.MustCompile(`[^[:ascii:]]`)
 )
 
 // WordFacts say what other runs show about the words of an email.
 type WordFacts struct {
 	// Fixed is false for a word that is drawn anew, such as a code of letters or the tip of the day.
 	Fixed func(word string) bool
-	// Own is true for a word that only this recipient gets, such as a name.
+	// Own is true for a word that only this recipient gets, such as a name or an order number.
 	Own func(word string) bool
 }
 
@@ -27,6 +29,7 @@ type WordFacts struct {
 // Both are "" if there is no such place. Dates, tokens and added text are no difference.
 func Difference(before, after *Email, usual WordFacts) (was, is string) {
 	lost, added := otherAmounts(before, after), otherAmounts(after, before)
+	lost = slices.DeleteFunc(lost, func(amount string) bool { return ofDrawnItem(amount, before, after, usual) })
 	if len(lost) > 0 && len(after.Amounts) <= len(before.Amounts) { // with a further item, the total changes too
 		return lost[0], strings.Join(added[:min(1, len(added))], "")
 	}
@@ -43,9 +46,30 @@ func Difference(before, after *Email, usual WordFacts) (was, is string) {
 func otherAmounts(a, b *Email) []string {
 	return slices.DeleteFunc(slices.Clone(a.Amounts), func(amount string) bool {
 		return slices.ContainsFunc(b.Amounts, func(other string) bool {
-			return nonDigit.ReplaceAllString(amount, "") == nonDigit.ReplaceAllString(other, "")
+			own, theirs := symbol.FindString(amount), symbol.FindString(other)
+			sameCurrency := own == theirs || own == "" || theirs == ""
+			return sameCurrency && digitsOf(amount) == digitsOf(other)
 		})
 	})
+}
+
+func digitsOf(text string) string { return nonDigit.ReplaceAllString(text, "") }
+
+// ofDrawnItem reports whether an amount went with the words beside it, which differ from run to run:
+// it is the price of a recommended product.
+func ofDrawnItem(amount string, before, after *Email, usual WordFacts) bool {
+	const near = 6 // words
+	old, kept := before.Words(), Set(after.Words())
+	drawn := func(w string) bool { return !kept[w] && !usual.Fixed(w) && !HasDigit(w) && !IsToken(w) }
+	at := slices.IndexFunc(old, func(w string) bool { return digitsOf(w) == digitsOf(amount) })
+	return at >= 0 && slices.ContainsFunc(old[max(0, at-near):min(len(old), at+near/2)], drawn)
+}
+
+// misspelt reports whether a text has a word with something else in place of its accents.
+func misspelt(word string, old, now []string) bool {
+	spelling := regexp.MustCompile(" " + accents.ReplaceAllLiteralString(regexp.QuoteMeta(word), ".{0,8}?") + " ")
+	before, after := " "+strings.Join(old, " ")+" ", " "+strings.Join(now, " ")+" "
+	return slices.ContainsFunc(spelling.FindAllString(after, -1), func(found string) bool { return !strings.Contains(before, found) })
 }
 
 // firstLoss is the position of the first word whose loss changes a text, or -1.
@@ -58,6 +82,7 @@ func firstLoss(old, now []string, usual WordFacts) int {
 	replacedNumber := func(w string) bool { return HasDigit(w) && !kept[w] }
 	lostAccents := !slices.ContainsFunc(now, notASCII)
 	lostPrices := count(now, price.MatchString) <= count(old, price.MatchString)
+	lostNumbers := count(now, HasDigit) < count(old, HasDigit)
 	for i, w := range old {
 		isPrice := price.MatchString(w) && !clockOrDay.MatchString(w)
 		// In any language, the names of a day and a month stand beside the numbers of a date.
@@ -66,10 +91,15 @@ func firstLoss(old, now []string, usual WordFacts) int {
 		case !usual.Fixed(w):
 		case isPrice && lostPrices && !kept[w]:
 			return i
+		case lostNumbers && replacedNumber(w) && usual.Own(w):
+			if first >= 0 { // the change began earlier
+				return first
+			}
+			return i
 		case inDate:
 		case kept[w]:
 			fixed[w] = true
-		case usual.Own(w), lostAccents && notASCII(w):
+		case usual.Own(w), lostAccents && notASCII(w) && misspelt(w, old, now):
 			return i
 		default:
 			if fixed[w], lost[w] = true, true; first < 0 {

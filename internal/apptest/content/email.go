@@ -83,7 +83,7 @@ func Of(m decode.Message) *Email {
 }
 
 const (
-	currency = `(?:\p{Sc}|\b(?:USD|EUR|GBP|CHF|JPY|CNY|INR|BRL|CAD|AUD|NZD|MXN|SEK|NOK|DKK|PLN|CZK|HUF|RON|RUB|UAH|TRY|TL|KRW|ZAR|AED|SAR|IDR|Rp|Rs|kr|Ft|[Ee]uros?|dollars?)\b|zł|Kč|руб|грн|円|元|원|บาท|ر\.س|ريال|درهم)`
+	currency = `(?:\p{Sc}|\b(?:USD|EUR|GBP|CHF|JPY|CNY|INR|BRL|CAD|AUD|NZD|MXN|SEK|NOK|DKK|PLN|CZK|HUF|RON|RUB|UAH|TRY|TL|KRW|ZAR|AED|SAR|IDR|Rp|Rs|kr|Ft|[Ll]ei|[Ee]uros?|dollars?)\b|zł|Kč|руб|лв|грн|円|元|원|บาท|ر\.س|ريال|درهم)`
 	number   = `\p{Nd}{1,12}(?:[.,'٫٬]\p{Nd}{1,3}|[ \x{a0}\x{202f}]\d{3}\b){0,5}`
 )
 
@@ -95,7 +95,11 @@ var amountForms = []*regexp.Regexp{
 	regexp.MustCompile(currency + `\p{Zs}?` + number),
 }
 
+// timeOfDay may stand before an amount, whose thousands or currency follow a space.
+var timeOfDay = regexp.MustCompile(`\b\d\d?(?::\d\d){1,2}\b`)
+
 func amounts(text string) (all []string) {
+	text = timeOfDay.ReplaceAllString(text, "\n")
 	for _, form := range amountForms {
 		text = form.ReplaceAllStringFunc(text, func(found string) string {
 			if len(all) < maxAmounts {

@@ -38,14 +38,14 @@ var (
 	quotedInHTML = regexp.MustCompile(`(?is)<code\b[^>]*>(.*?)</code>`)
 
 	syntax = regexp.MustCompile(strings.Join([]string{
-		`\{\{\{?-?\s*[#/.$]?[\pL_][^{}\n]{0,80}\}\}`,            // Handlebars, Jinja, Liquid, Blade, Go
-		`\{%-?\s*[a-z][^{}\n]{0,80}%\}`,                         // Jinja, Liquid, Twig
-		`<%[=-][^<>\n]{1,80}%>`,                                 // ERB, EJS
-		`[$#%]\{` + identifier + `\}`,                           // JavaScript, Ruby, Java
-		`(?:^|[^/\\^\pL\d])\{(?:[a-z_][a-zA-Z\d_.]+|\d)\}`,      // Python, C#; not the path of an API, nor TeX
-		`%\(` + identifier + `\)[sd]`,                           // Python
-		`(?m:(?:^|[ #])%(?:\d\$)?[sd](?:$|[\s,.!]))`,            // printf
-		`%![a-z]?\([A-Z][^)\n]*\)|<no value>|\[object Object\]`, // what Go and JavaScript print instead
+		`\{\{\{?-?\s*[#/.$]?[\pL_][^{}\n]{0,80}\}\}`,                          // Handlebars, Jinja, Liquid, Blade, Go
+		`\{%-?\s*[a-z][^{}\n]{0,80}%\}`,                                       // Jinja, Liquid, Twig
+		`<%[=-][^<>\n]{1,80}%>`,                                               // ERB, EJS
+		`[$#%]\{` + identifier + `\}`,                                         // JavaScript, Ruby, Java
+		`(?:^|[^/\\^\p{Latin}\d])\{(?:\p{Lu}?[\p{Ll}\p{Lo}_][\pL\d_.]+|\d)\}`, // Python, C#; not the path of an API, nor TeX
+		`%\(` + identifier + `\)[sd]`,                                         // Python
+		`(?m:(?:^|[ #])%(?:\d\$)?[sd](?:$|[\s,.!]))`,                          // printf
+		`%![a-z]?\([A-Z][^)\n]*\)|<no value>|\[object Object\]`,               // what Go and JavaScript print instead
 	}, "|"))
 	syntaxInLink = regexp.MustCompile(`(?i)(?:\{|%7B){2}(?:\s|%20)*[a-z_][\w.]*(?:\s|%20)*(?:\}|%7D){2}|(?:[$#]|=)\{[a-z_][\w.]*\}`)
 	// ofProvider are the placeholders that SendGrid, SES, Postmark, Resend, Brevo and Mailjet fill.

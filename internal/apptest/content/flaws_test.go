@@ -30,7 +30,8 @@ func TestTemplateSyntaxIsAFlaw(t *testing.T) {
 	for _, raw := range []string{
 		asText + "Hi {{ user.name }},", asText + "Hi {{.Name}}", asText + "{% if paid %}Thanks", asText + "Hi <%= name %>", asText + "Hi ${name}",
 		asText + "Hi #{name}", asText + "Hallo %{name}", asText + "Hi {name},", asText + "Order {0}", asText + "Hi %(name)s", asText + "Hi %s, thanks",
-		asText + "Hi %!s(MISSING)", asText + "Hi [object Object]", asText + "{{名前}}様", asText + "https://x.test/?token={token}",
+		asText + "Hi %!s(MISSING)", asText + "Hi [object Object]", asText + "{{名前}}様",
+		asText + "こんにちは{name}様", asText + "Hallo {Vorname}", asText + "Привет, {имя}!", asText + "https://x.test/?token={token}",
 		"Subject: Order {{id}}\n\nHi", asHTML + `<a href="https://x.test/%7B%7Btoken%7D%7D">Go</a>`, asHTML + `<a href="{{ url }}">Go</a>`,
 	} {
 		require.NotEmpty(t, read(raw).Flaws.Template, raw)

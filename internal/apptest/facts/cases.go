@@ -75,7 +75,7 @@ func (r *Record) CaseOf(recipient string) (Case, bool) {
 	if r.Schedule != nil {
 		return r.caseOfChain(recipient)
 	}
-	return find(r.injectedCases(), func(c Case) bool { return c.Met(recipient) })
+	return Find(r.injectedCases(), func(c Case) bool { return c.Met(recipient) })
 }
 
 // LastCaseBefore returns the last case that began before a customer's order, or else the first one.

@@ -19,6 +19,7 @@ type Message struct {
 type UsualContent struct {
 	Templates map[Kind]*content.Template
 	*content.Holdings
+	Tokens []content.Holders // of all recipients, in each run
 }
 
 // MessagesOf lists the attempts whose content was kept, by time. Those that were stored belong to the last of
@@ -78,7 +79,13 @@ func (m *Model) learnContent() *UsualContent {
 	for _, k := range slices.Sorted(maps.Keys(samples)) {
 		templates[k], all = content.TemplateOf(samples[k]), append(all, samples[k]...)
 	}
-	return &UsualContent{templates, content.HoldingsOf(all)}
+	tokens := Map(m.FaultFreeRuns, func(r *Record) content.Holders { return content.TokenHolders(ContentsOf(MessagesOf(r))) })
+	return &UsualContent{templates, content.HoldingsOf(all), tokens}
+}
+
+// ContentsOf is for the functions of package content.
+func ContentsOf(all []*Message) []*content.Message {
+	return Map(all, func(s *Message) *content.Message { return s.Message })
 }
 
 // templateOf prefers the exact subject, unless a name or a random word in it has left it few samples.

@@ -47,7 +47,7 @@ func (h *History) Interrupted(first, second Attempt) bool {
 			recording := Since(e.At, first.To) < RecordingTime && (first.PeerGone || !h.MovedOn(first, e.At))
 			return beforeRetry && (beforeReply || recording)
 		case e.Kind == Paused:
-			resume, resumed := find(h.ProcessEvents, func(o Event) bool { return o.Kind == application.Resumed && o.Process == e.Process && o.At >= e.At })
+			resume, resumed := Find(h.ProcessEvents, func(o Event) bool { return o.Kind == application.Resumed && o.Process == e.Process && o.At >= e.At })
 			return e.At <= second.From && (!resumed || second.From < resume.At)
 		}
 		return false

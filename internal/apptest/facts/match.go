@@ -35,6 +35,8 @@ func (m *Model) EmailsOf(r *Record) map[string][]*Email {
 		e.Mark = e.Content.Text
 		if m.SameEmail && a.Key != "" && a.Transport != "resend" {
 			e.Mark = a.Key
+		} else if m.KnownBySubject(e) {
+			e.Mark = e.Content.Shape
 		}
 		if key := [3]string{e.Recipient, e.Subject, e.Mark}; known[key] == nil {
 			e.Shape, known[key] = Shape(e.Subject), e

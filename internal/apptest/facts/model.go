@@ -28,6 +28,7 @@ type Model struct {
 	IsStaff map[string]bool
 	// usualUnpromised are the emails of the first run to others than customers.
 	usualUnpromised []*Email
+	fixedSubjects   map[string][]string // of such a recipient, if both runs have the same, each once
 	// Cancelled customers ordered, but expect did not list them.
 	Cancelled map[string]bool
 	// Kinds are those of the customers' emails; varying those whose subject differs from run to run.
@@ -107,11 +108,7 @@ func ModelOf(l record.Learned) *Model {
 	}
 	m.findPromises(runs)
 	m.findKinds()
-	for recipient, emails := range m.EmailsOf(m.FaultFreeRuns[0].Unswept()) {
-		if !m.IsCustomer(recipient) {
-			m.usualUnpromised = append(m.usualUnpromised, emails...)
-		}
-	}
+	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
 	m.findOwners()
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
 	m.learnOpens(RecordsOf(l.Runs))

@@ -34,7 +34,16 @@ func Filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
 }
 
-func find[T any](all []T, is func(T) bool) (first T, ok bool) {
+// Map returns the result of a function for each value.
+func Map[T, U any](all []T, of func(T) U) (results []U) {
+	for _, v := range all {
+		results = append(results, of(v))
+	}
+	return results
+}
+
+// Find returns the first value that has a property.
+func Find[T any](all []T, is func(T) bool) (first T, ok bool) {
 	if i := slices.IndexFunc(all, is); i >= 0 {
 		return all[i], true
 	}
@@ -78,7 +87,7 @@ func Acknowledged(c record.Cancel) bool { return c.To != 0 && c.Failed == "" }
 
 // CancelOf returns a customer's cancellation.
 func (r *Record) CancelOf(address string) (record.Cancel, bool) {
-	return find(r.Cancels, func(c record.Cancel) bool { return c.Email == address })
+	return Find(r.Cancels, func(c record.Cancel) bool { return c.Email == address })
 }
 
 // CommandAtStep repeats the run for one step or service only; "" if there is none, or the run was already that.
@@ -204,7 +213,7 @@ func (r *Record) FaultName() string {
 
 // OrderOf returns a customer's first order.
 func (r *Record) OrderOf(customer string) (record.Order, bool) {
-	return find(r.Orders, func(o record.Order) bool { return o.Email == customer })
+	return Find(r.Orders, func(o record.Order) bool { return o.Email == customer })
 }
 
 func (r *Record) OrderFailed(customer string) bool {

@@ -80,6 +80,24 @@ func copiesOthers(recipient string, run map[string][]*Email) bool {
 	return 2*n > len(run) && Copies(run[recipient]) >= n
 }
 
+func (m *Model) findUnpromised(first, second map[string][]*Email) {
+	subjects := func(emails []*Email) []string {
+		return distinct(Map(emails, func(e *Email) string { return e.Subject }))
+	}
+	maps.DeleteFunc(first, func(recipient string, _ []*Email) bool { return m.IsCustomer(recipient) })
+	m.usualUnpromised, m.fixedSubjects = slices.Concat(slices.Collect(maps.Values(first))...), map[string][]string{}
+	for recipient, emails := range first {
+		if own := subjects(emails); len(own) == len(emails) && slices.Equal(own, subjects(second[recipient])) {
+			m.fixedSubjects[recipient] = own
+		}
+	}
+}
+
+// KnownBySubject reports whether an unpromised email stays the same one if its links or numbers change.
+func (m *Model) KnownBySubject(e *Email) bool {
+	return slices.Contains(m.fixedSubjects[e.Recipient], e.Subject)
+}
+
 // Unpromised lists the emails that no order has promised: to staff, to other people of an order, and in bulk.
 func (r *Run) Unpromised() []*Email {
 	return slices.Concat(Filter(r.Others, func(e *Email) bool { return !r.IsCustomer(e.Recipient) }), r.bulk)

@@ -217,12 +217,9 @@ func (m *Model) AllMissing(rec *Record) bool {
 }
 
 // Arrivals returns the first copy of each promised email, by time.
-func (m *Model) Arrivals(r *Record) (first []Attempt) {
-	for _, d := range m.Read(r).Deliveries {
-		if d.Email != nil && !d.Optional {
-			first = append(first, d.Copies[0])
-		}
-	}
+func (m *Model) Arrivals(r *Record) []Attempt {
+	due := Filter(m.Read(r).Arrived(), func(d Delivery) bool { return !d.Optional })
+	first := Map(due, func(d Delivery) Attempt { return d.Copies[0] })
 	slices.SortFunc(first, ByTime)
 	return first
 }

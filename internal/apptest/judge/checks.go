@@ -81,11 +81,10 @@ func checkDelays(r *facts.Run) (all []finding) {
 	return all
 }
 
-func checkUnexpected(r *facts.Run) (all []finding) {
-	for _, e := range r.Unexpected {
-		all = append(all, newFinding(r, unwanted, whyUnexpected(r, e), reports.MailUnexpected, e.Recipient, e.Subject, e.Copies))
-	}
-	return all
+func checkUnexpected(r *facts.Run) []finding {
+	return facts.Map(r.Unexpected, func(e *facts.Email) finding {
+		return newFinding(r, unwanted, whyUnexpected(r, e), reports.MailUnexpected, e.Recipient, e.Subject, e.Copies)
+	})
 }
 
 var changeExemptions = exemptions[facts.Delivery]{{"subject-only-extended", (*facts.Run).OnlyExtended}}

@@ -75,10 +75,9 @@ func notKilled(m *facts.Model, records []Record) string {
 // learnedNotes say what was learned that a user might not expect.
 func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (notes []string) {
 	subjects := func(kinds []facts.Kind) string {
-		var all []string
-		for _, k := range kinds {
-			all = append(all, fmt.Sprintf("%q", strings.ReplaceAll(string(k), facts.AnyWords, "…")))
-		}
+		all := facts.Map(kinds, func(k facts.Kind) string {
+			return fmt.Sprintf("%q", strings.ReplaceAll(string(k), facts.AnyWords, "…"))
+		})
 		return Some(slices.Compact(slices.Sorted(slices.Values(all))))
 	}
 	listed := maps.Clone(m.IsStaff)
@@ -88,7 +87,7 @@ func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (no
 		}
 	}
 	if len(listed) > 0 {
-		notes = append(notes, fmt.Sprintf("Emails to %s are checked only for duplicates: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
+		notes = append(notes, fmt.Sprintf("Emails to %s are not checked for losses: they are copies or notices, not those of a customer.", Some(slices.Sorted(maps.Keys(listed)))))
 	}
 	if len(m.Merged) > 0 {
 		notes = append(notes, fmt.Sprintf("Customers get %s in changing numbers, so only the first one must arrive.", subjects(m.Merged)))

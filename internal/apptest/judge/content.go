@@ -23,22 +23,20 @@ func withReminders(r *facts.Run) *facts.Run {
 func checkContent(r *facts.Run) (all []finding) {
 	r = withReminders(r)
 	messages := r.Messages()
-	read := slices.DeleteFunc(slices.Clone(messages), func(s *facts.Message) bool { return !r.HasOwnEmails(s.Recipient) })
-	var contents []*content.Message
-	for _, s := range read {
-		contents = append(contents, s.Message)
-	}
-	held, retries, piled := content.HoldersOf(contents, content.Anywhere), retriesOf(r, read), content.PiledFiles(contents)
-	reported := map[*facts.Email]bool{}
+	contents := facts.ContentsOf(facts.Filter(messages, func(s *facts.Message) bool { return r.HasOwnEmails(s.Recipient) }))
+	held, retries, piled := content.HoldersOf(contents, content.Anywhere), retriesOf(r, messages), content.PiledFiles(contents)
+	tokens, reported := content.TokenHolders(facts.ContentsOf(messages)), map[*facts.Email]bool{}
 	for _, s := range messages {
 		if s.Of == nil || among(r.Unexpected, s.Attempt) || r.Emptied(s.Of) { // other checks report these
 			continue
 		}
 		var found []finding
 		if r.HasOwnEmails(s.Recipient) {
-			found = slices.Concat(leaksOf(r, s, held, piled[s.Message]), damageOf(r, s, messages), changeOf(r, retries[s]))
+			found = slices.Concat(leaksOf(r, s, held, piled[s.Message]), damageOf(r, s, messages))
+		} else if owner, stray := tokens.Stray(s.Message, r.UsualContent().Tokens); stray && r.KnownBySubject(s.Of) {
+			found = []finding{{cause: because(leakedValue, "it has "+owner.Part.Describe()+", which belongs to "+owner.Recipient, buildFromOwnData)}}
 		}
-		for _, f := range append(found, flawsOf(r, s)...) {
+		for _, f := range slices.Concat(found, changeOf(r, retries[s]), flawsOf(r, s)) {
 			switch {
 			case f.id == "":
 			case f.exemption != "":
@@ -61,12 +59,7 @@ func hasAttempt(all []facts.Attempt, a facts.Attempt) bool {
 
 // deliveryOf is the promise that a message keeps, if any.
 func deliveryOf(r *facts.Run, s *facts.Message) (facts.Delivery, bool) {
-	for _, d := range r.Deliveries {
-		if d.Email != nil && hasAttempt(d.Copies, s.Attempt) {
-			return d, true
-		}
-	}
-	return facts.Delivery{}, false
+	return facts.Find(r.Deliveries, func(d facts.Delivery) bool { return d.Email != nil && hasAttempt(d.Copies, s.Attempt) })
 }
 
 func findingInMessage(r *facts.Run, s *facts.Message, c cause) finding {

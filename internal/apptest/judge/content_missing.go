@@ -131,10 +131,7 @@ func damagedBody(e *content.Essentials, s *content.Message) string {
 
 func damagedFile(e *content.Essentials, s *content.Message, slot content.Slot, samplesHave string) cause {
 	own := s.FilesIn(slot)
-	var counts []int
-	for _, o := range e.Samples {
-		counts = append(counts, len(o.FilesIn(slot)))
-	}
+	counts := facts.Map(e.Samples, func(o *content.Message) int { return len(o.FilesIn(slot)) })
 	counts = slices.Compact(slices.Sorted(slices.Values(counts)))
 	lacks := func(format string, values ...any) cause {
 		return because(missingFile, fmt.Sprintf(format, values...), keepFiles)

@@ -24,12 +24,7 @@ func envelopesOf(r *facts.Record) (all []envelope) {
 	return all
 }
 
-func (e envelope) recipients() (all []string) {
-	for _, a := range e {
-		all = append(all, facts.RecipientOf(a))
-	}
-	return all
-}
+func (e envelope) recipients() []string { return facts.Map(e, facts.RecipientOf) }
 
 // gain is a recipient whom an email has taken over from an earlier one.
 type gain struct {
@@ -73,10 +68,7 @@ func piledRecipients(all []envelope) (gains []gain) {
 		byShape[facts.Shape(e[0].Subject)] = append(byShape[facts.Shape(e[0].Subject)], e)
 	}
 	for _, group := range append(slices.Collect(maps.Values(byShape)), all) { // a name in the subject gives each its own shape
-		var sets [][]string
-		for _, e := range group {
-			sets = append(sets, e.recipients())
-		}
+		sets := facts.Map(group, envelope.recipients)
 		for i, gained := range content.PiledUp(sets) {
 			gains = append(gains, gain{group[i][slices.Index(sets[i], gained[0])], true})
 		}

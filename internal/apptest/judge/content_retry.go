@@ -57,6 +57,8 @@ func mayRepeat(r *facts.Run, s, failed *facts.Message) bool {
 	d, promised := deliveryOf(r, s)
 	sameKind := s.Of.Shape == facts.Shape(failed.Attempt.Subject) || s.Template != nil && s.Template == failed.Template
 	switch {
+	case !r.HasOwnEmails(s.Recipient):
+		return s.Attempt.Subject == failed.Attempt.Subject && r.KnownBySubject(s.Of) && r.SentOnce(s.Of)
 	case failed.Of != nil: // it was stored, so the next promise is that of another email
 		samePromise := !promised || hasAttempt(d.Copies, failed.Attempt)
 		return sameKind && samePromise && !r.IsReminder(s.Attempt)
@@ -82,10 +84,7 @@ func changeOf(r *facts.Run, t retry) (all []finding) {
 	}
 	was, is := content.Difference(t.failed.Email, t.Email, content.WordFacts{
 		Fixed: func(w string) bool { return t.failed.Template != nil && t.failed.Template.Fixed[w] },
-		Own: func(w string) bool {
-			owner, owned := r.UsualContent().Owners[w]
-			return owned && isName(owner.Part)
-		},
+		Own:   func(w string) bool { return r.UsualContent().Owners[w].Message != nil && !content.IsToken(w) },
 	})
 	if was != "" {
 		all = append(all, finding{cause: because(emailChanged, fmt.Sprintf("%q of its failed attempt has become %q", was, is), keepVersion), exemption: exemption})

@@ -102,6 +102,41 @@ func onRetry(change func(s *story, d *draft)) func(*story) {
 	})
 }
 
+// retriedAs has the fourth email rejected, and retried with another text. # is the number of the order.
+func retriedAs(to func(n int) string, first, second string) func(*story) {
+	return func(s *story) {
+		s.orders()
+		s.each(func(n int) {
+			send := func(text string) {
+				s.send(to(n), fmt.Sprint("Order ", n), strings.ReplaceAll(text, "#", fmt.Sprint(n)))
+			}
+			if to(n) != customer(n) {
+				s.confirm(n)
+			}
+			if send(first); s.broken() && n == 4 {
+				s.reject()
+				send(second)
+			}
+		})
+	}
+}
+
+// withGuests sends each order's guest the token of its customer, or with a fault the fourth guest that of another order.
+func withGuests(orderOfFourth int) func(*story) {
+	return func(s *story) {
+		s.orders()
+		links := map[int]string{}
+		s.each(func(n int) {
+			links[n] = "Join http://x.test/j/" + s.token()
+			s.send(customer(n), "Booked", links[n])
+			link := either(s.broken() && n == 4, links[orderOfFourth], links[n])
+			s.send(fmt.Sprintf("guest%d@example.org", n), "Invitation", link)
+		})
+	}
+}
+
+func toStaff(int) string { return staff }
+
 // sends gives all customers one text.
 func sends(text string) func(*story) {
 	return func(s *story) {
@@ -240,20 +275,38 @@ var contentStories = plots{
 			d.more = last.more
 		}
 	})},
-	"a link in another place":          {"/leaked-content", inRun(2, func(d *draft, last draft) { d.more = "Siehe " + strings.Replace(last.link, "join", "a/b", 1) })},
-	"a name in another kind of email":  {"/leaked-content", apology("Entschuldigung, Cleo")},
-	"names that are swapped":           {"/leaked-content", inRun(2, func(d *draft, _ draft) { d.name = "Hal" })},
-	"HTML as text":                     {"html-as-text/", sends("<p>Thank <b>you</b></p>")},
-	"a placeholder":                    {"unfilled-template/", sends("Hello {{ name }}")},
-	"Latin-1":                          {"garbled-text/", sends("Viele GrÃ¼ÃŸe")},
-	"a placeholder only with a fault":  {"/unfilled-template", inRun(2, func(d *draft, _ draft) { d.more = "{% endif %}" })},
-	"a retry in another language":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.end = "Wir freuen uns darauf, Sie bald bei uns zu sehen." })},
-	"a retry with another amount":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.Replace(d.more, "49,90", "0,00", 1) })},
-	"a retry without its accents":      {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.NewReplacer("ü", "?", "ä", "?").Replace(d.more) })},
-	"a retry without the name":         {"/email-changed", onRetry(func(_ *story, d *draft) { d.name = "friend" })},
-	"a retry without an optional file": {"/missing-attachment", onRetry(func(_ *story, d *draft) { d.files = d.files[:2] })},
-	"a retry without an optional link": {"/missing-value", onRetry(func(_ *story, d *draft) { d.more = strings.TrimSuffix(d.more, gift) })},
+	"a link in another place":                  {"/leaked-content", inRun(2, func(d *draft, last draft) { d.more = "Siehe " + strings.Replace(last.link, "join", "a/b", 1) })},
+	"a name in another kind of email":          {"/leaked-content", apology("Entschuldigung, Cleo")},
+	"names that are swapped":                   {"/leaked-content", inRun(2, func(d *draft, _ draft) { d.name = "Hal" })},
+	"HTML as text":                             {"html-as-text/", sends("<p>Thank <b>you</b></p>")},
+	"a placeholder":                            {"unfilled-template/", sends("Hello {{ name }}")},
+	"Latin-1":                                  {"garbled-text/", sends("Viele GrÃ¼ÃŸe")},
+	"a placeholder only with a fault":          {"/unfilled-template", inRun(2, func(d *draft, _ draft) { d.more = "{% endif %}" })},
+	"a retry in another language":              {"/email-changed", onRetry(func(_ *story, d *draft) { d.end = "Wir freuen uns darauf, Sie bald bei uns zu sehen." })},
+	"a retry with another amount":              {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.Replace(d.more, "49,90", "0,00", 1) })},
+	"a retry without its accents":              {"/email-changed", onRetry(func(_ *story, d *draft) { d.more = strings.NewReplacer("ü", "?", "ä", "?").Replace(d.more) })},
+	"a retry without the name":                 {"/email-changed", onRetry(func(_ *story, d *draft) { d.name = "friend" })},
+	"a retry without an optional file":         {"/missing-attachment", onRetry(func(_ *story, d *draft) { d.files = d.files[:2] })},
+	"a retry without an optional link":         {"/missing-value", onRetry(func(_ *story, d *draft) { d.more = strings.TrimSuffix(d.more, gift) })},
+	"a retry in another currency":              {"/email-changed", retriedAs(customer, "Total: #9.90 €", "Total: $#9.90")},
+	"a retry with another amount in lei":       {"/email-changed", retriedAs(customer, "Total de plata: #90 lei", "Total de plata: 0 lei")},
+	"a retry with a placeholder of any syntax": {"/email-changed", retriedAs(customer, "Votre commande A#00 est en route", "Votre commande :number est en route")},
+	"a retry that is encoded twice":            {"/email-changed", retriedAs(customer, "Viele Grüße aus dem Laden", "Viele Gr=C3=BC=C3=9Fe aus dem Laden")},
+	"a retry to staff with another amount":     {"/email-changed", retriedAs(toStaff, "Refund $#", "Refund $0")},
+	"a guest gets the token of another order":  {"/leaked-content", withGuests(3)},
 
+	"a guest gets the token of the own order":     {"/", withGuests(4)},
+	"a retry to staff that is the same":           {"/", retriedAs(toStaff, "Refund $#", "Refund $#")},
+	"a retry on the next day":                     {"/", retriedAs(customer, "Versand am 28.12.26 aus dem Lager", "Versand am 29.12.26 aus dem Lager")},
+	"a retry with a time before the amount":       {"/", retriedAs(customer, "Betalt 10:15:07 250 kr", "Betalt 10:15:09 250 kr")},
+	"a retry whose only accent was that of a day": {"/", retriedAs(customer, "Su pedido llega el miércoles a la tienda", "Su pedido llega el jueves a la tienda")},
+	"a retry with another recommended product": {"/", drafts(func(s *story, n int, d *draft, _ draft) {
+		if d.more = "You may also like " + s.letters() + " for $4.50"; s.broken() && n == 4 {
+			s.post(*d)
+			s.reject()
+			d.more = "You may also like " + s.letters() + " for $7.20"
+		}
+	})},
 	"a retry that is the same": {"/", onRetry(func(*story, *draft) {})},
 	"a retry with a new date, token and text": {"/", onRetry(func(s *story, d *draft) {
 		d.link, d.code, d.end = s.draft(4).link, s.letters(), d.end+" Sorry for the delay."

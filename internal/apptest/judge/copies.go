@@ -21,10 +21,7 @@ func checkCopies(r *facts.Run) (all []finding) {
 	for _, d := range r.Arrived() {
 		all = append(all, copiesOf(r, d)...)
 	}
-	for _, e := range r.Unpromised() {
-		if len(e.Copies) < 2 {
-			continue
-		}
+	for _, e := range facts.Filter(r.Unpromised(), func(e *facts.Email) bool { return len(e.Copies) > 1 }) {
 		if name := copyExemptions.find(r, e); name != "" {
 			all = append(all, finding{exemption: name})
 		} else {
@@ -39,7 +36,7 @@ func checkCopies(r *facts.Run) (all []finding) {
 var copyExemptions = exemptions[*facts.Email]{
 	{"reported-for-customer", func(r *facts.Run, e *facts.Email) bool {
 		return slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
-			return slices.Contains(e.With, d.Promise.Recipient) && d.Mark == e.Mark && len(d.Copies) >= len(e.Copies)
+			return slices.Contains(e.With, d.Promise.Recipient) && d.Content.Text == e.Content.Text && len(d.Copies) >= len(e.Copies)
 		})
 	}},
 	{"sent-by-clock", func(r *facts.Run, e *facts.Email) bool { return facts.FitsAny(r.Later, e.Shape) }},

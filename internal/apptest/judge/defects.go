@@ -3,6 +3,8 @@ package judge
 import (
 	"cmp"
 	"slices"
+
+	"mailproof/internal/apptest/facts"
 )
 
 // defect is the id of something that must be fixed. Baselines hold these ids: never rename or remove one.
@@ -128,11 +130,8 @@ func (d defect) rank() int {
 }
 
 // IDs lists those of all findings, the most harmful first.
-func IDs() (ids []string) {
-	for _, d := range defects {
-		ids = append(ids, string(d.id))
-	}
-	return ids
+func IDs() []string {
+	return facts.Map(defects, func(d description) string { return string(d.id) })
 }
 
 // cause is what the evidence says about one email. id and place identify it; the texts only show it.

@@ -48,9 +48,15 @@ func afterGrace(plot func(*story)) func(*story) {
 
 // exemptionStories have the name of an exemption, without which they would have a finding.
 var exemptionStories = plots{
-	"not-promised":          {"pass failed=1", instead(func(s *story) { s.Orders[2].Failed = "500" })},
-	"on-silent-connection":  {"pass", instead(func(s *story) { s.Silence = &record.Silence{Emails: 1} })},
-	"run-cut-short":         {"skipped", instead(func(s *story) { s.Skipped = "no child" })},
+	"not-promised":         {"pass failed=1", instead(func(s *story) { s.Orders[2].Failed = "500" })},
+	"on-silent-connection": {"pass", instead(func(s *story) { s.Silence = &record.Silence{Emails: 1} })},
+	"run-cut-short":        {"skipped", instead(func(s *story) { s.Skipped = "no child" })},
+	"may-be-in-shared-email": {"fail unexpected=1", func(s *story) {
+		s.orders()
+		if s.confirmAll(3, 4); s.broken() {
+			s.send(customer(3)+","+customer(4), "Order 4", "Thank you for order 3. Thank you for order 4")
+		}
+	}},
 	"subject-only-extended": {"pass", instead(func(s *story) { s.send(customer(3), "Sent again: Order 3", "Thank you for order 3") })},
 
 	"pending-on-silent-connection": {"pass", pendingAfter(func(s *story) { s.Silence = &record.Silence{} })},

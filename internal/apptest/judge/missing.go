@@ -24,6 +24,12 @@ var missingExemptions = exemptions[facts.Delivery]{
 	{"on-silent-connection", func(r *facts.Run, _ facts.Delivery) bool {
 		return r.Silence != nil && len(r.Missing()) <= r.Silence.Emails
 	}},
+	// Whose email that was is a guess, and it fails the run as a wrong recipient.
+	{"may-be-in-shared-email", func(r *facts.Run, d facts.Delivery) bool {
+		return slices.ContainsFunc(r.Unexpected, func(e *facts.Email) bool {
+			return e.Recipient == d.Promise.Recipient && slices.Contains(e.With, r.MeantFor(e))
+		})
+	}},
 	// A run whose fault was not injected ends early. Only what it has awaited for all of within counts.
 	{"run-cut-short", func(r *facts.Run, d facts.Delivery) bool {
 		o, ordered := r.OrderOf(d.Promise.Recipient)

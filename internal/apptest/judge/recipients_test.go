@@ -76,10 +76,12 @@ func noticed(plot func(*story)) func(*story) {
 func TestNobodyGetsOneEmailTwiceWithoutACause(t *testing.T) {
 	names := strings.Fields("Ann Bob Cleo Dan Eve Finn Gus Hal")
 	for name, send := range map[string]func(s *story, n int){
-		"staff":                  (*story).notify,
-		"a name in the subject":  func(s *story, n int) { s.send(staff, "New order from "+names[n-1], "Have a look") },
-		"a watcher of the order": func(s *story, n int) { s.send("watcher-"+customer(n), fmt.Sprint("Comment on ", n), "Hello") },
-		"all watchers alike":     func(s *story, n int) { s.send("watcher-"+customer(n), "New comment", "Hello") },
+		"staff":                    (*story).notify,
+		"a name in the subject":    func(s *story, n int) { s.send(staff, "New order from "+names[n-1], "Have a look") },
+		"a watcher of the order":   func(s *story, n int) { s.send("watcher-"+customer(n), fmt.Sprint("Comment on ", n), "Hello") },
+		"staff, with a new link":   func(s *story, n int) { s.send(staff, fmt.Sprint("Pack ", n), "See http://x.test/"+s.token()) },
+		"a guest, with a new code": func(s *story, n int) { s.send("guest-"+customer(n), "Invitation", "Enter "+s.code()) },
+		"all watchers alike":       func(s *story, n int) { s.send("watcher-"+customer(n), "New comment", "Hello") },
 	} {
 		twice := func(between func(*story)) func(*story) {
 			return func(s *story) {

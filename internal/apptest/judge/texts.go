@@ -15,10 +15,8 @@ func checkTexts(r *facts.Run) (all []finding) {
 			all = append(all, findingIn(r, d, unwanted, empty, reports.MailUnexpected))
 		}
 	}
-	for _, e := range r.Others {
-		if r.Emptied(e) {
-			all = append(all, newFinding(r, unwanted, empty, reports.MailUnexpected, e.Recipient, e.Subject, e.Copies))
-		}
+	for _, e := range facts.Filter(r.Others, r.Emptied) {
+		all = append(all, newFinding(r, unwanted, empty, reports.MailUnexpected, e.Recipient, e.Subject, e.Copies))
 	}
 	return all
 }
