@@ -50,7 +50,7 @@ func (r *Run) Missing() []Delivery {
 
 // AllQueued reports whether pending counts exactly the missing emails.
 func (r *Run) AllQueued() bool {
-	return r.Record.Pending != nil && *r.Record.Pending == len(r.Missing())
+	return r.Pending != nil && *r.Pending == len(r.Missing())
 }
 
 // Outstanding counts the emails that are worth waiting for. A changed one may be a notice, with the real one still to come.
