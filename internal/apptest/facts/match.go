@@ -201,7 +201,7 @@ func (r *Run) OnlyExtended(d Delivery) bool {
 // rewritten reports whether e is the email of a delivery once more.
 func (r *Run) rewritten(d Delivery, e *Email) bool {
 	id, usual, first := e.Copies[0].MessageID, d.Promise.Subject, d.Email.Subject
-	neverVaries, threeSubjects := d.FixedSubject && d.Promise.mark != "", len(distinct([]string{usual, first, e.Subject})) == 3
+	neverVaries, threeSubjects := d.FixedSubject && d.mark != "", len(distinct([]string{usual, first, e.Subject})) == 3
 	switch {
 	case id != "" && id == d.Copies[0].MessageID && d.Shape == e.Shape:
 		return true
