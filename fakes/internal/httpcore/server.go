@@ -101,10 +101,11 @@ func Open(opt Options) (*Server, error) {
 		}
 		s.listeners = append(s.listeners, l)
 	}
+	s.Ledger.Clock = opt.Clock // a shared ledger is in use already, and keeps its own
 	if all := opt.Shared; all != nil {
 		s.Engine, s.holds, s.Ledger = all.Engine.Share(opt.Transport, opt.Vocabulary), all.Holds, all.Ledger
 	}
-	s.Engine.Magic, s.Ledger.Clock = !opt.NoMagic, opt.Clock
+	s.Engine.Magic = !opt.NoMagic
 	s.Fake = base.New(s.Engine, s.holds, s.Ledger, s.listeners[0]).WithListeners(s.listeners[1:]...)
 	return s, nil
 }
