@@ -181,6 +181,9 @@ func (c *Consumer) Run(ctx context.Context, drain time.Duration) error {
 	channels := make([]*channelConsumer, c.cfg.Consumers+len(c.resized))
 	for i := range channels {
 		channels[i] = &channelConsumer{c: c, n: i, work: work, places: make(chan struct{}, c.cfg.Parallel)}
+		if i >= c.cfg.Consumers {
+			channels[i].resized = c.resized[i-c.cfg.Consumers]
+		}
 	}
 
 	var last *Connection
@@ -292,6 +295,8 @@ func (c *Consumer) channelDown(cause error, stopping bool) {
 // channelConsumer is one of the consumers. It outlives connections, and so does
 // the limit on its handlers.
 type channelConsumer struct {
+	resized <-chan struct{} // nil for a consumer that is always needed
+
 	c       *Consumer
 	n       int
 	work    context.Context // of the handlers
@@ -423,7 +428,7 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 			return closeCause("channel", err)
 		case <-s.cancelled:
 			return errors.New("consumer cancelled by the broker")
-		case <-cc.resized():
+		case <-cc.resized:
 			if !cc.needed() {
 				return errRemoved
 			}

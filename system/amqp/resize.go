@@ -25,17 +25,9 @@ func (c *Consumer) Resize(consumers int) {
 }
 
 // added reports whether only [Consumer.Resize] makes cc consume.
-func (cc *channelConsumer) added() bool { return cc.n >= cc.c.cfg.Consumers }
+func (cc *channelConsumer) added() bool { return cc.resized != nil }
 
 func (cc *channelConsumer) needed() bool { return !cc.added() || int64(cc.n) < cc.c.size.Load() }
-
-// resized is nil for a consumer that is always needed.
-func (cc *channelConsumer) resized() <-chan struct{} {
-	if !cc.added() {
-		return nil
-	}
-	return cc.c.resized[cc.n-cc.c.cfg.Consumers]
-}
 
 // config gives an added consumer one delivery ahead, so that a backlog stays in the queue for
 // those that are added next.
@@ -52,7 +44,7 @@ func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connec
 	for sess.Err() == nil {
 		if !cc.needed() {
 			select {
-			case <-cc.resized():
+			case <-cc.resized:
 			case <-sess.Done():
 			}
 		} else if err := cc.consume(sess, conn); !errors.Is(err, errRemoved) {
