@@ -92,7 +92,7 @@ func (h *history) add(a ledger.Attempt, who string, held bool, whyNot string) {
 		o.cause = fmt.Sprintf(", with the subject %q, but %s", a.Subject, whyNot)
 	case a.Open() && held:
 		o.what = "held at stage " + a.Stage
-	case a.Open():
+	case a.Open() && !a.ReplyWritten: // a client can read the reply before its row has ended
 		o.what = "still at stage " + a.Stage
 	case a.Deduplicated:
 		o.what = "deduplicated"
