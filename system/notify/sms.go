@@ -88,7 +88,7 @@ func (s *service) smsEnded(ctx context.Context, row delivery.Row, delivered bool
 	b := s.smsOriginOf(row.Type).budget
 	switch {
 	case delivered:
-		b.Delivered(row.Recipient)
+		b.DeliveredTo(row.Recipient)
 		return nil
 	case slices.Contains(senderErrors, code):
 		b.SenderFailed(row.Recipient)

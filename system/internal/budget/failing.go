@@ -50,8 +50,11 @@ func (b *Budget) SenderFailed(recipient string) { b.note(senderFailed, recipient
 // these pauses that country in all processes: see [Budget.Admit].
 func (b *Budget) CountryFailed(recipient string) { b.note(countryFailed, recipient) }
 
-// Delivered notes that an SMS has arrived, which ends the runs of the account and of its country.
-func (b *Budget) Delivered(recipient string) { b.note(delivered, recipient) }
+// DeliveredTo notes that an SMS has arrived, which ends the runs of the account and of its country.
+func (b *Budget) DeliveredTo(recipient string) { b.note(delivered, recipient) }
+
+// Delivered is [Budget.DeliveredTo] without a recipient, so it ends only the run of the account.
+func (b *Budget) Delivered() { b.DeliveredTo("") }
 
 func (b *Budget) note(kind Kind, recipient string) {
 	b.mu.Lock()

@@ -43,7 +43,7 @@ func TestRunOfSenderFailuresPausesEveryProcess(t *testing.T) {
 		require.False(t, sendsFreely())
 		require.Equal(t, 1, raised.count())
 		require.True(t, request(sender, Ticket, failingProbeGap, Reply{Kind: Accepted}))
-		receiver.Delivered("+4915112345678")
+		receiver.DeliveredTo("+4915112345678")
 		require.True(t, sendsFreely())
 		fail(pause.Threshold)
 		require.False(t, sendsFreely())
@@ -61,7 +61,7 @@ func TestFailuresInOneCountryPauseOnlyThatCountry(t *testing.T) {
 		for i := range pause.Threshold {
 			receiver.CountryFailed(fmt.Sprint("+1202555010", i))
 		}
-		receiver.Delivered(german)
+		receiver.DeliveredTo(german)
 		time.Sleep(3 * refreshEvery)
 		require.Positive(t, sender.Admit(fresh), "a delivery to another country proves nothing")
 		require.Equal(t, 1, raised.count())
@@ -77,7 +77,7 @@ func TestFailuresInOneCountryPauseOnlyThatCountry(t *testing.T) {
 		time.Sleep(3 * refreshEvery)
 		require.Positive(t, sender.Admit(fresh))
 
-		receiver.Delivered(fresh)
+		receiver.DeliveredTo(fresh)
 		time.Sleep(3 * refreshEvery)
 		require.Zero(t, sender.Admit(failed))
 	})
