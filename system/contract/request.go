@@ -27,6 +27,9 @@ type Request struct {
 	// BookingID ties it to a booking: the cancellation of that Generation, 1 by default, stops it.
 	BookingID  string `json:"booking_id,omitempty"`
 	Generation int    `json:"generation,omitempty"`
+	// Name is the recipient's, for the header To. ReplyTo is one address, with or without a name.
+	Name    string `json:"name,omitempty"`
+	ReplyTo string `json:"reply_to,omitempty"`
 }
 
 // MaxRequestBytes limits the JSON of a request: the attachments in base64, and the fields.
@@ -92,7 +95,18 @@ func (r Request) Validate() error {
 	case r.Generation != 0 && r.BookingID == "":
 		return errors.New("generation needs a booking_id")
 	}
-	return cmp.Or(r.checkTimes(), r.checkAttachments())
+	return cmp.Or(r.checkTimes(), checkHeader("name", r.Name), checkHeader("reply_to", r.ReplyTo), r.checkAttachments())
+}
+
+func checkHeader(field, value string) error {
+	const maxBytes = 4096
+	switch {
+	case len(value) > maxBytes:
+		return fmt.Errorf("%s has %d bytes, the limit is %d", field, len(value), maxBytes)
+	case strings.Contains(value, "\x00"):
+		return fmt.Errorf("%s holds the character U+0000, which no database text can", field)
+	}
+	return nil
 }
 
 func (r Request) checkTimes() error {
@@ -120,8 +134,8 @@ func (r Request) checkAttachments() error {
 		if len(a.Content) == 0 {
 			return fmt.Errorf("attachments[%d].content is empty", i)
 		}
-		if strings.Contains(a.Filename+a.ContentType, "\x00") {
-			return fmt.Errorf("attachments[%d] has the character U+0000 in its name or type", i)
+		if strings.Contains(a.Filename+a.ContentType+a.ContentID, "\x00") {
+			return fmt.Errorf("attachments[%d] has the character U+0000 in its name, type or id", i)
 		}
 		size += len(a.Content)
 	}
@@ -160,12 +174,14 @@ type RequestPayload struct {
 		Locale string `json:"locale,omitempty"`
 	} `json:"recipient"`
 	// Attachments is their number. They are in a table of their own.
-	Attachments int `json:"attachments,omitempty"`
+	Attachments int    `json:"attachments,omitempty"`
+	Name        string `json:"name,omitempty"`
+	ReplyTo     string `json:"reply_to,omitempty"`
 }
 
 // Payload returns what the row needs to render the request.
 func (r Request) Payload() RequestPayload {
-	p := RequestPayload{Template: r.Template, Data: r.Data, Attachments: len(r.Attachments)}
+	p := RequestPayload{Template: r.Template, Data: r.Data, Attachments: len(r.Attachments), Name: r.Name, ReplyTo: r.ReplyTo}
 	p.Recipient.Locale = r.Locale
 	return p
 }

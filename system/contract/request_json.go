@@ -22,7 +22,7 @@ func DecodeRequest(body []byte) (Request, error) {
 	err := eachMember(body, "the request", map[string]any{
 		"key": &r.Key, "to": &r.To, "template": &r.Template, "data": &r.Data, "channel": &r.Channel, "locale": &r.Locale,
 		"urgent": &r.Urgent, "send_after": &r.SendAfter, "expires_at": &r.ExpiresAt, "attachments": (*attachments)(&r.Attachments),
-		"booking_id": &r.BookingID, "generation": &r.Generation,
+		"booking_id": &r.BookingID, "generation": &r.Generation, "name": &r.Name, "reply_to": &r.ReplyTo,
 	})
 	if err != nil {
 		return r, err
@@ -43,7 +43,7 @@ func (list *attachments) UnmarshalJSON(raw []byte) error {
 	}
 	for i, item := range items {
 		var a Attachment
-		fields := map[string]any{"filename": &a.Filename, "content_type": &a.ContentType, "content": &a.Content}
+		fields := map[string]any{"filename": &a.Filename, "content_type": &a.ContentType, "content": &a.Content, "content_id": &a.ContentID}
 		if err := eachMember(item, "a file", fields); err != nil {
 			return fmt.Errorf("file %d: %w", i+1, err)
 		}

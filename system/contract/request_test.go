@@ -38,13 +38,16 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		with(`"data":[1]`):      "data: the fields must be a JSON object",
 		with(`"generation":2`):  "needs a booking_id",
 
-		with(`"data":{"a":"\u0000"}`):               "U+0000",
-		with(`"locale":"en\n"`):                     "locale holds a control character",
-		with(`"send_after":"2030-01-31T09:00:00"`):  "send_after must be a time with its zone",
-		with(`"send_after":"9999-01-31T09:00:00Z"`): "send_after is later",
-		with(`"attachments":[{"name":"a"}]`):        `attachments: file 1: unknown field "name"`,
-		with(`"attachments":[{"content":"%"}]`):     "content: illegal base64",
-		with(`"attachments":[{"filename":"a"}]`):    "content is empty",
+		with(`"data":{"a":"\u0000"}`):                      "U+0000",
+		with(`"name":"a\u0000"`):                           "name holds the character U+0000",
+		with(`"reply_to":["a@b.test"]`):                    "reply_to must not be a JSON array",
+		with(`"name":"` + strings.Repeat("n", 4097) + `"`): "name has 4097 bytes",
+		with(`"locale":"en\n"`):                            "locale holds a control character",
+		with(`"send_after":"2030-01-31T09:00:00"`):         "send_after must be a time with its zone",
+		with(`"send_after":"9999-01-31T09:00:00Z"`):        "send_after is later",
+		with(`"attachments":[{"name":"a"}]`):               `attachments: file 1: unknown field "name"`,
+		with(`"attachments":[{"content":"%"}]`):            "content: illegal base64",
+		with(`"attachments":[{"filename":"a"}]`):           "content is empty",
 
 		with(`"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-01-31T10:00:00+01:00"`):  "later than send_after",
 		with(`"attachments":[` + strings.Repeat(file(1)+",", MaxAttachments) + file(1) + `]`): "the limit is 10",
@@ -69,6 +72,13 @@ func TestDigest(t *testing.T) {
 		return hex.EncodeToString(sum)
 	}
 	require.Equal(t, "0d4c0eba8d052dd351c90b1c6acea0d4b35f2cfcffe5398403735c7a191c30a4", digest(`"data":{"code":1.50},`), "stored digests must stay valid")
+	for more, ofC6dccd07 := range map[string]string{
+		`"name":"","reply_to":null,`: "9548c4977e30579ed7b84473659b1898ade7037637f5a553e045302c78841901",
+		`"attachments":[{"filename":"a.png","content_type":"image/png","content":"YQ==","content_id":""},{"filename":"b","content":"Yg=="}],`:                       "61637a099d5add786996c0b42d53394df10284c80b53bf7e8269e104d9110645",
+		`"channel":"sms","locale":"de","urgent":true,"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-02-01T09:00:00+01:00","booking_id":"b","generation":2,`: "d1e27c322733d51338cf64168d632352bc4f0464126629023a3e893df589a346",
+	} {
+		require.Equal(t, ofC6dccd07, digest(more), more)
+	}
 	seen := map[string]string{}
 	for _, same := range [][]string{
 		{``, `"channel":"email","urgent":false,"data":{},"attachments":[],"locale":"",`, `"data":null,"send_after":null,"attachments":null,`},
@@ -81,6 +91,9 @@ func TestDigest(t *testing.T) {
 		{`"urgent":true,`},
 		{`"channel":"SMS",`},
 		{`"locale":"de",`},
+		{`"name":"a@b.test",`},
+		{`"reply_to":"a@b.test",`},
+		{`"attachments":[{"filename":"a","content":"YQ==","content_id":"a"}],`},
 		{`"attachments":[{"filename":"a","content":"YQ=="}],`},
 		{`"attachments":[{"filename":"a","content":"Yg=="}],`},
 	} {

@@ -37,10 +37,10 @@ SELECT coalesce(status, ''), created_at, coalesce(ended_at, created_at), coalesc
 FROM notification_requests WHERE dedupe_key = $1`
 
 	sqlStoreAttachment = `-- store_attachment
-INSERT INTO notification_attachments (dedupe_key, position, filename, content_type, content) VALUES ($1, $2, $3, $4, $5)`
+INSERT INTO notification_attachments (dedupe_key, position, filename, content_type, content, content_id) VALUES ($1, $2, $3, $4, $5, $6)`
 
 	sqlAttachments = `-- attachments
-SELECT filename, content_type, content FROM notification_attachments WHERE dedupe_key = $1 ORDER BY position`
+SELECT filename, content_type, content, content_id FROM notification_attachments WHERE dedupe_key = $1 ORDER BY position`
 )
 
 // sqlGetRequest reads the row of a request, and then its second sendings.
@@ -129,7 +129,7 @@ func (s *Store) insertRequest(ctx context.Context, r contract.Request, now time.
 		return ErrOtherRequest
 	}
 	for i, a := range r.Attachments {
-		if _, err := s.db.Exec(ctx, sqlStoreAttachment, key, i, a.Filename, a.ContentType, a.Content); err != nil {
+		if _, err := s.db.Exec(ctx, sqlStoreAttachment, key, i, a.Filename, a.ContentType, a.Content, a.ContentID); err != nil {
 			return err
 		}
 	}

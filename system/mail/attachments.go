@@ -26,6 +26,7 @@ type file struct {
 	Filename    string `json:"filename"`
 	ContentType string `json:"content_type"`
 	Content     []byte `json:"content"`
+	ContentID   string `json:"content_id,omitempty"`
 }
 
 func filesOf(attachments []contract.Attachment) (files []file, err error) {
@@ -41,7 +42,7 @@ func filesOf(attachments []contract.Attachment) (files []file, err error) {
 
 // fileOf makes one line of the name. That also removes the marks of direction, which can hide an extension.
 func fileOf(a contract.Attachment) (f file, err error) {
-	f = file{Filename: words(visible(a.Filename)), Content: a.Content}
+	f = file{Filename: words(visible(a.Filename)), Content: a.Content, ContentID: a.ContentID}
 	switch {
 	case f.Filename == "":
 		return f, errors.New("filename is empty")
@@ -68,10 +69,14 @@ func contentType(given string) (string, error) {
 
 // disposition names the file. Package mime would put "=?…?=" in quotes, where mail clients decode it.
 func (f file) disposition() string {
-	if headerText(f.Filename) && !strings.ContainsAny(f.Filename, `"\<`) && !strings.Contains(f.Filename, "=?") {
-		return `attachment; filename="` + f.Filename + `"`
+	kind := "attachment"
+	if f.ContentID != "" {
+		kind = "inline"
 	}
-	return "attachment;\r\n filename*=utf-8''" + strings.ReplaceAll(url.QueryEscape(f.Filename), "+", "%20") // RFC 2231
+	if headerText(f.Filename) && !strings.ContainsAny(f.Filename, `"\<`) && !strings.Contains(f.Filename, "=?") {
+		return kind + `; filename="` + f.Filename + `"`
+	}
+	return kind + ";\r\n filename*=utf-8''" + strings.ReplaceAll(url.QueryEscape(f.Filename), "+", "%20") // RFC 2231
 }
 
 // attach makes a composed email the first part of a multipart/mixed one.
@@ -92,17 +97,25 @@ func attach(email []byte, files []file, id string) []byte {
 	}
 	boundary := "=_" + id // neither quoted-printable nor base64 has "=_"
 	fmt.Fprintf(&out, "Content-Type: multipart/mixed;\r\n boundary=%q\r\n\r\n--%[1]s\r\n%s\r\n%s", boundary, ofContent.Bytes(), body)
+	writeFiles(&out, files, boundary)
+	return out.Bytes()
+}
+
+// writeFiles writes the last parts of a multipart, and its end.
+func writeFiles(out *bytes.Buffer, files []file, boundary string) {
 	size := 0
 	for _, f := range files {
 		size += len(f.Content)/57*78 + 2048 // with its headers
 	}
 	out.Grow(size) // doubling would allocate three times as much
 	for _, f := range files {
-		fmt.Fprintf(&out, "\r\n--%s\r\nContent-Type: %s\r\nContent-Disposition: %s\r\nContent-Transfer-Encoding: base64\r\n", boundary, f.ContentType, f.disposition())
+		fmt.Fprintf(out, "\r\n--%s\r\nContent-Type: %s\r\nContent-Disposition: %s\r\nContent-Transfer-Encoding: base64\r\n", boundary, f.ContentType, f.disposition())
+		if f.ContentID != "" {
+			fmt.Fprintf(out, "Content-ID: <%s>\r\n", f.ContentID)
+		}
 		for line := range slices.Chunk(f.Content, 57) { // 76 characters
 			out.Write(base64.StdEncoding.AppendEncode(append(out.AvailableBuffer(), "\r\n"...), line))
 		}
 	}
-	fmt.Fprintf(&out, "\r\n--%s--\r\n", boundary)
-	return out.Bytes()
+	fmt.Fprintf(out, "\r\n--%s--\r\n", boundary)
 }

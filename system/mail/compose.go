@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
 )
 
 // compose writes RFC 5322: multipart/alternative, or plain text if there is no HTML. It is ASCII
@@ -37,8 +36,14 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	w.folded("Subject", mime.QEncoding.Encode("UTF-8", literal(p.subject)))
 	w.token(contract.MailHeaderDedupeKey, in.DedupeKey)
 	w.folded("From", r.fromHeader)
-	// net/mail leaves a backslash in an encoded word, and then cannot read what it wrote.
-	w.folded("To", (&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: address.Punycode(in.To)}).String())
+	if p.to.name != "" {
+		w.folded("To", p.to.header())
+	} else { // net/mail leaves a backslash in an encoded word, and then cannot read what it wrote
+		w.folded("To", (&netmail.Address{Name: strings.ReplaceAll(p.name, `\`, "/"), Address: p.to.address}).String())
+	}
+	if p.replyTo.address != "" {
+		w.folded("Reply-To", p.replyTo.header())
+	}
 	if p.markup == "" {
 		w.part("text/plain", p.text)
 	} else {
@@ -46,7 +51,7 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 		w.write("Content-Type: multipart/alternative;\r\n boundary=", boundary, "\r\n\r\n--", boundary, "\r\n")
 		w.part("text/plain", p.text)
 		w.write("\r\n--", boundary, "\r\n")
-		w.part("text/html", p.markup)
+		w.html(p, id)
 		w.write("\r\n--", boundary, "--\r\n")
 	}
 	body := attach(w.Bytes(), p.files, id)

@@ -68,8 +68,9 @@ func TestComposeWritesTheBytesOfGoMail(t *testing.T) {
 			p.unsubscribe = r.unsubscribe(in.DedupeKey)
 		}
 		if rapid.Bool().Draw(t, "has a file") {
-			p.files = []file{{"a.pdf", anyBytes, []byte("content")}}
+			p.files = []file{{Filename: "a.pdf", ContentType: anyBytes, Content: []byte("content")}}
 		}
+		p.to.address = in.To
 		want, err := r.composeWithGoMail(in, p)
 		require.NoError(t, err)
 		got, err := r.compose(in, p)

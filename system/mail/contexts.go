@@ -17,7 +17,8 @@ var contextFuncs = map[string]any{
 	"inText":     func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
 	"inPre":      func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>") },
 	"inURL":      trimming("\n"),
-	"atURLStart": trimming("\n\t "), // html/template would take a blank for a part of the scheme
+	"atURLStart": func(value any) any { return allowCID(trimming("\n\t ")(value)) }, // html/template would take a blank for a part of the scheme
+	"inSrcset":   allowCID,
 }
 
 func trimming(cutset string) func(any) any {
@@ -51,6 +52,9 @@ func fitToContext(nodes *parse.ListNode, source string) {
 				return
 			case "_html_template_urlfilter":
 				insert(i, "atURLStart")
+				return
+			case "_html_template_srcsetescaper":
+				insert(i, "inSrcset")
 				return
 			case "_html_template_urlnormalizer", "_html_template_urlescaper":
 				insert(i, "inURL")

@@ -53,5 +53,6 @@ func (t *Templates) SampleFor(c contract.Channel, name, locale string, data []by
 		return in, t.checkCampaign(name, in.WantedLocale(), in.Campaign)
 	}
 	in.Fields = contract.Fields(text)
-	return in, t.check(c, name, locale, in.Fields)
+	_, err = t.check(c, name, locale, in.Fields)
+	return in, err
 }

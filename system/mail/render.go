@@ -83,6 +83,8 @@ type Rendering struct {
 	Attachments []contract.Attachment
 	// ResendNote begins the text with a line that asks the reader to ignore it if the first one arrived.
 	ResendNote bool
+	// Name and ReplyTo are those of a [contract.Request].
+	Name, ReplyTo string
 }
 
 // WantedLocale is the locale that the reader asked for, or "".
@@ -113,12 +115,13 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	if p.files, err = in.files(); err != nil {
+	if p.extras, err = in.extras(); err != nil {
 		return nil, err
 	}
 	if in.Channel == contract.SMS {
 		return []byte(p.text), nil
 	}
+	p.images, p.files = splitImages(p.files, p.markup)
 	return compose(in, p)
 }
 
@@ -126,7 +129,7 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 type parts struct {
 	name, subject, text, markup string
 	unsubscribe                 string // "" unless it is a marketing email
-	files                       []file
+	extras
 }
 
 func (r *Renderer) parts(in Rendering) (parts, error) {

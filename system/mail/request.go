@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
 // CheckRequest returns why a message that a service asks for cannot be rendered, or nil. It reads To,
-// Channel, Template, Locale, Fields and Attachments. The error names the field, and no recipient.
+// Channel, Template, Locale, Fields, Name, ReplyTo and Attachments. The error names the field, and no recipient.
 func (t *Templates) CheckRequest(in Rendering) error {
 	if err := in.checkRecipient(); err != nil {
 		return fmt.Errorf("to: %w", err)
@@ -24,10 +25,15 @@ func (t *Templates) CheckRequest(in Rendering) error {
 	case t.of(in.Channel).isCampaign(in.Template):
 		return fmt.Errorf("template %s shows {{.%s}}, so only a campaign may use it", in.Template, fieldUnsubscribe)
 	}
-	if _, err := in.files(); err != nil {
+	x, err := in.extras()
+	if err != nil {
 		return err
 	}
-	return t.of(in.Channel).withoutFolder(in.Template, t.check(in.Channel, in.Template, in.Locale, in.Fields))
+	p, err := t.check(in.Channel, in.Template, in.Locale, in.Fields)
+	if err != nil {
+		return t.of(in.Channel).withoutFolder(in.Template, err)
+	}
+	return checkImages(x.files, p.markup)
 }
 
 // noSuchRequest suggests only the templates that a request may use.
@@ -46,9 +52,6 @@ func (t *Templates) noSuchRequest(in Rendering) error {
 
 // withoutFolder keeps the server's paths from a caller.
 func (t *Templates) withoutFolder(name string, err error) error {
-	if err == nil {
-		return nil
-	}
 	text := err.Error()
 	for _, tr := range t.all()[name] {
 		for _, f := range tr.files {
@@ -75,9 +78,25 @@ func (in Rendering) checkRecipient() (err error) {
 	return err
 }
 
-func (in Rendering) files() ([]file, error) {
-	if in.Channel == contract.SMS && len(in.Attachments) > 0 {
-		return nil, errors.New("attachments: an SMS cannot have any")
+// extras are the parts of an email that no template makes.
+type extras struct {
+	to, replyTo   mailbox // to has a name only in a request
+	files, images []file
+}
+
+func (in Rendering) extras() (x extras, err error) {
+	switch isSMS := in.Channel == contract.SMS; {
+	case isSMS && len(in.Attachments) > 0:
+		return x, errors.New("attachments: an SMS cannot have any")
+	case isSMS && in.Name != "":
+		return x, errors.New("name: an SMS has no place for it; pass it in data")
+	case isSMS && in.ReplyTo != "":
+		return x, errors.New("reply_to: an SMS cannot have one")
 	}
-	return filesOf(in.Attachments)
+	x.to = mailbox{oneLine(in.Name), address.Punycode(in.To)}
+	if x.replyTo, err = parseReplyTo(in.ReplyTo); err != nil {
+		return x, fmt.Errorf("reply_to: %w", err)
+	}
+	x.files, err = filesOf(in.Attachments)
+	return x, err
 }

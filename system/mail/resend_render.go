@@ -7,9 +7,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
 )
 
 // ResendTagKey names the tag that carries an email's dedupe key at Resend. Webhooks and GET
@@ -62,6 +62,7 @@ func (r *Renderer) composeResend(in Rendering, p parts) ([]byte, error) {
 	err := enc.Encode(struct {
 		From    string            `json:"from"`
 		To      []string          `json:"to"`
+		ReplyTo string            `json:"reply_to,omitempty"`
 		Subject string            `json:"subject"`
 		HTML    string            `json:"html,omitempty"`
 		Text    string            `json:"text"`
@@ -69,10 +70,11 @@ func (r *Renderer) composeResend(in Rendering, p parts) ([]byte, error) {
 		Tags    []resendTag       `json:"tags"`
 		Files   []file            `json:"attachments,omitempty"`
 	}{
-		From: r.plainFrom(), To: []string{address.Punycode(in.To)}, Subject: p.subject, HTML: p.markup, Text: p.text,
+		From: mailbox{r.fromName, r.from}.plain(), To: []string{p.to.plain()}, ReplyTo: p.replyTo.plain(),
+		Subject: p.subject, HTML: p.markup, Text: p.text,
 		Headers: headers,
 		Tags:    []resendTag{{ResendTagKey, ResendTag(in.DedupeKey)}},
-		Files:   p.files,
+		Files:   slices.Concat(p.images, p.files),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("compose: %w", err)

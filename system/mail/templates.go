@@ -242,20 +242,21 @@ func (t *Templates) find(name, locale string) (*translation, error) {
 // the data has a field that it never reads. The error names the field. For campaigns, see
 // [Templates.CheckCampaign].
 func (t *Templates) Check(name, locale string, data contract.Fields) error {
-	return t.check(contract.Email, name, locale, data)
+	_, err := t.check(contract.Email, name, locale, data)
+	return err
 }
 
 // check allows the fields of both channels, so that the same data fits the email and the SMS of one name.
-func (t *Templates) check(c contract.Channel, name, locale string, data contract.Fields) error {
+func (t *Templates) check(c contract.Channel, name, locale string, data contract.Fields) (parts, error) {
 	tr, err := t.of(c).find(name, locale)
 	if err != nil {
-		return err
+		return parts{}, err
 	}
 	fields, err := decodeFields(data)
 	if err != nil {
-		return err
+		return parts{}, err
 	}
-	_, err = tr.execute(fields)
+	p, err := tr.execute(fields)
 	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fields(name), t.SMS().Fields(name)))))
 	for _, field := range slices.Sorted(maps.Keys(fields)) {
 		if slices.Contains(known, field) || slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll }) {
@@ -263,9 +264,9 @@ func (t *Templates) check(c contract.Channel, name, locale string, data contract
 		}
 		unknown := fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, cmp.Or(strings.Join(known, ", "), "none"))
 		if err != nil { // a misspelt field is both
-			return fmt.Errorf("%w. Also: %w", unknown, err)
+			return parts{}, fmt.Errorf("%w. Also: %w", unknown, err)
 		}
-		return unknown
+		return parts{}, unknown
 	}
-	return err
+	return p, err
 }

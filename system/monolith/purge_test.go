@@ -21,9 +21,9 @@ import (
 
 func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
 	t.Parallel()
-	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t), "RETENTION": "1ms"}, smtp.On(smtp.StageRcpt, smtp.Reply).Code(550))
+	s := startShop(t, map[string]string{"TEMPLATES": imageTemplate(t), "RETENTION": "1ms"}, smtp.On(smtp.StageRcpt, smtp.Reply).Code(550))
 	for _, key := range []string{"discarded", "undecided"} {
-		s.request(key, attachment(3), http.StatusCreated)
+		s.request(key, ordinaryFields, http.StatusCreated)
 		s.awaitState("request:"+key, "DEAD")
 	}
 	dead, asked := Operator{s.Service}.Dead(), dlq.Request{Key: "request:discarded", Actor: "anna", Why: "a test"}
@@ -46,7 +46,7 @@ func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
 	asked.Key = "request:undecided"
 	_, err = dead.SendAgain(t.Context(), asked)
 	require.ErrorContains(t, err, "replay it")
-	s.request("discarded", attachment(3), http.StatusOK)
+	s.request("discarded", ordinaryFields, http.StatusOK)
 	_, state := s.call("GET", "/notifications/discarded", "")
 	require.Subset(t, state, map[string]any{"status": "DEAD", "deleted": true})
 }

@@ -1,6 +1,7 @@
 package monolith
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -10,7 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/fakes/decode"
+	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
+	"mailproof/system/internal/erase"
+	"mailproof/system/notify/dlq"
 )
 
 func resetTemplate(t *testing.T) string {
@@ -61,4 +66,55 @@ func TestUrgentRequestGoesFirst(t *testing.T) {
 	s.awaitState("request:invoice", "SENT")
 	order := one[[]string](s, `SELECT array_agg(dedupe_key ORDER BY first_claimed_at) FROM notifications`)
 	require.Equal(t, "request:code ticket:o1 request:invoice", strings.Join(order, " "))
+}
+
+// ordinaryFields are for the template of [imageTemplate].
+const ordinaryFields = `,"name":"Zoë Zeller","reply_to":"Help <help@shop.test>","attachments":[{"filename":"qr.png","content":"UE5H","content_id":"qr"}]`
+
+func imageTemplate(t *testing.T) string {
+	dir := resetTemplate(t)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "reset.en.html"), []byte(`<img src="cid:qr">`), 0o600))
+	return dir
+}
+
+func TestNameReplyToAndImageArriveAndAreErased(t *testing.T) {
+	t.Parallel()
+	api := resendapi.NewServer(t)
+	for _, vars := range []map[string]string{{}, overResend(api, map[string]string{})} {
+		server, overAPI := api.Fake, len(vars) > 0
+		vars["TEMPLATES"] = imageTemplate(t)
+		s := startShop(t, vars)
+		read := api.Mail
+		if !overAPI {
+			server, read = s.mail.Fake, s.mail.Mail
+		}
+		s.request("zoe", "", http.StatusBadRequest)
+		s.request("zoe", ordinaryFields, http.StatusCreated)
+		s.request("zoe", ordinaryFields, http.StatusOK)
+		s.awaitState("request:zoe", "SENT")
+		s.operate(func(ctx context.Context, o Operator) {
+			_, err := o.Dead().SendAgain(ctx, dlq.Request{Key: "request:zoe", Actor: "anna", Why: "a test"})
+			require.NoError(t, err)
+		})
+		s.awaitState("request:zoe:resend:1", "SENT")
+
+		require.Len(t, server.Ledger(), 2)
+		for _, row := range server.Ledger() {
+			raw, _ := read(row.ID)
+			email := decode.Email(raw)
+			require.Equal(t, "zoe@example.test", row.Recipient)
+			require.Equal(t, "Zoë Zeller <zoe@example.test>", decode.Header(email.Header.Get("To")))
+			require.Equal(t, "Help <help@shop.test>", email.Header.Get("Reply-To"))
+			require.Contains(t, strings.ToLower(string(raw)), "content-id: <qr>")
+		}
+
+		person, err := erase.NewPerson([]string{"zoe@example.test"})
+		require.NoError(t, err)
+		s.operate(func(ctx context.Context, o Operator) {
+			_, err := o.Erase(ctx, person, false)
+			require.NoError(t, err)
+		})
+		require.Zero(t, one[int](s, `SELECT (SELECT count(*) FROM notifications n WHERE n::text ~ 'Zeller|help@')
+			+ (SELECT count(*) FROM notification_attachments) + (SELECT count(*) FROM notification_mails)`))
+	}
 }

@@ -180,8 +180,8 @@ func TestRequestsOverKafka(t *testing.T) {
 		p.produceRaw("k", body)
 	}
 	tomorrow := time.Now().Add(24 * time.Hour).Truncate(time.Second)
-	ask("once")
-	ask("once")
+	ask("once", "name", "Ann", "reply_to", "help@shop.test")
+	ask("once", "name", "Ann", "reply_to", "help@shop.test")
 	ask("once", "urgent", true)
 	ask("misspelt", "sendafter", tomorrow)
 	ask("new", "template", "invoice")
@@ -202,7 +202,8 @@ func TestRequestsOverKafka(t *testing.T) {
 	} {
 		p.awaitState(key, status)
 	}
-	n.answers("POST", "", resetRequest("once"), 200, "SENT")
+	n.answers("POST", "", resetRequest("once", "name", "Ann", "reply_to", "help@shop.test"), 200, "SENT")
+	require.Contains(t, p.received()["request:once"], "To: Ann <once@example.test>\r\nReply-To: help@shop.test\r\n")
 	require.Equal(t, 2, p.count("SELECT count(*) FROM alerts WHERE kind = 'mail-expired'"))
 	require.Equal(t, 4, p.count("SELECT count(*) FROM alerts WHERE kind = 'event-parked'"))
 	for _, reason := range []string{"another request", "sendafter", "invoice", "SMS is not set up"} {

@@ -145,7 +145,7 @@ func (s *Service) check(r contract.Request) error {
 	}
 	return s.cfg.Templates.CheckRequest(mail.Rendering{
 		Template: r.Template, DedupeKey: contract.RequestKey(r.Key), To: r.To, Fields: r.Data, Locale: r.Locale,
-		Channel: r.Type().Channel(), Attachments: r.Attachments,
+		Channel: r.Type().Channel(), Attachments: r.Attachments, Name: r.Name, ReplyTo: r.ReplyTo,
 	})
 }
 

@@ -52,5 +52,6 @@ func requested(row delivery.Row, in mail.Rendering) (mail.Rendering, error) {
 		return in, fmt.Errorf("%d of its %d attachments are stored", len(row.Attachments), p.Attachments)
 	}
 	in.Template, in.Fields, in.Locale, in.Attachments = p.Template, p.Data, p.Recipient.Locale, row.Attachments
+	in.Name, in.ReplyTo = p.Name, p.ReplyTo
 	return in, nil
 }
