@@ -82,6 +82,7 @@ type tester struct {
 	// For the faults.
 	usual    []row         // the customers' stored attempts of a run without a fault, by time
 	workload time.Duration // the longest
+	supply   supply
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
@@ -89,7 +90,7 @@ type tester struct {
 
 func newTester(c Config, machine *application.Machine, l Learned) *tester {
 	m := facts.ModelOf(l)
-	t := &tester{Config: c, machine: machine, learned: l, model: m, workload: m.Workload}
+	t := &tester{Config: c, machine: machine, learned: l, model: m, workload: m.Workload, supply: supplyOf(c.File, m)}
 	t.File.Plain = l.Plain
 	if l.Clock {
 		t.File.Extra = machine.Clock.Env()
@@ -101,6 +102,14 @@ func newTester(c Config, machine *application.Machine, l Learned) *tester {
 	return t
 }
 
+// withinOrStart limits a wait during which a process may have to start.
+func (t *tester) withinOrStart() time.Duration {
+	if t.File.WithinWritten {
+		return t.File.Within
+	}
+	return max(t.File.Within, t.File.StartTimeout)
+}
+
 // RunFault runs the application with one fault on a fresh system, and saves the record in the
 // fault's folder below c.Dir. A machine has one clock, so it takes one run at a time.
 func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault) (Record, error) {
@@ -108,7 +117,7 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 		return c.withoutRun(f, why)
 	}
 	t := newTester(c, m, l)
-	r, err := t.run(ctx, &f, hurried)
+	r, err := t.runInSupply(ctx, &f, hurried)
 	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, patient)
@@ -134,7 +143,7 @@ func (t *tester) repeat(ctx context.Context, f *Fault, first *facts.Record, how 
 	if err := errors.Join(putAside(aside), os.Rename(dir, aside)); err != nil {
 		return nil, ofHarness(err)
 	}
-	second, err := t.run(ctx, f, how)
+	second, err := t.runInSupply(ctx, f, how)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +198,25 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	if why := live.run.skipped; why != nil {
 		r.Skipped, r.Inapplicable = whySkipped(why.Error(), t.File), errors.As(why, new(faults.Inapplicable))
 	}
-	return r, nil
+	if live.hasControls() && r.Stored() > 0 {
+		r.Controls, err = live.control(ctx, r)
+	}
+	return r, err
+}
+
+// hasControls reports whether this is the fault-free run that ends with [record.Controls].
+func (t *trial) hasControls() bool {
+	return t.how == learning && !slices.ContainsFunc(t.tester.learned.Runs, func(r Record) bool { return r.Controls != nil })
+}
+
+// control makes the experiments that must not change what is learned from the closed record.
+func (t *trial) control(ctx context.Context, closed *facts.Record) (*record.Controls, error) {
+	m := facts.ModelOf(Learned{Settings: t.tester.model.Settings, Runs: []Record{Record(*closed)}})
+	c := new(record.Controls)
+	if m.CountMissing(closed.Unswept()) == 0 {
+		c.NoNewcomer = t.tryNewcomer(ctx, m)
+	}
+	return c, context.Cause(ctx)
 }
 
 func ofHarness(err error) error {
@@ -324,6 +351,9 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	}
 	if t.how == learning && t.snapshot().NothingOrdered() {
 		return nil
+	}
+	if f.countsCustomers {
+		return t.awaitLastCustomer(ctx)
 	}
 	if f.probes != nil {
 		return t.probe(ctx, *f.probes)

@@ -20,6 +20,8 @@ type Fault struct {
 	kind       faults.Kind    // zero for a run without a fault
 	schedule   *Schedule      // nil for a fault of the catalogue
 	probes     *[]facts.Probe // of a run that measures how long emails work
+	// countsCustomers is true for a fault-free run that only shows whether the last customer gets an email.
+	countsCustomers bool
 }
 
 // Faults lists all of them, in the order in which they are reported.

@@ -104,7 +104,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 	placed, ended := t.desk.takeOver(ctx)
 	defer ended()
 	for n := placed + 1; n <= t.tester.File.Orders && ctx.Err() == nil; n++ {
-		t.tester.Progress(fmt.Sprintf("order %d of %d", n, t.tester.File.Orders))
+		t.announceOrder(n)
 		done := make(chan record.Order, 1)
 		open.Go(func() { done <- t.placeOrder(ctx, n) })
 		var slow <-chan time.Time

@@ -3,7 +3,6 @@ package apptest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -86,7 +85,7 @@ func (t *trial) orderTwice(ctx context.Context, f *Fault, armed <-chan error) er
 	t.update(func(r *facts.Record) { r.Began = evidence.Now() })
 	defer t.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
 	for n := 1; n <= file.Orders && t.answers(ctx); n++ {
-		t.tester.Progress(fmt.Sprintf("order %d of %d", n, file.Orders))
+		t.announceOrder(n)
 		t.orderAsPlanned(ctx, n, plan)
 	}
 	if err := t.passDelay(ctx); err != nil {

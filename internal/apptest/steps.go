@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -103,7 +102,7 @@ func (t *trial) lendOrders(a *faults.Application) {
 		return n
 	}
 	a.NextCustomer = func() string {
-		if n := next(); n <= t.tester.File.Orders {
+		if n := next(); !t.outOfOrders(n) {
 			return t.tester.File.Address(n)
 		}
 		return ""
@@ -131,7 +130,7 @@ func (t *trial) beginOrder(ctx context.Context) faults.Placed {
 	n, done := t.desk.placed, make(chan struct{})
 	ctx, stop := context.WithCancelCause(ctx)
 	t.desk.stop = append(t.desk.stop, stop)
-	t.tester.Progress(fmt.Sprintf("order %d of %d", n, t.tester.File.Orders))
+	t.announceOrder(n)
 	t.desk.open.Go(func() {
 		defer close(done)
 		o := t.placeOrder(ctx, n)

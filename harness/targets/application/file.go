@@ -171,8 +171,9 @@ var services = []string{Postgres, MySQL, Redis, RabbitMQ, Kafka}
 var otherNames = map[string]string{"postgresql": Postgres, "mariadb": MySQL, "valkey": Redis}
 
 const (
-	// MostOrders limits [File.Orders].
-	MostOrders = 1000
+	// MostOrders limits [File.Orders], and the orders of one run.
+	MostOrders    = 1000
+	defaultOrders = 20
 	// Limits of other fields.
 	mostProcesses = 50
 	mostPorts     = 20
@@ -183,7 +184,7 @@ const (
 
 // Load reads a file, or mailproof.yaml in a folder, and refuses what could never work.
 func Load(path string) (File, error) {
-	f := File{Orders: 20, Quiet: 5 * time.Second, Within: time.Minute, Allow: Allow{Unavoidable: Any}}
+	f := File{Orders: defaultOrders, Quiet: 5 * time.Second, Within: time.Minute, Allow: Allow{Unavoidable: Any}}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "mailproof.yaml")
 	}
@@ -206,6 +207,11 @@ func Load(path string) (File, error) {
 		return f, fmt.Errorf("%s: %w", path, err)
 	}
 	return f, nil
+}
+
+// OrdersMayGrow reports whether a run may place more than [File.Orders]: the file has order, and leaves their number open.
+func (f File) OrdersMayGrow() bool {
+	return f.lines["order"] > 0 && f.lines["orders"] == 0 && f.Orders == defaultOrders
 }
 
 // mistake is an error at the line of a field.

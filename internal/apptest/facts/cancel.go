@@ -68,7 +68,7 @@ func (r *Run) textsOfKind(p Promise) (all []string) {
 // receipt may have to be sent although the ticket must not.
 func (r *Run) StillWanted(a Attempt) bool {
 	own := slices.DeleteFunc(slices.Clone(r.Listed), func(l record.Line) bool { return l.Recipient != RecipientOf(a) })
-	return len(own) < len(r.Usual[RecipientOf(a)]) && slices.ContainsFunc(own, func(l record.Line) bool { return l.Name != "" && l.Name == strings.TrimSpace(a.Subject) })
+	return len(own) < len(r.UsualOf(RecipientOf(a))) && slices.ContainsFunc(own, func(l record.Line) bool { return l.Name != "" && l.Name == strings.TrimSpace(a.Subject) })
 }
 
 // UnderWay reports whether an email of the customer had arrived, or was being sent, when the cancellation was answered.

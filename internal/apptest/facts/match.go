@@ -255,8 +255,12 @@ func (r *Run) MeantFor(e *Email) string {
 }
 
 // stillOwns reports whether a subject or text is that of its usual customer in this run too. It is
-// not if ids have shifted, or if one was given again after a rollback.
+// not if ids have shifted, or if one was given again after a rollback. Test data that is picked from a list by $N
+// repeats for a newcomer.
 func (r *Run) stillOwns(owner string, e *Email) bool {
+	if r.isNewcomer(e.Recipient) {
+		return false
+	}
 	alike := func(recipient string) []*Email {
 		return slices.DeleteFunc(slices.Clone(r.Emails[recipient]), func(o *Email) bool { return o.Shape != e.Shape })
 	}

@@ -57,6 +57,8 @@ type Model struct {
 	// UsuallyUnserved are the requests that the fake lacks, although the application works without them.
 	UsuallyUnserved []string
 	Opened          opened
+	Controls        record.Controls
+	newcomers       newcomers
 
 	Transport     string
 	usualParallel int           // max number of emails in progress at the same time
@@ -108,10 +110,14 @@ func ModelOf(l record.Learned) *Model {
 	}
 	m.findPromises(runs)
 	m.findKinds()
+	m.findNewcomers(l.Runs[0].Orders)
 	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
 	m.findOwners()
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
 	m.learnOpens(RecordsOf(l.Runs))
+	for _, r := range l.Runs {
+		m.Controls = *cmp.Or(r.Controls, &m.Controls)
+	}
 	return m
 }
 
@@ -418,7 +424,7 @@ func required(p Promise) bool { return !p.Optional }
 
 // promisesTo returns the usual emails of a customer.
 func (m *Model) promisesTo(recipient string, optional bool) []Promise {
-	promises := slices.Clone(m.Usual[recipient])
+	promises := slices.Clone(m.UsualOf(recipient))
 	if len(promises) == 0 {
 		promises = slices.Repeat([]Promise{AnyEmail(recipient)}, m.typical)
 	}
@@ -466,5 +472,5 @@ func (m *Model) addListed(all map[string][]Promise, lines []record.Line, optiona
 // GetsOwnEmails reports whether a recipient is a customer without a fault, today or when the clock is moved.
 func (m *Model) GetsOwnEmails(address string) bool {
 	staff := m.IsStaff[address] || role.MatchString(address)
-	return m.IsCustomer(address) || m.tomorrow[address] && !staff
+	return m.Usual[address] != nil || m.tomorrow[address] && !staff
 }

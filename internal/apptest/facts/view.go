@@ -225,7 +225,9 @@ func (m *Model) Arrivals(r *Record) []Attempt {
 }
 
 // IsCustomer reports whether an address gets emails of its own without a fault.
-func (m *Model) IsCustomer(address string) bool { return m.Usual[address] != nil }
+func (m *Model) IsCustomer(address string) bool {
+	return m.Usual[address] != nil || m.isNewcomer(address)
+}
 
 // Due counts the emails that an order promises to a customer.
 func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address, false), required)) }

@@ -117,7 +117,7 @@ func repeatedReminders(r *facts.Run) []finding {
 			}
 		}
 		if !r.Order { // each email may stand for an order with its own reminder
-			b.orders = max(1, len(r.Usual[b.Recipient]))
+			b.orders = max(1, len(r.UsualOf(b.Recipient)))
 		}
 		if r.Returned(b.Recipient) {
 			b.orders, b.usual = 2*b.orders, 2*b.usual

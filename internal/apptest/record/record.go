@@ -108,6 +108,10 @@ type Record struct {
 	Repeats []Repeat `json:"repeats,omitempty"`
 	Cancels []Cancel `json:"cancels,omitempty"`
 	Flood   *Flood   `json:"flood,omitempty"`
+	// NoMoreOrders says why no further order was placed, if the run needed one.
+	NoMoreOrders string `json:"no_more_orders,omitempty"`
+	// Controls is set in one of the fault-free runs.
+	Controls *Controls `json:"controls,omitempty"`
 	// Committed are the customers whose address a service stored during their order, if that was looked for.
 	Committed []string `json:"committed,omitempty"`
 	// WorkloadFailed is the error of the workload. CutOff is the time after which it was killed.
@@ -148,6 +152,14 @@ type Record struct {
 	Repaired int64 `json:"repaired"`
 	Swept    int64 `json:"swept,omitempty"`
 	Closed   int64 `json:"closed"`
+}
+
+// Controls are experiments at the end of a fault-free run. What they cause is not in its record.
+type Controls struct {
+	// NoNewcomer says why no further customer can order, "" if one can or if that was not tried.
+	NoNewcomer string `json:"no_newcomer,omitempty"`
+	// Spoiled are runs of open with a wrong link and code, one for each kind of email.
+	Spoiled []Open `json:"spoiled,omitempty"`
 }
 
 // Silence is a connection that never got an answer, and that was still open when its fault ended.
