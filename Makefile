@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix mailpit sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -118,7 +118,7 @@ engines: build ## test the examples on popular job queues; rewrites the table in
 plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes docs/statement-plans.md
 	@mkdir -p runs && rm -f runs/plans.jsonl
 	PLANS_ROWS=$(or $(ROWS),1000000) PLANS_OUT=$(CURDIR)/runs/plans.jsonl $(GO) test -count=1 -p 1 -timeout 30m \
-		-run TestNoStatementScansTheTable ./system/delivery ./system/outbox ./system/booking
+		-run TestNoStatementScansTheTable ./system/delivery ./system/outbox ./system/booking ./system/internal/bounce
 	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl | $(GO) run ./internal/docgen/measured docs/statement-plans.md
 
 growth: ## dead rows and sizes of the tables under a steady load, 8 minutes (ARGS="-rate 200 -for 8m")
@@ -142,6 +142,9 @@ clients: ## show what real mail clients report after each SMTP fault; writes doc
 
 postfix: ## compare the SMTP fake's replies with those of Postfix (Debian, as root)
 	@bash fakes/smtp/postfix.sh $(ARGS)
+
+postfix-bounces: ## let Postfix bounce emails of notifyd through an alias (Debian, as root)
+	@bash system/cmd/notifyd/postfix.sh
 
 bench-inbox: ## measure "mailproof inbox" beside Mailpit (MAILPIT=path, ARGS='-emails 5000')
 	@$(GO) build -o $(BIN)/ ./cmd/mailproof

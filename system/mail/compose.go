@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -31,7 +32,10 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	for _, h := range p.listHeaders() {
 		w.token(h[0], h[1])
 	}
-	w.write("MIME-Version: 1.0\r\nMessage-ID: <", id, "@", r.domain, ">\r\n")
+	w.write("MIME-Version: 1.0\r\nMessage-ID: <", cmp.Or(in.MessageID, id), "@", r.domain, ">\r\n")
+	for _, h := range in.TrackingHeaders {
+		w.token(h[0], h[1])
+	}
 	w.token(contract.MailHeaderResendIdempotencyKey, in.DedupeKey)
 	w.folded("Subject", mime.QEncoding.Encode("UTF-8", literal(p.subject)))
 	w.token(contract.MailHeaderDedupeKey, in.DedupeKey)

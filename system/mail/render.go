@@ -85,6 +85,10 @@ type Rendering struct {
 	ResendNote bool
 	// Name and ReplyTo are those of a [contract.Request].
 	Name, ReplyTo string
+	// MessageID is the part of the Message-ID before the @; empty: a hash of DedupeKey. TrackingHeaders
+	// are names and values in printable ASCII, by which a bounce finds its email. Resend's API gets neither.
+	MessageID       string
+	TrackingHeaders [][2]string
 }
 
 // WantedLocale is the locale that the reader asked for, or "".

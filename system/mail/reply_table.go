@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/internal/smtpreply"
 )
 
 // row is one kind of reply. docs/replies.md is made from the rows.
@@ -225,36 +225,9 @@ func (r row) holds(at Stage, wording string) bool {
 	return slices.Contains(r.at.list, at) && r.match.MatchString(wording)
 }
 
-const maxWording = 2000 // bytes of a reply that are looked at
-
-var (
-	addressOrURL = regexp.MustCompile(`\S*(@|://)\S*`)
-	codeOfALine  = regexp.MustCompile(`(?m)^[45]\.\d{1,3}\.\d{1,3} `)
-)
-
-// wording is a reply in one line of small letters: code, enhanced code, text. Customers
-// choose their address, and servers quote it, so its words must not match a row. It
-// becomes {to}, unless the reply names the sender too. Its domain becomes {domain}.
-func wording(f Failure, from, to string) string {
-	text := codeOfALine.ReplaceAllString(strings.ToLower(fmt.Sprint(f.Err)), "")
-	if strings.Contains(text, "xn--") { // the server quotes the address as it was sent
-		to = address.Punycode(to)
-	}
-	from, to = strings.ToLower(from), strings.ToLower(to)
-	if local, domain, ok := cutLast(to, '@'); ok {
-		text = strings.ReplaceAll(text, to, " {to} ")
-		if from != "" && (from == to || strings.Contains(text, from)) {
-			text = strings.ReplaceAll(text, "{to}", "")
-		}
-		text = addressOrURL.ReplaceAllString(text, "")
-		for _, quoted := range []string{"<" + local + ">", "'" + local + "'", `"` + local + `"`, local + "..."} {
-			text = strings.ReplaceAll(text, quoted, " {to} ")
-		}
-		if strings.Contains(domain, ".") && !strings.HasSuffix(from, "@"+domain) {
-			text = strings.ReplaceAll(text, domain, "{domain}")
-		}
-	}
-	text = fmt.Sprintf("%d %s %s", f.Code, f.Enhanced, text[:min(len(text), maxWording)])
-	words := strings.Fields(strings.NewReplacer("<", " ", ">", " ").Replace(text))
-	return strings.Join(words, " ") + " "
+func (f Failure) reply() smtpreply.Reply {
+	return smtpreply.Reply{Code: f.Code, Enhanced: f.Enhanced, Text: fmt.Sprint(f.Err)}
 }
+
+// wording is what the rows match: see [smtpreply.Reply.Wording].
+func wording(f Failure, from, to string) string { return f.reply().Wording(from, to) }

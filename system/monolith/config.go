@@ -11,6 +11,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/mail"
 )
@@ -39,6 +40,7 @@ type Config struct {
 	MailFrom     string `env:"MAIL_FROM" envDefault:"orders@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
 	Templates    string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
 	mail.SMTPSettings
+	bounce.Settings
 
 	ProviderRate float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"emails per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 
@@ -66,6 +68,7 @@ type Config struct {
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"orders, health and metrics"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send; empty: only programs on this machine may call"`
 	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
+	WebhookAddr  string     `env:"WEBHOOK_ADDR" doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	Instance     string     `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, in Postgres, and for the mail server"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
@@ -106,7 +109,7 @@ func (c Config) problems() []error {
 	bad(c.ProviderRate > 0 && c.ProviderRate < 0.01, "PROVIDER_RATE: is %g a second, must be 0.01 at least", c.ProviderRate)
 	bad(c.Pool == 1, "POOL: must be at least 2")
 	bad(!slices.Contains([]string{"off", "starttls", "implicit"}, c.SMTPTLS), "SMTP_TLS: is %q, must be off, starttls or implicit", c.SMTPTLS)
-	for _, err := range c.CheckSMTP(c.SMTPUser, c.SMTPPassword) {
+	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckBounces()) {
 		bad(true, "%v", err)
 	}
 	_, _, err := mail.ParseFrom(c.MailFrom)

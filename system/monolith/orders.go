@@ -47,6 +47,7 @@ const (
 	readSQL = `
 SELECT o.status, o.details, CASE
     WHEN n.status IS NULL THEN ''
+    WHEN n.status = 'SENT' AND (SELECT bool_or(r.event <> 'complained') FROM provider_reports r WHERE r.notification_id = n.id) THEN 'bounced'
     WHEN n.status = 'SENT' AND o.status = 'CANCELLED' THEN 'too-late'
     WHEN n.status IN ('SENT', 'CANCELLED') THEN lower(n.status)
     WHEN n.status IN ('DEAD', 'EXPIRED') THEN 'failed'

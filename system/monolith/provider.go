@@ -5,13 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/httpserver"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/webhook"
+	"mailproof/system/notify/worker"
 )
 
 func (c Config) overResend() bool { return c.Transport == "resend" }
@@ -31,11 +36,30 @@ func (c Config) sender() (mail.EmailSender, error) {
 	}))
 }
 
-func (c Config) render(r *mail.Renderer) func(mail.Rendering) (mail.Message, error) {
-	if c.overResend() {
-		return r.RenderResend
+func (s *Service) render(r *mail.Renderer) func(delivery.Row) ([]byte, error) {
+	if s.cfg.overResend() {
+		return worker.Renderer(r.RenderResend)
 	}
-	return r.Render
+	return s.bounces.Renderer(r.Render)
+}
+
+// webhooks listens for bounces and complaints, if an address is set. run serves them.
+func (s *Service) webhooks(ctx context.Context) (run func(context.Context) error, addr string, err error) {
+	if s.cfg.WebhookAddr == "" {
+		return func(context.Context) error { return nil }, "", nil
+	}
+	server, err := httpserver.Listen(ctx, httpserver.Config{
+		Addr: s.cfg.WebhookAddr, Log: s.log,
+		AtOnce: 2, // orders and workers need the other database connections
+		Refuse: func(w http.ResponseWriter, status int, why string) { http.Error(w, why, status) },
+	})
+	if err != nil {
+		return nil, "", fmt.Errorf(Prefix+"WEBHOOK_ADDR: %w", err)
+	}
+	mux := http.NewServeMux()
+	s.bounces.Routes(mux, server)
+	s.metrics.StartWebhooks([]string{contract.TicketConfirmation.Lane()}, append(webhook.Results(), bounce.Unreadable), webhook.Events())
+	return func(ctx context.Context) error { return server.Run(ctx, mux, 2*time.Second) }, server.Addr(), nil
 }
 
 // account names what the provider's limits apply to. At Resend that is a team, whatever the key.

@@ -19,6 +19,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/smscap"
@@ -49,6 +50,7 @@ type Service struct {
 	worker  *worker.Worker
 	budget  *budget.Budget
 	sweeper *sweeper.Sweeper
+	bounces *bounce.Service
 	broker  *broker       // nil: Postgres notifies the workers
 	idle    atomic.Int32  // workers that wait
 	wakeUps chan struct{} // each lets one of them look for emails
@@ -122,10 +124,11 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.account(), Store: budget.Postgres{Pool: pool}, Log: log,
 	})
 	s.budget.OnConnectionLimit(sender)
+	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: pool, Store: s.emails, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
 	s.worker = worker.New(worker.Config{
-		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: renderer.From(),
+		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.EnvelopeSender(renderer.From()),
 		Account: worker.NewAccount(s.budget),
-		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: worker.Renderer(cfg.render(renderer)), Messages: messages, Dead: dead, Alerts: s.alerts,
+		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
 		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
@@ -177,7 +180,11 @@ func (s *Service) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf(Prefix+"HTTP_ADDR: %w", err)
 	}
-	s.log.Info("listening", "addr", server.Addr())
+	webhooks, webhookAddr, err := s.webhooks(ctx)
+	if err != nil {
+		return err
+	}
+	s.log.Info("listening", "addr", server.Addr(), "webhook_addr", webhookAddr)
 	g, ctx := errgroup.WithContext(ctx)
 	drain := s.cfg.SendDeadline + 5*time.Second
 	attempts, stopAttempts := context.WithCancel(context.WithoutCancel(ctx))
@@ -186,6 +193,7 @@ func (s *Service) Run(ctx context.Context) error {
 	background := func(f func()) { g.Go(func() error { f(); return nil }) }
 
 	g.Go(func() error { return server.Run(ctx, s.handler(server), drain) })
+	g.Go(func() error { return webhooks(ctx) })
 	g.Go(func() error { return s.alerts.Run(ctx) })
 	background(func() {
 		if s.prepare(ctx) != nil {
@@ -235,6 +243,9 @@ func (s *Service) prepare(ctx context.Context) error {
 		}
 		defer pool.Close()
 		if err := delivery.Migrate(ctx, pool); err != nil {
+			return err
+		}
+		if err := s.bounces.Load(ctx); err != nil {
 			return err
 		}
 		if err := audit.Up(ctx, pool); err != nil {

@@ -32,6 +32,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/memory"
@@ -117,7 +118,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL AND to_regclass('sms_attempts') IS NOT NULL
 			AND to_regclass('notification_requests') IS NOT NULL AND to_regproc('resent_row_deleted') IS NOT NULL
-			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL`).Scan(&ok)
+			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}
@@ -159,6 +160,7 @@ type service struct {
 	memory             *memory.Limit
 	renderer           *mail.Renderer
 	links              *unsubscribe.Links
+	bounces            *bounce.Service
 	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
 }
 
@@ -232,6 +234,9 @@ func (s *service) runPipeline(ctx context.Context) error {
 		return stopped(ctx, err)
 	}
 	if err := s.retry.Do(ctx, "read the key for links to unsubscribe", nil, s.links.Load); err != nil {
+		return stopped(ctx, err)
+	}
+	if err := s.retry.Do(ctx, "read the key for bounces", nil, s.bounces.Load); err != nil {
 		return stopped(ctx, err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -371,9 +376,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), renderer: renderer,
 	}
 	s.links, links.DB = links, pool
+	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: pool, Store: s.store, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
-	s.metrics.StartWebhooks(s.laneNames(), webhook.Results(), webhook.Events())
+	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
 	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
@@ -551,7 +557,7 @@ func (s *service) addLane(l laneSpec) error {
 		return fmt.Errorf("sender of lane %s: %w", t.Lane(), err)
 	}
 	w := worker.New(worker.Config{
-		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.renderer.From(),
+		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.EnvelopeSender(s.renderer.From()),
 		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,

@@ -19,7 +19,7 @@ import (
 )
 
 // webhooks listens at the only address that the internet must reach: for the providers' webhooks,
-// and for the links to unsubscribe. run serves them.
+// bounce emails, and for the links to unsubscribe. run serves them.
 func (s *service) webhooks(ctx context.Context) (run func(context.Context) error, addr string, err error) {
 	resend, err := s.resendWebhooks()
 	if err != nil {
@@ -33,6 +33,7 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
 	}
 	mux := http.NewServeMux()
+	s.bounces.Routes(mux, l)
 	if s.cfg.TwilioCallbackURL != "" {
 		mux.Handle("POST /webhooks/twilio", l.Public(s.twilioCallbacks()))
 	}

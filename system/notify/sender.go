@@ -50,7 +50,7 @@ func (s *service) render() func(delivery.Row) ([]byte, error) {
 	if s.cfg.Transport == "resend" {
 		return worker.Renderer(s.renderer.RenderResend)
 	}
-	return worker.Renderer(s.renderer.Render)
+	return s.bounces.Renderer(s.renderer.Render)
 }
 
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the

@@ -19,6 +19,7 @@ import (
 
 	"mailproof/system/envconfig"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/mailcmd"
 	"mailproof/system/monolith"
 	"mailproof/system/notify/dlq"
@@ -33,7 +34,7 @@ func main() {
 	cmd.SetErr(terminal.Writer(os.Stderr))
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		cmd.PrintErrln("monolithd:", err)
-		os.Exit(1)
+		os.Exit(bounce.ExitCode(err))
 	}
 }
 
@@ -74,6 +75,7 @@ func command(out io.Writer) *cobra.Command {
 		Purge:     open(func(o monolith.Operator) mailcmd.Purge { return o.Purge }),
 		NotErased: "messages in RabbitMQ if it is used",
 	}.Commands()...)
+	root.AddCommand(bounce.Command("monolithd"))
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root
 }

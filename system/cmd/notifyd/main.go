@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/mailcmd"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
@@ -38,7 +39,7 @@ func main() {
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "notifyd:", err)
 		stop()
-		os.Exit(1)
+		os.Exit(bounce.ExitCode(err))
 	}
 }
 
@@ -84,7 +85,7 @@ func command(out io.Writer) *cobra.Command {
 	}
 	root.AddCommand(
 		campaignCommand(out), outboxCommand(out), offsetsCommand(out), parkedCommand(out),
-		previewCommand(out), suppressionsCommand(out),
+		previewCommand(out), suppressionsCommand(out), bounce.Command("notifyd"),
 		&cobra.Command{
 			Use: "run", Short: "Run the service (the same as notifyd without a command)", Args: cobra.NoArgs,
 			RunE: root.RunE,

@@ -26,6 +26,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/kafka"
@@ -73,6 +74,7 @@ type Config struct {
 	MailFrom  string `env:"MAIL_FROM" envDefault:"tickets@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
 	Templates string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
 
+	bounce.Settings
 	smtp.TwilioSettings
 
 	ProviderRate         float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"requests per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
@@ -139,7 +141,7 @@ type Config struct {
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, /notifications, campaigns and the admin API"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
 	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
-	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: unsubscribe links, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
+	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 
@@ -286,7 +288,7 @@ func (c Config) checkAddresses(bad report) {
 	default:
 		bad("SMTP_TLS", "is %q, must be off, starttls or implicit", c.SMTPTLS)
 	}
-	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckTwilio()) {
+	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckTwilio(), c.CheckBounces()) {
 		name, mistake, _ := strings.Cut(err.Error(), ": ")
 		bad(name, "%s", mistake)
 	}

@@ -75,7 +75,7 @@ func New() *Set {
 	s.requests = s.counter("requests_total", "requests for a notification, over HTTP and Kafka: accepted, repeated, cancelled, invalid, conflict", "result")
 	s.recoveries = s.counter("sweeper_rescues_total", "emails recovered by the sweeper: lease-over (the worker died), overdue (wake-up message lost), dead-unstamped (dead letter missing), unknown-unalerted (alert missing); without an outage there should be none", "cause")
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
-	s.webhooks = s.counter("webhooks_total", "the provider's webhooks: found (an UNKNOWN email was sent), known (no news), bounced, not-yet (attempt in progress), ignored (not our email), refused (bad signature or too old), failed (database unavailable), conflict (the provider has an email recorded as unsent)", "result")
+	s.webhooks = s.counter("webhooks_total", "events of providers, and bounce emails: found (an UNKNOWN email was sent), known (no news), bounced, not-yet (attempt in progress), ignored (not our email), unreadable, refused (bad signature, too old or too large), failed (database unavailable), conflict (the provider has an email recorded as unsent)", "result")
 	s.reports = s.counter("provider_reports_total", "later reports of the provider about accepted emails, each once by event: bounced, complained, failed, suppressed", "lane", "event")
 	s.reconciled = s.counter("reconciled_total", "lookups of an UNKNOWN email: found (sent), absent (not sent), asked (resent with the same key), open (no proof yet), moved-on (already resolved), failed (log unreadable)", "result")
 	s.waits = s.counter("dependency_waits_total", "failed calls to a dependency that are repeated", "duty")

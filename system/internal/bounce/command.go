@@ -1,0 +1,79 @@
+package bounce
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// tempFailure makes a mail server keep the email and run the command again.
+type tempFailure struct{ error }
+
+// ExitCode is the status with which a program ends after err: EX_TEMPFAIL of sysexits.h if [Command] failed, else 1.
+func ExitCode(err error) int {
+	if _, ok := errors.AsType[tempFailure](err); ok {
+		return 75
+	}
+	return 1
+}
+
+// Command posts an email to the running service. It needs no configuration, which a mail server's pipe would not have.
+func Command(program string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bounce URL",
+		Short: "Pass a bounce or complaint email from standard input to the running service",
+		Long: "URL is the service's WEBHOOK_ADDR. The command is made for an alias of a mail server, and reads no variables.\n" +
+			"It exits with 0 also if the email is no report, and with 75 after any failure, so that the mail server tries again.",
+		Example: `  bounces: "|/usr/local/bin/` + program + ` bounce http://127.0.0.1:8081"    in /etc/aliases`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := post(cmd.Context(), args, cmd.InOrStdin()); err != nil {
+				return tempFailure{err}
+			}
+			return nil
+		},
+	}
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return tempFailure{err} })
+	return cmd
+}
+
+func post(ctx context.Context, args []string, email io.Reader) error {
+	target, err := url.Parse(first(args))
+	if err != nil || len(args) != 1 || target.Host == "" {
+		return errors.New("bounce takes one argument, the URL of WEBHOOK_ADDR, such as http://127.0.0.1:8081")
+	}
+	if target.Path == "" || target.Path == "/" {
+		target.Path = emailPath
+	}
+	head, err := io.ReadAll(io.LimitReader(email, maxBody))
+	if err == nil {
+		_, err = io.Copy(io.Discard, email)
+	}
+	if err != nil {
+		return fmt.Errorf("read the email: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), bytes.NewReader(head))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "message/rfc822")
+	// A redirect would turn the POST into a GET, whose 200 means nothing.
+	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	_ = response.Body.Close() // only the status counts
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s responded with %s", target.Redacted(), response.Status)
+	}
+	return nil
+}

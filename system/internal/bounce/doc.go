@@ -1,0 +1,15 @@
+// Package bounce records the bounces and complaints of emails that went out over SMTP.
+//
+//	SES, SendGrid, Postmark, Mailgun ─┐                        ┌─▶ table provider_reports
+//	                                  ├─▶ report ─▶ [Service] ─┼─▶ suppression
+//	RFC 3464 and RFC 5965 emails ─────┘                        └─▶ event EmailBounced
+//
+// What it guarantees:
+//
+//   - A report counts only for the email whose reference it quotes, and suppresses only that
+//     email's recipient. A reference holds a keyed hash, so only those who saw the email know it.
+//   - Only a bad address and a complaint suppress. A delay and an automatic reply change nothing.
+//   - A request gets 2xx only when its reports are stored or will never count.
+//   - Repeats and any order are harmless, so the age of a signature is not checked.
+//   - No URL of a payload is fetched, and nothing of an unreadable one is logged.
+package bounce

@@ -1,0 +1,183 @@
+package bounce
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"mailproof/system/httpserver"
+	"mailproof/system/notify/logging"
+	"mailproof/system/notify/webhook"
+)
+
+const (
+	// emailPath takes raw emails from anybody, as the bounce address does.
+	emailPath = "/webhooks/email"
+
+	// maxBody holds SendGrid's largest batch, 768 KB. Of an email, only so much is read: the report
+	// and the original's headers stand before the original's attachments.
+	maxBody = 1 << 20
+	// maxEmail is the size up to which the rest of an email is discarded.
+	maxEmail = 32 << 20
+	// maxLargeBodies are in memory at once, each of more than [httpserver.MaxBody].
+	maxLargeBodies = 16
+	// outcomeTimeout is how long a request waits for workers that have not recorded their attempts yet.
+	outcomeTimeout = 2 * time.Second
+
+	// Unreadable is a result beside [webhook.Results].
+	Unreadable = "unreadable"
+)
+
+var (
+	errUnauthorized = errors.New("the password or signature is missing or wrong")
+	errTooLarge     = errors.New("the body is too large: the limit is 1 MiB, and 32 MiB for an email")
+	errBusy         = errors.New("too many large requests at once")
+)
+
+// source is one route.
+type source struct {
+	name     string
+	password string // for basic authentication; empty: none
+	// read returns errUnauthorized for a wrong signature. Its other errors are logged, so they must not quote the body.
+	read func(header http.Header, body []byte) ([]report, error)
+}
+
+// Routes adds the route for emails, and that of each configured provider.
+func (s *Service) Routes(mux *http.ServeMux, server *httpserver.Server) {
+	large := make(chan struct{}, maxLargeBodies)
+	route := func(src source) http.Handler { return handler{s, src, server, large} }
+	mux.Handle("POST /webhooks/email", route(source{name: "email", read: readEmail}))
+	if password := s.Settings.SESWebhookPassword; password != "" {
+		mux.Handle("POST /webhooks/ses", route(source{name: "ses", password: password, read: ses{s.Log}.read}))
+	}
+	if key := s.Settings.SendGridWebhookKey; key != "" {
+		mux.Handle("POST /webhooks/sendgrid", route(source{name: "sendgrid", read: sendGrid{sendGridKey(key)}.read}))
+	}
+	if password := s.Settings.PostmarkWebhookPassword; password != "" {
+		mux.Handle("POST /webhooks/postmark", route(source{name: "postmark", password: password, read: readPostmark}))
+	}
+	if key := s.Settings.MailgunWebhookKey; key != "" {
+		mux.Handle("POST /webhooks/mailgun", route(source{name: "mailgun", read: mailgun{key}.read}))
+	}
+}
+
+type handler struct {
+	service *Service
+	source  source
+	server  *httpserver.Server
+	large   chan struct{} // one element for each large body
+}
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h.source.password != "" && !hasPassword(r, h.source.password) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="webhooks"`) // SNS sends its password only after this
+		if r.Header.Get("Authorization") == "" {
+			http.Error(w, errUnauthorized.Error(), http.StatusUnauthorized)
+		} else {
+			h.refuse(w, http.StatusUnauthorized, errUnauthorized)
+		}
+		return
+	}
+	body, release, err := h.readBody(r)
+	defer release()
+	switch {
+	case errors.Is(err, errTooLarge):
+		h.refuse(w, http.StatusRequestEntityTooLarge, err)
+	case err != nil: // worth a repeat
+		h.refuse(w, http.StatusServiceUnavailable, err)
+	default:
+		// Public limits how many requests use the database. It would cut the body at 64 KB, so it gets none.
+		r = r.WithContext(r.Context())
+		r.Body = http.NoBody
+		h.server.Public(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.process(w, r, body) })).ServeHTTP(w, r)
+	}
+}
+
+func hasPassword(r *http.Request, password string) bool {
+	_, given, _ := r.BasicAuth()
+	got, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(password)) // of equal length
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
+}
+
+// readBody returns at most maxBody bytes. The caller calls release when it no longer needs them, also after an error.
+func (h handler) readBody(r *http.Request) (body []byte, release func(), err error) {
+	release = func() {}
+	limit := int64(maxBody)
+	if r.URL.Path == emailPath {
+		limit = maxEmail
+	}
+	if r.ContentLength > limit {
+		return nil, release, errTooLarge
+	}
+	var buffer bytes.Buffer
+	if _, err = io.CopyN(&buffer, r.Body, httpserver.MaxBody); err == nil {
+		select {
+		case h.large <- struct{}{}:
+			release = func() { <-h.large }
+		default:
+			return nil, release, errBusy
+		}
+		_, err = io.CopyN(&buffer, r.Body, maxBody-httpserver.MaxBody)
+	}
+	if err == nil {
+		if _, err = io.CopyN(io.Discard, r.Body, limit-maxBody+1); err == nil {
+			err = errTooLarge
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return buffer.Bytes(), release, err
+}
+
+func (h handler) process(w http.ResponseWriter, r *http.Request, body []byte) {
+	reports, err := h.source.read(r.Header, body)
+	if errors.Is(err, errUnauthorized) {
+		h.refuse(w, http.StatusUnauthorized, err)
+		return
+	}
+	if err != nil { // a repeat would not change it
+		h.count(slog.LevelWarn, Unreadable, "bounce report not readable", "error", err, "bytes", len(body))
+	}
+	status, waitUntil := http.StatusOK, time.Now().Add(outcomeTimeout)
+	for _, report := range reports {
+		if report.kind == (kind{}) {
+			h.count(slog.LevelDebug, webhook.Ignored, "event ignored: neither a bounce nor a complaint")
+			continue
+		}
+		key, res, err := h.service.record(r.Context(), report, waitUntil)
+		attrs := []any{logging.DedupeKey, key, "type", report.kind.label}
+		switch res {
+		case webhook.Failing:
+			h.count(slog.LevelWarn, res, "bounce report not recorded, its sender must repeat it", append(attrs, "error", err)...)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		case webhook.NotYet:
+			h.count(slog.LevelInfo, res, "bounce report comes before the attempt has ended", attrs...)
+			status = http.StatusServiceUnavailable
+		case webhook.Ignored:
+			h.count(slog.LevelInfo, res, "bounce report ignored: it quotes no reference of this service", attrs[2:]...)
+		case webhook.Against:
+			h.count(slog.LevelWarn, res, "bounce report is about an email that ended unsent", attrs...)
+		default:
+			h.count(slog.LevelInfo, res, "bounce report recorded", attrs...)
+		}
+	}
+	w.WriteHeader(status)
+}
+
+func (h handler) refuse(w http.ResponseWriter, status int, err error) {
+	h.count(slog.LevelWarn, webhook.Refused, "webhook refused", "error", err)
+	http.Error(w, err.Error(), status)
+}
+
+func (h handler) count(level slog.Level, res webhook.Result, text string, attrs ...any) {
+	h.service.Count.Webhook(string(res))
+	h.service.Log.Log(context.Background(), level, text, append(attrs, "source", h.source.name, "result", string(res))...)
+}

@@ -1,0 +1,145 @@
+package bounce
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"mailproof/system/delivery"
+	"mailproof/system/notify/logging"
+	"mailproof/system/notify/webhook"
+	"mailproof/system/retry"
+)
+
+// Service puts references into emails, and records the reports that quote them.
+type Service struct {
+	Settings Settings
+	DB       *pgxpool.Pool
+	Store    *delivery.Store
+	Count    webhook.Counter
+	Log      *slog.Logger
+	Timeout  time.Duration // of the statements of one report
+
+	secret atomic.Pointer[secret]
+}
+
+// sqlWriteReport returns no row for a repeat. A hard bounce replaces a soft one, which another copy of the
+// email may have had, and then returns false.
+const sqlWriteReport = `-- write_bounce
+INSERT INTO provider_reports AS r (notification_id, event, provider_id, reason) VALUES ($1, $2, $3, $4)
+ON CONFLICT (notification_id, event) DO UPDATE SET provider_id = EXCLUDED.provider_id, reason = EXCLUDED.reason
+WHERE starts_with(r.reason, 'soft bounce') AND starts_with(EXCLUDED.reason, 'hard bounce')
+RETURNING r.told_at = statement_timestamp()`
+
+const (
+	maxProviderID = 500  // bytes
+	maxReason     = 1000 // bytes
+	// noClaim is the token of no worker.
+	noClaim = 0
+)
+
+// record applies one report, and returns the key of its email. A report may overtake the outcome
+// of its attempt: it then waits for that until waitUntil.
+func (s *Service) record(ctx context.Context, r report, waitUntil time.Time) (key string, res webhook.Result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout+max(0, time.Until(waitUntil)))
+	defer cancel()
+	if err := s.Load(ctx); err != nil {
+		return "", webhook.Failing, err
+	}
+	ref, ok := s.secret.Load().find(r.refs)
+	if !ok {
+		return "", webhook.Ignored, nil
+	}
+	r.providerID = logging.Plain(cmp.Or(r.providerID, ref.text), maxProviderID)
+	row, err := s.Store.ByKey(ctx, ref.key)
+	keyWasReused := row.Recipient != "" && s.secret.Load().tag(row.Recipient) != ref.tag
+	switch {
+	case errors.Is(err, delivery.ErrNoRow), err == nil && (keyWasReused || row.Token == 0):
+		res, err = s.recordWithoutRow(ctx, r, ref, keyWasReused)
+	case err == nil:
+		res, err = s.recordForRow(ctx, r, row, waitUntil)
+	}
+	if err != nil {
+		res = webhook.Failing
+	}
+	return ref.key, res, err
+}
+
+// recordWithoutRow suppresses the recipient of an email whose row is gone, as a complaint may come after weeks.
+func (s *Service) recordWithoutRow(ctx context.Context, r report, ref reference, keyWasReused bool) (webhook.Result, error) {
+	var err error
+	switch {
+	case r.kind.suppress == "":
+	case s.secret.Load().tag(r.recipient) == ref.tag:
+		_, err = s.Store.Suppress(ctx, r.kind.suppress, r.recipient)
+	case !keyWasReused: // a campaign's key names its recipient
+		err = s.Store.SuppressRecipient(ctx, r.kind.suppress, ref.key, "")
+	}
+	return webhook.Known, err
+}
+
+func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, waitUntil time.Time) (webhook.Result, error) {
+	if err := s.write(ctx, r, row); err != nil {
+		return "", err
+	}
+	res := webhook.Known
+	if row.Status != delivery.Sent { // the report proves that a server accepted the email
+		out, err := s.Store.Accepted(ctx, row.ID, noClaim, r.providerID)
+		if err != nil {
+			return "", err
+		}
+		if row = out.Row; out.Applied {
+			res = webhook.Found
+		}
+	}
+	switch {
+	case row.Status != delivery.Sent && row.Status != delivery.Sending:
+		return webhook.Against, nil
+	case r.kind == complaint: // it arrived
+		return res, nil
+	}
+	for row.Status == delivery.Sending {
+		if time.Now().After(waitUntil) {
+			return webhook.NotYet, nil
+		}
+		err := retry.Sleep(ctx, 50*time.Millisecond)
+		if err == nil {
+			row, err = s.Store.Get(ctx, row.ID)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return webhook.Bounced, s.Store.Bounced(ctx, row.DedupeKey)
+}
+
+// write stores the report and its suppression together, so that a repeat does not bring back
+// a suppression that an operator has lifted.
+func (s *Service) write(ctx context.Context, r report, row delivery.Row) error {
+	reason := r.kind.label
+	if erased := row.Recipient == ""; r.detail != "" && !erased {
+		reason += ": " + logging.Mask(strings.Join(strings.Fields(logging.Plain(r.detail, maxReason)), " "))
+	}
+	var first bool
+	err := pgx.BeginFunc(ctx, s.DB, func(tx pgx.Tx) error {
+		err := tx.QueryRow(ctx, sqlWriteReport, row.ID, r.kind.event, r.providerID, reason).Scan(&first)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil
+		}
+		if err != nil || r.kind.suppress == "" {
+			return err
+		}
+		return s.Store.On(tx).SuppressRecipient(ctx, r.kind.suppress, row.DedupeKey, "")
+	})
+	if err == nil && first {
+		s.Count.ProviderReport(row.Type.Lane(), r.kind.event)
+	}
+	return err
+}

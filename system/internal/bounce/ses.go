@@ -1,0 +1,107 @@
+package bounce
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"mailproof/system/notify/logging"
+)
+
+// ses reads the notifications and published events of Amazon SES, in SNS's envelope or raw:
+// https://docs.aws.amazon.com/ses/latest/dg/notification-contents.html
+type ses struct{ log *slog.Logger }
+
+type sesRecipient struct{ EmailAddress, Action, Status, DiagnosticCode string }
+
+type sesEvent struct {
+	NotificationType, EventType string
+
+	Mail struct {
+		MessageID   string
+		Destination []string
+		Headers     []struct{ Name, Value string }
+	}
+	Bounce struct {
+		BounceType, BounceSubType string
+		BouncedRecipients         []sesRecipient
+	}
+	Complaint struct{ ComplaintFeedbackType, ComplaintSubType string }
+	Reject    struct{ Reason string }
+}
+
+var errNoHeaders = errors.New(`the notification has no headers: turn on "Include original email headers" in SES`)
+
+func (s ses) read(_ http.Header, body []byte) ([]report, error) {
+	var envelope struct{ Type, Message, SubscribeURL, TopicArn string }
+	if err := decode(body, &envelope); err != nil {
+		return nil, err
+	}
+	switch envelope.Type {
+	case "": // raw message delivery
+	case "Notification":
+		body = []byte(envelope.Message)
+	case "SubscriptionConfirmation":
+		s.log.Warn("SNS asks to confirm a subscription: check the topic, then open the URL",
+			"topic", logging.Plain(envelope.TopicArn, 500), "subscribe_url", logging.Plain(envelope.SubscribeURL, 2000))
+		fallthrough
+	default:
+		return []report{{}}, nil
+	}
+	var e sesEvent
+	if err := decode(body, &e); err != nil {
+		return nil, err
+	}
+	r := e.report()
+	if r.kind != (kind{}) && len(e.Mail.Headers) == 0 {
+		return nil, errNoHeaders
+	}
+	return []report{r}, nil
+}
+
+func (e sesEvent) report() report {
+	r := report{providerID: e.Mail.MessageID, recipient: first(e.Mail.Destination)}
+	for _, h := range e.Mail.Headers {
+		if strings.EqualFold(h.Name, refHeader) || strings.EqualFold(h.Name, "Message-ID") {
+			r.refs = append(r.refs, h.Value)
+		}
+	}
+	switch cmp.Or(e.NotificationType, e.EventType) {
+	case "Bounce":
+		to := first(e.Bounce.BouncedRecipients)
+		r.kind, r.detail = e.bounceKind(to), join(e.Bounce.BounceType, e.Bounce.BounceSubType, to.DiagnosticCode)
+	case "Complaint":
+		r.kind, r.detail = feedbackKind(e.Complaint.ComplaintFeedbackType), join(e.Complaint.ComplaintFeedbackType, e.Complaint.ComplaintSubType)
+		if strings.Contains(e.Complaint.ComplaintSubType, "Suppress") {
+			r.kind = blocklisted
+		}
+	case "Reject":
+		r.kind, r.detail = dropped, e.Reject.Reason
+	}
+	return r
+}
+
+func (e sesEvent) bounceKind(to sesRecipient) kind {
+	permanent := e.Bounce.BounceType == "Permanent"
+	quotesServer := to.Status != "" || to.DiagnosticCode != ""
+	switch subType := e.Bounce.BounceSubType; {
+	case strings.Contains(subType, "Suppress"):
+		return blocklisted
+	case subType == "UnsubscribedRecipient":
+		return dropped
+	case to.Action == "delayed":
+		return kind{}
+	case !permanent && subType == "General" && !quotesServer: // how SES reports an out-of-office reply
+		return kind{}
+	}
+	return bounceKind(to.Status, to.DiagnosticCode, to.EmailAddress, permanent)
+}
+
+func first[T any](list []T) (value T) {
+	if len(list) > 0 {
+		value = list[0]
+	}
+	return value
+}
