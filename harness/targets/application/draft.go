@@ -31,7 +31,11 @@ type draft struct {
 	values   map[string]string   // of settings, from files such as .env; never copied: they may be secret
 	packages string              // the text of the files that list its libraries
 
+	assigned  map[string]string // name → a source file that assigns it
+	variables map[string]bool   // the names that may come from the environment
+
 	env       map[string]string // variable → its value in the file
+	guesses   string            // lines for env, as comments
 	providers []string          // whose SDKs or host names it has
 	services  []string
 	doubts    []string // for the author
@@ -51,6 +55,7 @@ const (
 // look reads the application's files, and draws the conclusions.
 func (d *draft) look(dir string) error {
 	d.files, d.lines, d.values, d.env = os.DirFS(dir), map[string][]string{}, map[string]string{}, map[string]string{}
+	d.assigned, d.variables = map[string]string{}, map[string]bool{}
 	if _, err := os.ReadDir(dir); err != nil {
 		return fmt.Errorf("look at %s: %w", dir, err)
 	}
@@ -72,6 +77,7 @@ func (d *draft) look(dir string) error {
 	d.findProviders()
 	d.findProcesses()
 	d.findServices()
+	d.takeOutConstants()
 	return nil
 }
 
@@ -126,7 +132,11 @@ func (d *draft) note(file, text string) {
 		if !strings.Contains(line, "_") && !strings.Contains(line, "PORT") {
 			continue
 		}
-		for _, name := range settingName.FindAllString(line, -1) {
+		names := settingName.FindAllString(line, -1)
+		if len(names) > 0 {
+			d.noteUse(file, line, names)
+		}
+		for _, name := range names {
 			if len(d.lines[name]) < mostLines {
 				d.lines[name] = append(d.lines[name], line)
 			}

@@ -122,17 +122,26 @@ var (
 	adapter     = regexp.MustCompile(`(?m)^\s*(?:adapter: *|provider *= *")(\w+)`)
 )
 
-// schemeOf returns the first scheme of a service in what is said about a setting, and the service.
-func (d *draft) schemeOf(name string) (whole, kind string) {
-	for _, found := range scheme.FindAllStringSubmatch(d.said(name), -1) {
-		if kind := kindOf(found[2] + found[5]); kind != "" {
-			return found[1] + found[2] + found[3], kind
+// bareScheme is one that code compares with. It says what the application knows, not what it uses.
+var bareScheme = regexp.MustCompile(`[\w+:]+://["']`)
+
+// schemesOf returns the services whose schemes stand beside a setting, each with its first scheme.
+func (d *draft) schemesOf(name string) map[string]string {
+	schemes := map[string]string{}
+	for _, text := range []string{bareScheme.ReplaceAllString(d.said(name), ""), d.said(name)} {
+		for _, found := range scheme.FindAllStringSubmatch(text, -1) {
+			if kind := kindOf(found[2] + found[5]); kind != "" && schemes[kind] == "" {
+				schemes[kind] = found[1] + found[2] + found[3]
+			}
+		}
+		if len(schemes) > 0 {
+			return schemes
 		}
 	}
 	if strings.Contains(d.said(name), "@tcp(") {
-		return "tcp", MySQL
+		schemes[MySQL] = "tcp"
 	}
-	return "", ""
+	return schemes
 }
 
 // images lists the services in the compose file.
@@ -161,12 +170,12 @@ func (d *draft) database() []string {
 		}
 	}
 	for _, name := range d.names() {
-		switch _, kind := d.schemeOf(name); {
+		switch kinds := slices.Collect(maps.Keys(d.schemesOf(name))); {
 		case otherUse.MatchString(name):
 		case urlSetting.MatchString(name) && d.values[name] != "":
-			inValues = append(inValues, kind)
+			inValues = append(inValues, kinds...)
 		case urlSetting.MatchString(name):
-			inCode = append(inCode, kind)
+			inCode = append(inCode, kinds...)
 		case strings.HasSuffix(name, "_PORT"):
 			inCode = append(inCode, map[string]string{"5432": Postgres, "3306": MySQL}[d.values[name]])
 		}
@@ -241,9 +250,20 @@ func (d *draft) findServices() {
 
 // serviceURL sets a variable that holds the URL of a service. Its own scheme says more than its name.
 func (d *draft) serviceURL(name, database string) {
-	whole, kind := d.schemeOf(name)
-	parts := urlSetting.FindStringSubmatch(name)
-	if parts == nil && (d.values[name] == "" || kind == "") {
+	schemes, parts := d.schemesOf(name), urlSetting.FindStringSubmatch(name)
+	if parts == nil && (d.values[name] == "" || len(schemes) == 0) {
+		return
+	}
+	kind := ""
+	switch kinds := slices.Sorted(maps.Keys(schemes)); {
+	case len(kinds) == 1:
+		kind = kinds[0]
+	case schemes[database] != "":
+		kind = database
+	case schemes[Redis]+schemes[RabbitMQ] != "":
+		d.doubts = append(d.doubts, fmt.Sprintf("%s can lead to %s. Add the one that you use to services, and its URL to env.", name, strings.Join(kinds, " or ")))
+		return
+	case len(kinds) > 1:
 		return
 	}
 	if kind == "" {
@@ -259,7 +279,7 @@ func (d *draft) serviceURL(name, database string) {
 	case kind == Redis || kind == RabbitMQ:
 		d.set(name, "$"+given[kind][0])
 	case (kind == Postgres || kind == MySQL) && (kind == database || d.values[name] != ""):
-		d.set(name, databaseURL(kind, whole))
+		d.set(name, databaseURL(kind, schemes[kind]))
 	default:
 		return
 	}

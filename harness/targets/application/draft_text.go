@@ -1,7 +1,6 @@
 package application
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -28,7 +27,7 @@ func (d *draft) text() string {
 	for _, doubt := range d.doubts {
 		p("\n# %s\n", doubt)
 	}
-	p("\n# How the application finds its mail server and its services.\nenv:\n%s", d.variables(d.env, false))
+	p("\n# How the application finds its mail server and its services.\nenv:\n%s", d.envLines(d.env, false))
 	slices.Sort(d.services)
 	p("\n# Started by mailproof, new and empty for each fault: %s.\nservices: [%s]\n", strings.Join(services, ", "), strings.Join(d.services, ", "))
 	p("\n# Runs once before the processes start.\n")
@@ -47,6 +46,9 @@ func (d *draft) text() string {
 		default:
 			p("  %s: %q\n", name, run)
 		}
+	}
+	if run := d.nodeProgram(); run != "" && len(d.processes) == 0 {
+		p("  # web: {run: %s, ready: \"http://127.0.0.1:$PORT/\"}   # a guess: package.json names no server\n", run)
 	}
 	if len(d.processes) == 0 || len(d.processes) == 1 && d.serves != "" {
 		p("  # worker: ./worker   # add each other process that sends emails\n")
@@ -103,11 +105,11 @@ order:
 # idempotent: yes    # the same $N twice is one order, as with a webhook that is delivered again
 # returning: yes     # a customer who orders again, with a new $N, must get the emails again
 # within: 60s    # how long an email may take after a fault has ended
-`, d.composeFile(), d.variables(env, true))
+`, d.composeFile(), d.envLines(env, true))
 }
 
-// variables are the lines below env.
-func (d *draft) variables(env map[string]string, composed bool) string {
+// envLines are the lines below env.
+func (d *draft) envLines(env map[string]string, composed bool) string {
 	var lines, always string
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		if env[name] == "$"+name {
@@ -120,8 +122,9 @@ func (d *draft) variables(env map[string]string, composed bool) string {
 		always += "  # RESEND_BASE_URL, RESEND_API_URL and RESEND_API_KEY are always set.\n"
 	}
 	always += d.aboutProviders(composed)
-	if !strings.Contains(lines, "$SMTP") {
-		always = cmp.Or(always, "  # MAIL_SERVER: $SMTP_HOST:$SMTP_PORT   # no setting of a mail server was found: use the names that your application reads\n")
+	services := d.services
+	if composed {
+		services = nil // the compose file connects them
 	}
-	return always + lines
+	return always + d.unreached(services) + d.guesses + lines
 }

@@ -70,7 +70,7 @@ func TestDraftFindsSettingsServicesAndProcesses(t *testing.T) {
 	require.ErrorContains(t, err, "workload is missing", "only the application's author knows it")
 	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST", "EMAIL_PORT": "$SMTP_PORT", "DATABASE_URL": "$POSTGRES_URL"}, f.Env)
+	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST", "DATABASE_URL": "$POSTGRES_URL"}, f.Env)
 	require.Equal(t, []string{Postgres, Redis}, f.Services)
 	require.Regexp(t, "^python3? manage.py migrate$", f.Prepare)
 	require.Equal(t, "celery worker", f.Processes["worker"].Run)

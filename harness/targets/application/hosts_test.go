@@ -81,5 +81,5 @@ func TestDraftKnowsTheProviders(t *testing.T) {
 	require.Contains(t, text, "TWILIO_ACCOUNT_SID: AC0")
 	require.Contains(t, text, "TWILIO_AUTH_TOKEN: dummy")
 	require.NotContains(t, text, "POSTMARK_TOKEN")
-	require.NotContains(t, text, "MAIL_SERVER")
+	require.Contains(t, text, "no setting of a mail server was found")
 }

@@ -1,0 +1,76 @@
+//go:build linux
+
+package application
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func draftOf(t *testing.T, files texts) (string, File) {
+	t.Helper()
+	text, err := Draft(folderWith(t, t.TempDir(), files), false)
+	require.NoError(t, err)
+	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+	require.NoError(t, err, text)
+	return text, f
+}
+
+const noMailSetting = "no setting of a mail server was found"
+
+func TestDraftGivesAConstantACommentAndNoValue(t *testing.T) {
+	for file, code := range (texts{
+		"settings.py": "EMAIL_HOST = config.get('mail', 'host')\nSMTP(settings.EMAIL_HOST, getattr(settings, 'EMAIL_HOST'))",
+		"app.py":      "app.config['EMAIL_HOST'] = 'localhost'\nprint(app.config['EMAIL_HOST'])",
+		"mail.ts":     "export const EMAIL_HOST: string = settings.mail.host;",
+		"Mail.java":   `private static final String EMAIL_HOST = "localhost";`,
+		"mail.go":     `const EMAIL_HOST string = "localhost"`,
+	}) {
+		text, f := draftOf(t, texts{file: code})
+		require.Empty(t, f.Env, file)
+		require.Contains(t, text, "# EMAIL_HOST: $SMTP_HOST   # a constant in \""+file, file)
+		require.Contains(t, text, noMailSetting, file)
+	}
+}
+
+func TestDraftSetsAConstantThatComesFromTheEnvironment(t *testing.T) {
+	for _, files := range []texts{
+		{"settings.py": "EMAIL_HOST = env(\n    'EMAIL_HOST',\n)"},
+		{"settings.py": "EMAIL_HOST = config('EMAIL_HOST')"},
+		{"settings.py": "class Settings(BaseSettings):\n    EMAIL_HOST: str = 'localhost'"},
+		{"settings.py": "EMAIL_HOST = 'localhost'\nglobals().update(os.environ)", ".env.example": "EMAIL_HOST=\n"},
+		{"mail.js": "const EMAIL_HOST = process.env.EMAIL_HOST"},
+		{"mail.js": "const {\n  EMAIL_HOST = 'localhost',\n} = process.env"},
+		{"mail.js": "const { EMAIL_HOST } = process.env"},
+		{"settings.py": "MAIL_SERVER = os.environ['EMAIL_HOST']"},
+	} {
+		text, f := draftOf(t, files)
+		require.Equal(t, texts{"EMAIL_HOST": "$SMTP_HOST"}, f.Env, files)
+		require.NotContains(t, text, "a constant", files)
+		require.NotContains(t, text, noMailSetting, files)
+	}
+}
+
+func TestDraftChoosesNoneOfTwoBrokers(t *testing.T) {
+	const compares = "if CELERY_BROKER_URL.startswith('amqp://'):\nelif CELERY_BROKER_URL.startswith('redis://'):\n"
+	text, f := draftOf(t, texts{"settings.py": compares + "CELERY_BROKER_URL = os.getenv('CELERY_BROKER_URL')"})
+	require.Empty(t, f.Env)
+	require.Empty(t, f.Services)
+	require.Contains(t, text, "# CELERY_BROKER_URL can lead to rabbitmq or redis.")
+
+	_, f = draftOf(t, texts{"settings.py": compares + "CELERY_BROKER_URL = os.getenv('CELERY_BROKER_URL', 'redis://cache/1')"})
+	require.Equal(t, texts{"CELERY_BROKER_URL": "$REDIS_URL"}, f.Env, "the default decides")
+}
+
+func TestDraftSaysWhatItDidNotFind(t *testing.T) {
+	text, f := draftOf(t, texts{
+		"package.json": `{"dependencies": {"mailgun.js": "*", "mysql2": "*", "nodemailer": "*"}}`,
+		"index.js":     "listen(process.env.MAIL_PORT)",
+	})
+	require.Empty(t, f.Processes)
+	require.Contains(t, text, "# web: {run: node index.js, ")
+	require.Contains(t, text, noMailSetting)
+	require.Contains(t, text, "# No setting for mysql was found.")
+}
