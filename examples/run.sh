@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 seeds=("${@:-1}")
-export FAULTS
+export FAULTS MAILPROOF_SNAPSHOTS=off
 FAULTS=$(go run ./reports/enginetable --faults)
 for seed in "${seeds[@]}"; do
 	out=runs/engines/$seed

@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asMailproof) != "" {
 		os.Exit(run(append([]string{"mailproof"}, os.Args[1:]...)))
 	}
+	_ = os.Setenv(snapshotsVariable, "off") // a test that wants a cache names its own
 	m.Run()
 }
 

@@ -25,7 +25,7 @@ import (
 
 // misplacedFlag returns an error for a flag that belongs to the other kind of search.
 func misplacedFlag(cmd *cobra.Command, file bool) error {
-	names, why := []string{"network", "jobs", "within"}, "needs the file of an application: mailproof search mailproof.yaml"
+	names, why := []string{"network", "jobs", "within", "discard-snapshot"}, "needs the file of an application: mailproof search mailproof.yaml"
 	if file {
 		names, why = []string{"target", "coverage", "overlay", "env", "verbose"}, "is for the notification system, not for the file of an application"
 	}

@@ -26,6 +26,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/snapshot"
 	"mailproof/reports"
 )
 
@@ -39,6 +40,7 @@ type testFlags struct {
 	out     string
 	within  time.Duration
 	jobs    int
+	discard bool
 }
 
 func testCommand(binary string) *cobra.Command {
@@ -110,6 +112,7 @@ func (f *testFlags) runFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.network, "network", "none", "none, or host: the application can reach everything that this machine can")
 	flags.IntVar(&f.jobs, "jobs", 0, "most runs at the same time (default: as many as memory and CPU allow)")
 	flags.DurationVar(&f.within, "within", 0, "how long a missing email is awaited, such as 10m (default: within of the file)")
+	flags.BoolVar(&f.discard, "discard-snapshot", false, "run prepare, even if an earlier test has kept a snapshot of its result")
 }
 
 // check finds the mistakes of the command line.
@@ -195,7 +198,34 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 		}
 		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 	}
-	return apptest.Config{File: file, Seed: f.seed, Only: f.chosen(file), Step: f.step, Within: f.within, Again: again}, err
+	c := apptest.Config{File: file, Seed: f.seed, Only: f.chosen(file), Step: f.step, Within: f.within, Again: again}
+	return apptest.WithCache(c, f.cache(file, path)), err
+}
+
+// snapshotsVariable names the folder that keeps snapshots between tests, or is "off".
+const snapshotsVariable = "MAILPROOF_SNAPSHOTS"
+
+// cache is where the test of a file keeps its snapshot.
+func (f testFlags) cache(file application.File, path string) snapshot.Cache {
+	dir := os.Getenv(snapshotsVariable)
+	if base, err := os.UserCacheDir(); dir == "" && err == nil {
+		dir = filepath.Join(base, "mailproof", "snapshots")
+	}
+	absolute, err := filepath.Abs(dir)
+	if dir == "" || dir == "off" || err != nil {
+		return snapshot.Cache{}
+	}
+	name := filepath.Base(path)
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		name = "mailproof.yaml"
+	}
+	c := snapshot.Cache{Dir: absolute, File: filepath.Join(file.Dir, name), Own: []string{filepath.Join(file.Dir, baseline.Name)}, Discard: f.discard}
+	for _, output := range []string{"/proc/self/fd/1", "/proc/self/fd/2"} {
+		if target, err := filepath.EvalSymlinks(output); err == nil {
+			c.Own = append(c.Own, target)
+		}
+	}
+	return c
 }
 
 // serve is the life of a job that the test has started with the same command line.

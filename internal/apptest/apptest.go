@@ -35,6 +35,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/snapshot"
 	"mailproof/reports"
 )
 
@@ -69,6 +70,14 @@ type Config struct {
 	Done     func(reports.ApplicationFault)
 	// Again is the command that runs one fault again.
 	Again func(fault string) string
+
+	cache snapshot.Cache // see [WithCache]
+}
+
+// WithCache returns a Config whose test keeps the snapshot of prepare for the next one.
+func WithCache(c Config, cache snapshot.Cache) Config {
+	c.cache = cache
+	return c
 }
 
 // ErrNotTestable is returned if the runs without a fault do not show what to expect.

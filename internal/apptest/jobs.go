@@ -33,7 +33,7 @@ type Jobs struct {
 func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
 
 func inProcess(c Config) *schedule {
-	t := &schedule{Config: c, missed: map[string]int{}, Jobs: Jobs{Most: 1, Say: func(string) {}}}
+	t := &schedule{Config: c, missed: map[string]int{}, Jobs: Jobs{Most: 1, Say: c.Progress}}
 	t.newRunner = func(services string, _ bool) (runner, error) {
 		return &localRunner{config: c, services: services}, nil
 	}
@@ -68,6 +68,7 @@ type schedule struct {
 	alone   map[string]string // why a fault was repeated
 	missed  map[string]int    // emails that had not arrived in its first run
 	most    int               // runs at the same time
+	said    sync.Map          // the notices
 }
 
 // tick is the time between two readings of the load, and so between the beginnings of two runs.
@@ -155,15 +156,15 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 	used.read()
 	cpu, began := used.cpu, time.Now()
 	go func() {
-		done <- s.first.do(ctx, task{}, func(text string) {
+		done <- s.first.do(ctx, task{Snapshots: snapshot.Store{Cache: s.cache}}, func(text string) {
 			if text == servicesStarted {
 				open()
 			}
-			s.Progress(text)
+			s.report(text, s.Progress)
 		})
 	}()
 	var ticks <-chan time.Time
-	if measure || s.load != nil && s.File.Prepare != "" {
+	if measure {
 		ticks = time.Tick(tick)
 	}
 	separate := append(application.TemporaryFolders(), realPath(s.File.Dir), realPath(s.Dir))
@@ -178,21 +179,18 @@ func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err er
 			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
 			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2
-			s.useCopies(o.Snapshots, needed.shared)
+			s.copies = o.Snapshots
 			return needed, o.err
 		}
 	}
 }
 
-// useCopies says how the faults begin. shared is a file that runs change, and that no copy has.
-func (s *schedule) useCopies(store snapshot.Store, shared string) {
-	if store.Prepared != nil && shared != "" {
-		store.Prepared, store.WhyNot = nil, "the application changes "+shared
-	}
-	if s.copies = store; store.Prepared != nil {
-		s.Say("each fault starts from a copy of what prepare made (prepare-each-run: yes turns that off)")
-	} else if store.WhyNot != "" {
-		s.Say("prepare runs for each fault: " + store.WhyNot)
+// report passes the progress of a run on, or says a notice, each only once.
+func (s *schedule) report(text string, progress func(string)) {
+	if sentence, ok := strings.CutPrefix(text, notice); !ok {
+		progress(text)
+	} else if _, said := s.said.LoadOrStore(sentence, true); !said {
+		s.Say(sentence)
 	}
 }
 
@@ -241,7 +239,7 @@ func (s *schedule) runAlone(ctx context.Context, f Fault) error {
 		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, why))
 	}
 	s.Begin(f.Name, f.Text)
-	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned, Snapshots: s.copies}, s.Progress)
+	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned, Snapshots: s.copies}, func(text string) { s.report(text, s.Progress) })
 	if n := s.missed[f.Name]; o.err == nil && n > o.Record.MissedBefore {
 		o.Record.MissedBefore = n
 		o.err = record.Save(filepath.Join(s.Dir, f.Name, record.RecordFile), o.Record)

@@ -26,7 +26,7 @@ type runner interface {
 type task struct {
 	Fault     string // "" for none
 	Learned   Learned
-	Snapshots snapshot.Store // of the runs without a fault
+	Snapshots snapshot.Store // of the runs without a fault, which get only its Cache
 	// Schedule is nil for a fault of the catalogue. Otherwise Fault names the folder of the run.
 	Schedule *Schedule
 }
@@ -51,28 +51,36 @@ type remoteError struct {
 func (e remoteError) Error() string        { return e.text }
 func (e remoteError) Is(target error) bool { return e.notTestable && target == ErrNotTestable }
 
-// servicesStarted is the progress at which a runner begins its first task.
-const servicesStarted = "services have started"
+// Progress that means more than it shows.
+const (
+	servicesStarted = "services have started" // a runner begins its first task
+	runBegins       = "a run begins"          // without a fault
+	notice          = "notice: "              // is the prefix of a sentence that stays on the screen
+)
 
 // localRunner works in this process.
 type localRunner struct {
 	config   Config
 	services string // folder of their logs
 	machine  *application.Machine
+	progress func(string) // of the current task
+	beside   bool         // other runners work at the same time
 }
 
 func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o outcome) {
 	c := r.config
-	c.Progress = progress
+	c.Progress, r.progress = progress, progress
 	if r.machine == nil {
-		r.machine, o.err = application.Open(ctx, c.File, filepath.Join(c.Dir, r.services), func(service, state string) { progress(service + " " + state) })
+		r.machine, o.err = application.Open(ctx, c.File, filepath.Join(c.Dir, r.services), func(service, state string) { r.progress(service + " " + state) })
 		if o.err != nil {
 			r.machine = nil
 			return o
 		}
 		progress(servicesStarted)
 	}
+	say := func(text string) { progress(notice + text) }
 	if t.Fault == "" {
+		r.machine.Snapshots.Cache, r.machine.Snapshots.Say = t.Snapshots.Cache, say
 		o.Learned, o.err = Learn(ctx, c, r.machine)
 		o.Snapshots = r.machine.Snapshots
 		return o
@@ -87,11 +95,13 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 		}
 		f = chosen[0]
 	}
-	r.machine.Snapshots = t.Snapshots
+	store := &r.machine.Snapshots
+	*store, store.Say = t.Snapshots, say
 	o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
-	if t.Snapshots.Prepared != nil && ctx.Err() == nil && o.neverWorked() {
-		progress("runs again, with prepare")
-		r.machine.Snapshots.Prepared = nil
+	repeatedAlone := r.beside && o.err != nil
+	if store.Prepared != nil && !store.Insisted && !repeatedAlone && ctx.Err() == nil && o.neverWorked() {
+		say(t.Fault + " runs again, with prepare: nothing worked in a run from its snapshot")
+		store.Prepared = nil
 		o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
 	}
 	return o
@@ -256,7 +266,7 @@ func enterJob(configure func(dir string, seed uint64) (Config, error)) (*localRu
 	if settings.Beside {
 		err = application.OwnTemporaryFoldersWith(settings.Copies, c.File.Dir, c.Dir)
 	}
-	return &localRunner{config: c, services: settings.Services}, err
+	return &localRunner{config: c, services: settings.Services, beside: settings.Beside}, err
 }
 
 // distinct passes on each text that differs from the one before. Calls may overlap.

@@ -17,13 +17,16 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/snapshot"
 )
 
 // Learn runs the application twice without a fault, and saves what it has learned in c.Dir.
 func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
 	s := &study{Config: c, machine: m}
 	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
+	m.Snapshots.Since = time.Now()
 	err := s.study(ctx)
+	m.Snapshots.Since = time.Time{}
 	if err == nil {
 		err = cmp.Or(judge.Unclear(s.Learned), judge.Unopenable(s.Learned))
 	}
@@ -31,10 +34,21 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 		return Learned{}, err
 	}
 	if err != nil {
-		return Learned{}, fmt.Errorf("%w: %w", ErrNotTestable, err)
+		return Learned{}, fmt.Errorf("%w: %w%s", ErrNotTestable, err, snapshotHint(m.Snapshots))
 	}
 	s.Servers, s.Baseline, s.OnlyStep = m.Servers(), c.Baseline, c.Step
 	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
+}
+
+// snapshotHint ends the error of an application that may fail because of its snapshot.
+func snapshotHint(store snapshot.Store) string {
+	switch {
+	case store.Reused && store.Prepared != nil:
+		return "\nprepare was not run. If its snapshot is stale, add --discard-snapshot"
+	case store.Prepared != nil:
+		return "\nThe databases were restarted after prepare, for its snapshot. If that is the cause, set prepare-each-run: yes"
+	}
+	return ""
 }
 
 // study is learning in progress.
@@ -45,7 +59,6 @@ type study struct {
 }
 
 func (s *study) study(ctx context.Context) error {
-	began := time.Now()
 	first, err := s.first(ctx)
 	if err != nil {
 		return err
@@ -55,7 +68,7 @@ func (s *study) study(ctx context.Context) error {
 	if m.CountMissing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
 		return nil // a second run would only wait as long again
 	}
-	second, err := s.second(ctx, began)
+	second, err := s.second(ctx)
 	if err != nil {
 		return err
 	}
@@ -88,26 +101,70 @@ func (s *study) first(ctx context.Context) (*facts.Record, error) {
 	if s.Plain.String() != s.Config.File.Plain.String() {
 		s.Notes = append(s.Notes, s.Plain.String())
 	}
-	if err == nil || !s.Clock || errors.Is(err, application.ErrHarness) || ctx.Err() != nil {
+	// Only the processes and the command open get libfaketime.
+	hasClock := s.Clock && (s.Settings.Processes || s.Settings.Open)
+	if err == nil || !hasClock || errors.Is(err, application.ErrHarness) || errors.Is(err, snapshot.ErrPrepare) || ctx.Err() != nil {
 		return r, err
 	}
-	s.Config.Progress("runs again, without libfaketime")
-	s.Clock = false
-	s.Notes = append(s.Notes, "The application did not work with libfaketime, so its clock is not moved.")
-	return s.run(ctx, 1)
+	return s.testClock(ctx, err)
 }
 
-// second makes the second run, and saves what prepare makes. Only now does that show what it resets of a run before.
-func (s *study) second(ctx context.Context, began time.Time) (*facts.Record, error) {
-	store := &s.machine.Snapshots
-	store.Since = began
-	r, err := s.run(ctx, 2)
-	store.Since = time.Time{}
-	if err != nil && store.Prepared != nil && ctx.Err() == nil {
-		store.Prepared, store.WhyNot = nil, "the application failed after its databases were restarted for the copy"
-		return s.run(ctx, 2)
+// testClock finds out whether libfaketime made the first run fail: only if the application works without it, and then
+// fails with it again.
+func (s *study) testClock(ctx context.Context, failure error) (*facts.Record, error) {
+	s.Config.Progress(notice + "the first run failed, and is repeated without libfaketime: " + firstLine(failure))
+	s.Clock = false
+	without, err := s.run(ctx, 1)
+	if err != nil {
+		if firstLine(err) != firstLine(failure) && !errors.Is(failure, errClash) {
+			err = fmt.Errorf("%w\n\nThe first run, with libfaketime, had failed too: %s", err, firstLine(failure))
+		}
+		return nil, err
 	}
-	return r, err
+	if !errors.Is(failure, errClash) {
+		dir := filepath.Join(s.Config.Dir, facts.NoFault+"-1")
+		if err := os.Rename(dir, dir+".real-time"); err != nil {
+			return nil, ofHarness(err)
+		}
+		s.Clock = true
+		with, err := s.runUnlessClash(ctx)
+		if err == nil {
+			s.Notes = append(s.Notes, "The first run failed, and worked when it was repeated: "+firstLine(failure))
+		}
+		if err == nil || errors.Is(err, application.ErrHarness) || ctx.Err() != nil {
+			return with, err
+		}
+		s.Clock, failure = false, err
+		if err := errors.Join(putAside(dir), os.Rename(dir+".real-time", dir)); err != nil {
+			return nil, ofHarness(err)
+		}
+	}
+	s.Notes = append(s.Notes, "The application did not work with libfaketime, so its clock is not moved. The error: "+firstLine(failure))
+	return without, nil
+}
+
+func firstLine(err error) string {
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
+}
+
+// second makes the second run. It is the first that begins from a new snapshot, and so the test of that.
+func (s *study) second(ctx context.Context) (*facts.Record, error) {
+	store := &s.machine.Snapshots
+	r, err := s.run(ctx, 2)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		s.Config.Progress(notice + "the second run timed out, and is repeated: " + firstLine(err))
+		r, err = s.run(ctx, 2)
+	}
+	isNew := store.Prepared != nil && !store.Reused
+	if err == nil || !isNew || store.Insisted || ctx.Err() != nil {
+		return r, err
+	}
+	store.TurnOff("a run that began from its snapshot failed: " + firstLine(err))
+	if err := store.Cache.Remove(); err != nil {
+		return nil, ofHarness(err)
+	}
+	return s.run(ctx, 2)
 }
 
 var errClash = errors.New("libfaketime clashes with another library")
@@ -167,6 +224,7 @@ func (t *tester) unlessPlainer(system *application.System, how manner, err error
 
 // run returns an error unless an email has arrived at a customer.
 func (s *study) run(ctx context.Context, n int) (*facts.Record, error) {
+	s.Config.Progress(runBegins)
 	t := newTester(s.Config, s.machine, s.Learned)
 	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
 	if err != nil {

@@ -1,5 +1,8 @@
+//go:build linux
+
 // Package snapshot lets the runs of a test begin from copies: of the empty databases, and of what the
-// command prepare has made. It also collects the evidence that such a copy would be incomplete.
+// command prepare has made. It keeps the latter between tests, and collects the evidence that it
+// would be incomplete or stale.
 package snapshot
 
 import (
@@ -14,16 +17,42 @@ import (
 	"time"
 )
 
+// ErrPrepare marks an error of the command prepare.
+var ErrPrepare = errors.New("prepare failed")
+
 // Store describes the copies. One process makes them; others get the Store as JSON, and only read.
 type Store struct {
 	Dir      string // of the archives
 	Password string // of Postgres
 
-	// Since asks the next run to save what prepare makes. It is when the run before it began.
+	// Scratch is where each run that is saved or restored mounts its files; "" means below Dir.
+	Scratch string
+	Cache   Cache
+	// Say gets a sentence on what becomes of prepare. It may be nil.
+	Say func(text string) `json:"-"`
+
+	// Since asks the next run to save what prepare makes, or to take it from the Cache. It is when the test began.
 	Since time.Time
 	// Prepared is nil unless that was saved. WhyNot may then say why: "it sends email".
 	Prepared *Addresses
 	WhyNot   string
+	// Outside are the files that prepare may reset, and that no archive has, as it left them.
+	Outside States
+	// Reused says that an earlier test saved it. Insisted says that nothing may turn it off.
+	Reused, Insisted bool
+}
+
+// Sayf calls Say.
+func (s Store) Sayf(format string, args ...any) {
+	if s.Say != nil {
+		s.Say(fmt.Sprintf(format, args...))
+	}
+}
+
+// TurnOff makes each further run call prepare.
+func (s *Store) TurnOff(why string) {
+	s.Since, s.Prepared, s.WhyNot = time.Time{}, nil, why
+	s.Sayf("prepare runs for each fault: %s", why)
 }
 
 // Addresses are those of the run that was saved. Each copy has them too, since prepare may have stored them.

@@ -227,7 +227,7 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	out := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), *binary, "test", caseFile(file), "--out", out,
 		"--seed", fmt.Sprint(seed), "--only", strings.Join(only, ","), "--jobs", fmt.Sprint(len(only)))
-	cmd.Args[0], cmd.Env = "mailproof", append(os.Environ(), "FIXED="+map[bool]string{true: "1"}[fixed])
+	cmd.Args[0], cmd.Env = "mailproof", append(os.Environ(), "MAILPROOF_SNAPSHOTS=off", "FIXED="+map[bool]string{true: "1"}[fixed])
 	said, _ := cmd.CombinedOutput() // the exit code is compared below
 	t.Logf("%s", said)
 	dir := filepath.Join(out, "latest")

@@ -25,7 +25,7 @@ type database struct {
 	port       int // its own, behind a proxy
 	answers    func(context.Context, net.Conn) bool
 	// Before its data is copied, flush is called and stop is sent, where they are set. An error forbids the copy.
-	flush func(context.Context) error
+	flush func(context.Context, *saving) error
 	stop  syscall.Signal
 
 	guardian *guardian.Guardian
@@ -80,10 +80,18 @@ func (s *System) freePort(purpose string) (int, error) {
 	return chosen[purpose], nil
 }
 
+// usualServicePorts are those that settings files expect.
+var usualServicePorts = map[string]int{MySQL: 3306, Redis: 6379}
+
+// needsPort reports whether the application or its mail server may need a port that is to have another purpose.
+func (f File) needsPort(purpose string, port int) bool {
+	return slices.Contains(f.SMTPPorts, port) || f.Plain.PortInUse != "" && port == usualServicePorts[purpose]
+}
+
 // servicePort is the usual port of a service where the test has a network of its own, else a free one.
-func (s *System) servicePort(name string, usual int) (int, error) {
-	if Isolated() && s.file.Plain.PortInUse == "" && !slices.Contains(s.file.SMTPPorts, usual) {
-		return usual, nil
+func (s *System) servicePort(name string) (int, error) {
+	if usual := usualServicePorts[name]; Isolated() && !s.restored && !s.file.needsPort(name, usual) {
+		s.addresses.Ports[name] = usual
 	}
 	return s.freePort(name)
 }

@@ -30,6 +30,11 @@ func decode(data []byte, f *File) (lines map[string]int, err error) {
 	return t.lines, root.Decode(f)
 }
 
+// neverPrepare is among the lines of a file with "prepare-each-run: never".
+const neverPrepare = "prepare-each-run.never"
+
+func (f File) insistsOnSnapshot() bool { return f.lines[neverPrepare] > 0 }
+
 // tidier turns what people write into what the YAML package reads, or names the mistake.
 type tidier struct {
 	lines  map[string]int
@@ -74,6 +79,11 @@ func (t *tidier) tidy(n *yaml.Node, kind reflect.Type, path string) (*yaml.Node,
 		return nil, at(n.Line, "%s: a text that begins with ! needs quotes", clip(path))
 	}
 	value, tag, wanted := scalar(n.Value, kind)
+	if path == "prepare-each-run" && wanted != "" { // a bool with a third value
+		if wanted = "yes, no or never"; strings.EqualFold(strings.TrimSpace(n.Value), "never") {
+			value, tag, wanted, t.lines[neverPrepare] = "false", "!!bool", "", n.Line
+		}
+	}
 	if wanted != "" {
 		return nil, at(n.Line, "%s is %q, but must be %s", clip(path), clip(n.Value), wanted)
 	}

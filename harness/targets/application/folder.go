@@ -3,6 +3,7 @@
 package application
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (s *System) protectFolder(ctx context.Context) error {
 	}
 	var err error
 	if s.saves || s.restored { // each mounts its own at the same path, which prepare may have stored
-		s.scratch = filepath.Join(s.machine.Snapshots.Dir, "run")
+		s.scratch = cmp.Or(s.machine.Snapshots.Scratch, filepath.Join(s.machine.Snapshots.Dir, "run"))
 		err = os.MkdirAll(s.scratch, 0o700)
 	} else {
 		s.scratch, err = os.MkdirTemp("", "mailproof-folder-")

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"mailproof/harness/targets/application/internal/tree"
+	"mailproof/internal/snapshot"
 )
 
 // changesFolder, in the scratch folder, is the upper layer of the overlay, or the whole copy.
@@ -132,19 +133,17 @@ func (s *System) showCopy(ctx context.Context) error {
 	return s.mount(s.changes(), s.folder, "", unix.MS_BIND, "")
 }
 
-var reportFolder = regexp.MustCompile(`^\d{8}-\d{6}-\d+$`)
-
 // copied accepts the entries of the application's folder, except mailproof's own reports and temporary files.
 func (s *System) copied() func(name string) bool {
 	var own []string
-	for _, path := range []string{s.dir, s.scratch, s.machine.Snapshots.Dir} {
+	for _, path := range []string{s.dir, s.scratch, s.machine.Snapshots.Dir, s.machine.Snapshots.Cache.Dir} {
 		if name, ok := below(s.file.Dir, path); ok {
 			own = append(own, name)
 		}
 	}
 	reports, hasReports := below(s.file.Dir, filepath.Dir(filepath.Dir(s.dir)))
 	return func(name string) bool {
-		isReport := hasReports && filepath.Dir(name) == reports && reportFolder.MatchString(filepath.Base(name))
+		isReport := hasReports && filepath.Dir(name) == reports && snapshot.Report.MatchString(filepath.Base(name))
 		return !isReport && !slices.Contains(own, name)
 	}
 }

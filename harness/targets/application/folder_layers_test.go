@@ -69,7 +69,7 @@ func changeStagedFolder(t *testing.T, dir string) {
 	}
 	for _, copied := range []bool{false, true} {
 		f := File{Dir: dir, CopyFolder: copied}
-		m := saving(t, f)
+		m := savingMachine(t, f)
 		for range 2 {
 			s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 			require.NoError(t, err)
@@ -96,7 +96,7 @@ func TestFoldersCanBeRemovedOnAnOlderKernel(t *testing.T) {
 	}
 	const remove = "rm -r cache && mkdir cache made && mv made cache && ls cache"
 	f := loadIn(t, "", texts{"cache/sub/file": "x"})
-	m := saving(t, f)
+	m := savingMachine(t, f)
 	if _, ok := overlayOptions(m.Snapshots.Dir); !ok {
 		t.Skip("$TMPDIR cannot keep an overlay's changes")
 	}
@@ -147,13 +147,12 @@ func TestFoldersOfARealCopy(t *testing.T) {
 	if !isolate(t) {
 		return
 	}
-	undisturbed(t)
 	const report = "runs/20260101-120000-1"
 	f := loadIn(t, "copy-folder: yes", texts{"old/sub/file": "content", "log/quiet.log": "x", "log/app.log": "before\n", "\xff": "", report + "/index.html": ""})
 	require.NoError(t, os.Symlink("new/sub/file", filepath.Join(f.Dir, "link")))
 	require.NoError(t, os.Chmod(filepath.Join(f.Dir, "old/sub/file"), 0o751))
 	f.Prepare = renameFolder
-	m := saving(t, f)
+	m := savingMachine(t, f)
 	for i := range 2 {
 		s, err := m.Start(t.Context(), f, "run", filepath.Join(f.Dir, report, fmt.Sprint(i)), 1, 1)
 		require.NoError(t, err)

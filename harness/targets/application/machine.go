@@ -9,8 +9,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"sync/atomic"
+	"time"
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/guardian"
@@ -27,19 +28,30 @@ type Machine struct {
 	Snapshots snapshot.Store
 
 	guardian            *guardian.Guardian
-	stack               infra.Stack     // nil if neither RabbitMQ nor Kafka is needed
-	postgres            string          // folder of its programs, "" if it is not needed
-	redis               string          // path of redis-server, "" if it is not needed
-	mysql, mysqlInstall string          // the same for mariadbd and mariadb-install-db
-	slowPrepare         atomic.Bool     // in the last run
+	stack               infra.Stack   // nil if neither RabbitMQ nor Kafka is needed
+	postgres            string        // folder of its programs, "" if it is not needed
+	redis               string        // path of redis-server, "" if it is not needed
+	mysql, mysqlInstall string        // the same for mariadbd and mariadb-install-db
+	worthCopying        time.Duration // a test sets another
+	progress            func(subject, state string)
 	memory              string          // tmpfs; a test stages an older kernel with ramfs
 	senders             map[string]bool // services of the compose file that have sent an email
 	roles               map[string]role // of those that listen
+
+	// For the cache of snapshots: see [System.reuse].
+	inputs         map[string]string // nil until it was asked
+	ownFiles       []string          // which are no inputs
+	unkept         error             // why no snapshot can be kept
+	releaseScratch func()            // nil if it was not claimed
 }
 
 // Open starts the brokers that the file names; each system has database servers of its own. dir receives their logs.
+// progress learns what a start waits for: a service, prepare or a process.
 func Open(ctx context.Context, f File, dir string, progress func(service, state string)) (m *Machine, err error) {
-	m = &Machine{memory: "tmpfs", senders: map[string]bool{}, roles: map[string]role{}}
+	m = &Machine{memory: "tmpfs", senders: map[string]bool{}, roles: map[string]role{}, worthCopying: worthCopying, progress: progress}
+	if progress == nil {
+		m.progress = func(_, _ string) {}
+	}
 	if slices.Contains(f.Services, Postgres) {
 		if m.postgres = setup.Locate().PostgresBin; m.postgres == "" {
 			return nil, fmt.Errorf("no Postgres server (%d or newer) found: run \"mailproof setup\"", setup.MinPostgres)
@@ -96,6 +108,9 @@ func (m *Machine) startGuardian(ctx context.Context, spec infra.Spec) (err error
 
 // Close ends every process and removes the data.
 func (m *Machine) Close(ctx context.Context) error {
+	if m.releaseScratch != nil {
+		defer m.releaseScratch()
+	}
 	if m.stack != nil {
 		return errors.Join(m.stack.Stop(ctx), m.Clock.close())
 	}
@@ -103,6 +118,14 @@ func (m *Machine) Close(ctx context.Context) error {
 }
 
 const partitions = 3 // of $KAFKA_TOPIC
+
+// broker is a service that all systems of a machine share.
+type broker struct{ name, address string }
+
+func (b broker) port() int {
+	port, _ := strconv.Atoi(b.address[strings.LastIndexByte(b.address, ':')+1:])
+	return port
+}
 
 // startServices makes a new one of each, and returns the variables that lead there.
 func (s *System) startServices(ctx context.Context, name string) (env map[string]string, err error) {
@@ -120,7 +143,7 @@ func (s *System) startServices(ctx context.Context, name string) (env map[string
 		if err != nil {
 			return nil, err
 		}
-		env["RABBITMQ_URL"] = at.String()
+		env["RABBITMQ_URL"], s.brokers = at.String(), append(s.brokers, broker{"RabbitMQ", at.Host})
 	}
 	if m.stack != nil && m.stack.Kafka() != nil {
 		// A Kafka address has no namespace, so the application must read its topic from $KAFKA_TOPIC.
@@ -130,7 +153,7 @@ func (s *System) startServices(ctx context.Context, name string) (env map[string
 		if env["KAFKA_BROKERS"], err = w.address(Kafka, m.stack.Kafka(), strings.Join(m.stack.Kafka().Brokers(), ",")); err != nil {
 			return nil, err
 		}
-		env["KAFKA_TOPIC"] = name
+		env["KAFKA_TOPIC"], s.brokers = name, append(s.brokers, broker{"Kafka", env["KAFKA_BROKERS"]})
 	}
 	if m.redis != "" {
 		err = s.startRedis(ctx, env)

@@ -20,8 +20,8 @@ import (
 // startMySQL starts a new MariaDB with one empty database. It lets in every user with every
 // password, so that a settings file can keep its own.
 func (s *System) startMySQL(ctx context.Context, env map[string]string) error {
-	const database, usualPort = "mailproof", 3306
-	port, err := s.servicePort(MySQL, usualPort)
+	const database = "mailproof"
+	port, err := s.servicePort(MySQL)
 	if err != nil {
 		return err
 	}

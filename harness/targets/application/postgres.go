@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -58,7 +59,9 @@ func (s *System) startPostgres(ctx context.Context, env map[string]string) error
 	}
 	server.stop = syscall.SIGINT // fast shutdown
 	server.answers = func(ctx context.Context, _ net.Conn) bool { return at(server.port).Ask(ctx) == nil }
-	server.flush = func(ctx context.Context) error { return deadlineInPostgres(ctx, at(server.port).URL(database)) }
+	server.flush = func(ctx context.Context, v *saving) error {
+		return deadlineInPostgres(ctx, at(server.port).URL(database), v)
+	}
 	err = s.serve(ctx, server, port, func(port int) guardian.Command {
 		return guardian.Command{
 			Path: filepath.Join(m.postgres, "postgres"),
@@ -75,21 +78,23 @@ func (s *System) startPostgres(ctx context.Context, env map[string]string) error
 	return err
 }
 
-// deadlineInPostgres returns [errDeadline] if a column holds one.
-func deadlineInPostgres(ctx context.Context, url string) error {
+// deadlineInPostgres notes the next time that a column holds.
+func deadlineInPostgres(ctx context.Context, url string, v *saving) error {
 	const query = `
-		select exists (select from pg_attribute join pg_class c on c.oid = attrelid
-		where case when relkind = 'r' and atttypid in ('timestamp'::regtype, 'timestamptz'::regtype) then
-			query_to_xml(format('select 1 as one from %s where %I between now() and now() + %L limit 1',
-				c.oid::regclass, attname, $1::interval), false, true, '')::text <> '' end)`
+		select min(case when relkind = 'r' and atttypid in ('timestamp'::regtype, 'timestamptz'::regtype) then
+			substring(query_to_xml(
+				format('select extract(epoch from min(%1$I) - now())::int as s from %2$s where %1$I between now() and now() + %3$L',
+					attname, c.oid::regclass, $1::interval),
+				false, true, '')::text from '<s>(\d+)')::int end)
+		from pg_attribute join pg_class c on c.oid = attrelid`
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close(ctx) }()
-	found := false
-	if err = conn.QueryRow(ctx, query, snapshot.Soon).Scan(&found); found {
-		return errDeadline
+	var seconds *int
+	if err = conn.QueryRow(ctx, query, snapshot.Horizon).Scan(&seconds); seconds != nil {
+		v.deadline(time.Now().Add(time.Duration(*seconds) * time.Second))
 	}
 	return err
 }

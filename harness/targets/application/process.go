@@ -86,6 +86,7 @@ func (p *Process) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s. If it needs longer, raise start-timeout in mailproof.yaml", startTimedOut{}, limit))
 	defer cancel()
 	for !answers(ctx, p.Ready) {
+		p.system.machine.progress("process "+p.name, "is not ready yet"+lastOutput(p.system.log(p.name)))
 		if ends := p.failures(); ends >= mostEarlyEnds && len(p.system.Processes()) == 1 {
 			return fmt.Errorf("process %s (%s) has ended with an error %d times, and never responded at %s\n%s", p.name, p.Run, ends, p.Ready, p.current().LogTail())
 		} else if ends > 0 && p.system.portInUse() != "" {

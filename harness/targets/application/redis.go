@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -19,8 +20,7 @@ import (
 )
 
 func (s *System) startRedis(ctx context.Context, env map[string]string) error {
-	const usualPort = 6379
-	port, err := s.servicePort(Redis, usualPort)
+	port, err := s.servicePort(Redis)
 	if err != nil {
 		return err
 	}
@@ -34,14 +34,22 @@ func (s *System) startRedis(ctx context.Context, env map[string]string) error {
 	}
 	env["REDIS_URL"], env["REDIS_HOST"], env["REDIS_PORT"] = "redis://"+infra.Loopback(port)+"/0", "127.0.0.1", strconv.Itoa(port)
 	server.answers = redisAnswers
-	server.flush = func(ctx context.Context) error { return dumpRedis(ctx, server) }
-	return s.serve(ctx, server, port, func(port int) guardian.Command {
+	server.flush = func(ctx context.Context, v *saving) error { return dumpRedis(ctx, server, v) }
+	err = s.serve(ctx, server, port, func(port int) guardian.Command {
 		return guardian.Command{
 			Path: s.machine.redis, Dir: server.data(),
 			// A write that the kernel has outlasts the process, so no fsync is needed.
 			Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", persists, "--appendfsync", "no", "--protected-mode", "no", "--rdbcompression", "no"},
 		}
 	})
+	if err != nil || !s.restored {
+		return err
+	}
+	commands, err := os.ReadFile(filepath.Join(server.data(), expiringKeys))
+	if err == nil {
+		_, err = askRedis(ctx, server, string(commands))
+	}
+	return err
 }
 
 func redisAnswers(_ context.Context, c net.Conn) bool {
@@ -52,29 +60,59 @@ func redisAnswers(_ context.Context, c net.Conn) bool {
 	return err == nil && strings.HasPrefix(reply, "+PONG")
 }
 
-// What INFO says about keys that expire, and about what no dump holds.
-var (
-	redisExpires    = regexp.MustCompile(`,expires=[1-9]`)
-	redisConfigured = regexp.MustCompile(`NOAUTH|cmdstat_(config(\|set)?:|acl|script|module)`)
-)
+// redisConfigured matches what INFO says about what no dump holds.
+var redisConfigured = regexp.MustCompile(`cmdstat_(config(\|set)?:|acl|script|module)`)
 
-func dumpRedis(ctx context.Context, s *database) error {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", infra.Loopback(s.port))
+// expiringKeys is a file of commands that give each key the time to live that it had after prepare. A dump has
+// only the moment at which it expires.
+const expiringKeys = "expiring.resp"
+
+// listExpiring is a script that returns these commands.
+const listExpiring = `
+	local out = {}
+	local function add(...)
+		out[#out + 1] = '*' .. select('#', ...) .. '\r\n'
+		for _, word in ipairs({...}) do out[#out + 1] = '$' .. #word .. '\r\n' .. word .. '\r\n' end
+	end
+	for db = 0, 15 do
+		redis.call('select', db)
+		add('select', tostring(db))
+		for _, key in ipairs(redis.call('keys', '*')) do
+			local ttl = redis.call('pttl', key)
+			if ttl > 0 then add('restore', key, string.format('%.0f', ttl), redis.call('dump', key), 'replace') end
+		end
+	end
+	return table.concat(out)`
+
+func dumpRedis(ctx context.Context, s *database, v *saving) error {
+	info, err := askRedis(ctx, s, "INFO all\r\nSAVE\r\n")
 	if err != nil {
 		return err
 	}
+	v.doubtIf(redisConfigured.MatchString(info), "it configures Redis")
+	response, err := askRedis(ctx, s, fmt.Sprintf("*3\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n0\r\n", len(listExpiring), listExpiring))
+	if err != nil {
+		return err
+	}
+	head, commands, _ := strings.Cut(response, "\r\n")
+	if !strings.HasPrefix(head, "$") {
+		return fmt.Errorf("it configures Redis, which responds %s", head)
+	}
+	dump, log := filepath.Join(s.data(), "dump.rdb"), filepath.Join(s.data(), "appendonly.aof")
+	// With appendonly, Redis reads only the log, which may begin with a dump.
+	return errors.Join(os.WriteFile(filepath.Join(s.data(), expiringKeys), []byte(strings.TrimSuffix(commands, "\r\n")), 0o600), os.Link(dump, log))
+}
+
+// askRedis sends commands, and returns the responses as they are on the wire.
+func askRedis(ctx context.Context, s *database, commands string) (string, error) {
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", infra.Loopback(s.port))
+	if err != nil {
+		return "", err
+	}
 	defer func() { _ = c.Close() }()
-	if _, err := io.WriteString(c, "INFO all\r\nSAVE\r\nQUIT\r\n"); err != nil {
-		return err
+	if _, err := io.WriteString(c, commands+"QUIT\r\n"); err != nil {
+		return "", err
 	}
-	switch said, err := io.ReadAll(c); {
-	case err != nil:
-		return err
-	case redisExpires.Match(said):
-		return errDeadline
-	case redisConfigured.Match(said):
-		return errors.New("it configures Redis")
-	}
-	// With appendonly, Redis reads only this file, which may begin with a dump.
-	return os.Link(filepath.Join(s.data(), "dump.rdb"), filepath.Join(s.data(), "appendonly.aof"))
+	responses, err := io.ReadAll(c)
+	return strings.TrimSuffix(string(responses), "+OK\r\n"), err
 }

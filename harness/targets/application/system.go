@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"mailproof/fakes/resendapi"
@@ -59,6 +60,7 @@ type System struct {
 	strays       *strays
 	watch        *watch
 	servers      []*database
+	brokers      []broker
 	addresses    snapshot.Addresses
 	saves        bool // what prepare makes
 	restored     bool // from that
@@ -241,6 +243,10 @@ func (s *System) Run(ctx context.Context, name, line string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+	return awaitSuccess(ctx, p, name, line)
+}
+
+func awaitSuccess(ctx context.Context, p *guardian.Process, name, line string) error {
 	if err := p.Wait(ctx); err != nil {
 		return errors.Join(fmt.Errorf("%s (%s): %w\n%s", name, line, err, p.LogTail()), p.Kill(context.WithoutCancel(ctx)))
 	}
@@ -325,6 +331,14 @@ func (s *System) Close(ctx context.Context) error {
 	}
 	for _, p := range s.Processes() {
 		errs = append(errs, p.stop(ctx))
+	}
+	if s.saves || s.restored { // what is left would reach the next run, which has the same ports
+		for _, pid := range snapshot.Leftovers(s.guardian.PID()) {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+			for ctx.Err() == nil && !guardian.Ended(pid) {
+				time.Sleep(time.Millisecond)
+			}
+		}
 	}
 	errs = append(errs, s.watch.close())
 	if s.services != nil {

@@ -14,7 +14,7 @@ var fields = []field{
 	{"env", "map", "", "Environment variables for every command, process and container, as a map or a list of `NAME=value`."},
 	{"services", "list", "", "Servers that start afresh for each run: `postgres` (or `postgresql`), `mysql` (`mariadb`), `redis` (`valkey`), `rabbitmq`, `kafka`."},
 	{"prepare", "command", "", "Runs before the processes start, typically to migrate the database. With `compose`, it runs after the containers have started."},
-	{"prepare-each-run", "boolean", "false", "Runs `prepare` for every fault, instead of restoring a snapshot of its result."},
+	{"prepare-each-run", "boolean or `never`", "false", "`yes` runs `prepare` for every fault, instead of restoring a snapshot of its result. `never` insists on the snapshot."},
 	{"copy-folder", "boolean", "false", "Gives each run a real copy of the folder, in `$TMPDIR`. Slower than the default overlay, in which only root can rename an existing folder."},
 	{"processes", "map", "", "Up to 50 processes, started in this order. Each is a command, or a map with `run`. Names consist of letters, digits, `-` and `_`."},
 	{"processes.NAME.run", "command", "", "Starts the process, which must stay in the foreground."},

@@ -48,6 +48,8 @@ func of(kind reflect.Type, path string) (object, error) {
 		item := value(matching(word, wanted))
 		item["examples"] = names
 		return value(list(item), words(word, wanted)), nil
+	case path == "prepare-each-run":
+		return value(typed("boolean"), matching(anyCase("yes|y|true|on|no|n|false|off|never"), "yes, no or never")), nil
 	case path == "env":
 		assignment := matching(`[^=]+=[\s\S]*`, "NAME=value")
 		return value(mapOf(value(scalars()...)), list(assignment)), nil
