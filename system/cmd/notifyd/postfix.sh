@@ -36,7 +36,7 @@ minimal_backoff_time = 1s
 maximal_backoff_time = 2s
 mydestination = example.test
 # Every address is accepted first, and bounces later.
-local_recipient_maps =
+smtpd_reject_unlisted_recipient = no
 transport_maps = inline:{{full@example.test = error:5.2.2 Mailbox full}, {policy@example.test = error:5.7.1 Not wanted here}}
 alias_maps = texthash:$dir/conf/aliases
 END
