@@ -64,7 +64,7 @@ type ApplicationFault struct {
 	// Others are emails of another kind, such as an error notice to an administrator. They are no finding.
 	Others []ApplicationMail `json:"others,omitempty"`
 	// Delayed emails arrived only after the application's clock was moved forward, the last of them
-	// after DelayedSeconds on that clock.
+	// after at most DelayedSeconds on that clock.
 	Delayed        int     `json:"delayed"`
 	DelayedSeconds float64 `json:"delayed_seconds,omitempty"`
 	// WaitedSeconds is how long missing emails were awaited after the fault had ended; if ClockMoved,

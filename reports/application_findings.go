@@ -270,8 +270,8 @@ func (m ApplicationMail) pattern() string {
 	return strings.Join(slices.Concat([]string{m.What, shape(m.Detail)}, attempts, slices.Compact(events)), "\n")
 }
 
-// particular matches a reply code, which stays, or else a word with a digit or an @.
-var particular = regexp.MustCompile(`("[2-5]\d\d\b)|[^\s"]*[\d@][^\s"]*`)
+// particular matches a reply code, which stays, or else a subject in parentheses, or a word with a digit or an @.
+var particular = regexp.MustCompile(`("[2-5]\d\d\b)|\(".*"\)|[^\s"]*[\d@][^\s"]*`)
 
 func shape(text string) string { return particular.ReplaceAllString(text, "$1") }
 

@@ -44,6 +44,8 @@ type Application struct {
 	NextCustomer func() string
 	Order        func(context.Context) Placed
 	Served       func(customer string) bool
+	// MaxOrders is how many Order can place in all.
+	MaxOrders int
 	// Ordered reports whether the workload has ended, which usually takes Workload.
 	Ordered  func() bool
 	Workload time.Duration

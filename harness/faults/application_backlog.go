@@ -116,7 +116,7 @@ func (b *backlog) begin(s wire.Step, process string, answered bool) (c Case, due
 	switch {
 	case i < 0 && answered && len(b.calls) < mostKept:
 		b.last[key], b.calls = stored, append(b.calls, Step{
-			Process: process, Service: string(s.Protocol), Name: s.Name, Detail: cmp.Or(strings.Join(s.Writes, ", "), s.About), Takes: s.Takes, NoReply: s.NoReply, call: key,
+			Process: process, Service: string(s.Protocol), Name: s.Name, Detail: cmp.Or(strings.Join(s.Writes, ", "), s.About, targetOf(s)), Takes: s.Takes, NoReply: s.NoReply, call: key,
 		})
 		return c, false
 	case i < 0:

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ const slowStep = 3 * time.Second
 // Breaks is what one of these faults has seen and done.
 type Breaks struct {
 	Steps []Step `json:"steps,omitempty"`
+	// Statements are the reads, and the writes within transactions. Only [StepFails] learns and breaks them.
+	Statements []Step `json:"statements,omitempty"`
+	// Cases are in the order in which they were tried.
 	Cases []Case `json:"cases,omitempty"`
 	// Unseen says why a proxy may have missed steps.
 	Unseen []string `json:"unseen,omitempty"`
@@ -48,6 +52,8 @@ type Case struct {
 	Label string `json:"label"`
 	// OfService is true if a whole service was broken.
 	OfService bool `json:"of_service,omitempty"`
+	// Rejected is true for an error after which the connection stayed open.
+	Rejected bool `json:"rejected,omitempty"`
 	// Customers are those whose orders met it. Of the Committed ones, a service had stored something.
 	Customers []string `json:"customers,omitempty"`
 	Committed []string `json:"committed,omitempty"`
@@ -64,14 +70,26 @@ type Case struct {
 	Untried string `json:"untried,omitempty"`
 }
 
+// target is a step or a statement that is to be broken.
+type target struct {
+	Step
+	index   int  // how many steps come before it
+	rejects bool // see [Case.Rejected]
+}
+
+func ranked(all []target, rank func(target) int) []target {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b target) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
 // trap waits for one step of one customer.
 type trap struct {
-	Step
+	target
 	way    string
 	mails  int // that the customer gets before it
 	needs  *Step
 	order  chan Placed
 	taken  bool
+	passed int           // statements that fit
 	sprung chan struct{} // closed when the rest is set
 	// instead, if set, runs while the step is held; then the step goes on unharmed.
 	instead func()
@@ -85,8 +103,11 @@ func comesAfter(way string) bool { return way == KilledAfterStep || way == StepR
 func (t *trap) kills() bool { return t.way == KilledBeforeStep || t.way == KilledAfterStep }
 
 // fits compares all but the process. Before its reply, a transaction may list writes that will change nothing.
-func (t *trap) fits(s wire.Step, answered bool) bool {
-	if comesAfter(t.way) != answered || string(s.Protocol) != t.Service || s.Name != t.call.name {
+func (t *trap) fits(s wire.Step, answered bool, words vocabulary) bool {
+	if t.isStatement() || comesAfter(t.way) != answered || string(s.Protocol) != t.Service || s.Name != t.call.name {
+		return false
+	}
+	if t.call.target != "" && t.call.target != words.pattern(targetOf(s)) {
 		return false
 	}
 	if answered {
@@ -99,7 +120,8 @@ func (t *trap) fits(s wire.Step, answered bool) bool {
 func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire.Action {
 	var t *trap
 	var customer string
-	if w.locked(func() { t, customer = w.trap, w.customer }); t == nil || !t.fits(s, answered) {
+	var words vocabulary
+	if w.locked(func() { t, customer, words = w.trap, w.customer, w.words }); t == nil || !t.fits(s, answered, words) {
 		return wire.Pass
 	}
 	w.holding.Add(1)
@@ -124,6 +146,8 @@ func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire
 	case t.way == StepSlow:
 		sleep(ctx, slowStep)
 		return wire.Pass
+	case t.rejects:
+		return wire.Reject
 	case t.way == StepFails:
 		return wire.Fail
 	case t.kills() && p == nil:
@@ -165,12 +189,7 @@ func watching(s Site, p Params, rules []script.Rule, act func(*stepWatch, contex
 		var breaks Breaks
 		w.locked(func() { breaks = w.breaks })
 		r.Broken(breaks)
-		var tried []string
-		for _, c := range breaks.Cases {
-			if c.Untried == "" {
-				tried = append(tried, c.Label)
-			}
-		}
+		tried := breaks.tried()
 		switch {
 		case err != nil:
 			return Witness{}, err
@@ -185,6 +204,24 @@ func watching(s Site, p Params, rules []script.Rule, act func(*stepWatch, contex
 	})
 }
 
+// tried names the steps and services that were broken, and sums up the statements.
+func (b Breaks) tried() (labels []string) {
+	var statements []string
+	for _, c := range b.Cases {
+		switch {
+		case c.Untried != "", slices.Contains(labels, c.Label):
+		case slices.ContainsFunc(b.Statements, func(s Step) bool { return s.Label() == c.Label }):
+			statements = append(statements, c.Label)
+		default:
+			labels = append(labels, c.Label)
+		}
+	}
+	if len(statements) > 1 {
+		statements = []string{fmt.Sprintf("%d reads or writes within transactions", len(statements))}
+	}
+	return append(labels, statements...)
+}
+
 // eachStep learns the steps of an order, and breaks each in one way, with a customer of its own.
 func eachStep(way string) maker {
 	return func(s Site, p Params) Outage {
@@ -192,42 +229,61 @@ func eachStep(way string) maker {
 			if w.Order == nil {
 				return w.breakBacklog(ctx, way)
 			}
+			if way == StepFails {
+				hooks := w.hooks()
+				hooks.Statement = w.statement
+				w.Watch(hooks)
+			}
 			if err := w.learn(ctx); err != nil {
 				return err
 			}
-			stuck := false
-			for i, step := range w.breaks.Steps {
-				if !w.breakable(step, way) {
-					continue
-				}
-				c := Case{Label: step.Label(), Untried: "the application had stopped sending"}
-				for tries := 0; c.Untried != "" && !stuck && tries < 2; tries++ {
-					var err error
-					if c, stuck, err = w.try(ctx, i, w.trapAt(i, way)); err != nil {
-						return err
-					}
-				}
-				if left := len(slices.DeleteFunc(slices.Clone(w.breaks.Steps[i+1:]), func(s Step) bool { return !w.breakable(s, way) })); left > 0 && !stuck {
-					stuck = !w.drained(ctx, c, step, left)
-				}
-				w.locked(func() { w.breaks.Cases = append(w.breaks.Cases, c) })
+			var steps []target
+			for i, s := range w.breaks.Steps {
+				steps = append(steps, target{Step: s, index: i})
 			}
-			return ctx.Err()
+			stuck, err := w.breakEach(ctx, ranked(steps, target.rank), way, false)
+			if way == StepFails && err == nil {
+				_, err = w.breakEach(ctx, w.rejections(), way, stuck)
+			}
+			return cmp.Or(err, ctx.Err())
 		})
 	}
 }
 
+// breakEach tries one target after the other, until the application is stuck.
+func (w *stepWatch) breakEach(ctx context.Context, all []target, way string, stuck bool) (_ bool, err error) {
+	all = slices.DeleteFunc(all, func(t target) bool { return !w.breakable(t.Step, way) })
+	for i, t := range all {
+		c := Case{Label: t.Label(), Rejected: t.rejects, Untried: "the application had stopped sending"}
+		for tries := 0; c.Untried != "" && !stuck && tries < 2; tries++ {
+			if c, stuck, err = w.try(ctx, w.trapAt(t, way)); err != nil {
+				return stuck, err
+			}
+		}
+		left := len(all) - i - 1
+		if rejectionsFollow := way == StepFails && !t.rejects; !stuck && (left > 0 || rejectionsFollow) {
+			stuck = !w.drained(ctx, c, t.Step, left)
+		}
+		w.locked(func() { w.breaks.Cases = append(w.breaks.Cases, c) })
+	}
+	return stuck, nil
+}
+
 // breakable leaves out the mail server, which has faults of its own, and what a step does not have.
 func (a *Application) breakable(s Step, way string) bool {
-	return s.Service != TheMailServer && (!s.Takes || comesAfter(way)) && (!s.NoReply || way != StepReplyLost) && a.chosen(s.Label())
+	return s.Service != TheMailServer && (!s.Takes || comesAfter(way)) && (!s.NoReply || way != StepReplyLost) && a.chosenStep(s)
 }
 
 func (a *Application) chosen(label string) bool { return a.OnlyStep == "" || a.OnlyStep == label }
 
-func (w *stepWatch) trapAt(i int, way string) *trap {
+func (a *Application) chosenStep(s Step) bool {
+	return a.chosen(s.Label()) || s.Former != "" && a.chosen(Step{Process: s.Process, Name: s.Former}.Label())
+}
+
+func (w *stepWatch) trapAt(at target, way string) *trap {
 	steps := w.breaks.Steps
-	t := &trap{Step: steps[i], way: way, order: make(chan Placed, 1), sprung: make(chan struct{})}
-	for j, earlier := range steps[:i] {
+	t := &trap{target: at, way: way, order: make(chan Placed, 1), sprung: make(chan struct{})}
+	for j, earlier := range steps[:t.index] {
 		switch {
 		case earlier.Service != TheMailServer && t.polled && (j == 0 || earlier.Process == t.Process): // polling before that finds nothing
 			t.needs = &steps[j]
@@ -242,8 +298,8 @@ func (w *stepWatch) trapAt(i int, way string) *trap {
 const NoCustomerLeft = "no customer was left; raise orders"
 
 // try places one order with a trap. stuck is true if neither the step nor the email came.
-func (w *stepWatch) try(ctx context.Context, i int, t *trap) (c Case, stuck bool, err error) {
-	c = Case{Label: t.Label()}
+func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err error) {
+	c = Case{Label: t.Label(), Rejected: t.rejects}
 	email, again := w.NextCustomer(), time.Duration(0)
 	if at := slices.IndexFunc(w.Processes(), func(p *application.Process) bool { return p.Name() == t.Process }); at >= 0 {
 		p := w.Processes()[at]
@@ -263,7 +319,7 @@ func (w *stepWatch) try(ctx context.Context, i int, t *trap) (c Case, stuck bool
 	served := func() bool { return closed(order.Done) && w.Served(email) }
 	stuck = !w.within(ctx, w.Wait, func() bool { return taken() || served() })
 	w.within(ctx, 2*afterwards, taken)
-	if w.turn(email, nil); !taken() {
+	if w.locked(func() { w.trap = nil }); !taken() {
 		c.Untried = "the order did not reach this step"
 		return c, stuck, ctx.Err()
 	}
@@ -273,13 +329,35 @@ func (w *stepWatch) try(ctx context.Context, i int, t *trap) (c Case, stuck bool
 	}
 	c.Customers, c.From, c.To = []string{email}, t.from, t.to
 	c.Sends = slices.ContainsFunc(w.breaks.Steps, func(s Step) bool { return s.Service == TheMailServer && s.Process == t.Process })
-	if slices.ContainsFunc(w.breaks.Steps[:i], Step.mayStoreOrder) || t.mayStoreOrder() && (comesAfter(t.way) || t.way == StepSlow) {
+	if slices.ContainsFunc(w.breaks.Steps[:t.index], Step.mayStoreOrder) || t.mayStoreOrder() && (comesAfter(t.way) || t.way == StepSlow) {
 		c.Committed = c.Customers
 	}
 	// An email that takes longer waits for a lease or a retry, and is awaited at the end of the run.
-	w.within(ctx, again+2*time.Second, served)
-	sleep(ctx, afterwards)
+	w.within(ctx, again+2*time.Second, func() bool {
+		_, succeeded := w.Customers.Order(email)
+		void := closed(order.Done) && !succeeded && len(c.Committed) == 0
+		return void || served()
+	})
+	w.within(ctx, afterwards-settling, func() bool { return served() && w.complete(t) })
+	sleep(ctx, settling)
 	return c, !w.recovered(ctx), t.err
+}
+
+// settling is the time for what follows the last step of an order.
+const settling = 100 * time.Millisecond
+
+// complete reports whether the order of a trap has taken all its steps, so that none of them can spring the next one.
+func (w *stepWatch) complete(t *trap) (is bool) {
+	w.locked(func() {
+		is = !t.kills() && !slices.ContainsFunc(w.breaks.Steps, func(s Step) bool {
+			seen := times(w.seen, s.call)
+			if skipped := t.way == StepFails && s.call == t.call && s.rank() == bookkeeping; skipped {
+				seen++
+			}
+			return s.Service != TheMailServer && seen <= s.nth
+		})
+	})
+	return is
 }
 
 // drained waits until the job of a case can no longer spring the next trap, as it would after a slow start of
@@ -289,8 +367,12 @@ func (w *stepWatch) drained(ctx context.Context, c Case, step Step, left int) bo
 	if len(c.Committed) == 0 || w.Served(c.Customers[0]) {
 		return true
 	}
-	all, next := w.Customers.Addresses(), w.NextCustomer()
-	if at := slices.Index(all, next); at >= 0 && len(all)-at > left {
+	next, learned := w.NextCustomer(), w.Customers.Addresses()
+	spare := w.MaxOrders - max(w.Orders, application.Number(next)-1)
+	if at := slices.Index(learned, next); at >= 0 {
+		spare += len(learned) - at
+	}
+	if next != "" && spare > left {
 		w.turn(next, nil)
 		order := w.Order(ctx)
 		served := w.within(ctx, w.Wait, func() bool { return closed(order.Done) && w.Served(next) })

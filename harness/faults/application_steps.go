@@ -21,8 +21,12 @@ import (
 type Step struct {
 	Process string `json:"process"` // or [OrderCommand]
 	Service string `json:"service"` // or [TheMailServer]
-	// Name is unique within the process: "COMMIT", "UPDATE jobs #2".
+	// Name is unique within the process: "COMMIT orders", "UPDATE jobs #2", "Redis LPUSH celery (send)".
 	Name string `json:"name"`
+	// Former is the name without queue, task and table, as in earlier releases: "Redis LPUSH #3".
+	Former string `json:"former,omitempty"`
+	// After is how many steps come before one of [Breaks.Statements].
+	After int `json:"after,omitempty"`
 	// Detail is what a transaction writes, or what a script says about itself.
 	Detail string `json:"detail,omitempty"`
 	// Takes is set for a request for work that waits until there is some, NoReply for one that gets no reply.
@@ -30,9 +34,11 @@ type Step struct {
 	NoReply bool `json:"no_reply,omitempty"`
 
 	call   call
-	nth    int  // so many equal calls come before it
-	own    bool // it carries the customer's address
-	polled bool // the process also makes the call when there is nothing to do
+	nth    int   // so many equal calls come before it
+	at     int64 // when it was seen
+	own    bool  // it carries the customer's address
+	job    bool  // or may carry a job
+	polled bool  // the process also makes the call when there is nothing to do
 }
 
 const (
@@ -53,6 +59,22 @@ func (s Step) InDatabase() bool {
 // mayStoreOrder is false for what a queue's client notes about itself.
 func (s Step) mayStoreOrder() bool { return s.own || s.InDatabase() }
 
+func (s Step) isStatement() bool { return s.call.shape != "" }
+
+// bookkeeping is the rank of a step that carries neither the order nor its job, such as a write to a cache.
+const bookkeeping = 2
+
+// rank is lowest for the steps that are the most likely to lose an email.
+func (s Step) rank() int {
+	switch {
+	case s.own, s.job:
+		return 0
+	case s.InDatabase():
+		return 1
+	}
+	return bookkeeping
+}
+
 // Placed is an order that a fault has begun.
 type Placed struct {
 	Email string
@@ -64,7 +86,11 @@ type Placed struct {
 // call is what makes two requests the same step.
 type call struct {
 	process, service, name, writes string
-	empty                          bool // its reply held nothing
+	target                         string // its queue or key, and its task
+	empty                          bool   // its reply held nothing
+	// Of a statement: see [wire.Step.Shape], and whether it carries the customer's address.
+	shape     string
+	addressed bool
 }
 
 // sighting is a call that was answered.
@@ -78,13 +104,15 @@ type sighting struct {
 // stepWatch sees the steps of one customer at a time.
 type stepWatch struct {
 	*armed
-	mu       sync.Mutex
-	customer string
-	seen     []sighting    // since the customer's turn began
-	polls    map[call]bool // without process: what has found nothing
-	owners   map[wire.Conn]*application.Process
-	trap     *trap
-	breaks   Breaks
+	mu         sync.Mutex
+	customer   string
+	seen       []sighting    // since the customer's turn began
+	statements []sighting    // the same, and only while the steps are learned
+	words      vocabulary    // nil until then
+	polls      map[call]bool // without process: what has found nothing
+	owners     map[wire.Conn]*application.Process
+	trap       *trap
+	breaks     Breaks
 	// requests are those seen while the steps were learned; worked is when each process last made one.
 	requests map[call]bool
 	worked   map[string]int64
@@ -189,7 +217,7 @@ func (w *stepWatch) after(ctx context.Context, s wire.Step) wire.Action {
 	at := evidence.Now() - int64(time.Since(map[bool]time.Time{false: s.Asked, true: s.Answered}[s.Takes]))
 	s.Data = nil
 	w.locked(func() {
-		if len(w.seen) < mostKept {
+		if c.target = w.words.pattern(targetOf(s)); len(w.seen) < mostKept {
 			w.seen = append(w.seen, sighting{c, s, at, own})
 		}
 	})
@@ -207,7 +235,10 @@ func (w *stepWatch) before(ctx context.Context, s wire.Step) wire.Action {
 
 // turn begins that of a customer, and returns what was seen in the one before.
 func (w *stepWatch) turn(customer string, t *trap) (seen []sighting) {
-	w.locked(func() { seen, w.seen, w.customer, w.trap = w.seen, nil, customer, t })
+	w.locked(func() {
+		seen = append(w.seen, w.statements...)
+		w.seen, w.statements, w.customer, w.trap = nil, nil, customer, t
+	})
 	return seen
 }
 
@@ -221,7 +252,7 @@ const (
 
 // learn places orders without a fault, one at a time, and keeps the steps that each of them has.
 func (w *stepWatch) learn(ctx context.Context) error {
-	var busy, idle [][]sighting
+	var p probed
 	for range probes {
 		email := w.NextCustomer()
 		if email == "" {
@@ -234,9 +265,12 @@ func (w *stepWatch) learn(ctx context.Context) error {
 		}
 		// A timer that each order meets comes at least once in the time that an order takes.
 		sleep(ctx, min(max(idleFor, time.Since(began)), longestIdle))
-		busy, idle = append(busy, seen), append(idle, w.turn("", nil))
+		p.busy, p.idle = append(p.busy, seen), append(p.idle, w.turn("", nil))
 	}
-	w.locked(func() { w.breaks.Steps = stepsOf(busy, idle, w.polls) })
+	w.locked(func() {
+		w.words = p.vocabulary()
+		w.breaks.Steps, w.breaks.Statements = p.learned(w.words, w.polls)
+	})
 	return ctx.Err()
 }
 
@@ -269,60 +303,12 @@ func (w *stepWatch) probe(ctx context.Context, email string) ([]sighting, error)
 	return append(w.turn("", nil), mails...), nil
 }
 
-// stepsOf returns the calls that each order had, and those with the customer's address that one order
-// lacks. It leaves out polling, and what also happens between the orders, such as heartbeats.
-func stepsOf(busy, idle [][]sighting, polls map[call]bool) (steps []Step) {
-	own := func(seen []sighting) int {
-		return len(slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return !s.own }))
-	}
-	fullest := busy[0]
-	for _, seen := range busy {
-		if own(seen) >= own(fullest) {
-			fullest = seen
-		}
-	}
-	last := slices.SortedStableFunc(slices.Values(fullest), func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
-	before := map[call]int{}
-	for _, s := range last {
-		nth, other := before[s.call], s.call
-		before[s.call]++
-		other.empty = !s.empty
-		resting := len(slices.DeleteFunc(slices.Clone(idle), func(seen []sighting) bool { return times(seen, s.call) == 0 }))
-		lacking := len(slices.DeleteFunc(slices.Clone(busy), func(seen []sighting) bool { return times(seen, s.call) > nth }))
-		switch {
-		case lacking > 1, lacking == 1 && !s.own:
-		case !s.own && 2*resting > len(idle), s.empty && (resting > 0 || times(last, other) > 0):
-		default:
-			polled := polls[call{service: s.service, name: s.name}] || slices.ContainsFunc(slices.Concat(busy, idle), func(seen []sighting) bool { return times(seen, other) > 0 })
-			steps = append(steps, Step{
-				Process: s.process, Service: s.service, Name: s.name, Detail: cmp.Or(s.writes, s.step.About),
-				Takes: s.step.Takes, NoReply: s.step.NoReply, call: s.call, nth: nth, own: s.own, polled: polled,
-			})
-		}
-	}
-	labels := map[string]int{}
-	for i, s := range steps {
-		if labels[s.Label()]++; labels[s.Label()] > 1 {
-			steps[i].Name += fmt.Sprintf(" #%d", labels[s.Label()])
-		}
-	}
-	return steps
-}
-
-func times(seen []sighting, c call) (n int) {
-	for _, s := range seen {
-		if s.call == c {
-			n++
-		}
-	}
-	return n
-}
-
 // calls counts the different ones of this turn.
 func (w *stepWatch) calls() int {
 	all := map[call]bool{}
 	w.locked(func() {
 		for _, s := range w.seen {
+			s.target = "" // it may hold an id
 			all[s.call] = true
 		}
 	})

@@ -6,6 +6,57 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// stepsOf learns from sightings that follow each other.
+func stepsOf(busy, idle [][]sighting) []Step {
+	steps, _ := learnFrom(busy, idle)
+	return steps
+}
+
+func learnFrom(busy, idle [][]sighting) (steps, statements []Step) {
+	at := int64(0)
+	p := probed{busy, idle}.mapped(func(s *sighting) bool { at++; s.at = at; return true })
+	return p.learned(p.vocabulary(), nil)
+}
+
+func namesOf(steps []Step) (names []string) {
+	for _, s := range steps {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func TestAStepIsNamedAfterItsTargetAndKeepsItsFormerName(t *testing.T) {
+	t.Parallel()
+	redis := func(name, target string) sighting {
+		return sighting{call: call{process: "web", name: name, target: target}}
+	}
+	order := func(code, shard string) []sighting {
+		return []sighting{
+			{call: call{process: "web", name: "COMMIT", writes: "INSERT orders, UPDATE stock"}},
+			redis("SET", "lock:"+code), redis("LPUSH", "celery (index)"), redis("LPUSH", "celery (send)"), redis("INCR", shard),
+		}
+	}
+	beat := []sighting{redis("SET", "heartbeat")}
+	steps := stepsOf([][]sighting{order("ABCDE", "left:x"), order("FGHJK", "left:x"), order("LMNPQ", "right")}, [][]sighting{beat, beat, beat})
+	require.Equal(t, []string{"COMMIT orders", "SET lock:*", "LPUSH celery (index)", "LPUSH celery (send)", "INCR"}, namesOf(steps))
+	for _, name := range []string{"web: LPUSH #2", "web: LPUSH celery (send)"} {
+		for i, s := range steps {
+			require.Equal(t, i == 3, (&Application{OnlyStep: name}).chosenStep(s), "%s: %s", name, s.Name)
+		}
+	}
+}
+
+func TestOfALoopOnlyTheFirstAndTheLastStatementCount(t *testing.T) {
+	t.Parallel()
+	read := func(name string) sighting { return sighting{call: call{process: "web", name: name, shape: name}} }
+	item, poll := read("SELECT items"), read("SELECT jobs")
+	order := []sighting{item, item, poll, {call: call{process: "web", name: "INSERT orders"}}, item, item, read("INSERT orders")}
+	steps, statements := learnFrom([][]sighting{order, order, order}, [][]sighting{{poll}, {poll}, {poll}})
+	require.Equal(t, []string{"INSERT orders"}, namesOf(steps))
+	require.Equal(t, []string{"SELECT items", "SELECT items #2", "INSERT orders #2"}, namesOf(statements))
+	require.Equal(t, []int{0, 1, 3}, []int{statements[0].After, statements[1].After, statements[1].nth})
+}
+
 func TestStepsLeaveOutPollingAndHeartbeats(t *testing.T) {
 	t.Parallel()
 	seen := func(process, name string, empty bool) sighting {
@@ -14,7 +65,7 @@ func TestStepsLeaveOutPollingAndHeartbeats(t *testing.T) {
 	add, take, finish, note := seen("web", "add", false), seen("worker", "take", false), seen("worker", "finish", true), seen("worker", "note", false)
 	poll, beat, rare := seen("worker", "take", true), seen("worker", "beat", false), seen("worker", "cleanup", false)
 	order := []sighting{poll, add, beat, take, note, note, finish, poll}
-	steps := stepsOf([][]sighting{order, order, append(order, rare, note)}, [][]sighting{{beat}, {beat, poll}, nil}, nil)
+	steps := stepsOf([][]sighting{order, order, append(order, rare, note)}, [][]sighting{{beat}, {beat, poll}, nil})
 	var labels []string
 	for _, s := range steps {
 		labels = append(labels, s.Label())
@@ -26,7 +77,7 @@ func TestStepsLeaveOutPollingAndHeartbeats(t *testing.T) {
 func TestAStepWithTheAddressCountsIfOneOrderLacksIt(t *testing.T) {
 	t.Parallel()
 	commit, send := sighting{call: call{process: "web", name: "COMMIT"}, own: true}, sighting{call: call{process: "worker", name: "send"}, own: true}
-	steps := stepsOf([][]sighting{{commit, send}, {commit, send}, {send}}, nil, nil)
+	steps := stepsOf([][]sighting{{commit, send}, {commit, send}, {send}}, nil)
 	require.Len(t, steps, 2)
-	require.Len(t, stepsOf([][]sighting{{commit, send}, {send}, {send}}, nil, nil), 1)
+	require.Len(t, stepsOf([][]sighting{{commit, send}, {send}, {send}}, nil), 1)
 }

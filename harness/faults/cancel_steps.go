@@ -49,7 +49,7 @@ const perCancellation = 10 * time.Second
 func (w *stepWatch) cancelAtSteps(ctx context.Context, grace time.Duration, at func(context.Context, int) (Case, bool, error)) (met, missed []string, err error) {
 	end := time.Now().Add(w.Wait)
 	for i, step := range w.breaks.Steps {
-		if i == 0 || step.Process == OrderCommand || step.Service == TheMailServer || !w.chosen(step.Label()) {
+		if i == 0 || step.Process == OrderCommand || step.Service == TheMailServer || !w.chosenStep(step) {
 			continue
 		}
 		if time.Now().After(end) {
@@ -85,7 +85,7 @@ func (w *stepWatch) cancelAt(ctx context.Context, i int) (c Case, cancelled bool
 		cancelling sync.WaitGroup
 		unarmed    error
 	)
-	t := w.trapAt(i, way)
+	t := w.trapAt(target{Step: step, index: i}, way)
 	t.instead = func() {
 		order := <-t.order
 		select {
@@ -106,7 +106,7 @@ func (w *stepWatch) cancelAt(ctx context.Context, i int) (c Case, cancelled bool
 		case <-time.After(blocked):
 		}
 	}
-	c, _, err = w.try(ctx, i, t)
+	c, _, err = w.try(ctx, t)
 	cancelling.Wait()
 	return c, cancelled, errors.Join(err, unarmed)
 }

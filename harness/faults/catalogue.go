@@ -206,7 +206,7 @@ var catalogue = []Kind{
 		Once: breakStep(StepReplyLost),
 	},
 	{
-		Name: StepFails, Text: "the database or queue responds to each step of an order with an error",
+		Name: StepFails, Text: "each step of an order fails, and each other statement; a database once closes the connection, and once keeps it",
 		Harm: ev.Breaking(ev.Rejects), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepFails),
 		Once: breakStep(StepFails),
 	},

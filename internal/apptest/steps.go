@@ -101,6 +101,7 @@ func (t *trial) lendOrders(a *faults.Application) {
 		}
 		return n
 	}
+	a.MaxOrders = t.tester.supply.max
 	a.NextCustomer = func() string {
 		if n := next(); !t.outOfOrders(n) {
 			return t.tester.File.Address(n)

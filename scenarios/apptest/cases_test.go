@@ -51,7 +51,7 @@ var cases = []struct {
 	}},
 	{file: "control", racy: true, verdict: verify.Pass, faults: []string{`killed-at-random: pass( unavoidable=\d)?`}},
 	{file: "control/short-within", verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
-	{file: "backoff-5min", verdict: verify.Pass, says: "after about 5 min", faults: []string{
+	{file: "backoff-5min", verdict: verify.Pass, says: "to 5 min on the fake clock", faults: []string{
 		"reply-lost: pass unavoidable=1", "rejected-once: pass delayed=20", "killed-before-storing: pass delayed=1",
 	}},
 	{file: "backoff-5min/within-2m", verdict: verify.Fail, says: "later than within", faults: []string{"rejected-once: fail late=20 delayed=20"}},

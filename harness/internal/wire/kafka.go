@@ -80,11 +80,16 @@ func (k *kafka) step(call kafkaCall, message []byte) error {
 	_ = request.ReadFrom(f)
 	k.mu.Lock()
 	call.step = k.begin("Kafka "+call.Key.Name(), k.keep(nil, f))
+	call.step.Job = true
 	switch r := request.(type) {
 	case *kmsg.ProduceRequest:
 		call.step.NoReply = r.Acks == 0
+		if len(r.Topics) > 0 { // the latest versions have only its id
+			call.step.Target = withoutIDs(r.Topics[0].Topic)
+		}
 	case *kmsg.OffsetCommitRequest:
 		call.offsets = offsetsOf(r)
+		call.step.Target = withoutIDs(r.Group)
 	}
 	k.mu.Unlock()
 	if call.step.NoReply {

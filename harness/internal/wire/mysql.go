@@ -36,6 +36,10 @@ type mysql struct {
 	statements   map[uint32]statement
 	last         statement // the latest that was prepared
 	commands     []myCommand
+
+	textSize    int               // of the latest query
+	longData    bool              // the server holds a parameter for the next execution
+	unsentTypes map[uint32][]byte // by statement: see [mysql.restoreTypes]
 }
 
 // myCommand waits for its reply, and has the batch at the same place of the queue.
@@ -45,11 +49,8 @@ type myCommand struct {
 }
 
 func newMySQL(s *session) reader {
-	return &mysql{sqlSession: newSQLSession(s), statements: map[uint32]statement{}}
+	return &mysql{sqlSession: newSQLSession(s), statements: map[uint32]statement{}, unsentTypes: map[uint32][]byte{}}
 }
-
-// myFailure is error 1053, "server shutdown in progress", as the first packet of a reply.
-var myFailure = append([]byte{byte(9 + len(failure)), 0, 0, 1}, "\xff\x1d\x04#08S01"+failure...)
 
 type packet struct {
 	sequence byte
@@ -101,13 +102,21 @@ func (m *mysql) request() error {
 	if err := m.crowded(); err != nil {
 		return err
 	}
+	p = m.restoreTypes(p)
+	replaceable := p.size == len(p.body) && !m.up.spilled && !m.longData
+	m.longData = p.is(myLongData)
 	m.mu.Lock()
 	steps, missed := m.noteCommand(p.body[0], p.body[1:])
 	m.mu.Unlock()
 	if missed != "" {
 		m.unseen(missed)
 	}
-	return m.send(myFailure, steps...)
+	action, broken := m.before(steps...)
+	if action == Reject && replaceable {
+		m.reject(p, broken)
+		action = Pass
+	}
+	return m.act(action, myFailure)
 }
 
 // introduce reads the client's capabilities.
@@ -155,7 +164,7 @@ func (m *mysql) noteCommand(code byte, f fields) (steps []*Step, missed string) 
 			missed, f = "a statement with query attributes was not read", nil
 		}
 		m.note(m.work, f)
-		steps = m.ask(parseSQL(string(f), MySQL)...)
+		steps, m.textSize = m.ask(parseSQL(string(f), MySQL)...), len(f)
 	case myPrepare:
 		m.last = append(parseSQL(string(f), MySQL), statement{})[0]
 		c.prepared = m.last

@@ -113,6 +113,7 @@ func (r *myReply) prepared(p packet) error {
 	f := fields(p.body)
 	f.skip(1)
 	id, columns, parameters := f.little(4), f.little(2), f.little(2)
+	r.command.prepared.parameters = int(parameters)
 	r.mu.Lock()
 	remember(r.statements, uint32(id), r.command.prepared)
 	r.mu.Unlock()
@@ -144,6 +145,7 @@ func (r *myReply) results(p packet) (err error) {
 			r.down.release()
 		case p.is(myOK):
 			rows = r.ok(p)
+			failed = r.disguise(p)
 		case !failed:
 			if rows, failed, err = r.resultSet(p); err != nil {
 				return err

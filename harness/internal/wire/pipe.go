@@ -52,6 +52,15 @@ func (p *pipe) release() { p.released, p.spilled = len(p.out), false }
 // replace puts other bytes in the place of those that are held.
 func (p *pipe) replace(with []byte) { p.out = append(p.out[:p.released], with...) }
 
+// replaceLast is replace for the last n bytes. It returns false if some of them have gone on.
+func (p *pipe) replaceLast(n int, with []byte) bool {
+	if n > len(p.out)-p.released {
+		return false
+	}
+	p.out = append(p.out[:len(p.out)-n], with...)
+	return true
+}
+
 // take holds the next n bytes, and returns a copy of the first keep of them.
 func (p *pipe) take(n, keep int) ([]byte, error) {
 	kept := make([]byte, 0, min(n, keep, chunk))

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-
-	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // The codes that stand in the place of a version in a client's first message.
@@ -30,15 +28,13 @@ type postgres struct {
 	portals    map[string]statement
 	extended   bool // the last statement came by Execute
 	rows       uint64
+	// owesRollback is set from a rejected COMMIT to the end of its batch.
+	owesRollback bool
 }
 
 func newPostgres(s *session) reader {
 	return &postgres{sqlSession: newSQLSession(s), statements: map[string]statement{}, portals: map[string]statement{}}
 }
-
-var pgFailure, _ = (&pgproto3.ErrorResponse{
-	Severity: "FATAL", SeverityUnlocalized: "FATAL", Code: "57P01", Message: "terminating connection: " + failure,
-}).Encode(nil) // it fails only for a message that is too long
 
 func (p *postgres) startup() error {
 	if p.startsTLS() {
@@ -111,7 +107,15 @@ func (p *postgres) request() error {
 	if !known {
 		p.unseen(unknownStatement)
 	}
-	return p.send(pgFailure, steps...)
+	action, broken := p.before(steps...)
+	if action == Reject && len(body) < maxHeld && !p.up.spilled {
+		p.reject(kind, body, broken)
+		action = Pass
+	}
+	if kind == 'Q' || kind == 'S' {
+		p.endFailedCommit()
+	}
+	return p.act(action, pgFailure)
 }
 
 func (p *postgres) noteRequest(kind byte, body []byte) (steps []*Step, known bool) {
@@ -176,6 +180,13 @@ func (p *postgres) reply() error {
 		return p.giveUp("the connection is one of replication")
 	}
 	p.mu.Lock()
+	if instead, replaced := p.disguise(kind, body); replaced {
+		p.mu.Unlock()
+		if !p.down.replaceLast(5+len(body), instead) {
+			return errCut
+		}
+		return p.answer(p.down)
+	}
 	steps, hold := p.noteReply(kind, body)
 	p.mu.Unlock()
 	if hold {

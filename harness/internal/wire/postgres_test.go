@@ -128,7 +128,12 @@ func TestPostgresStepIsBroken(t *testing.T) {
 		}
 		t.Run(step+" is held before and after the commit", func(t *testing.T) {
 			stored := make(chan int, 2)
-			look := func(context.Context, wire.Step) wire.Action { stored <- d.orders(); return wire.Pass }
+			look := func(_ context.Context, s wire.Step) wire.Action {
+				if s.Name == step {
+					stored <- d.orders()
+				}
+				return wire.Pass
+			}
 			_, err := run(t, look, look)
 			require.NoError(t, err)
 			require.Equal(t, []int{0, 1}, []int{<-stored, <-stored})

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"regexp"
@@ -43,12 +44,13 @@ type channel struct {
 
 	autoAck    map[string]bool // by consumer
 	askedNoAck bool            // in the latest consume or get
-	unacked    map[uint64][]byte
+	unacked    map[uint64]*content
 }
 
 // content is a message whose frames are passing.
 type content struct {
 	target string
+	route  string // its exchange and routing key
 	tag    uint64
 	noAck  bool
 	left   uint64 // bytes of its body
@@ -91,7 +93,7 @@ func (r *rabbitMQ) frame(from *pipe) (frame, error) {
 func (r *rabbitMQ) channelOf(f frame) *channel {
 	c := r.channels[f.channel]
 	if c == nil {
-		c = &channel{unconfirmed: map[uint64]*Step{}, autoAck: map[string]bool{}, unacked: map[uint64][]byte{}}
+		c = &channel{unconfirmed: map[uint64]*Step{}, autoAck: map[string]bool{}, unacked: map[uint64]*content{}}
 		remember(r.channels, f.channel, c)
 	}
 	return c
@@ -168,11 +170,9 @@ func (r *rabbitMQ) clientMethod(c *channel, f frame) *Step {
 		c.transactional = true
 	case basicPublish:
 		f.skip(2)
-		target, key := f.shortString(), f.shortString()
-		if target == "" {
-			target = key // the name of the queue
-		}
-		c.publishing = &content{target: generated.ReplaceAllString(target, "*"), data: []byte(key)}
+		exchange, key := f.shortString(), f.shortString()
+		target := cmp.Or(exchange, key) // without an exchange, the key is the name of the queue
+		c.publishing = &content{target: generated.ReplaceAllString(target, "*"), route: routeOf(exchange, key), data: []byte(key)}
 	case basicConsume:
 		f.skip(2)
 		_, consumer := f.shortString(), f.shortString()
@@ -188,12 +188,30 @@ func (r *rabbitMQ) clientMethod(c *channel, f frame) *Step {
 		names, data := c.writes, c.data
 		if c.writes, c.data = nil, nil; f.method == txCommit && len(names) > 0 {
 			c.committing = r.begin("RabbitMQ commit", data)
-			c.committing.Writes = names
+			c.committing.Writes, c.committing.Job = names, true
 			r.waiting.Add(1)
 			return c.committing
 		}
 	}
 	return nil
+}
+
+func routeOf(exchange, key string) string {
+	if exchange == "" || key == "" || exchange == key {
+		return cmp.Or(exchange, key)
+	}
+	return exchange + "/" + key
+}
+
+// arrival reads the end of basic.deliver or basic.get-ok.
+func arrival(f frame, noAck bool) *content {
+	tag := f.big(8)
+	f.skip(1)
+	return &content{tag: tag, noAck: noAck, route: routeOf(f.shortString(), f.shortString())}
+}
+
+func (s *Step) carries(message *content) {
+	s.Target, s.Task, s.Job = withoutIDs(message.route), taskIn(message.data), true
 }
 
 func (r *rabbitMQ) publish(c *channel) *Step {
@@ -205,6 +223,7 @@ func (r *rabbitMQ) publish(c *channel) *Step {
 	}
 	step := r.begin("RabbitMQ publish", message.data)
 	step.Writes, step.NoReply = []string{"publish to " + message.target}, !c.confirms
+	step.carries(message)
 	if c.confirms {
 		c.published++
 		c.unconfirmed[c.published] = step
@@ -228,8 +247,10 @@ func covered[V any](m map[uint64]V, f frame) []uint64 {
 func (r *rabbitMQ) settle(c *channel, f frame) *Step {
 	name := map[uint64]string{basicAck: "ack", basicNack: "nack", basicReject: "reject"}[f.method]
 	var data []byte
+	last := &content{}
 	for _, tag := range covered(c.unacked, f) {
-		data = r.keep(data, c.unacked[tag])
+		last = c.unacked[tag]
+		data = r.keep(data, last.data)
 		delete(c.unacked, tag)
 		r.remembered--
 	}
@@ -239,6 +260,7 @@ func (r *rabbitMQ) settle(c *channel, f frame) *Step {
 	}
 	step := r.begin("RabbitMQ "+name, data)
 	step.NoReply = true
+	step.carries(last)
 	return step
 }
 
@@ -267,9 +289,9 @@ func (r *rabbitMQ) serverMethod(c *channel, f frame) []*Step {
 		}
 	case basicDeliver:
 		consumer := f.shortString()
-		c.arriving = &content{tag: f.big(8), noAck: c.autoAck[consumer]}
+		c.arriving = arrival(f, c.autoAck[consumer])
 	case basicGetOK:
-		c.arriving = &content{tag: f.big(8), noAck: c.askedNoAck}
+		c.arriving = arrival(f, c.askedNoAck)
 	case basicReturn: // no queue took a message; only with one unconfirmed is it certain which
 		if step := c.unconfirmed[c.published]; step != nil && len(c.unconfirmed) == 1 {
 			step.Effect = Refused
@@ -314,10 +336,11 @@ func (r *rabbitMQ) deliver(c *channel) []*Step {
 	if message.noAck {
 		step := r.begin("RabbitMQ deliver", message.data)
 		step.Takes, step.Effect = true, Changed
+		step.carries(message)
 		return []*Step{step}
 	}
 	if r.remembered < maxItems {
-		c.unacked[message.tag] = message.data
+		c.unacked[message.tag] = message
 		r.remembered++
 	}
 	return nil

@@ -47,6 +47,9 @@ func (r *redis) request() error {
 		if call.failed, err = r.decide(call); err != nil {
 			return err
 		}
+		if call.step.Shape != "" {
+			call.step = nil
+		}
 	}
 	if len(request.items) > 0 && !redisSubscribing[c.verb] {
 		r.mu.Lock()
@@ -84,6 +87,7 @@ func (r *redis) noteRequest(c command, request value) redisCall {
 		if names := writeNames(queued); c.verb == "EXEC" && len(names) > 0 {
 			step := r.begin("Redis EXEC", data)
 			step.Writes = names
+			step.describe(mainCommand(queued))
 			return redisCall{step: step, commands: queued, exec: true}
 		}
 	case r.inMulti && c.verb != "WATCH":
@@ -96,9 +100,27 @@ func (r *redis) noteRequest(c command, request value) redisCall {
 	case c.name != "":
 		step := r.begin("Redis "+c.name, r.texts(nil, request))
 		step.About, step.Takes = c.about, redisTaking[c.verb]
+		step.describe(c)
 		return redisCall{step: step, commands: []command{c}}
+	case redisReading[c.verb] && r.hooks.Statement != nil:
+		step := r.statement("Redis "+c.verb, c.verb, r.texts(nil, request))
+		step.describe(c)
+		return redisCall{step: step}
 	}
 	return redisCall{}
+}
+
+func (s *Step) describe(c command) { s.Target, s.Task, s.Job = withoutIDs(c.key), c.task, c.isJob() }
+
+// mainCommand returns the write of a transaction that tells the most about it.
+func mainCommand(commands []command) (main command) {
+	for _, c := range commands {
+		tellsMore := main.name == "" || c.isJob() && !main.isJob() || c.task != "" && main.task == ""
+		if c.name != "" && tellsMore {
+			main = c
+		}
+	}
+	return main
 }
 
 func writeNames(commands []command) []string {
@@ -114,10 +136,10 @@ func writeNames(commands []command) []string {
 // decide asks the caller about a step. For one that fails the server gets a harmless request,
 // so that the error takes the place of its reply, in the right order.
 func (r *redis) decide(call redisCall) (failed bool, err error) {
-	switch action := r.before(call.step); {
+	switch action, _ := r.before(call.step); {
 	case action == Pass:
 		return false, nil
-	case action != Fail || r.up.spilled:
+	case action == Cut || r.up.spilled:
 		return false, errCut
 	case call.exec:
 		r.up.replace([]byte("*1\r\n$7\r\nDISCARD\r\n"))
@@ -157,6 +179,9 @@ func (r *redis) noteReply(reply value) redisCall {
 			step.Effect, step.Writes = execEffect(call.commands, reply)
 		} else {
 			step.Effect = call.commands[0].effect(reply)
+		}
+		if step.Takes && step.Effect == Changed {
+			step.describe(call.commands[0].taken(reply))
 		}
 		step.Empty = step.Effect == Unchanged || step.Effect == Unknown && !reply.found
 	}

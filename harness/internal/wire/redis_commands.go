@@ -25,6 +25,10 @@ var (
 	// redisTaking ask for work, and change nothing if they return none.
 	redisTaking = wordSet(`LPOP RPOP BLPOP BRPOP LMPOP BLMPOP RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SPOP
 		ZPOPMIN ZPOPMAX BZPOPMIN BZPOPMAX ZMPOP BZMPOP XREADGROUP XCLAIM XAUTOCLAIM`)
+	// redisNamingKey wait for several keys, and begin their reply with the one that had work.
+	redisNamingKey = wordSet(`BLPOP BRPOP LMPOP BLMPOP BZPOPMIN BZPOPMAX ZMPOP BZMPOP`)
+	// redisQueueing add a job to a queue, or remove it.
+	redisQueueing = wordSet(`LPUSH RPUSH LREM XADD XACK XACKDEL XDEL`)
 	// redisScripts may have written before an error.
 	redisScripts = wordSet(`EVAL EVALSHA FCALL`)
 	// redisStoring write only with the option STORE or STOREDIST.
@@ -52,6 +56,51 @@ type command struct {
 	verb  string
 	name  string // "" if it does not write
 	about string
+	key   string
+	task  string
+}
+
+func (c command) isJob() bool {
+	return c.task != "" || redisQueueing[c.verb] || redisTaking[c.verb] || redisScripts[c.verb]
+}
+
+// keyOf returns the first key or channel of a request.
+func keyOf(verb string, request value) string {
+	at := 1
+	switch verb {
+	case "EVAL", "EVALSHA", "FCALL", "BLMPOP", "BZMPOP":
+		if at = 3; request.item(2) == "0" {
+			return ""
+		}
+	case "LMPOP", "ZMPOP":
+		at = 2
+	case "XREAD", "XREADGROUP":
+		if at = 1 + slices.IndexFunc(request.items, func(v value) bool { return strings.EqualFold(string(v.text), "STREAMS") }); at == 0 {
+			return ""
+		}
+	}
+	if at >= len(request.items) {
+		return ""
+	}
+	key := request.items[at].text
+	return string(key[:min(len(key), 4*maxName)])
+}
+
+// task returns the name of the first job in a value.
+func (v value) task() string {
+	task := taskIn(v.text)
+	for i := 0; task == "" && i < len(v.items); i++ {
+		task = v.items[i].task()
+	}
+	return task
+}
+
+// taken adds to a request for work what it has got.
+func (c command) taken(reply value) command {
+	if c.task = reply.task(); redisNamingKey[c.verb] {
+		c.key = reply.item(0)
+	}
+	return c
 }
 
 func (r *redis) classify(request value) command {
@@ -71,6 +120,9 @@ func (r *redis) classify(request value) command {
 		if redisMayWrite(c.verb, request) {
 			c.name = c.verb
 		}
+	}
+	if c.key = keyOf(c.verb, request); c.name != "" && len(request.items) > 2 {
+		c.task = value{items: request.items[2:]}.task()
 	}
 	if c.verb == "SET" && slices.ContainsFunc(request.items[min(3, len(request.items)):], isGet) {
 		c.verb = "GETSET" // its reply is the old value

@@ -185,6 +185,11 @@ func (s *session) begin(name string, data []byte) *Step {
 	return step
 }
 
+// statement is begin for a request that is no step.
+func (s *session) statement(name, shape string, data []byte) *Step {
+	return &Step{Protocol: s.proxy.config.Protocol, Conn: s.conn, Name: name, Shape: shape, Data: data, Asked: time.Now()}
+}
+
 func (s *session) copyOf(step *Step) Step {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,40 +198,58 @@ func (s *session) copyOf(step *Step) Step {
 	return c
 }
 
-// before asks the caller about the steps of the request that s.up holds. Unless it says Pass, they
-// are done, and the request must not be released.
-func (s *session) before(steps ...*Step) Action {
-	if len(steps) == 0 || s.hooks.Before == nil {
-		return Pass
-	}
-	action := Pass
-	if s.up.flush() != nil {
-		action = Cut
-	}
-	for _, step := range steps {
+// before asks the caller about the steps and statements of the request that s.up holds. Unless it says
+// Pass, it returns the one that is broken, and the request must not be released as it is.
+func (s *session) before(steps ...*Step) (Action, *Step) {
+	for i, step := range steps {
+		action := s.askAbout(step)
 		if action == Pass {
-			action = s.hooks.Before(s.ctx, s.copyOf(step))
+			continue
 		}
-		if s.ctx.Err() != nil {
-			action = Cut
+		unsent := steps
+		if action == Reject {
+			unsent = steps[i:]
 		}
-	}
-	if action != Pass {
-		for _, step := range steps {
+		for _, step := range unsent {
 			s.done(step, NotSent)
 		}
+		return action, step
+	}
+	return Pass, nil
+}
+
+func (s *session) askAbout(step *Step) Action {
+	hook := s.hooks.Before
+	if step.Shape != "" {
+		hook = s.hooks.Statement
+	}
+	if hook == nil {
+		return Pass
+	}
+	if step.Shape == "" && s.up.flush() != nil {
+		return Cut
+	}
+	action := hook(s.ctx, s.copyOf(step))
+	if s.ctx.Err() != nil {
+		return Cut
 	}
 	return action
 }
 
-// send releases the request that s.up holds, if the caller lets its steps pass. A client whose
-// step fails gets the replies to its earlier requests, then farewell, and is disconnected.
+// send releases the request that s.up holds, if the caller lets its steps pass.
 func (s *session) send(farewell []byte, steps ...*Step) error {
-	switch s.before(steps...) {
+	action, _ := s.before(steps...)
+	return s.act(action, farewell)
+}
+
+// act ends the request that s.up holds. A client whose step fails gets the replies to its earlier
+// requests, then farewell, and is disconnected.
+func (s *session) act(action Action, farewell []byte) error {
+	switch action {
 	case Pass:
 		s.up.release()
 		return nil
-	case Fail:
+	case Fail, Reject:
 		s.farewell.Store(&farewell)
 		return errFail
 	default:

@@ -1,7 +1,10 @@
 package wire
 
 import (
+	"hash/fnv"
+	"io"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -32,17 +35,37 @@ type statement struct {
 	prepared  string // the name in PREPARE and EXECUTE, or that of a savepoint
 	body      *statement
 	procedure bool // MySQL may answer it with several results
+
+	shape      string // see [Step.Shape]; "" if it has no name
+	offset     int    // where it begins in its text
+	parameters int    // of a prepared one in MySQL
 }
 
 // parseSQL returns the statements of a text, without the empty ones.
 func parseSQL(text string, dialect Protocol) []statement {
 	var all []statement
 	for l := (lexer{text: text, mysql: dialect == MySQL}); l.text != "" && len(all) <= maxWaiting; {
+		offset := len(text) - len(l.text)
 		if t := l.statement(); len(t) > 0 {
-			all = append(all, t.classify())
+			st := t.classify()
+			if st.offset = offset; st.name != "" {
+				st.shape = t.shape()
+			}
+			all = append(all, st)
 		}
 	}
 	return all
+}
+
+// shape is a hash of the names and keywords.
+func (t tokens) shape() string {
+	sum := fnv.New64a()
+	for _, token := range t {
+		if token.name {
+			_, _ = io.WriteString(sum, token.text+" ") // a hash does not fail
+		}
+	}
+	return strconv.FormatUint(sum.Sum64(), 36)
 }
 
 func (t tokens) classify() statement {
@@ -115,6 +138,9 @@ func (t tokens) preparation() statement {
 		return statement{}
 	}
 	body := t[as+1:].classify()
+	if body.name != "" {
+		body.shape = t[as+1:].shape()
+	}
 	return statement{kind: prepares, prepared: t.table(), body: &body}
 }
 
@@ -145,8 +171,34 @@ func (t tokens) query() statement {
 		if function := t.ownFunction(); function != "" {
 			return statement{kind: mayWrite, name: "SELECT " + function + "()"}
 		}
+		if table := t.source(); table != "" {
+			inner.name = "SELECT " + table
+		}
 	}
 	return inner
+}
+
+// source returns the outermost table that a query reads, "" if there is none or it is the server's catalog.
+func (t tokens) source() (table string) {
+	depth, outermost := 0, len(t)
+	for i := range t {
+		switch t.word(i) {
+		case "(":
+			depth++
+		case ")":
+			depth--
+		case "FROM":
+			namesTable := i+1 < len(t) && t[i+1].name && t.word(i+2) != "(" && t.word(i-1) != "DISTINCT" && t.word(i-3) != "EXTRACT"
+			if !namesTable || depth >= outermost {
+				continue
+			}
+			outermost, table = depth, t[i:].table()
+			if first := t[i+1].identifier(); first == "information_schema" || first == "dual" || strings.HasPrefix(first, "pg_") {
+				table = ""
+			}
+		}
+	}
+	return table
 }
 
 func (t tokens) writeName() string {

@@ -37,6 +37,9 @@ type batch struct {
 	work   *work
 	sealed bool // the client has sent all of it
 	failed bool
+
+	rejected    *Step // the statement that a hook has made fail
+	rollingBack bool  // the replies are now those to the ROLLBACK that follows a rejected COMMIT
 }
 
 type run struct {
@@ -76,14 +79,21 @@ func (s *sqlSession) seal() {
 
 func (s *sqlSession) note(w *work, part []byte) { w.data = s.keep(w.data, part) }
 
-// ask adds statements to the current batch, and returns the steps that they begin.
+// ask adds statements to the current batch, and returns the steps that they begin, and those for [Hooks.Statement].
 func (s *sqlSession) ask(statements ...statement) []*Step {
 	b := s.current()
 	var begun []*Step
 	for _, st := range statements {
 		r := run{statement: s.resolve(st)}
+		var told *Step
 		if step := s.apply(b, &r); step != nil {
-			b.steps, begun = append(b.steps, step), append(begun, step.Step)
+			b.steps, told = append(b.steps, step), step.Step
+			told.commits = step.explicit
+		} else if r.shape != "" && s.hooks.Statement != nil {
+			told = s.statement(r.name, r.shape, s.work.data)
+		}
+		if told != nil {
+			told.batch, told.offset, begun = b, st.offset, append(begun, told)
 		}
 		b.runs = append(b.runs, r)
 		s.waiting.Add(1)

@@ -39,7 +39,7 @@ func TestWritesAreFoundInSQL(t *testing.T) {
 		for sql, want := range cases {
 			var names []string
 			for _, s := range parseSQL(sql, dialect) {
-				if s.name != "" {
+				if s.name != "" && s.kind != reads {
 					names = append(names, s.name)
 				}
 			}

@@ -60,6 +60,11 @@ type Step struct {
 	// Name has no values in it, and is the same in every hook: "COMMIT", "UPDATE orders",
 	// "Redis LPUSH".
 	Name string
+	// Target is the key, queue or topic, with * for ids, and Task the name of the job that the step carries.
+	// Of a step that [Step.Takes], only the reply tells them.
+	Target, Task string
+	// Job is set if the step may put a job into a queue, or take or finish one.
+	Job bool
 	// Writes name what a transaction or a batch holds, each once: "INSERT orders". A write is left
 	// out as soon as its reply shows that it changed nothing.
 	Writes []string
@@ -79,6 +84,14 @@ type Step struct {
 	Effect          Effect    // empty in Before
 	// Empty is set when the reply holds nothing but null, zero or no rows, as that to polling does.
 	Empty bool
+
+	// Shape is set only for [Hooks.Statement]. It is equal for statements that differ only in their values.
+	Shape string
+
+	// Of a statement of SQL: its batch, where it begins in its request, and whether it ends a transaction.
+	batch   *batch
+	offset  int
+	commits bool
 }
 
 // MaxData is the limit of [Step.Data], in bytes.
@@ -95,6 +108,10 @@ const (
 	// Fail keeps the step from the server and gives the client the protocol's error. Only a
 	// connection to Redis stays open; Kafka's client gets no error. After a step it is Cut.
 	Fail
+	// Reject is Fail with a connection that lives on, as after a timeout or a deadlock. Postgres aborts the
+	// transaction, and MySQL undoes only the statement; both roll back a COMMIT. With a broker, or for a
+	// request beyond 1 MiB, it is Fail.
+	Reject
 )
 
 // Hooks are how the caller sees and breaks steps; each may be nil. They are called from many
@@ -108,6 +125,9 @@ type Hooks struct {
 	Before func(ctx context.Context, s Step) Action
 	// After is called when the server has answered, before the client sees the reply.
 	After func(ctx context.Context, s Step) Action
+	// Statement is Before for a request that is no step: a read of a table or a key, or a write within a
+	// transaction. No other hook is called for it.
+	Statement func(ctx context.Context, s Step) Action
 	// Done is called once for each step, whatever became of it.
 	Done func(Step)
 	// Unseen says that steps may be missed, and why. It is called once per connection and reason.

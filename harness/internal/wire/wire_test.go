@@ -35,7 +35,7 @@ func watch(t testing.TB, protocol wire.Protocol, server string, before, after ho
 	w := &watched{}
 	var err error
 	w.Proxy, err = wire.Start(wire.Config{Protocol: protocol, Server: server, Hooks: wire.Hooks{
-		Before: before, After: after,
+		Before: before, After: after, Statement: before,
 		Done: func(s wire.Step) {
 			w.mu.Lock()
 			defer w.mu.Unlock()

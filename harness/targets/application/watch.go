@@ -115,7 +115,7 @@ func (s *System) Services() []Service {
 	return slices.Clone(s.watch.services)
 }
 
-// Watch replaces the hooks Before, After and Unseen of all proxies. The old and the new Unseen also
+// Watch replaces the hooks Before, After, Statement and Unseen of all proxies. The old and the new Unseen also
 // learn of all that was unseen so far: a pool opens its connections before the first order.
 func (s *System) Watch(hooks wire.Hooks) {
 	old := s.watch.hooks.Swap(&hooks)
@@ -187,6 +187,9 @@ func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
 		Opened: func(wire.Conn) { f.used.Store(true) },
 		Before: func(ctx context.Context, step wire.Step) wire.Action { return call(w.hooks.Load().Before, ctx, step) },
 		After:  func(ctx context.Context, step wire.Step) wire.Action { return call(w.hooks.Load().After, ctx, step) },
+		Statement: func(ctx context.Context, step wire.Step) wire.Action {
+			return call(w.hooks.Load().Statement, ctx, step)
+		},
 		Unseen: func(c wire.Conn, why string) {
 			w.mu.Lock()
 			w.unseen[why] = c

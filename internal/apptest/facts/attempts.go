@@ -54,6 +54,12 @@ func (h *History) Disturbed(a Attempt) bool {
 	return a.Fault != "" && !succeeded
 }
 
+// RejectedForNow reports whether the sender has read a fault's "try again later" for a recipient.
+func (h *History) RejectedForNow(a Attempt) bool {
+	temporary := a.Code/100 == 4 || a.HTTP() && a.Code/100 == 5
+	return a.Fault != "" && !a.Stored && a.Recipient != "" && h.GotReply(a) && temporary
+}
+
 // SameTransaction reports whether a rejected recipient belongs to the email of one that was accepted.
 func SameTransaction(rejected, accepted Attempt) bool {
 	overlap := rejected.From < accepted.DotAt && rejected.To >= accepted.From

@@ -3,6 +3,7 @@ package facts
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -17,6 +18,8 @@ type Case struct {
 	steps []faults.Step // all of an order
 	at    int           // in steps; -1 for a service or a chain
 	story string        // of a chain
+	// statement counts from 1 in [faults.Breaks.Statements]. That one is then among the steps.
+	statement int
 }
 
 // AllCases includes those that were not tried.
@@ -25,8 +28,14 @@ func (r *Record) AllCases() (all []Case) {
 		return nil
 	}
 	for _, c := range r.Breaks.Cases {
-		at := slices.IndexFunc(r.Breaks.Steps, func(s faults.Step) bool { return s.Label() == c.Label })
-		all = append(all, Case{Case: c, fault: r.Fault, steps: r.Breaks.Steps, at: at})
+		labelled := func(s faults.Step) bool { return s.Label() == c.Label }
+		p := Case{Case: c, fault: r.Fault, steps: r.Breaks.Steps, at: slices.IndexFunc(r.Breaks.Steps, labelled)}
+		if i := slices.IndexFunc(r.Breaks.Statements, labelled); i >= 0 {
+			s := r.Breaks.Statements[i]
+			p.at, p.statement = min(max(s.After, 0), len(p.steps)), i+1
+			p.steps = slices.Insert(slices.Clone(p.steps), p.at, s)
+		}
+		all = append(all, p)
 	}
 	return all
 }
@@ -44,11 +53,34 @@ func (p Case) AtStep() bool { return p.at >= 0 }
 // StepName is that of the broken step, without the number that tells equal ones apart.
 func (p Case) StepName() string { return unnumbered(p.steps[p.at].Name) }
 
+// FormerName is [Case.StepName] in earlier releases.
+func (p Case) FormerName() string {
+	return unnumbered(cmp.Or(p.steps[p.at].Former, p.steps[p.at].Name))
+}
+
+// AtStatement reports whether a read, or a write within a transaction, was broken.
+func (p Case) AtStatement() bool { return p.statement > 0 }
+
+// Row is the broken step or statement.
+func (p Case) Row() faults.Step { return p.steps[p.at] }
+
+// Position is the number of steps before the broken one.
+func (p Case) Position() int { return p.at }
+
+// ByPosition sorts cases as they follow each other in an order.
+func ByPosition(a, b Case) int {
+	within := func(p Case) int { return cmp.Or(p.statement, math.MaxInt) }
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(within(a), within(b)))
+}
+
 // InOrder reports whether the broken step is one of the process that takes the orders.
 func (p Case) InOrder() bool { return p.AtStep() && !p.Backlog && p.Process() == p.steps[0].Process }
 
 // Slow reports whether the step was only delayed.
 func (p Case) Slow() bool { return p.fault == faults.StepSlow }
+
+// Fails reports whether the process got an error for the step.
+func (p Case) Fails() bool { return p.fault == faults.StepFails || p.fault == faults.StepReplyLost }
 
 // skipsStep reports whether the broken step did not take place.
 func (p Case) skipsStep() bool {
@@ -119,6 +151,8 @@ func (p Case) String() string {
 		return fmt.Sprintf("%s is killed after %s", s.Process, s.Name)
 	case p.fault == faults.StepReplyLost:
 		return fmt.Sprintf("%s gets no reply to %s", s.Process, s.Name)
+	case p.Rejected:
+		return fmt.Sprintf("%s of %s fails, and the connection stays open", s.Name, s.Process)
 	case p.fault == faults.StepFails:
 		return fmt.Sprintf("%s of %s fails", s.Name, s.Process)
 	}
@@ -220,14 +254,6 @@ func (s StepRow) SendsEmail() bool { return s.Service == faults.TheMailServer }
 
 // NoCustomerLeft is the reason of a gap that more orders would close.
 const NoCustomerLeft = faults.NoCustomerLeft
-
-// OrdersNeeded is how many orders a run must have to try some more steps.
-func (r *Record) OrdersNeeded(steps int) int {
-	if r.Fault == faults.CancelledAtStep {
-		steps++ // the customer who is rejected, and does not cancel
-	}
-	return len(r.Orders) + steps
-}
 
 // StepRows merges the steps of the runs: one that only a later run has seen stands behind the one that it
 // followed there. runs counts those that have learned steps.

@@ -77,6 +77,7 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 	// With several workers and an undisturbed first attempt, another worker may have sent the second.
 	rivals := r.Copies > 1 && r.GotReply(first) && !between(facts.Killed)
 	race := rivals && facts.Since(second.From, first.To) < facts.RecordingTime
+	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool { return rejected(a) && facts.SameTransaction(a, first) })
 	const had = "the sender had the 250"
 	switch {
 	case first.Transport == "resend":
@@ -100,14 +101,16 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 			"Wait up to ten minutes after the end of an email (RFC 5321, 4.5.3.2.6); short limits are fine before that.")
 	case between(facts.Killed):
 		return because(batchRepeated, had+" long before it was killed", facts.NoteAtOnce)
-	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return rejected(a) && facts.SameTransaction(a, first) }):
-		return because(recipientsRepeated, "it was sent again to all recipients after one was rejected", "Send again only to the recipients that were rejected.")
+	case len(rejectedBeside) > 0:
+		return because(recipientsRepeated, "it was sent again to all recipients after one was rejected", "Send again only to the recipients that were rejected.").after(rejectedBeside)
 	case between(facts.Paused), first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
 		return because(shortTimeout, "the 250 came late, and the email was sent again after it",
 			"Look for a time limit that is shorter than sending can take. If it is the job's lease, the job is taken twice; "+
 				"if it is that of a transaction, the record of the 250 is rolled back.")
 	case len(failedBetween(r, first, second)) > 0 && bystanderRepeated(r):
-		return afterOtherChannel(r, first, second, because(batchRepeated, had+", and sent it again after another email failed", facts.NoteEach))
+		c := because(batchRepeated, had+", and sent it again after another email failed", facts.NoteEach)
+		c = c.titled("When one email fails, others that had arrived are sent again").after(failedBefore(r, first, second))
+		return afterOtherChannel(r, first, second, c)
 	}
 	return because(repeated, had+", and nothing disturbed that attempt",
 		"Its job was queued twice, taken twice, or not marked as done. Compare the job ids of both attempts in the application's log.")
@@ -135,6 +138,15 @@ func endedInBatch(r *facts.Run, first, second facts.Attempt) bool {
 
 func failedBetween(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
 	return facts.Filter(r.Attempts, func(a facts.Attempt) bool { return r.Disturbed(a) && a.From >= first.From && a.From <= second.From })
+}
+
+// failedBefore is [failedBetween] without the two copies, and only for their recipient if that leaves any.
+func failedBefore(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
+	all := facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool { return a.ID != first.ID && a.ID != second.ID })
+	if own := facts.Filter(all, func(a facts.Attempt) bool { return a.Recipient == first.Recipient }); len(own) > 0 {
+		return own
+	}
+	return all
 }
 
 // bystanderRepeated reports whether the failure of one email can explain the duplicates of others. It cannot if
@@ -195,9 +207,10 @@ func afterOtherChannel(r *facts.Run, first, second facts.Attempt, otherwise caus
 	for _, a := range failedBetween(r, first, second) {
 		if a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject) {
 			return cause{
-				id:     channelRepeated,
-				detail: "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
-				advice: "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.",
+				id:      channelRepeated,
+				trigger: &a,
+				detail:  "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
+				advice:  "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.",
 			}
 		}
 	}

@@ -38,10 +38,38 @@ func addStepRows(result *reports.Application, records []Record) []string {
 			result.Steps, untested = append(result.Steps, row), append(untested, gaps...)
 		}
 	}
-	for _, r := range records {
-		untested = append(untested, (*facts.Record)(&r).UncancelledSteps()...)
+	for _, r := range facts.RecordsOf(records) {
+		untested = slices.Concat(untested, addStatementRows(result, r), r.UncancelledSteps())
 	}
 	return describeGaps(untested, records)
+}
+
+// addStatementRows shows the statements whose error did harm, each before the next step. It returns the errors
+// with an open connection that were not tried, unless the cell of their step says so.
+func addStatementRows(result *reports.Application, r *facts.Record) (untested []facts.Gap) {
+	rejected := facts.Filter(r.AllCases(), func(p facts.Case) bool { return p.Rejected && p.AtStep() })
+	for _, p := range slices.SortedStableFunc(slices.Values(rejected), facts.ByPosition) {
+		c, s := cell(result.Faults, r.Fault, p.Label), p.Row()
+		if p.Untried != "" && (p.AtStatement() || c.Result != reports.CaseUntried) {
+			untested = append(untested, facts.Gap{Fault: r.Fault, Label: p.Label + either(p.AtStatement(), "", " with an open connection"), Why: p.Untried})
+		}
+		if !p.AtStatement() || !harmed(c) {
+			continue
+		}
+		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name}
+		for _, fault := range facts.StepFaults {
+			row.Cells = append(row.Cells, cell(nil, fault, p.Label))
+		}
+		row.Cells[slices.Index(facts.StepFaults, r.Fault)] = c
+		next := slices.IndexFunc(result.Steps, func(row reports.ApplicationCrashRow) bool {
+			return p.Position() < len(r.Breaks.Steps) && row.Label() == r.Breaks.Steps[p.Position()].Label()
+		})
+		if next < 0 {
+			next = len(result.Steps)
+		}
+		result.Steps = slices.Insert(result.Steps, next, row)
+	}
+	return untested
 }
 
 func harmed(c reports.ApplicationCase) bool {
@@ -124,7 +152,7 @@ func describeGaps(gaps []facts.Gap, records []Record) (text []string) {
 	var (
 		order  []facts.Gap // without labels
 		labels = map[facts.Gap][]string{}
-		orders int
+		noMore = "the run had too few orders"
 	)
 	for _, g := range gaps {
 		key := facts.Gap{Fault: g.Fault, Why: g.Why}
@@ -134,9 +162,7 @@ func describeGaps(gaps []facts.Gap, records []Record) (text []string) {
 		labels[key] = append(labels[key], g.Label)
 	}
 	for _, r := range facts.RecordsOf(records) {
-		if left := labels[facts.Gap{Fault: r.Fault, Why: facts.NoCustomerLeft}]; left != nil {
-			orders = max(orders, r.OrdersNeeded(len(left)))
-		}
+		noMore = cmp.Or(r.NoMoreOrders, noMore)
 	}
 	for len(order) > 0 {
 		first := order[0]
@@ -150,7 +176,7 @@ func describeGaps(gaps []facts.Gap, records []Record) (text []string) {
 		})
 		why := first.Why
 		if why == facts.NoCustomerLeft {
-			why += fmt.Sprintf(" to at least %d", orders)
+			why = noMore
 		}
 		text = append(text, fmt.Sprintf("%s at %s (%s)", strings.Join(names, ", "), Some(labels[first]), why))
 	}

@@ -82,10 +82,10 @@ var defects = []description{
 	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},
 	{refusedForGood, "The provider refuses the application's request with a permanent error"},
 	{noTimeout, "One connection that never responds holds up the other emails"},
-	{notRetried, "An email is not retried, or not for long enough, after a temporary error of the mail server"},
+	{notRetried, "An email is lost after a temporary error of the mail server"},
 	{recipientIgnored, "A rejected recipient is not retried if another one was accepted"},
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},
-	{jobLost, "An email is not picked up again after the process that had it was interrupted"},
+	{jobLost, "An email is lost when its job is interrupted"},
 	{dualWrite, "The order is committed before its email is stored"},
 	{jobTooEarly, "The job runs before its order is committed, and gives up"},
 	{retryIgnored, "The retry of a failed order is acknowledged, but its email is never sent"},
@@ -108,7 +108,7 @@ var defects = []description{
 	{ordersFail, "Orders fail when the mail server does"},
 	{orderDoubled, "An order that is sent twice gets its email twice"},
 	{twoSenders, "Two senders had the same email"},
-	{batchRepeated, "When a batch is interrupted, its emails that had arrived are sent again"},
+	{batchRepeated, "After an interruption, emails that had arrived are sent again"},
 	{channelRepeated, "When one of email and SMS fails, the other is sent again too"},
 	{recipientsRepeated, "After one recipient was rejected, an email is sent again to all"},
 	{noKey, "Emails arrive twice, because the attempts have no common Idempotency-Key"},
@@ -143,12 +143,28 @@ type cause struct {
 	title  string // if the evidence allows a better one than that of id
 	detail string // a few words beside the email
 	advice string
+	tips   []tip
+	// trigger is the failed attempt of another email that led to it, if the ledger shows one.
+	trigger *facts.Attempt
 	// formerIDs are those that earlier releases gave to the same evidence. Their baselines still accept it.
 	formerIDs []defect
 }
 
-func because(id defect, detail, advice string) cause {
-	return cause{id: id, detail: detail, advice: advice}
+func because(id defect, detail, advice string, tips ...tip) cause {
+	return cause{id: id, detail: detail, advice: advice, tips: tips}
+}
+
+func (c cause) titled(title string) cause {
+	c.title = title
+	return c
+}
+
+// after sets the trigger to the last of some attempts.
+func (c cause) after(failed []facts.Attempt) cause {
+	if len(failed) > 0 {
+		c.trigger = &failed[len(failed)-1]
+	}
+	return c
 }
 
 func (c cause) in(place string) cause {

@@ -28,10 +28,11 @@ const (
 // finding is one thing that happened to one customer, with its cause.
 type finding struct {
 	cause
-	class class
-	n     int                      // emails, copies or orders
-	mail  *reports.ApplicationMail // nil if no email shows it
-	about *facts.Email             // an email that is wrong; only its first finding counts
+	class    class
+	n        int                      // emails, copies or orders
+	mail     *reports.ApplicationMail // nil if no email shows it
+	attempts []facts.Attempt          // of mail
+	about    *facts.Email             // an email that is wrong; only its first finding counts
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
 	// exemption is set, and nothing else, for a candidate that is no finding.
@@ -44,7 +45,7 @@ type finding struct {
 
 // newFinding is a finding about one email.
 func newFinding(r *facts.Run, class class, c cause, what, recipient, name string, attempts []facts.Attempt) finding {
-	return finding{cause: c, class: class, n: 1, mail: new(mailOf(r, what, recipient, name, c.detail, attempts))}
+	return finding{cause: c, class: class, n: 1, attempts: attempts, mail: new(mailOf(r, what, recipient, name, c, attempts))}
 }
 
 func findingIn(r *facts.Run, d facts.Delivery, class class, c cause, what string) finding {

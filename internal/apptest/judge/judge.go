@@ -26,6 +26,7 @@ type judgement struct {
 	exempted map[string]int // candidates, by the name of their exemption
 	rule     rule
 	reason   string
+	beside   []*judgement // all runs of its test, once they have ended
 }
 
 func judgeRun(m *facts.Model, r *facts.Record) *judgement {

@@ -37,27 +37,36 @@ func (j *judgement) knownAs(f finding) *record.Known {
 			continue
 		}
 		span := j.span(f)
-		if len(k.Steps) == 0 || len(span) == 0 || slices.ContainsFunc(span, func(step string) bool { return slices.Contains(k.Steps, step) }) {
+		if len(k.Steps) == 0 || len(span) == 0 || slices.ContainsFunc(span, func(c facts.Case) bool { return lists(k, c) }) {
 			return &j.Baseline[i]
 		}
 	}
 	return nil
 }
 
-// span names the consecutive steps of a process at which a finding shows, nil if it belongs to no step. A harmless
+// lists reports whether an entry has the step of a case, under its name or that of earlier releases.
+func lists(k record.Known, c facts.Case) bool {
+	return slices.Contains(k.Steps, c.StepName()) || slices.Contains(k.Steps, c.FormerName())
+}
+
+// span returns the consecutive steps of a process at which a finding shows, nil if it belongs to no step. A harmless
 // step separates two defects. A single step cannot identify one, because runs learn slightly different steps.
-func (j *judgement) span(f finding) (steps []string) {
+func (j *judgement) span(f finding) (steps []facts.Case) {
 	r, reached := j.Run, false
 	ofOneEmail := f.place != "" && f.mail != nil && f.id != sendingStops
 	if !ofOneEmail || len(r.Orders) == 0 || !slices.Contains(facts.StepFaults, r.Fault) {
 		return nil
 	}
-	for _, c := range r.Cases {
-		same := func(g finding) bool { return g.id == f.id && g.mail != nil && c.Met(g.mail.Recipient) }
+	own := facts.Filter(r.Cases, func(c facts.Case) bool { return c.Process() == f.place })
+	slices.SortStableFunc(own, facts.ByPosition)
+	for _, c := range own {
+		same := func(g finding) bool { // a step may be broken in two ways
+			return g.id == f.id && g.mail != nil && slices.ContainsFunc(own, func(o facts.Case) bool { return o.Label == c.Label && o.Met(g.mail.Recipient) })
+		}
 		switch {
-		case c.Process() != f.place:
 		case slices.ContainsFunc(j.findings, same):
-			steps, reached = union(steps, c.StepName()), reached || same(f)
+			steps, reached = append(steps, c), reached || same(f)
+		case c.AtStatement():
 		case reached:
 			return steps
 		default:
@@ -85,22 +94,26 @@ func judgeAll(m *facts.Model, l Learned, records []Record) test {
 	for _, r := range facts.RecordsOf(records) {
 		t.runs = append(t.runs, judgeRun(m, r))
 	}
+	for _, j := range t.runs {
+		j.beside = t.runs
+	}
 	return t
 }
 
 // cleared reports whether a fault was tried in full, and has not shown an entry.
 func (t test) cleared(k record.Known, fault string) bool {
-	return t.tried(k.Place, fault) && !slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.FaultName() == fault && j.shows(k, describes) })
+	return t.tried(k, fault) && !slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.FaultName() == fault && j.shows(k, describes) })
 }
 
-func (t test) tried(place, fault string) (ran bool) {
+func (t test) tried(k record.Known, fault string) (ran bool) {
 	for _, j := range t.runs {
 		r := j.Run
 		if r.FaultName() != fault {
 			continue
 		}
 		partly := r.Breaks != nil && (t.OnlyStep != "" || slices.ContainsFunc(r.AllCases(), func(c facts.Case) bool {
-			return c.Untried != "" && (place == "" || place == cmp.Or(c.Process(), c.Label))
+			elsewhere := c.Rejected && c.AtStep() && len(k.Steps) > 0 && !lists(k, c)
+			return c.Untried != "" && !elsewhere && (k.Place == "" || k.Place == cmp.Or(c.Process(), c.Label))
 		}))
 		invalid, skipped := j.rule.verdict == verify.Invalid || j.has(verify.Invalid), j.rule.verdict == verify.SkippedRun || r.Skipped != ""
 		if partly || invalid || skipped {
@@ -169,14 +182,14 @@ func Baseline(l Learned, records []Record) []record.Known {
 
 // stepsOf lists the steps that have shown an entry. It keeps the old ones unless all were tried.
 func (t test) stepsOf(k record.Known) (steps []string) {
-	untried := func(fault string) bool { return slices.Contains(facts.StepFaults, fault) && !t.tried(k.Place, fault) }
+	untried := func(fault string) bool { return slices.Contains(facts.StepFaults, fault) && !t.tried(k, fault) }
 	if slices.ContainsFunc(k.Faults, untried) {
 		steps = slices.Clone(k.Steps)
 	}
 	for _, j := range t.runs {
 		for _, f := range j.findings {
 			if describes(k, f.cause) && j.rule.verdict != verify.Invalid {
-				steps = union(steps, j.span(f)...)
+				steps = union(steps, facts.Map(j.span(f), facts.Case.StepName)...)
 			}
 		}
 	}

@@ -15,6 +15,8 @@ const (
 	useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
 		"which orders succeeded, and may kill the process that takes them."
 	retryRejected = `A 4xx reply means "try again later", and any mail server may send one. Retry such emails after a delay: most job queues have a setting for it.`
+	retryResponse = `This response means "try again later". Retry such emails after a delay: most job queues have a setting for it.`
+	retryAfterDot = "Only 250 after the final dot means that an email was accepted. After a 4xx, try again later."
 	retryClosed   = "Keep each email until a mail server has accepted it. After an error, open a new connection and try again, for hours, not for seconds."
 )
 
@@ -67,7 +69,7 @@ func checkMissing(r *facts.Run) []finding {
 			jobs--
 			f.mayCome, f.waits = true, !r.ClockMoved()
 			if f.id == notRetried && f.waits {
-				f.title, f.advice = "After a temporary error of the mail server, the retry has not come in time", sendSooner
+				f.title, f.advice, f.tips = "After a temporary error of the mail server, the retry has not come in time", sendSooner, nil
 			}
 		}
 		return f
@@ -86,6 +88,7 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	if c, explains := whyMissingAfterRepeat(r, customer, attempts, stopped); explains {
 		return c
 	}
+	refused := facts.Filter(r.Attempts, func(a facts.Attempt) bool { return r.Refuses(a.Recipient) })
 	switch {
 	case r.Silence != nil:
 		return because(noTimeout, "it waits behind the silent connection", "Give the mail client a time limit for connecting and for each reply, and try again after it.")
@@ -110,10 +113,10 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingAfterEnd(r, attempts)
 	case r.LackedReset(attempts):
 		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open",
-			"A rejected RCPT or DATA does not end the SMTP transaction. Send RSET before the next email, or open a new connection.")
-	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return r.Refuses(a.Recipient) }):
+			"A rejected RCPT or DATA does not end the SMTP transaction. Send RSET before the next email, or open a new connection.").after(r.Abandoned(503)[:1])
+	case len(refused) > 0:
 		return because(badAddressBlocks, "it was not sent after another address was refused",
-			"A permanent error is final for that recipient only. Note the email as failed, and go on with the next one.")
+			"A permanent error is final for that recipient only. Note the email as failed, and go on with the next one.").after(refused[:1])
 	case len(attempts) > 0:
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
@@ -164,10 +167,10 @@ func whyMissingWithoutFault(r *facts.Run) cause {
 func whyStopped(r *facts.Run, last string) cause {
 	const detail = "no attempt was seen for this order, nor for any later one"
 	if len(r.Cases) == 0 || r.Schedule != nil {
-		return because(sendingStops, detail, lookForStopped)
+		return because(sendingStops, detail, lookForStopped, ifStopped...)
 	}
 	p := r.LastCaseBefore(last)
-	return because(sendingStops, "after "+p.String()+", "+detail, lookForStopped).in(p.Process())
+	return because(sendingStops, "after "+p.String()+", "+detail, lookForStopped, ifStopped...).in(p.Process())
 }
 
 func whyRefused(last facts.Attempt) cause {
@@ -179,16 +182,14 @@ func whyRefused(last facts.Attempt) cause {
 }
 
 func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
-	how, advice := "was killed", facts.SurviveKill
+	how, title, keep := "was killed", lostInKill, facts.SurviveKill
 	if !r.Ever(facts.Killed) {
-		how = "got SIGTERM"
+		how, title = "got SIGTERM", "An email is lost when its sender is stopped"
 	} else if r.Kills {
-		advice = cmp.Or(r.IfLost, advice)
+		keep = cmp.Or(r.IfLost, keep)
 	}
-	if r.PendingJobs() > 0 {
-		advice = keepUntilSent
-	}
-	return because(jobLost, either(len(attempts) > 0, "its sender "+how+"; no later attempt was seen", "no attempt was seen; a process "+how), advice)
+	detail := either(len(attempts) > 0, "its sender "+how+"; no later attempt was seen", "no attempt was seen; a process "+how)
+	return because(jobLost, detail, "", ifJobLost(keep)...).titled(title)
 }
 
 func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
@@ -201,22 +202,22 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 		return because(notRetried, "the attempt failed, and later ones ended after MAIL FROM, without a recipient",
 			"A retry may have run with an empty list of recipients. Build the recipients and the body again for each attempt.")
 	case !r.GotReply(last):
-		return because(notRetried, "the connection ended without a reply; "+then, retryClosed)
+		return because(notRetried, "the connection ended without a reply; "+then, "", ifNotRetried(retryClosed)...)
 	case facts.FailedInBatch(last):
 		return because(batchErrorIgnored, "its batch got status 200, with an error for this email; "+then,
 			"The reply to a batch has a result for each email, and most SDKs raise no error. Read each result, and send again only the emails that failed.")
 	case last.Code/100 == 2:
 		return unexplained(r, "an attempt was accepted, but for another email")
 	case last.HTTP():
-		return because(notRetried, rejected(""), `This response means "try again later". Retry such emails after a delay: most job queues have a setting for it.`)
+		return because(notRetried, rejected(""), "", ifNotRetried(retryResponse)...)
 	case last.DotAt > 0:
-		return because(notRetried, rejected(" after the final dot"), "Read the reply to the end of the email: only 250 means that it was accepted. After a 4xx, try again later.")
+		return because(notRetried, rejected(" after the final dot"), "", ifNotRetried(retryAfterDot)...)
 	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return facts.SameTransaction(last, a) }):
 		return because(recipientIgnored, rejected(", while another recipient of the email was accepted"),
 			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones (smtplib: the result of sendmail; Nodemailer: info.rejected). "+
 				"Read that result, and try again later for those recipients.")
 	}
-	return because(notRetried, rejected(""), retryRejected)
+	return because(notRetried, rejected(""), "", ifNotRetried(retryRejected)...)
 }
 
 const (

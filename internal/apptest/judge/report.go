@@ -61,13 +61,13 @@ func (j *judgement) addEmails(f *reports.ApplicationFault) {
 			f.Delayed, f.DelayedSeconds = f.Delayed+1, max(f.DelayedSeconds, late.took.Seconds())
 		}
 		if late.stepped && !late.overdue {
-			f.Emails = append(f.Emails, mailOf(j.Run, reports.MailDelayed, d.Promise.Recipient, d.Name(), late.String(), j.AttemptsOf(d)))
+			f.Emails = append(f.Emails, mailOf(j.Run, reports.MailDelayed, d.Promise.Recipient, d.Name(), cause{detail: late.String()}, j.AttemptsOf(d)))
 		}
 	}
 	for _, e := range slices.Concat(j.Strangers, j.Others) {
 		reported := slices.ContainsFunc(j.findings, func(f finding) bool { return f.about == e })
 		if !j.IsStaff[e.Recipient] && !j.Emptied(e) && !reported { // their usual copies are no news
-			f.Others = append(f.Others, mailOf(j.Run, reports.MailOther, e.Recipient, e.Subject, "", e.Copies))
+			f.Others = append(f.Others, mailOf(j.Run, reports.MailOther, e.Recipient, e.Subject, cause{}, e.Copies))
 		}
 	}
 	slices.SortStableFunc(f.Emails, func(a, b reports.ApplicationMail) int {
@@ -127,29 +127,6 @@ func either(first bool, a, b string) string {
 	return b
 }
 
-// adviceOn adds to the advice for a cause what else may explain a missing email.
-func (j *judgement) adviceOn(f finding) []string {
-	r, advice := j.Run, []string{f.advice}
-	switch {
-	case f.verdict == verify.Invalid && r.WorkloadFailed != "":
-		return []string{useOrder}
-	case f.verdict == verify.Invalid:
-		return nil
-	case f.class != absent, r.Silence != nil, f.id.final():
-	case f.mayCome:
-		advice = append(advice, "pending counts a job, which may be this one. Wait longer to see whether a timer sends it.")
-	case r.ClockMoved() && j.PendingJobs() == 0:
-	case j.Processes:
-		advice = append(advice, "A timer of the application may still send the missing emails. Wait longer to find out.")
-	default:
-		advice = append(advice, "The file names no processes. If a worker or a cron job would send the missing emails later, add it, or wait longer.")
-	}
-	if f.class == absent && j.Serves && !j.NamesCustomers() {
-		advice = append(advice, useOrder)
-	}
-	return advice
-}
-
 // addWait says what is known about the missing emails: not that they are lost.
 func (j *judgement) addWait(f *reports.ApplicationFault) {
 	r, longer := j.Run, sum(j.findings, hangs) > 0
@@ -158,7 +135,8 @@ func (j *judgement) addWait(f *reports.ApplicationFault) {
 		waited, text := j.waited()
 		say(text)
 		f.WaitedSeconds, f.ClockMoved = waited.Seconds(), r.ClockMoved()
-		longer = r.Silence == nil || r.Silence.Lasted < r.Silence.Allowed
+		mayBeLate := func(f finding) bool { return f.class == absent && situation{j, f}.mayBeLate() }
+		longer = longer || slices.ContainsFunc(j.findings, mayBeLate) || r.Silence != nil && r.Silence.Lasted < r.Silence.Allowed
 	}
 	if r.CutOff > 0 {
 		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
@@ -196,10 +174,11 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 		}
 	}
 	missing, differ, flood := len(j.Missing()), unusualTexts(j.Run), timeFlood(j.Run)
+	longest := longestDelay(r)
 	theirs := either(j.Expect, "expect decides about their emails", "their emails may arrive or not")
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
-	note(f.Delayed > 0, "%s arrived after about %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
-		Emails(f.Delayed), About(seconds(f.DelayedSeconds)), About(realDelay(j.Run)))
+	note(f.Delayed > 0, "%s arrived after %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
+		Emails(f.Delayed), longest.onFakeClock(), About(longest.real))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
 	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
 	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
@@ -216,13 +195,11 @@ const maxEmails = 200
 // problems has the worst first.
 var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailUnusable, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
 
-func mailOf(r *facts.Run, what, recipient, name, detail string, attempts []facts.Attempt) reports.ApplicationMail {
-	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: detail}
-	m.SetMoments(timeline(r, recipient, attempts, what == reports.MailNotArrived))
+func mailOf(r *facts.Run, what, recipient, name string, c cause, attempts []facts.Attempt) reports.ApplicationMail {
+	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: c.detail}
+	m.SetMoments(timeline(r, recipient, attempts, c.trigger, what == reports.MailNotArrived))
 	return m
 }
-
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // Emails is a count with its noun.
 func Emails(n int) string { return either(n == 1, "1 email", fmt.Sprintf("%d emails", n)) }

@@ -14,12 +14,13 @@ const (
 		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
 	enqueueInside = "The job is in the queue before its order is committed. " + useOutbox
 	orSkippedRow  = "Or let a job that finds no order try again. A worker that polls for rows newer than its last one loses a late COMMIT in the same way."
-	keepUntilSent = "A worker took the job, and no worker sent its email afterwards. Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
+	keepUntilSent = "Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
 		"Give it a time limit after which a worker gets it again."
-	lookForStopped = "Look in the logs for a worker that has stopped or hangs. After an error of a service, it must connect again and go on, or end so that it is started again. " +
-		"A lock or a running job that a dead worker leaves behind must expire."
-	addExpect = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
+	lookForStopped = "Look in the logs for a worker that has stopped or hangs."
+	addExpect      = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
 )
+
+const lostInKill = "An email is lost when its sender is killed"
 
 // NoOrder is why the steps of an order cannot be broken.
 const NoOrder = "it needs order instead of workload"
@@ -41,7 +42,8 @@ func whyMissingAt(p facts.Case, orderFailed, jobAlive bool, usual string) (cause
 	case p.InOrder() && notQueued:
 		return because(dualWrite, detail, useOutbox).in(p.Process()), p.CutShort()
 	}
-	return because(jobLost, detail, keepUntilSent).in(p.Process()), true
+	title := either(p.Fails(), "An email is lost when its job gets an error", lostInKill)
+	return because(jobLost, detail, "", ifJobLost(keepUntilSent)...).titled(title).in(p.Process()), true
 }
 
 // whyMissingInCase names the case that met the order, or else the last one before it.
@@ -50,7 +52,7 @@ func whyMissingInCase(r *facts.Run, recipient string) cause {
 	switch {
 	case ok:
 	case len(r.Orders) > 0:
-		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), lookForStopped)
+		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), lookForStopped, ifStopped...)
 	case len(r.Cases) > 1:
 		return because(lostUnexplained, "nothing shows which of the broken steps or services had it",
 			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.")
@@ -106,7 +108,12 @@ func (j *judgement) caseResults() (all []reports.ApplicationCase) {
 			}
 			result.Result, result.Why = cellOrder[worst], c.String()
 		}
-		all = append(all, result)
+		// A step that fails in two ways has one cell.
+		if i := slices.IndexFunc(all, func(other reports.ApplicationCase) bool { return other.Label == c.Label }); i < 0 {
+			all = append(all, result)
+		} else if slices.Index(cellOrder, result.Result) > slices.Index(cellOrder, all[i].Result) {
+			all[i] = result
+		}
 	}
 	return all
 }
@@ -144,7 +151,7 @@ const surviveTwice = "If the application survives each of these faults alone, lo
 func whyMissingInChain(r *facts.Run, recipient string) cause {
 	m, ok := r.ChainOf(recipient)
 	if !ok {
-		return because(lostUnexplained, "it was not ordered during a fault", lookForStopped)
+		return because(lostUnexplained, "it was not ordered during a fault", lookForStopped, ifStopped...)
 	}
 	c := cause{id: lostUnexplained, title: m.Story() + ": the email does not come", detail: m.Story(), advice: facts.AdviceIfLost(m.Faults[len(m.Faults)-1].Name)}
 	if len(m.Faults) > 1 {

@@ -67,11 +67,11 @@ func TestStepsThatWereNotTriedAreSaidOnce(t *testing.T) {
 	result := reports.Application{Faults: []reports.ApplicationFault{{Name: faults.StepFails, Cases: cases}, {Name: faults.StepSlow, Cases: cases}}}
 	orders := make([]record.Order, 12)
 	require.Equal(t, []string{
-		"step-fails, step-slow at worker: A, worker: B, worker: C, and 2 more (no customer was left; raise orders to at least 17)",
+		"step-fails, step-slow at worker: A, worker: B, worker: C, and 2 more (the file sets orders: 12)",
 		"cancelled-at-step at worker: E (the order did not reach this step)",
 	}, addStepRows(&result, []Record{
 		{Fault: faults.StepFails, Orders: orders, Breaks: &breaks},
-		{Fault: faults.StepSlow, Orders: orders, Breaks: &breaks},
+		{Fault: faults.StepSlow, Orders: orders, Breaks: &breaks, NoMoreOrders: "the file sets orders: 12"},
 		{Fault: faults.CancelledAtStep, Orders: orders, Breaks: &record.Breaks{Uncancelled: []string{"worker: E: the order did not reach this step"}}},
 	}))
 }
@@ -79,12 +79,12 @@ func TestStepsThatWereNotTriedAreSaidOnce(t *testing.T) {
 func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	t.Parallel()
 	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer, Name: "final dot"}}
-	at := func(fault string, i int) string {
+	at := func(fault string, i int) defect {
 		r := facts.Record{Fault: fault, Breaks: &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: steps[i].Label(), Sends: true}}}}
 		c, _ := whyMissingAt(r.AllCases()[0], false, false, "")
-		return c.advice
+		return c.id
 	}
-	require.Equal(t, useOutbox, at(faults.KilledAfterStep, 0))
-	require.Equal(t, useOutbox, at(faults.StepFails, 1))
-	require.Equal(t, keepUntilSent, at(faults.KilledAfterStep, 2))
+	require.Equal(t, dualWrite, at(faults.KilledAfterStep, 0))
+	require.Equal(t, dualWrite, at(faults.StepFails, 1))
+	require.Equal(t, jobLost, at(faults.KilledAfterStep, 2))
 }

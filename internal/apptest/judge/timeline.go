@@ -17,7 +17,7 @@ const maxAttempts = 12
 
 // timeline lists the attempts of one email, and what happened meanwhile. For one that is missing, it
 // goes on to the end of the run.
-func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing bool) []reports.ApplicationMoment {
+func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger *facts.Attempt, missing bool) []reports.ApplicationMoment {
 	type moment struct {
 		at         int64
 		kind, text string
@@ -46,7 +46,11 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 	for i, a := range attempts {
 		kind := either(a.Stored, reports.MomentStored, reports.MomentNotStored)
 		if i < maxAttempts-1 || i == len(attempts)-1 {
-			all = append(all, moment{a.From, kind, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
+			at, interrupted := outcomeAt(r, a)
+			if interrupted {
+				all = append(all, moment{a.From, reports.MomentEvent, fmt.Sprintf("attempt %d begins", i+1)})
+			}
+			all = append(all, moment{at, kind, fmt.Sprintf("attempt %d: %s", i+1, describe(a))})
 		}
 		if !missing {
 			end = cmp.Or(a.To, r.Closed)
@@ -54,6 +58,9 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 	}
 	if len(attempts) == 0 && len(all) == 0 {
 		all = append(all, moment{start, reports.MomentEvent, "the workload began"})
+	}
+	if trigger != nil && !hasAttempt(attempts, *trigger) {
+		all = append(all, moment{trigger.From, reports.MomentNotStored, describeOther(*trigger, recipient)})
 	}
 	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers
 		start, end = min(start, p.From), min(end, p.To+facts.RecordingTime.Nanoseconds())
@@ -84,6 +91,33 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, missing 
 	return moments
 }
 
+// outcomeAt is where a timeline tells the outcome of an attempt: at its beginning, unless a process was killed,
+// stopped or paused meanwhile. A kill is noted only when the process is gone, so after the attempt has ended.
+func outcomeAt(r *facts.Run, a facts.Attempt) (at int64, interrupted bool) {
+	at, end := a.From, a.To
+	if a.PeerGone {
+		end += facts.RecordingTime.Nanoseconds()
+	}
+	for _, e := range r.ProcessEvents {
+		if e.At >= a.From && e.At <= end && slices.Contains([]facts.EventKind{facts.Killed, facts.Terminated, facts.Paused}, e.Kind) {
+			return max(a.To, e.At+1), true
+		}
+	}
+	return at, false
+}
+
+// describeOther is [describe] for the attempt of another email than that of the timeline.
+func describeOther(a facts.Attempt, recipient string) string {
+	name := "another email"
+	if a.Subject != "" {
+		name += fmt.Sprintf(" (%q)", a.Subject)
+	}
+	if a.Recipient != "" && facts.RecipientOf(a) != recipient {
+		name = either(a.Subject != "", name+" to ", "another recipient, ") + a.Recipient
+	}
+	return name + ": " + describe(a)
+}
+
 // describe says what became of an attempt, and what its sender could read.
 func describe(a facts.Attempt) string {
 	outcome := either(a.Stored, "stored", "not stored")
@@ -91,7 +125,7 @@ func describe(a facts.Attempt) string {
 	case a.To == 0:
 		return outcome + ", still open at the end"
 	case a.PeerGone:
-		return outcome + "; the sender was gone before the reply"
+		return outcome + "; the sender got no reply"
 	case a.ReplyWritten:
 		return outcome + ", reply " + facts.ShownReply(a)
 	case a.Fault != "":

@@ -1,0 +1,188 @@
+package faults
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/harness/internal/wire"
+)
+
+// probed is what was seen in each order without a fault, and in the pause after it.
+type probed struct{ busy, idle [][]sighting }
+
+// mapped returns the sightings that keep accepts, which may change them.
+func (p probed) mapped(keep func(*sighting) bool) probed {
+	each := func(turns [][]sighting) [][]sighting {
+		all := make([][]sighting, len(turns))
+		for i, seen := range turns {
+			for _, s := range seen {
+				if keep(&s) {
+					all[i] = append(all[i], s)
+				}
+			}
+		}
+		return all
+	}
+	return probed{each(p.busy), each(p.idle)}
+}
+
+// vocabulary has the words in targets that several orders share. Any other word is an id.
+type vocabulary map[string]bool
+
+func (p probed) vocabulary() vocabulary {
+	shared, first := vocabulary{}, map[string]int{}
+	for i, seen := range p.busy {
+		for _, s := range seen {
+			wire.MapWords(s.target, func(word string) string {
+				if at, known := first[word]; !known {
+					first[word] = i
+				} else if at != i {
+					shared[word] = true
+				}
+				return word
+			})
+		}
+	}
+	return shared
+}
+
+// pattern replaces the ids of a target by *. A nil vocabulary knows every word.
+func (v vocabulary) pattern(target string) string {
+	if v == nil {
+		return target
+	}
+	return wire.MapWords(target, func(word string) string {
+		if v[word] {
+			return word
+		}
+		return "*"
+	})
+}
+
+// targetOf is "celery (send_receipt)".
+func targetOf(s wire.Step) string {
+	if s.Task == "" {
+		return s.Target
+	}
+	return strings.TrimSpace(s.Target + " (" + s.Task + ")")
+}
+
+// learned returns the steps of an order, and its other statements.
+func (p probed) learned(words vocabulary, polls map[call]bool) (steps, statements []Step) {
+	p = p.mapped(func(s *sighting) bool { s.target = words.pattern(s.target); return true })
+	changes := p.mapped(func(s *sighting) bool { return s.shape == "" })
+	untargeted := changes.mapped(func(s *sighting) bool { s.target = ""; return true }).recurring(polls)
+	number(untargeted, map[string]int{})
+	steps = changes.recurring(polls)
+	for _, s := range untargeted { // some steps go to another key with each order
+		same := func(other Step) bool { return s.call.covers(other.call) }
+		if count(steps, same) < count(untargeted, same) && !slices.ContainsFunc(steps, s.isSighting) {
+			s.Name = s.call.name
+			steps = append(steps, s)
+		}
+	}
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.at, b.at) })
+	for i, s := range steps {
+		steps[i].Name, steps[i].Former = s.call.title(), s.call.name
+		if at := slices.IndexFunc(untargeted, s.isSighting); at >= 0 {
+			steps[i].Former = untargeted[at].Name
+		}
+	}
+	labels := map[string]int{}
+	number(steps, labels)
+	statements = statementsBetween(steps, p.mapped(func(s *sighting) bool { return s.shape != "" }).recurring(nil))
+	number(statements, labels)
+	return steps, statements
+}
+
+// statementsBetween keeps the first and the last of equal statements, as those of a loop, and says where each stands.
+func statementsBetween(steps, all []Step) (kept []Step) {
+	for i, s := range all {
+		s.Name, s.Detail = s.call.title(), ""
+		s.After = count(steps, func(step Step) bool { return step.at <= s.at })
+		inTheMiddle := s.nth > 0 && slices.ContainsFunc(all[i+1:], func(later Step) bool { return later.call == s.call })
+		beforeTheOrder := s.After == 0 && len(steps) > 0 && s.Process != steps[0].Process
+		if !inTheMiddle && !beforeTheOrder {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+func (s Step) isSighting(other Step) bool { return s.at == other.at && s.call.name == other.call.name }
+
+// title is the name of a call with its queue, task or table.
+func (c call) title() string {
+	target := strings.TrimRight(c.target, ":")
+	if first, _, _ := strings.Cut(c.writes, ", "); c.name == "COMMIT" {
+		target = first[strings.LastIndexByte(first, ' ')+1:]
+	}
+	if strings.Trim(target, "*") == "" {
+		return c.name
+	}
+	return c.name + " " + target
+}
+
+// number tells apart the steps of a process that have the same name. labels counts those so far.
+func number(steps []Step, labels map[string]int) {
+	for i, s := range steps {
+		if labels[s.Label()]++; labels[s.Label()] > 1 {
+			steps[i].Name += fmt.Sprintf(" #%d", labels[s.Label()])
+		}
+	}
+}
+
+// recurring returns the calls that each order had, and those with the customer's address that one order
+// lacks. It leaves out polling, and what also happens between the orders, such as heartbeats.
+func (p probed) recurring(polls map[call]bool) (steps []Step) {
+	own := func(seen []sighting) int { return count(seen, func(s sighting) bool { return s.own }) }
+	fullest := p.busy[0]
+	for _, seen := range p.busy {
+		if own(seen) >= own(fullest) {
+			fullest = seen
+		}
+	}
+	last := slices.SortedStableFunc(slices.Values(fullest), func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
+	before := map[call]int{}
+	for _, s := range last {
+		nth, other := before[s.call], s.call
+		before[s.call]++
+		other.empty = !s.empty
+		resting := count(p.idle, func(seen []sighting) bool { return times(seen, s.call) > 0 })
+		lacking := count(p.busy, func(seen []sighting) bool { return times(seen, s.call) <= nth })
+		switch {
+		case lacking > 1, lacking == 1 && !s.own:
+		case !s.own && 2*resting > len(p.idle), s.empty && (resting > 0 || times(last, other) > 0):
+		default:
+			polled := polls[call{service: s.service, name: s.name}] || slices.ContainsFunc(slices.Concat(p.busy, p.idle), func(seen []sighting) bool { return times(seen, other) > 0 })
+			steps = append(steps, Step{
+				Process: s.process, Service: s.service, Name: s.name, Detail: cmp.Or(s.writes, s.step.About),
+				Takes: s.step.Takes, NoReply: s.step.NoReply, call: s.call, nth: nth, at: s.at, own: s.own, job: s.step.Job, polled: polled,
+			})
+		}
+	}
+	return steps
+}
+
+// covers reports whether another call is the same. One without a target covers all targets.
+func (c call) covers(other call) bool {
+	if c.target == "" {
+		other.target = ""
+	}
+	return c == other
+}
+
+func times(seen []sighting, c call) int {
+	return count(seen, func(s sighting) bool { return c.covers(s.call) })
+}
+
+func count[T any](all []T, is func(T) bool) (n int) {
+	for _, v := range all {
+		if is(v) {
+			n++
+		}
+	}
+	return n
+}

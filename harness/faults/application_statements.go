@@ -1,0 +1,57 @@
+package faults
+
+import (
+	"context"
+	"slices"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/internal/wire"
+)
+
+// statement notes a request that is no step while the steps are learned, and later makes it fail if the trap waits for it.
+func (w *stepWatch) statement(_ context.Context, s wire.Step) wire.Action {
+	own, foreign := w.whose(s)
+	c := call{service: string(s.Protocol), name: s.Name, shape: s.Shape, addressed: own}
+	var t *trap
+	var words vocabulary
+	w.locked(func() { t, words = w.trap, w.words })
+	learning := words == nil
+	if foreign || !learning && (t == nil || t.call.shape != s.Shape) {
+		return wire.Pass
+	}
+	c.process, c.target = nameOf(w.owner(s.Conn)), words.pattern(s.Target)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if learning && len(w.statements) < mostKept {
+		w.statements = append(w.statements, sighting{call: c, at: evidence.Now(), own: own})
+	}
+	if learning || w.trap != t || t.taken || c != t.call {
+		return wire.Pass
+	}
+	if t.passed++; t.passed <= t.nth {
+		return wire.Pass
+	}
+	t.taken, t.from, t.to = true, evidence.Now(), evidence.Now()
+	close(t.sprung)
+	return wire.Reject
+}
+
+// rejections are the errors after which the connection lives on: that of each statement, and of each step in a
+// database. Those with which a sender builds an email come first. A step in Redis fails in no other way.
+func (w *stepWatch) rejections() (all []target) {
+	for i, s := range w.breaks.Steps {
+		if s.InDatabase() {
+			all = append(all, target{Step: s, index: i, rejects: true})
+		}
+	}
+	for _, s := range w.breaks.Statements {
+		all = append(all, target{Step: s, index: s.After, rejects: true})
+	}
+	return ranked(all, func(t target) int {
+		sends := func(s Step) bool { return s.Service == TheMailServer && s.Process == t.Process }
+		if t.isStatement() && slices.ContainsFunc(w.breaks.Steps[t.index:], sends) {
+			return -1
+		}
+		return t.rank()
+	})
+}
