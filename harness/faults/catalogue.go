@@ -206,7 +206,7 @@ var catalogue = []Kind{
 		Once: breakStep(StepReplyLost),
 	},
 	{
-		Name: StepFails, Text: "each step of an order fails, and each other statement; a database once closes the connection, and once keeps it",
+		Name: StepFails, Text: "each step of an order, and each read or write between them, gets an error from the database or queue",
 		Harm: ev.Breaking(ev.Rejects), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepFails),
 		Once: breakStep(StepFails),
 	},

@@ -133,7 +133,7 @@ var cases = []struct {
 	{file: "two-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "partly-rejected: pass"}},
 	{file: "no-timeout", verdict: verify.Fail, says: "never responds", faults: []string{`silent-connection: fail lost=\d+`}},
 	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
-	{file: "dual-write", verdict: verify.Fail, says: "web is killed between COMMIT and Redis LPUSH: the order exists", faults: []string{
+	{file: "dual-write", verdict: verify.Fail, says: "web is killed between COMMIT", faults: []string{
 		"killed-before-step: fail lost=1" + excused, "killed-after-step: fail lost=1" + excused, "step-fails: fail lost=1" + excused, "service-restarted: fail lost=1" + excused,
 	}},
 	{file: "dual-write", fixed: true, verdict: verify.Pass, says: "relay: DELETE outbox", faults: []string{
@@ -143,10 +143,10 @@ var cases = []struct {
 	{file: "dual-write/no-expect", verdict: verify.Undecided, says: "Add expect", faults: []string{"killed-before-step: undecided" + excused}},
 	{file: "dual-write/no-expect", fixed: true, verdict: verify.Pass, faults: []string{"killed-after-step: pass" + excused}},
 	{file: "dual-write/enqueue-first", verdict: verify.Fail, says: "in the queue before its order is committed", faults: []string{"step-fails: fail unexpected=1" + excused}},
-	{file: "dual-write/early-lookup", verdict: verify.Fail, says: "COMMIT of web is slow: the order exists", faults: []string{"step-slow: fail lost=1"}},
+	{file: "dual-write/early-lookup", verdict: verify.Fail, says: "of web is slow: the order exists", faults: []string{"step-slow: fail lost=1"}},
 	{file: "dual-write/send-in-web", verdict: verify.Undecided, says: "Add expect", faults: []string{"disconnected: undecided failed=3", "bad-address: pass failed=1"}},
 	{file: "dual-write/retry-gap", verdict: verify.Pass, faults: []string{"disconnected: pass", "killed-after-step: pass" + excused}},
-	{file: "dual-write/ack-first", verdict: verify.Fail, says: "killed between Redis RPOP and final dot", faults: []string{"killed-after-step: fail lost=1" + excused}},
+	{file: "dual-write/ack-first", verdict: verify.Fail, says: "and final dot: the order exists", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{file: "dual-write/workload", verdict: verify.Fail, says: "killed after Redis RPOP", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{file: "dual-write/workload", fixed: true, verdict: verify.Pass, says: "the gap between an order and its email", faults: []string{"killed-after-step: pass" + excused}},
 	{file: "providers", verdict: verify.Fail, says: "twilio: attempts affected", faults: []string{`error-after-storing: fail avoidable=1 unavoidable=2`}},
@@ -161,6 +161,8 @@ var cases = []struct {
 		"reply-lost: fail unexpected=1" + excused, "killed-before-step: fail unexpected=1" + excused, "step-fails: fail unexpected=1" + excused,
 		"service-restarted: fail unexpected=1" + excused, "service-unreachable: fail unexpected=1" + excused,
 	}},
+	{file: "swallowed-error", verdict: verify.Fail, says: "SELECT tickets of worker fails", faults: []string{"step-fails: fail unexpected=1" + excused}},
+	{file: "swallowed-error", fixed: true, verdict: verify.Pass, faults: []string{"step-fails: pass" + excused}},
 	{file: "known-finding", verdict: verify.Pass, says: "allow: 6 missing emails", faults: []string{"rejected-once: pass lost=6", "disconnected: pass"}},
 	{file: "all-orders-fail", verdict: verify.Pass, says: "20 of 20 orders failed when the mail server did", faults: []string{"rejected-once: pass failed=20"}},
 	{file: "pending-hides-loss", verdict: verify.Fail, says: "INSERT jobs: the order exists", faults: []string{"killed-before-step: fail lost=1" + excused}},
@@ -291,7 +293,7 @@ func containerCase(t *testing.T, name string, fixed bool, only ...string) report
 func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {
 	result := containerCase(t, "containers", false, "killed-before-step")
 	require.Equal(t, verify.Fail, result.Verdict)
-	require.Contains(t, fmt.Sprint(result), "web-1 is killed between COMMIT and Redis LPUSH")
+	require.Contains(t, fmt.Sprint(result), "web-1 is killed between COMMIT")
 }
 
 func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {

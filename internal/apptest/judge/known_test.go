@@ -137,3 +137,20 @@ func TestAnEntryWithAFormerIDStillAcceptsItsDefect(t *testing.T) {
 		require.Equal(t, verify.Fail, Conclude(l, records).Verdict, "another id")
 	}
 }
+
+func TestAReleasedBaselineAcceptsStepsUnderTheirNewNames(t *testing.T) {
+	s := fixture.ReadCase(t, "testdata/two-gaps.json.gz")
+	l, breaks := s.Learned, s.Records[0].Breaks
+	l.Baseline = Baseline(l, s.Records)
+	for i, step := range breaks.Steps {
+		renamed := &breaks.Steps[i]
+		renamed.Name, renamed.Former = fmt.Sprint("renamed ", i), step.Name
+		for j, c := range breaks.Cases {
+			if c.Label == step.Label() {
+				breaks.Cases[j].Label = renamed.Label()
+			}
+		}
+	}
+	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
+	require.Contains(t, Baseline(l, s.Records)[0].Steps[0], "renamed")
+}
