@@ -223,6 +223,7 @@ func explainSandbox(w io.Writer, p *targets.Pipeline, server *smtp.Server, stack
 	fmt.Fprintf(w, `
 bookingd   http://%s      log %s
 notifyd    http://%s      log %s
+support    http://%s/support/
 email page %s
 SMS page   %s/
 Kafka      %s, topic %s, group %s
@@ -241,13 +242,14 @@ In another shell:
 
 Ctrl-C ends it and removes everything but the logs in %s.
 `, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
+		p.Addr("notifyd-1"), server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
 }
 
 func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir, env string) {
 	orders := "http://" + m.Addr("monolithd-1") + "/orders"
 	fmt.Fprintf(w, `
 monolithd  %[1]s      log %[3]s
+support    http://%[6]s/support/
 email page %[2]s
 
 In another shell:
@@ -260,5 +262,5 @@ In another shell:
   monolithd dlq list                  # the emails that could not be sent
 
 Ctrl-C ends it and removes everything but the logs in %[4]s.
-`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env))
+`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env), m.Addr("monolithd-1"))
 }

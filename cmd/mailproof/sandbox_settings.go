@@ -20,7 +20,7 @@ func (c sandbox) inherit(environ []string, settings map[string]string) {
 		case match[1] == "HTTP_TOKEN":
 			_, _ = fmt.Fprintf(c.Out, "add -H \"Authorization: Bearer $%s\" to that service's requests\n", name)
 			settings[name] = value
-		case match[1] == "SEND_TOKENS":
+		case match[1] == "SEND_TOKENS", match[1] == "SUPPORT_TOKEN":
 			settings[name] = value
 		default:
 			unused = append(unused, name)

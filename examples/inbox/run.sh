@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the pytest and Playwright tests against bin/mailproof and app.py, on free ports. Arguments go to Playwright.
-# Needs Python with venv, Node with npm, and Chromium ($CHROMIUM names another executable).
+# Needs Python with venv, Node with npm, Chromium ($CHROMIUM names another executable), and Postgres for the support page.
 set -euo pipefail
 cd "$(dirname "$0")"
 fail() { echo "inbox-examples: $1" >&2; exit 1; }

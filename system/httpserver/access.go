@@ -52,8 +52,13 @@ func (s *Server) senderOf(r *http.Request) (sendtoken.Caller, bool) {
 
 func hasToken(r *http.Request, secret string) bool {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return equal(token, secret) && strings.EqualFold(scheme, "Bearer")
+}
+
+// equal takes constant time.
+func equal(token, secret string) bool {
 	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(secret)) // of equal length
-	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && strings.EqualFold(scheme, "Bearer")
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
 
 func local(r *http.Request) bool {

@@ -68,6 +68,7 @@ type Config struct {
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"orders, health and metrics"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send; empty: only programs on this machine may call"`
 	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
+	SupportToken string     `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
 	WebhookAddr  string     `env:"WEBHOOK_ADDR" doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	Instance     string     `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, in Postgres, and for the mail server"`
@@ -120,6 +121,8 @@ func (c Config) problems() []error {
 	bad(err != nil, "HTTP_TOKEN: %w", err)
 	_, err = sendtoken.Parse(c.SendTokens, c.HTTPToken)
 	bad(err != nil, "SEND_TOKENS: %w", err)
+	err = errors.Join(httpserver.CheckToken(c.SupportToken), sendtoken.CheckReadOnly(c.SupportToken, c.SendTokens, c.HTTPToken))
+	bad(err != nil, "SUPPORT_TOKEN: %w", err)
 	err = c.delivery().Validate()
 	bad(err != nil, "RETRY_DELAYS, MAX_ATTEMPTS, POLICY: %w", err)
 	bad(c.ResendList != "on" && c.ResendList != "off", "RESEND_LIST: is %q, must be on or off", c.ResendList)

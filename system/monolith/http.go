@@ -9,12 +9,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/jsonfields"
+	"mailproof/system/internal/support"
 )
 
 // Error is the answer to a request that failed: {"error": {"code": …, "message": …}}.
@@ -35,7 +37,7 @@ var (
 
 func invalid(why string) *Error { return &Error{http.StatusBadRequest, "invalid", why} }
 
-func (s *Service) handler(server *httpserver.Server) http.Handler {
+func (s *Service) handler(server *httpserver.Server, pagePool *pgxpool.Pool) http.Handler {
 	orders, mux := http.NewServeMux(), http.NewServeMux()
 	orders.HandleFunc("POST /orders", s.servePlace)
 	orders.HandleFunc("GET /orders/{id}", func(w http.ResponseWriter, r *http.Request) {
@@ -49,6 +51,12 @@ func (s *Service) handler(server *httpserver.Server) http.Handler {
 		s.answer(w, o, err)
 	})
 	s.requests.Routes(mux, server)
+	page := support.Handler(server, support.Config{
+		Program: "monolithd", ReadToken: s.cfg.SupportToken, Pool: pagePool, Delivery: s.cfg.delivery(), Operator: Operator{s}.Dead(),
+		Lanes: s.cfg.types(), Pause: func(contract.MailType) string { return s.worker.PauseReason() }, Retention: s.cfg.Retention, Log: s.log,
+	})
+	mux.Handle("GET /support/", page)
+	mux.Handle("POST /support/", page)
 	mux.Handle("/", server.Private(orders))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.Registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { s.answer(w, "ok", nil) })

@@ -23,6 +23,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/smscap"
+	"mailproof/system/internal/support"
 	"mailproof/system/mail"
 	"mailproof/system/migrate"
 	"mailproof/system/notify/alerts"
@@ -172,6 +173,11 @@ func (s *Service) works(ctx context.Context) error {
 // attempts in progress.
 func (s *Service) Run(ctx context.Context) error {
 	defer s.close()
+	pagePool, err := pgsession.Pool(ctx, s.cfg.DatabaseURL, "monolithd-"+s.cfg.Instance+" page", support.Connections, s.cfg.StatementTimeout)
+	if err != nil {
+		return err
+	}
+	defer pagePool.Close()
 	server, err := httpserver.Listen(ctx, httpserver.Config{
 		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, SendTokens: s.cfg.SendTokens, TokenName: Prefix + "HTTP_TOKEN", Log: s.log,
 		AtOnce: int(s.cfg.Pool) / 2, // the workers need the others, to record what they sent
@@ -192,7 +198,7 @@ func (s *Service) Run(ctx context.Context) error {
 	context.AfterFunc(ctx, func() { time.AfterFunc(drain, stopAttempts) })
 	background := func(f func()) { g.Go(func() error { f(); return nil }) }
 
-	g.Go(func() error { return server.Run(ctx, s.handler(server), drain) })
+	g.Go(func() error { return server.Run(ctx, s.handler(server, pagePool), drain) })
 	g.Go(func() error { return webhooks(ctx) })
 	g.Go(func() error { return s.alerts.Run(ctx) })
 	background(func() {

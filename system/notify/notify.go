@@ -185,11 +185,16 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	page, closePage, err := s.supportPage(ctx)
+	if err != nil {
+		return err
+	}
+	defer closePage()
 	side, err := admin.Listen(ctx, admin.Config{
 		HTTP: httpserver.Config{
 			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log,
 		},
-		Requests: s.requests,
+		Requests: s.requests, Page: page,
 		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
 		Webhooks: s.sideWebhooks,
 	})

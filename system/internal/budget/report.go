@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"mailproof/system/internal/pause"
@@ -159,4 +161,29 @@ func (b *Budget) shareIncident(ctx context.Context, problem, subject string, gap
 			return in, err
 		}
 	}
+}
+
+// PauseReason returns why requests of a class wait for longer than the rate explains, or "".
+func (b *Budget) PauseReason(class Class) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.view.clone()
+	s.age(max(s.At, b.clock()+b.offset))
+	var countries []string
+	for country, run := range s.Countries {
+		if run.Paused() {
+			countries = append(countries, country)
+		}
+	}
+	switch slices.Sort(countries); {
+	case s.Failing.Paused():
+		return "paused, because SMS keep failing for their sender"
+	case class == Marketing && s.quotaUsed(b.cfg.Limits):
+		return "paused, because marketing has used its part of the daily quota"
+	case s.ClosedAt > 0:
+		return "slowed down, because the provider throttles the account"
+	case len(countries) > 0:
+		return "paused for " + strings.Join(countries, ", ") + ", where carriers refuse the sender"
+	}
+	return ""
 }

@@ -38,10 +38,24 @@ func Parse(setting, full string) (map[string]Caller, error) {
 		callers[m[3]] = Caller{Name: m[1], Prefix: m[2]}
 	}
 	if len(callers) > 0 && full == "" {
-		return nil, errors.New("set HTTP_TOKEN too: without it, every program on this machine has all rights")
+		return nil, errNoFullToken
 	}
 	return callers, nil
 }
+
+// CheckReadOnly returns an error for a read-only token whose holder would have other rights too.
+func CheckReadOnly(token, setting, full string) error {
+	callers, _ := Parse(setting, full) // its error is that of another setting
+	switch _, sends := callers[token]; {
+	case token != "" && full == "":
+		return errNoFullToken
+	case token != "" && token == full, sends:
+		return errors.New("must differ from HTTP_TOKEN and from the tokens in SEND_TOKENS")
+	}
+	return nil
+}
+
+var errNoFullToken = errors.New("set HTTP_TOKEN too: without it, every program on this machine has all rights")
 
 type callerKey struct{}
 

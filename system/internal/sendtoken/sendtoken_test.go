@@ -26,3 +26,12 @@ func TestParse(t *testing.T) {
 		require.NotContains(t, err.Error(), secret)
 	}
 }
+
+func TestReadOnlyTokenHasNoOtherRights(t *testing.T) {
+	const sender = "0123456789abcdef"
+	require.NoError(t, CheckReadOnly("", "", ""))
+	require.NoError(t, CheckReadOnly("reader", "a:p:"+sender, "all"))
+	require.ErrorContains(t, CheckReadOnly("reader", "", ""), "set HTTP_TOKEN")
+	require.ErrorContains(t, CheckReadOnly("all", "", "all"), "must differ")
+	require.ErrorContains(t, CheckReadOnly(sender, "a:p:"+sender, "all"), "must differ")
+}

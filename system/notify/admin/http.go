@@ -39,7 +39,9 @@ type Config struct {
 	Webhooks http.Handler
 	// Requests serves /notifications. nil: there are no such routes.
 	Requests *request.Service
-	Log      *slog.Logger
+	// Page returns the handler of the support page. nil: there is none.
+	Page func(*httpserver.Server) http.Handler
+	Log  *slog.Logger
 	// CheckTimeout limits all checks of one request together.
 	CheckTimeout time.Duration
 }
@@ -77,6 +79,11 @@ func (s *Server) handler() http.Handler {
 	}
 	if s.cfg.Requests != nil {
 		s.cfg.Requests.Routes(mux, s.http)
+	}
+	if s.cfg.Page != nil {
+		page := s.cfg.Page(s.http)
+		mux.Handle("GET /support/", page)
+		mux.Handle("POST /support/", page)
 	}
 	s.dlqRoutes(private)
 	s.campaignRoutes(private)

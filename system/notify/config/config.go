@@ -141,6 +141,7 @@ type Config struct {
 	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, /notifications, campaigns and the admin API"`
 	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
 	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
+	SupportToken string     `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
 	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
@@ -279,6 +280,9 @@ func (c Config) checkAddresses(bad report) {
 	}
 	if _, err := sendtoken.Parse(c.SendTokens, c.HTTPToken); err != nil {
 		bad("SEND_TOKENS", "%w", err)
+	}
+	if err := errors.Join(httpserver.CheckToken(c.SupportToken), sendtoken.CheckReadOnly(c.SupportToken, c.SendTokens, c.HTTPToken)); err != nil {
+		bad("SUPPORT_TOKEN", "%w", err)
 	}
 	if err := c.CheckLogin(); err != nil {
 		bad("KAFKA_SASL", "%w", err)

@@ -33,6 +33,10 @@ type Operator struct {
 	DB    *pgxpool.Pool
 	// Attempts is how many more attempts a replay gives by default.
 	Attempts int
+	// Precondition runs first in each transaction that changes an email, and its error undoes it. It may be nil.
+	Precondition interface {
+		Check(context.Context, pgx.Tx) error
+	}
 }
 
 // pageSize is how many rows are read and replayed together.
@@ -194,7 +198,14 @@ func (o Operator) discard(ctx context.Context, row delivery.Row, r Request) (don
 func (o Operator) transaction(ctx context.Context, do func(context.Context, pgx.Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	return pgx.BeginFunc(ctx, o.DB, func(tx pgx.Tx) error { return do(ctx, tx) })
+	return pgx.BeginFunc(ctx, o.DB, func(tx pgx.Tx) error {
+		if o.Precondition != nil {
+			if err := o.Precondition.Check(ctx, tx); err != nil {
+				return err
+			}
+		}
+		return do(ctx, tx)
+	})
 }
 
 // ErrMayBeMade is returned if the reply to the COMMIT of a second email was lost.

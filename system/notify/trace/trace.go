@@ -116,7 +116,7 @@ func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 		}
 	}
 	for _, r := range rows {
-		m, err := t.mail(ctx, r)
+		m, err := t.Mail(ctx, r)
 		if err != nil {
 			return s, err
 		}
@@ -134,7 +134,8 @@ func (t Tracer) rows(ctx context.Context, asked delivery.Row, booking string) ([
 	return t.Store.ByBooking(ctx, booking, most)
 }
 
-func (t Tracer) mail(ctx context.Context, r delivery.Row) (Mail, error) {
+// Mail reads everything that belongs to one row.
+func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	m := Mail{
 		Mail: dlq.View(r), Type: string(r.Type), Generation: r.Generation, Unsettled: r.Unresolved, CancelAsked: r.CancelAsked,
 		FirstClaimed: r.FirstClaimedAt, Erased: r.EventID != nil && r.Recipient == "" && string(r.Payload) == "{}",

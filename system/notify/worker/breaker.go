@@ -192,3 +192,11 @@ func (g *circuitBreaker) episode() string {
 	defer g.mu.Unlock()
 	return strconv.FormatInt(g.since.UnixMilli(), 10)
 }
+
+// PauseReason returns why this process holds the lane's messages back, or "".
+func (w *Worker) PauseReason() string {
+	if w.breaker.stopped() {
+		return "paused, because the provider rejects the account or cannot be reached"
+	}
+	return w.cfg.Account.budget.PauseReason(w.class())
+}

@@ -1,0 +1,31 @@
+package budget
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/internal/pause"
+)
+
+func TestPauseReasonNamesWhatWaits(t *testing.T) {
+	b := New(Config{Limits: Limits{DailyQuota: 10}})
+	now := b.clock() + b.offset
+	require.Empty(t, b.PauseReason(Marketing))
+
+	b.view.count(now, Marketing, b.cfg.Limits, 8)
+	require.Contains(t, b.PauseReason(Marketing), "daily quota")
+	require.Empty(t, b.PauseReason(Ticket))
+
+	b.view.ClosedAt, b.view.ThrottledAt = now, now
+	require.Contains(t, b.PauseReason(Ticket), "throttles")
+	b.view.ClosedAt, b.view.ThrottledAt = now-time.Hour, now-time.Hour
+	require.Empty(t, b.PauseReason(Ticket), "an idle process does not refresh its view")
+
+	for i := range pause.Threshold {
+		b.view.Countries.Fail(now, pause.To(fmt.Sprint("+1415555010", i)))
+	}
+	require.Contains(t, b.PauseReason(Ticket), "paused for +1")
+}

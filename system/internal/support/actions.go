@@ -1,0 +1,206 @@
+package support
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/delivery"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/notify/trace"
+	"mailproof/system/parked"
+)
+
+const (
+	maxField = 1000 // characters
+	// formLifetime bounds the age of a form, because a state returns when the retention deletes a copy.
+	formLifetime = time.Hour
+	// actionTimeouts is the limit of an action, in statement timeouts. An operation would wait for RabbitMQ for ever.
+	actionTimeouts = 3
+)
+
+// action is a form.
+type action struct {
+	Do, Label, Effect string
+	Risk              notice
+	Target            string // a message's key, or a parked event's id
+	State             string // of the message
+
+	Path, User string
+	Shown      int64 // Unix time
+}
+
+// For completes the form for a screen.
+func (a action) For(path, user string) action {
+	a.Path, a.User, a.Shown = path, user, time.Now().Unix()
+	return a
+}
+
+var sendsNothing = notice{neutral, "No duplicate: nothing is sent."}
+
+var doneNotices = map[string]notice{
+	"replay":          {good, "Replayed. Reload in a moment to see the outcome."},
+	"discard":         {good, "Discarded."},
+	"discard-unknown": {good, "Discarded."},
+	"send-again":      {good, "A copy is on its way. Reload in a moment to see the outcome."},
+	"found":           {good, "Recorded as arrived."},
+}
+
+func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, state string) (all []action) {
+	offer := func(when bool, do, label, effect string, risk notice) {
+		if when {
+			all = append(all, action{Do: do, Label: label, Effect: effect, Risk: risk, Target: r.DedupeKey, State: state})
+		}
+	}
+	dead, unknown, open := r.Status == delivery.Dead, r.Status == delivery.Unknown, !isDiscarded(r, traced)
+	sendable := r.Recipient != "" && !cancelled
+	repeatable := r.Status == delivery.Sent || r.Status == delivery.Expired || unknown
+	const kept = " Its content is deleted after the retention."
+	risk := duplicateRisk(append([]summary{m.summary}, m.Others...))
+	offer(dead && sendable, "replay", "Replay", "Tries to send it again, to the same recipient. Fix the cause first.", risk)
+	offer(repeatable && sendable && !isCopy(r), "send-again", "Send again",
+		"Sends a copy to the same recipient. Any code or link in it stays the same, and may have expired.", risk)
+	offer(unknown, "found", "Record as arrived", "Use this if the recipient or the provider confirms it.", sendsNothing)
+	offer(dead && open, "discard", "Discard", "Gives it up."+kept, sendsNothing)
+	offer(unknown && open, "discard-unknown", "Discard", "Gives it up, and ends its alert."+kept, sendsNothing)
+	return all
+}
+
+func duplicateRisk(sendings []summary) notice {
+	risk := notice{neutral, "No duplicate is expected: this message has not been delivered."}
+	for _, s := range sendings {
+		switch {
+		case s.Tone == good:
+			return notice{unsure, "Expect a duplicate: this message was sent before."}
+		case s.Tone == unsure || s.Tone == waiting:
+			risk = notice{unsure, "This may cause a duplicate: the message may have arrived, or may still arrive."}
+		}
+	}
+	return risk
+}
+
+// storable reports whether Postgres takes every value.
+func storable(form url.Values) bool {
+	for _, values := range form {
+		for _, v := range values {
+			if !utf8.ValidString(v) || strings.ContainsRune(v, 0) || utf8.RuneCountInString(v) > maxField {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func stateOf(ctx context.Context, db delivery.DB, key string) (string, error) {
+	state, err := collect[struct{ Text string }](ctx, db, sqlState, key)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, state))), err
+}
+
+// submission is a posted [action].
+type submission struct {
+	parked.Audit
+	do, target, state string
+	note              bool
+}
+
+func (p *page) act(r *http.Request, do func(context.Context, submission) (screen, error)) (screen, error) {
+	form := r.PostForm
+	s := submission{
+		Audit: parked.Audit{Actor: strings.TrimSpace(form.Get("actor")), Why: strings.TrimSpace(form.Get("why"))},
+		do:    form.Get("do"), target: form.Get("target"), state: form.Get("state"), note: form.Has("note"),
+	}
+	if s.Actor == "" || s.Why == "" {
+		return problem(http.StatusBadRequest, "Nothing was done", "Go back, and give your name and a reason for the audit log."), nil
+	}
+	if shown, _ := strconv.ParseInt(form.Get("shown"), 10, 64); time.Since(time.Unix(shown, 0)) > formLifetime {
+		return problem(http.StatusConflict, "Nothing was done", "The page was open for more than an hour. Go back, and reload it."), nil
+	}
+	// A second click ends the request of the first, whose action must still finish.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeouts*p.Operator.Timeout)
+	defer cancel()
+	return do(ctx, s)
+}
+
+var (
+	errStale    = errors.New("the message has changed")
+	errNoAction = errors.New("no such action")
+)
+
+func (p *page) actOnMessage(ctx context.Context, s submission) (screen, error) {
+	err := p.operate(ctx, s)
+	refused, isRefused := errors.AsType[*delivery.SendAgainRefused](err)
+	var text string
+	switch {
+	case err == nil:
+		return screen{redirect: "message?" + url.Values{"key": {s.target}, "done": {s.do}}.Encode()}, nil
+	case errors.Is(err, errNoAction):
+		return problem(http.StatusBadRequest, "Nothing was done", "There is no such action."), nil
+	case isRefused:
+		text = "It was not sent again: " + refused.Reason + "."
+	case errors.Is(err, errStale), errors.Is(err, dlq.ErrInvalid), errors.Is(err, delivery.ErrNoRow):
+		text = "This click did nothing: the message had changed since you opened it, perhaps by your own first click. This is its state now."
+	default:
+		p.Log.Warn("action on the support page failed", "action", s.do, "error", err)
+		return problem(http.StatusServiceUnavailable, "This may not have been done",
+			"The database or the queue did not respond. Go back and reload: the timeline shows whether it was done."), nil
+	}
+	conflict, err := p.message(ctx, s.target, notice{unsure, text})
+	conflict.status = http.StatusConflict
+	return conflict, err
+}
+
+// Check fails unless the message is still as the form's page showed it. The lock makes that hold for all processes.
+func (s submission) Check(ctx context.Context, tx pgx.Tx) error {
+	if _, err := tx.Exec(ctx, sqlLock, s.target); err != nil {
+		return err
+	}
+	state, err := stateOf(ctx, tx, s.target)
+	if err == nil && state != s.state {
+		return errStale
+	}
+	return err
+}
+
+func (p *page) operate(ctx context.Context, s submission) (err error) {
+	if s.target == "" { // it would be no filter
+		return errNoAction
+	}
+	o := p.Operator
+	o.Precondition = s
+	r := dlq.Request{Key: s.target, Actor: s.Actor, Why: s.Why, Note: s.note}
+	switch s.do {
+	case "replay":
+		err = changedOne(o.Replay(ctx, r))
+	case "discard":
+		err = changedOne(o.Discard(ctx, r))
+	case "discard-unknown":
+		_, err = o.DiscardUnknown(ctx, r)
+	case "send-again":
+		_, err = o.SendAgain(ctx, r)
+	case "found":
+		_, err = o.Found(ctx, r)
+	default:
+		err = errNoAction
+	}
+	return err
+}
+
+// changedOne drops an error that came after the change: the service removes a dead letter by itself.
+func changedOne(report *dlq.Report, err error) error {
+	switch {
+	case report != nil && report.Replayed+report.Discarded > 0:
+		return nil
+	case err == nil:
+		return errStale
+	}
+	return err
+}

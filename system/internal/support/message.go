@@ -1,0 +1,183 @@
+package support
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/holds"
+	"mailproof/system/notify/alerts"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/notify/trace"
+	"mailproof/system/notify/webhook"
+)
+
+// message is the screen of one row.
+type message struct {
+	summary
+	Remarks  []string
+	Others   []summary // the other sendings
+	Timeline []moment
+	Actions  []action
+
+	Booking, Status, Lane, ProviderID string
+	Attempts, AttemptLimit            int
+}
+
+type moment struct {
+	At    time.Time
+	Text  string
+	Reply quote
+}
+
+func isCopy(r delivery.Row) bool { return strings.Contains(r.DedupeKey, ":resend:") }
+
+func unlessNoRow(err error) error {
+	if errors.Is(err, delivery.ErrNoRow) {
+		return nil
+	}
+	return err
+}
+
+func (p *page) message(ctx context.Context, key string, n notice) (screen, error) {
+	// Before the rows: if they change in between, the forms are stale, and not the rows that they stand under.
+	state, err := stateOf(ctx, p.db, key)
+	if err != nil {
+		return screen{}, err
+	}
+	sendings, err := p.store.Sendings(ctx, key)
+	i := slices.IndexFunc(sendings, func(r delivery.Row) bool { return r.DedupeKey == key })
+	if i < 0 {
+		return problem(http.StatusNotFound, "No message has this key", "Finished messages are deleted after "+span(p.Retention)+"."), err
+	}
+	r := sendings[i]
+	traced, err := trace.Tracer{Store: p.store, Audit: dlq.Audit{DB: p.Pool}, Reports: webhook.Reports{DB: p.Pool}}.Mail(ctx, r)
+	if err != nil {
+		return screen{}, err
+	}
+	m := message{
+		summary: summarise(r, traced), Timeline: timelineOf(r, traced), Booking: r.BookingID, Status: string(r.Status), Lane: r.Type.Lane(),
+		ProviderID: identifier(traced.ProviderID, r.Payload), Attempts: r.Attempts, AttemptLimit: r.AttemptLimit,
+	}
+	if m.Others, err = p.summaries(ctx, slices.Delete(sendings, i, i+1)); err != nil {
+		return screen{}, err
+	}
+	cancelled, err := p.addCancellation(ctx, r, &m)
+	if err != nil {
+		return screen{}, err
+	}
+	suppression, err := p.suppression(ctx, r.Recipient)
+	m.Actions = actionsOf(r, traced, m, cancelled, state)
+	m.addRemarks(r, traced, suppression)
+	slices.SortStableFunc(m.Timeline, func(a, b moment) int { return a.At.Compare(b.At) })
+	return screen{Template: "message", Title: m.Kind, Notice: n, Body: m}, err
+}
+
+// addCancellation reports whether a cancellation of the message was received.
+func (p *page) addCancellation(ctx context.Context, r delivery.Row, m *message) (bool, error) {
+	c, err := p.store.CancelOf(ctx, r.BookingID)
+	if err != nil {
+		return false, err
+	}
+	if c != nil && c.Generation >= r.Generation {
+		m.Timeline = append(m.Timeline, moment{At: c.CancelledAt, Text: "The cancellation of " + r.BookingID + " was received."})
+		if r.Status == delivery.Sent {
+			m.Remarks = append(m.Remarks, "It was cancelled too late to stop it.")
+		}
+	}
+	held, err := holds.OfRow(ctx, p.db, r)
+	if err != nil {
+		return false, err
+	}
+	if len(held) > 0 && !r.Status.Settled() {
+		m.Timeline = append(m.Timeline, moment{At: held[0].Since, Text: "A cancellation was received, and put it on hold."})
+		m.Remarks = append(m.Remarks, "It is on hold: its cancellation is in progress, or is parked and waits for an operator.")
+	}
+	return holds.Received(ctx, p.db, r)
+}
+
+func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression string) {
+	if m.Tone == good && r.Channel == contract.Email {
+		m.Remarks = append(m.Remarks, "If they cannot find it, check the address with them, and ask them to look in their spam folder.")
+	}
+	if n := traced.Unresolved(); n > 0 && r.Status == delivery.Sent && r.Attempts > 1 {
+		m.Remarks = append(m.Remarks, fmt.Sprintf("They may have it more than once: %s got no reply.", count(n, "attempt")))
+	}
+	if suppression != "" {
+		m.Remarks = append(m.Remarks, suppression)
+	}
+	if i := slices.IndexFunc(m.Others, func(s summary) bool { return s.Tone == good }); i >= 0 && m.Tone != good {
+		m.Remarks = append([]string{"About this sending: " + m.Text}, m.Remarks...)
+		m.answer = answer{Tone: good, Short: m.Others[i].Short, Text: "Another sending of this message succeeded. " + m.Others[i].Text}
+	}
+}
+
+var (
+	endings = map[delivery.Status]string{
+		delivery.Sending:   "The current attempt is running.",
+		delivery.Failed:    "An attempt failed.",
+		delivery.Dead:      "It was refused for good, or had no attempts left.",
+		delivery.Unknown:   "No reply confirmed it.",
+		delivery.Cancelled: "It was cancelled.",
+		delivery.Expired:   "It expired.",
+	}
+	auditVerbs = map[string]string{
+		"replay": "replayed it", "discard": "discarded it", "send-again": "sent this copy", "found": "recorded that it arrived",
+	}
+	alertTopics = map[alerts.Kind]string{
+		alerts.MailDead: "it was not delivered", alerts.MailUnknown: "its outcome is unknown", alerts.MailExpired: "it expired",
+	}
+	reportTexts = map[string]string{
+		"bounced": "It bounced.", "complained": "The recipient marked it as spam.",
+		"suppressed": "The provider dropped it.", "failed": "The provider could not deliver it.",
+	}
+	outcomes = map[string]string{
+		"EmailSent": "was sent", "EmailFailed": "failed", "EmailCancelled": "was cancelled",
+		"EmailCancelTooLate": "was cancelled too late", "EmailBounced": "bounced",
+	}
+)
+
+// timelineOf has the moments of the command trace, unsorted. The details of alerts are left out: they repeat replies.
+func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
+	add := func(at *time.Time, text string, reply quote) {
+		if at != nil {
+			all = append(all, moment{*at, text, reply})
+		}
+	}
+	if r.EventID != nil {
+		add(&r.CreatedAt, "It was requested.", quote{})
+	}
+	add(r.FirstClaimedAt, "The first attempt started.", quote{})
+	for _, e := range m.Audit {
+		text := fmt.Sprintf("%s %s.", e.Actor, cmp.Or(auditVerbs[e.Action], e.Action))
+		if e.Reason != "" {
+			text += " Reason: " + withoutSecrets(e.Reason, r.Payload)
+		}
+		add(&e.At, text, quote{})
+	}
+	switch {
+	case r.SentAt != nil:
+		add(r.SentAt, "It was accepted, after "+count(r.Attempts, "attempt")+".", quote{})
+	case r.Status == delivery.Cancelled || r.Status == delivery.Sending:
+		add(&r.ChangedAt, endings[r.Status], quote{})
+	case r.Status != delivery.Pending:
+		add(&r.ChangedAt, endings[r.Status], replyOf(r))
+	}
+	for _, a := range m.Alerts {
+		add(&a.CreatedAt, "Operators were alerted: "+cmp.Or(alertTopics[alerts.Kind(a.Kind)], a.Kind)+".", quote{})
+	}
+	for _, report := range m.Reports {
+		add(&report.ReportedAt, cmp.Or(reportTexts[report.Event], "The provider reported: "+report.Event+"."), quoteOf(report.Reason, r.Payload))
+	}
+	for _, e := range m.Events {
+		add(e.PublishedAt, "Your services were told that it "+cmp.Or(outcomes[e.Type], "ended")+".", quote{})
+	}
+	return all
+}

@@ -1,0 +1,107 @@
+package support
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/notify/alerts"
+)
+
+// maxCount is where counting stops.
+const maxCount = 1000
+
+// overview is the first screen.
+type overview struct {
+	Piles  []pile
+	Lanes  []lane
+	Alerts []accountAlert
+	Calm   bool // nothing needs a person
+}
+
+// pile is what waits for a decision.
+type pile struct{ Link, Title, Text, Tone, Count string }
+
+type lane struct {
+	Name, Pause string
+	delivery.Counts
+	Later int64
+}
+
+type accountAlert struct {
+	Text, Subject, Details string
+	At                     time.Time
+}
+
+var (
+	laneNames = map[contract.MailType]string{
+		contract.TicketConfirmation: "Confirmations", contract.Marketing: "Marketing", contract.Transactional: "Other emails",
+		contract.Urgent: "Urgent emails", contract.TextMessage: "SMS", contract.UrgentTextMessage: "Urgent SMS",
+	}
+	accountAlerts = map[alerts.Kind]string{
+		alerts.SenderRejected:        "The provider rejected the account",
+		alerts.MailServerUnavailable: "The mail server was unavailable",
+		alerts.ProviderLimit:         "The provider's limit slowed sending down",
+		alerts.SMSFailed:             "SMS were not delivered",
+		alerts.SMSCap:                "A limit on SMS was reached",
+	}
+)
+
+func (p *page) overview(ctx context.Context) (screen, error) {
+	o := overview{Calm: true}
+	err := p.addPiles(ctx, &o)
+	if err == nil {
+		err = p.addLanes(ctx, &o)
+	}
+	if err == nil {
+		o.Alerts, err = collect[accountAlert](ctx, p.db, sqlAccountAlerts, slices.Collect(maps.Keys(accountAlerts)), pageSize)
+	}
+	for i, a := range o.Alerts {
+		o.Alerts[i].Text, o.Alerts[i].Details = accountAlerts[alerts.Kind(a.Text)], redact(a.Details, nil)
+	}
+	return screen{Template: "overview", Title: "Did they get it?", Body: o}, err
+}
+
+func (p *page) addPiles(ctx context.Context, o *overview) error {
+	add := func(n int, pile pile) {
+		switch pile.Count = strconv.Itoa(n); {
+		case n == 0:
+			pile.Tone = neutral
+		case n > maxCount:
+			pile.Count = strconv.Itoa(maxCount) + "+"
+		}
+		o.Piles, o.Calm = append(o.Piles, pile), o.Calm && n == 0
+	}
+	start := parsePosition("")
+	dead, err := collect[position](ctx, p.db, sqlDead, start.At, start.ID, maxCount+1)
+	if err != nil {
+		return err
+	}
+	add(len(dead), pile{Link: "dead", Title: "Not delivered", Text: "Refused, or out of attempts (DEAD)", Tone: bad})
+	unknown, err := collect[position](ctx, p.db, sqlUnknown, start.At, start.ID, maxCount+1)
+	if err != nil {
+		return err
+	}
+	add(len(unknown), pile{Link: "unknown", Title: "Perhaps delivered", Text: "The reply was lost (UNKNOWN)", Tone: unsure})
+	events, err := p.parkedRows(ctx, 0, maxCount+1, "")
+	if p.Parked != nil {
+		add(len(events), pile{Link: "parked", Title: "Parked events", Text: "Could not be read or stored", Tone: bad})
+	}
+	return err
+}
+
+func (p *page) addLanes(ctx context.Context, o *overview) error {
+	for _, t := range p.Lanes {
+		counts, err := p.store.Count(ctx, t)
+		if err != nil {
+			return err
+		}
+		l := lane{Name: laneNames[t], Pause: p.Pause(t), Counts: counts, Later: counts.Waiting - counts.Due}
+		o.Lanes, o.Calm = append(o.Lanes, l), o.Calm && l.Pause == ""
+	}
+	return nil
+}

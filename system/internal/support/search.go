@@ -1,0 +1,220 @@
+package support
+
+import (
+	"context"
+	"fmt"
+	netmail "net/mail"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/google/uuid"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/address"
+	"mailproof/system/notify/dlq"
+	"mailproof/system/notify/trace"
+	"mailproof/system/notify/webhook"
+)
+
+const pageSize = 25
+
+// query is what a person typed. It is always tried as a key and a booking too, which may look like anything.
+type query struct {
+	text    string
+	address string
+	// A phone number starts with prefix and ends with suffix.
+	prefix, suffix string
+}
+
+var (
+	phoneLike = regexp.MustCompile(`^(tel:)?[+\d\s\p{Zs}\p{Pd}()./]+$`)
+	notDigit  = regexp.MustCompile(`\D`)
+)
+
+// indexedDigits is how much of a number's end the index has.
+const indexedDigits = 7
+
+func parseQuery(typed string) query {
+	// Contact apps copy direction marks along with a number.
+	q := query{text: strings.TrimSpace(strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Cf, r) {
+			return -1
+		}
+		return r
+	}, typed))}
+	if strings.Contains(q.text, "@") {
+		q.address = strings.TrimPrefix(q.text, "mailto:")
+		if parsed, err := netmail.ParseAddress(q.address); err == nil {
+			q.address = parsed.Address
+		}
+	}
+	digits := notDigit.ReplaceAllString(strings.Replace(q.text, "(0)", "", 1), "")
+	if phoneLike.MatchString(q.text) && len(digits) >= indexedDigits {
+		// The last ten digits have no prefix for dialling, or only zeros.
+		q.suffix = digits[max(0, len(digits)-10):]
+		for len(q.suffix) > indexedDigits && q.suffix[0] == '0' {
+			q.suffix = q.suffix[1:]
+		}
+		if strings.Contains(q.text, "+") || strings.HasPrefix(digits, "00") {
+			q.prefix = fmt.Sprintf("+%.2s", strings.TrimLeft(digits, "0"))
+		}
+	}
+	return q
+}
+
+// args are those of sqlSearch from $4.
+func (q query) args() []any {
+	recipients, hashes := []string{}, []string{}
+	if q.suffix != "" {
+		recipients = []string{q.suffix[len(q.suffix)-indexedDigits:]}
+	}
+	if q.address != "" {
+		// In the C locale, Postgres folds only ASCII. It then finds other letters as typed, or all in one case.
+		recipients = append(address.Spellings(q.address), q.address, q.text, strings.ToUpper(q.address))
+		hashes = address.Hashes(q.address)
+	}
+	return []any{q.text, []string{q.text, contract.RequestKey(q.text)}, recipients, q.prefix, q.suffix, hashes}
+}
+
+// position is a row's place in a list, which has the newest first.
+type position struct {
+	At time.Time
+	ID uuid.UUID
+}
+
+func (p position) String() string { return fmt.Sprintf("%d_%s", p.At.UnixMicro(), p.ID) }
+
+// parsePosition returns the start of a list for anything but a position.
+func parsePosition(text string) position {
+	start := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	at, id, _ := strings.Cut(text, "_")
+	micros, atErr := strconv.ParseUint(at, 10, 57) // until the year 6536
+	parsed, idErr := uuid.Parse(id)
+	if atErr != nil || idErr != nil {
+		return position{At: start}
+	}
+	return position{time.UnixMicro(int64(micros)), parsed}
+}
+
+// list is one page of messages.
+type list struct {
+	Intro       string
+	Messages    []summary
+	Older       string // the link to the next page
+	Parked      []event
+	Suppression string
+	Retention   time.Duration
+}
+
+// list runs a statement that returns positions. link is the query string of its first page.
+func (p *page) list(ctx context.Context, link url.Values, after, sql string, args ...any) (list, error) {
+	l, from := list{Retention: p.Retention}, parsePosition(after)
+	found, err := collect[position](ctx, p.db, sql, append([]any{from.At, from.ID, pageSize + 1}, args...)...)
+	if err != nil {
+		return l, err
+	}
+	if len(found) > pageSize {
+		found = found[:pageSize]
+		link.Set("after", found[pageSize-1].String())
+		l.Older = "?" + link.Encode()
+	}
+	ids := make([]uuid.UUID, len(found))
+	for i, f := range found {
+		ids[i] = f.ID
+	}
+	rows, err := p.store.ByIDs(ctx, ids)
+	if err != nil {
+		return l, err
+	}
+	slices.SortFunc(rows, func(a, b delivery.Row) int { return slices.Index(ids, a.ID) - slices.Index(ids, b.ID) })
+	l.Messages, err = p.summaries(ctx, rows)
+	return l, err
+}
+
+func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, error) {
+	var all []summary
+	for _, r := range rows {
+		var m trace.Mail
+		var err error
+		if r.Status == delivery.Sent {
+			m.Reports, err = webhook.Reports{DB: p.Pool}.Of(ctx, r.ID)
+		}
+		if err == nil && r.Status != delivery.Cancelled {
+			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, summarise(r, m))
+	}
+	return all, nil
+}
+
+func (p *page) search(ctx context.Context, q query, after string) (screen, error) {
+	l, err := p.list(ctx, url.Values{"q": {q.text}}, after, sqlSearch, q.args()...)
+	if err == nil && after == "" {
+		err = p.addContext(ctx, q, &l)
+	}
+	return screen{Template: "results", Title: "Messages for " + q.text, Query: q.text, Body: l}, err
+}
+
+// addContext adds what explains a missing message: a parked event, a suppression, or the retention.
+func (p *page) addContext(ctx context.Context, q query, l *list) (err error) {
+	key := strings.TrimPrefix(q.text, contract.RequestKey(""))
+	if l.Parked, _, err = p.events(ctx, 0, key); err != nil {
+		return err
+	}
+	if l.Suppression, err = p.suppression(ctx, q.address); err != nil {
+		return err
+	}
+	request, err := p.store.Requested(ctx, key)
+	if err != nil {
+		return unlessNoRow(err)
+	}
+	for _, r := range append(request.Resends, request) {
+		if r.Deleted {
+			l.Messages = append(l.Messages, summariseDeleted(r.Row))
+		}
+	}
+	return nil
+}
+
+var suppressionReasons = map[delivery.SuppressionReason]string{
+	delivery.ReasonBounced:      "an email to it bounced",
+	delivery.ReasonImported:     "it is on an imported list",
+	delivery.ReasonErased:       "its data was erased",
+	delivery.ReasonUnsubscribed: "its owner unsubscribed",
+	delivery.ReasonComplained:   "its owner marked an email as spam",
+}
+
+func (p *page) suppression(ctx context.Context, recipient string) (string, error) {
+	if !strings.Contains(recipient, "@") {
+		return "", nil
+	}
+	s, err := p.store.SuppressionOf(ctx, recipient)
+	if s == nil {
+		return "", err
+	}
+	return fmt.Sprintf("This address has had no marketing since %s, because %s. Other emails are still sent to it.",
+		clock(s.Since), suppressionReasons[s.Reason]), nil
+}
+
+var undecidedLists = map[delivery.Status]struct{ title, intro, sql string }{
+	delivery.Dead: {"Not delivered", "These were refused, or ran out of attempts (DEAD). Fix the cause, then replay or discard each. " +
+		"For many at once, use the command dlq replay.", sqlDead},
+	delivery.Unknown: {"Perhaps delivered", "The server's reply was lost, so these may have arrived (UNKNOWN). " +
+		"If the provider has a log, most settle by themselves.", sqlUnknown},
+}
+
+func (p *page) undecided(ctx context.Context, status delivery.Status, after string) (screen, error) {
+	kind := undecidedLists[status]
+	l, err := p.list(ctx, url.Values{}, after, kind.sql)
+	l.Intro = kind.intro
+	return screen{Template: "undecided", Title: kind.title, Body: l}, err
+}
