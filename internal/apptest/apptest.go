@@ -8,6 +8,8 @@
 // Guarantees:
 //
 //   - A fault without evidence that it took effect never passes.
+//   - After each fault a new order must succeed, and its email must arrive. If no customer is left for that,
+//     the result says so.
 //   - A missing email is awaited for all of within, counted from the end of the fault.
 //   - A duplicate is called unavoidable only if the sender could not know that the email had
 //     arrived, and the mail server removes no duplicates.
@@ -16,6 +18,7 @@
 package apptest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -225,7 +228,9 @@ func (t *trial) control(ctx context.Context, closed *facts.Record) (*record.Cont
 	if m.CountMissing(closed.Unswept()) == 0 {
 		c.NoNewcomer = t.tryNewcomer(ctx, m)
 	}
-	return c, context.Cause(ctx)
+	var err error
+	c.Spoiled, err = t.openSpoiled(ctx, m, closed)
+	return c, cmp.Or(err, context.Cause(ctx))
 }
 
 func ofHarness(err error) error {
@@ -256,6 +261,8 @@ type trial struct {
 	desk    *desk  // nil unless the fault places orders
 	wakeups uint64 // at the last step
 	opener  opener
+
+	recovery recovery
 
 	mu     sync.Mutex
 	record facts.Record
@@ -329,10 +336,13 @@ func (t *trial) contentOf(a row, raw []byte) record.Content {
 	return record.ContentOf(raw)
 }
 
-// missing counts the emails that have not arrived, also those that are not ordered yet.
+// missing counts the emails that have not arrived, also those that are not ordered yet, unless they wait for the fault's end.
 func (t *trial) missing() int {
 	r := t.snapshot()
 	r.Excused = t.run.excused
+	if r.OrdersBy(t.recovery.heldBack) == 0 {
+		r.Excused = append(slices.Clone(r.Excused), t.recovery.heldBack)
+	}
 	return t.tester.model.CountMissing(r)
 }
 
@@ -341,15 +351,17 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ended := make(chan error, 1)
+	t.recovery = t.newRecovery(f)
 	remove, err := f.inject(ctx, t, ended)
 	if err != nil {
 		return err
 	}
+	remove = sync.OnceFunc(remove)
 	defer remove()
 	if f.floods() {
 		return t.flood(ctx, ended)
 	}
-	if err := t.order(ctx, f, ended); err != nil {
+	if err := t.order(ctx, f, ended, remove); err != nil {
 		return err
 	}
 	if t.run.skipped != nil { // the run goes on only for an email that is already overdue

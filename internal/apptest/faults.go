@@ -86,11 +86,10 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		if t.tester.looksForCommits(f) {
 			site.Application.OnChange(t.noteCommit)
 		}
-		o = f.kind.Outage(site, faults.Params{ID: f.Name, Wait: t.tester.workload + t.tester.File.Within, Patience: t.tester.Within})
+		o = f.kind.Outage(site, faults.Params{ID: f.Name, Wait: t.tester.workload + t.tester.withinOrStart(), Patience: t.tester.Within})
 	}
 	if o.Inject == nil {
 		t.run.skipped = o.Unavailable
-		t.desk.release()
 		done <- nil
 		return func() {}, nil
 	}
@@ -98,7 +97,6 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		return nil, err
 	}
 	go func() {
-		defer t.desk.release()
 		w, err := o.Inject(ctx)
 		for i, recipient := range w.Rejected {
 			w.Rejected[i] = t.Customer(recipient)

@@ -35,6 +35,7 @@ type opener struct {
 	inbox inbox
 	seen  [2]int // the lines of expect and the stored copies, when emails were last looked for
 	hung  int
+	kept  []row // for [trial.openSpoiled]
 }
 
 // openNew opens the emails that have arrived since the last call, and reports whether there were any. It is called
@@ -53,13 +54,16 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 		m, tries = facts.ModelOf(Learned{Settings: m.Settings, Runs: []Record{Record(*r)}}), 1
 	}
 	due := m.ToOpen(r, 1)
+	if t.hasControls() {
+		due = t.opener.keepForSpoiling(m, due)
+	}
 	if len(due) == 0 || t.opener.hung >= mostHung {
 		return false, nil
 	}
 	t.tester.Progress("opens " + judge.Emails(len(due)))
 	recovering, cancel := context.WithTimeout(ctx, t.tester.File.Within)
 	defer cancel()
-	if !r.Recovered(r.Closed) {
+	if !r.OpensAgain(r.Closed) {
 		_ = t.AwaitReady(recovering) // the tries show it if a process has not come back
 	}
 	for began := r.Closed; ; {
@@ -67,7 +71,7 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 			return true, err
 		}
 		now := t.snapshot()
-		if !now.Recovered(began) && recovering.Err() == nil {
+		if !now.OpensAgain(began) && recovering.Err() == nil {
 			tries++
 		}
 		if due = m.ToOpen(now, tries); len(due) == 0 || t.opener.hung >= mostHung || !wait(ctx, time.Second) {
@@ -90,7 +94,7 @@ func (t *trial) openEach(ctx context.Context, emails [][]row) error {
 			if t.opener.hung >= mostHung {
 				return nil
 			}
-			o, err := t.openCopy(ctx, a, t.customerOf(r, a))
+			o, err := t.openCopy(ctx, a, t.customerOf(r, a), nil)
 			if err != nil {
 				return cmp.Or(context.Cause(ctx), ofHarness(err))
 			}
@@ -125,7 +129,7 @@ func (t *trial) customerOf(r *facts.Record, a row) map[string]string {
 }
 
 // openCopy runs the command once. What an email says reaches it only in variables and in the file.
-func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string) (o record.Open, err error) {
+func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string, wrong spoiled) (o record.Open, err error) {
 	raw, kept := t.rawMail(a)
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
@@ -135,12 +139,13 @@ func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string
 		return o, err
 	}
 	defer func() { _ = os.Remove(file.Name()) }()
-	_, err = file.Write(raw)
+	_, err = file.Write(wrong.email(raw))
 	if err = errors.Join(err, file.Close()); err != nil {
 		return o, err
 	}
 	o.Row = a.ID
-	o.Link, o.Code = t.opener.inbox.choose(a.ID)
+	link, code := t.opener.inbox.choose(a.ID)
+	o.Link, o.Code = wrong.link(link), wrong.code(code)
 	maps.Copy(variables, t.tester.File.Extra) // the command may check the expiry itself, so it needs the application's clock
 	variables["LINK"], variables["CODE"], variables["MAIL_FILE"] = o.Link, o.Code, file.Name()
 
@@ -148,7 +153,11 @@ func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string
 	if err != nil {
 		return o, err
 	}
-	_, err = fmt.Fprintf(log, "\n%s%q to %q, LINK=%q CODE=%q\n", openHeading, a.Subject, a.Recipient, o.Link, o.Code)
+	heading := openHeading
+	if wrong != nil {
+		heading += "with wrong values, which must fail: "
+	}
+	_, err = fmt.Fprintf(log, "\n%s%q to %q, LINK=%q CODE=%q\n", heading, a.Subject, a.Recipient, o.Link, o.Code)
 	if err = errors.Join(err, log.Close()); err != nil {
 		return o, err
 	}

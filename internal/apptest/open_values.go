@@ -45,7 +45,7 @@ func (b *inbox) add(a row, raw []byte) {
 	b.mails[a.ID], b.recipients[facts.RecipientOf(a)] = c, true
 	values := slices.Concat(c.links, c.codes)
 	for _, link := range c.links {
-		values = append(values, content.Tokens(link)...)
+		values = slices.Concat(values, content.Tokens(link), linkWords(link))
 	}
 	for _, value := range values {
 		if b.holders[value] == nil {
@@ -73,10 +73,12 @@ func linkScore(link, label, listUnsubscribe string) int {
 
 // choose prefers a link with the customer's own token, and then any value that most customers do not get.
 func (b *inbox) choose(id int64) (link, code string) {
-	own := func(value string) bool { return 2*len(b.holders[value]) <= max(2, len(b.recipients)) }
-	hasOwnToken := func(link string) bool { return slices.ContainsFunc(content.Tokens(link), own) }
-	return preferred(b.mails[id].links, hasOwnToken, own), preferred(b.mails[id].codes, own)
+	hasOwnToken := func(link string) bool { return slices.ContainsFunc(content.Tokens(link), b.isOwn) }
+	return preferred(b.mails[id].links, hasOwnToken, b.isOwn), preferred(b.mails[id].codes, b.isOwn)
 }
+
+// isOwn reports whether most recipients do not get a value.
+func (b *inbox) isOwn(value string) bool { return 2*len(b.holders[value]) <= max(2, len(b.recipients)) }
 
 // preferred is the first value that passes the earliest test, or else the first of all.
 func preferred(values []string, tests ...func(string) bool) string {

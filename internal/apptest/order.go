@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,14 +27,20 @@ const (
 var errCutOff = errors.New("cut off")
 
 // order returns when the fault has ended, and no customer will order any more.
-func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error) error {
+func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error, lift func()) error {
+	var err error
 	if occasions[f.Name] != nil {
-		return t.orderTwice(ctx, f, ended)
+		err = t.orderTwice(ctx, f, ended)
+	} else {
+		err = t.orderWhile(ctx, ended)
 	}
-	if err := t.orderWhile(ctx, ended); err != nil {
+	if err != nil || f.kind.Make == nil {
 		return err
 	}
-	return t.retryFailed(ctx)
+	if t.recover(ctx, lift); occasions[f.Name] != nil {
+		return context.Cause(ctx)
+	}
+	return cmp.Or(t.retryFailed(ctx), context.Cause(ctx))
 }
 
 // orderWhile places the orders, or runs the workload, and returns when that and the fault have ended.
@@ -44,7 +48,7 @@ func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error) error {
 func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 	ordering, cut := context.WithCancelCause(ctx)
 	defer cut(nil)
-	limit := t.tester.workload + t.tester.File.Within
+	limit := t.tester.workload + t.tester.withinOrStart()
 	if t.tester.File.Order != "" {
 		limit += time.Duration(t.tester.File.Orders) * t.turn()
 	}
@@ -57,6 +61,7 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 		case failed := <-fault:
 			fault, err = nil, cmp.Or(err, failed)
 			t.update(func(r *facts.Record) { r.Repaired = evidence.Now() })
+			close(t.recovery.repaired)
 			if failed != nil || t.run.skipped != nil {
 				cut(errCutOff)
 			} else if t.how != learning {
@@ -101,9 +106,24 @@ func (t *trial) turn() time.Duration { return max(turn, 3*t.tester.model.Longest
 func (t *trial) placeOrders(ctx context.Context) error {
 	var open sync.WaitGroup
 	defer open.Wait()
+	if t.desk != nil {
+		<-t.recovery.repaired
+	}
 	placed, ended := t.desk.takeOver(ctx)
 	defer ended()
-	for n := placed + 1; n <= t.tester.File.Orders && ctx.Err() == nil; n++ {
+	t.recovery.next = max(placed, t.tester.File.Orders) + 1
+	for n, failed := placed+1, false; n <= t.tester.File.Orders; n++ {
+		if t.tester.File.Address(n) == t.recovery.heldBack {
+			t.awaitFault(ctx)
+			if failed && n == t.tester.supply.max && closed(t.recovery.repaired) {
+				t.recovery.next = n // it must not fail like the one before
+				break
+			}
+		}
+		if t.awaitReady(ctx, failed); ctx.Err() != nil {
+			break
+		}
+		failed = false
 		t.announceOrder(n)
 		done := make(chan record.Order, 1)
 		open.Go(func() { done <- t.placeOrder(ctx, n) })
@@ -115,10 +135,10 @@ func (t *trial) placeOrders(ctx context.Context) error {
 		case <-slow:
 		case o := <-done:
 			if o.Hung && t.how == learning && ctx.Err() == nil {
-				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.File.Within, o.Failed)
+				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.withinOrStart(), o.Failed)
 			}
-			if o.Failed != "" {
-				t.awaitPorts(ctx)
+			if failed = o.Failed != ""; failed {
+				wait(ctx, breather)
 			}
 		}
 	}
@@ -128,7 +148,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
 	if t.how == learning {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, t.tester.File.Within)
+		ctx, cancel = context.WithTimeout(ctx, t.tester.withinOrStart())
 		defer cancel()
 	}
 	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
@@ -148,26 +168,6 @@ func (t *trial) runOrder(ctx context.Context, o record.Order, variables map[stri
 		o.Failed = cmp.Or(end.Said, "failed")
 	}
 	return o
-}
-
-// awaitPorts gives a server that was killed the time to start again.
-func (t *trial) awaitPorts(ctx context.Context) {
-	wait(ctx, breather)
-	ctx, cancel := context.WithTimeout(ctx, max(t.tester.File.Within/2, t.tester.File.StartTimeout))
-	defer cancel()
-	for _, p := range t.Processes() {
-		at, err := url.Parse(p.Ready)
-		if err != nil || at.Host == "" || t.how == learning {
-			continue
-		}
-		for !listens(ctx, net.JoinHostPort(at.Hostname(), cmp.Or(at.Port(), "80"))) && wait(ctx, breather) {
-		}
-	}
-}
-
-func listens(ctx context.Context, address string) bool {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	return err == nil && c.Close() == nil
 }
 
 // readExpect asks the application which emails it has to send. After the clock was moved, orders may

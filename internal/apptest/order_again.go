@@ -184,14 +184,8 @@ func (t *trial) restartServers(ctx context.Context) (restarted bool, err error) 
 		}
 		restarted = true
 	}
-	t.awaitServers(ctx)
+	t.awaitReady(ctx, true)
 	return restarted, nil
-}
-
-func (t *trial) awaitServers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within)
-	defer cancel()
-	_ = t.AwaitReady(ctx) // if one stays away, the next order fails
 }
 
 // retryFailed sends the orders again that a fault has made fail, as the sender of a webhook does. It follows
@@ -210,7 +204,7 @@ func (t *trial) retryFailed(ctx context.Context) error {
 	}
 	defer t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
 	t.tester.Progress("failed orders are sent again")
-	t.awaitServers(ctx)
+	t.awaitReady(ctx, true)
 	for round := 0; round < mostRetries && len(failed()) > 0 && wait(ctx, breather<<round); round++ {
 		for _, address := range failed() {
 			if t.answers(ctx) {

@@ -37,6 +37,7 @@ type pace struct {
 	first bool          // the first run of all
 	dwell time.Duration // after a step
 	began int64
+	start time.Duration // replaces a shorter within until a sender that has to start shows itself
 	// killed doubles [facts.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
 	// shortens. After a step such an email looks late, and the whole run has to be repeated.
 	killed bool
@@ -84,6 +85,9 @@ func (p *pace) calm(v facts.View, now int64) bool {
 func (p *pace) deadline(v facts.View) int64 {
 	if p.WithinWritten {
 		return v.Ended + p.Within.Nanoseconds()
+	}
+	if v.Starting {
+		return v.Ended + max(p.Within, p.start).Nanoseconds()
 	}
 	return max(v.Ended, v.Progress) + p.Within.Nanoseconds()
 }

@@ -59,7 +59,7 @@ func (t *tester) starter(f *Fault) func(context.Context, application.File, strin
 // looksForCommits reports whether only the proxies can show that an order exists which another fault has
 // made fail: there is no expect to ask.
 func (t *tester) looksForCommits(f *Fault) bool {
-	return f.kind.Make != nil && !f.watched() && !f.floods() && t.File.Order != "" && t.File.Expect == "" && t.File.Compose == "" && len(t.File.Services) > 0
+	return f.kind.Make != nil && !f.watched() && !f.floods() && t.File.Order != "" && t.model.FailedOrderMayExist() && t.File.Compose == "" && len(t.File.Services) > 0
 }
 
 // noteCommit marks the orders in progress whose address a service has stored.
@@ -77,7 +77,6 @@ func (t *trial) noteCommit(data []byte) {
 type desk struct {
 	placed int
 	open   sync.WaitGroup
-	free   chan struct{} // closed when the fault has ended; the other customers order then
 	stop   []context.CancelCauseFunc
 }
 
@@ -92,7 +91,7 @@ func (t *trial) lendOrders(a *faults.Application) {
 	if !facts.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
 		return
 	}
-	t.desk = &desk{free: make(chan struct{})}
+	t.desk = new(desk)
 	// A customer who gets no email without a fault shows nothing.
 	next := func() int {
 		n := t.desk.placed + 1
@@ -146,23 +145,16 @@ func (t *trial) beginOrder(ctx context.Context) faults.Placed {
 	return faults.Placed{Email: t.tester.File.Address(n), Done: done, Kill: func() { stop(errOrderKilled); <-done }}
 }
 
-// takeOver waits until the fault has placed its orders, and returns how many. wait returns when they
+// takeOver follows the end of the fault, and returns how many orders that has placed. wait returns when they
 // have ended; the end of ctx ends them.
 func (d *desk) takeOver(ctx context.Context) (placed int, wait func()) {
 	if d == nil {
 		return 0, func() {}
 	}
-	<-d.free
 	forget := context.AfterFunc(ctx, func() {
 		for _, stop := range d.stop {
 			stop(errCutOff)
 		}
 	})
 	return d.placed, func() { d.open.Wait(); forget() }
-}
-
-func (d *desk) release() {
-	if d != nil {
-		close(d.free)
-	}
 }

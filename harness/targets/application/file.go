@@ -67,6 +67,8 @@ type File struct {
 	// with a new $N gets the emails again. Each is nil if the file does not say.
 	Idempotent *bool `yaml:"idempotent"`
 	Returning  *bool `yaml:"returning"`
+	// FailedOrderIsVoid says that an Order which fails leaves nothing that is owed an email, as a failed sign-in does.
+	FailedOrderIsVoid bool `yaml:"failed-order-is-void"`
 	// Domain is that of the customers' addresses: see [File.Address].
 	Domain string `yaml:"domain"`
 	// Flood is the command that starts the application's bulk emails.
@@ -237,6 +239,8 @@ func (f *File) checkOrders() error {
 		return f.mistake("orders", "orders is %d: it must be from 1 to %d", f.Orders, MostOrders)
 	case f.Order == "" && f.lines["orders"] > 0:
 		return f.mistake("orders", "orders is how often order runs, but this file has workload")
+	case f.Order == "" && f.FailedOrderIsVoid:
+		return f.mistake("failed-order-is-void", "failed-order-is-void needs order instead of workload: only then does mailproof see single orders fail")
 	case f.Order == "" && f.Idempotent != nil && *f.Idempotent:
 		return f.mistake("idempotent", "idempotent needs order instead of workload: it repeats the order of one customer, with the same $N")
 	case (f.Order == "" || f.Orders < 2) && f.Returning != nil && *f.Returning:
@@ -339,9 +343,6 @@ func (f *File) checkEnv() error {
 func (f *File) checkLimits() error {
 	if f.lines["start-timeout"] > 0 && (f.StartTimeout <= 0 || f.StartTimeout > longestStart) {
 		return f.mistake("start-timeout", "start-timeout is %s: it must be longer than 0s, and at most %s", f.StartTimeout, longestStart)
-	}
-	if !f.WithinWritten { // a killed process must start again before it can send
-		f.Within = max(f.Within, f.StartTimeout)
 	}
 	if f.lines["quiet"] == 0 && f.Within <= f.Quiet {
 		f.Quiet = f.Within / 2

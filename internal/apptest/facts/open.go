@@ -107,8 +107,10 @@ func (m *Model) OneKind(a, b string) bool {
 type opened struct {
 	severalKinds bool // a customer gets more than one email
 	// Usable has a subject of each kind that has worked, unusable an email of each other kind.
-	Usable    []string
-	Unusable  []Use
+	Usable   []string
+	Unusable []Use
+	// Unproven has a subject of each kind for which open has also succeeded with a wrong link and code.
+	Unproven  []string
 	Lifetimes []record.Lifetime
 	// followUps are the emails that opening causes, by the shapes of their subject and text.
 	followUps map[[2]string]bool
@@ -148,6 +150,9 @@ func (m *Model) learnOpens(runs []*Record) {
 		for _, a := range r.Rows {
 			if a.Stored && follows(a) {
 				o.followUps[r.shapes(a)] = true
+			}
+			if r.Controls != nil && slices.ContainsFunc(r.Controls.Spoiled, func(try record.Open) bool { return try.Row == a.ID && worked(try) }) {
+				o.Unproven = append(o.Unproven, a.Subject)
 			}
 		}
 	}
@@ -347,8 +352,8 @@ func (r *Record) LastBreak(before int64) (at int64) {
 	return at
 }
 
-// Recovered reports whether an email has worked since the last break before an instant, if there was one.
-func (r *Record) Recovered(before int64) bool {
+// OpensAgain reports whether an email has worked since the last break before an instant, if there was one.
+func (r *Record) OpensAgain(before int64) bool {
 	broken := r.LastBreak(before)
 	return broken == 0 || slices.ContainsFunc(r.Opens, func(o record.Open) bool { return worked(o) && o.From > broken })
 }

@@ -124,10 +124,13 @@ func (r *Run) setAside() {
 	}
 }
 
+// FailedOrderMayExist reports whether nothing in the file says if a failed order is owed its email.
+func (m *Model) FailedOrderMayExist() bool { return !m.Expect && !m.FailedOrderIsVoid }
+
 // HalfDone returns the customers whose order failed after a service had stored something for it, and
-// who have no email. Only expect can say whether they should have one.
+// who have no email. Only the file can say whether they should have one.
 func (r *Run) HalfDone() (customers []string) {
-	if r.Expect || r.Silence != nil {
+	if !r.FailedOrderMayExist() || r.Silence != nil {
 		return nil
 	}
 	committed := slices.Clone(r.Committed)

@@ -34,6 +34,7 @@ type View struct {
 	Ended    int64 // the fault ended
 	Busy     bool  // an attempt is open
 	Silence  bool  // the fault has done the waiting
+	Starting bool  // no attempt has begun since the start of the run, or since a process was ended
 	Missing  bool
 	Fewer    bool // than in the run before, both without a fault
 	Doubt    Doubt
@@ -123,6 +124,7 @@ func (r *Run) view() View {
 	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
 	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
 	v.Follows = r.ClockMayFollow()
+	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
 	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
 		v.Pending = min(v.Pending, 0)
 	}

@@ -30,6 +30,7 @@ var checks = []check{
 	checkPending,
 	checkFlood,
 	checkOrders,
+	checkRecovery,
 }
 
 // delay is that of an email which has arrived.

@@ -37,7 +37,7 @@ func Conclude(l Learned, records []Record) reports.Application {
 		result.NotTested = append(result.NotTested, why)
 	}
 	addCrashTable(&result, records)
-	result.NotTested = append(result.NotTested, notOpened(m)...)
+	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), notOpened(m))
 	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
 		result.Notes = append(result.Notes, note)
@@ -94,6 +94,9 @@ func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (no
 	}
 	if len(m.Later) > 0 {
 		notes = append(notes, fmt.Sprintf("Moving the clock causes %s without any fault too, so these emails may arrive.", subjects(m.Later)))
+	}
+	if len(m.Opened.Unproven) > 0 {
+		notes = append(notes, `open also succeeds with a wrong link or code, so it proves nothing. Let it check the page that the customer ends on: curl -fsSL -b '' "$LINK" | grep 'Welcome'`)
 	}
 	notes = append(notes, contentUnchecked(l)...)
 	for _, r := range m.FaultFreeRuns {

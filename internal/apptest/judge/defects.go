@@ -45,6 +45,7 @@ const (
 	afterCancel        defect = "sent-after-cancel"
 	unlisted           defect = "not-expected"
 	ordersHang         defect = "orders-hang"
+	ordersKeepFailing  defect = "orders-keep-failing"
 	ordersFail         defect = "orders-fail"
 	orderDoubled       defect = "order-not-idempotent"
 	twoSenders         defect = "two-senders"
@@ -105,6 +106,7 @@ var defects = []description{
 	{afterCancel, "Emails are sent after their order was cancelled"},
 	{unlisted, "Emails arrive that expect does not list"},
 	{ordersHang, "Orders hang after a fault"},
+	{ordersKeepFailing, "Orders keep failing after a fault has ended"},
 	{ordersFail, "Orders fail when the mail server does"},
 	{orderDoubled, "An order that is sent twice gets its email twice"},
 	{twoSenders, "Two senders had the same email"},

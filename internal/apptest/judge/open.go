@@ -34,7 +34,10 @@ const (
 var openExemptions = exemptions[failure]{
 	{openMetFault, func(r *facts.Run, f failure) bool { return metFault(r, f.Use) }},
 	{openHung, func(_ *facts.Run, f failure) bool { return f.Hung() }},
-	{notRecovered, func(r *facts.Run, f failure) bool { return !r.Recovered(f.Opens[0].From) || spentByFailure(r, f.Use) }},
+	{notRecovered, func(r *facts.Run, f failure) bool {
+		recovered := r.Recovered(r.LastBreak(f.Opens[0].From)) || r.OpensAgain(f.Opens[0].From)
+		return !recovered || spentByFailure(r, f.Use)
+	}},
 	{ageUnknown, func(_ *facts.Run, f failure) bool { return !f.young() && f.lifetime.Fails == 0 }},
 	{openedLate, func(_ *facts.Run, f failure) bool {
 		expiredInQueue := f.lifetime.Fails <= f.MinAge && f.lifetime.Works >= f.Waited
@@ -151,6 +154,9 @@ func notOpened(m *facts.Model) (text []string) {
 			why = "it has no link or code"
 		}
 		text = append(text, fmt.Sprintf("opening %q (%s)", u.Name(), why))
+	}
+	for _, subject := range m.Opened.Unproven {
+		text = append(text, fmt.Sprintf("whether the link or code of %q works (open also succeeds with a wrong one)", subject))
 	}
 	return text
 }

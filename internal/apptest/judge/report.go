@@ -129,7 +129,7 @@ func either(first bool, a, b string) string {
 
 // addWait says what is known about the missing emails: not that they are lost.
 func (j *judgement) addWait(f *reports.ApplicationFault) {
-	r, longer := j.Run, sum(j.findings, hangs) > 0
+	r, longer := j.Run, sum(j.findings, hangs)+sum(j.findings, keepsFailing) > 0
 	say := func(text string) { f.Reason = strings.TrimPrefix(f.Reason+"; "+text, "; ") }
 	if f.Verdict != verify.Invalid && (j.has(verify.Fail, absent) || j.has(verify.Undecided, absent)) {
 		waited, text := j.waited()

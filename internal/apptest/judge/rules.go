@@ -152,9 +152,13 @@ func doubtOfLoss(r *facts.Run) string {
 func (j *judgement) undecided() (reason string, ok bool) {
 	if hung := sum(j.findings, hangs); hung > 0 {
 		reason = fmt.Sprintf("%d orders had not ended long after the fault, and were killed: the application may hang", hung)
+	} else if slices.ContainsFunc(j.findings, keepsFailing) {
+		reason = "no order succeeded within " + About(j.Within) + " after the fault"
 	}
 	return reason, j.has(verify.Undecided)
 }
+
+func keepsFailing(f finding) bool { return f.id == ordersKeepFailing && f.verdict != verify.Pass }
 
 func hangs(f finding) bool { return f.id == ordersHang && f.verdict != verify.Pass }
 

@@ -17,7 +17,8 @@ const (
 	keepUntilSent = "Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
 		"Give it a time limit after which a worker gets it again."
 	lookForStopped = "Look in the logs for a worker that has stopped or hangs."
-	addExpect      = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide.`
+	addExpect      = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide. ` +
+		"If a failed order leaves only a token or a counter, and its customer asks again, as with a sign-in link, add this line instead: failed-order-is-void: yes"
 )
 
 const lostInKill = "An email is lost when its sender is killed"

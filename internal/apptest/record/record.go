@@ -38,6 +38,8 @@ type Settings struct {
 	SameEmail bool `json:"same_email,omitempty"`
 	Processes bool `json:"processes,omitempty"` // or compose
 	Serves    bool `json:"serves,omitempty"`    // a process has ready
+	// FailedOrderIsVoid says that what a failed order has stored is owed no email.
+	FailedOrderIsVoid bool `json:"failed_order_is_void,omitempty"`
 	// Again is the longest pause before a process is started again.
 	Again time.Duration `json:"again,omitempty"`
 	// Grace is for how long after a cancellation an attempt may begin.

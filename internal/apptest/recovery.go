@@ -1,0 +1,132 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
+)
+
+const (
+	// With fewer customers, a fault needs all of them.
+	minToHoldBack, minToHoldBackFromCancel = 4, 6
+	// maxOrderPause limits the time between two orders that fail after the fault.
+	maxOrderPause = 2 * time.Second
+)
+
+// recovery is the state of the rule for every fault: afterwards a new order must succeed, and its email must arrive.
+type recovery struct {
+	// heldBack is the address of the last usual customer, who orders after the fault; "" if the fault needs all.
+	heldBack string
+	repaired chan struct{} // closed when the fault has ended, and the record says so
+	// Only the goroutine that places orders uses these.
+	next     int   // $N of the first customer who has not ordered
+	ready    int64 // when the servers were last awaited
+	notReady bool  // they did not respond in time
+}
+
+func (t *trial) newRecovery(f *Fault) recovery {
+	r := recovery{repaired: make(chan struct{}), next: t.tester.File.Orders + 1}
+	customers, needed := shoppers{t}.Addresses(), minToHoldBack
+	if f.kind.Needs&faults.NeedsCancel != 0 {
+		needed = minToHoldBackFromCancel
+	}
+	ownSequence := f.watched() || f.schedule != nil || f.floods() || occasions[f.Name] != nil
+	if f.kind.Make != nil && t.tester.File.Order != "" && t.tester.model.Delay == 0 && !ownSequence && len(customers) >= needed {
+		r.heldBack = customers[len(customers)-1]
+	}
+	return r
+}
+
+// awaitFault returns when the fault has taken effect and has ended, or when it can only be waiting for another email.
+func (t *trial) awaitFault(ctx context.Context) {
+	over := func() bool {
+		_, touched := (&facts.Record{Rows: t.rows()}).Touched()
+		return touched || t.run.witness != "" || t.run.skipped != nil
+	}
+	for !closed(t.recovery.repaired) {
+		if t.undisturbed() || !wait(ctx, glance) {
+			return
+		}
+	}
+	t.await(ctx, t.tester.File.Within, func() bool { return over() || t.undisturbed() })
+}
+
+// undisturbed reports whether each order so far has its emails, and nothing is broken or in progress.
+func (t *trial) undisturbed() (so bool) {
+	m, rows, now := t.tester.model, t.rows(), evidence.Now()
+	unserved := func(o record.Order) bool {
+		return m.IsCustomer(o.Email) && (o.To == 0 || o.Failed != "" || m.Served(rows, o.Email) == 0)
+	}
+	t.update(func(r *facts.Record) { so = len(r.Cancels) == 0 && !slices.ContainsFunc(r.Orders, unserved) })
+	return so && !slices.ContainsFunc(rows, row.Open) && facts.Healthy(t.Events(), now-1, now) > 0
+}
+
+// awaitReady waits for the processes that have ready, if an order has just failed or a process has ended since the
+// last time. After one timeout it waits no more.
+func (t *trial) awaitReady(ctx context.Context, orderFailed bool) {
+	ended := slices.ContainsFunc(t.Events(), func(e application.Event) bool {
+		gone := e.What == application.Killed || e.What == application.Terminated || strings.HasPrefix(e.What, application.Ended)
+		return gone && e.At > t.recovery.ready
+	})
+	if t.how == learning || t.recovery.notReady || !ended && !orderFailed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.tester.restartLimit())
+	defer cancel()
+	t.recovery.ready = evidence.Now()
+	t.recovery.notReady = t.AwaitReady(ctx) != nil
+}
+
+// restartLimit is how long a process may take from its end until it is ready.
+func (t *tester) restartLimit() time.Duration {
+	return t.model.Again + cmp.Or(t.File.StartTimeout, t.File.Within)
+}
+
+// recover places further orders until one has succeeded after the fault. If one fails, lift first takes back the rules
+// that the fault has left at the mail server.
+func (t *trial) recover(ctx context.Context, lift func()) {
+	file, m := t.tester.File, t.tester.model
+	if file.Order == "" || t.run.skipped != nil || t.run.silence != nil {
+		return
+	}
+	giveUp := time.Now().Add(2*file.Within + t.tester.restartLimit())
+	for n, pause := t.recovery.next, breather; ctx.Err() == nil; n++ {
+		r := t.snapshot()
+		r.Excused = t.run.excused
+		if n > file.Orders && m.TakesOrdersAgain(r) || t.outOfOrders(n) {
+			return
+		}
+		failing, lasted := m.StillFailing(r)
+		if lasted >= file.Within || time.Now().After(giveUp) || !t.answers(ctx) {
+			t.update(func(r *facts.Record) { r.NoMoreOrders = "each order failed after it" })
+			return
+		}
+		failed := len(r.Orders) > 0 && r.Orders[len(r.Orders)-1].Failed != ""
+		if failed {
+			lift()
+		}
+		if len(failing) > 0 {
+			if n == t.tester.supply.max { // the last one gets the best chance
+				pause = file.Within - lasted
+			}
+			t.tester.Progress("orders have failed for " + judge.About(lasted) + " after the fault")
+			wait(ctx, pause)
+			pause = min(2*pause, maxOrderPause)
+		}
+		t.awaitReady(ctx, failed)
+		t.announceOrder(n)
+		limited, cancel := context.WithTimeout(ctx, file.Within+t.turn())
+		t.placeOrder(limited, n)
+		cancel()
+		t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
+	}
+}
