@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/fakes/decode"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets/application"
 )
@@ -39,6 +41,45 @@ func TestOpenChoosesTheLinkAndTheCode(t *testing.T) {
 			}
 			link, code := b.choose(1)
 			require.Equal(t, [2]string{c.link, c.code}, [2]string{link, code})
+		})
+	}
+}
+
+func TestSpoilingChangesOnlyTheSecret(t *testing.T) {
+	// § differs between customers.
+	for name, c := range map[string]struct{ text, want string }{
+		"a token, not the id":       {"https://a.test/u/§/t/0f8fad5bd9cb469f§", "https://a.test/u/1/t/0f8fad5bd9cb569f1"},
+		"not a token that all have": {"https://a.test/0f8fad5bd9cb469f?k=ABCDE§", "https://a.test/0f8fad5bd9cb469f?k=ABCEE1"},
+		"not the address":           {"https://a.test/t?to=customer§%40a.test&k=k7c§", "https://a.test/t?to=customer1%40a.test&k=k7d1"},
+		"a code":                    {"Your code is 73519§", "735291"},
+		"nothing of one's own":      {"https://a.test/login", "https://a.test/login"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, encode := range []func(string) string{
+				func(text string) string { return "\n" + text },
+				func(text string) string {
+					quoted := strings.ReplaceAll(text, "=", "=3D")
+					return "Content-Transfer-Encoding: quoted-printable\n\n" + quoted[:len(quoted)-2] + "=\r\n" + quoted[len(quoted)-2:]
+				},
+				func(text string) string {
+					encoded := base64.StdEncoding.EncodeToString([]byte("Hello, and welcome to the shop. " + text))
+					return "Content-Transfer-Encoding: base64\n\n" + encoded[:44] + "\r\n" + encoded[44:] + "\r\n"
+				},
+			} {
+				mail := func(n int64) []byte {
+					return []byte("Subject: Hi\n" + encode(strings.ReplaceAll(c.text, "§", fmt.Sprint(n))))
+				}
+				var b inbox
+				for n := range int64(4) {
+					b.add(row{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, mail(n))
+				}
+				wrong := b.spoil(1)
+				link, code := b.choose(1)
+				require.Equal(t, c.want, wrong.link(link)+wrong.code(code))
+				file := decode.Email(wrong.email(mail(1)))
+				codes, _ := file.Codes()
+				require.Contains(t, append(file.Links(), codes...), c.want)
+			}
 		})
 	}
 }

@@ -121,6 +121,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 			}
 		}
 		if t.awaitReady(ctx, failed); ctx.Err() != nil {
+			t.recovery.next = n
 			break
 		}
 		failed = false

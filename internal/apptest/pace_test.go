@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
@@ -102,4 +103,17 @@ func TestWhenARunEnds(t *testing.T) {
 			require.GreaterOrEqual(t, ahead, min(facts.Horizon, 5*time.Minute), name)
 		}
 	}
+}
+
+func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
+	m := facts.ModelOf(Learned{Settings: record.Settings{Within: time.Minute}})
+	p := newPace(m, hurried, false, 0)
+	p.start = 3 * time.Minute
+	killed := []application.Event{{At: 2, Process: "worker", What: application.Killed}}
+	deadline := func(attempt int64) time.Duration {
+		r := &facts.Record{Rows: []row{{From: attempt, To: attempt}}, Events: killed, Closed: 4}
+		return time.Duration(p.deadline(m.View(r)))
+	}
+	require.Equal(t, 3*time.Minute, deadline(1))
+	require.Equal(t, time.Minute, deadline(3))
 }

@@ -80,15 +80,17 @@ func (t *trial) awaitReady(ctx context.Context, orderFailed bool) {
 	if t.how == learning || t.recovery.notReady || !ended && !orderFailed {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.tester.restartLimit())
+	limited, cancel := context.WithTimeout(ctx, t.tester.restartLimit())
 	defer cancel()
-	t.recovery.ready = evidence.Now()
-	t.recovery.notReady = t.AwaitReady(ctx) != nil
+	began := evidence.Now()
+	if err := t.AwaitReady(limited); ctx.Err() == nil {
+		t.recovery.ready, t.recovery.notReady = began, err != nil
+	}
 }
 
 // restartLimit is how long a process may take from its end until it is ready.
 func (t *tester) restartLimit() time.Duration {
-	return t.model.Again + cmp.Or(t.File.StartTimeout, t.File.Within)
+	return t.model.Again + cmp.Or(t.File.StartTimeout, time.Minute)
 }
 
 // recover places further orders until one has succeeded after the fault. If one fails, lift first takes back the rules

@@ -169,6 +169,17 @@ var cases = []struct {
 	{file: "slow-start", verdict: verify.Fail, says: "between UPDATE jobs and INSERT attempts: the order exists", faults: []string{"killed-before-step: fail lost=1" + excused}},
 	{file: "batch-key-shifts", verdict: verify.Fail, says: "repeat it unchanged", faults: []string{`reply-lost: fail lost=\d+`}},
 	{file: "unanswered", verdict: verify.Invalid, says: "the fake may be to blame", faults: []string{"rejected-once: invalid lost=3"}},
+	{file: "stale-lock", verdict: verify.Fail, says: "sending-stops", faults: []string{"killed-before-storing: fail lost=3 failed=1"}},
+	{file: "stale-lock", fixed: true, verdict: verify.Pass, says: "failed while the fault lasted", faults: []string{"killed-before-storing: pass failed=1", "refused: pass failed=7"}},
+	{file: "stale-lock/refuses", verdict: verify.Undecided, says: "orders-keep-failing", faults: []string{`killed-before-storing: undecided failed=\d+`}},
+	{file: "tokens-in-memory", verdict: verify.Fail, says: "does-not-work", faults: []string{"killed-before-storing: fail unusable=3"}},
+	{file: "tokens-in-memory", fixed: true, verdict: verify.Pass, faults: []string{"killed-before-storing: pass"}},
+	{file: "tokens-in-memory/open-cannot-fail", verdict: verify.Pass, says: "open also succeeds with a wrong one", faults: []string{"killed-before-storing: pass"}},
+	{file: "sign-in", verdict: verify.Undecided, says: "failed-order-is-void: yes", faults: []string{"rejected-once: undecided failed=3"}},
+	{file: "sign-in/void", verdict: verify.Pass, faults: []string{"rejected-once: pass failed=3"}},
+	{file: "fixed-customers", verdict: verify.Pass, says: "after customer-returns (the application takes only 20 customers", faults: []string{
+		"rejected-once: pass failed=19", "customer-returns: pass",
+	}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }

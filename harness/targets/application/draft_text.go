@@ -64,7 +64,7 @@ order:
 # returning: yes            # a customer who orders again, with a new $N, must get the emails again
 # expect: ./list-customers  # prints who must get an email, one address per line: select email from orders
 # pending: ./count-unsent   # prints how many emails are still to be sent
-# open: curl --fail "$LINK" # the customer uses the email, which must work; also has $CODE and $MAIL_FILE
+# open: curl -fsSL -b '' "$LINK" | grep Welcome # uses the email, and fails for a bad link; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
 # flood: ./send-newsletter  # starts bulk emails; the emails of orders must not wait behind them
 # start-timeout: 60s        # how long a process may take until it responds at ready
@@ -99,7 +99,7 @@ env:
 order:
 
 # prepare: docker compose exec -T web ./migrate         # runs once, before the orders
-# open: docker compose exec -T web curl --fail "$LINK"  # the customer uses the email, which must work
+# open: docker compose exec -T web curl -fsSL -b '' "$LINK" | grep Welcome  # uses the email, and fails for a bad link
 # expect: docker compose exec -T web ./list-customers   # prints who must get an email, one address per line
 # pending: docker compose exec -T web ./count-unsent    # prints how many emails are still to be sent
 # idempotent: yes    # the same $N twice is one order, as with a webhook that is delivered again

@@ -167,7 +167,7 @@ func whyMissingWithoutFault(r *facts.Run) cause {
 func whyStopped(r *facts.Run, last string) cause {
 	const detail = "no attempt was seen for this order, nor for any later one"
 	if len(r.Cases) == 0 || r.Schedule != nil {
-		return because(sendingStops, detail, lookForStopped, ifStopped...)
+		return because(sendingStops, detail, lookForStopped, ifStopped...).formerly(jobLost) // if no order followed the kill
 	}
 	p := r.LastCaseBefore(last)
 	return because(sendingStops, "after "+p.String()+", "+detail, lookForStopped, ifStopped...).in(p.Process())

@@ -584,11 +584,12 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 
 func TestOnlyAFaultThatCouldHappenTakesPassAway(t *testing.T) {
 	l, passed := tell(1, Settings{Serves: true, Open: true}, func(s *story) { s.confirmAll() })
+	require.Contains(t, Conclude(l, []Record{passed}).Untested(), "that a new order gets its email after fault ("+NoOrder)
 	noChild := Record{Fault: "killed-child", Kills: true, Skipped: "no child", Inapplicable: true}
 	spared := Record{Fault: "stopped", Kills: true, Skipped: "web has kill: no"}
 	result := Conclude(l, []Record{passed, noChild})
 	require.Equal(t, verify.Pass, result.Verdict)
-	require.Empty(t, result.NotTested)
+	require.Equal(t, Conclude(l, []Record{passed}).NotTested, result.NotTested)
 	require.Equal(t, verify.SkippedRun, Conclude(l, []Record{noChild}).Verdict, "nothing was tested")
 	result = Conclude(l, []Record{passed, spared})
 	require.Equal(t, verify.SkippedRun, result.Verdict)

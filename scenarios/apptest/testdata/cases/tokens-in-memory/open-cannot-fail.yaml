@@ -1,0 +1,6 @@
+orders: 4
+quiet: 1s
+processes:
+  web: {run: python3 app.py, ready: "http://127.0.0.1:$PORT/"}
+order: curl -fsS -X POST 127.0.0.1:$PORT/$EMAIL
+open: curl --fail "$LINK"
