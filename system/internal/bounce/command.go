@@ -31,7 +31,7 @@ func Command(program string) *cobra.Command {
 		Short: "Pass a bounce or complaint email from standard input to the running service",
 		Long: "URL is the service's WEBHOOK_ADDR. The command is made for an alias of a mail server, and reads no variables.\n" +
 			"It exits with 0 also if the email is no report, and with 75 after any failure, so that the mail server tries again.",
-		Example: `  bounces: "|/usr/local/bin/` + program + ` bounce http://127.0.0.1:8081"    in /etc/aliases`,
+		Example: `  bounces: "|/usr/local/bin/` + program + ` bounce http://127.0.0.1:8082"    in /etc/aliases`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := post(cmd.Context(), args, cmd.InOrStdin()); err != nil {
 				return tempFailure{err}
@@ -46,7 +46,7 @@ func Command(program string) *cobra.Command {
 func post(ctx context.Context, args []string, email io.Reader) error {
 	target, err := url.Parse(first(args))
 	if err != nil || len(args) != 1 || target.Host == "" {
-		return errors.New("bounce takes one argument, the URL of WEBHOOK_ADDR, such as http://127.0.0.1:8081")
+		return errors.New("bounce takes one argument, the URL of WEBHOOK_ADDR, such as http://127.0.0.1:8082")
 	}
 	if target.Path == "" || target.Path == "/" {
 		target.Path = emailPath

@@ -141,4 +141,6 @@ var (
 )
 
 // mailbox finds the address in "rfc822; <anna@shop.test>" and in "Anna <anna@shop.test>".
-func mailbox(value string) string { return anAddress.FindString(value) }
+func mailbox(value string) string {
+	return anAddress.FindString(value[strings.LastIndexByte(value, '<')+1:]) // a name may have an @ too
+}

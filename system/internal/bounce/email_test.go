@@ -205,3 +205,13 @@ func FuzzReadEmail(f *testing.F) {
 		require.False(t, genuine)
 	})
 }
+
+// After retention, only the header To may say who complained. Shops use the address as the name if they have no other.
+func TestRecipientIsNotTakenFromTheName(t *testing.T) {
+	t.Parallel()
+	for _, to := range []string{`anna@example.test`, `"anna@example.test" <anna@example.test>`, `"Anna <a@home>" <anna@example.test>`} {
+		reports, err := readEmail(nil, []byte(message{raw: "To: " + to + "\r\n"}.feedback("abuse")))
+		require.NoError(t, err)
+		assert.Equal(t, "anna@example.test", reports[0].recipient, to)
+	}
+}
