@@ -44,3 +44,15 @@ func TestOldNamesAreNotInTheHelp(t *testing.T) {
 	require.Contains(t, usage, "sync")
 	require.NotContains(t, usage, "tidy")
 }
+
+func TestTraceLabelsEachValueOfTheProvidersLog(t *testing.T) {
+	for want, line := range map[string]trace.ProviderLine{
+		"stored, session 1, id m1": {Event: "stored", Session: "1 5767069787975", ProviderID: "m1"},
+		"closed, session 2":        {Event: "closed", Session: "2 5767069787975"},
+		"stored, id re_1":          {Event: "stored", Session: "re_1", ProviderID: "re_1"},
+	} {
+		var out bytes.Buffer
+		require.NoError(t, printTrace(&out, trace.Report{Mails: []trace.Mail{{Provider: []trace.ProviderLine{line}}}}))
+		require.Contains(t, out.String(), want+"\n")
+	}
+}

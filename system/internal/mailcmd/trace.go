@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -42,6 +43,18 @@ func (p Program) traceCommand() *cobra.Command {
 
 const clockLayout = "2006-01-02 15:04:05.000"
 
+// describeProviderLine leaves out the time after the session, whose clock and unit only the provider knows.
+func describeProviderLine(l trace.ProviderLine) string {
+	text := l.Event
+	if session, _, timed := strings.Cut(l.Session, " "); timed && session != "" {
+		text += ", session " + session
+	}
+	if l.ProviderID != "" {
+		text += ", id " + l.ProviderID
+	}
+	return text
+}
+
 func printTrace(out io.Writer, r trace.Report) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	terminal.Row(w, "KEY", "STATE", "ATTEMPTS", "UNRESOLVED", "RECIPIENT", "PROVIDER ID")
@@ -57,7 +70,7 @@ func printTrace(out io.Writer, r trace.Report) error {
 	}
 	for _, m := range r.Mails {
 		for _, l := range m.Provider {
-			terminal.Row(w, "provider log", m.DedupeKey, fmt.Sprintf("%s, session %s, id %s", l.Event, l.Session, l.ProviderID))
+			terminal.Row(w, "provider log", m.DedupeKey, describeProviderLine(l))
 		}
 	}
 	fmt.Fprintln(w)
