@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -21,8 +20,6 @@ const (
 	burstRate = 500
 	// burstClients is the number of HTTP connections. Waiting for one counts as latency.
 	burstClients = 64
-	// burstConnections to a mail server that takes 200 ms carry 640 emails per second.
-	burstConnections = 128
 	// burstBound limits the wait for the last ticket.
 	burstBound = 5 * time.Minute
 	// shrinkTime is how long a lane that grew in the warm-up needs to be at rest again.
@@ -33,12 +30,10 @@ const (
 type burstCase struct {
 	EmailMillis int64 `json:"email_ms"`
 	Notifyds    int   `json:"notifyds"`
-	// Consumers is NOTIFYD_TICKET_CONSUMERS, or 0 for its default.
-	Consumers int `json:"consumers,omitempty"`
-	// Alone is false in saved results whose runs overlapped.
-	Alone  bool      `json:"alone,omitempty"`
-	System burstRuns `json:"system"`
-	River  burstRuns `json:"river"`
+	// Consumers is NOTIFYD_TICKET_CONSUMERS. Only results of earlier releases have it.
+	Consumers int       `json:"consumers,omitempty"`
+	System    burstRuns `json:"system"`
+	River     burstRuns `json:"river"`
 }
 
 // burstRun is one burst. Its times count from the start of the burst.
@@ -69,15 +64,9 @@ func (s *system) confirmBooking(ctx context.Context, id string) error {
 	return err
 }
 
-// burstSection measures the cases that have enough connections from the start.
+// burstSection measures the default settings with a mail server that replies immediately.
 func (r *runner) burstSection(ctx context.Context) error {
-	slow := slowEmail.Milliseconds()
-	r.result.Burst = []burstCase{
-		{Notifyds: 1},
-		{Notifyds: 3},
-		{EmailMillis: slow, Notifyds: 1, Consumers: burstConnections},
-		{EmailMillis: slow, Notifyds: 3, Consumers: (burstConnections + 2) / 3},
-	}
+	r.result.Burst = []burstCase{{Notifyds: 1}, {Notifyds: 3}}
 	return r.measureBursts(ctx, r.result.Burst)
 }
 
@@ -109,20 +98,16 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 			return fmt.Errorf("%s: %w", name, errors.Join(err, s.stop(ctx)))
 		}
 		*into = append(*into, run)
-		r.say("burst: %s, %d connections: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
+		r.say("burst: %s, %d connections, no process killed: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
 			name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, Repeats{run.Tickets}.P95().Millis())
 		return s.stop(ctx)
 	}
 	for i, c := range cases {
 		config := systemConfig{name: "burst", defaults: true, notifyds: c.Notifyds, rules: takes(time.Duration(c.EmailMillis) * time.Millisecond)}
-		if c.Consumers > 0 {
-			config.env = map[string]string{"NOTIFYD_TICKET_CONSUMERS": strconv.Itoa(c.Consumers)}
-		}
 		var rest time.Duration
-		if c.Consumers == 0 && c.EmailMillis > 0 {
+		if c.EmailMillis > 0 {
 			rest = shrinkTime
 		}
-		cases[i].Alone = true
 		s, err := r.start(ctx, config)
 		if err != nil {
 			return err
@@ -130,8 +115,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		if err := measure(fmt.Sprintf("%d notifyd, %d ms", c.Notifyds, c.EmailMillis), s, rest, &cases[i].System); err != nil {
 			return err
 		}
-		// The default is counted at the mail server, so that River follows a change of it.
-		peer, err := r.startRiver(ctx, built, max(c.Consumers*c.Notifyds, peakConnections(s.ledger())), config.rules, "-tickets")
+		peer, err := r.startRiver(ctx, built, peakConnections(s.ledger()), config.rules, "-tickets")
 		if err != nil {
 			return err
 		}

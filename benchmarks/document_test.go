@@ -36,14 +36,28 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	require.Equal(t, r, again)
 }
 
+func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
+	t.Parallel()
+	r, err := Read("../docs/benchmarks/m06-notification.json")
+	require.NoError(t, err)
+	for _, name := range append([]string{recovery}, optional...) {
+		r.take(name, &Result{})
+	}
+	text, err := markdown(r, "")
+	require.NoError(t, err)
+	require.NotRegexp(t, `(?i)not measured|recovery|shared.lanes|ten times|load average|\n\n\n|.\n#`, text)
+	require.Contains(t, text, r.Run.Revision+". **No process was killed")
+}
+
 func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "empty.md")
-	require.NoError(t, WriteDocument(&Result{Sections: []SectionOutcome{{Name: "hops", Error: "no broker answered"}}}, out))
+	require.NoError(t, WriteDocument(&Result{Sections: []SectionOutcome{{Name: "hops", Error: "no broker answered"}, {Name: "burst", Error: "no peer"}}}, out))
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "Not measured: no broker answered.")
-	require.Equal(t, 6, strings.Count(string(text), "| not measured |"))
+	require.Contains(t, string(text), "`burst` is incomplete:** no peer.")
+	require.Equal(t, 4, strings.Count(string(text), "| not measured |"))
 }
 
 func TestResultOfAnotherVersionIsRejected(t *testing.T) {

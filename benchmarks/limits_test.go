@@ -39,7 +39,8 @@ func TestMergeReplacesOnlyWhatWasMeasured(t *testing.T) {
 	require.Contains(t, text, "the later command")
 	require.NotContains(t, text, "no broker answered")
 
-	merged.Backlog, merged.Drains, merged.Burst, merged.SlowBurst = &Comparison{}, []drain{{}}, []burstCase{{}}, []burstCase{{}}
+	merged.Latency, merged.Recovery, merged.Architectures = []Comparison{{}}, []RecoveryGap{{}}, []Architecture{{}}
+	merged.Scale, merged.Processes = &Scale{}, &Processes{}
 	var again Result
 	for _, name := range Sections() {
 		before := again

@@ -23,6 +23,6 @@ func TestKeptSectionsNameTheirCommit(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `hop by hop\n\n\*From another run: .*second`, text)
 	require.Regexp(t, `as large\n\n\*From another run: .*first`, text)
-	require.Contains(t, text, "| mailproof | third |")
+	require.Contains(t, text, "with third.")
 	require.Contains(t, string(picture(all)), "bare clients *")
 }

@@ -47,7 +47,7 @@ func picture(r *Result) []byte {
 		}
 		add(`</g>`)
 	}
-	add(`<g font-size="12" fill="#59636e"><text x="12" y="%d">Line: range of repeats. Green: goal met.%s</text>`, height-28, footnote)
+	add(`<g font-size="12" fill="#59636e"><text x="12" y="%d">No process killed. Line: range. Green: goal met.%s</text>`, height-28, footnote)
 	add(`<text x="12" y="%d">Each scale runs from 0 to twice the goal; an arrow is beyond it.</text></g></svg>`, height-12)
 	return []byte(strings.Join(lines, "\n") + "\n")
 }

@@ -15,6 +15,9 @@ import (
 
 // recoverySection reads the evidence of earlier chaos runs.
 func (r *runner) recoverySection(context.Context) error {
+	if len(r.cfg.From) == 0 && len(r.cfg.Only) > 0 {
+		r.say("recovery: nothing to read; name the folder of a chaos run with --from")
+	}
 	var errs []error
 	for _, dir := range r.cfg.From {
 		files, err := filepath.Glob(filepath.Join(dir, "*", evidence.FileName))

@@ -199,7 +199,7 @@ func (r *runner) run(ctx context.Context, chosen []section) error {
 		}
 		for _, g := range r.result.mainGoals() {
 			if g.Section == p.name {
-				r.say("%s", g)
+				r.say("%s; no process killed", g)
 			}
 		}
 		if outcome.Error != "" {

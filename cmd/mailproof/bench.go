@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -121,7 +122,8 @@ func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) erro
 	}
 	show := &benchLines{out: out, began: time.Now()}
 	show.say(fmt.Sprintf("seed %d, the same again: %s", f.seed, f.again(binary)))
-	if len(f.from) == 0 {
+	// The latest run may be of another commit, so it is read only on request.
+	if len(f.from) == 0 && slices.Contains(f.only, "recovery") {
 		if latest := filepath.Join("runs", "latest"); exists(latest) {
 			f.from = []string{latest}
 		}
