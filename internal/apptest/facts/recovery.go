@@ -2,6 +2,7 @@ package facts
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/internal/apptest/record"
@@ -46,6 +47,12 @@ func (m *Model) StillFailing(r *Record) ([]record.Order, time.Duration) {
 		return nil, 0
 	}
 	return unexplained, Since(unexplained[len(unexplained)-1].To, unexplained[0].From)
+}
+
+// FirstLine leaves out the log that follows an error.
+func FirstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
 }
 
 // Recovered reports whether a new order has succeeded after the fault and after an instant, and its email has arrived.

@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"strings"
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
@@ -15,7 +14,7 @@ func checkRecovery(r *facts.Run) []finding {
 	if r.NoMoreOrders == "" || lasted < r.Within || r.Hung() > 1 {
 		return nil
 	}
-	last, _, _ := strings.Cut(failing[len(failing)-1].Failed, "\n")
+	last := facts.FirstLine(failing[len(failing)-1].Failed)
 	advice := fmt.Sprintf("Each order failed for %s after the fault; the last one with: %s. Look in the logs for a connection that is not "+
 		"opened again, or a lock that a killed process has left behind.", About(lasted), last)
 	return []finding{{cause: because(ordersKeepFailing, "", advice), class: inconclusive, n: len(failing)}}
