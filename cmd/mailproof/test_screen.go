@@ -18,29 +18,18 @@ import (
 // testScreen prints a line for each fault as it ends, under it where the test is, and at the end
 // each finding once.
 type testScreen struct {
-	out     io.Writer
-	screen  screen
-	began   time.Time
-	name    string
-	plan    string    // is said when the first fault begins
-	headed  bool      // the table has its head
-	live    bool      // a line that is to be replaced
-	printed time.Time // the last line
-	noted   []string  // the notes that were printed, without their numbers
+	testStatus
+	name   string
+	plan   string   // is said when the first fault begins
+	headed bool     // the table has its head
+	noted  []string // the notes that were printed, without their numbers
 }
 
 func newTestScreen(out io.Writer) *testScreen {
-	return &testScreen{out: out, screen: terminal(out), began: time.Now(), printed: time.Now()}
+	return &testScreen{testStatus: testStatus{out: out, screen: terminal(out), began: time.Now(), printed: time.Now()}}
 }
 
 const testLine = "%-21s %-9s %8s %7s %4s %10s %9s %11s %5s"
-
-// line prints text that is safe for a terminal.
-func (s *testScreen) line(text string) {
-	s.clear()
-	_, _ = fmt.Fprintln(s.out, text) // the report is in files too
-	s.printed = time.Now()
-}
 
 // indented prints text that may come from the application.
 func (s *testScreen) indented(by int, text string) {
@@ -61,25 +50,7 @@ func (s *testScreen) begin(name, text string) {
 	}
 }
 
-// progress replaces its last line. Without a terminal it prints only after a minute of silence.
-func (s *testScreen) progress(text string) {
-	line := []rune(fmt.Sprintf("after %.0f s, %s: %s", time.Since(s.began).Seconds(), s.name, visible.Text(text)))
-	switch {
-	case s.screen.live:
-		s.clear()
-		_, _ = fmt.Fprint(s.out, string(line[:min(len(line), s.screen.width-1)]))
-		s.live = true
-	case time.Since(s.printed) > time.Minute:
-		s.line("  (" + string(line) + ")")
-	}
-}
-
-func (s *testScreen) clear() {
-	if s.live {
-		_, _ = fmt.Fprint(s.out, "\r\x1b[K")
-		s.live = false
-	}
-}
+func (s *testScreen) progress(text string) { s.await(s.name + ": " + text) }
 
 func (s *testScreen) done(f reports.ApplicationFault) {
 	if !s.headed {

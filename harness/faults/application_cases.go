@@ -254,6 +254,9 @@ func eachStep(way string) maker {
 func (w *stepWatch) breakEach(ctx context.Context, all []target, way string, stuck bool) (_ bool, err error) {
 	all = slices.DeleteFunc(all, func(t target) bool { return !w.breakable(t.Step, way) })
 	for i, t := range all {
+		if w.Breaking != nil {
+			w.Breaking(t.Label(), i+1, len(all))
+		}
 		c := Case{Label: t.Label(), Rejected: t.rejects, Untried: "the application had stopped sending"}
 		for tries := 0; c.Untried != "" && !stuck && tries < 2; tries++ {
 			if c, stuck, err = w.try(ctx, w.trapAt(t, way)); err != nil {

@@ -183,6 +183,7 @@ var systems atomic.Int64
 // run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
 func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record, err error) {
 	began := time.Now()
+	t.Progress(runBegins)
 	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
 		return nil, ofHarness(err)
 	}

@@ -60,6 +60,7 @@ type schedule struct {
 	Jobs
 	newRunner func(services string, beside bool) (runner, error)
 	load      func() load // since the last call
+	admission admission
 
 	first   runner // has the runs that nothing may disturb
 	learned Learned
@@ -116,6 +117,7 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		return result, nil
 	}
 	s.records, s.alone, s.most = map[string]Record{}, map[string]string{}, 1
+	s.admission.cpu = time.Duration(needed.cpu * float64(time.Second))
 	err = s.runFaults(ctx, chosen, s.jobsFor(len(chosen), needed))
 	if err == nil && ctx.Err() == nil && s.UpdateBaseline != nil {
 		err = s.update(chosen)
@@ -148,38 +150,42 @@ func (s *schedule) update(faults []Fault) error {
 	return s.judgeWith(entries)
 }
 
-// learn has the runs without a fault made, and measures them if asked to.
-func (s *schedule) learn(ctx context.Context, measure bool) (needed cost, err error) {
-	opened, done := make(chan struct{}), make(chan outcome, 1)
-	open := sync.OnceFunc(func() { close(opened) })
+// learn has the runs without a fault made, and measures the last one, which is the most like that of a fault.
+// It looks for their memory and their files only if asked to.
+func (s *schedule) learn(ctx context.Context, inspect bool) (needed cost, err error) {
+	marks, done := make(chan string), make(chan outcome, 1)
 	var used meter
 	used.read()
-	cpu, began := used.cpu, time.Now()
+	cpu, began := used.cpu, used.at
 	go func() {
 		done <- s.first.do(ctx, task{Snapshots: snapshot.Store{Cache: s.cache}}, func(text string) {
-			if text == servicesStarted {
-				open()
+			if text == servicesStarted || text == runBegins {
+				marks <- text
 			}
 			s.report(text, s.Progress)
 		})
 	}()
 	var ticks <-chan time.Time
-	if measure {
+	if inspect {
 		ticks = time.Tick(tick)
 	}
 	separate := append(application.TemporaryFolders(), realPath(s.File.Dir), realPath(s.Dir))
-	for opening := opened; ; {
+	for {
 		select {
-		case <-opening:
-			used.read()
-			needed.services, began, opening = used.cpu-cpu, time.Now(), nil
+		case mark := <-marks:
+			if used.read(); mark == servicesStarted {
+				needed.services = used.cpu - cpu
+			}
+			cpu, began, needed.cpu = used.cpu, used.at, 0
 		case <-ticks:
 			used.read()
+			needed.cpu = max(needed.cpu, used.cpu-cpu) // a killed process's time may never reach its parent
 			needed.memory = max(needed.memory, used.memory())
 			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
-			s.learned, needed.seconds = o.Learned, time.Since(began).Seconds()/2
-			s.copies = o.Snapshots
+			used.read()
+			needed.cpu, needed.seconds = max(needed.cpu, used.cpu-cpu), time.Since(began).Seconds()
+			s.learned, s.copies = o.Learned, o.Snapshots
 			return needed, o.err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"mailproof/harness/verify"
@@ -25,7 +26,8 @@ type attempt struct {
 	fault   Fault
 	runner  runner
 	outcome outcome
-	crowded []bool // at each tick of the run
+	crowded []bool       // at each tick of the run
+	status  atomic.Value // its last progress
 }
 
 // sideBySide begins the next fault whenever the CPU has room, with at most so many at a time. A
@@ -42,13 +44,14 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) err
 		case <-ticks:
 			now := s.load()
 			count(running, now)
-			if len(waiting) > 0 && ctx.Err() == nil && (len(running) == 0 || len(running) < jobs && now.hasRoom()) {
-				a := &attempt{fault: waiting[0]}
-				waiting, running[a.fault.Name] = waiting[1:], a
+			if s.admission.admits(now, ages(running)) && len(waiting) > 0 && ctx.Err() == nil && len(running) < jobs {
+				i := nextOf(waiting, running)
+				a := &attempt{fault: waiting[i]}
+				waiting, running[a.fault.Name] = slices.Delete(waiting, i, i+1), a
 				s.most = max(s.most, len(running))
 				s.begin(ctx, a, &pool, ended)
 			}
-			s.Progress(fmt.Sprintf("%d of %d done, running: %s", len(s.records), len(faults), strings.Join(slices.Sorted(maps.Keys(running)), " ")))
+			s.Progress(fmt.Sprintf("%d of %d done%s", len(s.records), len(faults), statusOf(running)))
 		case a := <-ended:
 			delete(running, a.fault.Name)
 			pool.giveBack(a.runner, a.outcome.err == nil && len(waiting) > 0)
@@ -66,26 +69,58 @@ func count(running map[string]*attempt, now load) {
 	}
 }
 
-// slowFirst puts the faults with a long wait before the others, which then run during that wait.
-func slowFirst(faults []Fault) []Fault {
-	slow := []string{ // the slowest last
-		"refused", "slow-reply", "service-paused", "step-slow", // the fault itself takes long
-		// These often lose an email, or leave its sender in doubt, which costs a whole within.
-		"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
-		"service-unreachable", "service-restarted", "paused",
-		"step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // both
-		"silent-connection", // up to five minutes
+func ages(running map[string]*attempt) (all []time.Duration) {
+	for _, a := range running {
+		all = append(all, time.Duration(len(a.crowded))*tick)
 	}
+	return all
+}
+
+// statusOf has a line for each run, with what it is waiting for.
+func statusOf(running map[string]*attempt) string {
+	var lines strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		fmt.Fprintf(&lines, "\n%s: %s", name, running[name].status.Load())
+	}
+	return lines.String()
+}
+
+// slowFaults have a long wait.
+var slowFaults = []string{ // the slowest last
+	"refused", "slow-reply", "service-paused", "step-slow", // the fault itself takes long
+	// These often lose an email, or leave its sender in doubt, which costs a whole within.
+	"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
+	"service-unreachable", "service-restarted", "paused",
+	"step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // both
+	"silent-connection", // up to five minutes
+}
+
+// slowFirst puts them before the others, which then run during that wait.
+func slowFirst(faults []Fault) []Fault {
 	return slices.SortedStableFunc(slices.Values(faults), func(a, b Fault) int {
-		return cmp.Compare(slices.Index(slow, b.Name), slices.Index(slow, a.Name))
+		return cmp.Compare(slices.Index(slowFaults, b.Name), slices.Index(slowFaults, a.Name))
 	})
 }
 
+// nextOf keeps one quick fault running, so that verdicts come early also where few runs fit.
+func nextOf(waiting []Fault, running map[string]*attempt) int {
+	quick := func(f Fault) bool { return !slices.Contains(slowFaults, f.Name) }
+	for _, a := range running {
+		if quick(a.fault) {
+			return 0
+		}
+	}
+	return max(0, slices.IndexFunc(waiting, quick))
+}
+
 func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended chan<- *attempt) {
+	a.status.Store(runBegins)
 	a.runner, a.outcome.err = pool.take()
 	go func() {
 		if a.outcome.err == nil {
-			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned, Snapshots: s.copies}, func(string) {})
+			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned, Snapshots: s.copies}, func(text string) {
+				s.report(text, func(text string) { a.status.Store(text) })
+			})
 		}
 		ended <- a
 	}()

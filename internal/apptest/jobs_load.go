@@ -29,6 +29,30 @@ func (l load) hasRoom() bool { return l.own <= 1.5*l.free+0.15 }
 // crowded reports whether the test itself has left its runs no CPU.
 func (l load) crowded() bool { return l.free < 0.15 && l.own >= 0.5 }
 
+// admission decides when another run may begin. The load of the moment is not enough: a large application is
+// idle for a while before it starts to compute, and between its bursts.
+type admission struct {
+	cpu    time.Duration // that a fault-free run has used
+	recent load          // a moving average, the slower the heavier a run is
+}
+
+// admits must be called at each tick, with the ages of the runs. Each reserves a core for its first a.cpu.
+func (a *admission) admits(now load, ages []time.Duration) bool {
+	weight := min(1, float64(4*tick)/float64(max(a.cpu, tick)))
+	if a.recent == (load{}) {
+		weight = 1
+	}
+	a.recent.own += weight * (now.own - a.recent.own)
+	a.recent.free += weight * (now.free - a.recent.free)
+	cores := max(1, math.Round(a.recent.own+a.recent.free))
+	for _, age := range ages {
+		if age < a.cpu {
+			cores--
+		}
+	}
+	return len(ages) == 0 || cores >= 1 && now.hasRoom() && a.recent.hasRoom()
+}
+
 // meter reads what the test uses of the machine.
 type meter struct {
 	at        time.Time
@@ -140,6 +164,7 @@ func opensForChange(p procfs.Proc, fd uintptr) bool {
 type cost struct {
 	services float64 // CPU seconds to start them
 	seconds  float64 // of one run
+	cpu      float64 // CPU seconds of one run
 	memory   int     // bytes at most, with the services
 	shared   string  // see [meter.sharedFile]
 }

@@ -54,8 +54,8 @@ func (e remoteError) Is(target error) bool { return e.notTestable && target == E
 // Progress that means more than it shows.
 const (
 	servicesStarted = "services have started" // a runner begins its first task
-	runBegins       = "a run begins"          // without a fault
-	notice          = "notice: "              // is the prefix of a sentence that stays on the screen
+	runBegins       = "starts the application"
+	notice          = "notice: " // is the prefix of a sentence that stays on the screen
 )
 
 // localRunner works in this process.

@@ -31,7 +31,8 @@ type pretendedRunner struct {
 	beside bool
 }
 
-func (r pretendedRunner) do(ctx context.Context, t task, _ func(string)) outcome {
+func (r pretendedRunner) do(ctx context.Context, t task, progress func(string)) outcome {
+	progress("pretends")
 	r.running.Add(1)
 	defer r.running.Add(-1)
 	if !wait(ctx, time.Minute+tick/2) {
@@ -65,10 +66,14 @@ func quietMachine() load { return load{free: 2} }
 func TestRunsBeginWhenThereIsRoom(t *testing.T) {
 	for name, c := range map[string]struct {
 		jobs, most int
-		each       float64 // cores that a run uses
-		others     float64 // cores that other programs use
+		each       float64       // cores that a run uses
+		others     float64       // cores that other programs use
+		cpu        time.Duration // of a fault-free run
 	}{
 		"waiting runs, all at once":          {jobs: 6, most: 6},
+		"heavy runs that are still idle":     {jobs: 6, most: 2, cpu: 2 * time.Minute},
+		"the same on a busy machine":         {jobs: 6, most: 1, cpu: 2 * time.Minute, others: 1},
+		"heavy runs that then wait":          {jobs: 6, most: 4, cpu: 40 * time.Second},
 		"no more than jobs":                  {jobs: 3, most: 3},
 		"busy runs, one for each core":       {jobs: 6, most: 2, each: 1},
 		"waiting runs on a busy machine":     {jobs: 6, most: 6, others: 2},
@@ -81,6 +86,7 @@ func TestRunsBeginWhenThereIsRoom(t *testing.T) {
 					own := c.each * float64(p.running.Load())
 					return load{own: own, free: max(0, 2-own-c.others)}
 				})
+				s.admission.cpu = c.cpu
 				require.NoError(t, s.runFaults(t.Context(), Faults()[:6], c.jobs))
 				require.Len(t, s.records, 6)
 				require.Equal(t, c.most, s.most)
@@ -89,6 +95,25 @@ func TestRunsBeginWhenThereIsRoom(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAPauseOfHeavyRunsIsNoRoom(t *testing.T) {
+	a, old := admission{cpu: time.Minute}, []time.Duration{time.Hour, time.Hour}
+	require.False(t, a.admits(load{own: 2}, old))
+	var idle time.Duration
+	for ; !a.admits(quietMachine(), old) && idle < time.Minute; idle += tick {
+	}
+	require.InDelta(t, 7, idle.Seconds(), 3)
+}
+
+func TestAQuickFaultRunsBesideTheSlowest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := new(pretended).schedule(t, quietMachine)
+		var said []string
+		s.Progress = func(text string) { said = append(said, text) }
+		require.NoError(t, s.runFaults(t.Context(), []Fault{{Name: "bad-address"}, {Name: "reply-lost"}, {Name: "stopped"}, {Name: "step-fails"}}, 2))
+		require.Equal(t, "0 of 4 done\nbad-address: pretends\nstep-fails: pretends", said[2])
+	})
 }
 
 func TestAFaultWithAnErrorBesideOthersRunsAgainAlone(t *testing.T) {

@@ -143,10 +143,7 @@ func (s *study) testClock(ctx context.Context, failure error) (*facts.Record, er
 	return without, nil
 }
 
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
-}
+func firstLine(err error) string { return facts.FirstLine(err.Error()) }
 
 // second makes the second run. It is the first that begins from a new snapshot, and so the test of that.
 func (s *study) second(ctx context.Context) (*facts.Record, error) {
@@ -224,7 +221,6 @@ func (t *tester) unlessPlainer(system *application.System, how manner, err error
 
 // run returns an error unless an email has arrived at a customer.
 func (s *study) run(ctx context.Context, n int) (*facts.Record, error) {
-	s.Config.Progress(runBegins)
 	t := newTester(s.Config, s.machine, s.Learned)
 	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
 	if err != nil {

@@ -24,6 +24,8 @@ const (
 	// openTries is how often a copy is tried after a fault: a pool may still hold closed connections.
 	openTries   = 3
 	longestOpen = 30 * time.Second
+	// slowOpens is the time for those of one run that is worth a notice. The first is not measured: it meets cold caches.
+	slowOpens = 30 * time.Second
 	// mostHung is the number of commands that hang after which a run opens nothing more.
 	mostHung = 2
 	// mostSaid limits the bytes of output in a record.
@@ -60,7 +62,6 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 	if len(due) == 0 || t.opener.hung >= mostHung {
 		return false, nil
 	}
-	t.tester.Progress("opens " + judge.Emails(len(due)))
 	recovering, cancel := context.WithTimeout(ctx, t.tester.File.Within)
 	defer cancel()
 	if !r.OpensAgain(r.Closed) {
@@ -89,7 +90,8 @@ func (t *trial) openEach(ctx context.Context, emails [][]row) error {
 			t.opener.inbox.add(a, raw)
 		}
 	}
-	for _, copies := range emails {
+	for i, copies := range emails {
+		t.tester.Progress(fmt.Sprintf("runs open for email %d of %d", i+1, len(emails)))
 		for _, a := range copies {
 			if t.opener.hung >= mostHung {
 				return nil
@@ -101,6 +103,9 @@ func (t *trial) openEach(ctx context.Context, emails [][]row) error {
 			t.update(func(r *facts.Record) { r.Opens = append(r.Opens, o) })
 			if o.Hung {
 				t.opener.hung++
+			}
+			if took := time.Duration(o.To - o.From); i == 1 && t.hasControls() && took*time.Duration(len(emails)) > slowOpens {
+				t.tester.Progress(fmt.Sprintf("%sopen takes %s for one email, and each run opens all of them. A quicker command, or a lower value of orders, shortens the test", notice, judge.About(took)))
 			}
 			if o.Failed == "" || o.Hung {
 				break

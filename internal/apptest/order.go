@@ -68,7 +68,9 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 				defer time.AfterFunc(limit, func() { cut(errCutOff) }).Stop()
 			}
 		case failed := <-orders:
-			orders, err = nil, cmp.Or(err, failed)
+			if orders, err = nil, cmp.Or(err, failed); fault != nil {
+				t.tester.Progress(awaitsFault)
+			}
 			if context.Cause(ordering) == errCutOff && t.tester.File.Order == "" {
 				t.update(func(r *facts.Record) { r.WorkloadFailed, r.CutOff = "", limit })
 			}

@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -90,6 +91,28 @@ func (p *pace) deadline(v facts.View) int64 {
 		return v.Ended + max(p.Within, p.start).Nanoseconds()
 	}
 	return max(v.Ended, v.Progress) + p.Within.Nanoseconds()
+}
+
+// status says what the run is waiting for.
+func (p *pace) status(v facts.View, now int64) string {
+	text := "waits for further emails"
+	switch {
+	case v.Busy:
+		text = "waits for an email that is being sent"
+	case v.Missing:
+		text = "waits for missing emails"
+	case v.Pending > 0:
+		text = fmt.Sprintf("waits while pending is %d", v.Pending)
+	case v.Doubt != facts.Sure:
+		text = "waits for a possible duplicate"
+	}
+	if left := time.Duration(p.deadline(v) - now); v.Missing && left >= time.Second {
+		text += ", " + judge.About(left) + " left"
+	}
+	if v.Ahead > 0 {
+		text += ", clock moved forward by " + judge.About(v.Ahead)
+	}
+	return text
 }
 
 func (p *pace) next(v facts.View, now int64) move {

@@ -20,6 +20,7 @@ const (
 	minToHoldBack, minToHoldBackFromCancel = 4, 6
 	// maxOrderPause limits the time between two orders that fail after the fault.
 	maxOrderPause = 2 * time.Second
+	awaitsFault   = "waits for the fault to take effect and end"
 )
 
 // recovery is the state of the rule for every fault: afterwards a new order must succeed, and its email must arrive.
@@ -48,6 +49,7 @@ func (t *trial) newRecovery(f *Fault) recovery {
 
 // awaitFault returns when the fault has taken effect and has ended, or when it can only be waiting for another email.
 func (t *trial) awaitFault(ctx context.Context) {
+	t.tester.Progress(awaitsFault)
 	over := func() bool {
 		_, touched := (&facts.Record{Rows: t.rows()}).Touched()
 		return touched || t.run.witness != "" || t.run.skipped != nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -75,9 +76,10 @@ func (t *trial) noteCommit(data []byte) {
 
 // desk places the orders of a run in which the fault decides when.
 type desk struct {
-	placed int
-	open   sync.WaitGroup
-	stop   []context.CancelCauseFunc
+	placed  int
+	purpose string // of the next orders, to begin their progress
+	open    sync.WaitGroup
+	stop    []context.CancelCauseFunc
 }
 
 var errOrderKilled = errors.New("killed by mailproof")
@@ -100,6 +102,7 @@ func (t *trial) lendOrders(a *faults.Application) {
 		}
 		return n
 	}
+	a.Breaking = func(step string, n, of int) { t.desk.purpose = fmt.Sprintf("breaks %d of %d (%s), ", n, of, step) }
 	a.MaxOrders = t.tester.supply.max
 	a.NextCustomer = func() string {
 		if n := next(); !t.outOfOrders(n) {
@@ -130,7 +133,7 @@ func (t *trial) beginOrder(ctx context.Context) faults.Placed {
 	n, done := t.desk.placed, make(chan struct{})
 	ctx, stop := context.WithCancelCause(ctx)
 	t.desk.stop = append(t.desk.stop, stop)
-	t.announceOrder(n)
+	t.tester.Progress(fmt.Sprintf("%sorder %d", t.desk.purpose, n))
 	t.desk.open.Go(func() {
 		defer close(done)
 		o := t.placeOrder(ctx, n)

@@ -13,7 +13,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
-	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 )
 
@@ -40,7 +39,6 @@ func (t *trial) settle(ctx context.Context) error {
 	for wait(ctx, glance) {
 		if now := [2]any{t.SMTP.Totals(), t.Resend.Totals()}; totals != now || seen.Busy {
 			totals, seen = now, t.view()
-			t.tester.Progress(fmt.Sprintf("%d emails arrived", t.SMTP.Totals().Stored+t.Resend.Totals().Stored))
 		}
 		if now := evidence.Now(); p.calm(seen, now) && time.Duration(now-asked) > time.Second {
 			if failed = t.ask(ctx, asked < max(seen.Active, p.began)); t.how == learning {
@@ -52,6 +50,7 @@ func (t *trial) settle(ctx context.Context) error {
 		}
 		now := evidence.Now()
 		seen.Asked = asked > seen.Active && failed == nil
+		t.tester.Progress(p.status(seen, now))
 		before := *p
 		next := p.next(seen, now)
 		// Without a fault, emails are opened last, so that those which follow from it can be told apart.
@@ -128,7 +127,6 @@ func (t *trial) step(ahead time.Duration) error {
 	}
 	ahead, t.wakeups = ahead.Truncate(time.Second), t.Wakeups()
 	t.update(func(r *facts.Record) { r.Steps = append(r.Steps, record.Step{At: evidence.Now(), Ahead: ahead}) })
-	t.tester.Progress("clock moved forward by " + judge.About(ahead))
 	return t.tester.machine.Clock.Set(ahead)
 }
 
