@@ -110,7 +110,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.StringVar(&f.resume, "resume", "", "resume the interrupted run in this folder, with its flags and seed")
 	seedFlag(cmd, &f.seed, "seed of the workload and the faults (default: a new one)")
 	flags.BoolVar(&f.list, "list", false, "list the scenarios and stop")
-	flags.BoolVar(&f.realDelays, "real-delays", false, "smtp-rejects-all with the specification's delays of 10s, 1m and 5m")
+	flags.BoolVar(&f.realDelays, "real-delays", false, "smtp-rejects-all with the default retry delays of 10s, 1m and 5m")
 	flags.StringVar(&f.out, "out", "runs", "folder of all runs")
 	flags.StringArrayVar(&f.disabled, "disable-fault", nil, "self-test: run without this fault; the run must be invalid")
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")

@@ -166,17 +166,20 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 // requirementsPage names what shows each requirement.
 const requirementsPage = "docs/requirements.md"
 
+var requirementPattern = regexp.MustCompile(`^- \*\*([^*]+):\*\* .+?\. \((.+)\)$`)
+
 func TestRequirementsNameWhatExists(t *testing.T) {
 	t.Parallel()
 	rows := 0
 	for line := range strings.Lines(read(t, requirementsPage)) {
-		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
-		if !strings.HasPrefix(line, "|") || len(cells) < 2 || strings.HasPrefix(cells[0], "---") || strings.TrimSpace(cells[0]) == "id" {
+		if !strings.HasPrefix(line, "- ") {
 			continue
 		}
+		m := requirementPattern.FindStringSubmatch(strings.TrimSpace(line))
+		require.NotNil(t, m, "want an id, a sentence and its evidence: %s", line)
 		rows++
-		for _, missing := range unknownNames(t, cells[len(cells)-1]) {
-			t.Errorf("%s, %s: there is no %s", requirementsPage, strings.TrimSpace(cells[0]), missing)
+		for _, missing := range unknownNames(t, m[2]) {
+			t.Errorf("%s, %s: there is no %s", requirementsPage, m[1], missing)
 		}
 	}
 	require.Greater(t, rows, 100)

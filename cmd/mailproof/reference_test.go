@@ -45,7 +45,7 @@ func TestInitPrintsThePublishedSchema(t *testing.T) {
 // Words are counted as by "wc -w", so code and the bars of tables count too.
 func TestTheManualStaysShort(t *testing.T) {
 	t.Parallel()
-	generated := []string{"docs/benchmarks/m06-notification.md", "docs/crash-table.md", "docs/results.md"}
+	generated := []string{"docs/benchmarks/m06-notification.md", "docs/crash-table.md"}
 	total := 0
 	for _, page := range markdownFiles(t) {
 		if !slices.Contains(generated, page) {

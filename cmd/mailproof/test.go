@@ -63,7 +63,7 @@ is thrown away after each run. --network host turns both off. Then the applicati
 send real emails and change real data.
 The containers of a compose file always run in a network of their own.
 
-The file needs only order. docs/your-own-system.md explains all fields.
+The file needs only order. docs/reference/mailproof-yaml.md explains all fields.
   env: {EMAIL_HOST: $SMTP_HOST, EMAIL_PORT: $SMTP_PORT}   # how it finds the mail server
   services: [postgres]                                    # new and empty for each fault
   prepare: ./shop migrate                                 # runs once before the processes
@@ -99,7 +99,7 @@ error, 64 an invalid command line or file.`,
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
 	flags.StringSliceVar(&f.skip, "skip", nil, "faults to leave out")
 	flags.BoolVar(&f.update, "update-baseline", false, "accept the findings of this test: write them to "+baseline.Name+" next to the file")
-	flags.StringVar(&f.step, "step", "", `the only step or service to break, as the crash table names it, such as "web: COMMIT"`)
+	flags.StringVar(&f.step, "step", "", `the only step or service to break, as the table of steps names it, such as "web: COMMIT"`)
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed (default: a new one)")
 	f.runFlags(cmd)
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "test"), "folder of the reports")

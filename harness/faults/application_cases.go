@@ -196,7 +196,7 @@ func watching(s Site, p Params, rules []script.Rule, act func(*stepWatch, contex
 		case len(tried) == 0 && len(breaks.Cases) > 0:
 			return Witness{}, Skipped(breaks.Cases[0].Label + ": " + breaks.Cases[0].Untried)
 		case len(tried) == 0 && r.OnlyStep != "":
-			return Witness{}, Skipped(fmt.Sprintf("--step %q is nothing that this fault breaks; the crash table has the names", r.OnlyStep))
+			return Witness{}, Skipped(fmt.Sprintf("--step %q is nothing that this fault breaks; the table of steps has the names", r.OnlyStep))
 		case len(tried) == 0:
 			return Witness{}, Inapplicable("no such step in a service was seen")
 		}

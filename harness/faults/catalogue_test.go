@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -56,17 +55,25 @@ func TestTheRecordHasTheHarmWhateverTheTargetSays(t *testing.T) {
 func TestDocsListEveryFault(t *testing.T) {
 	t.Parallel()
 	const page = "../../docs/faults.md"
-	docgen.Block(t, page, "applications", table(InApplications))
-	docgen.Block(t, page, "system", table(BuiltIn))
+	docgen.Block(t, page, "applications", applicationTable())
+	docgen.Block(t, page, "system", systemTable())
 }
 
-func table(in Use) string {
-	where := map[Use]string{InScenarios: "chaos", InSchedules: "search", BuiltIn: "chaos, search", InApplications: "test"}
-	rows := []string{"| fault | what happens | server | effect | may excuse | used by |\n|---|---|---|---|---|---|\n"}
-	for _, k := range Kinds(in) {
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", k.Name, k.Text, commas(k.Servers), k.Effect, commas(k.Excuses), where[k.Used]+inASchedule(k)))
+func applicationTable() string {
+	table := docgen.Header("fault", "what happens")
+	for _, k := range Kinds(InApplications) {
+		table += docgen.Row(docgen.Code(k.Name), k.Text)
 	}
-	return strings.Join(rows, "")
+	return table
+}
+
+func systemTable() string {
+	where := map[Use]string{InScenarios: "chaos", InSchedules: "search", BuiltIn: "chaos, search"}
+	table := docgen.Header("fault", "what happens", "command")
+	for _, k := range Kinds(BuiltIn) {
+		table += docgen.Row(docgen.Code(k.Name), k.Text, where[k.Used]+inASchedule(k))
+	}
+	return table
 }
 
 func inASchedule(k Kind) string {
@@ -81,12 +88,4 @@ func inASchedule(k Kind) string {
 		return ""
 	}
 	return " (" + strings.Join(has, ", ") + ")"
-}
-
-func commas[S ~string](all []S) string {
-	words := make([]string, len(all))
-	for i, s := range all {
-		words[i] = string(s)
-	}
-	return strings.Join(words, ", ")
 }
