@@ -143,7 +143,7 @@ func TestEveryAlertLinksToItsRunbookHeading(t *testing.T) {
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
-	for _, dir := range []string{"internal/apptest", "internal/apptest/*", "harness/targets/application", "harness/infra/setup"} {
+	for _, dir := range []string{"internal/apptest", "internal/apptest/*", "internal/snapshot", "harness/targets/application", "harness/infra/setup"} {
 		files, err := filepath.Glob(filepath.Join(repository, dir, "*.go"))
 		require.NoError(t, err)
 		for _, file := range files {
