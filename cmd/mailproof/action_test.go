@@ -89,7 +89,7 @@ func TestTheActionEndsAsTheTestDoesAndKeepsItsReport(t *testing.T) {
 	for shop, want := range map[string]struct {
 		code int
 		row  string
-	}{carelessShop: {1, "| **FAIL** | 2 of 2 | 0 | 0 | 0 | 1 | 0 |"}, mendedShop: {0, "| PASS | 2 of 2 | 0 | 0 | 0 | 0 | 0 |"}} {
+	}{buggyShop: {1, "| **FAIL** | 2 of 2 | 0 | 0 | 0 | 1 | 0 |"}, fixedShop: {0, "| PASS | 2 of 2 | 0 | 0 | 0 | 0 | 0 |"}} {
 		t.Run(shop, func(t *testing.T) {
 			t.Parallel()
 			self, err := os.Executable()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -27,12 +28,15 @@ import (
 
 const (
 	demoOrders = 10
-	// demoWithin replaces the usual minute for the careless shop, whose lost emails never come.
+	// demoWithin replaces the usual minute for the buggy shop, whose lost emails never come.
 	demoWithin = 8 * time.Second
 
 	// The folders of the two shops.
-	carelessShop, mendedShop = "careless", "mended"
+	buggyShop, fixedShop = "buggy", "fixed"
 )
+
+// formerShops are the names in earlier releases. Their folders and saved files keep working.
+var formerShops = map[string]string{"careless": buggyShop, "mended": fixedShop}
 
 // demoFile is the shop's mailproof.yaml.
 const demoFile = `# The %s shop of "mailproof demo".
@@ -83,14 +87,14 @@ interrupted, 4 harness error, 64 an invalid command line.`,
 	cmd.Flags().IntVar(&d.orders, "mails", demoOrders, fmt.Sprintf("orders, each with two emails; at most %d", application.MostOrders))
 	seedFlag(cmd, &d.seed, "seed of the test; the two faults count emails, so each seed has the same result")
 	cmd.AddCommand(&cobra.Command{
-		Use: "shop careless|mended", Hidden: true,
-		ValidArgs: []string{carelessShop, mendedShop}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		Use: "shop buggy|fixed", Hidden: true,
+		ValidArgs: slices.AppendSeq([]string{buggyShop, fixedShop}, maps.Keys(formerShops)), Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, port := os.Getenv("RUN_DIR"), os.Getenv("SMTP_PORT")
 			if dir == "" || port == "" {
 				return usage(errors.New("the shop runs only in a test, which sets $RUN_DIR and $SMTP_PORT"))
 			}
-			return shop.Work(cmd.Context(), dir, net.JoinHostPort("127.0.0.1", port), args[0] == mendedShop)
+			return shop.Work(cmd.Context(), dir, net.JoinHostPort("127.0.0.1", port), cmp.Or(formerShops[args[0]], args[0]) == fixedShop)
 		},
 	})
 	return cmd
@@ -112,26 +116,31 @@ func (d demo) run(ctx context.Context, out io.Writer) (err error) {
 
 	// Both tests mostly wait, so they run at the same time. The screen follows the first.
 	var (
-		mended reports.Application
+		fixed  reports.Application
 		failed error
 		beside sync.WaitGroup
 	)
-	beside.Go(func() { mended, failed = d.test(ctx, work, mendedShop, func(string, string) {}, func(string) {}) })
-	careless, err := d.test(ctx, work, carelessShop, func(name, _ string) { show.name = name }, show.progress)
+	beside.Go(func() { fixed, failed = d.test(ctx, work, fixedShop, func(string, string) {}, func(string) {}) })
+	buggy, err := d.test(ctx, work, buggyShop, func(name, _ string) { show.name = name }, show.progress)
 	show.clear()
 	if err == nil && ctx.Err() == nil {
-		show.careless(careless)
+		show.buggy(buggy)
 	}
 	beside.Wait()
 	if err := cmp.Or(context.Cause(ctx), err, failed); err != nil {
 		return err
 	}
-	show.mended(mended)
+	show.fixed(fixed)
 	dir, err := keepDemo(work, d.seed)
 	if err != nil {
 		return err
 	}
-	return show.conclude(careless, mended, dir, d.binary)
+	for former, name := range formerShops {
+		if err := os.Symlink(name, filepath.Join(dir, former)); err != nil {
+			return err
+		}
+	}
+	return show.conclude(buggy, fixed, dir, d.binary)
 }
 
 // test tests one shop in a folder below work, and writes its report there.
@@ -169,7 +178,7 @@ func (d demo) describe(dir, name string) (application.File, error) {
 	}
 	file, err := application.Load(dir)
 	file.RealTime = true // the clock of a Go program cannot be moved
-	if name == carelessShop {
+	if name == buggyShop {
 		file.Within = demoWithin
 	}
 	return file, err

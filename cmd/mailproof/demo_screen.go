@@ -15,24 +15,24 @@ import (
 	"mailproof/reports"
 )
 
-// demoBug is a bug of the careless shop, and the fault that shows it.
+// demoBug is a bug of the buggy shop, and the fault that shows it.
 type demoBug struct {
-	fault             string
-	breaks, bug, mend string
-	shown             func(reports.ApplicationFault) bool
+	fault            string
+	breaks, bug, fix string
+	shown            func(reports.ApplicationFault) bool
 }
 
 var demoBugs = []demoBug{{
 	fault:  "rejected-after-dot",
 	breaks: `The mail server replies to some emails with "try again later".`,
 	bug:    "when the ticket fails, the shop repeats the whole order.",
-	mend:   "the shop repeats only the email that failed.",
+	fix:    "the shop repeats only the email that failed.",
 	shown:  func(f reports.ApplicationFault) bool { return f.Avoidable > 0 },
 }, {
 	fault:  "killed-before-storing",
 	breaks: "The shop is killed while it sends, and is started again.",
 	bug:    "the shop marks an order as done before it sends the emails.",
-	mend:   "the shop marks an email after the mail server has accepted it.",
+	fix:    "the shop marks an email after the mail server has accepted it.",
 	shown:  func(f reports.ApplicationFault) bool { return f.Lost > 0 },
 }}
 
@@ -61,7 +61,7 @@ moment, and counts what the customers receive. No email leaves this machine.
 1. The buggy shop (the test takes about 20 s)`, orders))
 }
 
-func (s demoScreen) careless(result reports.Application) {
+func (s demoScreen) buggy(result reports.Application) {
 	s.faults(result, func(b demoBug, f reports.ApplicationFault) {
 		if b.found(result) {
 			s.indented(6, "The bug: "+b.bug)
@@ -69,11 +69,11 @@ func (s demoScreen) careless(result reports.Application) {
 	})
 }
 
-func (s demoScreen) mended(result reports.Application) {
+func (s demoScreen) fixed(result reports.Application) {
 	s.say("\n2. The fixed shop, with the same faults")
 	s.faults(result, func(b demoBug, f reports.ApplicationFault) {
 		if f.Verdict == verify.Pass {
-			s.indented(6, "The fix: "+b.mend)
+			s.indented(6, "The fix: "+b.fix)
 		}
 	})
 }
@@ -117,9 +117,9 @@ func received(f reports.ApplicationFault) string {
 }
 
 // conclude names the reports in dir. Its error says that the results are not those of the two shops.
-func (s demoScreen) conclude(careless, mended reports.Application, dir, binary string) error {
-	s.say("\n" + reportLine(filepath.Join(dir, carelessShop)) + "\n        " + filepath.Join(dir, mendedShop, "index.html"))
-	if mended.Verdict != verify.Pass || slices.ContainsFunc(demoBugs, func(b demoBug) bool { return !b.found(careless) }) {
+func (s demoScreen) conclude(buggy, fixed reports.Application, dir, binary string) error {
+	s.say("\n" + reportLine(filepath.Join(dir, buggyShop)) + "\n        " + filepath.Join(dir, fixedShop, "index.html"))
+	if fixed.Verdict != verify.Pass || slices.ContainsFunc(demoBugs, func(b demoBug) bool { return !b.found(buggy) }) {
 		return cli.Verdict{
 			Code: verify.Undecided.ExitCode(),
 			Text: "The buggy shop should fail twice, and the fixed one should pass. The reports say what happened instead.",

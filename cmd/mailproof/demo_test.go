@@ -36,13 +36,13 @@ func entriesOf(t *testing.T, dir string) []string {
 	return all
 }
 
-func TestTheDemoFindsBothBugsAndPassesTheMendedShop(t *testing.T) {
+func TestTheDemoFindsBothBugsAndPassesTheFixedShop(t *testing.T) {
 	t.Parallel()
 	dir, tmp := t.TempDir(), t.TempDir()
 	var out strings.Builder
 	require.NoError(t, demoIn(t, dir, tmp, &out, "--mails", "6", "--seed", "1").Run(), &out)
 	// arrived, lost and avoidable in each fault, from the saved records
-	for shop, want := range map[string][][3]int{carelessShop: {{12, 0, 2}, {10, 2, 0}}, mendedShop: {{12, 0, 0}, {12, 0, 0}}} {
+	for shop, want := range map[string][][3]int{buggyShop: {{12, 0, 2}, {10, 2, 0}}, fixedShop: {{12, 0, 0}, {12, 0, 0}}} {
 		folder := filepath.Join("runs", "demo", "latest", shop)
 		require.Contains(t, out.String(), filepath.Join(folder, "index.html"))
 		require.FileExists(t, filepath.Join(dir, folder, "index.html"))
@@ -53,6 +53,13 @@ func TestTheDemoFindsBothBugsAndPassesTheMendedShop(t *testing.T) {
 			got = append(got, [3]int{f.Arrived, f.Lost, f.Avoidable})
 		}
 		require.Equal(t, want, got, shop)
+	}
+	require.NotRegexp(t, "careless|mended", out.String())
+	for former, name := range map[string]string{"careless": "buggy", "mended": "fixed"} {
+		file, err := os.ReadFile(filepath.Join(dir, "runs", "demo", "latest", former, "mailproof.yaml"))
+		require.NoError(t, err)
+		require.Contains(t, string(file), "demo shop "+name)
+		require.ErrorContains(t, execute(t.Context(), rootCommand("mailproof"), []string{"demo", "shop", former}), "runs only in a test")
 	}
 	require.Empty(t, entriesOf(t, tmp))
 }
@@ -99,19 +106,19 @@ func TestTheDemoClaimsOnlyWhatItHasSeen(t *testing.T) {
 		}}
 	}
 	for name, c := range map[string]struct {
-		careless, mended  reports.Application
+		buggy, fixed      reports.Application
 		code, bugs, fixes int
 	}{
 		"as it should be":          {result(verify.Fail, 1, 1), result(verify.Pass, 0, 0), 0, 2, 2},
 		"a FAIL without the loss":  {result(verify.Fail, 1, 0), result(verify.Pass, 0, 0), 2, 1, 2},
-		"the mended shop fails":    {result(verify.Fail, 1, 1), result(verify.Fail, 0, 1), 2, 2, 0},
+		"the fixed shop fails":     {result(verify.Fail, 1, 1), result(verify.Fail, 0, 1), 2, 2, 0},
 		"a failure without faults": {reports.Application{Verdict: verify.Fail}, result(verify.Pass, 0, 0), 2, 0, 2},
 	} {
 		var out strings.Builder
 		show := demoScreen{newTestScreen(&out)}
-		show.careless(c.careless)
-		show.mended(c.mended)
-		code := exitCode(show.conclude(c.careless, c.mended, "runs", "mailproof"), &out)
+		show.buggy(c.buggy)
+		show.fixed(c.fixed)
+		code := exitCode(show.conclude(c.buggy, c.fixed, "runs", "mailproof"), &out)
 		require.Equal(t, []int{c.code, c.bugs, c.fixes}, []int{code, strings.Count(out.String(), "The bug:"), strings.Count(out.String(), "The fix:")}, name)
 	}
 }

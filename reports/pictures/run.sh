@@ -30,4 +30,4 @@ for to in bob eve+fault-dot-451-x1 ann+fault-stored-drop-x1; do
   curl -s --retry 1 --retry-all-errors -T "$dir/ticket.eml" "smtp://$(address smtp)/shop.test" --mail-from shop@shop.test --mail-rcpt "$to@shop.test"
 done
 
-node "$dir/shoot.mjs" "$chromium" "file://$dir/runs/demo/latest/careless/index.html" "file://$dir/chaos/index.html" "$(address page)"
+node "$dir/shoot.mjs" "$chromium" "file://$dir/runs/demo/latest/buggy/index.html" "file://$dir/chaos/index.html" "$(address page)"

@@ -1,5 +1,5 @@
 // Package shop is the application that "mailproof demo" tests. For each order it sends a receipt and
-// a ticket. The careless shop has two common bugs; the mended one has neither.
+// a ticket. The buggy shop has two common bugs; the fixed one has neither.
 //
 // Its database is two files. Each line of "orders" is an order, and each line of "done" is work that
 // is not done again after a restart. It knows nothing about the test: it imports nothing of this module.
@@ -27,8 +27,8 @@ type shop struct {
 	done        map[string]bool // by an earlier process
 }
 
-// careless treats an order as one job, as a simple job queue does.
-func (s *shop) careless(ctx context.Context, order string, receipt, ticket email) error {
+// buggy treats an order as one job, as a simple job queue does.
+func (s *shop) buggy(ctx context.Context, order string, receipt, ticket email) error {
 	if s.done[order] {
 		return nil
 	}
@@ -45,8 +45,8 @@ func (s *shop) careless(ctx context.Context, order string, receipt, ticket email
 	})
 }
 
-// mended repeats only the email that failed, and notes it after the mail server has accepted it.
-func (s *shop) mended(ctx context.Context, _ string, receipt, ticket email) error {
+// fixed repeats only the email that failed, and notes it after the mail server has accepted it.
+func (s *shop) fixed(ctx context.Context, _ string, receipt, ticket email) error {
 	for _, e := range []email{receipt, ticket} {
 		if s.done[e.subject] {
 			continue
@@ -62,7 +62,7 @@ func (s *shop) mended(ctx context.Context, _ string, receipt, ticket email) erro
 }
 
 // Work sends the emails of the orders in dir to a mail server, until ctx ends.
-func Work(ctx context.Context, dir, server string, mended bool) error {
+func Work(ctx context.Context, dir, server string, fixed bool) error {
 	s := &shop{dir: dir, server: server, done: map[string]bool{}}
 	done, err := s.lines("done")
 	if err != nil {
@@ -71,9 +71,9 @@ func Work(ctx context.Context, dir, server string, mended bool) error {
 	for _, work := range done {
 		s.done[work] = true
 	}
-	handle := s.careless
-	if mended {
-		handle = s.mended
+	handle := s.buggy
+	if fixed {
+		handle = s.fixed
 	}
 	for seen := 0; sleep(ctx) == nil; {
 		orders, err := s.lines("orders")
