@@ -116,9 +116,9 @@ func (t Tally) Shortfall() string {
 	case missing == 0:
 		return ""
 	case missing == t.Busy:
-		return fmt.Sprintf("%d of %d arrivals were not made: all %d clients were busy", missing, t.Planned, t.InFlight)
+		return fmt.Sprintf("%d of %d customers were skipped: all %d clients were busy", missing, t.Planned, t.InFlight)
 	default:
-		return fmt.Sprintf("%d of %d arrivals were not made: all %d clients were busy for %d, the load was ended before %d",
+		return fmt.Sprintf("%d of %d customers were skipped: all %d clients were busy for %d, the load was ended before %d",
 			missing, t.Planned, t.InFlight, t.Busy, missing-t.Busy)
 	}
 }

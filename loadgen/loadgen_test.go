@@ -138,7 +138,7 @@ func TestArrivalsThatCouldNotBeMadeAreCounted(t *testing.T) {
 		})
 		require.EqualValues(t, 3, made.Load())
 		require.Equal(t, loadgen.Tally{Planned: 5, Due: 5, Made: 3, Busy: 2, InFlight: 2}, d.Tally())
-		require.Equal(t, "2 of 5 arrivals were not made: all 2 clients were busy", d.Tally().Shortfall())
+		require.Equal(t, "2 of 5 customers were skipped: all 2 clients were busy", d.Tally().Shortfall())
 	})
 }
 
@@ -150,7 +150,7 @@ func TestALoadThatIsCutShortSaysSo(t *testing.T) {
 		loadgen.Drive(ctx, d, d.Clock(), at(0, time.Second, 2*time.Second, 3*time.Second), func(context.Context, int, int64) {})
 		tally := d.Tally()
 		require.EqualValues(t, 2, tally.Made)
-		require.Contains(t, tally.Shortfall(), "2 of 4 arrivals were not made")
+		require.Contains(t, tally.Shortfall(), "2 of 4 customers were skipped")
 		require.Contains(t, tally.Shortfall(), "ended before 2")
 	})
 }

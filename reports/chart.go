@@ -9,9 +9,9 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// The chart's geometry, in the units of its view box, which is 960 wide. Each fault has a row
-// below the axis.
+// The chart's geometry, in the units of its view box. Each fault has a row below the axis.
 const (
+	chartWidth = 960.0
 	plotLeft   = 58.0
 	plotRight  = 948.0
 	plotBottom = 236.0
@@ -48,7 +48,7 @@ type band struct {
 	X, W  float64
 	Y     float64 // of its lane
 	TextX float64
-	Left  bool // the label stands left of the bar, for want of room
+	Left  bool // the label ends with the bar, for want of room
 }
 
 type tick struct {
@@ -81,7 +81,7 @@ func drawChart(h *evidence.History, all []mailLife) chart {
 	for i, p := range h.Phases {
 		at := x(p.At)
 		// A phase too short for its name (start, heal) goes without.
-		if i+1 < len(h.Phases) && x(h.Phases[i+1].At)-at < labelWidth {
+		if plotRight-at < labelWidth || i+1 < len(h.Phases) && x(h.Phases[i+1].At)-at < labelWidth {
 			continue
 		}
 		c.Phases = append(c.Phases, tick{p.Name, round1(at)})
@@ -126,8 +126,8 @@ func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
 		}
 		from, to := x(f.Start), x(max(f.Start, f.End))
 		b := band{Label: f.Name, X: round1(from), W: round1(max(2, to-from)), Y: row, TextX: round1(to + 6)}
-		if to > plotRight-150 {
-			b.TextX, b.Left = round1(from+6), true
+		if to > chartWidth/2 {
+			b.TextX, b.Left = round1(to-6), true
 		}
 		c.Bands = append(c.Bands, b)
 		row += rowHeight

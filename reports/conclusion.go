@@ -19,8 +19,8 @@ func (s Summary) Conclusion() []string {
 	if own, marketing := withOutcomes(s).totals(); own.Confirmed+marketing.Confirmed > 0 {
 		sentences = append(sentences, s.exposure(own, marketing), harm(own.Plus(marketing)))
 	}
-	if f := s.slowestFlood(); f != nil {
-		sentences = append(sentences, fmt.Sprintf("Behind %s waiting marketing emails, the p95 of the delivered tickets was %s.", number(f.Waiting), p95(f.Tickets)))
+	if sc := s.slowestFlood(); sc.Flood != nil {
+		sentences = append(sentences, floodSentence(sc))
 	}
 	if s.Search != nil && s.Search.Left {
 		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
@@ -112,10 +112,14 @@ func harm(o verify.Outcomes) string {
 	}
 }
 
-func (s Summary) slowestFlood() (slowest *Flood) {
+func floodSentence(sc Scenario) string {
+	return fmt.Sprintf("Behind %s marketing emails, the delivered tickets' p95 was %s, %s.", number(sc.Flood.Waiting), p95(sc.Flood.Tickets), sc.withKills())
+}
+
+func (s Summary) slowestFlood() (slowest Scenario) {
 	for _, sc := range s.Scenarios {
-		if f := sc.Flood; f != nil && (slowest == nil || f.Tickets.P95 > slowest.Tickets.P95) {
-			slowest = f
+		if f := sc.Flood; f != nil && (slowest.Flood == nil || f.Tickets.P95 > slowest.Flood.Tickets.P95) {
+			slowest = sc
 		}
 	}
 	return slowest

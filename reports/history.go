@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/kills"
 )
 
 // mailLife is what the evidence says about one confirmed email.
@@ -73,11 +74,6 @@ func FromHistory(h *evidence.History, s *Scenario) {
 	for _, f := range h.Faults {
 		s.Faults = append(s.Faults, FaultResult{Name: f.Name, Outcome: f.Outcome, Witness: f.Witness, Count: f.Count, Reason: f.Reason})
 	}
-	s.Kills = 0
-	for _, p := range h.Processes {
-		if p.Event == "killed" && (h.Final == nil || p.At <= h.Final.At) {
-			s.Kills++
-		}
-	}
+	s.Kills, s.anyKill = kills.Count(h), kills.Any(h)
 	s.chart = drawChart(h, mails(h))
 }

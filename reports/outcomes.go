@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/kills"
 )
 
 // column is one outcome of a confirmed email. The terminal, the page and the Markdown have the same.
@@ -44,15 +45,31 @@ func headings(shown []column, signs bool) []string {
 	return append(head, "duplicates", "p95")
 }
 
-func figures(shown []column, o verify.Outcomes) []string {
+func figures(shown []column, o verify.Outcomes, killed bool) []string {
 	cells := []string{number(o.Confirmed)}
 	for _, c := range shown {
 		cells = append(cells, c.Count(o))
 	}
-	return append(cells, duplicates(o), p95(o.Latency))
+	latency := p95(o.Latency)
+	if killed && o.Latency.N > 0 {
+		latency += killMark
+	}
+	return append(cells, duplicates(o), latency)
 }
 
-const p95Meaning = "p95: latency of the delivered."
+const killMark = "†"
+
+func (s Scenario) killed() bool { return s.Kills > 0 || s.anyKill }
+
+func (s Scenario) withKills() string { return kills.Phrase(s.killed()) }
+
+// p95Meaning is short, so that the legend fits one line of the last screen.
+func p95Meaning(s Summary) string {
+	if slices.ContainsFunc(s.Scenarios, Scenario.killed) {
+		return "p95: of the delivered; " + killMark + " with kills."
+	}
+	return "p95: of the delivered; no kills."
+}
 
 func legend(s Summary) string {
 	var b strings.Builder
@@ -61,7 +78,7 @@ func legend(s Summary) string {
 			b.WriteString(c.Name + ": " + c.meaning + ". ")
 		}
 	}
-	return b.String() + p95Meaning
+	return b.String() + p95Meaning(s)
 }
 
 func (s Summary) totals() (own, marketing verify.Outcomes) {

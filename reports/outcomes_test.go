@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 )
 
@@ -54,6 +55,63 @@ func TestConclusionAddsAllVariantsAndNamesTheSlowestFlood(t *testing.T) {
 	}}
 	require.Regexp(t, `2 failed.* 2,000 emails and 20 SMS .* 30 kills and 80 lost replies\. 6 were lost\. 10 duplicates .* forbids 4\..* 52,000 .* 1000 ms`,
 		strings.Join(s.Conclusion(), " "))
+}
+
+func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
+	t.Parallel()
+	for _, victim := range []string{"service", "server", "none"} {
+		h, said, wrong, row := sample(), "with processes being killed", "no process killed|no kills", "45 ms†.*† with kills"
+		switch victim {
+		case "server":
+			h.Processes, h.Faults[0].Harm = nil, evidence.Breaking(evidence.Killed, evidence.RabbitMQ)
+		case "none":
+			h.Processes, h.Faults, said, wrong, row = nil, nil, "with no process killed", "being killed|†", "45 ms.*no kills"
+		}
+		latency := Latency{N: 4, P95: 45}
+		s := Summary{Scenarios: []Scenario{{
+			Outcomes: verify.Outcomes{Confirmed: 4, Delivered: 4, Latency: latency}, Flood: &Flood{Tickets: latency},
+			Measured: []Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
+		}}}
+		FromHistory(h, &s.Scenarios[0])
+		var table strings.Builder
+		Table(&table, s, false, 200)
+		dir := write(t, s)
+		files := []string{read(t, dir, "summary.md"), read(t, dir, "index.html")}
+		for _, output := range append(files, table.String()) {
+			require.Regexp(t, "(?s)"+row, output, victim)
+			require.NotRegexp(t, wrong, output, victim)
+		}
+		for _, output := range files {
+			require.Regexp(t, "(?s)Behind [^.]*"+said+".*7 ms, "+said, output, victim)
+		}
+	}
+}
+
+func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
+	t.Parallel()
+	s := red()
+	FromHistory(sample(), &s.Scenarios[1])
+	s.Scenarios[1].Kills = 9
+	header, rest, _ := strings.Cut(read(t, write(t, s), "index.html"), "</header>")
+	require.Regexp(t, `(?s)1 forbidden duplicate arrived.*<svg.*#kill-mid-send-at-most-once`, header, "the variant that failed")
+	require.Regexp(t, `harm">.*lost</th><th class="num harm">duplicates`, rest, "what a narrow screen keeps")
+	require.Contains(t, rest, `harm">0</td><td class="num harm bad">1 forbidden`)
+
+	s.Scenarios[0].Verdict = verify.Pass
+	header, _, _ = strings.Cut(read(t, write(t, s), "index.html"), "</header>")
+	require.Contains(t, header, "#duplicate-events", "else that with the most kills")
+}
+
+func TestOnlyTheJSONKeepsFormerWords(t *testing.T) {
+	t.Parallel()
+	s := red()
+	s.Scenarios[0].Measured = []Measurement{{Name: "arrivals not made"}}
+	dir := write(t, s)
+	require.Regexp(t, "(?s)installed.*arrivals not made", read(t, dir, "summary.json"))
+	for _, name := range []string{"summary.md", "index.html"} {
+		require.Regexp(t, "(?s)injected.*skipped customers", read(t, dir, name))
+		require.NotRegexp(t, "installed|not made", read(t, dir, name))
+	}
 }
 
 func TestReportsNameTheirFolderCommitAndSkippedChecks(t *testing.T) {

@@ -3,9 +3,11 @@ package reports
 import (
 	"bytes"
 	"embed"
+	"fmt"
 	"html/template"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,33 +25,72 @@ type page struct {
 	Sentences []string
 	Folder    string // of the run, as a word of a shell
 	Openings  []opening
+	Lead      *Scenario // whose chart opens the page; nil if none has one
+}
+
+// lead chooses the variant with the worst verdict, and of those the one with the most kills and duplicates.
+func lead(s Summary) (best *Scenario) {
+	events := func(sc *Scenario) []int { return []int{min(sc.Kills, 1), sc.Kills + sc.Outcomes.Duplicates} }
+	for i := range s.Scenarios {
+		switch sc := &s.Scenarios[i]; {
+		case !sc.chart.Drawn:
+		case best == nil, verify.Worse(best.Verdict, sc.Verdict) != best.Verdict:
+			best = sc
+		case sc.Verdict == best.Verdict && slices.Compare(events(sc), events(best)) > 0:
+			best = sc
+		}
+	}
+	return best
+}
+
+// figureCell is a cell of the table of variants. A narrow screen shows only those of harm.
+type figureCell struct {
+	Text      string
+	Harm, Bad bool
+}
+
+// figureCells takes [headings] or [figures], which end with lost, duplicates and p95.
+func figureCells(texts []string, o verify.Outcomes) []figureCell {
+	cells := make([]figureCell, len(texts))
+	for i, text := range texts {
+		lost, duplicates := i == len(texts)-3, i == len(texts)-2
+		cells[i] = figureCell{text, lost || duplicates, lost && o.Lost > 0 || duplicates && o.Forbidden > 0}
+	}
+	return cells
 }
 
 func htmlReport(dir string, s Summary) ([]byte, error) {
 	shown := withOutcomes(whole(s))
 	cols := columns(shown)
 	t, err := template.New("page.html.tmpl").Funcs(template.FuncMap{
-		"capital":    capital,
-		"witness":    witness,
-		"measured":   measured,
-		"ms":         func(v float64) string { return milliseconds(v) },
-		"secs":       func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
-		"first":      firstFindings,
-		"more":       func(f []verify.Finding) int { return max(0, len(f)-maxFindings) },
-		"columns":    func() []column { return cols },
-		"headings":   func() []string { return headings(cols, true) },
-		"legend":     func() string { return legend(shown) },
-		"number":     number,
-		"duplicates": duplicates,
-		"p95":        p95,
-		"evaluated":  evaluatedChecks,
-		"anchor":     anchor,
-		"add":        func(a, b float64) float64 { return a + b },
+		"capital":  capital,
+		"witness":  witness,
+		"measured": measured,
+		"ms":       func(v float64) string { return milliseconds(v) },
+		"secs":     func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
+		"first":    firstFindings,
+		"more":     func(f []verify.Finding) int { return max(0, len(f)-maxFindings) },
+		"columns":  func() []column { return cols },
+		"headings": func() []figureCell { return figureCells(headings(cols, false), verify.Outcomes{}) },
+		"figures": func(sc Scenario, o verify.Outcomes) []figureCell {
+			return figureCells(figures(cols, o, sc.killed()), o)
+		},
+		"withKills": Scenario.withKills,
+		"flood":     floodSentence,
+		"outcome":   faultOutcome,
+		"name":      measurementName,
+		"percent":   func(x float64) string { return fmt.Sprintf("%.2f%%", 100*x/chartWidth) },
+		"legend":    func() string { return legend(shown) },
+		"number":    number,
+		"p95":       p95,
+		"evaluated": evaluatedChecks,
+		"anchor":    anchor,
+		"add":       func(a, b float64) float64 { return a + b },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	p := page{Summary: shown, Headline: headline(s), Openings: openings(s), Folder: folderWord(dir)}
+	p := page{Summary: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(s), Folder: folderWord(dir)}
 	if s.NotRun == "" { // else the headline says it
 		p.Sentences = s.Conclusion()
 	}
@@ -95,7 +136,7 @@ func headline(s Summary) string {
 	}
 	switch s.Verdict {
 	case verify.Pass:
-		return "No email was lost, and none was delivered twice without the cause that the policy allows."
+		return "No email was lost. None arrived twice, unless its sender could not know that it had arrived."
 	case verify.SkippedRun:
 		return "Nothing failed, but not everything could be tested here."
 	case verify.Invalid:
@@ -104,6 +145,13 @@ func headline(s Summary) string {
 		return "The system was still busy at the time limit, so the run neither passed nor failed."
 	case verify.HarnessError:
 		return "The harness itself failed; what it says about the system is not to be trusted."
+	}
+	own, marketing := s.totals()
+	switch all := own.Plus(marketing); {
+	case all.Lost > 0:
+		return "A guarantee was broken: " + quantity(all.Lost, "message was", "messages were") + " lost."
+	case all.Forbidden > 0:
+		return "A guarantee was broken: " + quantity(all.Forbidden, "forbidden duplicate", "forbidden duplicates") + " arrived."
 	default:
 		return "A guarantee was broken. The findings say which, and on which email."
 	}

@@ -104,7 +104,8 @@ type Scenario struct {
 	// First is the run beside other variants that had no verdict. This one then ran alone.
 	First *Scenario `json:"first,omitempty"`
 
-	chart chart // for the page, from the history
+	chart   chart // for the page, from the history
+	anyKill bool  // also of a server, which Kills does not count
 }
 
 // Flood is the latency of the delivered tickets while at least Waiting marketing emails waited.

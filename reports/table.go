@@ -23,10 +23,10 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 	shown := columns(s)
 	rows := []tableRow{{"     variant", headings(shown, true)}}
 	for _, sc := range s.Scenarios {
-		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), figures(shown, sc.Outcomes)})
+		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), figures(shown, sc.Outcomes, sc.killed())})
 	}
 	if _, marketing := s.totals(); marketing.Confirmed > 0 {
-		rows = append(rows, tableRow{"     marketing emails", figures(shown, marketing)})
+		rows = append(rows, tableRow{"     marketing emails", figures(shown, marketing, false)})
 	}
 	all, key := len(rows[0].cells), legend(s)
 	table, fits := layOut(rows, all, width)
@@ -36,7 +36,7 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 	}
 	if !fits {
 		table, _ = layOut(rows, all-1, width)
-		key = strings.TrimSuffix(key, p95Meaning)
+		key = strings.TrimSuffix(key, p95Meaning(s))
 	}
 	for line := range strings.Lines(text.WrapSoft(key, width)) {
 		table += strings.TrimSpace(line) + "\n"

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/fakes/visible"
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 )
 
@@ -126,14 +127,14 @@ func markdownTable(b *strings.Builder, s Summary) {
 	row([]string{"scenario", "policy", "verdict"}, head, []string{"seconds"})
 	b.WriteString("|---|---|---|" + strings.Repeat("--:|", len(head)+1) + "\n")
 	for _, sc := range s.Scenarios {
-		row([]string{sc.Name, sc.Policy, "**" + string(sc.Verdict) + "**"}, figures(shown, sc.Outcomes), []string{fmt.Sprintf("%.0f", sc.Seconds)})
+		row([]string{sc.Name, sc.Policy, "**" + string(sc.Verdict) + "**"}, figures(shown, sc.Outcomes, sc.killed()), []string{fmt.Sprintf("%.0f", sc.Seconds)})
 		if sc.Marketing.Confirmed > 0 {
-			row([]string{"↳ its marketing", "", ""}, figures(shown, sc.Marketing), []string{""})
+			row([]string{"↳ its marketing", "", ""}, figures(shown, sc.Marketing, sc.killed()), []string{""})
 		}
 	}
 	b.WriteString("\n" + legend(s) + "\n")
 	b.WriteString("A row counts all emails and SMS of its variant; other figures name the part that they cover. " +
-		"Stopping a flood cancels the emails that still wait. An installed fault is one that was injected.\n")
+		"Stopping a flood cancels the emails that still wait.\n")
 }
 
 func markdownScenario(b *strings.Builder, sc Scenario) {
@@ -146,10 +147,10 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(sc.FirstRun()))
 	}
 	for _, f := range sc.Faults {
-		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, f.Outcome, Markdown(witness(f)))
+		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, faultOutcome(f), Markdown(witness(f)))
 	}
 	for _, m := range sc.Measured {
-		fmt.Fprintf(b, "- %s: %s\n", m.Name, Markdown(measured(m)))
+		fmt.Fprintf(b, "- %s: %s\n", measurementName(m), Markdown(measured(sc, m)))
 	}
 	for _, f := range firstFindings(sc.Findings) {
 		fmt.Fprintf(b, "- **%s** %s %s: %s\n", f.Verdict, f.Invariant, Markdown(f.Key), Markdown(oneLine(f.Text)))
@@ -200,10 +201,28 @@ func witness(f FaultResult) string {
 	}
 }
 
-func measured(m Measurement) string {
+// faultOutcome and measurementName replace the words that summary.json keeps for programs.
+func faultOutcome(f FaultResult) string {
+	if f.Outcome == evidence.Installed {
+		return "injected"
+	}
+	return string(f.Outcome)
+}
+
+func measurementName(m Measurement) string {
+	if m.Name == "arrivals not made" {
+		return "skipped customers"
+	}
+	return m.Name
+}
+
+func measured(sc Scenario, m Measurement) string {
 	text := fmt.Sprintf("%.4g", m.Value)
 	if m.Unit != "" {
 		text += " " + m.Unit
+	}
+	if m.Unit == "ms" || m.Unit == "s" {
+		text += ", " + sc.withKills()
 	}
 	if m.Note != "" {
 		text += " (" + m.Note + ")"

@@ -7,6 +7,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/kills"
 	"mailproof/loadgen"
 )
 
@@ -141,6 +142,9 @@ func (c *checking) missedFor(key string, from, to int64, text string) {
 func (c *checking) measure(name string, value float64, unit, note string) {
 	c.runner.measure(name, value, unit, note)
 }
+
+// withKills completes a sentence about a latency.
+func (c *checking) withKills() string { return ", " + kills.Phrase(kills.Any(c.History)) }
 
 // measureLatency adds the figures of a distribution; ∞ is written as -1.
 func (c *checking) measureLatency(name string, l *loadgen.Latency) {

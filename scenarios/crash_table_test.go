@@ -73,7 +73,7 @@ func TestFindingFailsTheCellOfItsEmail(t *testing.T) {
 	require.Equal(t, verify.Fail, table.Verdict())
 	require.Contains(t, table.Markdown(), "fail nothing-lost k2: gone")
 
-	of := verify.Finding{Invariant: "assurance", Verdict: verify.Invalid, Text: "fault " + c.Point.faultName() + " on bookingd was installed, and nothing shows that it took effect"}
+	of := verify.Finding{Invariant: "assurance", Verdict: verify.Invalid, Text: "fault " + c.Point.faultName() + " on bookingd was injected, and nothing shows that it took effect"}
 	c, table = cellOfTable(t, tabled(nil), of)
 	require.Equal(t, verify.Invalid, c.Verdict)
 	require.Empty(t, table.Loose)

@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/kills"
 	"mailproof/reports"
 )
 
@@ -80,8 +81,8 @@ func Criteria() []Criterion {
 			ID: "AC5", Text: "permanent error: dead letter at once, no retry",
 			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
 			Figure: andSMS(func(r results) string {
-				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95); %.0f with a temporary error alongside them: %.3g attempts each",
-					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)),
+				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95, %s); %.0f with a temporary error alongside them: %.3g attempts each",
+					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)), kills.Phrase(r.first().Kills > 0),
 					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
 			}),
 		},
@@ -89,9 +90,9 @@ func Criteria() []Criterion {
 			ID: "AC6", Text: "with 50k marketing emails queued, tickets CONFIRMED→sent p95 < 5 s",
 			Scenario: floodName, Variant: atLeastOnce().Name(), By: []string{"ticket-latency", "backlog-present", "flood-is-accepted", "marketing-rate", "nothing-lost"},
 			Figure: func(r results) string {
-				return fmt.Sprintf("tickets p95 %s in the flood, %s alone (< 5 s); at least %.0f marketing emails waited",
+				return fmt.Sprintf("tickets p95 %s in the flood, %s alone (< 5 s), %s; at least %.0f marketing emails waited",
 					milliseconds(r.measured("tickets in the flood, to SENT, p95")), milliseconds(r.measured("tickets alone, to SENT, p95")),
-					r.measured("marketing queue, shortest"))
+					kills.Phrase(r.first().Kills > 0), r.measured("marketing queue, shortest"))
 			},
 		},
 		{

@@ -96,7 +96,7 @@ func checkTicketLatency(c *checking) {
 		c.measureLatency("tickets "+m.when+", to SENT", m.of.sent)
 		c.measureLatency("tickets "+m.when+", to accepted", m.of.accepted)
 		p95 := m.of.sent.Quantile(0.95)
-		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95)))
+		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95))) + c.withKills()
 		switch {
 		case m.of.sent.N() < m.least:
 			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))

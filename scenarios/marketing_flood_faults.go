@@ -228,10 +228,10 @@ func checkUntouchedStayFast(c *checking) {
 	c.measureLatency("untouched tickets, to SENT", untouched.sent)
 	p95 := untouched.sent.Quantile(0.95)
 	c.runner.headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
-		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond)))
+		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + c.withKills()
 	if untouched.sent.N() >= floodSamples && p95 >= ac6 { // nothing-lost has a ticket that never arrives
 		c.missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(ac6)),
-			fmt.Sprintf("the p95 of the %d tickets that no fault touched is %s", untouched.sent.N(), loadgen.Text(p95)))
+			fmt.Sprintf("the p95 of the %d tickets that no fault touched is %s", untouched.sent.N(), loadgen.Text(p95))+c.withKills())
 	}
 }
 

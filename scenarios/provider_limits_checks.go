@@ -99,7 +99,7 @@ func checkTicketsUnderLimit(c *checking) {
 	c.looked(l.accepted.N())
 	c.measureLatency("tickets under the limit", l.accepted)
 	p95 := l.accepted.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name)
+	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + c.withKills()
 	switch {
 	case l.accepted.N() < floodSamples:
 		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), floodSamples))

@@ -324,7 +324,7 @@ func TestArrivalsThatWereNotMadeMakeTheRunInvalid(t *testing.T) {
 	require.Equal(t, verify.Invalid, sum.Verdict)
 	require.Equal(t, 512, sc.Counts.Confirmed)
 	require.Contains(t, strings.Join(findings(sc, verify.Invalid), "\n"),
-		"arrivals : every arrival of the schedule is made; 88 of 600 arrivals were not made: all 512 clients were busy")
+		"arrivals : the load generator fell behind; 88 of 600 customers were skipped: all 512 clients were busy")
 }
 
 func TestUnknownOutcomeIsRepeatedWithTheSameBooking(t *testing.T) {

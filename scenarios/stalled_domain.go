@@ -80,7 +80,7 @@ func checkOthersStayFast(c *checking) {
 		case l.accepted.N() < floodSamples:
 			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name))
 		case p95 >= ac6:
-			c.missed(l.lateFrom, l.lateTo, fmt.Sprintf("the p95 of the %d tickets that %s does not delay is %s", l.accepted.N(), f.Name, loadgen.Text(p95)))
+			c.missed(l.lateFrom, l.lateTo, fmt.Sprintf("the p95 of the %d tickets that %s does not delay is %s", l.accepted.N(), f.Name, loadgen.Text(p95))+c.withKills())
 		}
 	}
 }

@@ -394,7 +394,7 @@ func (x *variantRun) measure() {
 	x.findings.measure("arrivals not made", float64(tally.Planned-tally.Made), "", "customers that the load generator had planned and did not start")
 	x.findings.measure("longest lag behind the schedule", float64(tally.WorstLag)/1e6, "ms", "")
 	if short := tally.Shortfall(); short != "" {
-		x.findings.find(verify.Invalid, "arrivals", "", "every arrival of the schedule is made; "+short)
+		x.findings.find(verify.Invalid, "arrivals", "", "the load generator fell behind; "+short)
 	}
 }
 

@@ -99,6 +99,7 @@ func fold(variants []reports.Scenario, kind string) []reports.Scenario {
 	row := reports.Scenario{Name: fmt.Sprintf("%d %s variants", len(variants), kind), Verdict: variants[0].Verdict}
 	for _, sc := range variants {
 		row.Outcomes, row.Marketing = row.Outcomes.Plus(sc.Outcomes), row.Marketing.Plus(sc.Marketing)
+		row.Kills += sc.Kills
 	}
 	return []reports.Scenario{row}
 }

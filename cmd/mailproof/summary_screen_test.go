@@ -54,7 +54,7 @@ func TestLastScreenOfMakeChaosHasEveryVariant(t *testing.T) {
 	t.Parallel()
 	sum := passedRun(t, scenarios.ShortOf(7))
 	shown := screenOf(t, sum)
-	require.Equal(t, len(sum.Scenarios), strings.Count(shown, "12.3 s\n"), shown)
+	require.Equal(t, len(sum.Scenarios), strings.Count(shown, "12.3 s†\n"), shown)
 }
 
 func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {

@@ -143,7 +143,7 @@ func validateFault(f *Fault) error {
 	case f.Outcome == Skipped && f.Reason == "":
 		return malformed("fault %s was skipped without a reason", f.Name)
 	case f.Outcome == Installed && (f.Start <= 0 || f.End <= 0):
-		return malformed("fault %s was installed, but its start %d or end %d is not set", f.Name, f.Start, f.End)
+		return malformed("fault %s was injected, but its start %d or end %d is not set", f.Name, f.Start, f.End)
 	case f.Start < 0 || f.End < 0 || f.End < f.Start:
 		return malformed("fault %s runs from %d to %d", f.Name, f.Start, f.End)
 	case f.Count < 0:

@@ -75,14 +75,14 @@ func checkFaults(e *Evidence, invalid harnessFinding) {
 		case evidence.Installed:
 			installed++
 			if f.Witness == "" {
-				invalid("", "fault %s on %s was installed, and nothing shows that it took effect", f.Name, f.Target)
+				invalid("", "fault %s on %s was injected, and nothing shows that it took effect", f.Name, f.Target)
 			} else if f.Count == 0 {
-				invalid("", "fault %s on %s was installed and took effect 0 times", f.Name, f.Target)
+				invalid("", "fault %s on %s was injected and took effect 0 times", f.Name, f.Target)
 			}
 		}
 	}
 	if installed < e.Meta.Minimums.Faults {
-		invalid("", "%d faults were installed, the minimum is %d", installed, e.Meta.Minimums.Faults)
+		invalid("", "%d faults were injected, the minimum is %d", installed, e.Meta.Minimums.Faults)
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Meta.Minimums.Injections)) {
 		if least := e.Meta.Minimums.Injections[name]; injections[name] < least {

@@ -276,7 +276,7 @@ func goldens() []golden {
 			},
 		},
 		{
-			invariant: "assurance", name: "too few faults", mode: hold, verdict: verify.Invalid, text: "0 faults were installed",
+			invariant: "assurance", name: "too few faults", mode: hold, verdict: verify.Invalid, text: "0 faults were injected",
 			build: delivered, edit: func(w *world) { w.meta.Minimums.Faults = 1 },
 		},
 		{

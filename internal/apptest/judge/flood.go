@@ -64,7 +64,7 @@ func judgeTimes(r *facts.Run, idle, behind []facts.Timing) (verify.Verdict, stri
 	}
 	before, after := p95(idle, took), p95(behind, took)
 	missing := len(facts.Filter(behind, notArrived))
-	text := fmt.Sprintf("p95 from an order to its emails: %s idle, %s%s behind the bulk emails; allowed: %s",
+	text := fmt.Sprintf("p95 from an order to its emails, with no process killed: %s idle, %s%s behind the bulk emails; allowed: %s",
 		tenths(before), either(missing > 0, "more than ", ""), tenths(after), maxP95)
 	// On any machine, the orders wait for as long as the mail server takes for the bulk emails in front of them.
 	certain := p95(behind, func(o facts.Timing) time.Duration {

@@ -161,7 +161,7 @@ func whyMissingWithoutFault(r *facts.Run) cause {
 	case r.FaultFree():
 		advice += " If it should get no email, set expect to a command that prints those who should."
 	}
-	return because(lostWithoutFault, "no fault had struck", advice)
+	return because(lostWithoutFault, "no fault had been injected", advice)
 }
 
 func whyStopped(r *facts.Run, last string) cause {

@@ -146,7 +146,7 @@ func openNotes(r *facts.Run) (notes []string) {
 // notOpened completes "Not tested: …".
 func notOpened(m *facts.Model) (text []string) {
 	if !m.Open {
-		return []string{"whether links and codes work (set open)"}
+		return []string{"whether links and codes work (mailproof.yaml has no \"open\" command)"}
 	}
 	for _, u := range m.Opened.Unusable {
 		why := "open fails for it without a fault too"

@@ -148,9 +148,9 @@ func TestBaselineAcceptsAnUnusableEmail(t *testing.T) {
 	l.Baseline = Baseline(l, []Record{r})
 	require.Equal(t, "does-not-work", l.Baseline[0].ID)
 	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
-	require.NotContains(t, Conclude(l, nil).Untested(), "set open")
+	require.NotContains(t, Conclude(l, nil).Untested(), `no "open" command`)
 	l.Settings.Open = false
-	require.Contains(t, Conclude(l, nil).Untested(), "set open")
+	require.Contains(t, Conclude(l, nil).Untested(), `no "open" command`)
 }
 
 func TestOpenMayFailAfterALaterOrder(t *testing.T) {
