@@ -415,12 +415,17 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 	if err := c.requireToken(&opt, cfg); err != nil {
 		return err
 	}
+	if c.spec.System.bounceEmails {
+		if err := c.passBounces(&opt); err != nil {
+			return err
+		}
+	}
 	server, err := smtp.Start(opt)
 	if err != nil {
 		return err
 	}
 	c.server, cfg.SMTPAddr = server, server.Addr()
-	if opt.HTTPAddr != "" {
+	if c.spec.System.ReconcileEvery > 0 {
 		err = c.serveLog(cfg, server.URL())
 	}
 	return err

@@ -178,6 +178,8 @@ type System struct {
 	// grants at a time; 0 leaves the server's default.
 	ServiceTime time.Duration
 	Connections int
+
+	bounceEmails bool // the SMTP server posts its bounces to the mail service
 }
 
 // Load is the open-loop workload: arrivals keep their schedule whatever the
@@ -291,6 +293,7 @@ func All(d Draw) []Scenario {
 		rabbitMQFaults(),
 		kafkaFaults(),
 		postgresFaults(),
+		smtpBounces(),
 		lostCommitReply(),
 		shutdown(),
 		lateDependencies(),

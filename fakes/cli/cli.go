@@ -38,6 +38,8 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{fake, inboxCommand(), compareCommand(), judgeCommand()}
 }
 
+const bounceURLUsage = "URL to which bounces and complaints of SMTP are posted, as for ann+fault-lifecycle-bounce@example.com"
+
 type smtpFlags struct {
 	fileFlags
 	opt   smtp.Options
@@ -76,6 +78,8 @@ ann+fault-rcpt-451@example.com, ann+fault-stored-drop-x1@example.com.`,
 	fl.IntVar(&f.opt.MaxRecipients, "max-recipients", 100, "recipients of one email")
 	fl.StringVar(&f.opt.BodyDir, "bodies", "", "folder that gets each stored email whole, as ID.eml")
 	fl.Int64Var(&f.opt.KeepBodies, "keep-bodies", 128<<20, "bytes of emails kept to look at")
+	fl.StringVar(&f.opt.BounceURL, "bounce-url", "", bounceURLUsage)
+	fl.BoolVar(&f.opt.RemoteWebhooks, "remote-webhooks", false, "let bounces and complaints leave this machine")
 	return c
 }
 

@@ -49,7 +49,8 @@ variables and common flags, and warns about those that it ignores; flags come fi
 	fl.Uint64Var(&opt.SMTP.Seed, "seed", 1, "random seed, also for the ids")
 	fl.BoolVar(&opt.SMTP.NoMagic, "no-magic", false, "an address with +fault- asks for no fault")
 	fl.StringVar(&opt.SMTP.KeyHeader, "key-header", "X-Dedupe-Key", "header of the email that is its key in the ledger")
-	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks and status callbacks leave this machine")
+	fl.StringVar(&opt.SMTP.BounceURL, "bounce-url", "", bounceURLUsage)
+	fl.BoolVar(&opt.RemoteWebhooks, "remote-webhooks", false, "let webhooks, bounces and status callbacks leave this machine")
 	f.add(c)
 	f.addMailpitFlags(all)
 	c.AddCommand(&cobra.Command{

@@ -1,16 +1,11 @@
 package resendapi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
-	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,12 +39,6 @@ const deliveriesKept = 4096
 
 // signingPrefix begins each signing secret of a webhook.
 const signingPrefix = "whsec_"
-
-// retries are the waits before each further attempt, as Resend documents them:
-// any reply but 2xx is a failure.
-var retries = []time.Duration{
-	5 * time.Second, 5 * time.Minute, 30 * time.Minute, 2 * time.Hour, 5 * time.Hour, 10 * time.Hour, 10 * time.Hour,
-}
 
 // Deliveries lists the latest attempts to deliver webhooks (4,096 at least),
 // oldest first.
@@ -294,9 +283,7 @@ func (q *deliveryQueue) post(url string, m *message, shift time.Duration, forge 
 	if err != nil {
 		d.Error = err.Error()
 	}
-	failed := err != nil || status < 200 || status > 299
-	if failed && m.attempt <= len(retries) && !errors.Is(err, httpcore.ErrRemote) {
-		wait := retries[m.attempt-1]
+	if wait, ok := httpcore.RetryAfter(m.attempt, status, err); ok {
 		next := s.wall().Add(wait)
 		d.Next = &next
 		again := *m
@@ -308,22 +295,8 @@ func (q *deliveryQueue) post(url string, m *message, shift time.Duration, forge 
 
 // request returns the status of the reply.
 func (q *deliveryQueue) request(url string, body []byte, headers map[string]string) (int, error) {
-	req, err := http.NewRequestWithContext(q.ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return 0, fmt.Errorf("webhook: %w", err)
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("User-Agent", "Svix-Webhooks/1.0 (fake)")
-	for k, v := range headers {
-		req.Header.Set(k, v)
-	}
-	resp, err := q.k.client.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<20))
-	return resp.StatusCode, nil
+	headers["Content-Type"], headers["User-Agent"] = "application/json", "Svix-Webhooks/1.0 (fake)"
+	return httpcore.Post(q.ctx, q.k.client, url, body, headers)
 }
 
 // sign makes a Svix signature: HMAC-SHA256 with the decoded secret over id,

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -63,11 +62,8 @@ type webhookBody struct {
 }
 
 func (b webhookBody) check() *APIError {
-	if b.Endpoint != nil {
-		u, err := url.Parse(*b.Endpoint)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-			return must(422, "validation_error").saying("Invalid `endpoint` field: it must be a URL.")
-		}
+	if b.Endpoint != nil && !httpcore.IsWebhookURL(*b.Endpoint) {
+		return must(422, "validation_error").saying("Invalid `endpoint` field: it must be a URL.")
 	}
 	if b.Events != nil {
 		for _, e := range *b.Events {

@@ -617,7 +617,7 @@ func (c *conn) txEvent(tx *tx, stage Stage) script.Event {
 	ev.Sender, ev.Recipients = tx.sender, tx.rcpts
 	ev.Subject, ev.Nth = tx.subject, tx.nth
 	switch stage {
-	case StageDot, StageStored, StageReplied:
+	case StageDot, StageStored, StageReplied, StageLifecycle:
 		// Before the dot another goroutine may still write these (BDAT).
 		ev.Key, ev.MessageID, ev.Header = tx.key, tx.messageID, tx.header
 	}

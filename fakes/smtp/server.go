@@ -44,6 +44,8 @@ import (
 
 	"mailproof/fakes/base"
 	"mailproof/fakes/control"
+	"mailproof/fakes/internal/bounces"
+	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
@@ -168,6 +170,11 @@ type Options struct {
 	// rows. Calls may overlap, and must not change the email.
 	OnBody func(hash string, email []byte)
 
+	// BounceURL gets the emails of [Bounce] and [Complain] by POST. A request that fails is repeated like a
+	// webhook of Resend, on the movable clock. Only loopback is reached, unless RemoteWebhooks is set.
+	BounceURL      string
+	RemoteWebhooks bool
+
 	// Shared is for "mailproof inbox". Leave it zero.
 	Shared shared.Handle
 
@@ -188,6 +195,9 @@ func (o *Options) defaults() error {
 	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
 	o.KeepBody = cmp.Or(o.KeepBody, 32<<20)
 	o.KeepBodies = cmp.Or(o.KeepBodies, 128<<20)
+	if o.BounceURL != "" && !httpcore.IsWebhookURL(o.BounceURL) {
+		return errors.New("the bounce URL must be one such as http://127.0.0.1:8082/webhooks/email")
+	}
 	switch o.Mode {
 	case Plain, DedupByKey, DedupByMessageID:
 		return nil
@@ -210,6 +220,8 @@ type Server struct {
 	served chan error
 	http   *control.Side // nil without a control API
 
+	bounces *bounces.Poster
+
 	mu       sync.Mutex
 	closing  bool
 	nextConn int64
@@ -228,7 +240,7 @@ func Start(opt Options) (*Server, error) {
 	}
 	s := &Server{
 		opt:    opt,
-		engine: script.NewEngine(opt.Seed, vocabulary),
+		engine: script.NewEngine(opt.Seed, opt.vocabulary()),
 		holds:  script.NewHolds(),
 		pauses: script.NewHolds(),
 		ledger: ledger.New(),
@@ -238,9 +250,11 @@ func Start(opt Options) (*Server, error) {
 		conns:  map[*conn]struct{}{},
 	}
 	if all := shared.Of(opt.Shared); all != nil {
-		s.engine, s.holds, s.ledger = all.Engine.Share("smtp", vocabulary), all.Holds, all.Ledger
+		s.engine, s.holds, s.ledger = all.Engine.Share("smtp", opt.vocabulary()), all.Holds, all.Ledger
 	}
 	s.engine.Magic, s.ledger.Clock = !opt.NoMagic, opt.Clock
+	s.bounces = bounces.New(opt.BounceURL, opt.RemoteWebhooks, s.engine.Now)
+	s.engine.OnAdvance = s.bounces.ClockMoved
 	if err := s.addRules(); err != nil {
 		return nil, fmt.Errorf("fake smtp: %w", err)
 	}
@@ -331,6 +345,7 @@ func (s *Server) Close() error {
 	}
 	s.holds.Close()
 	s.pauses.Close()
+	s.bounces.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	err := s.smtp.Shutdown(ctx)

@@ -144,8 +144,9 @@ func (t *tx) finish(now int64, f func(*Attempt)) {
 
 // note writes a fault into the rows that it concerns.
 func (t *tx) note(ev script.Event, st script.Fault) {
+	aboutOne := ev.Stage == StageRcpt || ev.Stage == StageLifecycle
 	for _, r := range t.list() {
-		if ev.Stage == StageRcpt && r.recipient != ev.Recipients[0] {
+		if aboutOne && r.recipient != ev.Recipients[0] {
 			continue
 		}
 		r.Update(func(a *Attempt) {
@@ -377,6 +378,7 @@ func (s *session) store(t *tx) reply {
 		c.srv.mails.put(r.ID(), kept)
 		t.spool.keep(r.ID())
 		stored = append(stored, r.Row)
+		c.lifecycle(t, r)
 	}
 	t.update(func(a *Attempt) { a.Stage = string(StageStored) })
 	if len(stored) == 0 {

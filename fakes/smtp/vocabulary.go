@@ -47,10 +47,10 @@ const (
 var vocabulary = script.Vocabulary{
 	Stages: []script.Stage{
 		StageConnect, StageEHLO, StageSTARTTLS, StageAuth, StageMail, StageRcpt, StageData, StageBody,
-		StageDot, StageStored, StageReplied, StageRset, StageNoop, StageQuit,
+		StageDot, StageStored, StageReplied, StageRset, StageNoop, StageQuit, StageLifecycle,
 	},
 	Actions: map[script.Kind][]script.Stage{
-		script.Accept:            everywhere,
+		script.Accept:            append([]script.Stage{StageLifecycle}, everywhere...),
 		script.Reply:             answered,
 		script.Drop:              everywhere,
 		script.Reset:             everywhere,
@@ -70,14 +70,16 @@ var vocabulary = script.Vocabulary{
 		Tarpit:                   {StageBody},
 		StripCaps:                {StageEHLO},
 		BreakTLS:                 {StageSTARTTLS},
+		Bounce:                   {StageLifecycle},
+		Complain:                 {StageLifecycle},
 	},
-	KeyKnownAt: []script.Stage{StageDot, StageStored, StageReplied},
+	KeyKnownAt: []script.Stage{StageDot, StageStored, StageReplied, StageLifecycle},
 	Known: map[string][]script.Stage{
-		"client":       except(StageConnect),
-		"sender":       {StageMail, StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied},
-		"recipient":    {StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied},
-		"nth":          {StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied},
-		"message":      {StageMail, StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied},
+		"client":       append(except(StageConnect), StageLifecycle),
+		"sender":       {StageMail, StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied, StageLifecycle},
+		"recipient":    {StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied, StageLifecycle},
+		"nth":          {StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied, StageLifecycle},
+		"message":      {StageMail, StageRcpt, StageData, StageBody, StageDot, StageStored, StageReplied, StageLifecycle},
 		"recipient_no": {StageRcpt},
 	},
 	Check: checkAction,
@@ -97,6 +99,9 @@ var everywhere = append([]script.Stage{StageBody, StageReplied}, answered...)
 func checkAction(a script.Action) error {
 	if a.Kind == script.Reply || a.Code != 0 && (a.Kind == script.Quota || a.Kind == script.Parallel) {
 		return checkCode(a)
+	}
+	if a.Kind == Bounce {
+		return checkBounce(a)
 	}
 	if a.Kind == Tarpit && a.For == 0 {
 		return fmt.Errorf("action %q needs \"for\"", a.Kind)

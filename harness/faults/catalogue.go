@@ -239,7 +239,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "mail-service-killed", Text: "a mail service gets SIGKILL and is started again",
-		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Group: GroupKills, Certain: true, Interrupts: MailService,
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Group: GroupKills, Certain: true, Interrupts: MailService,
 		Make: func(s Site, _ Params) Outage { return Killed(s.Sender) },
 	},
 	{
@@ -348,6 +348,14 @@ var catalogue = []Kind{
 	{
 		Name: "lose-250", Text: "the mail server stores emails; the reply is dropped, reset, never sent, or becomes a 502",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "smtp-bounces", Text: "the SMTP server accepts emails, loses some 250s, and later sends bounces and complaints",
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
+	},
+	{
+		Name: "campaign-after-bounces", Text: "a campaign is submitted for all customers, of whom some have bounced",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
 	{
 		Name: "lose-webhooks", Text: "many webhooks of the mail API are lost",

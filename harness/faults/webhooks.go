@@ -34,7 +34,7 @@ type Webhooks struct {
 }
 
 // StartWebhooks passes on what the API posts to [Webhooks.URL]. receivers returns the addresses of the
-// processes that run.
+// processes that run. api is nil for the bounce emails of an SMTP server.
 func StartWebhooks(api *resendapi.Server, receivers func() []string) (*Webhooks, error) {
 	h := &Webhooks{api: api, receivers: receivers}
 	h.ctx, h.stop = context.WithCancel(context.Background())
@@ -104,6 +104,9 @@ func Returned(actions string) bool {
 
 // Open is how many webhooks the system has still to accept: those that failed, and those of emails that bounce.
 func (h *Webhooks) Open() (n int) {
+	if h.api == nil {
+		return int(h.waiting.Load())
+	}
 	told := map[string]bool{}
 	for _, d := range h.api.Deliveries() {
 		told[d.Key] = told[d.Key] || returnedBy[d.Event] != "" && d.Status/100 == 2

@@ -85,6 +85,7 @@ func Start(opt Options) (*Inbox, error) {
 
 func (in *Inbox) start(opt Options) (http.Handler, error) {
 	opt.SMTP.Shared, opt.SMTP.KeepBodies, opt.SMTP.KeepBody = in.state.Handle(), math.MaxInt64, int(opt.SMTP.MaxMessageBytes)
+	opt.SMTP.RemoteWebhooks = opt.RemoteWebhooks
 	srv, err := smtp.Start(opt.SMTP)
 	if err != nil {
 		return nil, err
@@ -154,7 +155,7 @@ func (in *Inbox) api(opt Options) control.API {
 	parts := in.state.APIs
 	api := parts[0]
 	api.Name, api.Engine, api.Stages = "inbox", in.state.Engine, nil
-	api.Facts, api.Extra = maps.Clone(in.Addrs), map[string]http.HandlerFunc{}
+	api.Facts, api.Extra = maps.Clone(in.Addrs), maps.Clone(api.Extra)
 	api.Facts["address"] = in.Addrs["smtp"]
 	api.Origins = opt.Origins
 	for _, part := range parts[1:] {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	netsmtp "net/smtp"
 	"net/url"
 	"os"
@@ -160,7 +161,7 @@ func TestARuleAppliesOnEachTransportThatCanCarryItOut(t *testing.T) {
 func TestARuleThatNoTransportCanCarryOutIsRefused(t *testing.T) {
 	in := start(t, Options{})
 	for rule, cause := range map[string]string{
-		`{"action":{"stage":"stord","kind":"drop"}}`:                                   "quit, headers, request",
+		`{"action":{"stage":"stord","kind":"drop"}}`:                                   "quit, lifecycle, headers, request",
 		`{"match":{"transport":"sendgird"},"action":{"stage":"stored","kind":"drop"}}`: "smtp, resend, ses",
 		`{"match":{"transport":"ses"},"action":{"stage":"rcpt","kind":"drop"}}`:        "not one of connect, headers",
 		`{"match":{"recipient":"ann@*"},"action":{"stage":"connect","kind":"drop"}}`:   "match.recipient is not known",
@@ -391,4 +392,21 @@ func TestOnlyTheNamedOriginsMayCallMailpitsAPI(t *testing.T) {
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, want, resp.StatusCode, origin)
 	}
+}
+
+func TestBounceRuleAlsoAppliesToSMTP(t *testing.T) {
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer receiver.Close()
+	rules := []script.Rule{smtp.On(smtp.StageLifecycle, smtp.Bounce).For(time.Hour).Rule()}
+	in := start(t, Options{SMTP: smtp.Options{BounceURL: receiver.URL}, Rules: rules})
+	require.Empty(t, send(t, in, "smtp", "ann@shop.test", "s"))
+	request(t, "POST", in.URL+"/clock", `{"advance":"1h"}`)
+	require.Eventually(t, func() bool {
+		_, list := request(t, "GET", in.URL+"/bounces", "")
+		return strings.Contains(list, `"recipient":"ann@shop.test","code":200`)
+	}, 30*time.Second, 5*time.Millisecond)
+
+	in = start(t, Options{Rules: rules})
+	require.Empty(t, send(t, in, "smtp", "ann@shop.test", "s"))
+	require.Empty(t, in.Ledger()[0].Fault, "without a URL, the rule is for the providers alone")
 }

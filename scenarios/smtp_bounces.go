@@ -1,0 +1,143 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/fakes/smtp"
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/infra"
+	"mailproof/harness/verify"
+)
+
+const (
+	faultSMTPBounces     = "smtp-bounces"
+	campaignAfterBounces = "campaign-after-bounces"
+	bouncesSuppress      = "only-bad-addresses-suppressed"
+
+	// The beginnings of the addresses whose tickets come back.
+	unknownUser, fullMailbox, blockedByPolicy, complainer = "unknown-user", "full-mailbox", "blocked", "complainer"
+)
+
+// smtpBounces lets the mail server accept tickets and return them a second later, while the mail service
+// and its database fail. When the system has acknowledged every report, a campaign goes to all customers.
+func smtpBounces() Scenario {
+	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
+	s := infraScenario("smtp-bounces", "accepted emails bounce while the mail service and Postgres are killed; a campaign follows",
+		append([]string{faultSMTPBounces, campaignAfterBounces}, outages...)...)
+	s.Proves = []string{"A2-14"}
+	s.Checks = append(everyEmail(), bouncesAreReported, bouncesSuppress)
+	s.System.Proxies, s.System.bounceEmails = true, true
+	s.Adjust = func(p *Plan, _ *rand.Rand) {
+		kinds := []string{unknownUser, fullMailbox, blockedByPolicy, complainer}
+		for i := range p.DuringFaults {
+			if i%6 < len(kinds) {
+				p.DuringFaults[i].Recipient = fmt.Sprintf("%s%04d@customers.test", kinds[i%6], i+1)
+			}
+		}
+	}
+	s.Faults = func(env *Env) []faults.Fault {
+		rules := &faults.MailRules{Title: faultSMTPBounces, Server: env.Mail, Rules: bounceRules()}
+		var steps []faults.Outage
+		for _, name := range outages {
+			steps = append(steps, env.outage(name, usual))
+		}
+		steps = append(steps, faults.Outage{
+			Title: campaignAfterBounces, Target: "mail service",
+			Inject: func(ctx context.Context) (faults.Witness, error) { return env.campaignAfterBounces(ctx, rules) },
+		})
+		settle := func(ctx context.Context) error {
+			err := env.awaitRecovery(ctx)
+			pause(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
+			return err
+		}
+		return append([]faults.Fault{rules}, faults.Sequence(evidence.Now, settle, steps...)...)
+	}
+	return s
+}
+
+func bounceRules() []smtp.Rule {
+	bounce := smtp.On(smtp.StageLifecycle, smtp.Bounce)
+	policy := bounce.ID(blockedByPolicy).To(blockedByPolicy + "*").Text("Message refused").Rule()
+	policy.Action.Enhanced = "5.7.1"
+	return []smtp.Rule{
+		bounce.ID(unknownUser).To(unknownUser + "*").Rule(),
+		bounce.ID(fullMailbox).To(fullMailbox + "*").Error("Transient").Rule(),
+		policy,
+		smtp.On(smtp.StageLifecycle, smtp.Complain).ID(complainer).To(complainer + "*").Rule(),
+		// The report then races with the next attempt, whose copy comes back too.
+		smtp.On(smtp.StageStored, smtp.Drop).ID("loses-250").First(1).Chance(0.1).Rule(),
+	}
+}
+
+// campaignAfterBounces ends the rules, and writes to everybody whose ticket was stored until then.
+func (env *Env) campaignAfterBounces(ctx context.Context, rules *faults.MailRules) (faults.Witness, error) {
+	campaign := newMarketing(env, campaignAfterBounces, "", 0)
+	for _, a := range env.Mail.Ledger() {
+		if a.Stored && !a.Open() && strings.HasSuffix(a.Recipient, "@customers.test") && !slices.Contains(campaign.recipients, a.Recipient) {
+			campaign.add(a.Recipient)
+		}
+	}
+	if err := rules.Remove(ctx); err != nil {
+		return faults.Witness{}, err
+	}
+	if err := env.awaitBounces(ctx); err != nil {
+		return faults.Witness{}, fmt.Errorf("waiting until the system has acknowledged all bounces: %w", err)
+	}
+	_, err := campaign.handOver(ctx, time.Time{})
+	n := len(campaign.recipients)
+	return faults.Witness{Text: fmt.Sprintf("a campaign for %d customers followed the last bounce", n), Count: n}, err
+}
+
+func (env *Env) awaitBounces(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
+	defer cancel()
+	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
+		var server struct{ Waiting int }
+		err := callAPI(http.MethodGet, env.Mail.(*smtp.Server).URL()+"/bounces", nil, &server)
+		return server.Waiting == 0 && env.webhooks.Open() == 0, err
+	})
+}
+
+// passBounces lets the bounce emails reach the mail service, which has another port after each start.
+func (c *variantInfra) passBounces(opt *smtp.Options) error {
+	relay, err := faults.StartWebhooks(nil, func() []string {
+		if base, running := strings.CutSuffix(c.pipeline.WebhookURL("notifyd-1"), "/resend"); running {
+			return []string{base + "/email"}
+		}
+		return nil
+	})
+	if err == nil {
+		c.webhooks, opt.BounceURL, opt.HTTPAddr = relay, relay.URL, "127.0.0.1:0"
+	}
+	return err
+}
+
+func checkOnlyBadAddressesSuppressed(c *checking) {
+	bad := map[string]bool{}
+	for _, a := range c.Attempts {
+		suppresses := strings.HasPrefix(a.Recipient, unknownUser) || strings.HasPrefix(a.Recipient, complainer)
+		if suppresses && strings.Contains(a.Fault, "lifecycle:") {
+			bad[a.Recipient] = true
+		}
+	}
+	for _, key := range c.Keys {
+		m := c.Mails[key]
+		if m.Campaign != campaignAfterBounces {
+			continue
+		}
+		c.looked(1)
+		switch to := m.Ops[0].Recipient; {
+		case bad[to] && len(m.Attempts) > 0:
+			c.find(verify.Fail, key, "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
+		case !bad[to] && len(m.Attempts) == 0:
+			c.find(c.failUnlessBehind(true), key, "the campaign left out "+to+", which had no hard bounce and no complaint")
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package scenarios
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+)
+
+func TestACampaignMustLeaveOutExactlyTheBadAddresses(t *testing.T) {
+	t.Parallel()
+	for _, address := range []struct {
+		to, fault string
+		bad       bool
+	}{
+		{unknownUser, "lifecycle:bounce,stored:drop", true},
+		{complainer, "lifecycle:complain", true},
+		{fullMailbox, "lifecycle:bounce", false},
+		{unknownUser, "", false},
+		{"ann", "", false},
+	} {
+		for _, sent := range []bool{true, false} {
+			campaign := &evidence.Campaign{ID: campaignAfterBounces, Recipients: []string{address.to}, Keys: []string{"offer"}}
+			h := &evidence.History{
+				Final:    &evidence.Final{},
+				Ops:      []evidence.Op{{Name: "campaign", Outcome: evidence.OpOK, Campaign: campaign}},
+				Attempts: []evidence.Attempt{{Key: "ticket", Recipient: address.to, Stored: true, Fault: address.fault}},
+			}
+			if sent {
+				h.Attempts = append(h.Attempts, evidence.Attempt{Key: "offer", Recipient: address.to, Stored: true})
+			}
+			c := &checking{Evidence: verify.NewEvidence(h, verify.DefaultColumns())}
+			checkOnlyBadAddressesSuppressed(c)
+			assert.Equal(t, sent == address.bad, len(c.out.Findings) > 0, "%+v, sent: %v", address, sent)
+		}
+	}
+}
