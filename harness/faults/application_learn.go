@@ -61,12 +61,13 @@ func (v vocabulary) pattern(target string) string {
 	})
 }
 
-// targetOf is "celery (send_receipt)".
+// targetOf is "celery (send_receipt)". It drops the number of a priority or a shard, which a job's queue may
+// have only for some orders.
 func targetOf(s wire.Step) string {
 	if s.Task == "" {
 		return s.Target
 	}
-	return strings.TrimSpace(s.Target + " (" + s.Task + ")")
+	return strings.TrimSpace(strings.TrimRight(s.Target, "*:._-") + " (" + s.Task + ")")
 }
 
 // learned returns the steps of an order, and its other statements.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/internal/wire"
 )
 
 // stepsOf learns from sightings that follow each other.
@@ -80,4 +82,11 @@ func TestAStepWithTheAddressCountsIfOneOrderLacksIt(t *testing.T) {
 	steps := stepsOf([][]sighting{{commit, send}, {commit, send}, {send}}, nil)
 	require.Len(t, steps, 2)
 	require.Len(t, stepsOf([][]sighting{{commit, send}, {send}, {send}}, nil), 1)
+}
+
+func TestAJobIsTheSameStepAtEachPriority(t *testing.T) {
+	for _, queue := range []string{"mail", "mail:*", "mail*"} {
+		require.Equal(t, "mail (send)", targetOf(wire.Step{Target: queue, Task: "send"}))
+	}
+	require.Equal(t, "cart:*", targetOf(wire.Step{Target: "cart:*"}))
 }

@@ -36,12 +36,18 @@ func (s States) Add(path string) { s[path] = state(path) }
 // Changed returns a path at which there is something else now, or "".
 func (s States) Changed() string {
 	for _, path := range slices.Sorted(maps.Keys(s)) {
-		if state(path) != s[path] {
+		if !OfMachine(path) && state(path) != s[path] {
 			return filepath.Clean(strings.TrimSuffix(path, Tree))
 		}
 	}
 	return ""
 }
+
+var machineFile = regexp.MustCompile(`^/etc/(ld\.so\.cache|passwd|group|hosts|hostname|resolv\.conf|nsswitch\.conf|mime\.types|mailcap)$|` +
+	`^/(etc/ssl/certs|var/cache/(fontconfig|ldconfig)|run/(systemd|NetworkManager|resolvconf))/`)
+
+// OfMachine reports whether nearly every program reads a file, and any installed package or new network rewrites it.
+func OfMachine(path string) bool { return machineFile.MatchString(path) }
 
 func state(path string) string {
 	if folder, ok := strings.CutSuffix(path, Tree); ok {

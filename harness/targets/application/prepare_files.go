@@ -46,7 +46,7 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 			u.socket = path
 		}
 		isLog := use&(trace.Append|trace.Write) == trace.Append
-		if isOwn || isLog || slices.ContainsFunc(strings.Split(path, "/"), snapshot.Incidental) {
+		if isOwn || isLog || snapshot.OfMachine(path) || slices.ContainsFunc(strings.Split(path, "/"), snapshot.Incidental) {
 			continue
 		}
 		info, missing := os.Lstat(path)
