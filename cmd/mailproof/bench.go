@@ -79,7 +79,7 @@ The last four run only when --only names them.`,
 	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")
 	flags.StringVar(&f.out, "out", benchDocument, "the document; the JSON is written next to it")
 	flags.StringVar(&f.logs, "logs", filepath.Join("runs", "bench"), "folder of the processes' logs")
-	flags.StringSliceVar(&f.from, "from", nil, "folders of chaos runs whose evidence shows recovery (default runs/latest, if it is there)")
+	flags.StringSliceVar(&f.from, "from", nil, "folders of chaos runs whose evidence shows recovery (with --only recovery: runs/latest)")
 	flags.StringVar(&f.render, "render", "", "write the document of this JSON file again, measure nothing")
 	repeatsFlag(flags, &f.repeats)
 	return cmd
