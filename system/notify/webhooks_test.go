@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/bounce"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/metrics"
@@ -36,6 +37,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	secret := []byte("a secret of the provider")
 	s := &service{
 		pool: pool, store: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
+		bounces: new(bounce.Service),
 		cfg: config.Config{
 			WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour,
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),

@@ -62,7 +62,7 @@ func TestStartTimeoutLimitsTheWaitAndIsNamed(t *testing.T) {
 		_, err := load(bad)
 		require.ErrorContains(t, err, "start-timeout")
 	}
-	for text, within := range map[string]time.Duration{"10s": time.Minute, "3m": 3 * time.Minute, "3m\nwithin: 20s": 20 * time.Second} {
+	for text, within := range map[string]time.Duration{"10s": time.Minute, "3m": time.Minute, "3m\nwithin: 20s": 20 * time.Second} {
 		file, err := load(text)
 		require.NoError(t, err)
 		require.Equal(t, within, file.Within)

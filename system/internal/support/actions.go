@@ -78,10 +78,10 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 func duplicateRisk(sendings []summary) notice {
 	risk := notice{neutral, "No duplicate is expected: this message has not been delivered."}
 	for _, s := range sendings {
-		switch {
-		case s.Tone == good:
+		switch s.Tone {
+		case good:
 			return notice{unsure, "Expect a duplicate: this message was sent before."}
-		case s.Tone == unsure || s.Tone == waiting:
+		case unsure, waiting:
 			risk = notice{unsure, "This may cause a duplicate: the message may have arrived, or may still arrive."}
 		}
 	}
