@@ -11,10 +11,10 @@ const (
 	reconnect         = "Treat a closed connection like a temporary rejection: open a new one, and try the email again."
 	reconnectKept     = "Mail servers close connections that are kept. When one is found closed, open a new one, and try the email again."
 	limitTheWait      = "Give the mail client a time limit for connecting and for each reply, and try again after it."
-	SurviveKill       = "Keep each email in a queue or a table until the mail server has accepted it. Acknowledge its job, or mark it as sent, only after that."
+	KeepUntilAccepted = "Keep each email in a queue or a table until the mail server has accepted it. Acknowledge its job, or mark it as sent, only after that."
 	requeueChild      = "The parent may have taken the job of its killed child for finished, or for failed permanently. Most job queues can give such a job to another worker (Celery: task_reject_on_worker_lost)."
 	takeOver          = "Nobody took over the email of the lost worker. Job queues need a time limit for each job (visibility timeout, lease) after which another worker gets it."
-	NoteEach          = "Note the outcome of each email by itself, not of the whole batch, and repeat only those that failed."
+	NoteEach          = "One failure made the application send other emails again. Note the outcome of each email by itself, not of the whole batch."
 	NoteAtOnce        = "Note each email as sent as soon as its reply was read, not at the end of the batch."
 	onlyTheRejected   = "An email with several recipients was sent again to all of them. Send again only to those that were rejected."
 	onlyTheUnanswered = "After a closed connection, send only the emails again that had no reply."
@@ -26,3 +26,8 @@ const (
 	noteBeforeNext    = "If an email cannot be noted as sent, try the note again, not the email."
 	finishFirst       = "After SIGTERM, take no new emails, and finish those in progress. Most job queues have a setting for this (graceful or warm shutdown)."
 )
+
+// SurviveKill is advice for an email that a kill has lost.
+//
+// Deprecated: use [KeepUntilAccepted], which guesses no cause.
+const SurviveKill = "The email may have existed only in the memory of the process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before."

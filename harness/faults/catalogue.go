@@ -105,12 +105,12 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "killed-after-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has stored the email",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: onEachChannel(whileHeld(afterStoring, killSender)),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(whileHeld(afterStoring, killSender)),
 		Once: atSender("is killed after the mail server has stored the email", afterStoring, 0, killOnce(killSender)),
 	},
 	{
 		Name: "killed-before-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has not stored the email",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: onEachChannel(whileHeld(beforeStoring, killSender)),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(whileHeld(beforeStoring, killSender)),
 		Once: atSender("is killed before the mail server has stored the email", beforeStoring, 0, killOnce(killSender)),
 	},
 	{
@@ -120,7 +120,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "killed-at-random", Text: "processes are killed at random moments while they send",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{SurviveKill, NoteAtOnce}, Make: killedAtRandom,
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: killedAtRandom,
 		Once: atTime(AtProcess, 0, killTarget),
 	},
 	{
@@ -138,7 +138,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment",
-		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{SurviveKill, finishFirst}, Make: whileHeld(incomplete, terminateSender),
+		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{KeepUntilAccepted, finishFirst}, Make: whileHeld(incomplete, terminateSender),
 		Once: atSender("gets SIGTERM in the middle of the email", incomplete, 0, terminateOnce),
 	},
 	{

@@ -146,9 +146,9 @@ const NoFault = "no-fault"
 
 // Advice that the catalogue of faults gives too.
 const (
-	NoteAtOnce  = faults.NoteAtOnce
-	NoteEach    = faults.NoteEach
-	SurviveKill = faults.SurviveKill
+	NoteAtOnce        = faults.NoteAtOnce
+	NoteEach          = faults.NoteEach
+	KeepUntilAccepted = faults.KeepUntilAccepted
 )
 
 // AdviceIfLost is the catalogue's advice for a fault.

@@ -106,7 +106,12 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case len(r.Chains()) > 0:
 		return whyMissingInChain(r, customer)
 	case len(r.Cases) > 0:
-		return whyMissingInCase(r, customer)
+		c := whyMissingInCase(r, customer)
+		if c.id == jobLost && len(stopped) > 0 && r.PendingJobs() > len(stopped) { // no worker was left to take it again
+			c = whyStopped(r, stopped[0]).formerly(jobLost)
+			c.detail = "its job had not been taken again when all sending stopped, after " + r.LastCaseBefore(stopped[0]).String()
+		}
+		return c
 	case r.OrderFailed(customer) && (r.InRequest || len(attempts) == 0):
 		return because(dualWrite, "the order failed, but it exists, and its email does not come", useOutbox)
 	case r.Ever(facts.Killed, facts.Terminated):
@@ -182,7 +187,7 @@ func whyRefused(last facts.Attempt) cause {
 }
 
 func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
-	how, title, keep := "was killed", lostInKill, facts.SurviveKill
+	how, title, keep := "was killed", lostInKill, facts.KeepUntilAccepted
 	if !r.Ever(facts.Killed) {
 		how, title = "got SIGTERM", "An email is lost when its sender is stopped"
 	} else if r.Kills {

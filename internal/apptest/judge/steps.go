@@ -85,7 +85,7 @@ func checkHalfDone(r *facts.Run) (all []finding) {
 
 // commandFor repeats only the case of a finding, "" if that of the run does.
 func commandFor(r *facts.Run, f finding) string {
-	if f.mail == nil || r.Schedule != nil {
+	if f.mail == nil || r.Schedule != nil || f.id == sendingStops { // which may take several cases
 		return ""
 	}
 	if p, ok := r.CaseOf(f.mail.Recipient); ok {

@@ -88,3 +88,13 @@ func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	require.Equal(t, dualWrite, at(faults.StepFails, 1))
 	require.Equal(t, jobLost, at(faults.KilledAfterStep, 2))
 }
+
+// In this run of pretix, four failed acks filled the worker's prefetch before it could take earlier jobs again.
+func TestJobsThatWaitForAStoppedWorkerAreNoSecondFinding(t *testing.T) {
+	t.Parallel()
+	s := fixture.ReadCase(t, "testdata/worker-stops.json.gz")
+	found := Conclude(s.Learned, s.Records).Distinct()
+	require.Len(t, found, 2)
+	require.Equal(t, []string{"sending-stops", "dual-write"}, []string{found[0].ID, found[1].ID})
+	require.NotContains(t, found[0].Example.Command, "--step", "no single step has stopped it")
+}
