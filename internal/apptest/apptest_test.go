@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -60,6 +61,9 @@ func shop(kind string, args []string) error {
 		orders, err := filepath.Glob(filepath.Join(dir, "*.order"))
 		if err != nil {
 			return err
+		}
+		if kind == "clumsy" && !slices.Contains(orders, filepath.Join(dir, "011.order")) {
+			orders = nil // the workload is still writing, and a batch of one email has nothing to repeat
 		}
 		failed := false
 		for _, order := range orders {
