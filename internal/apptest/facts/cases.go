@@ -90,6 +90,11 @@ func (p Case) skipsStep() bool {
 // DelaysCommit reports whether the case held back what an order writes to its database.
 func (p Case) DelaysCommit() bool { return p.Slow() && p.InOrder() && p.steps[p.at].InDatabase() }
 
+// FailsBeforeCommit reports whether the database failed a request while it had stored nothing of the order.
+func (p Case) FailsBeforeCommit() bool {
+	return p.fault == faults.StepFails && p.Row().InDatabase() && len(p.Committed) == 0
+}
+
 // FirstStep reports whether no step of an order was seen before the broken one.
 func (p Case) FirstStep() bool { return p.at == 0 }
 

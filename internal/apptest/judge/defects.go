@@ -17,6 +17,7 @@ const (
 	lostWithoutFault   defect = "lost-without-fault"
 	neverSent          defect = "queued-not-sent"
 	orderForgotten     defect = "order-forgotten"
+	errorSwallowed     defect = "error-swallowed"
 	badAddressBlocks   defect = "bad-address-blocks"
 	noReset            defect = "no-rset"
 	keyReused          defect = "idempotency-key-reused"
@@ -78,6 +79,7 @@ var defects = []description{
 	{lostWithoutFault, "Emails go missing without any fault"},
 	{neverSent, "Emails are queued, and nothing sends them"},
 	{orderForgotten, "Orders are acknowledged that do not exist"},
+	{errorSwallowed, "An order succeeds despite a database error, and gets no email"},
 	{badAddressBlocks, "One address that is refused permanently holds up the emails to others"},
 	{noReset, "After a rejection, the connection is reused without RSET, and later emails are refused"},
 	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},

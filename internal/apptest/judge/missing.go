@@ -56,7 +56,7 @@ func checkMissing(r *facts.Run) []finding {
 	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
 		_, metCase := r.CaseOf(d.Promise.Recipient)
-		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, retryIgnored}, f.id)
+		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
 		switch {
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed

@@ -86,7 +86,7 @@ func spentByFailure(r *facts.Run, u facts.Use) bool {
 }
 
 const (
-	keepToken = "Commit the token before its email can be sent, and keep it where a restart does not lose it. " +
+	keepToken = "Commit the token before its email can be sent, and keep it, or the key that signs it, where a restart does not lose it. " +
 		"A retry must not replace a token that may have been sent: use the same one, or keep both valid."
 	renewToken = "Start the token's lifetime when its email is sent: renew it in each attempt, or make it outlast all retries."
 )

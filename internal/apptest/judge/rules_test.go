@@ -111,6 +111,7 @@ var stories = plots{
 	"a notice while a job waits":    {"open-finding email-changed", instead(func(s *story) { s.send(customer(3), "Sorry", "Later"); s.Pending = new(1) })},
 	"a slow COMMIT loses the email": {"loss job-before-commit", instead((*story).slowCommit)},
 	"the same, but its job waits":   {"open-finding lost-unexplained", instead(func(s *story) { s.slowCommit(); s.Pending = new(1) })},
+	"a failed COMMIT is ignored":    {"loss error-swallowed", instead(func(s *story) { s.slowCommit(); s.Fault = faults.StepFails })},
 	"a stranger": {"strangers", func(s *story) {
 		if s.confirmAll(); s.broken() {
 			s.confirm(20)

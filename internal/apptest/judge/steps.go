@@ -16,6 +16,8 @@ const (
 	orSkippedRow  = "Or let a job that finds no order try again. A worker that polls for rows newer than its last one loses a late COMMIT in the same way."
 	keepUntilSent = "Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
 		"Give it a time limit after which a worker gets it again."
+	failTheOrder = "Let the order fail when one of its statements does. Postgres turns the COMMIT after an error into a ROLLBACK, " +
+		"so the order itself may be gone: expect shows that."
 	lookForStopped = "Look in the logs for a worker that has stopped or hangs."
 	addExpect      = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide. ` +
 		"If a failed order leaves only a token or a counter, and its customer asks again, as with a sign-in link, add this line instead: failed-order-is-void: yes"
@@ -40,6 +42,9 @@ func whyMissingAt(p facts.Case, orderFailed, jobAlive bool, usual string) (cause
 		return c.in(p.Process()), p.DelaysCommit() && !orderFailed && !jobAlive
 	case p.Slow(): // nothing failed, so something was too early
 		return because(jobTooEarly, detail, enqueueInside).formerly(beforeCommit).in(p.Process()), p.DelaysCommit()
+	case p.InOrder() && notQueued && !orderFailed && p.FailsBeforeCommit():
+		detail = p.String() + ": the order succeeded, and its email does not come"
+		return because(errorSwallowed, detail, failTheOrder).formerly(dualWrite).in(p.Process()), true
 	case p.InOrder() && notQueued:
 		return because(dualWrite, detail, useOutbox).in(p.Process()), p.CutShort()
 	}

@@ -98,3 +98,18 @@ func TestJobsThatWaitForAStoppedWorkerAreNoSecondFinding(t *testing.T) {
 	require.Equal(t, []string{"sending-stops", "dual-write"}, []string{found[0].ID, found[1].ID})
 	require.NotContains(t, found[0].Example.Command, "--step", "no single step has stopped it")
 }
+
+func TestSwallowedErrorIsNoDualWriteUnlessSomethingWasCommitted(t *testing.T) {
+	t.Parallel()
+	commit, insert := faults.Step{Service: "postgres", Name: "COMMIT"}, faults.Step{Service: "postgres", Name: "INSERT jobs"}
+	at := func(s faults.Step, committed ...string) string {
+		r := facts.Record{Fault: faults.StepFails, Breaks: &record.Breaks{
+			Steps: []faults.Step{commit}, Statements: []faults.Step{insert}, Cases: []faults.Case{{Label: s.Label(), Committed: committed}},
+		}}
+		c, _ := whyMissingAt(r.AllCases()[0], false, false, "")
+		return string(c.id)
+	}
+	require.Equal(t, "error-swallowed", at(insert))
+	require.Equal(t, "error-swallowed", at(commit))
+	require.Equal(t, "dual-write", at(insert, "ann@example.test"))
+}
