@@ -86,6 +86,9 @@ func (b *Budget) rateAlert() (kind alerts.Kind, subject, detail string) {
 	return alerts.ProviderLimit, "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt" + b.quote()
 }
 
+// ReplyPrefix separates an alert's own text from the provider's.
+const ReplyPrefix = ". Its last reply: "
+
 // quote is the provider's last throttle, for the end of an alert.
 func (b *Budget) quote() string {
 	b.mu.Lock()
@@ -93,7 +96,7 @@ func (b *Budget) quote() string {
 	if b.lastReply == "" {
 		return ""
 	}
-	return ". Its last reply: " + b.lastReply
+	return ReplyPrefix + b.lastReply
 }
 
 // refresh makes an active process read the state. It returns the view, the throttles since its last

@@ -64,7 +64,7 @@ func printHolds(out io.Writer, entries []holds.Entry) error {
 	for _, e := range entries {
 		terminal.Row(w, e.Subject, e.Since.UTC().Format(time.RFC3339), originOf(e), short(messagesOf(e)))
 	}
-	terminal.Row(w, fmt.Sprintf("%d holds", len(entries)))
+	terminal.Row(w, fmt.Sprintf("holds: %d", len(entries)))
 	return w.Flush()
 }
 
@@ -109,7 +109,7 @@ func (p Program) liftCommand() *cobra.Command {
 						return err
 					}
 				}
-				_, err = fmt.Fprintf(p.Out, "%d holds lifted\n", len(entries))
+				_, err = fmt.Fprintf(p.Out, "holds lifted: %d\n", len(entries))
 				return err
 			})
 		},

@@ -156,6 +156,19 @@ func waitingAnswer(r delivery.Row, reply quote) answer {
 	return a
 }
 
+// noteHold corrects the answer about an unsettled message that a cancellation holds.
+func (a *answer) noteHold(r delivery.Row) {
+	const onHold = "It is on hold: its cancellation is in progress, or is parked and waits for an operator."
+	switch {
+	case r.Status == delivery.Sending:
+		a.Text += " " + onHold
+	case r.Unresolved > 0:
+		a.Text = "An attempt got no reply, so it may have arrived. " + onHold
+	default:
+		a.Text = onHold
+	}
+}
+
 func replyOf(r delivery.Row) quote {
 	if r.LastError == nil {
 		return quote{}

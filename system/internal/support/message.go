@@ -98,7 +98,7 @@ func (p *page) addCancellation(ctx context.Context, r delivery.Row, m *message) 
 	}
 	if len(held) > 0 && !r.Status.Settled() {
 		m.Timeline = append(m.Timeline, moment{At: held[0].Since, Text: "A cancellation was received, and put it on hold."})
-		m.Remarks = append(m.Remarks, "It is on hold: its cancellation is in progress, or is parked and waits for an operator.")
+		m.noteHold(r)
 	}
 	return holds.Received(ctx, p.db, r)
 }
@@ -144,7 +144,7 @@ var (
 	}
 )
 
-// timelineOf has the moments of the command trace, unsorted. The details of alerts are left out: they repeat replies.
+// timelineOf has the moments of the command trace, unsorted.
 func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 	add := func(at *time.Time, text string, reply quote) {
 		if at != nil {
@@ -171,7 +171,11 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		add(&r.ChangedAt, endings[r.Status], replyOf(r))
 	}
 	for _, a := range m.Alerts {
-		add(&a.CreatedAt, "Operators were alerted: "+cmp.Or(alertTopics[alerts.Kind(a.Kind)], a.Kind)+".", quote{})
+		var reply quote
+		if a.CreatedAt.Before(r.ChangedAt) { // the row has moved on, so only the alert still has that reply
+			reply = quoteOf(a.Details, r.Payload)
+		}
+		add(&a.CreatedAt, "Operators were alerted: "+cmp.Or(alertTopics[alerts.Kind(a.Kind)], a.Kind)+".", reply)
 	}
 	for _, report := range m.Reports {
 		add(&report.ReportedAt, cmp.Or(reportTexts[report.Event], "The provider reported: "+report.Event+"."), quoteOf(report.Reason, r.Payload))

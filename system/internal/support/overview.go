@@ -5,10 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/budget"
 	"mailproof/system/notify/alerts"
 )
 
@@ -37,9 +39,20 @@ type accountAlert struct {
 	At                     time.Time
 }
 
+// safeDetails keeps the program's own words, and redacts those of a server.
+func (a accountAlert) safeDetails() string {
+	if !slices.Contains([]alerts.Kind{alerts.ProviderLimit, alerts.SMSFailed, alerts.SMSCap}, alerts.Kind(a.Text)) {
+		return redact(a.Details, nil)
+	}
+	if own, reply, quotes := strings.Cut(a.Details, budget.ReplyPrefix); quotes {
+		return own + budget.ReplyPrefix + redact(reply, nil)
+	}
+	return a.Details
+}
+
 var (
 	laneNames = map[contract.MailType]string{
-		contract.TicketConfirmation: "Confirmations", contract.Marketing: "Marketing", contract.Transactional: "Other emails",
+		contract.TicketConfirmation: "Confirmations", contract.Marketing: "Marketing", contract.Transactional: "Transactional emails",
 		contract.Urgent: "Urgent emails", contract.TextMessage: "SMS", contract.UrgentTextMessage: "Urgent SMS",
 	}
 	accountAlerts = map[alerts.Kind]string{
@@ -61,7 +74,7 @@ func (p *page) overview(ctx context.Context) (screen, error) {
 		o.Alerts, err = collect[accountAlert](ctx, p.db, sqlAccountAlerts, slices.Collect(maps.Keys(accountAlerts)), pageSize)
 	}
 	for i, a := range o.Alerts {
-		o.Alerts[i].Text, o.Alerts[i].Details = accountAlerts[alerts.Kind(a.Text)], redact(a.Details, nil)
+		o.Alerts[i].Text, o.Alerts[i].Details = accountAlerts[alerts.Kind(a.Text)], a.safeDetails()
 	}
 	return screen{Template: "overview", Title: "Did they get it?", Body: o}, err
 }

@@ -253,3 +253,35 @@ func TestRedactionKeepsWhatExplainsAReply(t *testing.T) {
 	shown := slices.DeleteFunc(strings.Fields(redact(string(replies), nil)), func(w string) bool { return w == hidden })
 	require.Greater(t, float64(len(shown))/float64(len(words)), 0.7)
 }
+
+func TestOwnAlertsStayReadable(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details) VALUES
+		('sms-cap', 'daily cap', '1', 'raise NOTIFYD_SMS_DAILY_CAP'), ('provider-limit', 'rate', '1', '90 of 100 were sent. Its last reply: 421 slow down, 482913')`)
+	require.Contains(t, s.get("").text(), "raise NOTIFYD_SMS_DAILY_CAP")
+	require.Contains(t, s.get("").text(), "90 of 100 were sent. Its last reply: 421 slow down, […]")
+}
+
+func TestTimelineKeepsTheRefusalAfterAReplay(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.add("ticket:b1", "anna@example.test", "")
+	s.attempt("ticket:b1", delivery.Dead, "554 Relay access denied")
+	s.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details) SELECT 'mail-dead', dedupe_key, '1', last_error FROM notifications`)
+	require.Len(t, s.open("ticket:b1").all(`(Relay access denied)`), 1)
+	s.do("message", s.form(s.open("ticket:b1"), "replay"))
+	s.attempt("ticket:b1", delivery.Sent, "")
+	require.Regexp(t, "Relay access denied.*replayed it.*accepted", s.open("ticket:b1").text())
+}
+
+func TestListsShowAHold(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.add("ticket:b1", "anna@example.test", "")
+	s.exec(`INSERT INTO cancellation_holds VALUES ('booking:b1', '', 1, true)`)
+	for _, r := range []response{s.search("anna@example.test"), s.open("ticket:b1")} {
+		require.Contains(t, r.text(), "It is on hold")
+		require.NotContains(t, r.text(), "in the queue")
+	}
+}

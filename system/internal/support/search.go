@@ -17,6 +17,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/address"
+	"mailproof/system/internal/holds"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/trace"
 	"mailproof/system/notify/webhook"
@@ -148,10 +149,18 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		if err == nil && r.Status != delivery.Cancelled {
 			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)
 		}
+		var held []holds.Summary
+		if err == nil && !r.Status.Settled() {
+			held, err = holds.OfRow(ctx, p.db, r)
+		}
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, summarise(r, m))
+		s := summarise(r, m)
+		if len(held) > 0 {
+			s.noteHold(r)
+		}
+		all = append(all, s)
 	}
 	return all, nil
 }

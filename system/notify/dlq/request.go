@@ -93,7 +93,7 @@ func (r Request) validateReplay() error {
 
 func (r Request) validateAudit() error {
 	if r.Actor == "" || r.Why == "" {
-		return invalid("actor or why is missing: name who decides this, and the reason")
+		return invalid("actor or why is missing: name who decides this, and the reason (--actor NAME --why TEXT, or the fields actor and why)")
 	}
 	return nil
 }
