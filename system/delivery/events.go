@@ -42,7 +42,8 @@ const mailEventID = `encode(overlay(uuid_send(m.id) PLACING substring(decode(md5
 // writeEvents is a format: its arguments are the query for the rows and [Config.topicOfRow].
 const writeEvents = `INSERT INTO outbox (event_id, topic, key, event_type, payload)
 SELECT ` + mailEventID + `, %[2]s, coalesce(nullif(m.booking_id, ''), ` + callersKey + `), m.told, jsonb_build_object(
-  'event_id', ` + mailEventID + `, 'event_type', m.told, 'schema', 1, 'version', m.version, 'occurred_at', m.changed_at,
+  'event_id', ` + mailEventID + `, 'event_type', m.told, 'schema', 1, 'version', m.version,
+  'occurred_at', CASE m.told WHEN 'EmailBounced' THEN statement_timestamp() ELSE m.changed_at END,
   'dedupe_key', m.dedupe_key, 'booking_id', m.booking_id, 'generation', m.generation,
   'attempts', m.attempts, 'provider_id', coalesce(m.provider_msg_id, ''))
   || CASE WHEN m.status = 'PENDING' THEN '{"replayed": true}' ELSE '{}' END::jsonb

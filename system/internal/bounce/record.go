@@ -57,8 +57,11 @@ func (s *Service) record(ctx context.Context, r report, waitUntil time.Time) (ke
 	if !ok {
 		return "", webhook.Ignored, nil
 	}
-	r.providerID = logging.Plain(cmp.Or(r.providerID, ref.text), maxProviderID)
 	row, err := s.Store.ByKey(ctx, ref.key)
+	if r.providerID == "" && row.ProviderMsgID != nil {
+		r.providerID = *row.ProviderMsgID
+	}
+	r.providerID = logging.Plain(cmp.Or(r.providerID, ref.text), maxProviderID)
 	keyWasReused := row.Recipient != "" && s.secret.Load().tag(row.Recipient) != ref.tag
 	switch {
 	case errors.Is(err, delivery.ErrNoRow), err == nil && (keyWasReused || row.Token == 0):

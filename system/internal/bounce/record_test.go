@@ -126,3 +126,17 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e.Explain("write_bounce", sqlWriteReport, m.row.ID, "bounced", "1", "hard bounce")
 	e.Check(func(string) int64 { return 1 })
 }
+
+func TestBounceHasItsOwnTimeAndTheIDOfTheAttempt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	m := f.sent("anna")
+	f.exec(`UPDATE notifications SET changed_at = now() - interval '1 day', provider_msg_id = '4Xk2'`)
+	f.postEmail(m.hardBounce())
+	var id string
+	var recent bool
+	require.NoError(t, f.DB.QueryRow(t.Context(), `SELECT r.provider_id, (o.payload->>'occurred_at')::timestamptz > now() - interval '1 hour'
+		FROM provider_reports r, outbox o WHERE o.event_type = 'EmailBounced'`).Scan(&id, &recent))
+	assert.Equal(t, "4Xk2", id)
+	assert.True(t, recent)
+}
