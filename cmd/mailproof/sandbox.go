@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,6 +38,8 @@ type sandbox struct {
 	RequestEvents string
 	// Out receives the progress, and then the instructions.
 	Out io.Writer
+
+	webhooks string // the mail service's WEBHOOK_ADDR
 }
 
 // sandboxDelays are short, so that a person sees an email become DEAD within seconds.
@@ -119,7 +122,14 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	}
 	stop := context.WithoutCancel(ctx)
 	defer func() { err = errors.Join(err, stack.Stop(stop)) }()
-	server, err := smtp.Start(smtp.Options{Seed: 1, HTTPAddr: "127.0.0.1:0"})
+	// The fakes post to this port, so it must be known before the mail service starts.
+	reserved, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return fmt.Errorf("up: port for webhooks: %w", err)
+	}
+	cfg.webhooks = reserved.Addr().String()
+	server, err := smtp.Start(smtp.Options{Seed: 1, HTTPAddr: "127.0.0.1:0", BounceURL: "http://" + cfg.webhooks + "/webhooks/email"})
+	_ = reserved.Close()
 	if err != nil {
 		return fmt.Errorf("up: mail server: %w", err)
 	}
@@ -132,6 +142,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	if system.Env, err = cfg.mailSettings(); err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
+	system.Env[cfg.prefix()+"WEBHOOK_ADDR"] = cfg.webhooks
 	if cfg.Monolith {
 		return cfg.runMonolith(ctx, system, server, dir)
 	}
@@ -155,7 +166,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	}
 	// Its addresses and passwords mean nothing afterwards.
 	defer func() { err = errors.Join(err, os.Remove(env)) }()
-	explainSandbox(cfg.Out, p, server, stack, twilio.ControlURL(), dir, env)
+	cfg.explainPipeline(p, server, stack, twilio.ControlURL(), dir, env)
 	<-ctx.Done()
 	return nil
 }
@@ -186,7 +197,7 @@ func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfi
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(env)) }()
-	explainMonolith(cfg.Out, m, server, dir, env)
+	cfg.explainMonolith(m, server, dir, env)
 	<-ctx.Done()
 	return nil
 }
@@ -219,11 +230,12 @@ func writeSandboxEnv(dir string, running runningServices, binary, fake, fakeSMS 
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-func explainSandbox(w io.Writer, p *targets.Pipeline, server *smtp.Server, stack infra.Stack, smsPage, dir, env string) {
-	fmt.Fprintf(w, `
+func (cfg sandbox) explainPipeline(p *targets.Pipeline, server *smtp.Server, stack infra.Stack, smsPage, dir, env string) {
+	fmt.Fprintf(cfg.Out, `
 bookingd   http://%s      log %s
 notifyd    http://%s      log %s
 support    http://%s/support/
+webhooks   http://%s/webhooks/
 email page %s
 SMS page   %s/
 Kafka      %s, topic %s, group %s
@@ -236,20 +248,23 @@ In another shell:
   curl -s $BOOKINGD/bookings/b1                  # the booking, with the status of its email
   notifyd trace ticket:b1                        # the timeline of its email
   curl -sd '[{"action":{"kind":"reply","stage":"rcpt","code":550}}]' $FAKE/rules     # now every email is rejected
-  notifyd dlq list
+  curl -sd '{"id":"b2","recipient":"guest@example.test","event":"Final"}' $BOOKINGD/bookings
+  curl -sX POST $BOOKINGD/bookings/b2/confirm
+  sleep 1; notifyd dlq list
   curl -sX DELETE $FAKE/rules; notifyd dlq replay --all --actor me
   curl -s $NOTIFYD/metrics | grep ^notifyd_
 
 Ctrl-C ends it and removes everything but the logs in %s.
 `, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		p.Addr("notifyd-1"), server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
+		p.Addr("notifyd-1"), cfg.webhooks, server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
 }
 
-func explainMonolith(w io.Writer, m *targets.Monolith, server *smtp.Server, dir, env string) {
+func (cfg sandbox) explainMonolith(m *targets.Monolith, server *smtp.Server, dir, env string) {
 	orders := "http://" + m.Addr("monolithd-1") + "/orders"
-	fmt.Fprintf(w, `
+	fmt.Fprintf(cfg.Out, `
 monolithd  %[1]s      log %[3]s
 support    http://%[6]s/support/
+webhooks   http://%[7]s/webhooks/
 email page %[2]s
 
 In another shell:
@@ -262,5 +277,5 @@ In another shell:
   monolithd dlq list                  # the emails that could not be sent
 
 Ctrl-C ends it and removes everything but the logs in %[4]s.
-`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env), m.Addr("monolithd-1"))
+`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env), m.Addr("monolithd-1"), cfg.webhooks)
 }

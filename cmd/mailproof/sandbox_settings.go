@@ -10,7 +10,7 @@ import (
 
 var serviceSetting = regexp.MustCompile(`^(?:NOTIFYD|BOOKINGD|MONOLITHD)_(\w+)$`)
 
-// inherit adds the tokens of environ to the services' settings, and names the settings that stay unused.
+// inherit adds the tokens and webhook secrets of environ to the services' settings, and names the settings that stay unused.
 func (c sandbox) inherit(environ []string, settings map[string]string) {
 	var unused []string
 	for _, variable := range environ {
@@ -20,7 +20,7 @@ func (c sandbox) inherit(environ []string, settings map[string]string) {
 		case match[1] == "HTTP_TOKEN":
 			_, _ = fmt.Fprintf(c.Out, "add -H \"Authorization: Bearer $%s\" to that service's requests\n", name)
 			settings[name] = value
-		case match[1] == "SEND_TOKENS", match[1] == "SUPPORT_TOKEN":
+		case match[1] == "SEND_TOKENS", match[1] == "SUPPORT_TOKEN", strings.HasSuffix(name, "_WEBHOOK_KEY"), strings.HasSuffix(name, "_WEBHOOK_PASSWORD"):
 			settings[name] = value
 		default:
 			unused = append(unused, name)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,6 +37,12 @@ func TestUpMonolithTakesOrders(t *testing.T) {
 	require.Contains(t, run("  curl "), `"status":"CANCELLED"`)
 	require.Contains(t, run("  monolithd "), "cancellation of generation 1 received")
 	require.Contains(t, run("  monolithd "), "0 dead emails")
+	bounce := environment + `
+curl -sd '{"id":"o2","recipient":"ann+fault-lifecycle-bounce@example.test","event":"Final"}' $MONOLITHD/orders`
+	require.Eventually(t, func() bool {
+		out, _ := exec.CommandContext(t.Context(), "sh", "-c", bounce).Output() // an order may be repeated
+		return strings.Contains(string(out), `"email":"bounced"`)
+	}, 30*time.Second, 200*time.Millisecond)
 	c.interrupt(t)
 	require.Zero(t, c.end(t), c.said.String())
 	require.NoFileExists(t, filepath.Join(dir, "env"))
@@ -95,4 +102,7 @@ func TestUpUsesTokensAndNamesIgnoredSettings(t *testing.T) {
 	sandbox{Out: &out}.inherit([]string{"HOME=/", "NOTIFYD_MAIL_FROM=a@b.test", "NOTIFYD_HTTP_TOKEN=x", "BOOKINGD_HTTP_TOKEN=y", "NOTIFYD_SMTP_ADDR=z"}, env)
 	require.Equal(t, map[string]string{"NOTIFYD_MAIL_FROM": "a@b.test", "NOTIFYD_HTTP_TOKEN": "x", "BOOKINGD_HTTP_TOKEN": "y"}, env)
 	require.Contains(t, out.String(), "ignores NOTIFYD_SMTP_ADDR\n")
+
+	sandbox{Out: &out}.inherit([]string{"NOTIFYD_MAILGUN_WEBHOOK_KEY=k", "NOTIFYD_SES_WEBHOOK_PASSWORD=p"}, env)
+	require.Equal(t, "kp", env["NOTIFYD_MAILGUN_WEBHOOK_KEY"]+env["NOTIFYD_SES_WEBHOOK_PASSWORD"])
 }
