@@ -139,6 +139,19 @@ func TestDrainedMailsAreTriedOnce(t *testing.T) {
 	require.Equal(t, verify.Invalid, runChecks(&evidence.History{}, nil, "shutdown-finishes-attempts")[0].Verdict)
 }
 
+func TestAttemptThatTimedOutBeforeSIGTERMProvesNothing(t *testing.T) {
+	t.Parallel()
+	verdict := func(signal int64) verify.Verdict {
+		return runChecks(&evidence.History{
+			Faults:    []evidence.Fault{{Name: faultDrained, Keys: []string{"k"}}},
+			Processes: []evidence.Process{{Event: "terminated", At: signal}},
+			Attempts:  []evidence.Attempt{{Key: "k", From: sec}, {Key: "k", From: 20 * sec}},
+		}, nil, "shutdown-finishes-attempts")[0].Verdict
+	}
+	require.Equal(t, verify.Fail, verdict(2*sec))
+	require.Equal(t, verify.Invalid, verdict(7*sec))
+}
+
 func TestQueueOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	evaluate := func(call, dot int64) []verify.Finding {

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -10,17 +11,21 @@ import (
 	"mailproof/harness/verify"
 )
 
-const faultDrained = "terminated-while-sending"
+const (
+	faultDrained = "terminated-while-sending"
+	// drainDeadline lets a session be held for as long as it takes to see that the process waits.
+	drainDeadline = 6 * time.Second
+)
 
 // shutdown stops the services with SIGTERM while they send. They finish the emails that are being sent,
 // so a shutdown loses nothing and costs no attempt. Only a second signal is a crash.
 func shutdown() Scenario {
 	s := infraScenario("shutdown", "the services get SIGTERM while they send emails; then again, with a second signal that stops them immediately",
-		faultDrained, "terminated-twice", "bookingd-terminated")
+		faultDrained, "terminated-in-stall", "terminated-twice", "bookingd-terminated")
 	s.Proves = []string{"M6-10", "A2-03"}
 	s.Exclusive = false // the services are the variant's own
-	// A session is held for as long as it takes to see that the process waits.
-	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
+	s.System.Proxies = true
+	s.System.SendDeadline, s.System.Lease = drainDeadline, 13*time.Second
 	s.Checks = append(s.Checks, "shutdown-finishes-attempts")
 	return s
 }
@@ -41,6 +46,14 @@ func (env *Env) impossible(names []string, why string) []faults.Fault {
 
 func checkShutdown(c *checking) {
 	attempts := c.attemptsUnder(faultDrained, func(evidence.Attempt) bool { return true })
+	// On a busy machine, the first held attempt can reach its deadline while the fault waits for the others.
+	if i := slices.IndexFunc(c.Processes, func(p evidence.Process) bool { return p.Event == "terminated" }); i >= 0 {
+		for _, a := range c.Attempts {
+			if time.Duration(c.Processes[i].At-a.From) > drainDeadline-time.Second {
+				delete(attempts, a.Key)
+			}
+		}
+	}
 	c.looked(len(attempts))
 	if len(attempts) == 0 {
 		c.find(verify.Invalid, "", "no email was being sent when its process got SIGTERM")

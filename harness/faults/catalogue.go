@@ -289,6 +289,13 @@ var catalogue = []Kind{
 		},
 	},
 	{
+		Name: "terminated-in-stall", Text: "a mail service gets SIGTERM while its database does not respond",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Make: func(s Site, _ Params) Outage {
+			return stopping(s.Sender, func(p Stoppable) Outage { return terminatedInStall(s.Proxies.Postgres, p) })
+		},
+	},
+	{
 		Name: "terminated-twice", Text: "a mail service gets a second SIGTERM while an email waits for its reply",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 		Make: func(s Site, _ Params) Outage {

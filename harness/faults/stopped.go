@@ -11,6 +11,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
 )
 
@@ -125,6 +126,24 @@ func Ended(title string, p Stoppable) Outage {
 			return Witness{Text: fmt.Sprintf("%s got SIGTERM and ended with %s after %.1f s", p.Name(), how, took.Seconds()), Count: 1}, nil
 		},
 	}
+}
+
+// terminatedInStall sends SIGTERM to a mail service that has read events, and cannot store them yet.
+func terminatedInStall(postgres *proxy.Proxy, p Stoppable) Outage {
+	o := Ended("", p)
+	terminate := o.Inject
+	o.Inject = func(ctx context.Context) (Witness, error) {
+		before := postgres.Stalled()
+		postgres.StallDatabase(mailDatabase)
+		resume := func() { postgres.Stall(false) }
+		defer resume()
+		if !sleep(ctx, time.Second) || postgres.Stalled() == before {
+			return Witness{}, ctx.Err()
+		}
+		defer time.AfterFunc(drains, resume).Stop()
+		return terminate(ctx)
+	}
+	return o
 }
 
 func revive(p Stoppable) func(context.Context) error {
