@@ -181,7 +181,11 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		add(&report.ReportedAt, cmp.Or(reportTexts[report.Event], "The provider reported: "+report.Event+"."), quoteOf(report.Reason, r.Payload))
 	}
 	for _, e := range m.Events {
-		add(e.PublishedAt, "Your services were told that it "+cmp.Or(outcomes[e.Type], "ended")+".", quote{})
+		outcome := cmp.Or(outcomes[e.Type], "ended")
+		if e.Replayed {
+			outcome = "was replayed"
+		}
+		add(e.PublishedAt, "Your services were told that it "+outcome+".", quote{})
 	}
 	return all
 }

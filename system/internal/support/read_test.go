@@ -15,6 +15,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/notify/trace"
 	"mailproof/system/parked"
 )
 
@@ -284,4 +285,10 @@ func TestListsShowAHold(t *testing.T) {
 		require.Contains(t, r.text(), "It is on hold")
 		require.NotContains(t, r.text(), "in the queue")
 	}
+}
+
+func TestEventOfAReplayIsNoFailure(t *testing.T) {
+	t.Parallel()
+	m := trace.Mail{Events: []delivery.OutboxEvent{{Type: "EmailFailed", Replayed: true, PublishedAt: new(time.Now())}}}
+	require.Contains(t, timelineOf(delivery.Row{Status: delivery.Pending}, m)[0].Text, "was replayed")
 }
