@@ -89,6 +89,23 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	})
 }
 
+// A low estimate makes claim_batch sort the whole backlog, which only the million rows of "make plans" show.
+func TestPlannerExpectsFewCancellations(t *testing.T) {
+	t.Parallel()
+	b := eventsBench(t, AtLeastOnce)
+	fillForExplain(t, b, 5000)
+	estimate := func(condition string) float64 {
+		var plans []struct {
+			Plan struct {
+				Rows float64 `json:"Plan Rows"`
+			}
+		}
+		require.NoError(t, b.pool.QueryRow(t.Context(), `EXPLAIN (FORMAT JSON) SELECT FROM notifications n WHERE `+condition).Scan(&plans))
+		return plans[0].Plan.Rows
+	}
+	require.Greater(t, estimate(sendable), 0.9*estimate(viable))
+}
+
 // batch is the limit of each statement that has one; openAlerts are those of the
 // kind that is asked for.
 const (

@@ -66,8 +66,9 @@ const (
 	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
-	// sendable is required for a first claim and for a takeover.
-	sendable = viable + ` AND ` + cancellation + ` = 'none'`
+	// sendable is required for a first claim and for a takeover. With = 'none', the planner would expect
+	// one row in 200, and sort the backlog.
+	sendable = viable + ` AND ` + cancellation + ` NOT IN ('stored', 'held')`
 
 	// viable: the row itself allows another attempt. One with late_accepted has a 250 and needs none.
 	viable = `n.attempts < n.attempt_limit
