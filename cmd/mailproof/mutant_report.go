@@ -35,6 +35,20 @@ type mutantResult struct {
 	line    string         // of the gate, for the criterion that the defect names
 	err     error          // why there was no run
 	seconds float64
+
+	parallel bool // other defects ran at the same time
+}
+
+// runsAgain reports whether the other defects may be why this one has no verdict.
+func (k mutantResult) runsAgain() bool {
+	return k.parallel && (k.verdict == verify.Invalid || k.verdict == verify.Undecided)
+}
+
+func (k mutantResult) status() string {
+	if k.runsAgain() {
+		return k.result + "; it runs again alone at the end"
+	}
+	return k.result
 }
 
 const (
@@ -179,7 +193,7 @@ func (x mutantReport) markdown(seed uint64) string {
 	t.AppendHeader(table.Row{"defect", "what is wrong", "trap", "scenario", "must be found by", "result", "s"})
 	for _, k := range x {
 		m := k.mutant
-		t.AppendRow(table.Row{m.Name, m.Title, m.Trap, m.Scenario, m.Invariant, k.result, fmt.Sprintf("%.0f", k.seconds)})
+		t.AppendRow(table.Row{m.Name, m.Title, m.Trap, m.Scenario, m.Invariant, k.status(), fmt.Sprintf("%.0f", k.seconds)})
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Mutants, seed %d\n\n%s. Run by %s.\n\n%s\n\n## What was found\n\n", seed, x.conclusion(), version(), t.RenderMarkdown())

@@ -49,6 +49,11 @@ func TestWhatBecomesOfADefect(t *testing.T) {
 			require.Equal(t, c.result, k.result)
 			require.Equal(t, c.verdict, k.verdict)
 			require.Equal(t, c.verdict, mutantReport{k}.verdict())
+
+			const repeat = "runs again alone"
+			require.NotContains(t, mutantReport{k}.markdown(7), repeat)
+			k.parallel = true
+			require.Equal(t, c.verdict == verify.Invalid, strings.Contains(mutantReport{k}.markdown(7), repeat))
 		})
 	}
 }

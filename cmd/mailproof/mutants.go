@@ -235,16 +235,16 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 	var running errgroup.Group
 	running.SetLimit(defectsAtOnce)
 	for _, i := range others {
-		running.Go(func() error { return p.run(ctx, chosen[i], i) })
+		running.Go(func() error { return p.run(ctx, chosen[i], i, len(others) > 1) })
 	}
 	err := running.Wait()
 	for _, i := range others {
-		if k := p.results[i]; k != nil && len(others) > 1 && (k.verdict == verify.Invalid || k.verdict == verify.Undecided) {
+		if k := p.results[i]; k != nil && k.runsAgain() {
 			exclusive = append(exclusive, i)
 		}
 	}
 	for _, i := range exclusive {
-		err = errors.Join(err, p.run(ctx, chosen[i], i))
+		err = errors.Join(err, p.run(ctx, chosen[i], i, false))
 	}
 	if p.infra != nil {
 		err = errors.Join(err, show.stopServers(ctx, p.infra))
@@ -319,7 +319,7 @@ func (p *planter) finished(m mutants.Mutant) (mutantResult, bool) {
 }
 
 // run runs one defect's scenario. An error of the run goes into the result, so the next defect still runs.
-func (p *planter) run(ctx context.Context, m mutants.Mutant, i int) error {
+func (p *planter) run(ctx context.Context, m mutants.Mutant, i int, parallel bool) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -330,10 +330,11 @@ func (p *planter) run(ctx context.Context, m mutants.Mutant, i int) error {
 		return nil
 	}
 	k := evaluateMutant(m, sum, err)
+	k.parallel = parallel
 	if err != nil {
 		fmt.Fprintf(&said, "mutant %s: %v\n", m.Name, err)
 	}
-	p.say("\nmutant %s: %s\n%s", m.Name, k.result, said.String())
+	p.say("\nmutant %s: %s\n%s", m.Name, k.status(), said.String())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.results[i] = &k
