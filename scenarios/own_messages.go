@@ -174,7 +174,7 @@ func (p Plan) mayExpire() (count int) {
 }
 
 // The customers of own-messages come until its last fault has ended.
-const ownCustomers, ownRate = 440, 20
+const ownCustomers, ownRate = 560, 20
 
 // ownMessages has each kind of message, and the faults that are about them one after the other.
 func ownMessages() Scenario {
@@ -196,7 +196,8 @@ func drawOwnMessages(v Variant, seed uint64) *Schedule {
 		{Name: "sms-fails", Lasts: 3 * second},
 		{Name: "sms-provider-down", After: 3 * second, Lasts: 4 * second},
 		{Name: faultBacklog, After: 9 * second},
-		{Name: "mail-server-down", After: 17 * second, Lasts: 4 * second},
+		// An outage excuses an urgent email that still waits, so the backlog must end first, on a busy machine too.
+		{Name: "mail-server-down", After: 23 * second, Lasts: 4 * second},
 	}}
 	r := rng(seed, "own-messages", "schedule")
 	var err error

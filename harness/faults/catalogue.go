@@ -292,7 +292,7 @@ var catalogue = []Kind{
 		Name: "terminated-in-stall", Text: "a mail service gets SIGTERM while its database does not respond",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 		Make: func(s Site, _ Params) Outage {
-			return stopping(s.Sender, func(p Stoppable) Outage { return terminatedInStall(s.Proxies.Postgres, p) })
+			return stopping(s.Sender, func(p Stoppable) Outage { return terminatedInStall(s.Proxies.Postgres, s.Proxies.Kafka, p) })
 		},
 	},
 	{

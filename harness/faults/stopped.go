@@ -129,12 +129,20 @@ func Ended(title string, p Stoppable) Outage {
 }
 
 // terminatedInStall sends SIGTERM to a mail service that has read events, and cannot store them yet.
-func terminatedInStall(postgres *proxy.Proxy, p Stoppable) Outage {
+func terminatedInStall(postgres, kafka *proxy.Proxy, p Stoppable) Outage {
 	o := Ended("", p)
 	terminate := o.Inject
 	o.Inject = func(ctx context.Context) (Witness, error) {
+		// Kafka pauses first, so that the stall meets a new batch, and not one that is already queued.
+		if kafka != nil {
+			kafka.Stall(true)
+			sleep(ctx, drains)
+		}
 		before := postgres.Stalled()
 		postgres.StallDatabase(mailDatabase)
+		if kafka != nil {
+			kafka.Stall(false)
+		}
 		resume := func() { postgres.Stall(false) }
 		defer resume()
 		if !sleep(ctx, time.Second) || postgres.Stalled() == before {
