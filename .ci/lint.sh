@@ -35,6 +35,8 @@ forbidden() {
 # What each folder may import; prints each breach.
 imports() {
   "$GO" list -f '{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}' ./... | grep ' mailproof/' | awk '
+    $2 == "mailproof/internal/testwait" { if ($1 != "mailproof/harness/infra/infratest") print $1 " must not import " $2 ", except in its tests"; next }
+    $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/snapshot$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
