@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/textproto"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,7 +20,7 @@ func TestPipeliningChangesNoOutcome(t *testing.T) {
 	for _, stage := range []script.Stage{fake.StageMail, fake.StageRcpt, fake.StageData, fake.StageDot} {
 		for name, rule := range map[string]script.Builder{
 			"421": fake.On(stage, fake.Reply).Code(421), "451": fake.On(stage, fake.Reply).Code(451), "454": fake.On(stage, fake.Reply).Code(454),
-			"550": fake.On(stage, fake.Reply).Code(550), "drop": fake.On(stage, fake.Drop), "reset": fake.On(stage, fake.Reset), "hang": fake.On(stage, fake.Hang),
+			"550": fake.On(stage, fake.Reply).Code(550), "drop": fake.On(stage, fake.Drop), "reset": fake.On(stage, fake.Reset),
 		} {
 			t.Run(fmt.Sprint(stage, " ", name), func(t *testing.T) {
 				t.Parallel()
@@ -35,7 +34,7 @@ func TestPipeliningChangesNoOutcome(t *testing.T) {
 // connection each of the others took.
 func faultAmongEmails(t *testing.T, rule script.Builder, pipelining bool) (became []string) {
 	server := startFake(t, fake.Options{})
-	s := sender(t, mail.SMTPConfig{Addr: server.Addr(), Pipelining: pipelining, SendTimeout: 2 * time.Second, DotTimeout: 2 * time.Second})
+	s := sender(t, mail.SMTPConfig{Addr: server.Addr(), Pipelining: pipelining})
 	for i := range 4 {
 		server.ClearRules()
 		if i == 1 {

@@ -125,6 +125,9 @@ type SMTPSender struct {
 	closed atomic.Bool
 	tokens *tokens // nil without OAuth
 
+	// dialContext is a field so that tests of timeouts can use net.Pipe.
+	dialContext func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	mu sync.Mutex
 	// unused is a stack, so that low traffic reuses the same few connections before they expire.
 	unused []*slot
@@ -145,6 +148,7 @@ func NewSMTPSender(cfg SMTPConfig) (*SMTPSender, error) {
 		return nil, err
 	}
 	s := &SMTPSender{cfg: cfg, free: make(chan struct{}, len(cfg.Names))}
+	s.dialContext = (&net.Dialer{Timeout: connectTimeout}).DialContext
 	if cfg.OAuth != (OAuthConfig{}) {
 		s.tokens = newTokens(cfg.OAuth)
 	}
@@ -248,8 +252,7 @@ func (s *SMTPSender) connect(ctx context.Context, place *slot) (*session, error)
 }
 
 func (s *SMTPSender) dial(ctx context.Context, place *slot, token string) (*session, error) {
-	dialer := net.Dialer{Timeout: connectTimeout}
-	sock, err := dialer.DialContext(ctx, "tcp", s.cfg.Addr)
+	sock, err := s.dialContext(ctx, "tcp", s.cfg.Addr)
 	if err != nil {
 		return nil, refusal(Failure{Stage: StageConnect, Err: err})
 	}

@@ -24,6 +24,7 @@ import (
 	"mailproof/fakes/base"
 	"mailproof/fakes/script"
 	fake "mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/mail"
 	"mailproof/system/mail/mailtest"
@@ -130,8 +131,8 @@ func outcome(err error) string {
 // has TLS and AUTH, so that each stage exists.
 func TestStageMatrix(t *testing.T) {
 	t.Parallel()
-	// When the connection fails, or the server hangs or writes what is no reply.
-	broken := []script.Kind{fake.Drop, fake.Reset, fake.Hang, fake.Swallow, fake.Cut, fake.Garbage, fake.Mismatch}
+	// When the connection fails, or the server writes what is no reply. For silence, see timeout_test.go.
+	broken := []script.Kind{fake.Drop, fake.Reset, fake.Cut, fake.Garbage, fake.Mismatch}
 	type row struct {
 		stage       fake.Stage
 		onBroken    string
@@ -194,13 +195,6 @@ func tryOne(t *testing.T, rule fake.Rule, want string, mayBeStored bool) {
 		Addr: srv.Addr(), StartTLS: true, Username: "u", Password: "p",
 		CommandTimeout: time.Hour, SendTimeout: time.Hour,
 	}
-	silent := rule.Action.Kind == fake.Hang || rule.Action.Kind == fake.Swallow
-	if silent { // only here a limit plays a part
-		cfg.DotTimeout = 300 * time.Millisecond
-		if want == "transient" {
-			cfg.CommandTimeout = 300 * time.Millisecond
-		}
-	}
 	cfg.TLSConfig = trust(roots)
 	s := sender(t, cfg)
 	asked := 0
@@ -223,9 +217,6 @@ func tryOne(t *testing.T, rule fake.Rule, want string, mayBeStored bool) {
 	stage := rule.Action.Stage
 	outage := want == "transient" && (slices.Contains([]script.Stage{fake.StageConnect, fake.StageEHLO, fake.StageSTARTTLS, fake.StageAuth}, stage) ||
 		stage == fake.StageMail)
-	if silent && want == "transient" && !outage { // on a busy machine the short limit may end an earlier step
-		outage = f.Stage != mail.StageRcpt && f.Stage != mail.StageData
-	}
 	throttle := rule.Action.Code == 432 || rule.Action.Code == 421 && !outage
 	require.Equal(t, throttle, f.About == mail.AboutRate)
 	require.Equal(t, outage && !throttle, f.Unavailable, "the server has heard of no recipient: %+v", f)
@@ -304,9 +295,7 @@ func TestKeptConnections(t *testing.T) {
 		srv := startFake(t, fake.Options{})
 		s := sender(t, mail.SMTPConfig{Addr: srv.Addr(), IdleLimit: 30 * time.Millisecond})
 		send(t, s, 1)
-		require.Eventually(t, func() bool {
-			return srv.Totals().Sessions == 1 // counted when they end
-		}, 10*time.Second, 10*time.Millisecond)
+		testwait.Until(t, func() bool { return srv.Totals().Sessions == 1 }, "the idle session ends")
 		send(t, s, 1)
 		require.Equal(t, 2, sessions(srv))
 	})
@@ -388,17 +377,6 @@ func TestKeptConnections(t *testing.T) {
 		require.Equal(t, "transient", outcome(err))
 		require.Equal(t, 2, sessions(srv))
 	})
-	t.Run("one that hangs is not dead", func(t *testing.T) {
-		t.Parallel()
-		srv := startFake(t, fake.Options{})
-		s := sender(t, mail.SMTPConfig{Addr: srv.Addr(), CommandTimeout: time.Second})
-		send(t, s, 1)
-		_, err := srv.AddRule(fake.On(fake.StageMail, fake.Hang).Times(1).Rule())
-		require.NoError(t, err)
-		_, err = s.Send(t.Context(), mailtest.Mail("next"), nil)
-		require.Equal(t, "transient", outcome(err))
-		require.Equal(t, 1, sessions(srv))
-	})
 }
 
 // M6-17: the pool is the lane's bulkhead.
@@ -413,7 +391,7 @@ func TestPoolNeverGrows(t *testing.T) {
 			assert.NoError(t, err)
 		})
 	}
-	require.Eventually(t, func() bool { return len(srv.Holds()) == 2 }, 10*time.Second, 5*time.Millisecond)
+	testwait.Until(t, func() bool { return len(srv.Holds()) == 2 }, "two emails are held")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
