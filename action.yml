@@ -1,4 +1,4 @@
-# docs/ci.md explains it. Inputs reach the scripts only as variables, so the shell never reads them as code.
+# docs/test/run-in-ci.md explains it. Inputs reach the scripts only as variables, so the shell never reads them as code.
 name: mailproof test
 description: Breaks your application while it sends emails, and fails if customers lose emails or get them twice.
 inputs:

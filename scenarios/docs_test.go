@@ -17,7 +17,7 @@ import (
 
 func TestDocsListEveryCheck(t *testing.T) {
 	t.Parallel()
-	const page = "../docs/checks.md"
+	const page = "../docs/reference/checks.md"
 	// Package verify adds the checks of the run itself, which no scenario names.
 	general := append(everyEmail(), "well-formed-history", "assurance", "provider-breach")
 	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
@@ -89,11 +89,11 @@ func TestDocsListEveryMutant(t *testing.T) {
 
 func TestDocsShowAScheduleThatCanRun(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/schedules.md")
+	page, err := os.ReadFile("../docs/contributing/schedule-format.md")
 	require.NoError(t, err)
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindSubmatch(page)
 	require.NotNil(t, example)
-	schedule, err := parseSchedule("docs/schedules.md", example[1])
+	schedule, err := parseSchedule("docs/contributing/schedule-format.md", example[1])
 	require.NoError(t, err)
 	require.NotEmpty(t, schedule.Faults)
 }

@@ -11,7 +11,7 @@ import (
 	"mailproof/harness/targets"
 )
 
-// Notification is a message that another service asks for: see docs/notifications.md.
+// Notification is a message that another service asks for: see docs/system/send-notifications.md.
 type Notification struct {
 	Key string   `json:"key"`
 	To  string   `json:"to"` // of its own: an address, or for an SMS a number

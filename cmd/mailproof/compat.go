@@ -70,7 +70,7 @@ var coveredExperiments = map[string][]string{
 func scenarioToday(notes io.Writer, name string) string {
 	for scenario, experiments := range coveredExperiments {
 		if slices.Contains(experiments, name) {
-			_, _ = fmt.Fprintf(notes, "%s is a Go test now (docs/requirements.md names it); the closest scenario runs instead: %s\n", name, scenario)
+			_, _ = fmt.Fprintf(notes, "%s is a Go test now (docs/contributing/requirements.md names it); the closest scenario runs instead: %s\n", name, scenario)
 			return scenario
 		}
 	}

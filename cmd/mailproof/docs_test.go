@@ -38,7 +38,13 @@ func pages(t *testing.T) []string {
 
 func markdownFiles(t *testing.T) []string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md")
+	return gitFiles(t, "*.md")
+}
+
+func gitFiles(t *testing.T, pathspecs ...string) []string {
+	t.Helper()
+	args := append([]string{"ls-files", "--cached", "--others", "--exclude-standard"}, pathspecs...)
+	cmd := exec.CommandContext(t.Context(), "git", args...)
 	cmd.Dir = repository
 	out, err := cmd.Output()
 	if err != nil {
@@ -112,10 +118,67 @@ func TestEveryPageIsReached(t *testing.T) {
 	require.Contains(t, links("README.md", read(t, "README.md")), "docs/README.md#", "the first page leads to it")
 	follow("docs/README.md")
 	for _, page := range pages(t) {
-		if strings.HasPrefix(page, "docs/") && !reached[page] {
+		if strings.HasPrefix(page, "docs/") && !reached[page] && !slices.Contains(releasedPaths, page) {
 			t.Errorf("no page leads to %s", page)
 		}
 	}
+}
+
+// releasedPaths are named by an alert, a message or a make target of a release, so they must stay.
+// Only these may be redirects.
+var releasedPaths = strings.Fields(`
+	docs/adr/0010-dead-outbox-rows.md docs/adr/0010-skip-rejected-events.md docs/adr/0011-lease-from-measured-times.md
+	docs/adr/0011-lease-from-the-measured-tail.md docs/benchmarks/m06-notification.md docs/crash-table.md docs/engines.md
+	docs/fakes-smtp-clients.md docs/reference/mailproof-yaml.md docs/requirements.md docs/runbooks/README.md
+	docs/runbooks/campaigns.md docs/runbooks/dlq-replay.md docs/runbooks/kafka-offset-reset.md docs/runbooks/parked-events.md
+	docs/runbooks/reconcile-unknown.md docs/sdks.md docs/search.md docs/sms.md docs/statement-plans.md docs/unsubscribe.md
+	docs/your-own-system.md`)
+
+func isRedirect(t *testing.T, page string) bool {
+	t.Helper()
+	return strings.HasPrefix(read(t, page), "# Moved\n")
+}
+
+func TestOnlyReleasedPathsAreRedirects(t *testing.T) {
+	t.Parallel()
+	all := pages(t)
+	require.Subset(t, all, releasedPaths)
+	for _, page := range all {
+		if isRedirect(t, page) {
+			require.Contains(t, releasedPaths, page)
+		}
+	}
+}
+
+func TestEachFolderHasAnIndexOfItsPages(t *testing.T) {
+	t.Parallel()
+	for _, page := range pages(t) {
+		folder := path.Dir(page)
+		if slices.Contains([]string{"docs/test", "docs/fakes", "docs/system", "docs/contributing"}, folder) {
+			index := folder + "/README.md"
+			require.Contains(t, append(links(index, read(t, index)), index+"#"), page+"#", "add a line to %s", index)
+		}
+	}
+}
+
+var pagePattern = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+
+// Messages, help texts, alerts, scripts and comments name pages by their path from the repository's root.
+func TestProgramsNameCurrentPages(t *testing.T) {
+	t.Parallel()
+	named := 0
+	for _, file := range gitFiles(t, ":!*.md", ":!*_test.go", ":!*/testdata/*", ":!*/migrations/*") {
+		for _, link := range pagePattern.FindAllString(read(t, file), -1) {
+			named++
+			page, anchor, _ := strings.Cut(link, "#")
+			if _, err := os.Stat(filepath.Join(repository, page)); err != nil || isRedirect(t, page) {
+				t.Errorf("%s names %s, which is missing or has moved", file, page)
+			} else if anchor != "" && !slices.Contains(anchors(read(t, page)), anchor) {
+				t.Errorf("%s: %s has no heading #%s", file, page, anchor)
+			}
+		}
+	}
+	require.Positive(t, named)
 }
 
 func TestEveryAlertLinksToItsRunbookHeading(t *testing.T) {
@@ -152,19 +215,19 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 			}
 		}
 	}
-	tables, _, _ := strings.Cut(read(t, "docs/troubleshooting.md"), "\n## Logs")
+	tables, _, _ := strings.Cut(read(t, "docs/test/troubleshooting.md"), "\n## Logs")
 	firstCells := regexp.MustCompile(`(?m)^\|[^|]+`).FindAllString(tables, -1)
 	messages := codePattern.FindAllStringSubmatch(strings.Join(firstCells, ""), -1)
 	require.NotEmpty(t, messages)
 	for _, m := range messages {
 		if !strings.Contains(source.String(), m[1]) {
-			t.Errorf("docs/troubleshooting.md quotes %q, which no message contains", m[1])
+			t.Errorf("docs/test/troubleshooting.md quotes %q, which no message contains", m[1])
 		}
 	}
 }
 
 // requirementsPage names what shows each requirement.
-const requirementsPage = "docs/requirements.md"
+const requirementsPage = "docs/contributing/requirements.md"
 
 var requirementPattern = regexp.MustCompile(`^- \*\*([^*]+):\*\* .+?\. \((.+)\)$`)
 

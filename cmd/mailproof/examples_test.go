@@ -13,9 +13,9 @@ import (
 // The tests that the manual shows are copies of files that CI runs.
 func TestDocsShowTheExamplesThatRun(t *testing.T) {
 	for _, example := range []struct{ page, block, language, file string }{
-		{"docs/fakes-smtp.md", "go-test", "go", "fakes/smtp/example_retry_test.go"},
-		{"docs/mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
-		{"docs/mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
+		{"docs/fakes/smtp-server.md", "go-test", "go", "fakes/smtp/example_retry_test.go"},
+		{"docs/fakes/replace-mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
+		{"docs/fakes/replace-mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
 	} {
 		code := strings.TrimPrefix(read(t, example.file), "package smtp_test\n\n")
 		docgen.Block(t, filepath.Join(repository, example.page), example.block, "```"+example.language+"\n"+code+"```")

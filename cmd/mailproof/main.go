@@ -1,8 +1,9 @@
-// Command mailproof injects faults into a notification system on real infrastructure, and
-// shows from evidence whether an email was lost or needlessly duplicated.
+// Command mailproof injects faults, and shows from evidence whether an email was lost or needlessly
+// duplicated. It tests any application ("test", in package apptest), serves fake mail servers
+// ("inbox" and "fake", in package cli), and runs and breaks the notification system ("up" and
+// "chaos", in package scenarios).
 //
-// This package is thin: it reads flags, prints, and turns a verdict into the
-// exit code. What a run does is in package scenarios.
+// This package reads flags, prints, turns a verdict into the exit code, and runs the mutants.
 //
 // It also builds for macOS and Windows, without the commands that start servers. Their files
 // have the build constraint "linux".
@@ -14,6 +15,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -124,5 +126,23 @@ stopped immediately by a second Ctrl-C.`,
 	root.AddCommand(initCommand(), versionCommand())
 	root.AddCommand(cli.Commands()...)
 	addLinuxCommands(root, shellWord(binary))
+	groupCommands(root)
 	return root
+}
+
+// groupCommands arranges the help like the folders of the manual.
+func groupCommands(root *cobra.Command) {
+	for _, group := range []struct{ id, title, commands string }{
+		{"test", "Test your application", "demo init setup test search check"},
+		{"fakes", "Fake mail servers", "inbox fake compare"},
+		{"system", "Run and break the notification system", "up chaos"},
+		{"contributing", "Work on mailproof", "bench crash-table fuzz gate mutants"},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title + " (docs/" + group.id + "/):"})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(strings.Fields(group.commands), cmd.Name()) {
+				cmd.GroupID = group.id
+			}
+		}
+	}
 }

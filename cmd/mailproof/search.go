@@ -52,7 +52,7 @@ func searchCommand(binary string) *cobra.Command {
 		Short: "Look for failures that no scenario describes",
 		Long: `With a file, it searches your application, which runs as in "mailproof test" and has the same checks.
 Each order meets two or three faults that overlap: at the mail server, kills, steps, services and
-cancellations. docs/search.md explains it.
+cancellations. docs/test/search-for-failures.md explains it.
 
 Without a file, it searches the notification system. It generates random schedules: customers who book, cancel
 and reopen, faults that overlap, and marketing. It runs them on real infrastructure and evaluates each

@@ -115,7 +115,7 @@ func Handler(api API) http.Handler {
 	}))
 }
 
-// routes is the API, as docs/fakes-smtp.md and web/openapi.json describe it.
+// routes is the API, as docs/fakes/smtp-server.md and web/openapi.json describe it.
 func (h *handler) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /ledger":                     h.ledger,

@@ -56,7 +56,7 @@ var usualLimits = provider{
 	quota:    Action{Stage: StageData},
 }
 
-// providers: docs/fakes-smtp.md has the source of each number, reply and stage.
+// providers: docs/fakes/smtp-server.md has the source of each number, reply and stage.
 var providers = []provider{
 	{
 		name:  SES,

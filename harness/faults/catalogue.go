@@ -18,7 +18,7 @@ import (
 )
 
 // Catalogue returns every fault. Scenarios, the search, "mailproof test", their help and
-// docs/faults.md take them from here.
+// docs/reference/faults.md take them from here.
 func Catalogue() []Kind { return slices.Clone(catalogue) }
 
 // Sets of needs that many faults share.

@@ -54,7 +54,7 @@ func TestTheRecordHasTheHarmWhateverTheTargetSays(t *testing.T) {
 
 func TestDocsListEveryFault(t *testing.T) {
 	t.Parallel()
-	const page = "../../docs/faults.md"
+	const page = "../../docs/reference/faults.md"
 	docgen.Block(t, page, "applications", applicationTable())
 	docgen.Block(t, page, "system", systemTable())
 }

@@ -3,7 +3,7 @@
 //
 // Each fault is one [Kind] in the table of catalogue.go, with its server, its effect and what it may
 // excuse. A new fault is one entry there, and one file with the function that builds its [Outage].
-// docs/faults.md is generated from the table.
+// docs/reference/faults.md is generated from the table.
 //
 // Every fault has a witness: evidence, from outside the tested system, that it took
 // effect. A run that relied on a fault without one is invalid, not green.

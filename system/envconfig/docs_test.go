@@ -23,7 +23,7 @@ import (
 
 const (
 	repository   = "../.."
-	settingsPage = repository + "/docs/settings.md"
+	settingsPage = repository + "/docs/reference/settings.md"
 )
 
 // The structs are read from their source, because that of bookingd is in a package main.
@@ -138,5 +138,5 @@ func TestDocsNameEveryVariableOfMailproof(t *testing.T) {
 	require.NoError(t, err)
 	set := func(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 	require.NotEmpty(t, inCode)
-	require.Equal(t, set(inCode), set(names("`(MAILPROOF_\\w+)`", page)), "edit the last section of docs/settings.md")
+	require.Equal(t, set(inCode), set(names("`(MAILPROOF_\\w+)`", page)), "edit the last section of docs/reference/settings.md")
 }

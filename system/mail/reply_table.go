@@ -9,7 +9,7 @@ import (
 	"mailproof/system/internal/smtpreply"
 )
 
-// row is one kind of reply. docs/replies.md is made from the rows.
+// row is one kind of reply. docs/system/provider-replies.md is made from the rows.
 type row struct {
 	what  string
 	at    stages

@@ -114,7 +114,7 @@ func TestDocsShowTheTable(t *testing.T) {
 		}
 		table += fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, r.at.name, about, links(r.source))
 	}
-	docgen.Block(t, "../../docs/replies.md", "replies", table)
+	docgen.Block(t, "../../docs/system/provider-replies.md", "replies", table)
 }
 
 func links(sources string) string {

@@ -22,7 +22,7 @@ type reader struct {
 
 func (r reader) name() string { return strings.TrimSpace(r.first + " " + r.last) }
 
-// list is a file of readers, and what docs/runbooks/campaigns.md says about it.
+// list is a file of readers, and what docs/system/campaigns.md says about it.
 type list struct {
 	body []byte
 	// query has the template, the common fields, and what else the file needs to be read.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ownTemplates use what docs/templates.md describes.
+// ownTemplates use what docs/system/templates.md describes.
 func ownTemplates() map[string]string {
 	return map[string]string{
 		"seat.en.txt":     `{{define "subject"}}{{.title}}{{end}}{{define "body"}}{{(.shop).city}} {{index .seats 1}}{{end}}`,

@@ -122,7 +122,7 @@ func (w wrongField) in(request object) object {
 	return request
 }
 
-// MakeRequests asks for messages as the author of another service does: with each mistake that docs/notifications.md
+// MakeRequests asks for messages as the author of another service does: with each mistake that docs/system/send-notifications.md
 // names, and then correctly under the same key, which a refusal must leave free.
 func MakeRequests(ctx context.Context, p *Person) {
 	post := func(request object) step { return p.request(http.MethodPost, "/notifications", request) }

@@ -61,7 +61,7 @@ func wrongPipelineSettings() []wrongSetting {
 	}
 }
 
-// wrongTemplate is a file that must keep the service from starting: see docs/templates.md.
+// wrongTemplate is a file that must keep the service from starting: see docs/system/templates.md.
 type wrongTemplate struct{ name, content string }
 
 const subject = `{{define "subject"}}Hello{{end}}`

@@ -10,7 +10,7 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// audience is an export of readers, of whom some have left: see docs/unsubscribe.md.
+// audience is an export of readers, of whom some have left: see docs/system/unsubscribes-and-erasure.md.
 type audience struct {
 	list
 	left, stay []reader

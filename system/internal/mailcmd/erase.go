@@ -17,7 +17,7 @@ type Eraser interface {
 
 func (p Program) eraseCommand() *cobra.Command {
 	dryRun := false
-	elsewhere := "Not erased here: " + p.NotErased + ", backups, and the copies of the provider. See docs/unsubscribe.md."
+	elsewhere := "Not erased here: " + p.NotErased + ", backups, and the copies of the provider. See docs/system/unsubscribes-and-erasure.md."
 	cmd := &cobra.Command{
 		Use: "erase ADDRESS...", Short: "Erase one person's data, by their email addresses and phone numbers; this cannot be undone",
 		Long: "It cancels the person's messages that are not finished, tickets too, and removes the address and the content of all.\n" +

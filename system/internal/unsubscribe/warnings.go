@@ -8,7 +8,7 @@ func Guessed(url string) string {
 		return ""
 	}
 	return "NOTIFYD_UNSUBSCRIBE_URL is not set, so the unsubscribe links of campaigns lead to /unsubscribe at the domain of NOTIFYD_MAIL_FROM, " +
-		"which nobody may serve: set it to an address that reaches NOTIFYD_WEBHOOK_ADDR (docs/unsubscribe.md)"
+		"which nobody may serve: set it to an address that reaches NOTIFYD_WEBHOOK_ADDR (docs/system/unsubscribes-and-erasure.md)"
 }
 
 // Links have been signed since migration 12.
