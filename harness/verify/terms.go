@@ -3,7 +3,6 @@ package verify
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"mailproof/harness/evidence"
 )
@@ -95,9 +94,4 @@ func (m *Mail) firstClaim() *Transition {
 		return &m.Transitions[i]
 	}
 	return nil
-}
-
-// undecidedReply reports an error of the SMS provider after which the SMS may have been sent all the same.
-func undecidedReply(a *evidence.Attempt) bool {
-	return isSMS(a) && refused(a) && strings.HasPrefix(a.Reply, "5") && code(a) != "503"
 }

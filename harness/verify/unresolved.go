@@ -275,11 +275,8 @@ func (m *Mail) claimedWithin(from, to int64) bool {
 // replyLost says why the reply to an attempt cannot have reached its sender. A
 // sender that hung up by itself, before its time limit, has no excuse.
 func (e *Evidence) replyLost(m *Mail, a *evidence.Attempt) string {
-	if !answered(a) && madeToFail(a) {
-		return fmt.Sprintf("a rule of the mail server made it fail (%s), and no whole reply reached anybody", a.Fault)
-	}
-	if undecidedReply(a) {
-		return fmt.Sprintf("the provider returned %s, which does not say whether it has sent the SMS", code(a))
+	if why := inconclusiveReply(a); why != "" {
+		return why
 	}
 	began, limit := e.replyLimit(m, a)
 	if waited := a.To - began; limit > 0 && waited+sameInstant >= limit {
