@@ -74,9 +74,11 @@ func targetOf(s wire.Step) string {
 func (p probed) learned(words vocabulary, polls map[call]bool) (steps, statements []Step) {
 	p = p.mapped(func(s *sighting) bool { s.target = words.pattern(s.target); return true })
 	changes := p.mapped(func(s *sighting) bool { return s.shape == "" })
-	untargeted := changes.mapped(func(s *sighting) bool { s.target = ""; return true }).recurring(polls)
+	others := p.mapped(func(s *sighting) bool { return s.shape != "" })
+	order := typicalOrder(changes, others, polls) // times of different orders cannot be compared
+	untargeted := changes.mapped(func(s *sighting) bool { s.target = ""; return true }).recurring(order, polls)
 	number(untargeted, map[string]int{})
-	steps = changes.recurring(polls)
+	steps = changes.recurring(order, polls)
 	for _, s := range untargeted { // some steps go to another key with each order
 		same := func(other Step) bool { return s.call.covers(other.call) }
 		if count(steps, same) < count(untargeted, same) && !slices.ContainsFunc(steps, s.isSighting) {
@@ -93,9 +95,26 @@ func (p probed) learned(words vocabulary, polls map[call]bool) (steps, statement
 	}
 	labels := map[string]int{}
 	number(steps, labels)
-	statements = statementsBetween(steps, p.mapped(func(s *sighting) bool { return s.shape != "" }).recurring(nil))
+	statements = statementsBetween(steps, others.recurring(order, nil))
 	number(statements, labels)
 	return steps, statements
+}
+
+// typicalOrder returns the index of the order that gives all steps and statements their positions. It has the most of
+// the recurring calls with the customer's address, and the fewest further ones, such as the reads of a cold cache.
+// Of equal orders it is the last.
+func typicalOrder(changes, statements probed, polls map[call]bool) (order int) {
+	untargeted := changes.mapped(func(s *sighting) bool { s.target = ""; return true })
+	own := func(steps []Step) int { return count(steps, func(s Step) bool { return s.own }) }
+	var best []int
+	for i := range changes.busy {
+		seen := count(slices.Concat(changes.busy[i], statements.busy[i]), func(s sighting) bool { return s.own })
+		score := []int{own(untargeted.recurring(i, polls)), own(statements.recurring(i, nil)), -seen}
+		if slices.Compare(score, best) >= 0 {
+			order, best = i, score
+		}
+	}
+	return order
 }
 
 // statementsBetween keeps the first and the last of equal statements, as those of a loop, and says where each stands.
@@ -135,17 +154,10 @@ func number(steps []Step, labels map[string]int) {
 	}
 }
 
-// recurring returns the calls that each order had, and those with the customer's address that one order
-// lacks. It leaves out polling, and what also happens between the orders, such as heartbeats.
-func (p probed) recurring(polls map[call]bool) (steps []Step) {
-	own := func(seen []sighting) int { return count(seen, func(s sighting) bool { return s.own }) }
-	fullest := p.busy[0]
-	for _, seen := range p.busy {
-		if own(seen) >= own(fullest) {
-			fullest = seen
-		}
-	}
-	last := slices.SortedStableFunc(slices.Values(fullest), func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
+// recurring returns the calls of one order that each order had, and those with the customer's address that one
+// order lacks. It leaves out polling, and what also happens between the orders, such as heartbeats.
+func (p probed) recurring(order int, polls map[call]bool) (steps []Step) {
+	last := slices.SortedStableFunc(slices.Values(p.busy[order]), func(a, b sighting) int { return cmp.Compare(a.at, b.at) })
 	before := map[call]int{}
 	for _, s := range last {
 		nth, other := before[s.call], s.call

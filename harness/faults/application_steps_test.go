@@ -59,6 +59,25 @@ func TestOfALoopOnlyTheFirstAndTheLastStatementCount(t *testing.T) {
 	require.Equal(t, []int{0, 1, 3}, []int{statements[0].After, statements[1].After, statements[1].nth})
 }
 
+func TestAnExtraCallOfOneOrderMovesNoStatement(t *testing.T) {
+	t.Parallel()
+	own := func(name, shape string) sighting {
+		return sighting{call: call{process: "web", name: name, shape: shape}, own: true}
+	}
+	before, commit, after, send := own("SELECT users", "a"), own("COMMIT", ""), own("SELECT accounts", "b"), own("final dot", "")
+	usual := []sighting{before, commit, after, send}
+	for name, extra := range map[string]sighting{"a read": own("SELECT blocked", "c"), "an equal read": after, "a write": own("UPDATE users", "")} {
+		for order := range probes {
+			busy := [][]sighting{usual, usual, usual}
+			busy[order] = append([]sighting{extra}, usual...)
+			steps, statements := learnFrom(busy, nil)
+			require.Equal(t, []string{"COMMIT", "final dot"}, namesOf(steps))
+			require.Equal(t, []string{"SELECT users", "SELECT accounts"}, namesOf(statements))
+			require.Equal(t, []int{0, 1}, []int{statements[0].After, statements[1].After}, "%s in order %d", name, order)
+		}
+	}
+}
+
 func TestStepsLeaveOutPollingAndHeartbeats(t *testing.T) {
 	t.Parallel()
 	seen := func(process, name string, empty bool) sighting {
