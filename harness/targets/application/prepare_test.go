@@ -80,7 +80,8 @@ func TestOnlyWhatPrepareDidTurnsItsSnapshotOff(t *testing.T) {
 		"a certificate":      {"", "cp $SMTP_CA_FILE $RUN_DIR", "", "certificate"},
 		"a time in a file":   {"", "date -u -d '10 min' +%FT%T > token", "", "expires"},
 		"a time in a column": {Postgres, `psql -c "create table t as select now() + '10 min' as due"`, "", "expires"},
-		"a setting":          {Redis, "redis-cli config set maxmemory 100mb", "", "configures"},
+		"a setting":          {Redis, "redis-cli config set maxmemory 100mb", "", "CONFIG SET"},
+		"a user":             {Redis, "redis-cli acl setuser shop on", "", "ACL SETUSER"},
 		"a foreign server":   {"", "curl -s --unix-socket $OUT/socket http://shop || true", "", "connects to"},
 		"a reset file":       {"", "echo > $OUT/shop.db", "echo 1 >> $OUT/shop.db", "shop.db"},
 		"a missing file":     {"", "test ! -e $OUT/new.db || rm $OUT/new.db", "echo > $OUT/new.db", "new.db"},
@@ -92,6 +93,8 @@ func TestOnlyWhatPrepareDidTurnsItsSnapshotOff(t *testing.T) {
 		"a file that stays":   {"", "echo > $OUT/settings; rm $(mktemp)", "cat $OUT/settings", ""},
 		"a log and a cache":   {"", "echo >> $OUT/count; mkdir $OUT/cache", "echo >> $OUT/count; echo > $OUT/cache/1", ""},
 		"a daemon of the run": {"", "true", "setsid sleep 60 >/dev/null 2>&1 &", ""},
+		"a script":            {Redis, "redis-cli script load 'return 1'", "", ""},
+		"reading settings":    {Redis, "redis-cli acl whoami; redis-cli module list; redis-cli config set maxmemory 0", "", ""},
 		"a key that expires":  {Redis, "redis-cli -n 2 set token x ex 600", "redis-cli -n 2 ttl token | grep -q '^[56]..$'", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,7 +35,6 @@ func (s *System) startRedis(ctx context.Context, env map[string]string) error {
 	}
 	env["REDIS_URL"], env["REDIS_HOST"], env["REDIS_PORT"] = "redis://"+infra.Loopback(port)+"/0", "127.0.0.1", strconv.Itoa(port)
 	server.answers = redisAnswers
-	server.flush = func(ctx context.Context, v *saving) error { return dumpRedis(ctx, server, v) }
 	err = s.serve(ctx, server, port, func(port int) guardian.Command {
 		return guardian.Command{
 			Path: s.machine.redis, Dir: server.data(),
@@ -42,6 +42,11 @@ func (s *System) startRedis(ctx context.Context, env map[string]string) error {
 			Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", persists, "--appendfsync", "no", "--protected-mode", "no", "--rdbcompression", "no"},
 		}
 	})
+	if err == nil && s.saves {
+		before, err := redisSettings(ctx, server)
+		server.flush = func(ctx context.Context, v *saving) error { return dumpRedis(ctx, server, before, v) }
+		return err
+	}
 	if err != nil || !s.restored {
 		return err
 	}
@@ -60,8 +65,17 @@ func redisAnswers(_ context.Context, c net.Conn) bool {
 	return err == nil && strings.HasPrefix(reply, "+PONG")
 }
 
-// redisConfigured matches what INFO says about what no dump holds.
-var redisConfigured = regexp.MustCompile(`cmdstat_(config(\|set)?:|acl|script|module)`)
+// redisSettings returns the state that no dump holds, by the command that changes it. Cached scripts do not count:
+// any restart loses them, so clients load them again.
+func redisSettings(ctx context.Context, s *database) (settings map[string]string, err error) {
+	settings = map[string]string{}
+	for command, query := range map[string]string{"CONFIG SET": "CONFIG GET *", "ACL SETUSER": "ACL LIST", "MODULE LOAD": "MODULE LIST"} {
+		if settings[command], err = askRedis(ctx, s, query+"\r\n"); err != nil {
+			return nil, err
+		}
+	}
+	return settings, nil
+}
 
 // expiringKeys is a file of commands that give each key the time to live that it had after prepare. A dump has
 // only the moment at which it expires.
@@ -84,12 +98,17 @@ const listExpiring = `
 	end
 	return table.concat(out)`
 
-func dumpRedis(ctx context.Context, s *database, v *saving) error {
-	info, err := askRedis(ctx, s, "INFO all\r\nSAVE\r\n")
+func dumpRedis(ctx context.Context, s *database, before map[string]string, v *saving) error {
+	after, err := redisSettings(ctx, s)
 	if err != nil {
 		return err
 	}
-	v.doubtIf(redisConfigured.MatchString(info), "it configures Redis")
+	for _, command := range slices.Sorted(maps.Keys(before)) {
+		v.doubtIf(after[command] != before[command], "it configures Redis with "+command)
+	}
+	if _, err := askRedis(ctx, s, "SAVE\r\n"); err != nil {
+		return err
+	}
 	response, err := askRedis(ctx, s, fmt.Sprintf("*3\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n0\r\n", len(listExpiring), listExpiring))
 	if err != nil {
 		return err
