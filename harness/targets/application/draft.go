@@ -31,6 +31,10 @@ type draft struct {
 	values   map[string]string   // of settings, from files such as .env; never copied: they may be secret
 	packages string              // the text of the files that list its libraries
 
+	celeryApp  string   // the module that creates the Celery application
+	engines    []string // the kinds of databases in Django's settings
+	migrations bool     // a folder has some
+
 	assigned  map[string]string // name → a source file that assigns it
 	variables map[string]bool   // the names that may come from the environment
 
@@ -67,6 +71,7 @@ func (d *draft) look(dir string) error {
 			switch {
 			case entry.IsDir() && !foreignFolder.MatchString(entry.Name()) && !d.has(name+"/pyvenv.cfg"):
 				folders = append(folders, name)
+				d.migrations = d.migrations || migrationFolder.MatchString(name)
 			case !entry.IsDir() && files < mostFiles && (packageFile.MatchString(name) || !foreignFile.MatchString(entry.Name())):
 				files++
 				d.note(name, d.read(name))
@@ -78,6 +83,7 @@ func (d *draft) look(dir string) error {
 	d.findProcesses()
 	d.findServices()
 	d.takeOutConstants()
+	d.noteGaps()
 	return nil
 }
 
@@ -115,6 +121,7 @@ func (d *draft) read(name string) string {
 func (d *draft) note(file, text string) {
 	isEnv, isPackages := envFile.MatchString(file) && !sourceFile.MatchString(file), packageFile.MatchString(file)
 	d.noteProviders(file, text)
+	d.noteCelery(file, text)
 	var packages strings.Builder
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -123,6 +130,9 @@ func (d *draft) note(file, text string) {
 		}
 		if isPackages && !strings.HasSuffix(line, "// indirect") {
 			packages.WriteString(strings.ToLower(line) + "\n")
+		}
+		if _, engine, ok := strings.Cut(line, "django.db.backends."); ok && strings.Contains(line, "ENGINE") {
+			d.engines = append(d.engines, kindOf(engine))
 		}
 		if isEnv {
 			if set := assignment.FindStringSubmatch(line); set != nil && d.values[set[1]] == "" {

@@ -72,6 +72,41 @@ func (d *draft) unreached(services []string) (comments string) {
 	return comments
 }
 
+const severalDatabases = "The application knows several databases. If it needs postgres or mysql, add that to services, its variables to env, and its migration to prepare."
+
+var (
+	migrationFolder  = regexp.MustCompile(`(?i)(^|/)(migrations|db/migrat(e|ion)|alembic)$`)
+	migrationCommand = regexp.MustCompile(`migrat|db:prepare|(alembic|db) upgrade`)
+)
+
+// noteGaps adds a comment for a migration without a database, and for a broker without a worker.
+func (d *draft) noteGaps() {
+	hasDatabase := slices.Contains(d.services, Postgres) || slices.Contains(d.services, MySQL)
+	migrates := d.migrations || migrationCommand.MatchString(d.prepare)
+	if migrates && !hasDatabase && !slices.Contains(d.doubts, severalDatabases) {
+		d.doubts = append(d.doubts, "The application has migrations, but services has no database. Unless it uses a file such as SQLite, add postgres or mysql to services, and its variables to env.")
+	}
+	if d.hasBroker() && !d.hasWorker() {
+		d.doubts = append(d.doubts, "The application may use a broker or a job queue, but no worker was found. If it queues its emails, add the worker to processes.")
+	}
+}
+
+func (d *draft) hasBroker() bool {
+	hasService := slices.Contains(d.services, Redis) || slices.Contains(d.services, RabbitMQ)
+	hasSetting := slices.ContainsFunc(d.names(), func(name string) bool { return strings.Contains(name, "BROKER") })
+	return hasService || hasSetting || d.celeryApp != "" || d.uses(`celery|dramatiq|huey`)
+}
+
+func (d *draft) hasWorker() bool {
+	for name, run := range d.processes {
+		isOther := name == d.serves || scheduler.MatchString(name)
+		if !isOther && workerWord.MatchString(name+" "+run) {
+			return true
+		}
+	}
+	return false
+}
+
 // nodeProgram guesses the program of a package without a start script.
 func (d *draft) nodeProgram() string {
 	var file struct{ Main string }

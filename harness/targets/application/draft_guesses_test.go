@@ -74,3 +74,21 @@ func TestDraftSaysWhatItDidNotFind(t *testing.T) {
 	require.Contains(t, text, noMailSetting)
 	require.Contains(t, text, "# No setting for mysql was found.")
 }
+
+func TestDraftNamesAMissingDatabaseAndAMissingWorker(t *testing.T) {
+	const broker, engine = "CELERY_BROKER_URL = os.getenv('CELERY_BROKER_URL', 'redis://cache')\n", `"ENGINE": "django.db.backends.postgresql",`
+	for name, c := range map[string]struct {
+		files                texts
+		noDatabase, noWorker bool
+	}{
+		"neither":                {texts{"manage.py": "", "settings.py": broker}, true, true},
+		"both, in deep folders":  {texts{"manage.py": "", "a/settings.py": broker + engine, "a/utils/celery.py": "Celery()"}, false, false},
+		"only a scheduler":       {texts{"Procfile": "web: ./web\nbeat: celery beat", "settings.py": broker}, false, true},
+		"a folder of migrations": {texts{"db/migrations/1.sql": ""}, true, false},
+		"a library":              {texts{"requirements.txt": "celery==5.7.0"}, false, true},
+	} {
+		text, _ := draftOf(t, c.files)
+		require.Equal(t, c.noDatabase, strings.Contains(text, "services has no database"), name)
+		require.Equal(t, c.noWorker, strings.Contains(text, "no worker was found"), name)
+	}
+}

@@ -18,7 +18,9 @@ func (d *draft) findProcesses() {
 	case d.has("manage.py"):
 		d.prepare = d.python() + " manage.py migrate"
 		d.web(d.python() + " manage.py runserver --noreload 127.0.0.1:$PORT")
-		d.celery()
+		if d.celeryApp != "" {
+			d.processes["worker"] = fmt.Sprintf("%s -m celery -A %s worker --concurrency 2", d.python(), d.celeryApp)
+		}
 	case d.has("artisan"):
 		d.prepare = "php artisan migrate --force"
 		d.web("php artisan serve --no-reload --port=$PORT")
@@ -158,16 +160,12 @@ func (d *draft) python() string {
 	return "python3"
 }
 
-var celeryFile = regexp.MustCompile(`^(\w+)/(celery\w*)\.py$`)
+var celeryFile = regexp.MustCompile(`^(\w+/)+celery\w*\.py$`)
 
-// celery adds a worker for the module that creates the Celery application.
-func (d *draft) celery() {
-	files, _ := fs.Glob(d.files, "*/celery*.py")
-	for _, file := range files {
-		if module := celeryFile.FindStringSubmatch(file); module != nil && strings.Contains(d.read(file), "Celery(") {
-			d.processes["worker"] = fmt.Sprintf("%s -m celery -A %s.%s worker --concurrency 2", d.python(), module[1], module[2])
-			return
-		}
+// noteCelery remembers the first module that creates a Celery application.
+func (d *draft) noteCelery(file, text string) {
+	if d.celeryApp == "" && celeryFile.MatchString(file) && strings.Contains(text, "Celery(") {
+		d.celeryApp = strings.ReplaceAll(strings.TrimSuffix(file, ".py"), "/", ".")
 	}
 }
 

@@ -198,6 +198,9 @@ func (d *draft) database() []string {
 			return slices.Compact(evidence)
 		}
 	}
+	if engines := slices.Compact(d.engines); len(engines) == 1 && engines[0] != "" {
+		return engines
+	}
 	return nil
 }
 
@@ -215,7 +218,7 @@ func (d *draft) findServices() {
 		database = found[0]
 	case len(found) > 1:
 		d.prepare = "" // it might reach the machine's own database through a socket file
-		d.doubts = append(d.doubts, "The application knows several databases. If it needs postgres or mysql, add that to services, its variables to env, and its migration to prepare.")
+		d.doubts = append(d.doubts, severalDatabases)
 	case d.lines["DATABASE_URL"] != nil:
 		database = Postgres
 		d.doubts = append(d.doubts, "Nothing says what DATABASE_URL leads to. If it is not Postgres, change it and services.")
