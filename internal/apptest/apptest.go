@@ -98,6 +98,8 @@ type tester struct {
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
+	// unknownRoutes are the requests of the first run for which the fake of the APIs has no route.
+	unknownRoutes []string
 }
 
 func newTester(c Config, machine *application.Machine, l Learned) *tester {

@@ -112,7 +112,9 @@ func (s *study) first(ctx context.Context) (*facts.Record, error) {
 // testClock finds out whether libfaketime made the first run fail: only if the application works without it, and then
 // fails with it again.
 func (s *study) testClock(ctx context.Context, failure error) (*facts.Record, error) {
-	s.Config.Progress(notice + "the first run failed, and is repeated without libfaketime: " + firstLine(failure))
+	evidence, _, _ := strings.Cut(failure.Error(), "\n\n")
+	s.Config.Progress(notice + evidence)
+	s.Config.Progress(notice + "the first run failed, and is repeated without libfaketime, in case that is the cause")
 	s.Clock = false
 	without, err := s.run(ctx, 1)
 	if err != nil {
@@ -216,12 +218,49 @@ func (t *tester) unlessPlainer(system *application.System, how manner, err error
 	if file, ok := system.Plainer(); ok {
 		return needsPlainer{file.Plain}
 	}
+	if system != nil && system.Resend != nil {
+		t.unknownRoutes = system.Resend.UnknownRoutes()
+	}
 	return err
 }
 
-// run returns an error unless an email has arrived at a customer.
+const (
+	// maxFailedOrders ends the first run if none has succeeded.
+	maxFailedOrders = 5
+	// startGrace is for how long they may fail if a process does not say when it is ready.
+	startGrace = 10 * time.Second
+)
+
+// givesUpOrders reports whether the first run has shown that order does not work.
+func (t *trial) givesUpOrders() bool {
+	if t.how != learning || len(t.tester.learned.Runs) > 0 {
+		return false
+	}
+	r := t.snapshot()
+	if len(r.Orders) < maxFailedOrders || !r.NothingOrdered() {
+		return false
+	}
+	mayBeStarting := slices.ContainsFunc(t.Processes(), func(p *application.Process) bool { return p.Ready == "" })
+	if !mayBeStarting || facts.Since(r.Closed, r.Began) >= startGrace {
+		return true
+	}
+	if len(r.Orders) == maxFailedOrders {
+		t.tester.Progress(fmt.Sprintf("%sthe first %d orders failed; the application may still be starting. The first: %s", notice, maxFailedOrders, r.Orders[0].Failed))
+	}
+	return false
+}
+
+// run returns an error unless an email has arrived at a customer. The error first names the routes that the fake lacks.
 func (s *study) run(ctx context.Context, n int) (*facts.Record, error) {
 	t := newTester(s.Config, s.machine, s.Learned)
+	r, err := s.runWith(ctx, t, n)
+	if err != nil && len(t.unknownRoutes) > 0 {
+		err = fmt.Errorf("the application requested %q, which the fake does not have, and got 404.\nThen %w", strings.Join(t.unknownRoutes, ", "), err)
+	}
+	return r, err
+}
+
+func (s *study) runWith(ctx context.Context, t *tester, n int) (*facts.Record, error) {
 	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
 	if err != nil {
 		return nil, err

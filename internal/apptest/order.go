@@ -141,6 +141,9 @@ func (t *trial) placeOrders(ctx context.Context) error {
 				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.withinOrStart(), o.Failed)
 			}
 			if failed = o.Failed != ""; failed {
+				if t.givesUpOrders() {
+					return nil
+				}
 				wait(ctx, breather)
 			}
 		}
