@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate bench bench-quick bench-inbox mutants crash-table fuzz search engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -72,6 +72,9 @@ test-long: RACE :=
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
 	@$(BIN)/mailproof setup --tests
 	@$(call run-tests,long)
+
+cases: build ## run the sample applications live against their expected verdicts (CASES="smoke dual-write", SEED=n)
+	@GO="$(GO)" bash .ci/cases.sh "$(CASES)" $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 fresh: ## run the README's commands in a minimal Debian 12, as root (WORKFLOW=1: the steps of ci.yml)
 	@GO="$(GO)" bash .ci/fresh.sh

@@ -8,14 +8,18 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
+  schedule:
+    - cron: "17 3 * * *"
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 env:
   # Agrees to the packages that "mailproof setup" names, and asks for plain lines.
   CI: "true"
+  # A change is judged with the seed of .ci/run. Scheduled and manual runs try a new one: their id, which "Re-run" keeps.
+  RUN_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
 jobs:
   test:
     name: lint and tests
@@ -45,6 +49,7 @@ jobs:
       - run: make lint
       - run: make test
       - run: make test-long
+      - run: make cases CASES=smoke
 
   gate:
     name: acceptance gate
@@ -59,10 +64,9 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make build
-      # The criteria appear on the job's page by themselves. "Re-run" keeps the run's id, and
-      # with it workload and faults.
+      # The criteria appear on the job's page by themselves.
       - name: gate
-        run: bin/mailproof gate --seed "$GITHUB_RUN_ID"
+        run: bin/mailproof gate --seed "$RUN_SEED"
       - name: evidence
         if: always()
         uses: actions/upload-artifact@v7.0.1
@@ -74,3 +78,24 @@ jobs:
             !runs/gate/latest
           if-no-files-found: warn
           retention-days: 14
+
+  cases:
+    name: sample applications
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    container:
+      image: debian:12.11
+      options: --shm-size=1g --privileged
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: tools
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
+      - uses: actions/checkout@v6.0.2
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version-file: go.mod
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make cases SEED="$RUN_SEED"

@@ -22,9 +22,7 @@ import (
 	"mailproof/reports"
 )
 
-// With these flags the cases are run, which takes minutes and needs Python with psycopg, curl, Postgres and libfaketime:
-//
-//	go test ./scenarios/apptest -run TestCases -timeout 1h -mailproof $PWD/bin/mailproof -update
+// "make cases" sets these flags, and installs what the cases need. "make cases CASES=NAME ARGS=-update" saves a case's records.
 var (
 	binary = flag.String("mailproof", "", "run the cases with this binary, instead of reading their saved records")
 	update = flag.Bool("update", false, "save the records of the cases that were run")
@@ -35,8 +33,7 @@ const savedRecords = "../../internal/apptest/judge/testdata/records"
 // excused matches the counts that are no failure after a step or a service was broken.
 const excused = `( (unavoidable|failed)=\d+)*`
 
-// cases are the applications in testdata/cases, each with its right result.
-var cases = []struct {
+type testCase struct {
 	file  string // without .yaml; a folder means its mailproof.yaml
 	fixed bool   // with FIXED=1
 	racy  bool   // the result must hold for five seeds
@@ -44,7 +41,11 @@ var cases = []struct {
 	faults  []string
 	verdict verify.Verdict
 	says    string // somewhere in the result
-}{
+	prefix  string // of the name of a case that only runs live, and has no saved record
+}
+
+// cases are the applications in testdata/cases, each with its right result.
+var cases = []testCase{
 	{file: "control", verdict: verify.Pass, faults: []string{
 		"reply-lost: pass unavoidable=1", "rejected-once: pass", "killed-child: skipped", "worker-lost: pass", "paused: pass", "stopped: pass",
 		"bad-address: pass", "rate-limited: pass", "silent-connection: pass", "overlap: pass",
@@ -185,14 +186,14 @@ var cases = []struct {
 }
 
 func TestCases(t *testing.T) {
-	for _, c := range cases {
+	for _, c := range selectedCases(t) {
 		want, only := map[string]string{}, []string(nil)
 		for _, line := range c.faults {
 			fault, pattern, _ := strings.Cut(line, ": ")
 			want[fault], only = pattern, append(only, strings.Replace(fault, facts.NoFault, "reply-lost", 1))
 		}
-		for seed := 1; seed == 1 || c.racy && seed <= 5; seed++ {
-			name := strings.ReplaceAll(c.file, "/", ".") + map[bool]string{true: ".fixed"}[c.fixed]
+		for seed := *firstSeed; seed == *firstSeed || c.racy && seed < *firstSeed+5; seed++ {
+			name := c.prefix + strings.ReplaceAll(c.file, "/", ".") + map[bool]string{true: ".fixed"}[c.fixed]
 			if c.racy {
 				name += fmt.Sprintf(".%s.%d", only[0], seed)
 			}
@@ -205,7 +206,7 @@ func TestCases(t *testing.T) {
 				} else {
 					s = runCase(t, c.file, c.fixed, seed, only)
 				}
-				if *update {
+				if *update && c.prefix == "" {
 					saveCase(t, path, s)
 				}
 				result := Conclude(s.Learned, s.Records)
@@ -292,7 +293,7 @@ func containerCase(t *testing.T, name string, fixed bool, only ...string) report
 		s = fixture.ReadCase(t, path)
 	} else {
 		fixture.NeedImages(t, "python:3.13", "postgres:17-alpine", "redis:8-alpine")
-		s = runCase(t, "dual-write/containers", fixed, 1, only)
+		s = runCase(t, "dual-write/containers", fixed, *firstSeed, only)
 	}
 	if *update {
 		saveCase(t, path, s)

@@ -1,0 +1,140 @@
+package apptest
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+	"mailproof/internal/apptest/facts"
+)
+
+var (
+	caseNames = flag.String("cases", "", `the cases to run, separated by spaces or commas: a folder, FOLDER/FILE or "smoke" (default: all)`)
+	firstSeed = flag.Int("seed", 1, "the seed of the cases that are run; a racy case also uses the next four")
+)
+
+const smoke = "smoke"
+
+// smokeCases are run by .ci/run. Each result needs its fault to take effect, and to be recorded.
+var smokeCases = []testCase{
+	// The proxies of MySQL, Kafka and RabbitMQ lose one email each.
+	{file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
+	// The proxy of Postgres fails an order, and that of Redis loses an email.
+	{file: "dual-write", verdict: verify.Fail, says: "Redis LPUSH", faults: []string{`step-fails: fail lost=1( unavoidable=\d+)? failed=\d+`}},
+	// The providers' APIs, through the HTTPS proxy.
+	{file: "providers", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=2"}},
+	// SMTP and the fake clock.
+	{file: "backoff-5min", verdict: verify.Pass, says: "to 5 min on the fake clock", faults: []string{"rejected-once: pass delayed=20"}},
+	// A kill, and open.
+	{file: "tokens-in-memory", verdict: verify.Fail, says: "does-not-work", faults: []string{"killed-before-storing: fail unusable=3"}},
+}
+
+// selectedCases returns the cases that the flags select.
+func selectedCases(t *testing.T) []testCase {
+	t.Helper()
+	require.False(t, *firstSeed != 1 && (*update || *binary == ""), "the saved records have seed 1")
+	all := cases
+	if *binary != "" {
+		all = liveCases(t)
+	}
+	selected, err := selectCases(all, *caseNames)
+	require.NoError(t, err)
+	return selected
+}
+
+func liveCases(t *testing.T) []testCase {
+	t.Helper()
+	all := slices.Clone(smokeCases)
+	for i := range all {
+		all[i].prefix = smoke + "."
+	}
+	all = append(all, cases...)
+	for _, c := range all {
+		isTwin := func(other testCase) bool { return other.file == c.file && other.fixed }
+		needsTwin := c.verdict == verify.Fail && !slices.ContainsFunc(all, isTwin)
+		if needsTwin && readsFixed(t, filepath.Dir(caseFile(c.file))) {
+			all = append(all, fixedTwin(c))
+		}
+	}
+	return all
+}
+
+// fixedTwin must pass the faults that c fails.
+func fixedTwin(c testCase) testCase {
+	twin := testCase{file: c.file, fixed: true, verdict: verify.Pass, prefix: "twin."}
+	for _, line := range c.faults {
+		fault, _, _ := strings.Cut(line, ": ")
+		if fault == facts.NoFault { // it has a line only if it fails
+			fault = "reply-lost"
+		}
+		twin.faults = append(twin.faults, fault+": pass.*")
+	}
+	return twin
+}
+
+// readsFixed reports whether a file in dir mentions the variable that removes an application's defect.
+func readsFixed(t *testing.T, dir string) bool {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool {
+		if entry.IsDir() {
+			return false
+		}
+		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		require.NoError(t, err)
+		return strings.Contains(string(text), "FIXED")
+	})
+}
+
+func (c testCase) hasName(name string) bool {
+	if name == smoke {
+		return c.prefix == smoke+"."
+	}
+	folder, _, _ := strings.Cut(c.file, "/")
+	return name == folder || name == c.file || name == c.file+"/mailproof"
+}
+
+func selectCases(all []testCase, list string) ([]testCase, error) {
+	names := strings.Fields(strings.ReplaceAll(list, ",", " "))
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(c testCase) bool { return c.hasName(name) }) {
+			return nil, fmt.Errorf("no case is called %q: name a folder of scenarios/apptest/testdata/cases, FOLDER/FILE or %s", name, smoke)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(c testCase) bool {
+		return len(names) > 0 && !slices.ContainsFunc(names, c.hasName)
+	}), nil
+}
+
+func TestCasesAreSelectedByName(t *testing.T) {
+	all := []testCase{{file: "a"}, {file: "a/b"}, {file: "ab"}, {file: "c", prefix: "smoke."}}
+	for list, want := range map[string][]testCase{
+		"": all, "a": all[:2], "a/mailproof": all[:1], "a/b": all[1:2], "smoke": all[3:], "ab, c": all[2:],
+	} {
+		got, err := selectCases(all, list)
+		require.NoError(t, err)
+		require.Equal(t, want, got, list)
+	}
+	_, err := selectCases(all, "a d")
+	require.ErrorContains(t, err, `"d"`)
+}
+
+func TestEachApplicationRunsLive(t *testing.T) {
+	all := liveCases(t)
+	entries, err := os.ReadDir(filepath.Join("testdata", "cases"))
+	require.NoError(t, err)
+	for _, entry := range entries {
+		if entry.IsDir() {
+			_, err := selectCases(all, entry.Name())
+			require.NoError(t, err, "add it to the table in cases_test.go")
+		}
+	}
+}

@@ -1,0 +1,10 @@
+services: [mysql, kafka, rabbitmq]
+prepare: python3 app.py prepare
+processes:
+  relay: {run: python3 app.py relay, single: yes}
+  bridge: {run: python3 app.py bridge, single: yes}
+  worker: {run: python3 app.py worker, single: yes}
+order: python3 app.py order
+orders: 4
+quiet: 2s
+within: 10s
