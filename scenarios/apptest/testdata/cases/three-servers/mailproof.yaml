@@ -5,6 +5,6 @@ processes:
   bridge: {run: python3 app.py bridge, single: yes}
   worker: {run: python3 app.py worker, single: yes}
 order: python3 app.py order
-orders: 4
+orders: 12
 quiet: 2s
 within: 10s
