@@ -12,7 +12,7 @@ type Goal struct {
 	Met         bool
 }
 
-// ticketLimitMillis is the specification's limit for the p95 of tickets.
+// ticketLimitMillis is the requirements' limit for the p95 of tickets.
 const ticketLimitMillis = 5000
 
 // How a figure must compare with its limit.

@@ -32,7 +32,7 @@ type Criterion struct {
 	// Everywhere is for a criterion about the whole run: its checks count in every
 	// scenario, and a failure of any other check does not count.
 	Everywhere bool
-	// RealDelays says that only the delays of the specification decide it: with
+	// RealDelays says that only the delays of the requirements decide it: with
 	// others a pass is skipped.
 	RealDelays bool
 	// Missing returns what the evidence must hold and does not, "" for nothing. May be
@@ -173,7 +173,7 @@ func Alias(name string) (scenario string, ok bool) {
 }
 
 // AsksForRealDelays reports that one of the names is a criterion that only the
-// delays of the specification decide.
+// delays of the requirements decide.
 func AsksForRealDelays(names []string) bool {
 	return slices.ContainsFunc(Criteria(), func(c Criterion) bool {
 		return c.RealDelays && slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, c.ID) })
@@ -348,7 +348,7 @@ func notEvaluated(result reports.Scenario, name string) string {
 	return name + " was not evaluated"
 }
 
-// durations writes delays as the specification does: 10s, 1m, 5m.
+// durations writes delays as the requirements do: 10s, 1m, 5m.
 func durations(all []time.Duration) string {
 	words := make([]string, len(all))
 	for i, d := range all {

@@ -262,7 +262,7 @@ func withEarlySweeper() []string {
 
 // Draw is how scenarios are drawn from command-line options.
 type Draw struct {
-	// RealDelays uses 10s, 1m, 5m where the specification names them.
+	// RealDelays uses 10s, 1m, 5m where the requirements name them.
 	RealDelays bool
 	// CrashCell chooses cells of the crash table; nil means all.
 	CrashCell func(policy string, p CrashPoint, act string) bool

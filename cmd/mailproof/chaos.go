@@ -98,7 +98,7 @@ Tests of the harness itself. Each must end as invalid:
 			default:
 				return usage(fmt.Errorf("--target %q is none of pipeline, monolith", f.target))
 			}
-			// ac4 and ac8 are about the delays of the specification.
+			// ac4 and ac8 are about the delays of the requirements.
 			f.realDelays = f.realDelays || scenarios.AsksForRealDelays(f.scenarios)
 			return chaos(cmd.Context(), binary, f, cmd.OutOrStdout())
 		},
