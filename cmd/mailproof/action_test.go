@@ -77,10 +77,12 @@ func runAction(t *testing.T, dir string, inputs map[string]string) (job actionJo
 }
 
 // actionShop is a shop of the demo that also leaves files which no artifact can hold.
+// expect names both emails of the order, so that a run waits for them and does not end at a silence.
 const actionShop = `processes: {worker: '%q demo shop %s'}
 prepare: touch "$RUN_DIR/12:00.log" && ln -s ../prepare.log "$RUN_DIR/link"
 order: echo "$N $EMAIL" >> "$RUN_DIR/orders"
 orders: 1
+expect: cut -d ' ' -f 2 "$RUN_DIR/orders" "$RUN_DIR/orders"
 quiet: 100ms
 `
 

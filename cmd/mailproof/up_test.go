@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
+	"mailproof/internal/testwait"
 )
 
 // The commands that "up --monolith" prints work as they are.
@@ -39,10 +39,10 @@ func TestUpMonolithTakesOrders(t *testing.T) {
 	require.Contains(t, run("  monolithd "), "0 dead emails")
 	bounce := environment + `
 curl -sd '{"id":"o2","recipient":"ann+fault-lifecycle-bounce@example.test","event":"Final"}' $MONOLITHD/orders`
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		out, _ := exec.CommandContext(t.Context(), "sh", "-c", bounce).Output() // an order may be repeated
 		return strings.Contains(string(out), `"email":"bounced"`)
-	}, 30*time.Second, 200*time.Millisecond)
+	}, "the order shows its bounce")
 	c.interrupt(t)
 	require.Zero(t, c.end(t), c.said.String())
 	require.NoFileExists(t, filepath.Join(dir, "env"))

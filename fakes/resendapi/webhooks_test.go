@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testwait"
 )
 
 // received is one webhook as its endpoint got it.
@@ -123,7 +125,7 @@ func TestWebhookIsSigned(t *testing.T) {
 	c.ok(c.send("k2", "ann@x.test")) // a replay sends nothing, so nothing happens
 	e.next(t)
 	e.next(t)
-	require.Eventually(t, func() bool { return len(c.srv.Deliveries()) == 4 }, 5*time.Second, time.Millisecond)
+	testwait.Until(t, func() bool { return len(c.srv.Deliveries()) == 4 }, "four deliveries are recorded")
 	require.Empty(t, e.got)
 }
 
@@ -183,7 +185,7 @@ func TestWebhookRetries(t *testing.T) {
 	first := e.next(t)
 	logged := func(n int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return len(c.srv.Deliveries()) >= n }, 5*time.Second, time.Millisecond)
+		testwait.Until(t, func() bool { return len(c.srv.Deliveries()) >= n }, "%d deliveries are recorded", n)
 	}
 	for i, wait := range []time.Duration{5 * time.Second, 5 * time.Minute, 30 * time.Minute, 2 * time.Hour, 5 * time.Hour, 10 * time.Hour, 10 * time.Hour} {
 		logged(i + 1)
@@ -231,7 +233,7 @@ func TestWebhookFaults(t *testing.T) {
 	t.Run("reorder without another", func(t *testing.T) {
 		c, e, _ := send(t, On(StageWebhook, Reorder).Header(":type", "email.delivered").Times(1))
 		require.Equal(t, "email.sent", e.next(t).typ)
-		require.Eventually(t, func() bool { return c.srv.Rules()[0].Injected == 1 }, 5*time.Second, time.Millisecond)
+		testwait.Until(t, func() bool { return c.srv.Rules()[0].Injected == 1 }, "the rule has injected its fault")
 		c.srv.Advance(time.Minute)
 		require.Equal(t, "email.delivered", e.next(t).typ)
 	})
@@ -287,7 +289,7 @@ func TestWebhooksStayOnThisMachine(t *testing.T) {
 	c := start(t, Options{})
 	c.subscribe("http://192.0.2.1/hook", "email.sent") // TEST-NET-1, nobody's
 	c.ok(c.send("k", "ann@x.test"))
-	require.Eventually(t, func() bool { return len(c.srv.Deliveries()) == 1 }, 5*time.Second, time.Millisecond)
+	testwait.Until(t, func() bool { return len(c.srv.Deliveries()) == 1 }, "the delivery is recorded")
 	d := c.srv.Deliveries()[0]
 	require.Contains(t, d.Error, "not a loopback")
 	require.Nil(t, d.Next)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 )
 
 // bounceReceiver responds to every report with one status.
@@ -40,14 +41,14 @@ func callControl(srv *smtp.Server, method, path string) []byte {
 func awaitBounces(t *testing.T, srv *smtp.Server, attempts, waiting int) string {
 	t.Helper()
 	var body []byte
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		var got struct {
 			Bounces []any
 			Waiting int
 		}
 		body = callControl(srv, http.MethodGet, "/bounces")
 		return json.Unmarshal(body, &got) == nil && len(got.Bounces) == attempts && got.Waiting == waiting
-	}, 30*time.Second, 5*time.Millisecond)
+	}, "%d attempts are recorded and %d bounces wait", attempts, waiting)
 	return string(body)
 }
 
@@ -117,10 +118,10 @@ func TestBounceIsRepeatedAndFollowsNoRedirect(t *testing.T) {
 	url, reports := bounceReceiver(t, http.StatusTemporaryRedirect)
 	srv := start(t, smtp.Options{BounceURL: url})
 	sendAccepted(t, srv, bouncesSoon)
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		srv.Advance(10 * time.Hour)
 		return len(reports) >= 8
-	}, 30*time.Second, time.Millisecond)
+	}, "eight attempts have arrived")
 	awaitBounces(t, srv, 8, 0)
 	require.Len(t, reports, 8)
 }

@@ -19,6 +19,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 )
 
 func tlsServer(t *testing.T, opt smtp.Options) (*smtp.Server, *tls.Config) {
@@ -473,7 +474,7 @@ func TestSessionsThatDieBeforeAnyMailAreKept(t *testing.T) {
 	srv := start(t, smtp.Options{Rules: []smtp.Rule{smtp.On(smtp.StageEHLO, smtp.Drop).ID("x").Rule()}})
 	_, err := send(t, srv.Addr(), "k1")
 	require.Error(t, err)
-	require.Eventually(t, func() bool { return len(srv.Sessions()) > 0 }, 5*time.Second, time.Millisecond)
+	testwait.Until(t, func() bool { return len(srv.Sessions()) > 0 }, "the session has ended")
 	s := srv.Sessions()[0]
 	require.Equal(t, "EHLO", s.Last)
 	require.Equal(t, "ehlo:drop", s.Fault)

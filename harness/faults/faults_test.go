@@ -19,6 +19,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -162,7 +163,7 @@ func TestKillWhileHeldThatIsCutShortIsNoWitness(t *testing.T) {
 	f := NewKillWhileHeld(s, v, []Kill{{Stage: smtp.StageMail}, {Stage: smtp.StageMail}}, long, new(sync.Mutex))
 	run := NewRun(f, clock)
 	require.NoError(t, run.Inject(t.Context()))
-	require.Eventually(t, func() bool { n, _ := f.Progress(); return n == 1 }, 10*time.Second, time.Millisecond)
+	testwait.Until(t, func() bool { n, _ := f.Progress(); return n == 1 }, "the fault has taken effect once")
 	require.NoError(t, run.Remove(t.Context()))
 	require.NoError(t, run.Witness(t.Context()))
 	require.Empty(t, run.Record().Witness)

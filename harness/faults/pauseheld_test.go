@@ -15,6 +15,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/testwait"
 )
 
 // sleeper is a process that sends one email after the other, each under a key of
@@ -142,7 +143,7 @@ func TestPauseWhileHeldThatIsCutShortLeavesTheProcessRunning(t *testing.T) {
 	f := NewPauseWhileHeld(s, v, 1, time.Hour, noGap)
 	run := NewRun(f, clock)
 	require.NoError(t, run.Inject(t.Context()))
-	require.Eventually(t, func() bool { return v.pauses.Load() == 1 }, 10*time.Second, time.Millisecond)
+	testwait.Until(t, func() bool { return v.pauses.Load() == 1 }, "the process is paused")
 	require.NoError(t, run.Remove(t.Context()))
 	require.EqualValues(t, 1, v.wakes.Load())
 	require.NoError(t, run.Witness(t.Context()))

@@ -3,7 +3,6 @@ package faults
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/testwait"
 )
 
 const topic = "booking.events"
@@ -71,10 +71,10 @@ func TestGroupLagCountsWhatIsNotCommitted(t *testing.T) {
 	require.EqualValues(t, 4, lag, "a reader without its first commit has not finished")
 	readAll(t, client)
 	produce(t, client, 3, 4)
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		lag, groups, err = GroupLag(t.Context(), brokers, topic)
 		return err == nil && groups == 1 && lag == 3
-	}, 5*time.Second, 20*time.Millisecond)
+	}, "the group lags by three records")
 }
 
 func TestRecordThatIsNoEventEndsTheStrangerWithAnError(t *testing.T) {

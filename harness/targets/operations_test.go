@@ -21,6 +21,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/testwait"
 )
 
 const operationsDir = "../../docs/operations"
@@ -262,7 +263,7 @@ func TestEveryHopNamesTheMail(t *testing.T) {
 	} {
 		require.NotEmpty(t, events[key], key)
 		for _, h := range hops {
-			require.Eventually(t, func() bool {
+			testwait.Until(t, func() bool {
 				logs = readLogs(t, p)
 				return slices.ContainsFunc(logs[h.process], func(line map[string]any) bool {
 					return line["msg"] == h.msg && line["dedupe_key"] == key && line["event_id"] != nil && line["event_id"] != "" &&
@@ -270,7 +271,7 @@ func TestEveryHopNamesTheMail(t *testing.T) {
 						(h.attempts < 0 || line["attempts"] == h.attempts) &&
 						(!h.provider || line["provider_id"] != nil && line["provider_id"] != "")
 				})
-			}, 20*time.Second, 100*time.Millisecond, "%s: no line %+v", key, h)
+			}, "%s: the log line %+v", key, h)
 		}
 	}
 	for process, lines := range logs {

@@ -181,7 +181,6 @@ func TestLongOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
 	file.Workload, file.Orders = "", 12
 	file.Order = `case $RUN_DIR.$N in */reply-lost/*.3) exec sleep 1h;; */reply-lost/*.5) exit 22;; */reply-lost/*.7) exit 0; esac
 		[ $EMAIL = customer$N@mail.example.com ] && touch $RUN_DIR/$N.order`
-	file.Within = 3 * time.Second
 	f := tryFile(t, file, "reply-lost")["reply-lost"]
 	require.Equal(t, "fail lost=1 unavoidable=1 failed=2", fixture.Counts(f))
 	require.Equal(t, "customer7@mail.example.com", f.Emails[0].Recipient)

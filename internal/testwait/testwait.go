@@ -5,6 +5,8 @@
 // The other half is for cleanup and for the remaining tests. To see a failure sooner, pass a
 // shorter -timeout; with -timeout 0, a wait has no limit.
 //
+// A wait is no proof of speed. To show that a step does not wait for some timer, set that timer to hours.
+//
 // The condition runs on the test's goroutine, so it may use require, and it must not block. In a
 // testing/synctest bubble, use synctest.Wait instead.
 //

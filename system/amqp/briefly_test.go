@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 )
 
@@ -22,7 +23,7 @@ func TestACommandDeclaresOnlyIfSomethingIsMissing(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- p.RunBriefly(ctx) }()
-		eventually(t, "the message is confirmed", func() bool { return p.Publish(ctx, messages(contract.Exchange, "notify.ticket.email", 1))[0] == nil })
+		testwait.Until(t, func() bool { return p.Publish(ctx, messages(contract.Exchange, "notify.ticket.email", 1))[0] == nil }, "the message is confirmed")
 		stop()
 		require.NoError(t, <-done)
 		require.Equal(t, want, declared.Load())

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testwait"
 )
 
 func ids(n int) []string {
@@ -99,10 +101,10 @@ func TestConsumersTimesPrefetch(t *testing.T) {
 			for range 2 * parallel {
 				<-started
 			}
-			eventually(t, "2 consumers hold 5 each", func() bool { return b.ready(q) == n-10 })
+			testwait.Until(t, func() bool { return b.ready(q) == n-10 }, "2 consumers hold 5 each")
 			require.Empty(t, started, "no handler beyond the bound")
 			close(gate)
-			eventually(t, "queue empty", func() bool { return len(started) == n-2*parallel })
+			testwait.Until(t, func() bool { return len(started) == n-2*parallel }, "queue empty")
 			r.stop()
 			require.NoError(t, <-r.done)
 			require.LessOrEqual(t, most.Load(), int64(2*parallel))
@@ -160,11 +162,11 @@ func TestStaleAckTouchesNothing(t *testing.T) {
 	b.put(q, "m4") // waits for a place in the window
 	require.Equal(t, 1, b.ready(q))
 	require.NoError(t, old["m1"].Ack())
-	eventually(t, "the broker has the ack of m1", func() bool { return b.ready(q) == 0 })
+	testwait.Until(t, func() bool { return b.ready(q) == 0 }, "the broker has the ack of m1")
 
 	px.Reset()
 	r.states.await(t, StateConnected)
-	eventually(t, "the new session holds m2, m3, m4 as tags 1, 2, 3", func() bool { return b.ready(q) == 0 })
+	testwait.Until(t, func() bool { return b.ready(q) == 0 }, "the new session holds m2, m3, m4 as tags 1, 2, 3")
 	require.ErrorIs(t, old["m2"].Ack(), ErrStaleSession)
 	require.ErrorIs(t, old["m3"].Ack(), ErrStaleSession)
 
@@ -213,7 +215,7 @@ func TestConsumerSurvivesCuts(t *testing.T) {
 		r.states.await(t, StateLost)
 	}
 	close(step)
-	eventually(t, "all are handled", func() bool { mu.Lock(); defer mu.Unlock(); return len(acked) == n })
+	testwait.Until(t, func() bool { mu.Lock(); defer mu.Unlock(); return len(acked) == n }, "all are handled")
 	r.stop()
 	require.NoError(t, <-r.done)
 	require.Empty(t, b.leftover(q))
@@ -236,9 +238,9 @@ func TestStopGivesUnseenDeliveriesBackAtOnce(t *testing.T) {
 		},
 	}, patience)
 	d := col.next(t)
-	eventually(t, "all ten are out", func() bool { return b.ready(q) == 0 })
+	testwait.Until(t, func() bool { return b.ready(q) == 0 }, "all ten are out")
 	r.stop()
-	eventually(t, "nine are back while the handler still runs", func() bool { return b.ready(q) == 9 })
+	testwait.Until(t, func() bool { return b.ready(q) == 9 }, "nine are back while the handler still runs")
 	close(gate)
 	require.NoError(t, <-r.done)
 	for _, left := range b.leftover(q) {

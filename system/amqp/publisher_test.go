@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/testwait"
 )
 
 func messages(exchange, key string, n int) []Message {
@@ -93,14 +94,14 @@ func TestRefusalsThatLastEndTheSession(t *testing.T) {
 	p, st := startPublisher(t, Config{URLs: []string{b.url}})
 	st.await(t, StateConnected)
 
-	eventually(t, "another session", func() bool {
+	testwait.Until(t, func() bool {
 		_ = p.Publish(t.Context(), messages("", q, 1))
 		return slices.Contains(st.all(), StateLost)
-	})
+	}, "another session")
 	b.take(q)
-	eventually(t, "the emptied queue takes a message", func() bool {
+	testwait.Until(t, func() bool {
 		return p.Publish(t.Context(), messages("", q, 1))[0] == nil
-	})
+	}, "the emptied queue takes a message")
 }
 
 // A nack is told from a lost confirm, and a header that cannot be encoded
@@ -133,7 +134,7 @@ func TestCutLinkLeavesPublishesUnknownNotRefused(t *testing.T) {
 	const n = 500
 	result := make(chan []error)
 	go func() { result <- p.Publish(t.Context(), messages("", q, n)) }()
-	eventually(t, "the broker has stored them", func() bool { return b.ready(q) == n+1 })
+	testwait.Until(t, func() bool { return b.ready(q) == n+1 }, "the broker has stored them")
 	px.Reset()
 	px.StallAnswers(false)
 
@@ -156,7 +157,7 @@ func TestPublishGoesOnOverTheNextSession(t *testing.T) {
 	const n = 3 * window // two thirds cannot be written before a confirm comes
 	result := make(chan []error)
 	go func() { result <- p.Publish(t.Context(), messages("", q, n)) }()
-	eventually(t, "the window is full", func() bool { return b.ready(q) == window })
+	testwait.Until(t, func() bool { return b.ready(q) == window }, "the window is full")
 	px.Reset()
 	px.StallAnswers(false)
 
@@ -201,12 +202,12 @@ func requireConfirmedSoonerOrLater(t *testing.T, p *Publisher, q string) {
 
 func awaitEmptyWindow(t *testing.T, p *Publisher) {
 	t.Helper()
-	eventually(t, "the window is empty", func() bool {
+	testwait.Until(t, func() bool {
 		s, err := p.session(t.Context())
 		require.NoError(t, err)
 		s.reap()
 		return len(s.slots) == 0
-	})
+	}, "the window is empty")
 }
 
 // A quorum queue that waits for a lost message confirms no later one of the channel. At low
@@ -231,7 +232,7 @@ func TestPublishContextEndsWhileUnconfirmed(t *testing.T) {
 	b, q, px, p, _ := publishBehindProxy(t, Config{ConfirmTimeout: time.Hour})
 	px.StallAnswers(true)
 	giveUp := beginPublish(t, p, q)
-	eventually(t, "the broker has the message", func() bool { return b.ready(q) == 1 })
+	testwait.Until(t, func() bool { return b.ready(q) == 1 }, "the broker has the message")
 	err := giveUp()
 	require.ErrorIs(t, err, ErrUnconfirmed)
 	require.ErrorIs(t, err, context.Canceled)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testwait"
 )
 
 func (b *broker) consumers(q string) int {
@@ -36,16 +38,16 @@ func TestResizeAddsConsumersAndRemovesThemWithoutLosingAnAck(t *testing.T) {
 		},
 	}, patience)
 	started.next(t)
-	eventually(t, "one consumer holds 10", func() bool { return b.ready(q) == n-10 })
+	testwait.Until(t, func() bool { return b.ready(q) == n-10 }, "one consumer holds 10")
 
 	r.Resize(100)
 	for range 3 {
 		started.next(t)
 	}
-	eventually(t, "three more hold 2 each", func() bool { return b.ready(q) == n-16 })
+	testwait.Until(t, func() bool { return b.ready(q) == n-16 }, "three more hold 2 each")
 
 	r.Resize(0)
-	eventually(t, "they requeue what no handler has seen", func() bool { return b.ready(q) == n-13 })
+	testwait.Until(t, func() bool { return b.ready(q) == n-13 }, "they requeue what no handler has seen")
 	require.Empty(t, started.c)
 	require.True(t, r.Connected())
 	close(release)
@@ -54,10 +56,10 @@ func TestResizeAddsConsumersAndRemovesThemWithoutLosingAnAck(t *testing.T) {
 		seen[done.next(t).MessageID] = true
 	}
 	require.Len(t, seen, n)
-	eventually(t, "one consumer is left", func() bool { return b.consumers(q) == 1 })
+	testwait.Until(t, func() bool { return b.consumers(q) == 1 }, "one consumer is left")
 
 	r.Resize(3)
-	eventually(t, "they can be added again", func() bool { return b.consumers(q) == 3 })
+	testwait.Until(t, func() bool { return b.consumers(q) == 3 }, "they can be added again")
 	r.stop()
 	require.NoError(t, <-r.done)
 	require.Empty(t, done.c)

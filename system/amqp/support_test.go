@@ -19,11 +19,6 @@ import (
 const patience = 20 * time.Second // for events on a loaded machine; never slept through
 
 // eventually polls a condition that has no event of its own: the broker's view.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	require.Eventually(t, cond, patience, 20*time.Millisecond, what)
-}
-
 // newProxy stands between a client and the broker; url leads through it.
 func newProxy(t *testing.T, target string) (px *proxy.Proxy, through string) {
 	t.Helper()

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/infra"
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 )
 
@@ -103,9 +104,9 @@ func TestExpiredMessageReturnsToItsLane(t *testing.T) {
 			return all[contract.RetryQueue(lanes[0], delay)].Messages == want && all[contract.RetryQueue(lanes[1], delay)].Messages == want
 		}
 	}
-	eventually(t, "the tool counts them", inRetryQueues(time.Hour, n))
+	testwait.Until(t, inRetryQueues(time.Hour, n), "the tool counts them")
 	for _, mt := range lanes {
-		eventually(t, "all are back", func() bool { return b.ready(mt.Queue()) == n })
+		testwait.Until(t, func() bool { return b.ready(mt.Queue()) == n }, "all are back")
 		require.GreaterOrEqual(t, time.Since(began), delay)
 		for i, d := range b.take(mt.Queue()) {
 			require.Equal(t, fmt.Sprint(i), d.MessageId, "in order")
@@ -113,7 +114,7 @@ func TestExpiredMessageReturnsToItsLane(t *testing.T) {
 			require.EqualValues(t, 1, d.Headers[contract.HeaderAttempt])
 		}
 	}
-	eventually(t, "nothing is stuck in the retry queues", inRetryQueues(delay, 0))
+	testwait.Until(t, inRetryQueues(delay, 0), "nothing is stuck in the retry queues")
 	require.Zero(t, b.ready(contract.QueueDLQ))
 }
 
@@ -128,7 +129,7 @@ func TestMessageGoesThroughItsRetryQueueManyTimes(t *testing.T) {
 	for range 6 {
 		require.NoError(t, p.Publish(t.Context(), []Message{msg})[0])
 		var got []amqp091.Delivery
-		eventually(t, "it is back", func() bool { got = b.take(mt.Queue()); return len(got) == 1 })
+		testwait.Until(t, func() bool { got = b.take(mt.Queue()); return len(got) == 1 }, "it is back")
 		msg.Exchange, msg.Headers = contract.RetryExchange(mt, delay), got[0].Headers
 	}
 	require.Zero(t, b.ready(contract.QueueDLQ))
@@ -152,7 +153,7 @@ func TestDeliveryLimitLeadsToTheDLQ(t *testing.T) {
 	for count := range int64(limit + 1) {
 		require.Equal(t, count, <-seen)
 	}
-	eventually(t, "it is in the DLQ", func() bool { return b.ready(contract.QueueDLQ) == 1 })
+	testwait.Until(t, func() bool { return b.ready(contract.QueueDLQ) == 1 }, "it is in the DLQ")
 	r.stop()
 	require.NoError(t, <-r.done)
 	dead := b.take(contract.QueueDLQ)
@@ -170,15 +171,15 @@ func TestListingTheDLQDoesNotEmptyIt(t *testing.T) {
 	ch := b.channel()
 	for range 40 { // RabbitMQ 4 would drop it after 20
 		var d amqp091.Delivery
-		eventually(t, "still there", func() (ok bool) {
+		testwait.Until(t, func() (ok bool) {
 			var err error
 			d, ok, err = ch.Get(contract.QueueDLQ, false)
 			require.NoError(t, err)
 			return ok
-		})
+		}, "still there")
 		require.NoError(t, d.Nack(false, true))
 	}
-	eventually(t, "back again", func() bool { return b.ready(contract.QueueDLQ) == 1 })
+	testwait.Until(t, func() bool { return b.ready(contract.QueueDLQ) == 1 }, "back again")
 }
 
 func TestFullRetryQueueRefuses(t *testing.T) {
@@ -186,13 +187,13 @@ func TestFullRetryQueueRefuses(t *testing.T) {
 	const delay = time.Minute
 	_, _, p := declared(t, Topology{TicketDelays: []time.Duration{delay}, RetryMaxLength: 1})
 	mt := contract.TicketConfirmation
-	eventually(t, "refused", func() bool {
+	testwait.Until(t, func() bool {
 		err := p.Publish(t.Context(), mailTo(contract.RetryExchange(mt, delay), mt, "m"))[0]
 		if err != nil {
 			require.ErrorIs(t, err, ErrRefused)
 		}
 		return err != nil
-	})
+	}, "refused")
 }
 
 // Somebody deletes the queue, and later only its binding, while both sides are connected.
@@ -212,9 +213,9 @@ func TestTopologyIsDeclaredAgain(t *testing.T) {
 	r.states.await(t, StateConnected)
 	arrives := func(id string) {
 		t.Helper()
-		eventually(t, id+" is routed", func() bool {
+		testwait.Until(t, func() bool {
 			return p.Publish(t.Context(), mailTo(contract.Exchange, contract.TicketConfirmation, id))[0] == nil
-		})
+		}, "%s is routed", id)
 		require.Equal(t, id, col.next(t).MessageID)
 	}
 	arrives("after the queue was deleted")

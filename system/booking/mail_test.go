@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"pgregory.net/rapid"
 
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/parked"
 )
@@ -154,20 +155,20 @@ CREATE TRIGGER reject BEFORE INSERT ON booking_mails FOR EACH ROW WHEN (NEW.book
 	}
 	m := NewMailEvents(MailEventsConfig{
 		Brokers: kafka.ListenAddrs(), Topic: "mail.events", Group: "booking", Instance: "t",
-		Mails: Mails{Pool: f.pool}, Log: slog.New(slog.DiscardHandler), Timeout: time.Second,
+		Mails: Mails{Pool: f.pool}, Log: slog.New(slog.DiscardHandler), Timeout: time.Hour,
 	}, prometheus.NewRegistry())
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- m.Run(ctx) }()
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		mail, err := f.service.Mail(t.Context(), Booking{ID: "b1", Generation: 1, Status: Confirmed})
 		return err == nil && mail.Status == MailSent
-	}, 30*time.Second, 20*time.Millisecond)
+	}, "the good event is stored")
 	var aside int
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		err := f.pool.QueryRow(t.Context(), `SELECT count(*) FROM parked_events`).Scan(&aside)
 		return err == nil && aside == len(values)-1
-	}, 30*time.Second, 20*time.Millisecond)
+	}, "the other events are parked")
 	stop()
 	require.NoError(t, <-done)
 

@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
+
+	"mailproof/internal/testwait"
 )
 
 // Many workers on few rows, on a real Postgres, with crashes, leases that are
@@ -292,7 +294,7 @@ func (w *turmoil) settleAll(rng *rand.Rand) {
 			w.leaseRunsOut(id)
 		}
 	}
-	require.Eventually(w.t, func() bool {
+	testwait.Until(w.t, func() bool {
 		open := 0
 		for _, id := range w.ids {
 			status := w.get(id).Status
@@ -305,7 +307,7 @@ func (w *turmoil) settleAll(rng *rand.Rand) {
 		require.NoError(w.t, w.sweep(ctx, rng))
 		require.NoError(w.t, w.reconcile(ctx, rng))
 		return open == 0
-	}, 20*time.Second, 5*time.Millisecond, "some rows do not come to rest")
+	}, "every row is settled")
 }
 
 func (w *turmoil) checkRows() {

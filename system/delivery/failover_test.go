@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 )
 
 // After a failover, and after the crash of a session, a worker that holds a 250 gets the
@@ -36,7 +37,7 @@ func TestTakeoverWaitsAfterFailover(t *testing.T) {
 
 	standby := startStandby(t, primary.Stack(t).Postgres(), pool.Config().ConnConfig.Database)
 	s := bench{t, standby, New(standby, cfg)}
-	s.eventually(`SELECT pg_postmaster_start_time() + $1::interval < now()`, lease)
+	s.awaitTrue(`SELECT pg_postmaster_start_time() + $1::interval < now()`, lease)
 	require.NoError(t, standby.QueryRow(t.Context(), `SELECT pg_promote()`).Scan(new(bool)))
 	c := s.refusedClaim(id)
 	require.Equal(t, Sending, c.Status)
@@ -50,19 +51,19 @@ func TestTakeoverWaitsAfterFailover(t *testing.T) {
 	var pid int
 	require.NoError(t, standby.QueryRow(t.Context(), `SELECT pg_backend_pid()`).Scan(&pid))
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
-	s.eventually(`SELECT pg_stat_get_bgwriter_stat_reset_time() > $1`, second.ChangedAt)
-	s.eventually(`SELECT pg_postmaster_start_time() < $1`, second.ChangedAt)
+	s.awaitTrue(`SELECT pg_stat_get_bgwriter_stat_reset_time() > $1`, second.ChangedAt)
+	s.awaitTrue(`SELECT pg_postmaster_start_time() < $1`, second.ChangedAt)
 	require.Positive(t, s.refusedClaim(id).Wait)
 	require.Equal(t, Sent, must(s.Accepted(t.Context(), id, second.Token, "p"))(t).Row.Status)
 }
 
-// eventually waits until a query returns true. A server that starts answers nothing.
-func (b bench) eventually(sql string, args ...any) {
+// awaitTrue waits until a query returns true. A server that starts answers nothing.
+func (b bench) awaitTrue(sql string, args ...any) {
 	b.t.Helper()
-	require.Eventually(b.t, func() bool {
+	testwait.Until(b.t, func() bool {
 		var ok bool
 		return b.pool.QueryRow(b.t.Context(), sql, args...).Scan(&ok) == nil && ok
-	}, time.Minute, 20*time.Millisecond, sql)
+	}, "%s", sql)
 }
 
 // startStandby copies the primary and follows it. It returns a pool of one of the copied

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 )
 
@@ -129,12 +130,12 @@ func (b bench) begin() pgx.Tx {
 // waitsForLock returns when n sessions of the database wait for a lock.
 func (b bench) waitsForLock(n int) {
 	b.t.Helper()
-	require.Eventually(b.t, func() bool {
+	testwait.Until(b.t, func() bool {
 		var waiting int
 		err := b.pool.QueryRow(b.t.Context(), `SELECT count(*) FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock'`).Scan(&waiting)
 		return err == nil && waiting == n
-	}, 10*time.Second, 5*time.Millisecond, "no session waits for a lock")
+	}, "%d sessions wait for a lock", n)
 }
 
 func must[T any](v T, err error) func(t *testing.T) T {

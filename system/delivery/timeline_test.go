@@ -30,7 +30,7 @@ func TestLeaseIsTakenOverWithoutTheLogPosition(t *testing.T) {
 	id := b.ticket("42")
 	token := b.claim(id).Token
 	b.leaseRunsOut(id)
-	b.eventually(`SELECT accepts_writes_since() + $1::interval < now()`, cfg.Lease)
+	b.awaitTrue(`SELECT accepts_writes_since() + $1::interval < now()`, cfg.Lease)
 	require.Equal(t, token+1, must(b.Claim(t.Context(), id, uuid.New()))(t).Row.Token)
 }
 

@@ -21,6 +21,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 )
 
@@ -105,7 +106,7 @@ func startShop(t *testing.T, vars map[string]string, rules ...smtp.Builder) *sho
 
 func (s *shop) eventually(what string, is func() bool) {
 	s.t.Helper()
-	require.Eventually(s.t, is, 30*time.Second, 10*time.Millisecond, "%s\n%s", what, s.log)
+	testwait.Until(s.t, is, "%s\n%s", what, s.log)
 }
 
 func (s *shop) call(method, path, body string) (status int, answer map[string]any) {

@@ -32,6 +32,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/ports"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 )
 
 const topic = "events"
@@ -208,9 +209,9 @@ FROM outbox WHERE event_id = $1`, id).Scan(&s.Published, &s.Attempts, &s.Rejecti
 	return s
 }
 
-func (e *env) eventually(t *testing.T, id uuid.UUID, what string, ok func(state) bool) {
+func (e *env) awaitEvent(t *testing.T, id uuid.UUID, what string, ok func(state) bool) {
 	t.Helper()
-	require.Eventually(t, func() bool { return ok(e.state(t, id)) }, 20*time.Second, 10*time.Millisecond, what)
+	testwait.Until(t, func() bool { return ok(e.state(t, id)) }, "event %s: %s", id, what)
 }
 
 func published(s state) bool { return s.Published }
@@ -251,7 +252,7 @@ func TestRollbackLeavesNothing(t *testing.T) {
 	id := e.write(t, event(topic, "a", "kept"))
 	recs := e.consume(t, topic, 1)
 	require.Equal(t, id.String(), header(recs[0], "event_id"))
-	e.eventually(t, id, "marked", published)
+	e.awaitEvent(t, id, "marked", published)
 	require.Equal(t, 1, e.stored(t, topic))
 }
 
@@ -313,12 +314,12 @@ func TestPrefixIsMarkedWhenTheThirdTimesOut(t *testing.T) {
 	cfg.BackoffUnit = 50 * time.Millisecond
 	cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.WithHooks(timeOutMissingTopics{t}))
 	_, _ = start(t, cfg)
-	e.eventually(t, ids[2], "the third failed", func(s state) bool { return s.Attempts >= 1 })
+	e.awaitEvent(t, ids[2], "the third failed", func(s state) bool { return s.Attempts >= 1 })
 	for _, i := range []int{0, 1} {
 		require.True(t, e.state(t, ids[i]).Published, "row %d", i+1)
 	}
 	for _, i := range []int{3, 4} {
-		e.eventually(t, ids[i], "the others go on", published)
+		e.awaitEvent(t, ids[i], "the others go on", published)
 		require.Zero(t, e.state(t, ids[i]).Attempts)
 	}
 	third := e.state(t, ids[2])
@@ -327,7 +328,7 @@ func TestPrefixIsMarkedWhenTheThirdTimesOut(t *testing.T) {
 	require.Zero(t, third.Rejections, "a time-out is not the record's own fault")
 
 	createTopic(t, e, "not-there-yet")
-	e.eventually(t, ids[2], "published after all", published)
+	e.awaitEvent(t, ids[2], "published after all", published)
 }
 
 func createTopic(t *testing.T, e *env, name string) {
@@ -344,11 +345,11 @@ func TestRecreatedTopicGetsTheNextEvents(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	_, _ = start(t, fast(e.url, e.broker, "r"))
-	e.eventually(t, e.write(t, event(topic, "a", "1")), "published", published)
+	e.awaitEvent(t, e.write(t, event(topic, "a", "1")), "published", published)
 	require.NoError(t, e.kafka.DeleteTopic(topic))
 	require.NoError(t, e.kafka.CreateTopic(topic, 3, nil))
 	for _, key := range []string{"a", "b"} {
-		e.eventually(t, e.write(t, event(topic, key, "2")), "published to the new topic", published)
+		e.awaitEvent(t, e.write(t, event(topic, key, "2")), "published to the new topic", published)
 	}
 	require.Equal(t, 2, e.stored(t, topic))
 }
@@ -374,7 +375,7 @@ func TestOwnFaultEndsDeadAndAlerted(t *testing.T) {
 		return nil
 	}
 	_, stop := start(t, cfg)
-	e.eventually(t, last, "the one behind it goes on", published)
+	e.awaitEvent(t, last, "the one behind it goes on", published)
 	require.True(t, e.state(t, first).Published)
 	s := e.state(t, big)
 	require.True(t, s.Dead)
@@ -389,7 +390,7 @@ func TestOwnFaultEndsDeadAndAlerted(t *testing.T) {
 
 	_, _ = start(t, cfg) // whoever leads next repeats the alert
 	require.Equal(t, big, (<-alerts).EventID)
-	e.eventually(t, big, "the alert is marked", func(s state) bool { return s.Alerted })
+	e.awaitEvent(t, big, "the alert is marked", func(s state) bool { return s.Alerted })
 }
 
 // An event that fails while others succeed, for whatever cause, delays only the events of
@@ -411,10 +412,10 @@ func TestFailingEventDelaysOnlyItsKey(t *testing.T) {
 			cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.WithHooks(timeOutMissingTopics{t}))
 			cfg.KafkaOpts = append(cfg.KafkaOpts, kgo.ProducerBatchMaxBytes(1024), kgo.ProducerBatchCompression(kgo.NoCompression()))
 			_, _ = start(t, cfg)
-			e.eventually(t, other, "an event of another key is published", published)
+			e.awaitEvent(t, other, "an event of another key is published", published)
 			later := e.write(t, event(topic, "c", "4"))
-			e.eventually(t, later, "a later event is published", published)
-			e.eventually(t, first, "its failure is noted", func(s state) bool { return s.Attempts == 1 })
+			e.awaitEvent(t, later, "a later event is published", published)
+			e.awaitEvent(t, first, "its failure is noted", func(s state) bool { return s.Attempts == 1 })
 			require.False(t, e.state(t, second).Published, "order per key")
 		})
 	}
@@ -426,18 +427,18 @@ func TestStuckEventDelaysOnlyItsKey(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	cfg := fast(e.url, e.broker, "r")
-	cfg.DeliveryTimeout = 10 * time.Minute
+	cfg.DeliveryTimeout = time.Hour
 	_, _ = start(t, cfg)
 	stuck := e.write(t, event("not-there-yet", "a", "1"))
 	second := e.write(t, event(topic, "a", "2"))
 	for i := range 3 {
-		e.eventually(t, e.write(t, event(topic, "b", fmt.Sprint(i))), "an event of another key is published", published)
+		e.awaitEvent(t, e.write(t, event(topic, "b", fmt.Sprint(i))), "an event of another key is published", published)
 		e.write(t, event("not-there-yet", fmt.Sprint("c", i), "stuck too"))
 	}
 	require.False(t, e.state(t, second).Published, "order per key")
 	createTopic(t, e, "not-there-yet")
-	e.eventually(t, stuck, "published after all", published)
-	e.eventually(t, second, "published behind it", published)
+	e.awaitEvent(t, stuck, "published after all", published)
+	e.awaitEvent(t, second, "published behind it", published)
 	e.consume(t, "not-there-yet", 4)
 	require.Equal(t, 4, e.stored(t, "not-there-yet"), "no event is published twice")
 }
@@ -453,9 +454,9 @@ SELECT gen_random_uuid(), 'not-there-yet', 'a' || i, 'Happened', '{}', 1, now() 
 	second := e.write(t, event(topic, "a1", "2"))
 	other := e.write(t, event(topic, "b", "1"))
 	cfg := fast(e.url, e.broker, "r")
-	cfg.DeliveryTimeout, cfg.Drain = 10*time.Minute, 100*time.Millisecond
+	cfg.DeliveryTimeout, cfg.Drain = time.Hour, 100*time.Millisecond
 	_, _ = start(t, cfg)
-	e.eventually(t, other, "an event of another key is published", published)
+	e.awaitEvent(t, other, "an event of another key is published", published)
 	require.False(t, e.state(t, second).Published, "order per key")
 }
 
@@ -498,10 +499,10 @@ func TestRefusedBatchIsSplit(t *testing.T) {
 	_, _ = start(t, cfg)
 	for i, id := range ids {
 		if i == 4 {
-			e.eventually(t, id, "the guilty one is dead", func(s state) bool { return s.Dead && s.Rejections == 2 })
+			e.awaitEvent(t, id, "the guilty one is dead", func(s state) bool { return s.Dead && s.Rejections == 2 })
 			continue
 		}
-		e.eventually(t, id, "published", published)
+		e.awaitEvent(t, id, "published", published)
 		require.Zero(t, e.state(t, id).Rejections)
 		require.Zero(t, e.state(t, id).Attempts)
 	}
@@ -535,7 +536,7 @@ func TestDeadBrokerNeverKillsAnEvent(t *testing.T) {
 	cfg.ProduceTimeout, cfg.DeliveryTimeout = 500*time.Millisecond, time.Second
 	_, _ = start(t, cfg)
 	id := e.write(t, event(topic, "a", "1"))
-	e.eventually(t, id, "given up twice", func(s state) bool { return s.Attempts >= 2 })
+	e.awaitEvent(t, id, "given up twice", func(s state) bool { return s.Attempts >= 2 })
 	s := e.state(t, id)
 	require.Zero(t, s.Rejections)
 	require.False(t, s.Dead)
@@ -543,7 +544,7 @@ func TestDeadBrokerNeverKillsAnEvent(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.SeedTopics(1, topic))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	e.eventually(t, id, "published when the broker is back", published)
+	e.awaitEvent(t, id, "published when the broker is back", published)
 }
 
 // The relay's user lacks a right at first. The Kafka client keeps this answer.
@@ -557,7 +558,7 @@ func TestRightThatIsGrantedLaterIsUsed(t *testing.T) {
 	})
 	id := e.write(t, event(topic, "a", "1"))
 	_, _ = start(t, fast(e.url, e.broker, "r"))
-	e.eventually(t, id, "published", published)
+	e.awaitEvent(t, id, "published", published)
 	require.Equal(t, 1, e.state(t, id).Attempts)
 }
 
@@ -579,8 +580,8 @@ func TestMarkTouchesOnlyWhatWasPublished(t *testing.T) {
 		return err
 	}
 	run(t, r)
-	e.eventually(t, high, "the higher id is published", published)
-	e.eventually(t, low, "the lower id is published", published)
+	e.awaitEvent(t, high, "the higher id is published", published)
+	e.awaitEvent(t, low, "the lower id is published", published)
 	require.Len(t, e.consume(t, topic, 2), 2)
 }
 
@@ -600,7 +601,7 @@ func TestKilledBetweenPublishAndMark(t *testing.T) {
 
 	_, _ = start(t, fast(e.url, e.broker, "next"))
 	recs := e.consume(t, topic, 2)
-	e.eventually(t, id, "marked", published)
+	e.awaitEvent(t, id, "marked", published)
 	require.Equal(t, id.String(), header(recs[0], "event_id"))
 	require.Equal(t, id.String(), header(recs[1], "event_id"))
 	require.Equal(t, recs[0].Value, recs[1].Value)
@@ -635,10 +636,10 @@ func TestOneRelayAtATime(t *testing.T) {
 	try(a)
 	try(b)
 	a.close()
-	require.Eventually(t, func() bool { // the server frees it a moment after the close
+	testwait.Until(t, func() bool { // the server frees it a moment after the close
 		ok, err := b.tryLock(t.Context())
 		return err == nil && ok
-	}, 5*time.Second, 5*time.Millisecond)
+	}, "the lock is free")
 	require.Equal(t, []bool{true, false}, got)
 }
 
@@ -663,15 +664,15 @@ WHERE l.locktype = 'advisory' AND l.granted AND a.datname = current_database()`)
 		require.NoError(t, err)
 		return name
 	}
-	require.Eventually(t, func() bool { return holder() == "outbox-relay child" }, 20*time.Second, 10*time.Millisecond)
+	testwait.Until(t, func() bool { return holder() == "outbox-relay child" }, "the child holds the lock")
 	require.NoError(t, child.Process.Signal(syscall.SIGSTOP))
 	stopped := time.Now()
 
 	second, _ := start(t, fast(e.url, e.broker, "second"))
 	// A query of the child may still run. It would read an earlier event, which the child then publishes again.
-	require.Eventually(t, func() bool { return holder() == "outbox-relay second" }, 20*time.Second, 10*time.Millisecond)
+	testwait.Until(t, func() bool { return holder() == "outbox-relay second" }, "the second relay holds the lock")
 	id := e.write(t, event(topic, "a", "1"))
-	e.eventually(t, id, "the second relay publishes", published)
+	e.awaitEvent(t, id, "the second relay publishes", published)
 	require.True(t, second.Leading())
 	require.Equal(t, "outbox-relay second", holder())
 
@@ -682,9 +683,9 @@ WHERE l.locktype = 'advisory' AND l.granted AND a.datname = current_database()`)
 WHERE application_name = 'outbox-relay child' AND datname = current_database() AND backend_start > $1`, stopped).Scan(&n)
 		return err == nil && n == 1
 	}
-	require.Eventually(t, standsBy, 20*time.Second, 10*time.Millisecond, "the woken relay connects anew and stands by")
+	testwait.Until(t, standsBy, "the woken relay connects anew and stands by")
 	again := e.write(t, event(topic, "a", "2"))
-	e.eventually(t, again, "published", published)
+	e.awaitEvent(t, again, "published", published)
 	require.Equal(t, "outbox-relay second", holder())
 	require.Equal(t, 2, e.stored(t, topic), "the woken relay published nothing")
 }
@@ -693,12 +694,12 @@ func TestLostSession(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	r, _ := start(t, fast(e.url, e.broker, "r"))
-	require.Eventually(t, r.Leading, 20*time.Second, 5*time.Millisecond)
+	testwait.Until(t, r.Leading, "the relay leads")
 	_, err := e.db(t).Exec(t.Context(), `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
 WHERE application_name = 'outbox-relay r' AND datname = current_database()`)
 	require.NoError(t, err)
 	id := e.write(t, event(topic, "a", "1"))
-	e.eventually(t, id, "published in a new session", published)
+	e.awaitEvent(t, id, "published in a new session", published)
 }
 
 func TestUnavailableDatabaseIsLoggedSeldom(t *testing.T) {
@@ -722,7 +723,7 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	cfg := fast(e.url, e.broker, "r")
 	cfg.PollInterval, cfg.SessionTimeout = time.Hour, 2*time.Hour
 	r, _ := start(t, cfg)
-	require.Eventually(t, r.Leading, 20*time.Second, 5*time.Millisecond)
+	testwait.Until(t, r.Leading, "the relay leads")
 	first := e.write(t, event(topic, "a", "0")) // seen by the first scan, or after the notification
 	notifyCalls := &countingExecer{Execer: e.db(t)}
 	notifier := NewNotifier(notifyCalls, 20*time.Millisecond, slog.New(slog.DiscardHandler))
@@ -731,12 +732,12 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	begin := time.Now()
 	go func() { defer close(done); notifier.Run(ctx) }()
 	notifier.Notify()
-	e.eventually(t, first, "published", published)
+	e.awaitEvent(t, first, "published", published)
 	for i := range 100 {
 		id := e.write(t, event(topic, "a", fmt.Sprint(i)))
 		notifier.Notify()
 		if i == 99 {
-			e.eventually(t, id, "published", published)
+			e.awaitEvent(t, id, "published", published)
 		}
 	}
 	cancel()
@@ -941,11 +942,11 @@ FROM generate_series(1, $1::int), LATERAL (SELECT now() - interval '8 days' AS a
 	_, err := e.db(t).Exec(t.Context(), `UPDATE outbox SET published_at = now() - interval '6 days' WHERE event_id = $1`, young)
 	require.NoError(t, err)
 	_, _ = start(t, fast(e.url, e.broker, "r"))
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		var published, dead int
 		err := e.db(t).QueryRow(t.Context(), `SELECT count(published_at), count(dead_at) FROM outbox`).Scan(&published, &dead)
 		return err == nil && published == 1 && dead == purgeBatch+100
-	}, 20*time.Second, 10*time.Millisecond)
+	}, "one event is published and the others are dead")
 	require.True(t, e.state(t, young).Published)
 }
 
@@ -959,7 +960,7 @@ func TestReviveIsPublished(t *testing.T) {
 	small.MaxRejections = 1
 	small.KafkaOpts = append(small.KafkaOpts, kgo.ProducerBatchMaxBytes(1024), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	_, stop := start(t, small)
-	e.eventually(t, big, "dead", func(s state) bool { return s.Dead })
+	e.awaitEvent(t, big, "dead", func(s state) bool { return s.Dead })
 	stop()
 	dead, err := ListDead(t.Context(), e.db(t), 10)
 	require.NoError(t, err)
@@ -971,7 +972,7 @@ func TestReviveIsPublished(t *testing.T) {
 	require.ErrorIs(t, Revive(t.Context(), e.db(t), big), ErrNotDead)
 	_, _ = start(t, fast(e.url, e.broker, "r2")) // the bound was raised
 	require.Equal(t, big.String(), header(e.consume(t, topic, 1)[0], "event_id"))
-	e.eventually(t, big, "published", published)
+	e.awaitEvent(t, big, "published", published)
 	found, err := Find(t.Context(), e.db(t), "a", 10)
 	require.NoError(t, err)
 	require.Len(t, found, 1)

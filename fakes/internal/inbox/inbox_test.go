@@ -29,6 +29,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -401,10 +402,10 @@ func TestBounceRuleAlsoAppliesToSMTP(t *testing.T) {
 	in := start(t, Options{SMTP: smtp.Options{BounceURL: receiver.URL}, Rules: rules})
 	require.Empty(t, send(t, in, "smtp", "ann@shop.test", "s"))
 	request(t, "POST", in.URL+"/clock", `{"advance":"1h"}`)
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		_, list := request(t, "GET", in.URL+"/bounces", "")
 		return strings.Contains(list, `"recipient":"ann@shop.test","code":200`)
-	}, 30*time.Second, 5*time.Millisecond)
+	}, "the bounce is delivered")
 
 	in = start(t, Options{Rules: rules})
 	require.Empty(t, send(t, in, "smtp", "ann@shop.test", "s"))

@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/evidence/wal"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -193,11 +194,11 @@ func testSinkFails(t *testing.T, pg infra.Postgres) {
 func testSlotGone(t *testing.T, pg infra.Postgres) {
 	conn := connect(t, pg)
 	c, _ := start(t, pg, wal.Config{Tables: []string{"public.mails"}})
-	require.Eventually(t, func() bool { // it cannot be dropped while it is read
+	testwait.Until(t, func() bool { // it cannot be dropped while it is read
 		exec(t, conn, "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE active")
 		_, err := conn.Exec(t.Context(), "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
 		return err == nil
-	}, 10*time.Second, 10*time.Millisecond)
+	}, "the replication slot is dropped")
 	require.ErrorContains(t, c.Stop(t.Context()), "does not exist")
 }
 

@@ -17,6 +17,7 @@ import (
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -245,9 +246,9 @@ func TestCancelRequestGetsThrough(t *testing.T) {
 		_, err := conn.Exec(t.Context(), "SELECT pg_sleep(60)")
 		done <- err
 	}()
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		return conn.PgConn().CancelRequest(t.Context()) == nil && len(done) > 0
-	}, 10*time.Second, 20*time.Millisecond)
+	}, "the query has ended")
 	var pg *pgconn.PgError
 	require.ErrorAs(t, <-done, &pg)
 	require.Equal(t, "57014", pg.Code)

@@ -23,7 +23,6 @@ const (
 	startBound = 4 * time.Minute
 	actBound   = 2 * time.Minute
 	askBound   = 30 * time.Second
-	tick       = 200 * time.Millisecond
 )
 
 // Run takes a stack of the provider through the suite. The steps of a server build on

@@ -62,7 +62,7 @@ func (s *suite) consumersCancelled(t *testing.T) {
 	}
 	require.NoError(t, ch.Close())
 	require.NoError(t, publish(t.Context(), s.otherURL(leader), "to a queue that is still there"))
-	eventually(t, "a message of a queue whose consumers were cancelled", func(context.Context) error {
+	awaitSuccess(t, "a message of a queue whose consumers were cancelled", func(context.Context) error {
 		bodies, err := take(s.otherURL(leader))
 		if err == nil && len(bodies) != 1 {
 			err = fmt.Errorf("took %q", bodies)
@@ -91,7 +91,7 @@ func (s *suite) consumersTimedOut(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	require.Equal(t, amqp.PreconditionFailed, (<-closed).Code)
-	eventually(t, "the message, for the next consumer", func(context.Context) error {
+	awaitSuccess(t, "the message, for the next consumer", func(context.Context) error {
 		bodies, err := take(s.otherURL(s.leader(t)))
 		if err == nil && len(bodies) != 1 {
 			err = fmt.Errorf("took %q", bodies)
@@ -151,7 +151,7 @@ func (s *suite) leaderCutOff(t *testing.T) {
 	require.NoError(t, s.stack.RabbitMQ().CutOff(ctx, leader))
 	require.True(t, leader.Running(), "its process goes on")
 	t.Logf("%s was out after %.1f s", leader.Name(), time.Since(began).Seconds())
-	eventually(t, "a publish to the majority", func(ctx context.Context) error {
+	awaitSuccess(t, "a publish to the majority", func(ctx context.Context) error {
 		return publish(ctx, other, "confirmed meanwhile")
 	})
 	next := s.nextLeader(t, leader)

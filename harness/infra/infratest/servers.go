@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/harness/infra"
+	"mailproof/internal/testwait"
 )
 
 // States of proc(5), as far as they matter.
@@ -57,24 +58,14 @@ func processState(pid int) (letter string, ok bool) {
 	return after[:min(1, len(after))], ok
 }
 
-// eventually repeats ask until it succeeds; the last error is the finding.
-func eventually(t *testing.T, what string, ask func(context.Context) error) {
+// awaitSuccess repeats a request until it succeeds. One that hangs is cancelled and repeated too.
+func awaitSuccess(t *testing.T, what string, request func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), actBound)
-	defer cancel()
-	for {
-		one, stop := context.WithTimeout(ctx, askBound)
-		err := ask(one)
-		stop()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			require.NoError(t, err, what)
-		case <-time.After(tick):
-		}
-	}
+	testwait.UntilNoError(t, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), askBound)
+		defer cancel()
+		return request(ctx)
+	}, "%s", what)
 }
 
 func (s *suite) query(ctx context.Context, database, sql string, args ...any) (text string, err error) {
@@ -168,7 +159,7 @@ func (s *suite) rabbitmq(t *testing.T) {
 		require.NoError(t, err, "the default virtual host")
 		require.NoError(t, conn.Close())
 	}
-	eventually(t, "the queue is listed", func(ctx context.Context) error {
+	awaitSuccess(t, "the queue is listed", func(ctx context.Context) error {
 		q, err := s.queue(ctx)
 		if err != nil {
 			return err
@@ -304,7 +295,7 @@ func (s *suite) vhosts(t *testing.T) {
 func (s *suite) leader(t *testing.T) infra.Node {
 	t.Helper()
 	var leader infra.Node
-	eventually(t, "the queue has a leader", func(ctx context.Context) (err error) {
+	awaitSuccess(t, "the queue has a leader", func(ctx context.Context) (err error) {
 		leader, err = s.stack.RabbitMQ().Leader(ctx, s.vhost, queueName)
 		return err
 	})
@@ -315,7 +306,7 @@ func (s *suite) leader(t *testing.T) infra.Node {
 func (s *suite) nextLeader(t *testing.T, former infra.Node) infra.Node {
 	t.Helper()
 	var next infra.Node
-	eventually(t, "another node leads", func(ctx context.Context) (err error) {
+	awaitSuccess(t, "another node leads", func(ctx context.Context) (err error) {
 		next, err = s.stack.RabbitMQ().Leader(ctx, s.vhost, queueName)
 		if err == nil && next.Name() == former.Name() {
 			err = fmt.Errorf("%s still leads", former.Name())
@@ -342,7 +333,7 @@ func (s *suite) leaderKilled(t *testing.T) {
 	require.NoError(t, publish(t.Context(), other, "confirmed before"))
 
 	s.kill(t, leader)
-	eventually(t, "a publish after the leader's end", func(ctx context.Context) error {
+	awaitSuccess(t, "a publish after the leader's end", func(ctx context.Context) error {
 		return publish(ctx, other, "confirmed after")
 	})
 	next := s.nextLeader(t, leader)
@@ -357,7 +348,7 @@ func (s *suite) leaderKilled(t *testing.T) {
 // awaitOnline waits until the queue has all its members again.
 func (s *suite) awaitOnline(t *testing.T) {
 	t.Helper()
-	eventually(t, "all members are online", func(ctx context.Context) error {
+	awaitSuccess(t, "all members are online", func(ctx context.Context) error {
 		q, err := s.queue(ctx)
 		if err == nil && len(q.Online) != 3 {
 			err = fmt.Errorf("online: %v", q.Online)
@@ -448,7 +439,7 @@ func (s *suite) kafkaKilled(t *testing.T) {
 	require.NoError(t, s.produce(t.Context(), topic, "before SIGKILL"))
 	s.kill(t, k)
 	s.restart(t, k)
-	eventually(t, "a record after the restart", func(ctx context.Context) error {
+	awaitSuccess(t, "a record after the restart", func(ctx context.Context) error {
 		return s.produce(ctx, topic, "after SIGKILL")
 	})
 	s.requireRecords(t, "first", "before SIGKILL", "after SIGKILL")
@@ -461,7 +452,7 @@ func (s *suite) kafkaPaused(t *testing.T) {
 	defer cancel()
 	require.Error(t, s.produce(short, topic, "never acknowledged"))
 	s.resume(t, k)
-	eventually(t, "a record after the pause", func(ctx context.Context) error {
+	awaitSuccess(t, "a record after the pause", func(ctx context.Context) error {
 		return s.produce(ctx, topic, "after the pause")
 	})
 	s.requireRecords(t, "after the pause")

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testwait"
 )
 
 func TestProcessThatRedirectsIsReady(t *testing.T) {
@@ -29,7 +31,7 @@ func TestProcessGetsSIGTERMItself(t *testing.T) {
 		require.NoError(t, err)
 		s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { _, err := os.Stat(inside("ready")); return err == nil }, 10*time.Second, poll, run)
+		testwait.Until(t, func() bool { _, err := os.Stat(inside("ready")); return err == nil }, "%s is ready", run)
 		require.NoError(t, s.Processes()[0].Terminate(t.Context()))
 		require.FileExists(t, inside("said"), run)
 		require.NoError(t, s.Close(t.Context()))

@@ -20,6 +20,7 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 	"mailproof/system/booking"
 	"mailproof/system/contract"
 	"mailproof/system/envconfig"
@@ -116,13 +117,13 @@ func TestServe(t *testing.T) {
 	require.Equal(t, contract.BookingConfirmed, e.EventType)
 	require.Equal(t, "ticket:b1", e.DedupeKey)
 
-	require.Eventually(t, func() bool {
+	testwait.Until(t, func() bool {
 		_, metrics := get(t, base+"/metrics")
 		return strings.Contains(metrics, "outbox_unpublished 0") &&
 			strings.Contains(metrics, "outbox_relay_leading 1") &&
 			strings.Contains(metrics, `outbox_relay_records_total{result="published"} 1`) &&
 			strings.Contains(metrics, `booking_requests_total{op="confirm",result="ok"} 1`)
-	}, 10*time.Second, 20*time.Millisecond)
+	}, "the metrics show the published event")
 
 	stop()
 	require.NoError(t, <-done)

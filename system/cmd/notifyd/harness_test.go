@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -28,6 +27,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
@@ -146,14 +146,6 @@ func newPlaceOn(t *testing.T, database string, opt smtp.Options) *place {
 	}
 }
 
-// shortLimits is for tests that wait for the end of a send or a lease. The others keep the
-// defaults, which a busy machine does not reach.
-func (p *place) shortLimits() {
-	maps.Copy(p.env, map[string]string{
-		"NOTIFYD_SEND_DEADLINE": "2s", "NOTIFYD_DOT_TIMEOUT": "2s", "NOTIFYD_LEASE": "4s", "NOTIFYD_LEASE_MARGIN": "1s",
-	})
-}
-
 // process is one running notifyd.
 type process struct {
 	t    *testing.T
@@ -163,7 +155,6 @@ type process struct {
 
 	mu    sync.Mutex
 	lines []map[string]any
-	fresh chan struct{} // closed and renewed with each line
 	done  bool
 }
 
@@ -194,7 +185,7 @@ func (p *place) launch(tag string, extra map[string]string) *process {
 	cmd.Stderr = &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(p.t, cmd.Start())
-	n := &process{t: p.t, cmd: cmd, exit: make(chan error, 1), fresh: make(chan struct{})}
+	n := &process{t: p.t, cmd: cmd, exit: make(chan error, 1)}
 	go n.read(stdout)
 	p.t.Cleanup(func() {
 		n.kill()
@@ -225,37 +216,30 @@ func (n *process) read(stdout io.Reader) {
 		}
 		n.mu.Lock()
 		n.lines = append(n.lines, line)
-		close(n.fresh)
-		n.fresh = make(chan struct{})
 		n.mu.Unlock()
 	}
 	err := n.cmd.Wait()
 	n.mu.Lock()
 	n.done = true
-	close(n.fresh)
 	n.mu.Unlock()
 	n.exit <- err
 }
 
-func (n *process) await(msg string) map[string]any {
+func (n *process) await(msg string) (line map[string]any) {
 	n.t.Helper()
-	deadline := time.After(60 * time.Second)
-	for seen := 0; ; {
+	testwait.Until(n.t, func() bool {
 		n.mu.Lock()
-		lines, fresh, done := n.lines, n.fresh, n.done
+		lines, done := n.lines, n.done
 		n.mu.Unlock()
-		for ; seen < len(lines); seen++ {
-			if lines[seen]["msg"] == msg {
-				return lines[seen]
+		for _, line = range lines {
+			if line["msg"] == msg {
+				return true
 			}
 		}
-		require.False(n.t, done, "notifyd ended without saying %q", msg)
-		select {
-		case <-fresh:
-		case <-deadline:
-			require.FailNow(n.t, "notifyd did not say "+msg)
-		}
-	}
+		require.False(n.t, done, "notifyd ended without logging %q", msg)
+		return false
+	}, "notifyd logs %q", msg)
+	return line
 }
 
 func (n *process) text() string {
@@ -286,14 +270,10 @@ func (n *process) kill() {
 
 func (n *process) awaitExit() error {
 	n.t.Helper()
-	select {
-	case err := <-n.exit:
-		n.exit <- err
-		return err
-	case <-time.After(60 * time.Second):
-		require.FailNow(n.t, "notifyd did not end")
-		return nil
-	}
+	testwait.Until(n.t, n.ended, "notifyd ends")
+	err := <-n.exit
+	n.exit <- err
+	return err
 }
 
 func (n *process) killedItself() bool {
@@ -367,25 +347,15 @@ func (p *place) count(sql string, args ...any) int {
 	return n
 }
 
-// eventually asks until it is told true; the database, the broker and Kafka
-// announce nothing that a test could wait for.
-func (p *place) eventually(what string, ask func() (bool, string)) {
+// eventually is [testwait.UntilNoError] for a check that also returns what it has seen.
+func (p *place) eventually(what string, check func() (ok bool, seen string)) {
 	p.t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
-	for {
-		ok, seen := ask()
-		if ok {
-			return
+	testwait.UntilNoError(p.t, func() error {
+		if ok, seen := check(); !ok {
+			return errors.New(seen)
 		}
-		if time.Now().After(deadline) {
-			require.FailNow(p.t, "did not come true: "+what, "last seen: "+seen)
-		}
-		select {
-		case <-p.t.Context().Done():
-			require.FailNow(p.t, "test ended: "+what)
-		case <-time.After(25 * time.Millisecond):
-		}
-	}
+		return nil
+	}, "%s", what)
 }
 
 // queues by their names, all from one moment.

@@ -126,7 +126,6 @@ func TestTransientFailureEndsInTheDLQ(t *testing.T) {
 // lost, nothing is sent without need, readiness says so meanwhile.
 func TestDependenciesBecomeUnavailable(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
-	p.shortLimits()
 	n := p.start(nil)
 	stack := servers.Stack(t)
 	const each = 40

@@ -7,6 +7,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,7 +18,6 @@ import (
 func placeWithTwilio(t *testing.T, rules ...providers.Builder) (*place, *providers.Server) {
 	p := newPlace(t, smtp.Options{})
 	p.withTemplate("code")
-	p.shortLimits()
 	return p, p.withTwilio(rules...)
 }
 
@@ -44,10 +44,19 @@ func TestEachSMSEndsWithTheRightNumberOfCopies(t *testing.T) {
 		providers.On(providers.StageStored, providers.Drop).To(phoneOf(1)),
 		providers.On(providers.StageRequest, providers.Drop).Header("X-Dedupe-Key", "request:twin").Times(1),
 		refuse.Error("21610").To(phoneOf(3)), refuse.Code(408).To(phoneOf(4)), refuse.Code(429).To(phoneOf(5)).Times(1))
-	p.start(map[string]string{"NOTIFYD_RECONCILER_INTERVAL": "300ms", "NOTIFYD_SERVER_SESSION": "1ms", "NOTIFYD_PROVIDER_PROCESSING": "1ms"})
+	p.start(map[string]string{
+		"NOTIFYD_LEASE": "45s", "NOTIFYD_RECONCILER_INTERVAL": "300ms", "NOTIFYD_SERVER_SESSION": "1ms", "NOTIFYD_PROVIDER_PROCESSING": "1ms",
+	})
 
 	first, twin, lost := p.askForSMS("first", 2), p.askForSMS("twin", 2), p.askForSMS("lost", 1)
 	optedOut, failing, throttled := p.askForSMS("opted-out", 3), p.askForSMS("failing", 4), p.askForSMS("throttled", 5)
+	p.eventually("each SMS has ended", func() (bool, string) {
+		// An absence is proven only after the lease, so the rows' time is set back by it.
+		p.exec(`UPDATE notifications SET changed_at = changed_at - interval '45 seconds'
+			WHERE status = 'UNKNOWN' AND changed_at > now() - interval '45 seconds'`)
+		ended := p.count(`SELECT count(*) FROM notifications WHERE status IN ('SENT', 'DEAD')`)
+		return ended == 6, fmt.Sprint(ended, " have ended")
+	})
 	for key, attempts := range map[string]int{first: 1, twin: 2, lost: 1, throttled: 1} {
 		require.Equal(t, attempts, p.awaitState(key, "SENT").Attempts, key)
 	}
@@ -59,7 +68,7 @@ func TestEachSMSEndsWithTheRightNumberOfCopies(t *testing.T) {
 func TestACallbackSavesTheSecondSMS(t *testing.T) {
 	t.Parallel()
 	p, twilio := placeWithTwilio(t,
-		providers.On(providers.StageStored, providers.Hang).To(phoneOf(1)),
+		providers.On(providers.StageStored, providers.Hang).For(2*time.Second).To(phoneOf(1)),
 		providers.On(providers.StageLifecycle, providers.Fail).To(phoneOf(2)))
 	proxy := httptest.NewUnstartedServer(nil)
 	defer proxy.Close()

@@ -2,11 +2,13 @@ package main
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 )
 
 // T6.7 under at-most-once, with the provider's log at hand: what was kept is found, what
@@ -18,11 +20,10 @@ func TestUnknownMailsAreReconciled(t *testing.T) {
 		smtp.On(smtp.StageDot, smtp.Drop).To("closed*@*").First(1).Rule(),
 		smtp.On(smtp.StageDot, smtp.HoldUntilReleased).To("held@*").First(1).Rule(),
 	}})
-	p.shortLimits()
 	p.env["NOTIFYD_TICKET_POLICY"] = "at-most-once"
 	p.env["NOTIFYD_PROVIDER_LOG_URL"] = p.mail.URL() + "/log"
 	p.env["NOTIFYD_RECONCILER"] = "off"
-	n := p.start(nil)
+	n := p.start(map[string]string{"NOTIFYD_DRAIN_TIMEOUT": "1s"})
 	bookings := []string{"held"}
 	for i := range 5 {
 		bookings = append(bookings, fmt.Sprint("kept", i), fmt.Sprint("closed", i))
@@ -30,9 +31,16 @@ func TestUnknownMailsAreReconciled(t *testing.T) {
 	for _, b := range bookings {
 		p.produce(p.confirmed(b))
 	}
-	for _, b := range bookings {
+	for _, b := range bookings[1:] {
 		p.awaitState("ticket:"+b, "UNKNOWN")
 	}
+	// A shutdown ends the wait for the held email's reply, while its session stays open.
+	testwait.Until(t, func() bool { return len(p.mail.Holds()) == 1 }, "the mail server holds one email")
+	require.NoError(t, n.cmd.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, n.awaitExit())
+	p.awaitState("ticket:held", "UNKNOWN")
+	n = p.start(nil)
+
 	out, err := p.command("", nil, "unknown", "list").CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Contains(t, string(out), "11 unknown emails")

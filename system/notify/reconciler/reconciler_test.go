@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	fake "mailproof/fakes/smtp"
+	"mailproof/internal/testwait"
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -375,12 +376,12 @@ func TestFakesLogProvesWhatHappened(t *testing.T) {
 			l, err := NewHTTPLog(srv.URL()+"/log", true)
 			require.NoError(t, err)
 			defer l.Close()
-			require.Eventually(t, func() bool {
+			testwait.Until(t, func() bool {
 				page, err := l.Lookup(t.Context(), delivery.Row{DedupeKey: "ticket:1"})
 				require.NoError(t, err)
 				v := evaluate(unknown(1), page, noon, bounds)
 				return len(page.Lines) > 0 && v.result == c.want
-			}, 10*time.Second, 10*time.Millisecond)
+			}, "the log proves the result %q", c.want)
 			srv.ReleaseAll()
 		})
 	}

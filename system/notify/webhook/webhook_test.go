@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/resendapi"
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/mail"
@@ -167,9 +168,18 @@ func (b *bench) send(key, to string) {
 		to, mail.ResendTagKey, mail.ResendTag(key)), "Idempotency-Key", key)
 }
 
-func (b *bench) eventually(what func() bool) {
+// await shows the handler's results and the provider's deliveries if it fails.
+func (b *bench) await(condition func() bool) {
 	b.t.Helper()
-	require.Eventually(b.t, what, 20*time.Second, 10*time.Millisecond, "%v, deliveries %+v", b.results, b.api.Deliveries())
+	testwait.UntilNoError(b.t, func() error {
+		if condition() {
+			return nil
+		}
+		deliveries := b.api.Deliveries()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return fmt.Errorf("results %v, deliveries %+v", b.results, deliveries)
+	}, "the webhooks are handled")
 }
 
 const key = "ticket:0198f2d7-7c6e-7d1a-9a2b-0123456789ab:v2"
@@ -179,7 +189,7 @@ func TestADeliveryMakesUnknownSent(t *testing.T) {
 	b := newBench(t)
 	b.set(key, delivery.Unknown)
 	b.send(key, "ann@x.test")
-	b.eventually(func() bool { return b.count(Found) == 1 && b.count(Known) == 1 })
+	b.await(func() bool { return b.count(Found) == 1 && b.count(Known) == 1 })
 	require.Equal(t, delivery.Sent, b.status(key))
 	require.NotEmpty(t, *b.all[key].ProviderMsgID)
 	require.Empty(t, b.bounced)
@@ -197,7 +207,7 @@ func TestDuplicatesAndAnyOrderAreHarmless(t *testing.T) {
 		b.send("ticket:"+who, who+"@x.test")
 	}
 	// gone: sent, bounced; angry: sent, delivered, complained; each twice.
-	b.eventually(func() bool { return b.count(Found)+b.count(Known)+b.count(Bounced) == 10 })
+	b.await(func() bool { return b.count(Found)+b.count(Known)+b.count(Bounced) == 10 })
 	require.Equal(t, delivery.Sent, b.status("ticket:gone"))
 	require.Equal(t, delivery.Sent, b.status("ticket:angry"))
 	require.Equal(t, map[string]int{"ticket:gone": 2}, b.bounced, "the statement makes one event of both")
@@ -232,7 +242,7 @@ func TestWhatBecameOfATakenMailIsReported(t *testing.T) {
 				b.set(key, delivery.Sent)
 				b.all[key].Type = mailType
 				b.send(key, "ann@x.test")
-				b.eventually(func() bool {
+				b.await(func() bool {
 					b.mu.Lock()
 					defer b.mu.Unlock()
 					return len(b.counted) == 1
@@ -259,10 +269,10 @@ func TestForgedAndStaleRequestsAreRefused(t *testing.T) {
 		b := newBench(t, how.First(1))
 		b.set(key, delivery.Unknown)
 		b.send(key, "ann@x.test")
-		b.eventually(func() bool { return b.count(Refused) == 2 })
+		b.await(func() bool { return b.count(Refused) == 2 })
 		require.Equal(t, delivery.Unknown, b.status(key))
 		b.api.Advance(5 * time.Second)
-		b.eventually(func() bool { return b.count(Found) == 1 && b.count(Known) == 1 })
+		b.await(func() bool { return b.count(Found) == 1 && b.count(Known) == 1 })
 	}
 }
 
@@ -283,14 +293,14 @@ func TestTheProviderRepeatsWhatComesTooEarly(t *testing.T) {
 			b := newBench(t, resendapi.On(resendapi.StageLifecycle, resendapi.Bounce))
 			c.before(b)
 			b.send(key, "ann@x.test")
-			b.eventually(func() bool { return b.count(c.want) == 2 })
+			b.await(func() bool { return b.count(c.want) == 2 })
 			require.Empty(t, b.bounced)
 			b.mu.Lock()
 			b.away = false
 			b.mu.Unlock()
 			b.set(key, delivery.Unknown)
 			b.api.Advance(5 * time.Second)
-			b.eventually(func() bool { return b.count(Bounced) == 1 && b.status(key) == delivery.Sent })
+			b.await(func() bool { return b.count(Bounced) == 1 && b.status(key) == delivery.Sent })
 		})
 	}
 }
@@ -300,10 +310,10 @@ func TestOtherMailsAndEventsAreIgnored(t *testing.T) {
 	b := newBench(t)
 	b.send("no-such-row", "ann@x.test")
 	b.call("/emails", `{"from":"a@shop.test","to":["bob@x.test"],"subject":"s","text":"t"}`)
-	b.eventually(func() bool { return b.count(Ignored) == 4 })
+	b.await(func() bool { return b.count(Ignored) == 4 })
 	b.set(key, delivery.Cancelled)
 	b.send(key, "ann@x.test")
-	b.eventually(func() bool { return b.count(Against) == 2 })
+	b.await(func() bool { return b.count(Against) == 2 })
 	require.Equal(t, delivery.Cancelled, b.status(key))
 }
 
