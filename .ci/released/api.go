@@ -71,7 +71,7 @@ func publicPackages(dir string, patterns ...string) (*apidiff.Module, error) {
 	}
 	m := &apidiff.Module{}
 	for _, p := range loaded {
-		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+		if p.Name != "main" && !isInternal(p.PkgPath) {
 			m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
 		}
 	}

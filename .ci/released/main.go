@@ -2,7 +2,7 @@
 // name, a name in .ci/names.txt, or a migration. Run it in the root of the repository.
 //
 //	released api            compare the exported Go names with those of the releases
-//	released public         compare the new exported Go names with .ci/public.txt
+//	released public         compare the new exported Go names with .ci/public.txt, and refuse leaks of internal ones
 //	released list-public    write them to that file
 //	released migrations     compare the migrations with those of the last release
 //	released names          compare the programs with .ci/names.txt
@@ -31,6 +31,7 @@ var releases = []release{
 	{"3ee7648", []string{"./..."}},
 	{"d26ea514", []string{"./..."}},
 	{"c6dccd07", []string{"./..."}},
+	{"2df4e90e", []string{"./..."}},
 }
 
 func main() {
@@ -56,7 +57,7 @@ func run(args []string) ([]string, error) {
 	case command == "public":
 		return checkPublic(".", releases[len(releases)-1].commit)
 	case command == "list-public":
-		return nil, listPublic(".", releases[len(releases)-1].commit)
+		return listPublic(".", releases[len(releases)-1].commit)
 	case command == "migrations":
 		return checkMigrations(".", releases[len(releases)-1].commit)
 	case command == "names":

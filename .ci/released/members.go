@@ -78,7 +78,7 @@ func (w *memberWalk) compareMembers(old *types.Named, now types.Type) {
 }
 
 // membersOf returns the exported fields and methods.
-func membersOf(t *types.Named) (members []types.Object) {
+func membersOf(t types.Type) (members []types.Object) {
 	switch under := t.Underlying().(type) {
 	case *types.Struct:
 		for field := range under.Fields() {
@@ -89,8 +89,10 @@ func membersOf(t *types.Named) (members []types.Object) {
 			members = append(members, method)
 		}
 	}
-	for method := range t.Methods() {
-		members = append(members, method)
+	if named, ok := t.(*types.Named); ok {
+		for method := range named.Methods() {
+			members = append(members, method)
+		}
 	}
 	return slices.DeleteFunc(members, func(o types.Object) bool { return !o.Exported() })
 }

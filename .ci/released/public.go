@@ -20,22 +20,23 @@ const (
 
 // publicNames lists what another module can name: the exported names, and the members of each type that they
 // hand out, also of an internal one.
-func publicNames(m *apidiff.Module) map[string]bool {
-	names := map[string]bool{}
+func publicNames(m *apidiff.Module) map[string]publicName {
+	names := map[string]publicName{}
 	for _, p := range m.Packages {
 		w := nameWalk{m, names, map[*types.Named]bool{}}
 		var exported []types.Object
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
-				exported, names[p.Path()+"."+name] = append(exported, o), true
+				exported, names[p.Path()+"."+name] = append(exported, o), publicName{}
 				if t, ok := declared(o); ok {
 					w.seen[t] = true
+					names[p.Path()+"."+name] = publicName{internal: w.internalName(t.Obj(), t.Obj().Name())}
 				}
 			}
 		}
 		for _, o := range exported {
 			if t, ok := declared(o); ok {
-				w.members(p.Path()+"."+o.Name(), t)
+				w.named(p.Path()+"."+o.Name(), t)
 			} else {
 				w.reach(p.Path()+"."+o.Name(), o.Type())
 			}
@@ -53,14 +54,44 @@ func declared(o types.Object) (*types.Named, bool) {
 
 type nameWalk struct {
 	module *apidiff.Module
-	names  map[string]bool
+	names  map[string]publicName
 	seen   map[*types.Named]bool
 }
 
-func (w nameWalk) members(prefix string, t *types.Named) {
+func (w nameWalk) inModule(o types.Object) bool {
+	return o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), w.module.Path+"/")
+}
+
+// internalName qualifies name with the package of o, or returns "" if that is not internal.
+func (w nameWalk) internalName(o types.Object, name string) string {
+	if !w.inModule(o) || !isInternal(o.Pkg().Path()) {
+		return ""
+	}
+	return o.Pkg().Path() + "." + name
+}
+
+// named adds the members of a type, and what a type such as "type Rows []Row" is made of.
+func (w nameWalk) named(prefix string, t *types.Named) {
+	w.members(prefix, t.Obj().Name(), t)
+	switch t.Underlying().(type) {
+	case *types.Struct, *types.Interface:
+	default:
+		w.reach(prefix, t.Underlying())
+	}
+}
+
+func (w nameWalk) members(prefix, owner string, t types.Type) {
 	for _, member := range membersOf(t) {
-		w.names[prefix+"."+member.Name()] = true
-		w.reach(prefix+"."+member.Name(), member.Type())
+		name := prefix + "." + member.Name()
+		w.names[name] = publicName{w.internalName(member, owner+"."+member.Name()), isStored(tagOf(t, member))}
+		w.reach(name, member.Type())
+	}
+	if s, ok := t.Underlying().(*types.Struct); ok {
+		for field := range s.Fields() {
+			if field.Embedded() && !field.Exported() { // its members are promoted all the same
+				w.reach(prefix, field.Type())
+			}
+		}
 	}
 }
 
@@ -68,10 +99,18 @@ func (w nameWalk) members(prefix string, t *types.Named) {
 func (w nameWalk) reach(prefix string, t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		if p := t.Obj().Pkg(); !w.seen[t] && p != nil && strings.HasPrefix(p.Path(), w.module.Path+"/") && !w.hasName(t) {
-			w.seen[t] = true
-			w.members(prefix, t)
+		for argument := range t.TypeArgs().Types() {
+			w.reach(prefix, argument)
 		}
+		if t = t.Origin(); !w.seen[t] && w.inModule(t.Obj()) && !w.hasName(t) {
+			w.seen[t] = true
+			w.named(prefix, t)
+		}
+	case *types.Struct, *types.Interface:
+		w.members(prefix, prefix[strings.LastIndex(prefix, ".")+1:], t)
+	case *types.Map:
+		w.reach(prefix, t.Key())
+		w.reach(prefix, t.Elem())
 	case interface{ Elem() types.Type }:
 		w.reach(prefix, t.Elem())
 	case *types.Signature:
@@ -89,43 +128,48 @@ func (w nameWalk) hasName(t *types.Named) bool {
 	})
 }
 
-// newPublic lists the public names that a release does not have.
-func newPublic(root, commit string) ([]string, error) {
+// newPublic lists the public names that a release does not have, and the breaches of those that leak.
+func newPublic(root, commit string) (added, breaches []string, err error) {
 	dir, err := sourceOf(root, commit)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	then, err := publicPackages(dir, "./...")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	now, err := publicPackages(root, "./...")
+	today, err := publicPackages(root, "./...")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	released := publicNames(then)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(publicNames(now))), func(name string) bool { return released[name] }), nil
+	released, now := publicNames(then), publicNames(today)
+	added = slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(name string) bool { _, ok := released[name]; return ok })
+	return added, leaks(added, released, now), nil
 }
 
-// checkPublic lists the new public names that the file lacks.
-func checkPublic(root, commit string) (breaches []string, err error) {
+// checkPublic lists the leaks, or else the new public names that the file lacks.
+func checkPublic(root, commit string) ([]string, error) {
 	listed, err := os.ReadFile(filepath.Join(root, publicFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	names, err := newPublic(root, commit)
+	names, breaches, err := newPublic(root, commit)
+	if err != nil || len(breaches) > 0 {
+		return breaches, err
+	}
 	for _, name := range names {
 		if !slices.Contains(strings.Split(string(listed), "\n"), name) {
 			breaches = append(breaches, name+`: a new public name; unexport it, move it under internal/, or run "make public-names"`)
 		}
 	}
-	return breaches, err
+	return breaches, nil
 }
 
-func listPublic(root, commit string) error {
-	names, err := newPublic(root, commit)
-	if err != nil {
-		return err
+// listPublic writes the file, unless there are leaks.
+func listPublic(root, commit string) ([]string, error) {
+	names, breaches, err := newPublic(root, commit)
+	if err != nil || len(breaches) > 0 {
+		return breaches, err
 	}
-	return os.WriteFile(filepath.Join(root, publicFile), []byte(publicHeader+strings.Join(append(names, ""), "\n")), 0o644)
+	return nil, os.WriteFile(filepath.Join(root, publicFile), []byte(publicHeader+strings.Join(append(names, ""), "\n")), 0o644)
 }

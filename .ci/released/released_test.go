@@ -152,9 +152,9 @@ func TestAShallowCloneIsRefused(t *testing.T) {
 func TestANewPublicNameMustBeListed(t *testing.T) {
 	r := newRepository(t)
 	commit := r.commit()
-	r.write("mail/new.go", "package mail\nimport \"shop/internal/ledger\"\nfunc Rows() []ledger.Row { return nil }\nfunc private() {}\n")
-	r.write("internal/ledger/new.go", "package ledger\ntype Row struct{ ID int }\nfunc (Totals) Sum() {}\nfunc Hidden() {}\n")
-	r.finds("mail.Rows:", "mail.Rows.ID:", "mail.Totals.Sum:")(checkPublic(r.root, commit))
-	r.must(listPublic(r.root, commit))
+	r.write("mail/new.go", "package mail\ntype row struct{ ID int }\nfunc Rows() []row { return nil }\nfunc private() {}\n")
+	r.write("internal/ledger/new.go", "package ledger\nfunc Hidden() {}\n")
+	r.finds("mail.Rows: a new", "mail.Rows.ID: a new")(checkPublic(r.root, commit))
+	r.finds()(listPublic(r.root, commit))
 	r.finds()(checkPublic(r.root, commit))
 }
