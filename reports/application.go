@@ -114,6 +114,8 @@ type ApplicationMail struct {
 	Timeline  []string `json:"timeline"`
 	// Detail says what the evidence shows, such as "its order was cancelled".
 	Detail string `json:"detail,omitempty"`
+	// Next says what the application did after it lost the email: further attempts, statements, and what it logged.
+	Next []string `json:"next,omitempty"`
 	// Moments are the lines of Timeline as data: see [ApplicationMail.SetMoments].
 	Moments []ApplicationMoment `json:"moments,omitempty"`
 }

@@ -15,13 +15,15 @@ type ApplicationFinding struct {
 	Text    string
 	Verdict verify.Verdict // the worst of the faults
 	Faults  []ApplicationFault
-	// Example is the fault that shows it with the fewest other findings. It has only the emails and the
-	// advice of this finding.
+	// Example is the fault in which it harms the most emails. It has only the emails and the advice of this finding.
 	Example ApplicationFault
+	// More has a further example for each other advice, with the faults that need it. The largest harm comes first.
+	More []ApplicationFinding
 	// ID, Place and Reason are those of [ApplicationCause]. A run that could not be evaluated has no ID.
 	ID, Place, Reason string
 
-	harm int
+	harm  int
+	merit []int // of Example
 }
 
 // ApplicationCause is the part of a run that shows one finding.
@@ -98,7 +100,7 @@ func (a Application) group(causes func(ApplicationFault) []ApplicationCause) (al
 			places[c.ID] = cmp.Or(c.Place, places[c.ID])
 		}
 	}
-	index, merits := map[[2]string]int{}, map[int][]int{}
+	index := map[[2]string]int{}
 	for _, f := range a.Faults {
 		for _, c := range causes(f) {
 			key := [2]string{cmp.Or(c.ID, c.Finding), cmp.Or(c.Place, places[c.ID])}
@@ -107,19 +109,46 @@ func (a Application) group(causes func(ApplicationFault) []ApplicationCause) (al
 				i, index[key] = len(all), len(all)
 				all = append(all, ApplicationFinding{ID: c.ID, Place: key[1], harm: c.Harm})
 			}
-			found := &all[i]
-			if n := len(found.Faults); n == 0 || found.Faults[n-1].Name != f.Name {
-				found.Faults = append(found.Faults, f)
-			}
-			found.Reason = cmp.Or(found.Reason, c.Reason)
-			// The best example is certain, shows the place, and has few other findings.
-			if merit := []int{gravity(c.Verdict), min(1, len(c.Place)), -len(causes(f))}; slices.Compare(merit, merits[i]) > 0 {
-				merits[i], found.Text, found.Verdict, found.Example = merit, c.Finding, c.Verdict, f.about(c)
-			}
+			all[i].add(f, c, len(causes(f)))
 		}
+	}
+	for i := range all {
+		examples := all[i].More
+		slices.SortStableFunc(examples, func(a, b ApplicationFinding) int { return slices.Compare(b.merit, a.merit) })
+		all[i].Text, all[i].Verdict, all[i].Example, all[i].More = examples[0].Text, examples[0].Verdict, examples[0].Example, examples[1:]
 	}
 	slices.SortStableFunc(all, func(a, b ApplicationFinding) int { return cmp.Or(gravity(b.Verdict)-gravity(a.Verdict), b.harm-a.harm) })
 	return all
+}
+
+// add keeps in More the best example of each advice: one that is certain, harms many emails, shows the place, and
+// has few other causes in its run.
+func (found *ApplicationFinding) add(f ApplicationFault, c ApplicationCause, causes int) {
+	found.addFault(f)
+	found.Reason = cmp.Or(found.Reason, c.Reason)
+	i := slices.IndexFunc(found.More, func(other ApplicationFinding) bool { return mainAdvice(other.Example.Advice) == mainAdvice(c.Advice) })
+	if i < 0 {
+		i, found.More = len(found.More), append(found.More, ApplicationFinding{})
+	}
+	best := &found.More[i]
+	best.addFault(f)
+	if merit := []int{gravity(c.Verdict), len(c.Emails), min(1, len(c.Place)), -causes}; slices.Compare(merit, best.merit) > 0 {
+		best.merit, best.Text, best.Verdict, best.Example = merit, c.Finding, c.Verdict, f.about(c)
+	}
+}
+
+func (found *ApplicationFinding) addFault(f ApplicationFault) {
+	if n := len(found.Faults); n == 0 || found.Faults[n-1].Name != f.Name {
+		found.Faults = append(found.Faults, f)
+	}
+}
+
+// mainAdvice is the one that follows from the cause. The rest depends on the run.
+func mainAdvice(advice []string) string {
+	if len(advice) == 0 {
+		return ""
+	}
+	return advice[0]
 }
 
 func gravity(v verify.Verdict) int {
@@ -210,6 +239,14 @@ func (f ApplicationFault) Remarks() []string {
 
 // Untested is the sentence that names what the verdict does not cover, "" if it covers all.
 func (a Application) Untested() string {
+	if parts := a.UntestedItems(); len(parts) > 0 {
+		return "Not tested: " + strings.Join(parts, "; ") + "."
+	}
+	return ""
+}
+
+// UntestedItems are the parts of [Application.Untested].
+func (a Application) UntestedItems() []string {
 	parts := slices.Clone(a.NotTested)
 	var skipped, inapplicable []string
 	for _, f := range a.Faults {
@@ -227,10 +264,7 @@ func (a Application) Untested() string {
 	if len(inapplicable) > 0 {
 		parts = append(parts, strings.Join(inapplicable, ", ")+" (cannot be injected here)")
 	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return "Not tested: " + strings.Join(parts, "; ") + "."
+	return parts
 }
 
 // ApplicationMailGroup is emails to which the same happened. It shows the first of them.
@@ -316,7 +350,7 @@ func (s ApplicationStep) What() string {
 	return fmt.Sprintf("%s (and %d more like it, until %+.2f s)", s.Text, s.Repeats, s.Until)
 }
 
-// Lines is the group as text: what happened to whom, and the timeline.
+// Lines is the group as text: what happened to whom, the timeline, and what happened next.
 func (g ApplicationMailGroup) Lines() []string {
 	head := g.What + ": " + g.Recipient
 	if g.Name != "" {
@@ -331,6 +365,9 @@ func (g ApplicationMailGroup) Lines() []string {
 	}
 	for _, s := range g.Steps() {
 		lines = append(lines, "  "+strings.TrimPrefix(fmt.Sprintf("%9s  %s", s.When(), s.What()), strings.Repeat(" ", 11)))
+	}
+	for _, next := range g.Next {
+		lines = append(lines, "  then: "+next)
 	}
 	return lines
 }

@@ -13,6 +13,7 @@ const (
 	longestText = 500 // characters of a line or a cell
 	mostLines   = 30  // of a finding, and of the remarks
 	mostRows    = 100
+	maxExamples = 4 // of a finding, after the first
 )
 
 // applicationMarkdown is the result for the page of a CI job.
@@ -42,6 +43,9 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	found := a.Distinct()
 	for i, finding := range found[:min(len(found), maxFindings)] {
 		fmt.Fprintf(&b, "\n### Finding %d: %s\n\n%s", i+1, shout(finding.Verdict), block(finding.lines()))
+		for _, other := range finding.More[:min(len(finding.More), maxExamples)] {
+			fmt.Fprintf(&b, "\nAnother example, with other advice:\n\n%s", block(other.lines()))
+		}
 	}
 	if more := len(found) - maxFindings; more > 0 {
 		fmt.Fprintf(&b, "\nThe report has %d more findings.\n", more)
@@ -50,7 +54,11 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	for _, finding := range accepted[:min(len(accepted), mostRows)] {
 		fmt.Fprintf(&b, "\n### Known finding\n\n%s", block([]string{finding.Text, finding.ShownBy(), finding.Reason}))
 	}
-	remarks := append(strings.SplitAfter(a.Untested(), "); "), a.Remarks()...)
+	var remarks []string
+	for _, item := range a.UntestedItems() {
+		remarks = append(remarks, "Not tested: "+item)
+	}
+	remarks = append(remarks, a.Remarks()...)
 	fmt.Fprintf(&b, "\n### About this test\n\n%s", block(append([]string{"run it again: " + a.Command, a.Version}, remarks...)))
 	return []byte(b.String()), nil
 }

@@ -54,5 +54,5 @@ func TestTheMarkdownFitsTheSummaryOfAJob(t *testing.T) {
 func TestTheMarkdownNamesTheVersionAndEachGapOnALine(t *testing.T) {
 	page, err := applicationMarkdown(Application{Version: "mailproof v7", NotTested: []string{"a (b; c)", "d (e)"}})
 	require.NoError(t, err)
-	require.Contains(t, string(page), "    mailproof v7\n    Not tested: a (b; c);\n    d (e).\n")
+	require.Contains(t, string(page), "    mailproof v7\n    Not tested: a (b; c)\n    Not tested: d (e)\n")
 }

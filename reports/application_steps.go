@@ -49,6 +49,7 @@ type ApplicationCrashRow struct {
 	Service string            `json:"service,omitempty"`
 	Name    string            `json:"name"`
 	Detail  string            `json:"detail,omitempty"`
+	SQL     string            `json:"sql,omitempty"`
 	Cells   []ApplicationCase `json:"cells"`
 }
 

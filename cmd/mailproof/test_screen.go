@@ -3,12 +3,16 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"github.com/jedib0t/go-pretty/v6/text"
 
 	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
@@ -109,7 +113,7 @@ func (s *testScreen) table(t reports.ApplicationCrashTable) {
 	}
 }
 
-// end prints the findings, and last the verdict with what it does not cover. dir has the report.
+// end prints the findings, what was not tested, where the report is, and last the verdict.
 func (s *testScreen) end(result reports.Application, files string) {
 	for _, table := range result.CrashTables() {
 		s.table(table)
@@ -122,14 +126,13 @@ func (s *testScreen) end(result reports.Application, files string) {
 		s.line(fmt.Sprintf("\n%s%s  %s", number, s.screen.paint(found.Verdict), visible.Text(found.Text)))
 		s.indented(3, found.ShownBy())
 		s.explain(found)
-		for _, advice := range found.Example.Advice {
-			s.indented(3, "→ "+advice)
-		}
-		if found.Example.Command != "" {
-			s.indented(3, "repeat it: "+found.Example.Command)
-		}
-		if longer := found.Example.LongerCommand; longer != "" {
-			s.indented(3, "wait longer: "+longer)
+		for _, other := range found.More {
+			s.line("")
+			s.indented(3, "Another example, "+other.ShownBy())
+			if other.Text != found.Text {
+				s.indented(3, other.Text)
+			}
+			s.explain(other)
 		}
 	}
 	for _, found := range result.Known() {
@@ -143,12 +146,39 @@ func (s *testScreen) end(result reports.Application, files string) {
 	for _, note := range result.Remarks() {
 		s.say(note)
 	}
+	if untested := result.UntestedItems(); len(untested) > 0 {
+		s.say("Not tested:\n  " + strings.Join(untested, "\n  "))
+	}
+	last := lastLine(result, cmp.Or(s.screen.width, defaultWidth)-len(result.Verdict)-2)
+	if result.Summary != "" && last != result.Summary {
+		s.say(result.Summary)
+	}
 	s.say(files)
 	s.say("run it again: " + result.Command)
-	s.line(s.screen.paint(result.Verdict) + "  " + visible.Text(strings.TrimSpace(result.Headline()+" "+result.Untested())))
+	s.line(s.screen.paint(result.Verdict) + "  " + last)
 }
 
-// explain shows one timeline of a finding. The report has all.
+// defaultWidth is that of the last line in a log.
+const defaultWidth = 80
+
+// lastLine is the headline if that fits, and otherwise the worst finding, cut to the width.
+func lastLine(result reports.Application, width int) string {
+	line, found := result.Headline(), result.Distinct()
+	switch {
+	case result.Verdict == verify.Pass && result.Summary == "" && result.Untested() != "":
+		line = `No finding. "Not tested" above says what this does not cover.`
+	case utf8.RuneCountInString(line) <= width:
+	case result.Verdict == verify.Pass && result.Summary == "":
+		line = "No email was lost, and none was duplicated without need."
+	case result.Verdict == verify.Pass:
+		line = "No new finding. The lines above say what was accepted."
+	case len(found) > 0 && found[0].Verdict == result.Verdict:
+		line = found[0].Text
+	}
+	return text.Snip(strings.Join(strings.Fields(visible.Text(line)), " "), width, "…")
+}
+
+// explain shows one timeline of a finding, and its advice. The report has all timelines.
 func (s *testScreen) explain(found reports.ApplicationFinding) {
 	f := found.Example
 	s.indented(3, f.Circumstances())
@@ -157,12 +187,21 @@ func (s *testScreen) explain(found reports.ApplicationFinding) {
 	}
 	if groups := f.Groups(); len(groups) > 0 {
 		lines := groups[0].Lines()
-		if len(lines) > mostTimelineLines {
-			lines = slices.Replace(lines, mostTimelineLines-3, len(lines)-2, "  …")
+		if end := len(lines) - len(groups[0].Next); end > mostTimelineLines {
+			lines = slices.Replace(lines, mostTimelineLines-3, end-2, "  …")
 		}
 		s.indented(3, strings.Join(lines, "\n"))
 	}
 	if rest := found.Rest(); rest != "" {
 		s.indented(3, rest)
+	}
+	for _, advice := range f.Advice {
+		s.indented(3, "→ "+advice)
+	}
+	if f.Command != "" {
+		s.indented(3, "repeat it: "+f.Command)
+	}
+	if f.LongerCommand != "" {
+		s.indented(3, "wait longer: "+f.LongerCommand)
 	}
 }

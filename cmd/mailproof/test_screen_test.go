@@ -3,9 +3,11 @@
 package main
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,6 +29,28 @@ func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
 	out.Reset()
 	show.end(result, "report")
 	require.LessOrEqual(t, strings.Count(out.String(), "\n"), 40)
+}
+
+func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
+	paths, err := filepath.Glob("../../internal/apptest/judge/testdata/records/[d-k]*.json.gz")
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		s := fixture.ReadCase(t, path)
+		result := judge.Conclude(s.Learned, s.Records)
+		result.NotTested = []string{strings.Repeat("long ", 100), "another"}
+		var out strings.Builder
+		newTestScreen(&out).end(result, "report")
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		last := lines[len(lines)-1]
+		require.LessOrEqual(t, utf8.RuneCountInString(last), 80, last)
+		require.True(t, strings.HasPrefix(last, strings.ToUpper(string(result.Verdict))+"  "), last)
+		require.Contains(t, lines, "  another")
+		require.Contains(t, out.String(), result.Summary)
+		if found := result.Distinct(); len(found) > 0 {
+			require.Contains(t, last, found[0].Text[:30])
+		}
+	}
 }
 
 func TestSkipIsTheOppositeOfOnly(t *testing.T) {

@@ -171,7 +171,7 @@ func (p probed) recurring(order int, polls map[call]bool) (steps []Step) {
 		default:
 			polled := polls[call{service: s.service, name: s.name}] || slices.ContainsFunc(slices.Concat(p.busy, p.idle), func(seen []sighting) bool { return times(seen, other) > 0 })
 			steps = append(steps, Step{
-				Process: s.process, Service: s.service, Name: s.name, Detail: cmp.Or(s.writes, s.step.About),
+				Process: s.process, Service: s.service, Name: s.name, Detail: cmp.Or(s.writes, s.step.About), SQL: s.step.SQL,
 				Takes: s.step.Takes, NoReply: s.step.NoReply, call: s.call, nth: nth, at: s.at, own: s.own, job: s.step.Job, polled: polled,
 			})
 		}

@@ -23,7 +23,7 @@ func (w *stepWatch) statement(_ context.Context, s wire.Step) wire.Action {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if learning && len(w.statements) < mostKept {
-		w.statements = append(w.statements, sighting{call: c, at: evidence.Now(), own: own})
+		w.statements = append(w.statements, sighting{call: c, step: wire.Step{SQL: s.SQL}, at: evidence.Now(), own: own})
 	}
 	if learning || w.trap != t || t.taken || c != t.call {
 		return wire.Pass

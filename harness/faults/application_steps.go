@@ -29,6 +29,8 @@ type Step struct {
 	After int `json:"after,omitempty"`
 	// Detail is what a transaction writes, or what a script says about itself.
 	Detail string `json:"detail,omitempty"`
+	// SQL is the statement, or the writes of a COMMIT, as one order had them: shortened, and with ? for each string.
+	SQL string `json:"sql,omitempty"`
 	// Takes is set for a request for work that waits until there is some, NoReply for one that gets no reply.
 	Takes   bool `json:"takes,omitempty"`
 	NoReply bool `json:"no_reply,omitempty"`

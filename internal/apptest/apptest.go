@@ -208,7 +208,8 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 		t.said = append(t.said, p.Said())
 	}
 	r.Slept = len(r.Steps) > 0 && system.Wakeups() == live.wakeups && !r.StartedSince(r.Steps[len(r.Steps)-1].At)
-	r.Unanswered = system.Unanswered()
+	r.Unanswered, r.Statements = system.Unanswered(), system.Statements()
+	live.noteLogs(filepath.Join(t.Dir, f.Name), (*Record)(r)) // Seen has saved those that the application wrote
 	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
 	if why := live.run.skipped; why != nil {
 		r.Skipped, r.Inapplicable = whySkipped(why.Error(), t.File), errors.As(why, new(faults.Inapplicable))

@@ -137,6 +137,7 @@ func (r *myReply) results(p packet) (err error) {
 	for {
 		var rows uint64
 		failed, isSet := p.is(myError), !p.is(myOK)
+		r.noteErrorPacket(p)
 		switch {
 		case p.is(myUpload):
 			r.mu.Lock()

@@ -210,6 +210,7 @@ func (p *postgres) noteReply(kind byte, body []byte) (steps []*Step, hold bool) 
 		p.complete(b, body)
 	case 'E':
 		b.failed, p.rows = true, 0
+		p.noteError(b, pgErrorResult(body))
 	case 'G': // CopyInResponse
 		return nil, false
 	case 'Z': // ReadyForQuery

@@ -53,6 +53,8 @@ type session struct {
 	mu   sync.Mutex
 	open map[uint64]*Step
 	told map[string]bool
+	// results wait for their hook.
+	results []Result
 }
 
 func (s *session) run(r reader) {
@@ -276,6 +278,7 @@ func (s *session) answer(p *pipe, steps ...*Step) error {
 	if len(steps) > 0 {
 		_ = p.flush() // the steps were answered, also if the client is gone
 	}
+	s.reportResults()
 	now, action := time.Now(), Pass
 	for _, step := range steps {
 		s.mu.Lock()

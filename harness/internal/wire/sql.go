@@ -37,6 +37,7 @@ type statement struct {
 	procedure bool // MySQL may answer it with several results
 
 	shape      string // see [Step.Shape]; "" if it has no name
+	sql        string // see [Step.SQL]
 	offset     int    // where it begins in its text
 	parameters int    // of a prepared one in MySQL
 }
@@ -50,6 +51,10 @@ func parseSQL(text string, dialect Protocol) []statement {
 			st := t.classify()
 			if st.offset = offset; st.name != "" {
 				st.shape = t.shape()
+			}
+			st.sql = shownSQL(text[offset:len(text)-len(l.text)], dialect)
+			if st.body != nil {
+				st.body.sql = st.sql
 			}
 			all = append(all, st)
 		}

@@ -1,6 +1,9 @@
 package wire
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 const unknownStatement = "a prepared statement was executed whose text the proxy does not have"
 
@@ -25,7 +28,8 @@ type work struct {
 
 // write sums up the statements of one name in a piece of work.
 type write struct {
-	name                    string
+	name, sql               string
+	deleted                 uint64 // rows
 	waiting                 int
 	changed, unknown, found bool // found: a reply of unknown effect was not empty
 }
@@ -93,6 +97,7 @@ func (s *sqlSession) ask(statements ...statement) []*Step {
 			told = s.statement(r.name, r.shape, s.work.data)
 		}
 		if told != nil {
+			told.SQL = cmp.Or(told.SQL, r.sql)
 			told.batch, told.offset, begun = b, st.offset, append(begun, told)
 		}
 		b.runs = append(b.runs, r)
@@ -142,6 +147,7 @@ func (s *sqlSession) apply(b *batch, r *run) *sqlStep {
 	case writes, changes, mayWrite:
 		first := len(s.work.writes) == 0
 		r.write = s.work.add(r.name)
+		r.write.sql = cmp.Or(r.write.sql, r.sql)
 		if s.inTransaction || !first { // Postgres commits the writes of one batch together
 			return nil
 		}
@@ -163,7 +169,7 @@ func (s *sqlSession) commit() *sqlStep {
 	}
 	s.work = &work{}
 	step := &sqlStep{Step: s.begin("COMMIT", w.data), work: w, explicit: true}
-	step.Writes = names
+	step.Writes, step.SQL = names, w.sql()
 	return step
 }
 
@@ -216,6 +222,7 @@ func (s *sqlSession) result(b *batch, rows uint64, rolledBack bool) {
 	}
 	if w := r.write; w != nil {
 		w.waiting--
+		w.noteDelete(r.statement, rows)
 		w.changed = w.changed || r.kind == changes || r.kind == writes && rows > 0
 		w.unknown = w.unknown || r.kind == mayWrite || r.hidden
 		w.found = w.found || rows > 0
@@ -240,6 +247,7 @@ func (s *sqlSession) finish() []*Step {
 		}
 		if step.committed || !step.explicit && !b.failed {
 			step.Effect, step.Empty = step.work.effect()
+			s.noteCommitted(step.work)
 		} else {
 			step.Effect = Refused
 		}

@@ -68,6 +68,8 @@ type Step struct {
 	// Writes name what a transaction or a batch holds, each once: "INSERT orders". A write is left
 	// out as soon as its reply shows that it changed nothing.
 	Writes []string
+	// SQL is the statement, or the writes of a COMMIT: shortened, and with ? for each string.
+	SQL string
 	// About is the first comment of a Redis script.
 	About string
 	// Data is the beginning of what the step carries, at most [MaxData] bytes, as on the wire: the
@@ -130,6 +132,8 @@ type Hooks struct {
 	Statement func(ctx context.Context, s Step) Action
 	// Done is called once for each step, whatever became of it.
 	Done func(Step)
+	// Result is called for a statement of SQL that has failed, or has deleted rows.
+	Result func(Result)
 	// Unseen says that steps may be missed, and why. It is called once per connection and reason.
 	Unseen func(c Conn, why string)
 }

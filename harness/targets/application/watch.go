@@ -90,6 +90,8 @@ type watch struct {
 
 	mu     sync.Mutex
 	unseen map[string]wire.Conn // by the reason
+
+	statements statementLog
 }
 
 func (w *watch) keepsDown(name string) (down bool) {
@@ -184,6 +186,7 @@ func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
 		return hook(ctx, step)
 	}
 	c.Hooks = wire.Hooks{
+		Result: w.noteResult,
 		Opened: func(wire.Conn) { f.used.Store(true) },
 		Before: func(ctx context.Context, step wire.Step) wire.Action { return call(w.hooks.Load().Before, ctx, step) },
 		After:  func(ctx context.Context, step wire.Step) wire.Action { return call(w.hooks.Load().After, ctx, step) },

@@ -62,15 +62,15 @@ var ifMissing = []tip{
 	tipIf(func(s situation) bool { return s.Serves && !s.NamesCustomers() }, useOrder),
 }
 
-// ifNotRetried is for an email whose last attempt failed for the time being. retry says what to do instead.
+// ifNotRetried is for an email whose only attempt failed for the time being. retry says what to do instead.
 func ifNotRetried(retry string) []tip {
-	return []tip{
+	return append([]tip{
 		tipIf(both(not(situation.wasRetried), not(situation.retriesElsewhere)), retry),
 		{both(not(situation.wasRetried), situation.retriesElsewhere), situation.describeRetries},
-		tipIf(situation.wasRetried, "The application retries, but not for long enough. An outage can last for hours: allow more attempts, with growing delays."),
-		tipIf(situation.nothingPending, "pending counts no job, so the application has given up."),
-	}
+	}, ifGivenUp...)
 }
+
+var ifGivenUp = []tip{tipIf(situation.nothingPending, "pending counts no job, so the application has given up.")}
 
 // ifJobLost is for an email whose sender was interrupted. keep says how to keep its job.
 func ifJobLost(keep string) []tip {
@@ -119,10 +119,10 @@ func (s situation) metError() bool {
 
 // retriedElsewhere returns an attempt of the test that was rejected at another stage than this email's last one, and then repeated.
 func (s situation) retriedElsewhere() (rejected facts.Attempt, ok bool) {
-	if len(s.attempts) == 0 || !s.RejectedForNow(s.attempts[len(s.attempts)-1]) {
+	own := s.lastFailure()
+	if own == "" {
 		return rejected, false
 	}
-	own := rejection(s.attempts[len(s.attempts)-1])
 	for _, run := range append(slices.Clone(s.beside), s.judgement) {
 		for _, d := range run.Arrived() {
 			if first := run.AttemptsOf(d)[0]; run.RejectedForNow(first) && rejection(first) != own {
@@ -140,8 +140,20 @@ func (s situation) retriesElsewhere() bool {
 
 func (s situation) describeRetries() string {
 	other, _ := s.retriedElsewhere()
-	return fmt.Sprintf("The application retries after %s, but not after %s. Both mean \"try again later\": handle them alike.",
-		rejection(other), rejection(s.attempts[len(s.attempts)-1]))
+	return fmt.Sprintf("A retry was seen after %s, but not after %s. Both mean \"try again later\": handle them alike.",
+		rejection(other), s.lastFailure())
+}
+
+// lastFailure names the temporary error that the email's sender has read last, "" if there is none.
+func (s situation) lastFailure() string {
+	n := len(s.attempts)
+	switch {
+	case n > 0 && s.RejectedForNow(s.attempts[n-1]):
+		return rejection(s.attempts[n-1])
+	case n == 0 && s.Unconnected > 0:
+		return "a refused connection"
+	}
+	return ""
 }
 
 // rejection is the code and the stage: "451 at RCPT".

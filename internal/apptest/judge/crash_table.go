@@ -17,7 +17,7 @@ func addStepRows(result *reports.Application, records []Record) []string {
 	rows, runs := facts.StepRows(records)
 	var untested []facts.Gap
 	for _, s := range rows {
-		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail}
+		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail, SQL: s.SQL}
 		var gaps []facts.Gap
 		for i, fault := range facts.StepFaults {
 			label, seen := s.Labels[fault]
@@ -56,7 +56,7 @@ func addStatementRows(result *reports.Application, r *facts.Record) (untested []
 		if !p.AtStatement() || !harmed(c) {
 			continue
 		}
-		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name}
+		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, SQL: s.SQL}
 		for _, fault := range facts.StepFaults {
 			row.Cells = append(row.Cells, cell(nil, fault, p.Label))
 		}

@@ -24,6 +24,7 @@ const (
 	refusedForGood     defect = "request-refused"
 	noTimeout          defect = "no-timeout"
 	notRetried         defect = "not-retried"
+	retryFails         defect = "retry-fails"
 	recipientIgnored   defect = "rejected-recipient-ignored"
 	batchErrorIgnored  defect = "batch-error-ignored"
 	jobLost            defect = "job-not-recovered"
@@ -85,6 +86,7 @@ var defects = []description{
 	{keyReused, "A retry has the same Idempotency-Key but other content, and is refused"},
 	{refusedForGood, "The provider refuses the application's request with a permanent error"},
 	{noTimeout, "One connection that never responds holds up the other emails"},
+	{retryFails, "An email is lost because its retry fails on something else"},
 	{notRetried, "An email is lost after a temporary error of the mail server"},
 	{recipientIgnored, "A rejected recipient is not retried if another one was accepted"},
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},

@@ -72,6 +72,7 @@ func checkMissing(r *facts.Run) []finding {
 				f.title, f.advice, f.tips = "After a temporary error of the mail server, the retry has not come in time", sendSooner, nil
 			}
 		}
+		addAftermath(r, &f)
 		return f
 	})
 }
@@ -125,7 +126,7 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case len(attempts) > 0:
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
-		return because(notRetried, "attempts were refused before they named a recipient; no later one was seen", retryClosed)
+		return because(notRetried, "attempts were refused before they named a recipient, and none named this one", "", ifNotRetried(retryClosed)...)
 	}
 	return unexplained(r, "no attempt for it reached the mail server")
 }
@@ -200,6 +201,9 @@ func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
 func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 	last := attempts[len(attempts)-1]
 	then := either(len(attempts) > 1, fmt.Sprintf("that was the last of %d attempts", len(attempts)), "no later attempt was seen")
+	if len(attempts) == 1 && len(r.UnnamedAfter(last.From)) > 0 {
+		then = "no later attempt named this recipient"
+	}
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
 	emptyRetry := func(a facts.Attempt) bool { return a.From > last.From && a.Sender != "" && a.To != 0 }
 	switch {

@@ -76,7 +76,7 @@ func (j *judgement) addEmails(f *reports.ApplicationFault) {
 	f.Emails, f.Others = f.Emails[:min(len(f.Emails), maxEmails)], f.Others[:min(len(f.Others), maxEmails)]
 }
 
-// addCauses puts together the findings that have one id and one place.
+// addCauses puts together the findings that have one id, one place and the same first advice.
 func (j *judgement) addCauses(f *reports.ApplicationFault) {
 	for _, found := range j.findings {
 		advice := j.adviceOn(found)
@@ -92,7 +92,11 @@ func (j *judgement) addCauses(f *reports.ApplicationFault) {
 }
 
 func (j *judgement) merge(all []reports.ApplicationCause, f finding, advice []string) []reports.ApplicationCause {
-	i := slices.IndexFunc(all, func(c reports.ApplicationCause) bool { return c.ID == string(f.id) && c.Place == f.place })
+	advice = union(nil, advice...)
+	i := slices.IndexFunc(all, func(c reports.ApplicationCause) bool {
+		sameAdvice := slices.Equal(c.Advice[:min(1, len(c.Advice))], advice[:min(1, len(advice))])
+		return c.ID == string(f.id) && c.Place == f.place && sameAdvice
+	})
 	if i < 0 {
 		i, all = len(all), append(all, reports.ApplicationCause{
 			ID: string(f.id), Place: f.place, Finding: f.sentence(), Harm: len(defects) - f.id.rank(), Verdict: f.verdict, Command: commandFor(j.Run, f),

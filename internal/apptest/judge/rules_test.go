@@ -59,6 +59,7 @@ var stories = plots{
 	}},
 	"a half-done order without a witness": {"no-witness", instead(func(s *story) { s.Witness, s.Orders[2].Failed, s.Committed = "", "500", []string{customer(3)} })},
 	"no evidence":                         {"loss lost-unexplained", instead(func(*story) {})},
+	"a retry that fails":                  {"loss retry-fails", instead(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9) })},
 	"a loss in an outage":                 {"loss lost-in-outage", instead(func(s *story) { s.outage(customer(3)) })},
 	"an order that was not stored":        {"loss order-forgotten", instead(func(s *story) { s.outage(customer(3)); s.expect(3) })},
 	"a permanent error is not awaited":    {"loss request-refused", instead(func(s *story) { s.refuse("ses", 422, ""); s.Pending = new(1) })},

@@ -65,7 +65,8 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers
 		start, end = min(start, p.From), min(end, p.To+facts.RecordingTime.Nanoseconds())
 		if p.AtStep() {
-			all = append(all, moment{p.From, reports.MomentEvent, p.String()})
+			ownSQL := p.Fails() && p.Row().SQL != "" && p.Row().Detail == "" // the table has the writes of a COMMIT
+			all = append(all, moment{p.From, reports.MomentEvent, p.String() + either(ownSQL, " ("+p.Row().SQL+")", "")})
 		}
 	}
 	chain, _ := r.ChainOf(recipient)

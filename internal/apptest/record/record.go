@@ -137,6 +137,12 @@ type Record struct {
 	// Unconnected counts the connections that the application could not open.
 	Unconnected int `json:"unconnected,omitempty"`
 
+	// Statements are those that failed or deleted rows, if the database stood behind a proxy.
+	Statements []application.Statement `json:"statements,omitempty"`
+	// LogShapes are hashes of the lines that a fault-free run has logged. NewLogLine is the most frequent other line.
+	LogShapes  []string `json:"log_shapes,omitempty"`
+	NewLogLine *LogLine `json:"new_log_line,omitempty"`
+
 	Opens []Open `json:"opens,omitempty"`
 	// Lifetimes were measured in another run, without a fault, because an email of this one did not work.
 	Lifetimes []Lifetime `json:"lifetimes,omitempty"`

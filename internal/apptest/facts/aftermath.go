@@ -1,0 +1,176 @@
+package facts
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/targets/application"
+)
+
+// Statement is one of SQL that failed, or that deleted rows.
+type Statement = application.Statement
+
+// Aftermath is what the application did after an email's last attempt, or else after its fault or its order.
+type Aftermath struct {
+	// Unnamed are the attempts that a fault ended before they named a recipient, and Refused counts the connections
+	// that could not be opened. Each may have been for any email.
+	Unnamed []Attempt
+	Refused int
+	// Failed has one entry for each statement and error, the most frequent first.
+	Failed []Statement
+	// Blocking is the one of them on which the retries fail, nil if none is known to.
+	Blocking *Statement
+	Deleted  []Statement
+}
+
+// AftermathOf returns what followed the last of a missing email's attempts.
+func (r *Run) AftermathOf(recipient string, attempts []Attempt) (next Aftermath) {
+	since := r.Began
+	if o, ordered := r.OrderOf(recipient); ordered {
+		since = o.From
+	}
+	if p, met := r.CaseOf(recipient); met {
+		since = max(since, p.From)
+	}
+	if len(attempts) > 0 {
+		since = attempts[len(attempts)-1].From
+	} else {
+		next.Refused = r.refusedConnections()
+	}
+	next.Unnamed = r.UnnamedAfter(since)
+	for _, s := range r.Statements {
+		own := names(s, recipient)
+		switch {
+		case s.To < since, !own && r.namesCustomer(s):
+		case s.State != "":
+			next.Failed = addStatement(next.Failed, s)
+			if next.Blocking == nil && r.blocks(s, own) {
+				next.Blocking = &s
+			}
+		case own || r.mayHaveDeleted(s, attempts):
+			next.Deleted = addStatement(next.Deleted, s)
+		}
+	}
+	slices.SortStableFunc(next.Failed, func(a, b Statement) int { return b.Count - a.Count })
+	return next
+}
+
+// addStatement sums up those with one name and one kind of error.
+func addStatement(all []Statement, s Statement) []Statement {
+	i := slices.IndexFunc(all, func(other Statement) bool { return sameKind(s, other) })
+	if i < 0 {
+		return append(all, s)
+	}
+	all[i].Count, all[i].Rows = all[i].Count+s.Count, all[i].Rows+s.Rows
+	all[i].To = max(all[i].To, s.To)
+	return all
+}
+
+func sameKind(a, b Statement) bool { return a.Name == b.Name && a.State == b.State }
+
+// names allows for other bytes beside an address: it was cut from a binary protocol.
+func names(s Statement, recipient string) bool {
+	return slices.ContainsFunc(s.Addresses, func(address string) bool { return strings.Contains(address, recipient) })
+}
+
+func (r *Run) namesCustomer(s Statement) bool {
+	for recipient := range r.Promises {
+		if names(s, recipient) {
+			return true
+		}
+	}
+	return false
+}
+
+// permanentStates are the classes of SQLSTATE for which the same statement fails again: bad data, a violated
+// constraint, an error in the SQL, and one that a trigger raises in Postgres or MySQL.
+var permanentStates = []string{"22", "23", "42", "P0", "45"}
+
+// blocks reports whether a failed statement keeps an email from being sent. One without the email's address must
+// have been repeated with the same values: a single duplicate key is how many applications skip what they have sent.
+func (r *Run) blocks(s Statement, own bool) bool {
+	permanent := slices.ContainsFunc(permanentStates, func(class string) bool { return strings.HasPrefix(s.State, class) })
+	if conclusive := own || s.Count > 1; !permanent || !conclusive {
+		return false
+	}
+	// One after which its customer's email has arrived does no harm.
+	survived := slices.ContainsFunc(r.Statements, func(other Statement) bool {
+		return sameKind(s, other) && len(other.Addresses) == 1 && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
+			return a.Stored && a.From > other.From && names(other, RecipientOf(a))
+		})
+	})
+	// One that has failed before any fault belongs to a timer, or to each order.
+	injected := r.firstInjection()
+	routine := slices.ContainsFunc(r.Statements, func(other Statement) bool { return sameKind(s, other) && other.From < injected })
+	return !survived && !routine
+}
+
+// firstInjection is when a fault first met an attempt, a step or a process. A refused connection has no time, so
+// then it is the beginning of the run.
+func (r *Run) firstInjection() int64 {
+	times := Map(r.Cases, func(p Case) int64 { return p.From })
+	if a, ok := Find(r.Attempts, func(a Attempt) bool { return a.Fault != "" }); ok {
+		times = append(times, a.From)
+	}
+	if e, ok := Find(r.ProcessEvents, func(e Event) bool { return e.Kind != started }); ok {
+		times = append(times, e.At)
+	}
+	if len(times) == 0 || r.refusedConnections() > 0 {
+		return r.Began
+	}
+	return slices.Min(times)
+}
+
+// mayHaveDeleted reports whether a DELETE without an address directly follows one of an email's attempts, or
+// follows nothing, as a clean-up does. Any other is that of another email's job.
+func (r *Run) mayHaveDeleted(s Statement, attempts []Attempt) bool {
+	for _, a := range slices.Backward(r.Attempts) {
+		if a.From < s.From && Since(s.From, a.To) < RecordingTime {
+			return slices.ContainsFunc(attempts, func(own Attempt) bool { return own.ID == a.ID })
+		}
+	}
+	return Since(s.From, r.Ordered) > RecordingTime
+}
+
+// UnnamedAfter lists the attempts after an instant that a fault has ended before they named a recipient.
+func (r *Run) UnnamedAfter(at int64) []Attempt {
+	return Filter(r.AttemptsTo[""], func(a Attempt) bool { return a.Fault != "" && a.From > at })
+}
+
+// refusedConnections is 0 if the kernel's count may be of other servers than the mail server.
+func (r *Run) refusedConnections() int {
+	usual := slices.ContainsFunc(r.FaultFreeRuns, func(run *Record) bool { return run.Unconnected > 0 })
+	if usual || len(r.Cases) > 0 || r.Ever(Killed, Terminated) {
+		return 0
+	}
+	return r.Unconnected
+}
+
+// Retried reports whether a missing email was attempted again, and for how long on the application's clock. Attempts
+// without a recipient show that only by their number. A client may try two addresses for one connection.
+func (r *Run) Retried(attempts []Attempt, next Aftermath) (lasted time.Duration, ok bool) {
+	missing, unnamed := len(r.Missing()), len(r.UnnamedAfter(0))
+	all := slices.Concat(attempts, next.Unnamed)
+	if len(all) > 0 {
+		lasted = r.Elapsed(all[0].From, all[len(all)-1].From)
+	}
+	if next.Refused > 2*missing {
+		return max(lasted, r.Elapsed(r.Began, r.Repaired)), true
+	}
+	return lasted, len(attempts) > 1 || len(next.Unnamed) > 0 && unnamed >= 2*missing
+}
+
+// minRepeats is how often an error must be logged before it is more than the echo of a fault.
+const minRepeats = 6
+
+// RepeatsError reports whether the application has logged an error far more often than the fault gave it one. A
+// broken service causes any number.
+func (r *Run) RepeatsError() bool {
+	brokeService := slices.ContainsFunc(r.Cases, func(p Case) bool { return !p.AtStep() })
+	if r.NewLogLine == nil || !r.NewLogLine.IsError || brokeService {
+		return false
+	}
+	failures := len(Filter(r.Attempts, r.Disturbed)) + r.Unconnected + r.OrdersFailed() + len(r.Cases)
+	return r.NewLogLine.Count >= max(minRepeats, 3*failures, 3*len(r.Missing()))
+}

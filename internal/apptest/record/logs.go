@@ -1,0 +1,92 @@
+package record
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// LogLine stands for the lines of one log that differ only in numbers, ids and addresses.
+type LogLine struct {
+	File  string `json:"file"` // in the folder of the run
+	Text  string `json:"text"` // of the first one, shortened
+	Count int    `json:"count"`
+	// IsError is true if it has a word such as "error" or "failed".
+	IsError bool `json:"is_error,omitempty"`
+}
+
+// Limits of the shapes of a run, and of the characters of a line.
+const maxLogShapes, maxLogLine = 2000, 240
+
+var (
+	colourCode = regexp.MustCompile(`\x1b\[[\d;]*m`)
+	logValue   = regexp.MustCompile(`[\w.+-]+@[\w.-]+|[\w-]*\d[\w-]*`)
+	// stackTrace matches the lines around an error's message in Python, Node.js, Java, PHP, Ruby and Go.
+	stackTrace = regexp.MustCompile(`^(\s|Traceback |During handling |The above exception |Stack trace:|\[stacktrace\]|#\d+ |goroutine \d|\S+:\d+:in )`)
+	anyWord    = regexp.MustCompile(`\pL{3}`)
+	errorWord  = regexp.MustCompile(`(?i)error|exception|fatal|panic|fail|violat|duplicate|cannot|can't|could not|no such|not found`)
+)
+
+// shapedLine is a line with the hash of its shape, and with its position among the lines of all logs.
+type shapedLine struct {
+	LogLine
+	shape    string
+	position int
+}
+
+// countLines returns the most frequent first. Among equals an error comes first, and then the later one: the last
+// exception of a chain.
+func countLines(logs map[string]string) (all []shapedLine) {
+	for _, file := range slices.Sorted(maps.Keys(logs)) {
+		index := map[string]int{}
+		for line := range strings.Lines(colourCode.ReplaceAllString(logs[file], "")) {
+			if stackTrace.MatchString(line) || !anyWord.MatchString(line) {
+				continue
+			}
+			shape := hash(Shape(logValue.ReplaceAllString(line, "#")))
+			if _, seen := index[shape]; !seen {
+				index[shape] = len(all)
+				all = append(all, shapedLine{LogLine{File: file, Text: shortLine(line), IsError: errorWord.MatchString(line)}, shape, len(all)})
+			}
+			all[index[shape]].Count++
+		}
+	}
+	weight := func(l shapedLine) int {
+		if l.IsError {
+			return 2*l.Count + 1
+		}
+		return 2 * l.Count
+	}
+	slices.SortFunc(all, func(a, b shapedLine) int { return cmp.Or(weight(b)-weight(a), b.position-a.position) })
+	return all
+}
+
+// shortLine cuts the middle of a long line, because the message may follow a long prefix.
+func shortLine(line string) string {
+	runes := []rune(strings.TrimSpace(line))
+	if len(runes) <= maxLogLine {
+		return string(runes)
+	}
+	return string(runes[:maxLogLine*2/3]) + " … " + string(runes[len(runes)-maxLogLine/3:])
+}
+
+// LogShapes returns hashes of the most frequent lines of some logs, which are by name.
+func LogShapes(logs map[string]string) (shapes []string) {
+	lines := countLines(logs)
+	for _, l := range lines[:min(len(lines), maxLogShapes)] {
+		shapes = append(shapes, l.shape)
+	}
+	return shapes
+}
+
+// NewLogLine returns the most frequent line that no fault-free run has logged, nil if there is none.
+func NewLogLine(logs map[string]string, faultFree []Record) *LogLine {
+	for _, l := range countLines(logs) {
+		if !slices.ContainsFunc(faultFree, func(r Record) bool { return slices.Contains(r.LogShapes, l.shape) }) {
+			return &l.LogLine
+		}
+	}
+	return nil
+}
