@@ -2,14 +2,15 @@ package booking
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/sendings"
 )
 
 // MailStatus is the reported status of a booking's email. It changes only when the
@@ -18,7 +19,7 @@ import (
 type MailStatus string
 
 const (
-	MailPending   MailStatus = "pending" // nothing was reported yet, or the email was replayed
+	MailPending   MailStatus = "pending" // nothing was reported yet, or the email was replayed or sent again
 	MailSent      MailStatus = "sent"
 	MailFailed    MailStatus = "failed" // not sent; the mail service may still send it later
 	MailCancelled MailStatus = "cancelled"
@@ -82,7 +83,9 @@ WHERE EXCLUDED.event_type = 'EmailCancelled' AND m.event_type IN ('EmailSent', '
     > (m.version, array_position(ARRAY['EmailCancelTooLate', 'EmailBounced'], m.event_type) IS NOT NULL,
        m.event_type = 'EmailBounced')`
 
-	mailSQL = `SELECT event_type, occurred_at FROM booking_mails WHERE dedupe_key = $1`
+	mailSQL = `
+SELECT dedupe_key, event_type, occurred_at FROM booking_mails WHERE dedupe_key = ANY($1::text[])
+ORDER BY array_position($1::text[], dedupe_key)`
 )
 
 // Mails stores the reported status of each email.
@@ -101,8 +104,8 @@ func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	return nil
 }
 
-// Mail returns the reported status of the booking's email, or nil if the booking was
-// never confirmed or has no email.
+// Mail returns the reported status of the booking's email, which covers the copies that an
+// operator sent. It is nil if the booking was never confirmed or has no email.
 func (s *Service) Mail(ctx context.Context, b Booking) (*Mail, error) {
 	return s.reported(ctx, b, contract.Email)
 }
@@ -118,16 +121,44 @@ func (s *Service) reported(ctx context.Context, b Booking, channel contract.Chan
 	}
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
-	var kind contract.MailEventType
-	var at time.Time
-	err := s.pool.QueryRow(ctx, mailSQL, contract.ChannelKey(contract.TicketKey(b.ID, b.Generation), channel)).Scan(&kind, &at)
+	key := contract.ChannelKey(contract.TicketKey(b.ID, b.Generation), channel)
+	rows, _ := s.pool.Query(ctx, mailSQL, sendings.Keys(key)) // CollectRows returns its error
+	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[sending])
 	switch {
-	case err == nil:
-		return &Mail{Status: statusOf(kind), Since: &at}, nil
-	case !errors.Is(err, pgx.ErrNoRows):
+	case err != nil:
 		return nil, fmt.Errorf("read the email of booking %s: %w", b.ID, err)
-	case b.Status == New:
+	case len(all) == 0 && b.Status == New:
 		return nil, nil
+	case len(all) == 0 || all[0].Key != key:
+		all = slices.Insert(all, 0, sending{Key: key})
 	}
-	return &Mail{Status: MailPending}, nil
+	decisive := sendings.Decisive(all, sending.outcome)
+	mail := &Mail{Status: statusOf(decisive.Event), Since: decisive.At}
+	// After its retention, the mail service reports a cancellation for the first sending only.
+	if copyArrived := decisive.Key != key && mail.Status == MailSent; copyArrived && b.Status == Cancelled {
+		mail.Status = MailTooLate
+	}
+	return mail, nil
+}
+
+// sending is the first email of a generation, or a copy that an operator sent, with its newest event if it has one.
+type sending struct {
+	Key   string
+	Event contract.MailEventType
+	At    *time.Time
+}
+
+func (s sending) outcome() sendings.Outcome {
+	switch statusOf(s.Event) {
+	case MailSent, MailTooLate:
+		return sendings.Sent
+	case MailBounced:
+		return sendings.Bounced
+	case MailFailed:
+		return sendings.Failed
+	case MailCancelled:
+		return sendings.Stopped
+	default:
+		return sendings.Waiting
+	}
 }

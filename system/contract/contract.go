@@ -209,8 +209,8 @@ type MailEvent struct {
 	Generation int           `json:"generation"`
 	Attempts   int           `json:"attempts"`
 	ProviderID string        `json:"provider_id,omitempty"`
-	// Replayed, in an EmailFailed, says that an operator gave the failed email more attempts: its
-	// outcome is open again. It is no type of its own, because earlier readers refuse unknown types.
+	// Replayed, in an EmailFailed, says that an operator gave the failed email more attempts, or made this
+	// copy of a booking's email: its outcome is open. It is no type of its own, because earlier readers refuse unknown types.
 	Replayed bool `json:"replayed,omitempty"`
 }
 

@@ -16,6 +16,7 @@ import (
 //	CANCELLED                     EmailCancelled, tombstones included
 //	DEAD, EXPIRED                 EmailFailed
 //	DEAD, then replayed           EmailFailed with "replayed": see [contract.MailEvent]
+//	made by a send-again          the same, if it has a booking: the end of the first sending is not final
 //	SENT, then cancelled          EmailCancelTooLate, of the same version
 //	EXPIRED, then cancelled       EmailCancelled, of the same version
 //	SENT, then bounced            EmailBounced, of the same version
@@ -81,6 +82,7 @@ func statementsWithEvent(topic string) map[string]string {
 		extended[sql] = withEvent(sql, movedAtAnEnd, topic, "*")
 	}
 	extended[sqlReplay] = withEvent(sqlReplay, movedByReplay, topic, "*")
+	extended[sqlSendAgain] = withEvent(sqlSendAgain, movedByReplay+` WHERE n.booking_id <> ''`, topic, "*")
 	// An insert returns only the ids.
 	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), movedAtAnEnd, topic, "id")
 	return extended

@@ -311,3 +311,19 @@ func TestABounceWritesOneEvent(t *testing.T) {
 	require.Equal(t, events[0].Version, events[1].Version, "the row did not move")
 	require.Equal(t, Sent, must(b.Get(t.Context(), id))(t).Status)
 }
+
+// Without it, a booking whose first email has expired would say "cancelled" while its copy is being sent.
+func TestSendAgainReportsItsCopyAsOpen(t *testing.T) {
+	t.Parallel()
+	b := eventsBench(t, AtLeastOnce)
+	id := b.ticket("1")
+	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	again := must(b.sendAgain("ticket:1"))(t)
+	must(b.Accepted(t.Context(), again.ID, b.claim(again.ID).Token, "p2"))(t)
+
+	require.Equal(t, []contract.MailEventType{contract.EmailSent, contract.EmailFailed, contract.EmailSent}, b.told())
+	events := b.events()
+	require.Equal(t, again.DedupeKey, events[1].DedupeKey)
+	require.True(t, events[1].Replayed)
+	require.Less(t, events[1].Version, events[2].Version)
+}

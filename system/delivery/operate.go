@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/internal/sendings"
 )
 
 // DeadFilter chooses DEAD rows; a zero field chooses all.
@@ -88,7 +89,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 
 const resendMark = ":resend:"
 
-// maxResends is how often an email can be sent again.
+// maxResends is [sendings.MaxCopies] for SQL.
 const maxResends = `50`
 
 // resendKeys returns all keys that a send-again of a row's email can have. They are listed one by
@@ -172,12 +173,7 @@ func (r Row) HasResendNote() bool {
 // that were sent again, the oldest first.
 func (s *Store) Sendings(ctx context.Context, key string) ([]Row, error) {
 	first, _, _ := strings.Cut(key, resendMark)
-	keys := []string{first}
-	most, _ := strconv.Atoi(maxResends)
-	for n := range most {
-		keys = append(keys, first+resendMark+strconv.Itoa(n+1))
-	}
-	rows, err := s.rows(ctx, sqlInsertLook, keys, []string{})
+	rows, err := s.rows(ctx, sqlInsertLook, sendings.Keys(first), []string{})
 	if err != nil {
 		return nil, fmt.Errorf("sendings of %s: %w", key, err)
 	}

@@ -19,10 +19,11 @@ import (
 type Order struct {
 	ID     string `json:"id"`
 	Status string `json:"status"` // PLACED or CANCELLED
-	// Email is what became of the confirmation:
+	// Email is what became of the confirmation, and of the copies that an operator sent:
 	//
 	//	pending    it will be sent, it is being sent now, or its outcome is unknown
 	//	sent       the customer has it
+	//	bounced    it was sent, and reported undeliverable
 	//	cancelled  it was not sent, and will not be
 	//	too-late   the order was cancelled, and the customer has the email
 	//	failed     it could not be sent; an operator was alerted
@@ -43,17 +44,15 @@ const (
 	// commit, and never after a rollback. All commits with a NOTIFY wait for one lock.
 	wakeSQL = `SELECT pg_notify('` + channel + `', $1)`
 
-	// An email without an event id is a tombstone: its own row was deleted before.
+	// readSQL has the sendings of the order's email, the oldest first. A row without an event id is a
+	// tombstone: the email's own row was deleted before.
 	readSQL = `
-SELECT o.status, o.details, CASE
-    WHEN n.status IS NULL THEN ''
-    WHEN n.status = 'SENT' AND (SELECT bool_or(r.event <> 'complained') FROM provider_reports r WHERE r.notification_id = n.id) THEN 'bounced'
-    WHEN n.status = 'SENT' AND o.status = 'CANCELLED' THEN 'too-late'
-    WHEN n.status IN ('SENT', 'CANCELLED') THEN lower(n.status)
-    WHEN n.status IN ('DEAD', 'EXPIRED') THEN 'failed'
-    ELSE 'pending' END
-FROM orders o LEFT JOIN notifications n ON n.dedupe_key = $2 AND n.event_id IS NOT NULL
-WHERE o.id = $1`
+SELECT o.status, o.details, (
+  SELECT json_agg(json_build_object('key', n.dedupe_key, 'status', n.status,
+    'reports', ARRAY(SELECT r.event FROM provider_reports r WHERE r.notification_id = n.id)) ORDER BY n.created_at)
+  FROM notifications n
+  WHERE n.booking_id = $1 AND n.booking_id <> '' AND split_part(n.dedupe_key, ':resend:', 1) = $2 AND n.event_id IS NOT NULL)
+FROM orders o WHERE o.id = $1`
 )
 
 // idPattern has no colon, so that the keys of two orders differ.
@@ -150,7 +149,9 @@ type querier interface {
 
 func read(ctx context.Context, db querier, id string) (Order, error) {
 	o := Order{ID: id}
-	err := db.QueryRow(ctx, readSQL, id, key(id)).Scan(&o.Status, &o.EventData, &o.Email)
+	var all []sending
+	err := db.QueryRow(ctx, readSQL, id, key(id)).Scan(&o.Status, &o.EventData, &all)
+	o.Email = emailStatus(o, all)
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = ErrNotFound
 	}

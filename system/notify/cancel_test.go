@@ -19,6 +19,7 @@ import (
 	"mailproof/system/kafka"
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/request"
+	"mailproof/system/notify/webhook"
 	"mailproof/system/parked"
 )
 
@@ -30,7 +31,9 @@ type invoices struct {
 
 func newInvoices(t *testing.T) invoices {
 	s := newOperated(t)
-	s.requests = request.New(request.Config{Store: s.store, Holds: s.pool, Metrics: s.metrics, Log: s.log, Timeout: time.Minute})
+	s.requests = request.New(request.Config{
+		Store: s.store, Holds: s.pool, Reports: webhook.Reports{DB: s.pool}, Metrics: s.metrics, Log: s.log, Timeout: time.Minute,
+	})
 	return invoices{s, t}
 }
 

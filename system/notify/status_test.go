@@ -79,6 +79,42 @@ func TestStateAndCancellationCoverEverySending(t *testing.T) {
 	}
 }
 
+func TestStateIsThatOfASendingThatHasNotBounced(t *testing.T) {
+	t.Parallel()
+	s := newInvoices(t)
+	url := s.serve() + "k"
+	send := func(row delivery.Row) {
+		require.Equal(t, delivery.Sending, s.claim(row))
+		_, err := s.store.Accepted(t.Context(), row.ID, 1, "p")
+		require.NoError(t, err)
+	}
+	sendAgain := func(first delivery.Row, n string) delivery.Row {
+		require.NoError(t, s.sendAgain(first))
+		row, err := s.store.ByKey(t.Context(), first.DedupeKey+":resend:"+n)
+		require.NoError(t, err)
+		return row
+	}
+	bounce := func(row delivery.Row) {
+		s.exec(`INSERT INTO provider_reports VALUES ('` + row.ID.String() + `', 'bounced', '', '')`)
+	}
+	first := s.ask("k", 1, false)
+	send(first)
+	bounce(first)
+	second := sendAgain(first, "1")
+	require.Equal(t, delivery.Pending, s.state(url).Status)
+	send(second)
+	third := sendAgain(first, "2")
+	send(third)
+	bounce(third)
+	var state struct {
+		Status  delivery.Status
+		Reports []any `json:"provider_reports"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(s.get(url)), &state))
+	require.Equal(t, delivery.Sent, state.Status)
+	require.Empty(t, state.Reports, "the second sending has arrived")
+}
+
 func TestStateOfAHeldReminderHasItsOwnTimeAndTheHold(t *testing.T) {
 	t.Parallel()
 	s := newInvoices(t)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/purge"
+	"mailproof/system/internal/sendings"
 	"mailproof/system/notify/logging"
 )
 
@@ -58,16 +58,12 @@ type report struct {
 	ReportedAt time.Time `json:"reported_at"`
 }
 
-// decisive returns the sending that speaks for the request: CANCELLED or EXPIRED only if all are. Of equals it is the last.
-func decisive(all []sending) sending {
-	rising := []delivery.Status{delivery.Dead, delivery.Unknown, delivery.Pending, delivery.Failed, delivery.Sending, delivery.Sent}
-	out := all[0]
-	for _, one := range all[1:] {
-		if slices.Index(rising, one.Status) >= slices.Index(rising, out.Status) {
-			out = one
-		}
+func (s sending) outcome() sendings.Outcome {
+	var events []string
+	for _, r := range s.Reports {
+		events = append(events, r.Event)
 	}
-	return out
+	return sendings.OfRow(string(s.Status), events)
 }
 
 func (s *Service) stateOf(ctx context.Context, key string, got delivery.Requested) (state, error) {
@@ -86,7 +82,7 @@ func (s *Service) stateOf(ctx context.Context, key string, got delivery.Requeste
 		}
 		all, out.CancelRequested = append(all, shown), out.CancelRequested || one.Row.CancelAsked
 	}
-	out.sending = decisive(all)
+	out.sending = sendings.Decisive(all, sending.outcome)
 	out.DedupeKey, out.CreatedAt = r.DedupeKey, r.CreatedAt.UTC()
 	if len(all) > 1 {
 		out.Sendings = all

@@ -1,0 +1,38 @@
+package monolith
+
+import (
+	"mailproof/system/delivery"
+	"mailproof/system/internal/sendings"
+)
+
+// sending is the first email of an order, or a copy that an operator sent.
+type sending struct {
+	Key     string
+	Status  delivery.Status
+	Reports []string
+}
+
+func (s sending) outcome() sendings.Outcome { return sendings.OfRow(string(s.Status), s.Reports) }
+
+// emailStatus returns [Order.Email].
+func emailStatus(o Order, all []sending) string {
+	if len(all) == 0 {
+		return ""
+	}
+	decisive := sendings.Decisive(all, sending.outcome)
+	switch outcome := decisive.outcome(); {
+	case outcome == sendings.Sent && o.Status == "CANCELLED":
+		return "too-late"
+	case outcome == sendings.Sent:
+		return "sent"
+	case all[0].Key != key(o.ID): // the first sending was deleted, and may have arrived
+		return ""
+	case outcome == sendings.Bounced:
+		return "bounced"
+	case decisive.Status == delivery.Cancelled:
+		return "cancelled"
+	case outcome == sendings.Failed || decisive.Status == delivery.Expired:
+		return "failed"
+	}
+	return "pending"
+}
