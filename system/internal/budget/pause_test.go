@@ -3,6 +3,7 @@ package budget
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,5 +28,18 @@ func TestPauseReasonNamesWhatWaits(t *testing.T) {
 	for i := range pause.Threshold {
 		b.view.Countries.Fail(now, pause.To(fmt.Sprint("+1415555010", i)))
 	}
-	require.Contains(t, b.PauseReason(Ticket), "paused for +1")
+	require.Contains(t, b.PauseReason(Ticket), "paused for +1 US,")
+}
+
+func TestErrorOfUSCarriersDelaysNoCanadian(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Config{SMS: true})
+		for i := range pause.Threshold {
+			b.CountryFailed(fmt.Sprint("+1415555010", i))
+		}
+		const washington, toronto = "+12025550100", "+14165550100"
+		require.Zero(t, b.Admit(toronto))
+		b.DeliveredTo(toronto)
+		require.Positive(t, b.Admit(washington), "a delivery in Canada proves nothing about the US")
+	})
 }

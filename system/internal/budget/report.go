@@ -68,7 +68,7 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		for country, run := range s.Countries {
 			if run.Paused() {
 				raise(alerts.SMSFailed, "country "+country, fmt.Sprintf("carriers refused the sender for %d numbers in a row: one SMS to %s is sent every %s until one is delivered. Other countries are not affected",
-					pause.Threshold, country, failingProbeGap))
+					pause.Threshold, pause.Label(country), failingProbeGap))
 			}
 		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
@@ -175,7 +175,7 @@ func (b *Budget) PauseReason(class Class) string {
 	var countries []string
 	for country, run := range s.Countries {
 		if run.Paused() {
-			countries = append(countries, country)
+			countries = append(countries, pause.Label(country))
 		}
 	}
 	switch slices.Sort(countries); {

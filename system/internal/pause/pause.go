@@ -10,7 +10,6 @@ package pause
 import (
 	"hash/crc32"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,23 +24,19 @@ const (
 	maxRemembered = 256
 )
 
-// callingCode matches the country code of an E.164 number. No code is a prefix of another.
-var callingCode = regexp.MustCompile(`^\+([17]|2[07]|3[0-469]|4[013-9]|5[1-8]|6[0-6]|8[1246]|9[0-58]|\d{3})`)
-
 // Destination is what is kept of a recipient.
 type Destination struct {
-	Region string // "+49" or "example.com"
+	Region string // "+49", "+1 CA" or "example.com"
 	Hash   uint16 // too short to identify the recipient
 }
 
 // To returns the destination of an email address or a phone number.
 func To(recipient string) Destination {
 	recipient = strings.ToLower(recipient)
-	d := Destination{Region: callingCode.FindString(recipient), Hash: Hash(recipient)}
 	if at := strings.LastIndexByte(recipient, '@'); at >= 0 {
-		d.Region = recipient[at+1:]
+		return Destination{Region: recipient[at+1:], Hash: Hash(recipient)}
 	}
-	return d
+	return Destination{Region: countryOf(recipient), Hash: Hash(recipient)}
 }
 
 // Hash is what a [Run] keeps of a name.

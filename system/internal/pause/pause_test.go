@@ -9,14 +9,30 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRegionIsTheCallingCodeOrTheDomain(t *testing.T) {
+func TestRegionIsTheCountryOrTheDomain(t *testing.T) {
 	for recipient, region := range map[string]string{
 		"+12025550100": "+1", "+79001234567": "+7", "+4915112345678": "+49", "+420601123456": "+420", "+421901123456": "+421",
 		"+353851234567": "+353", "+33612345678": "+33", "+971501234567": "+971", "+919812345678": "+91", "+8801712345678": "+880",
+		"+14165550100": "+1 CA", "+18765550100": "+1 JM", "+77011234567": "+7 KZ", "+447797123456": "+44 JE",
+		"+15551234567": "+1", "+447700900123": "+44", "+80012345678": "+800", "+99912345678": "+999", "+1": "+1", "12345": "",
 		"Anna@Example.test": "example.test", "+49@example.test": "example.test", "": "",
 	} {
 		require.Equal(t, region, To(recipient).Region, recipient)
 	}
+}
+
+func TestLabelNamesTheCountryOfASharedCallingCode(t *testing.T) {
+	for region, label := range map[string]string{"+1": "+1 US", "+1 CA": "+1 CA", "+49": "+49", "+999": "+999", "": ""} {
+		require.Equal(t, label, Label(region))
+	}
+}
+
+func TestPauseOfAnEarlierReleaseHoldsOnlyTheMainCountry(t *testing.T) {
+	var regions Regions
+	require.NoError(t, json.Unmarshal([]byte(`{"+1":{"Recipients":[1,2,3,4,5],"Count":5,"At":0}}`), &regions))
+	gaps := Gaps{Fresh: time.Minute}
+	require.Positive(t, regions.Admit(0, To("+12025550100").Region, gaps, false))
+	require.Zero(t, regions.Admit(0, To("+14165550100").Region, gaps, false))
 }
 
 func TestRetryNeverTakesTheTurnOfAFreshMessage(t *testing.T) {
