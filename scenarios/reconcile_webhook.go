@@ -215,7 +215,7 @@ const (
 func checkBounces(c *checking) {
 	for _, key := range c.Keys {
 		reported, asked := c.Final.Reported[key]
-		if !asked {
+		if sentAgain := c.Mails[key+":resend:1"] != nil; !asked || sentAgain { // reported-status-is-true checks the latter
 			continue
 		}
 		c.looked(1)

@@ -19,6 +19,7 @@ import (
 const (
 	faultSMTPBounces     = "smtp-bounces"
 	campaignAfterBounces = "campaign-after-bounces"
+	bouncedSentAgain     = "bounced-sent-again"
 	bouncesSuppress      = "only-bad-addresses-suppressed"
 
 	// The beginnings of the addresses whose tickets come back.
@@ -26,13 +27,14 @@ const (
 )
 
 // smtpBounces lets the mail server accept tickets and return them a second later, while the mail service
-// and its database fail. When the system has acknowledged every report, a campaign goes to all customers.
+// and its database fail. When the system has acknowledged every report, a campaign goes to all customers,
+// and an operator sends some of the returned tickets again.
 func smtpBounces() Scenario {
 	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
 	s := infraScenario("smtp-bounces", "accepted emails bounce while the mail service and Postgres are killed; a campaign follows",
-		append([]string{faultSMTPBounces, campaignAfterBounces}, outages...)...)
+		append([]string{faultSMTPBounces, campaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Proves = []string{"A2-14"}
-	s.Checks = append(everyEmail(), bouncesAreReported, bouncesSuppress)
+	s.Checks = append(everyEmail(), bouncesAreReported, bouncesSuppress, "commands-are-true")
 	s.System.Proxies, s.System.bounceEmails = true, true
 	s.Adjust = func(p *Plan, _ *rand.Rand) {
 		kinds := []string{unknownUser, fullMailbox, blockedByPolicy, complainer}
@@ -51,7 +53,7 @@ func smtpBounces() Scenario {
 		steps = append(steps, faults.Outage{
 			Title: campaignAfterBounces, Target: "mail service",
 			Inject: func(ctx context.Context) (faults.Witness, error) { return env.campaignAfterBounces(ctx, rules) },
-		})
+		}, env.outage(bouncedSentAgain, usual))
 		settle := func(ctx context.Context) error {
 			err := env.awaitRecovery(ctx)
 			pause(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins

@@ -365,6 +365,10 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
 	{
+		Name: "bounced-sent-again", Text: "an operator sends three tickets again that have bounced",
+		Harm: ev.Breaking(ev.Input), Used: InScenarios, Needs: NeedsDesk, Make: byHand(people.SendBouncedAgain),
+	},
+	{
 		Name: "lose-webhooks", Text: "many webhooks of the mail API are lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
 	},

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"mailproof/harness/evidence"
@@ -15,68 +16,112 @@ const (
 
 var reportedStatusIsTrue = rule{
 	name:      "reported-status-is-true",
-	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay.",
+	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay. It covers the emails that an operator sent again.",
 	check: func(e *Evidence, r *report) {
 		if e.Final.Reported == nil {
 			r.skip("the reported status was not recorded")
 			return
 		}
 		e.mails(func(m *Mail) {
-			checkAnswers(m, r)
+			all := e.sendings(m)
+			checkAnswers(all, r)
 			got, asked := e.Final.Reported[m.Key]
-			if !asked || len(m.Rows) == 0 || e.waiting(m) {
+			if !asked || len(m.Rows) == 0 || slices.ContainsFunc(all, e.waiting) {
 				return
 			}
 			r.looked(1)
-			if want := m.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
-				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && m.State() == sent
-				r.find(e.failUnlessBehind(behind), m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
-					got, m.State(), len(m.storedAll()), strings.Join(want, " or "))
+			if want := all.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
+				beforeResend := len(all) > 1 && (got == failed || got == bounced)
+				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && all.has(sent)
+				r.find(e.failUnlessBehind(behind || beforeResend), m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
+					got, strings.Join(all.states(), ", sent again: "), all.copies(), strings.Join(want, " or "))
 			}
 		})
 	},
 }
 
+// sendings are an email, and after it those that an operator made of it with send-again.
+type sendings []*Mail
+
+func (e *Evidence) sendings(m *Mail) sendings {
+	all := sendings{m}
+	for {
+		next := e.Mails[m.Key+":resend:"+strconv.Itoa(len(all))]
+		if next == nil || len(next.Rows) == 0 {
+			return all
+		}
+		all = append(all, next)
+	}
+}
+
+func (all sendings) states() (states []string) {
+	for _, m := range all {
+		states = append(states, m.State())
+	}
+	return states
+}
+
+func (all sendings) has(state string) bool { return slices.Contains(all.states(), state) }
+
+func (all sendings) copies() (n int) {
+	for _, m := range all {
+		n += len(m.storedAll())
+	}
+	return n
+}
+
+// arrived reports a sent email about which the mail server has scripted no later report.
+func (m *Mail) arrived() bool {
+	return m.State() == sent && !slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return strings.Contains(a.Fault, "lifecycle:") })
+}
+
 // checkAnswers evaluates the statuses that were reported during the run. Cancelled and sent are
 // final, so they must still be true at the end.
-func checkAnswers(m *Mail, r *report) {
-	for _, o := range m.Ops {
+func checkAnswers(all sendings, r *report) {
+	for _, o := range all[0].Ops {
 		if o.Answer == "" {
 			continue
 		}
 		r.looked(1)
-		copies := len(m.storedAll())
-		if o.Answer == cancelled && copies > 0 || (o.Answer == sent || o.Answer == tooLate) && copies == 0 && !m.discarded() {
-			r.breach(m.Key, "the reported status was %q, and the mail server has %d copies", o.Answer, copies)
+		copies := all.copies()
+		if o.Answer == cancelled && copies > 0 || (o.Answer == sent || o.Answer == tooLate) && copies == 0 && !slices.ContainsFunc(all, (*Mail).discarded) {
+			r.breach(all[0].Key, "the reported status was %q, and the mail server has %d copies", o.Answer, copies)
 		}
 	}
 }
 
-// mayBeReported returns the statuses that may be reported for a finished email.
-func (m *Mail) mayBeReported(reportsReplays bool) []string {
-	switch m.State() {
-	case sent:
-		cancelled, maybe := false, false
-		for _, o := range m.Ops {
-			if o.Name == "cancel" {
-				cancelled = cancelled || o.Outcome == evidence.OpOK
-				maybe = maybe || o.Outcome == evidence.OpUnknown
-			}
-		}
-		switch {
-		case cancelled:
-			return []string{tooLate, bounced}
-		case maybe:
-			return []string{sent, tooLate, bounced}
-		}
-		return []string{sent, bounced}
-	case cancelled:
-		return []string{cancelled}
-	case dead, expired:
+// mayBeReported returns the statuses that may be reported for finished sendings.
+func (all sendings) mayBeReported(reportsReplays bool) []string {
+	open := slices.ContainsFunc(all.states(), func(s string) bool { return !slices.Contains([]string{sent, cancelled, dead, expired}, s) })
+	switch first := all[0]; {
+	case len(all) > 1 && slices.ContainsFunc(all, (*Mail).arrived):
+		return first.statusesIfSent()
+	case all.has(sent) && open:
+		return append(first.statusesIfSent(), pending)
+	case all.has(sent):
+		return append(first.statusesIfSent(), bounced)
+	case open && first.deaths() > 0 && !reportsReplays:
+		return []string{pending, failed}
+	case open:
+		return []string{pending}
+	case all.has(expired) && first.MayBeCancelled():
+		return []string{failed, cancelled}
+	case all.has(dead) || all.has(expired):
 		return []string{failed}
 	}
-	if m.deaths() > 0 && !reportsReplays {
-		return []string{pending, failed}
+	return []string{cancelled}
+}
+
+// statusesIfSent returns what may be reported if the customer has the email.
+func (m *Mail) statusesIfSent() []string {
+	statuses := []string{sent}
+	for _, o := range m.Ops {
+		if o.Name == "cancel" && o.Outcome == evidence.OpOK {
+			return []string{tooLate}
+		}
+		if o.Name == "cancel" && o.Outcome == evidence.OpUnknown {
+			statuses = []string{sent, tooLate}
+		}
 	}
-	return []string{pending}
+	return statuses
 }

@@ -31,3 +31,33 @@ func TestReplayedEmailWithAnUnknownOutcomeIsPending(t *testing.T) {
 		}
 	}
 }
+
+func TestReportedStatusCoversEverySending(t *testing.T) {
+	t.Parallel()
+	bounces := func(a *evidence.Attempt) { a.Fault = "lifecycle:bounce" }
+	arrives := func(m *mail) { m.delivered() }
+	returns := func(m *mail) { m.confirmed().claimed("notifyd-1.w1").try(bounces).sent() }
+	expires := func(m *mail) { m.tooOld() }
+	unknown := func(m *mail) { m.confirmed().claimed("notifyd-1.w1").try(lostBeforeStored).unknown() }
+	for name, c := range map[string]struct {
+		first, second func(*mail)
+		right, wrong  string
+	}{
+		"the copy of a bounced email arrives":  {returns, arrives, "sent", "bounced"},
+		"the copy of an expired email arrives": {expires, arrives, "sent", "failed"},
+		"only the copy bounces":                {arrives, returns, "sent", "bounced"},
+		"both bounce":                          {returns, returns, "bounced", "failed"},
+		"the copy may have arrived":            {expires, unknown, "pending", "cancelled"},
+	} {
+		w := newWorld("at-most-once", "plain")
+		first, second := w.mail("b1"), w.mail("b1:resend:1")
+		c.first(first)
+		c.second(second)
+		w.rest()
+		delete(w.final.Reported, second.key)
+		reports(c.right)(w)
+		require.NotContains(t, foundBy(w.evaluate()), "reported-status-is-true", name)
+		reports(c.wrong)(w)
+		require.Contains(t, foundBy(w.evaluate()), "reported-status-is-true", name)
+	}
+}

@@ -87,6 +87,23 @@ func SendAgain(ctx context.Context, p *Person) {
 	p.expect(ctx, p.command(audited("dlq", "discard", "--all", "--dry-run")...), done())
 }
 
+// SendBouncedAgain sends three tickets again that have bounced.
+func SendBouncedAgain(ctx context.Context, p *Person) {
+	var keys []string
+	for _, a := range p.Ledger() {
+		booking, isTicket := strings.CutPrefix(a.Key, "ticket:")
+		bounced := a.Stored && strings.Contains(a.Fault, "lifecycle:bounce")
+		if !isTicket || !bounced || slices.Contains(keys, a.Key) {
+			continue
+		}
+		email, _ := p.Desk.Ticket(booking)
+		p.sendAgain(ctx, stored{a.Key, a.Recipient}, *email, "")
+		if keys = append(keys, a.Key); len(keys) == 3 {
+			return
+		}
+	}
+}
+
 // sendAgain does not repeat the command if the second email has a row: each run would send another.
 func (p *Person) sendAgain(ctx context.Context, m stored, email evidence.Email, note string) {
 	second, command := m.key+":resend:1", p.command(audited("send-again", m.key)...)
