@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/trace"
@@ -53,6 +55,7 @@ var doneNotices = map[string]notice{
 	"discard-unknown": {good, "Discarded."},
 	"send-again":      {good, "A copy is on its way. Reload in a moment to see the outcome."},
 	"found":           {good, "Recorded as arrived."},
+	"handled":         {good, "Marked as handled."},
 }
 
 func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, state string) (all []action) {
@@ -72,6 +75,10 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 	offer(unknown, "found", "Record as arrived", "Use this if the recipient or the provider confirms it.", sendsNothing)
 	offer(dead && open, "discard", "Discard", "Gives it up."+kept, sendsNothing)
 	offer(unknown && open, "discard-unknown", "Discard", "Gives it up, and ends its alert."+kept, sendsNothing)
+	lost := m.Tone == bad && (r.Status == delivery.Sent || r.Status == delivery.Expired)
+	handled := slices.ContainsFunc(traced.Audit, func(e dlq.Entry) bool { return e.Action == "handled" })
+	listed := lost && sendable && r.Type != contract.Marketing
+	offer(listed && !handled, "handled", "Mark as handled", "Takes it off the first screen. Use this if the recipient was reached in another way, or cannot be.", sendsNothing)
 	return all
 }
 
@@ -188,8 +195,22 @@ func (p *page) operate(ctx context.Context, s submission) (err error) {
 		_, err = o.SendAgain(ctx, r)
 	case "found":
 		_, err = o.Found(ctx, r)
+	case "handled":
+		err = pgx.BeginFunc(ctx, p.Pool, func(tx pgx.Tx) error { return s.markHandled(ctx, tx) })
 	default:
 		err = errNoAction
+	}
+	return err
+}
+
+// markHandled only writes the audit, which the lists read. The message does not change.
+func (s submission) markHandled(ctx context.Context, tx pgx.Tx) error {
+	if err := s.Check(ctx, tx); err != nil {
+		return err
+	}
+	tag, err := tx.Exec(ctx, sqlHandled, s.target, s.Actor, s.Why)
+	if err == nil && tag.RowsAffected() == 0 {
+		return errStale
 	}
 	return err
 }

@@ -154,7 +154,7 @@ func TestParkedEventIsDecidedOnce(t *testing.T) {
 	require.Contains(t, list.text(), "This sends the waiting messages of booking b1")
 	failed := s.do("parked", s.form(list, "replay"))
 	require.Equal(t, http.StatusConflict, failed.status)
-	require.Contains(t, failed.text(), "stays parked: invalid value […]")
+	require.Contains(t, failed.text(), "Event 1 stays parked: invalid value […]")
 	require.Equal(t, http.StatusOK, s.do("parked", s.form(list, "discard")).status)
 	require.Equal(t, http.StatusConflict, s.do("parked", s.form(list, "replay")).status)
 	require.Equal(t, 1, s.count(`SELECT count(*) FROM parked_events WHERE decision = 'discarded' AND actor = 'olga' AND why = 'they called'`))

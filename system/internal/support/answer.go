@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/system/contract"
@@ -21,6 +22,11 @@ const (
 	unsure  = "unsure"
 	waiting = "waiting"
 	neutral = "neutral"
+)
+
+const (
+	askRecipient     = " Ask the recipient to look for it."
+	anotherSucceeded = "Another sending of this message succeeded."
 )
 
 // answer says whether the recipient got a message.
@@ -90,7 +96,7 @@ func answerOf(r delivery.Row, m trace.Mail) answer {
 		}
 		return a
 	case delivery.Unknown:
-		a := answer{unsure, "Perhaps", "It was handed over, but no reply confirmed it. Ask the recipient to look for it.", reply}
+		a := answer{unsure, "Perhaps", "It was handed over, but no reply confirmed it." + askRecipient, reply}
 		if isDiscarded(r, m) {
 			a.Text += " An operator discarded it, so it is not tried again."
 		}
@@ -107,7 +113,7 @@ func answerOf(r delivery.Row, m trace.Mail) answer {
 var reportAnswers = []struct{ event, tone, short, text string }{
 	{"complained", good, "Yes", "It arrived, and the recipient marked it as spam."},
 	{"bounced", bad, "No", "It was sent, but it bounced."},
-	{"suppressed", bad, "No", "The provider accepted it, but dropped it: the address is on the provider's own suppression list."},
+	{"suppressed", bad, "No", "The provider accepted it, but dropped it: the address is on the provider's own suppression list. Lift it there before you send it again."},
 	{"failed", bad, "No", "The provider accepted it, but could not deliver it."},
 }
 
@@ -150,10 +156,17 @@ func waitingAnswer(r delivery.Row, reply quote) answer {
 		a.Tone, a.Short, a.Text = unsure, "Perhaps", "An attempt got no reply, so it may have arrived. It will be tried again."
 	case r.SendAfter != nil && r.SendAfter.After(time.Now()):
 		a.Text = "It is scheduled for " + clock(*r.SendAfter) + "."
+	case isPostponed(r) && r.NextAttemptAt != nil:
+		a.Text = "It is postponed, and keeps its attempts. It is due again on " + clock(*r.NextAttemptAt) + "."
 	case r.Status == delivery.Failed && r.NextAttemptAt != nil:
 		a.Text = "An attempt failed. The next one is due on " + clock(*r.NextAttemptAt) + "."
 	}
 	return a
+}
+
+// isPostponed reports that a worker put the message back without an attempt. Only its last error records that.
+func isPostponed(r delivery.Row) bool {
+	return r.Status == delivery.Failed && r.LastError != nil && strings.HasPrefix(*r.LastError, "postponed: ")
 }
 
 // noteHold corrects the answer about an unsettled message that a cancellation holds.

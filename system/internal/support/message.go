@@ -114,8 +114,8 @@ func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression stri
 		m.Remarks = append(m.Remarks, suppression)
 	}
 	if i := slices.IndexFunc(m.Others, func(s summary) bool { return s.Tone == good }); i >= 0 && m.Tone != good {
-		m.Remarks = append([]string{"About this sending: " + m.Text}, m.Remarks...)
-		m.answer = answer{Tone: good, Short: m.Others[i].Short, Text: "Another sending of this message succeeded. " + m.Others[i].Text}
+		m.Remarks = append([]string{"About this sending: " + strings.Replace(m.Text, askRecipient, "", 1)}, m.Remarks...)
+		m.answer = answer{Tone: good, Short: m.Others[i].Short, Text: anotherSucceeded + " " + m.Others[i].Text}
 	}
 }
 
@@ -130,6 +130,7 @@ var (
 	}
 	auditVerbs = map[string]string{
 		"replay": "replayed it", "discard": "discarded it", "send-again": "sent this copy", "found": "recorded that it arrived",
+		"handled": "marked it as handled",
 	}
 	alertTopics = map[alerts.Kind]string{
 		alerts.MailDead: "it was not delivered", alerts.MailUnknown: "its outcome is unknown", alerts.MailExpired: "it expired",
@@ -167,6 +168,8 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		add(r.SentAt, "It was accepted, after "+count(r.Attempts, "attempt")+".", quote{})
 	case r.Status == delivery.Cancelled || r.Status == delivery.Sending:
 		add(&r.ChangedAt, endings[r.Status], quote{})
+	case isPostponed(r):
+		add(&r.ChangedAt, "It was postponed.", replyOf(r))
 	case r.Status != delivery.Pending:
 		add(&r.ChangedAt, endings[r.Status], replyOf(r))
 	}
@@ -184,6 +187,9 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		outcome := cmp.Or(outcomes[e.Type], "ended")
 		if e.Replayed {
 			outcome = "was replayed"
+		}
+		if e.Replayed && isCopy(r) {
+			outcome = "is on its way"
 		}
 		add(e.PublishedAt, "Your services were told that it "+outcome+".", quote{})
 	}

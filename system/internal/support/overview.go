@@ -22,7 +22,8 @@ type overview struct {
 	Piles  []pile
 	Lanes  []lane
 	Alerts []accountAlert
-	Calm   bool // nothing needs a person
+	Late   []string // names of lanes
+	Calm   bool     // nothing needs a person
 }
 
 // pile is what waits for a decision.
@@ -54,6 +55,11 @@ var (
 	laneNames = map[contract.MailType]string{
 		contract.TicketConfirmation: "Confirmations", contract.Marketing: "Marketing", contract.Transactional: "Transactional emails",
 		contract.Urgent: "Urgent emails", contract.TextMessage: "SMS", contract.UrgentTextMessage: "Urgent SMS",
+	}
+	// lateAfter has the limits of the shipped alert rules. Marketing has none, because a campaign waits for its rate.
+	lateAfter = map[contract.MailType]time.Duration{
+		contract.TicketConfirmation: 5 * time.Minute, contract.Transactional: 5 * time.Minute, contract.TextMessage: 5 * time.Minute,
+		contract.Urgent: time.Minute, contract.UrgentTextMessage: time.Minute,
 	}
 	accountAlerts = map[alerts.Kind]string{
 		alerts.SenderRejected:        "The provider rejected the account",
@@ -90,16 +96,13 @@ func (p *page) addPiles(ctx context.Context, o *overview) error {
 		o.Piles, o.Calm = append(o.Piles, pile), o.Calm && n == 0
 	}
 	start := parsePosition("")
-	dead, err := collect[position](ctx, p.db, sqlDead, start.At, start.ID, maxCount+1)
-	if err != nil {
-		return err
+	for _, kind := range messageLists {
+		found, err := collect[position](ctx, p.db, kind.sql, start.At, start.ID, maxCount+1)
+		if err != nil {
+			return err
+		}
+		add(len(found), kind.pile)
 	}
-	add(len(dead), pile{Link: "dead", Title: "Not delivered", Text: "Refused, or out of attempts (DEAD)", Tone: bad})
-	unknown, err := collect[position](ctx, p.db, sqlUnknown, start.At, start.ID, maxCount+1)
-	if err != nil {
-		return err
-	}
-	add(len(unknown), pile{Link: "unknown", Title: "Perhaps delivered", Text: "The reply was lost (UNKNOWN)", Tone: unsure})
 	events, err := p.parkedRows(ctx, 0, maxCount+1, "")
 	if p.Parked != nil {
 		add(len(events), pile{Link: "parked", Title: "Parked events", Text: "Could not be read or stored", Tone: bad})
@@ -115,6 +118,9 @@ func (p *page) addLanes(ctx context.Context, o *overview) error {
 		}
 		l := lane{Name: laneNames[t], Pause: p.Pause(t), Counts: counts, Later: counts.Waiting - counts.Due}
 		o.Lanes, o.Calm = append(o.Lanes, l), o.Calm && l.Pause == ""
+		if limit, ok := lateAfter[t]; ok && l.OldestDue > limit {
+			o.Late, o.Calm = append(o.Late, l.Name), false
+		}
 	}
 	return nil
 }

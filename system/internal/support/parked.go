@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"mailproof/system/internal/holds"
@@ -97,8 +98,9 @@ func (p *page) actOnEvent(ctx context.Context, s submission) (screen, error) {
 		err = p.Parked.Discard(ctx, events[0], s.Audit)
 	}
 	if err != nil {
-		return problem(http.StatusConflict, "This did not succeed", fmt.Sprintf("%s. The command “%s parked %s %d” prints the whole reason.",
-			redact(err.Error(), events[0].Body), p.Program, s.do, id)), nil
+		reason := redact(strings.TrimPrefix(err.Error(), fmt.Sprintf("event %d stays parked: ", id)), events[0].Body)
+		return problem(http.StatusConflict, "This did not succeed", fmt.Sprintf(
+			"Event %d stays parked: %s. The command “%s parked %s %d” prints the whole reason.", id, reason, p.Program, s.do, id)), nil
 	}
 	return screen{redirect: "parked?done=" + s.do}, nil
 }

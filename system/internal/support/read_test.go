@@ -109,7 +109,7 @@ func TestAnswerComesFirst(t *testing.T) {
 		{"", "", "Not yet", "in the queue", nil},
 		{delivery.Failed, "", "Not yet", "the mailbox is full", nil},
 		{delivery.Sent, "", "Sent", "no bounce", []string{"send-again"}},
-		{delivery.Sent, "bounced", "No", "550 5.1.1 User unknown", []string{"send-again"}},
+		{delivery.Sent, "bounced", "No", "550 5.1.1 User unknown", []string{"send-again", "handled"}},
 		{delivery.Sent, "complained", "Yes", "spam", []string{"send-again"}},
 		{delivery.Sent, "of-a-later-source", "Sent", "of-a-later-source", []string{"send-again"}},
 		{delivery.Dead, "", "No", "452 4.2.2 Mailbox full", []string{"replay", "discard"}},
@@ -181,7 +181,7 @@ func TestOverviewShowsWhatNeedsAPerson(t *testing.T) {
 	s.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details, created_at) VALUES
 		('sender-rejected', 'ticket', '1', '535 5.7.8 Authentication failed', now()), ('sms-cap', 'daily cap', '1', '', now() - interval '2 days')`)
 	r := s.get("")
-	require.Equal(t, []string{"2", "1", "1000+"}, r.all(`<strong>([^<]*)`))
+	require.Equal(t, []string{"2", "1", "0", "0", "1000+"}, r.all(`<strong>([^<]*)`))
 	require.Regexp(t, `Marketing: paused.*rejected the account.*535 5.7.8 Authentication failed.*Confirmations 1 \d+ \w+ 1 Marketing 0`, r.text())
 	require.NotContains(t, r.text(), "daily cap")
 }
@@ -192,7 +192,7 @@ func TestNoScreenShowsContent(t *testing.T) {
 	const payload = `{"template":"login","data":{"code":"482913","word":"zebra","phrase":"open mailbox today","link":"https://shop.test/r/Secret"}}`
 	const quoted = `554 5.7.1 refused: "482913 is your code" 482 913 4-8-2-9-1-3 NDgyOTEz ZEBRA zeb open mailbox today ` +
 		`hxxps://shop.test/r/Secret shop.test/r/Sec https%3A%2F%2Fshop.test diagnosis.pdf 验证码482913`
-	screens := []string{"", "dead", "unknown", "parked", "?q=anna@example.test", "?q=%2B15550000000", "?q=b1"}
+	screens := []string{"", "dead", "unknown", "bounced", "expired", "parked", "?q=anna@example.test", "?q=%2B15550000000", "?q=b1"}
 	for i, ends := range []delivery.Status{delivery.Sent, delivery.Failed, delivery.Dead, delivery.Unknown} {
 		for j, to := range []string{"anna@example.test", "+15550000000"} {
 			key := fmt.Sprint("request:", i, "-", j)

@@ -36,6 +36,7 @@ var (
 	enhancedStatus = regexp.MustCompile(`^([245]\d\d-)?#?[245]\.(\d\.\d{1,3})$`)
 	basicStatus    = regexp.MustCompile(`^[245]\d\d$`)
 	twilioError    = regexp.MustCompile(`^error [1-6]\d{4}$`)
+	version        = regexp.MustCompile(`(\bversion|\bknown (is|are)|\d, and) \d{1,2},?$`)
 	link           = regexp.MustCompile(`(?i)\S*(://|www\.|\.[a-z]{2,}/)\S*`)
 	plainID        = regexp.MustCompile(`^<?[\w.:@+=~-]{1,200}>?$`)
 )
@@ -71,7 +72,7 @@ func redact(text string, payload []byte) string {
 	words := strings.Fields(text)
 	for i, word := range words {
 		switch {
-		case bare(word) == "" || isKnown(bare(word)) || isStatus(words, i):
+		case bare(word) == "" || isKnown(bare(word)) || isStatus(words, i) || isVersion(words, i):
 			shown = append(shown, word)
 		case len(shown) == 0 || shown[len(shown)-1] != hidden:
 			shown = append(shown, hidden)
@@ -101,6 +102,11 @@ func isStatus(words []string, i int) bool {
 	}
 	startsReply := i == 0 || slices.Contains([]string{"smtp", "said", "bounce"}, at(i-1)) || enhancedStatus.MatchString(at(i+1))
 	return enhancedStatus.MatchString(at(i)) || startsReply && basicStatus.MatchString(at(i)) || twilioError.MatchString(at(i-1)+" "+at(i))
+}
+
+// isVersion reports a version of an event in the error that refuses it. It is too short for a code.
+func isVersion(words []string, i int) bool {
+	return version.MatchString(strings.Join(words[max(0, i-2):i+1], " "))
 }
 
 // withoutSecrets is for what operators wrote, which stays readable: it hides links, and the message's values that have a digit.

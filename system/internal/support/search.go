@@ -153,10 +153,17 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		if err == nil && !r.Status.Settled() {
 			held, err = holds.OfRow(ctx, p.db, r)
 		}
+		var arrived bool
+		if err == nil && r.Status == delivery.Unknown {
+			err = p.Pool.QueryRow(ctx, sqlArrived, r.ID).Scan(&arrived)
+		}
 		if err != nil {
 			return nil, err
 		}
 		s := summarise(r, m)
+		if arrived {
+			s.Text = strings.Replace(s.Text, askRecipient, " "+anotherSucceeded, 1)
+		}
 		if len(held) > 0 {
 			s.noteHold(r)
 		}
@@ -210,20 +217,48 @@ func (p *page) suppression(ctx context.Context, recipient string) (string, error
 	if s == nil {
 		return "", err
 	}
-	return fmt.Sprintf("This address has had no marketing since %s, because %s. Other emails are still sent to it.",
-		clock(s.Since), suppressionReasons[s.Reason]), nil
+	text := fmt.Sprintf("This address has had no marketing since %s, because %s. Other emails are still sent to it.",
+		clock(s.Since), suppressionReasons[s.Reason])
+	if !slices.Contains(p.Lanes, contract.Marketing) { // monolithd has no such command
+		return text, nil
+	}
+	condition := "Only if its owner asks for it"
+	if s.Reason == delivery.ReasonBounced {
+		condition = "Once the address works"
+	}
+	return fmt.Sprintf("%s %s, an operator can lift this with the command “%s suppressions lift --reason %s ADDRESS”.",
+		text, condition, p.Program, s.Reason), nil
 }
 
-var undecidedLists = map[delivery.Status]struct{ title, intro, sql string }{
-	delivery.Dead: {"Not delivered", "These were refused, or ran out of attempts (DEAD). Fix the cause, then replay or discard each. " +
-		"For many at once, use the command dlq replay.", sqlDead},
-	delivery.Unknown: {"Perhaps delivered", "The server's reply was lost, so these may have arrived (UNKNOWN). " +
-		"If the provider has a log, most settle by themselves.", sqlUnknown},
+// messageList is a list of messages that need a person.
+type messageList struct {
+	pile
+	intro, sql string
 }
 
-func (p *page) undecided(ctx context.Context, status delivery.Status, after string) (screen, error) {
-	kind := undecidedLists[status]
+var messageLists = []messageList{
+	{
+		pile{Link: "dead", Title: "Not delivered", Text: "Refused, or out of attempts (DEAD)", Tone: bad},
+		"These were refused, or ran out of attempts (DEAD). Fix the cause, then replay or discard each. " +
+			"For many at once, use the command dlq replay.", sqlDead,
+	},
+	{
+		pile{Link: "unknown", Title: "Perhaps delivered", Text: "The reply was lost (UNKNOWN)", Tone: unsure},
+		"The server's reply was lost, so these may have arrived (UNKNOWN). If the provider has a log, most settle by themselves.", sqlUnknown,
+	},
+	{
+		pile{Link: "bounced", Title: "Bounced", Text: "Accepted, and then returned", Tone: bad},
+		"These were accepted, and then returned. If the cause has passed, send each again. " +
+			"Otherwise reach the recipient in another way, and mark it as handled. Marketing is not listed.", sqlBounced,
+	},
+	{
+		pile{Link: "expired", Title: "Expired", Text: "Too late to be sent (EXPIRED)", Tone: bad},
+		"These expired before they could be sent. Send each again if it is still useful, or mark it as handled. Marketing is not listed.", sqlExpired,
+	},
+}
+
+func (p *page) undecided(ctx context.Context, kind messageList, after string) (screen, error) {
 	l, err := p.list(ctx, url.Values{}, after, kind.sql)
 	l.Intro = kind.intro
-	return screen{Template: "undecided", Title: kind.title, Body: l}, err
+	return screen{Template: "undecided", Title: kind.Title, Body: l}, err
 }

@@ -32,12 +32,16 @@ SELECT lpad(to_hex(i), 32, '0')::uuid,
 FROM generate_series(1, $1) AS i, LATERAL (SELECT
   CASE WHEN i % 4 = 0 THEN 'spring-' || i / 4 % $2 END AS campaign,
   CASE WHEN i % 4 = 1 THEN '+49151' || 10000000 + i WHEN i % 20 = 2 THEN 'monitor@example.test' ELSE 'guest' || i || '@example.test' END AS recipient,
-  CASE WHEN i % 1000 < 5 THEN 'DEAD' WHEN i % 1000 < 7 THEN 'UNKNOWN' ELSE 'SENT' END AS status,
+  CASE WHEN i % 1000 < 5 THEN 'DEAD' WHEN i % 1000 < 7 THEN 'UNKNOWN'
+    WHEN i % 1000 = 10 OR i % 40 = 8 THEN 'EXPIRED' ELSE 'SENT' END AS status,
   now() - interval '1 second' * ($1 - i) AS at) AS r`, rows, campaigns)
 	require.NoError(tb, err)
 	_, err = db.Exec(tb.Context(), `
 INSERT INTO dlq_audit (action, notification_id, dedupe_key, row_version, actor, reason)
 SELECT CASE WHEN status = 'DEAD' THEN 'discard' ELSE 'replay' END, id, dedupe_key, version, 'olga', '' FROM notifications WHERE type = 'SMS';
+INSERT INTO provider_reports (notification_id, event, provider_id, reason, told_at, marketing)
+SELECT id, 'bounced', '', '', changed_at, type = 'MARKETING' FROM notifications
+WHERE status = 'SENT' AND (type = 'MARKETING' OR dedupe_key LIKE 'ticket:%11');
 INSERT INTO alerts (kind, dedupe_key, incident, details) SELECT 'mail-dead', dedupe_key, '1', '' FROM notifications WHERE type = 'SMS';
 INSERT INTO parked_events (topic, partition, "offset", body_digest, reason, decision, decided_at)
 SELECT 't', 0, i, '', '', CASE WHEN i % 100 > 0 THEN 'replayed' END, CASE WHEN i % 100 > 0 THEN now() END FROM generate_series(1, 5000) AS i;
@@ -69,13 +73,17 @@ func TestNoStatementScansTheTable(t *testing.T) {
 		}
 		e.Explain("dead", sqlDead, paging...)
 		e.Explain("unknown", sqlUnknown, paging...)
+		e.Explain("bounced", sqlBounced, paging...)
+		e.Explain("expired", sqlExpired, paging...)
 	}
+	e.Explain("arrived", sqlArrived, uuid.UUID{15: 11})
+	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
 	e.Explain("parked", sqlParked, 0, pageSize+1, "")
 	e.Explain("parked", sqlParked, 0, pageSize+1, "b1")
 	e.Explain("account_alerts", sqlAccountAlerts, []string{"sender-rejected", "sms-cap"}, pageSize)
 	e.Explain("lock", sqlLock, "ticket:7")
 	e.Explain("state", sqlState, "ticket:7")
-	e.Check(func(string) int64 { return 3 * pageSize })
+	e.Check(func(string) int64 { return 3 * (pageSize + 1) })
 }
 
 // BenchmarkIndexCost gives the time that the index notifications_recipient adds to the statements of a

@@ -64,7 +64,7 @@ type page struct {
 var files embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"clock": clock, "relative": relative, "span": span,
+	"clock": clock, "relative": relative, "span": span, "join": strings.Join,
 }).ParseFS(files, "page.html"))
 
 // Handler serves everything below /support/.
@@ -137,7 +137,13 @@ func (p *page) route(r *http.Request) (screen, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), p.Operator.Timeout)
 	defer cancel()
 	method := strings.Replace(r.Method, http.MethodHead, http.MethodGet, 1)
-	switch form := r.Form; method + " " + strings.TrimPrefix(r.URL.Path, path) {
+	form, route := r.Form, method+" "+strings.TrimPrefix(r.URL.Path, path)
+	for _, kind := range messageLists {
+		if route == "GET "+kind.Link {
+			return p.undecided(ctx, kind, form.Get("after"))
+		}
+	}
+	switch route {
 	case "GET ":
 		if q := parseQuery(form.Get("q")); q.text != "" {
 			return p.search(ctx, q, form.Get("after"))
@@ -145,10 +151,6 @@ func (p *page) route(r *http.Request) (screen, error) {
 		return p.overview(ctx)
 	case "GET message":
 		return p.message(ctx, form.Get("key"), doneNotices[form.Get("done")])
-	case "GET dead":
-		return p.undecided(ctx, delivery.Dead, form.Get("after"))
-	case "GET unknown":
-		return p.undecided(ctx, delivery.Unknown, form.Get("after"))
 	case "GET parked":
 		return p.parkedEvents(ctx, form.Get("after"), doneNotices[form.Get("done")])
 	case "POST message":

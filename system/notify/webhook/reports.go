@@ -28,8 +28,8 @@ type Reports struct{ DB *pgxpool.Pool }
 
 const (
 	writeReport = `-- write_report
-INSERT INTO provider_reports (notification_id, event, provider_id, reason)
-VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
+INSERT INTO provider_reports (notification_id, event, provider_id, reason, marketing)
+VALUES ($1, $2, $3, $4, coalesce((SELECT type = 'MARKETING' FROM notifications WHERE id = $1), false)) ON CONFLICT DO NOTHING`
 
 	reportsOf = `-- reports_of
 SELECT event, provider_id, reason, told_at FROM provider_reports
