@@ -22,38 +22,60 @@ func setupCommand() *cobra.Command {
 	var yes, tests, packages bool
 	cmd := &cobra.Command{
 		Use:   "setup [mailproof.yaml …]",
-		Short: "Look for Postgres, RabbitMQ, Java and Kafka's jars; install what is missing after asking",
-		Long: `Says what it would install, how large it is and what it will not touch, then
-asks. YES=1, CI=true or --yes answer yes. Nothing is installed when nothing is
-missing. It also offers libfaketime, which is optional.
+		Short: "Install the servers that an application or mailproof's own system needs, after asking",
+		Long: `With the file of an application, it looks for the services of that file: Postgres,
+MariaDB, Redis, RabbitMQ or Kafka. Without a file, it looks for those of mailproof's
+own system: Postgres, RabbitMQ and Kafka. It also offers libfaketime, which is optional.
 
-With the file of an application, it looks only for the services of that file, which
-may also be MariaDB and Redis. Where MySQL is installed, it unpacks MariaDB into
-your cache folder instead, which needs no rights.`,
-		Example: "  mailproof setup\n  YES=1 mailproof setup\n  mailproof setup mailproof.yaml",
+It says what it would install, how large it is and what it will not touch, then
+asks. YES=1, CI=true or --yes answer yes. If another program holds a lock of apt, it
+waits up to five minutes for the package lists, and as long for dpkg.
+
+Where MySQL is installed, it unpacks MariaDB into your cache folder instead, which
+needs no rights.`,
+		Example: "  mailproof setup mailproof.yaml\n  mailproof setup\n  YES=1 mailproof setup",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, files []string) error {
-			o := setup.Options{Yes: yes, ListPackages: packages, Out: cmd.OutOrStdout()}
-			var services []string
-			if tests {
-				services = []string{"tests"}
-			} else if len(files) == 0 {
-				return setup.Ensure(cmd.Context(), o)
+			out := &usedWriter{Writer: cmd.OutOrStdout()}
+			err := ensureServers(cmd.Context(), setup.Options{Yes: yes, ListPackages: packages, Out: out}, tests, files)
+			if err == nil && !out.used { // package setup is silent when nothing is missing
+				_, err = fmt.Fprintln(out, "Nothing to install: everything that is needed is there.")
 			}
-			for _, path := range files {
-				file, err := application.Load(path)
-				if err != nil {
-					return usage(err)
-				}
-				services = append(services, file.Services...)
-			}
-			return setup.EnsureServices(cmd.Context(), o, services)
+			return err
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "agree to everything")
 	cmd.Flags().BoolVar(&packages, "packages", false, "install nothing, and print the Debian packages that are needed, as for a Dockerfile")
 	cmd.Flags().BoolVar(&tests, "tests", false, "look for all that mailproof's own tests use: also Redis, MariaDB, Python and curl")
 	return cmd
+}
+
+func ensureServers(ctx context.Context, o setup.Options, tests bool, files []string) error {
+	var services []string
+	if tests {
+		services = []string{"tests"}
+	} else if len(files) == 0 {
+		return setup.Ensure(ctx, o)
+	}
+	for _, path := range files {
+		file, err := application.Load(path)
+		if err != nil {
+			return usage(err)
+		}
+		services = append(services, file.Services...)
+	}
+	return setup.EnsureServices(ctx, o, services)
+}
+
+// usedWriter notes whether anything was written.
+type usedWriter struct {
+	io.Writer
+	used bool
+}
+
+func (w *usedWriter) Write(p []byte) (int, error) {
+	w.used = true
+	return w.Writer.Write(p)
 }
 
 func doctorCommand() *cobra.Command {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"mailproof/harness/internal/apt"
 )
 
 // Files that exist only during an installation. If it is killed, the next installation removes them.
@@ -47,12 +49,25 @@ func (i *installation) privileged(ctx context.Context, out io.Writer, argv ...st
 	return i.exec(ctx, out, argv...)
 }
 
-// install installs packages without starting or enabling their services. While dpkg runs, a
-// signal is delayed until it has finished and the temporary files are removed.
-func (i *installation) install(ctx context.Context, packages []string) (err error) {
-	if err := i.privileged(ctx, i.out, "apt-get", "update", "-q"); err != nil {
+// install installs packages without starting or enabling their services. It waits for apt's locks.
+func (i *installation) install(ctx context.Context, packages []string) error {
+	err := apt.WaitForLocks(ctx, i.out, func(out io.Writer) error { return i.privileged(ctx, out, "apt-get", "update", "-q") })
+	if err != nil {
 		return err
 	}
+	return apt.WaitForLocks(ctx, i.out, func(out io.Writer) error {
+		// This takes dpkg's lock and changes nothing. While another program installs, the temporary
+		// files would keep its services down too, and its packages would seem to be ours.
+		if err := i.privileged(ctx, out, "apt-get", "check", "-q"); err != nil {
+			return err
+		}
+		return i.tryInstall(ctx, out, packages)
+	})
+}
+
+// tryInstall sends apt's output to out. While dpkg runs, a signal is delayed until it has finished
+// and the temporary files are removed.
+func (i *installation) tryInstall(ctx context.Context, out io.Writer, packages []string) (err error) {
 	// The plan was made with older package lists, or with none.
 	if why := i.conflict(ctx, packages); why != "" {
 		return fmt.Errorf("%w: %s", ErrMissing, why)
@@ -67,11 +82,11 @@ func (i *installation) install(ctx context.Context, packages []string) (err erro
 	if err != nil {
 		return err
 	}
-	apt := append([]string{
+	argv := append([]string{
 		"env", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1",
 		"apt-get", "install", "-q", "-y", "--no-install-recommends", "--no-upgrade", "--no-remove",
 	}, packages...)
-	if err := i.privileged(working, i.out, apt...); err != nil {
+	if err := i.privileged(working, out, argv...); err != nil {
 		return err
 	}
 	if err := i.disableNew(working, before); err != nil {

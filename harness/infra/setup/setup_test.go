@@ -27,7 +27,7 @@ func fakeMachine(t *testing.T, apt func(root string) error) (*machine, *[]string
 		line := strings.Join(argv, " ")
 		ran = append(ran, line)
 		switch {
-		case strings.Contains(line, "apt-get update"), strings.Contains(line, "--simulate"):
+		case strings.Contains(line, "apt-get update"), strings.Contains(line, "apt-get check"), strings.Contains(line, "--simulate"):
 			return nil
 		case strings.Contains(line, "apt-get install"):
 			return apt(root)
