@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -42,7 +44,8 @@ for each. If $GITHUB_STEP_SUMMARY is set, the criteria are appended to that file
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid, 4 harness
 error, 64 an invalid command line. The worst criterion decides: fail, then harness
 error, undecided, invalid. If the infrastructure does not start, or at Ctrl-C, the files
-say for each criterion why it was not evaluated.`,
+say for each criterion why it was not evaluated. If criteria are invalid only because the
+machine was busy, a line that begins with "machine busy:" names them.`,
 		Example: `  mailproof gate                    all eight
   mailproof gate --seed 7           the same workload and faults again
   mailproof gate --only AC5,AC7     some of them
@@ -138,8 +141,27 @@ func decision(out io.Writer, dir string, sum reports.Summary, files string) erro
 	for i, c := range red {
 		ids[i] = c.ID
 	}
+	if onlyBusy(sum) { // .ci/run reads this line
+		fmt.Fprintf(out, "machine busy: %s could not be decided while the CPU was taken; run them on a quiet machine\n", strings.Join(ids, ","))
+	}
 	fmt.Fprintf(out, "run the failed criteria again: %s\n", onlyThese(red[0], ids))
 	return verdictError{g.Verdict}
+}
+
+// onlyBusy reports whether each criterion that has not passed is invalid, and ran while the machine was
+// measured to be too busy to decide a time limit.
+func onlyBusy(sum reports.Summary) bool {
+	excusedLimit := func(f verify.Finding) bool { return f.Limit && f.Verdict == verify.Invalid }
+	for _, c := range sum.Gate.Red() {
+		ranBusy := func(s reports.Scenario) bool {
+			return s.Machine != "" && slices.Contains(c.Variants, s.Name+"/"+s.Policy)
+		}
+		busy := slices.ContainsFunc(c.Findings, excusedLimit) || slices.ContainsFunc(sum.Scenarios, ranBusy)
+		if c.Verdict != verify.Invalid || !busy {
+			return false
+		}
+	}
+	return true
 }
 
 // onlyThese is a criterion's command for several of them.
