@@ -2,6 +2,7 @@
 import os, smtplib, sys, time
 
 FIXED, TOPIC = os.environ.get("FIXED") == "1", os.environ["KAFKA_TOPIC"]
+SPOOL = os.path.join(os.environ["RUN_DIR"], "spool")
 
 
 def attempt(action, *args):
@@ -40,10 +41,10 @@ def relay():
     from kafka import KafkaProducer
     producer = KafkaProducer(bootstrap_servers=os.environ["KAFKA_BROKERS"], retries=0, enable_idempotence=False)
     while True:
-        for (to,) in attempt(sql, "select email from orders where not relayed") or []:
-            attempt(lambda: producer.send(TOPIC, to.encode(), partition=0).get())
-            attempt(sql, "update orders set relayed = true where email = %s", to)
-        time.sleep(0.2)
+        for name in os.listdir(SPOOL):
+            attempt(lambda: producer.send(TOPIC, name.encode(), partition=0).get())
+            os.remove(os.path.join(SPOOL, name))
+        time.sleep(0.1)
 
 
 def bridge():
@@ -57,18 +58,15 @@ def bridge():
 def worker():
     for _, _, body in channel().consume("emails", auto_ack=True):
         to = body.decode()
-        if attempt(sql, "update orders set claimed = true where email = %s", to) is not None:
+        if attempt(sql, "insert into emails values (%s)", to) is not None:
             with smtplib.SMTP(os.environ["SMTP_HOST"], int(os.environ["SMTP_PORT"]), "shop.test", 30) as smtp:
                 smtp.sendmail("shop@shop.test", to, f"To: {to}\r\nSubject: Your order\r\n\r\nThank you")
 
 
 def prepare():
-    sql("create table orders (email text, relayed bool default false, claimed bool default false)")
+    os.mkdir(SPOOL)
+    sql("create table emails (recipient text)")
     channel().queue_declare("emails", durable=True)
-
-
-def order():
-    sql("insert into orders (email) values (%s)", os.environ["EMAIL"])
 
 
 globals()[sys.argv[1]]()

@@ -4,7 +4,7 @@ processes:
   relay: {run: python3 app.py relay, single: yes}
   bridge: {run: python3 app.py bridge, single: yes}
   worker: {run: python3 app.py worker, single: yes}
-order: python3 app.py order
-orders: 12
+order: touch "$RUN_DIR/spool/$EMAIL"
+orders: 8
 quiet: 2s
 within: 10s
