@@ -39,7 +39,7 @@ imports() {
     $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/snapshot$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
+    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog)$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
     $1 == "mailproof/internal/snapshot" { print $1 " must not import " $2 ": the harness imports it" }
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|facts|record|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content)|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }

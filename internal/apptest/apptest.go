@@ -14,7 +14,8 @@
 //   - A duplicate is called unavoidable only if the sender could not know that the email had
 //     arrived, and the mail server removes no duplicates.
 //   - A finding that moving the clock may have caused counts only if a second run has it too, or
-//     if only the first run has a loss: see [facts.Model.ClockMayBeToBlame].
+//     if only the first run has a loss: see [facts.Model.DuplicateAfterStep] and [facts.Model.LateByStep].
+//   - A missing email whose retry waits in a queue is not called lost: see [facts.Run.RetryOf].
 package apptest
 
 import (
@@ -38,6 +39,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/joblog"
 	"mailproof/internal/snapshot"
 	"mailproof/reports"
 )
@@ -95,6 +97,7 @@ type tester struct {
 	usual    []row         // the customers' stored attempts of a run without a fault, by time
 	workload time.Duration // the longest
 	supply   supply
+	stand    time.Duration // see [pace]
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
@@ -132,10 +135,17 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	}
 	t := newTester(c, m, l)
 	r, err := t.runInSupply(ctx, &f, hurried)
-	if err == nil && r.Skipped == "" && t.model.ClockMayBeToBlame(r) {
+	if err != nil {
+		return Record{}, err
+	}
+	after, duplicate := t.model.DuplicateAfterStep(r)
+	if duplicate {
+		t.stand = max(after+standMargin, min(t.File.Within, facts.RealEnd))
+	}
+	if r.Skipped == "" && (duplicate || t.model.LateByStep(r)) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, patient)
-	} else if err == nil && judge.ClockMayHaveExpired(t.model, r) {
+	} else if judge.ClockMayHaveExpired(t.model, r) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, wary)
 	}
@@ -189,12 +199,13 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	if err := errors.Join(t.machine.Clock.Set(0), putAside(filepath.Join(t.Dir, f.Name))); err != nil {
 		return nil, ofHarness(err)
 	}
-	system, err := t.starter(f)(ctx, t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
+	jobs := t.newJobLog(f)
+	system, err := t.starter(f)(joblog.With(ctx, jobs), t.File, fmt.Sprintf("run_%d", systems.Add(1)), filepath.Join(t.Dir, f.Name), t.Seed, max(1, f.kind.Copies))
 	if err != nil {
 		return nil, t.unlessPlainer(system, how, err)
 	}
 	defer func() { err = errors.Join(err, ofHarness(system.Close(context.WithoutCancel(ctx)))) }()
-	live := &trial{System: system, tester: t, how: how, record: facts.Record{
+	live := &trial{System: system, tester: t, how: how, jobs: jobs, record: facts.Record{
 		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
 		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
 	}}
@@ -218,6 +229,16 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 		r.Controls, err = live.control(ctx, r)
 	}
 	return r, err
+}
+
+// newJobLog returns nil for a run whose jobs are not followed. The first run shows that the application works
+// without proxies, and the second which jobs it writes without a fault.
+func (t *tester) newJobLog(f *Fault) *joblog.Log {
+	hasQueue := slices.ContainsFunc(t.File.Services, func(name string) bool { return name != application.Kafka })
+	if !hasQueue || f.floods() || len(t.learned.Runs) == 0 {
+		return nil
+	}
+	return new(joblog.Log)
 }
 
 // hasControls reports whether this is the fault-free run that ends with [record.Controls].
@@ -265,6 +286,7 @@ type trial struct {
 	desk    *desk  // nil unless the fault places orders
 	wakeups uint64 // at the last step
 	opener  opener
+	jobs    *joblog.Log // may be nil
 
 	recovery recovery
 
@@ -295,7 +317,7 @@ func (t *trial) snapshot() *facts.Record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.record
-	r.Closed, r.Rows, r.Events = evidence.Now(), nil, t.Events()
+	r.Closed, r.Rows, r.Events, r.Jobs = evidence.Now(), nil, t.Events(), t.jobs.Jobs()
 	for i, server := range []interface {
 		Ledger() []row
 		Mail(id int64) ([]byte, bool)

@@ -28,6 +28,10 @@ const (
 	leastFirstQuiet = 5 * time.Second
 	// The limits of the time that the application gets to act on a step.
 	leastDwell, mostDwell = 500 * time.Millisecond, 15 * time.Second
+	// shortRetry is the longest delay of a queued retry that is awaited beyond within. Celery's default is 3 minutes.
+	shortRetry = 200 * time.Second
+	// standMargin is added to the time that a duplicate took in the first run.
+	standMargin = 10 * time.Second
 )
 
 // pace decides when the clock is moved, and when a run is over.
@@ -42,6 +46,9 @@ type pace struct {
 	// killed doubles [facts.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
 	// shortens. After a step such an email looks late, and the whole run has to be repeated.
 	killed bool
+	// stand is how long after the fault a repeat leaves the clock alone, so that the timers in memory end which
+	// may have sent a duplicate in the first run.
+	stand time.Duration
 
 	stepped  int64           // when the clock was last moved
 	step     int             // index of the next step in ladder
@@ -82,8 +89,31 @@ func (p *pace) calm(v facts.View, now int64) bool {
 	return !v.Busy && facts.Since(now, max(v.Active, p.began)) >= p.Quiet
 }
 
-// deadline is the end of within. The default also waits for an application that is slow but gets on.
+// deadline is the end of within, or of a queued retry that is due soon.
 func (p *pace) deadline(v facts.View) int64 {
+	end := max(p.endOfWithin(v), v.Ended+p.stand.Nanoseconds())
+	for _, retry := range v.Retries {
+		if retry.Delay > 0 && retry.Delay <= shortRetry {
+			end = max(end, retry.Deadline)
+		}
+	}
+	return end
+}
+
+// maxAhead keeps a step from ending the lease of a retry that a worker holds on a timer: both would send it. The
+// limit ends with the wait if another email is missing, which may need the clock.
+func (p *pace) maxAhead(v facts.View, over bool) (limit time.Duration, limited bool) {
+	for _, retry := range v.Retries {
+		if retry.Held {
+			limited = !over || !v.Unqueued
+		}
+		limit = max(limit, retry.Ahead+time.Second)
+	}
+	return limit, limited
+}
+
+// endOfWithin is later for the default, which also waits for an application that is slow but gets on.
+func (p *pace) endOfWithin(v facts.View) int64 {
 	if p.WithinWritten {
 		return v.Ended + p.Within.Nanoseconds()
 	}
@@ -99,6 +129,8 @@ func (p *pace) status(v facts.View, now int64) string {
 	switch {
 	case v.Busy:
 		text = "waits for an email that is being sent"
+	case len(v.Retries) > 0:
+		text = "waits for a queued retry"
 	case v.Missing:
 		text = "waits for missing emails"
 	case v.Pending > 0:
@@ -125,7 +157,7 @@ func (p *pace) next(v facts.View, now int64) move {
 	if v.Silence {
 		return move{end: true}
 	}
-	if facts.Since(now, p.stepped) < p.dwell {
+	if facts.Since(now, p.stepped) < p.dwell || p.stand > 0 && facts.Since(now, v.Ended) < p.stand {
 		return move{}
 	}
 	idle := facts.Since(now, max(v.Active, p.began))
@@ -165,6 +197,11 @@ func (p *pace) climb(v facts.View, over bool) (ahead time.Duration, ok bool) {
 		return 0, false
 	}
 	ahead = p.base + ladder[p.step]
+	if limit, limited := p.maxAhead(v, over); limited && ahead > limit {
+		if ahead = limit; ahead-v.Ahead < time.Second {
+			return 0, false
+		}
+	}
 	realEnd := facts.RealEnd
 	if p.killed {
 		realEnd *= 2

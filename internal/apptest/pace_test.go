@@ -117,3 +117,28 @@ func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
 	require.Equal(t, 3*time.Minute, deadline(1))
 	require.Equal(t, time.Minute, deadline(3))
 }
+
+func TestAQueuedRetryIsAwaitedIfItIsDueSoon(t *testing.T) {
+	for delay, arrives := range map[time.Duration]bool{3 * time.Minute: true, 5 * time.Minute: false} {
+		retry := facts.Retry{Delay: delay, Deadline: int64(time.Hour + delay + time.Second), Held: true, Ahead: delay}
+		p, v := newPace(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, hurried, true, 0), facts.View{
+			Ended: int64(time.Hour), Missing: true, Asked: true, Follows: true, Retries: []facts.Retry{retry},
+		}
+		now := v.Ended
+		for next := (move{}); !next.end; next, now = p.next(v, now), now+int64(glance) {
+			v.Ahead = max(v.Ahead, next.ahead)
+		}
+		require.Equal(t, arrives, facts.Since(now, v.Ended) > delay)
+		require.Equal(t, delay+time.Second, v.Ahead, "the clock makes the retry due, and ends no longer lease")
+	}
+}
+
+func TestTheClockOfARepeatStandsUntilTheDuplicateWasDue(t *testing.T) {
+	for _, missing := range []bool{true, false} {
+		p := newPace(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, patient, true, 0)
+		p.stand = 2 * time.Minute
+		v := facts.View{Missing: missing, Asked: true, Follows: true}
+		require.Zero(t, p.next(v, int64(p.stand-time.Second)))
+		require.Positive(t, p.next(v, int64(p.stand)).ahead)
+	}
+}

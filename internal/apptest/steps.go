@@ -51,7 +51,7 @@ func (c Config) withoutRun(f Fault, why string) (Record, error) {
 }
 
 func (t *tester) starter(f *Fault) func(context.Context, application.File, string, string, uint64, int) (*application.System, error) {
-	if f.watched() || t.looksForCommits(f) || t.holdsWrites(f) {
+	if f.watched() || t.looksForCommits(f) || t.holdsWrites(f) || t.newJobLog(f) != nil {
 		return t.machine.StartWatched
 	}
 	return t.machine.Start

@@ -26,7 +26,7 @@ func (t *trial) settle(ctx context.Context) error {
 		return err
 	}
 	p := newPace(t.tester.model, t.how, t.tester.learned.Clock, evidence.Now())
-	p.start = t.tester.withinOrStart()
+	p.start, p.stand = t.tester.withinOrStart(), t.tester.stand
 	p.killed = slices.ContainsFunc(t.Events(), func(e application.Event) bool {
 		return e.What == application.Killed && !slices.Contains(t.tester.File.Services, e.Process)
 	})

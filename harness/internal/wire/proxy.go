@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+
+	"mailproof/internal/joblog"
 )
 
 // reader follows one connection. Each method handles the next message of its side, and returns an
@@ -44,16 +46,19 @@ type Config struct {
 	// of loopback.
 	Listener net.Listener
 	Hooks    Hooks
+	// Jobs learns what happens to the jobs in the server's queues. It may be nil.
+	Jobs *joblog.Log
 }
 
 // Proxy stands between clients and one server.
 type Proxy struct {
-	config       Config
-	conns, steps atomic.Uint64
-	scripts      scripts
-	ctx          context.Context
-	stop         context.CancelFunc
-	all          sync.WaitGroup
+	config         Config
+	conns, steps   atomic.Uint64
+	scripts        scripts
+	served, delays sync.Map // by queue: that workers take its jobs, and its TTL
+	ctx            context.Context
+	stop           context.CancelFunc
+	all            sync.WaitGroup
 
 	mu        sync.Mutex
 	reachable context.Context // ends when the server becomes unreachable

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+
+	"mailproof/internal/joblog"
 )
 
 // Frames and methods of AMQP 0-9-1; a method is its class and its number.
@@ -13,6 +15,7 @@ const (
 	methodFrame, headerFrame, bodyFrame, heartbeatFrame = 1, 2, 3, 8
 
 	channelOpen, channelClose               = 20<<16 | 10, 20<<16 | 40
+	queueDeclare                            = 50<<16 | 10
 	basicConsume, basicConsumeOK            = 60<<16 | 20, 60<<16 | 21
 	basicPublish, basicReturn, basicDeliver = 60<<16 | 40, 60<<16 | 50, 60<<16 | 60
 	basicGet, basicGetOK                    = 60<<16 | 70, 60<<16 | 71
@@ -55,6 +58,8 @@ type content struct {
 	noAck  bool
 	left   uint64 // bytes of its body
 	data   []byte
+	body   uint64 // identifies it, by a frame of its body
+	job    *joblog.Entry
 }
 
 type frame struct {
@@ -108,7 +113,7 @@ func (r *rabbitMQ) complete(c *content, f frame) bool {
 		f.skip(4)
 		c.left = f.big(8)
 	default:
-		c.left -= min(c.left, f.size)
+		c.left, c.body = c.left-min(c.left, f.size), cmp.Or(c.body, joblog.ID(f.fields))
 	}
 	c.data = r.keep(c.data, f.fields)
 	return c.left == 0
@@ -164,6 +169,8 @@ func (r *rabbitMQ) clientMethod(c *channel, f frame) *Step {
 	case channelOpen:
 		r.remembered -= len(c.unacked)
 		delete(r.channels, f.channel)
+	case queueDeclare:
+		r.declareQueue(f)
 	case confirmSelect:
 		c.confirms = true
 	case txSelect:
@@ -217,6 +224,7 @@ func (s *Step) carries(message *content) {
 func (r *rabbitMQ) publish(c *channel) *Step {
 	message := c.publishing
 	c.publishing = nil
+	r.queueJob(message, message.route)
 	if c.transactional {
 		c.writes, c.data = withName(c.writes, "publish to "+message.target), r.keep(c.data, message.data)
 		return nil
@@ -250,6 +258,7 @@ func (r *rabbitMQ) settle(c *channel, f frame) *Step {
 	last := &content{}
 	for _, tag := range covered(c.unacked, f) {
 		last = c.unacked[tag]
+		r.settleJob(last, f)
 		data = r.keep(data, last.data)
 		delete(c.unacked, tag)
 		r.remembered--
@@ -333,6 +342,7 @@ func (c *channel) commit(effect Effect) []*Step {
 func (r *rabbitMQ) deliver(c *channel) []*Step {
 	message := c.arriving
 	c.arriving = nil
+	r.takeJob(message)
 	if message.noAck {
 		step := r.begin("RabbitMQ deliver", message.data)
 		step.Takes, step.Effect = true, Changed

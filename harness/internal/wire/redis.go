@@ -175,6 +175,7 @@ func (r *redis) noteReply(reply value) redisCall {
 	r.waiting.Add(-1)
 	if step := call.step; step != nil && !call.failed {
 		step.Data = r.texts(step.Data, reply)
+		r.noteJobs(call, reply)
 		if call.exec {
 			step.Effect, step.Writes = execEffect(call.commands, reply)
 		} else {

@@ -58,6 +58,7 @@ type command struct {
 	about string
 	key   string
 	task  string
+	jobs  redisJobs
 }
 
 func (c command) isJob() bool {
@@ -127,6 +128,7 @@ func (r *redis) classify(request value) command {
 	if c.verb == "SET" && slices.ContainsFunc(request.items[min(3, len(request.items)):], isGet) {
 		c.verb = "GETSET" // its reply is the old value
 	}
+	c.jobs = r.jobsOf(c, request)
 	return c
 }
 

@@ -70,6 +70,7 @@ func (s *session) run(r reader) {
 	}
 	s.cut()
 	both.Wait()
+	s.leaveJobs()
 	for _, id := range slices.Sorted(maps.Keys(s.open)) {
 		s.done(s.open[id], Unanswered)
 	}

@@ -38,6 +38,7 @@ type statement struct {
 
 	shape      string // see [Step.Shape]; "" if it has no name
 	sql        string // see [Step.SQL]
+	defers     string // its shape, if it stores a time in the future
 	offset     int    // where it begins in its text
 	parameters int    // of a prepared one in MySQL
 }
@@ -55,6 +56,9 @@ func parseSQL(text string, dialect Protocol) []statement {
 			st.sql = shownSQL(text[offset:len(text)-len(l.text)], dialect)
 			if st.body != nil {
 				st.body.sql = st.sql
+			}
+			if st.kind != reads && addsToNow.MatchString(text[offset:len(text)-len(l.text)]) {
+				st.defers = st.shape
 			}
 			all = append(all, st)
 		}

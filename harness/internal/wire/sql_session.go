@@ -30,6 +30,7 @@ type work struct {
 type write struct {
 	name, sql               string
 	deleted                 uint64 // rows
+	defers                  string // see [statement]
 	waiting                 int
 	changed, unknown, found bool // found: a reply of unknown effect was not empty
 }
@@ -89,6 +90,7 @@ func (s *sqlSession) ask(statements ...statement) []*Step {
 	var begun []*Step
 	for _, st := range statements {
 		r := run{statement: s.resolve(st)}
+		s.notePoll(r.name)
 		var told *Step
 		if step := s.apply(b, &r); step != nil {
 			b.steps, told = append(b.steps, step), step.Step
@@ -223,6 +225,9 @@ func (s *sqlSession) result(b *batch, rows uint64, rolledBack bool) {
 	if w := r.write; w != nil {
 		w.waiting--
 		w.noteDelete(r.statement, rows)
+		if r.defers != "" && rows > 0 {
+			w.defers = r.defers
+		}
 		w.changed = w.changed || r.kind == changes || r.kind == writes && rows > 0
 		w.unknown = w.unknown || r.kind == mayWrite || r.hidden
 		w.found = w.found || rows > 0
@@ -248,6 +253,7 @@ func (s *sqlSession) finish() []*Step {
 		if step.committed || !step.explicit && !b.failed {
 			step.Effect, step.Empty = step.work.effect()
 			s.noteCommitted(step.work)
+			s.noteRows(step.work)
 		} else {
 			step.Effect = Refused
 		}

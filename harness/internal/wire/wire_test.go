@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
 	"mailproof/harness/internal/wire"
+	"mailproof/internal/joblog"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -28,13 +29,14 @@ type watched struct {
 	mu     sync.Mutex
 	steps  []wire.Step
 	unseen []string
+	jobs   joblog.Log
 }
 
 func watch(t testing.TB, protocol wire.Protocol, server string, before, after hook) *watched {
 	t.Helper()
 	w := &watched{}
 	var err error
-	w.Proxy, err = wire.Start(wire.Config{Protocol: protocol, Server: server, Hooks: wire.Hooks{
+	w.Proxy, err = wire.Start(wire.Config{Protocol: protocol, Server: server, Jobs: &w.jobs, Hooks: wire.Hooks{
 		Before: before, After: after, Statement: before,
 		Done: func(s wire.Step) {
 			w.mu.Lock()

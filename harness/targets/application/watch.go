@@ -16,6 +16,7 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/internal/wire"
+	"mailproof/internal/joblog"
 )
 
 // Service is a database or a queue of a watched system.
@@ -85,6 +86,7 @@ func (f *front) close() (err error) {
 // watch is the proxies of a system. A nil one has none.
 type watch struct {
 	services []Service
+	jobs     *joblog.Log
 	hooks    atomic.Pointer[wire.Hooks]
 	keptDown sync.Map // names of the containers that must not be started yet
 
@@ -104,7 +106,7 @@ func (w *watch) keepsDown(name string) (down bool) {
 // StartWatched is [Machine.Start] with a proxy before each service. The services keep their data
 // when they are killed.
 func (m *Machine) StartWatched(ctx context.Context, f File, name, dir string, seed uint64, copies int) (*System, error) {
-	w := &watch{unseen: map[string]wire.Conn{}}
+	w := &watch{unseen: map[string]wire.Conn{}, jobs: joblog.From(ctx)}
 	w.hooks.Store(new(wire.Hooks))
 	return m.start(ctx, f, name, dir, seed, copies, w)
 }
@@ -202,6 +204,7 @@ func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
 			}
 		},
 	}
+	c.Jobs = w.jobs
 	p, err := wire.Start(c)
 	if err != nil {
 		return "", err

@@ -43,6 +43,9 @@ type View struct {
 	Follows  bool // the clock of a program may follow the steps
 	// The clock is so far ahead now, and was so far ahead when the fault ended.
 	Ahead, AheadAtEnd time.Duration
+	// Retries are those of the missing emails. Unqueued is true if one of these has none.
+	Retries  []Retry
+	Unqueued bool
 }
 
 // Doubt is what the sender of an email that has arrived may not know.
@@ -124,6 +127,7 @@ func (r *Run) view() View {
 	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
 	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
 	v.Follows = r.ClockMayFollow()
+	r.addRetries(&v)
 	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
 	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
 		v.Pending = min(v.Pending, 0)
@@ -164,33 +168,6 @@ func (r *Run) doubt(d Delivery) Doubt {
 // wentOn reports whether the sender of an attempt has used its connection afterwards.
 func (r *Run) wentOn(a Attempt) bool {
 	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
-}
-
-// ClockMayBeToBlame reports whether a step before the end of within may have decided the verdict. It
-// ends the lease of a worker that is only slow, and it hides whether an email that a timer in memory
-// sends would have been in time.
-func (m *Model) ClockMayBeToBlame(rec *Record) bool {
-	r := m.Read(rec)
-	ended := r.FaultEnded()
-	first := slices.IndexFunc(r.Steps, func(s record.Step) bool { return s.Ahead > r.Delay })
-	if first < 0 || r.Steps[first].At == r.Swept || Since(r.Steps[first].At, ended) >= r.Within {
-		return false
-	}
-	stepped := r.Steps[first].At
-	for _, d := range r.Deliveries {
-		if d.Email == nil || d.Copies[0].From < stepped {
-			continue
-		}
-		if at := d.Copies[0].From; r.WithinWritten && Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within {
-			return true
-		}
-		for i := 1; i < len(d.Copies); i++ {
-			if !r.Unavoidable(d.Copies[i-1], d.Copies[i]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // View is the state of a run with a fault.

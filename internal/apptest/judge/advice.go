@@ -42,7 +42,7 @@ func (j *judgement) adviceOn(f finding) []string {
 		return nil
 	}
 	s, advice, tips := situation{j, f}, []string{f.advice}, f.tips
-	if f.class == absent {
+	if f.class == absent && f.retry == nil {
 		tips = slices.Concat(tips, ifMissing)
 	}
 	for _, t := range tips {

@@ -38,7 +38,6 @@ type delay struct {
 	overdue bool
 	stepped bool // it came only when the clock was moved
 	took    time.Duration
-	min     time.Duration // it had not come so long after its beginning, before the last step
 	real    time.Duration // took without the steps
 }
 
@@ -49,30 +48,18 @@ func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
 	}
 	began := min(r.AttemptsOf(d)[0].From, ended)
 	own := delay{overdue: r.WithinWritten && facts.Since(arrived, ended) > r.Within, took: facts.Since(arrived, began), real: facts.Since(arrived, began)}
-	if r.ClockAhead(arrived) > r.ClockAhead(ended) && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && r.ClockMayFollow() {
+	afterStep := r.ClockAhead(arrived) > r.ClockAhead(ended) && r.ClockMayFollow()
+	if afterStep && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && !r.CameOnTime(d) {
 		own.stepped, own.took = true, r.Elapsed(began, arrived)
-		for _, s := range r.Steps {
-			if s.At > began && s.At <= arrived {
-				own.min = r.Elapsed(began, s.At-1)
-			}
-		}
 	}
 	return own
 }
 
 func (d delay) String() string {
 	if d.stepped {
-		return "after " + d.onFakeClock() + " on the fake clock, " + About(d.real) + " of real time"
+		return "after " + About(d.real) + " of real time, and up to " + About(d.took) + " on the fake clock"
 	}
 	return "after about " + About(d.took)
-}
-
-// onFakeClock is a range: the email was due at some time within the last step.
-func (d delay) onFakeClock() string {
-	if About(d.min) == About(d.took) {
-		return "about " + About(d.took)
-	}
-	return About(d.min) + " to " + About(d.took)
 }
 
 // longestDelay has the max of each time of the emails that came after a step.
@@ -80,7 +67,7 @@ func longestDelay(r *facts.Run) (longest delay) {
 	ended := r.FaultEnded()
 	for _, d := range r.Arrived() {
 		if late := delayOf(r, d, ended); late.stepped {
-			longest.min, longest.took, longest.real = max(longest.min, late.min), max(longest.took, late.took), max(longest.real, late.real)
+			longest.took, longest.real = max(longest.took, late.took), max(longest.real, late.real)
 		}
 	}
 	return longest

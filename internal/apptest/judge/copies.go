@@ -58,10 +58,15 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 		if !r.Unavoidable(a, b) {
 			class, what, c = avoidable, reports.MailAvoidable, overHTTP(whyAgain(r, a, b), a, b)
 		}
-		if at := slices.IndexFunc(all, func(f finding) bool { return f.id == c.id }); at >= 0 {
+		byClock := class == avoidable && r.StepMayHaveRepeated(d, a, b)
+		if byClock {
+			c = clockDuplicate.formerly(c.id)
+		}
+		if at := slices.IndexFunc(all, func(f finding) bool { return f.id == c.id && f.byClock == byClock }); at >= 0 {
 			all[at].n++
 		} else {
 			all = append(all, findingIn(r, d, class, c, what))
+			all[len(all)-1].byClock = byClock
 		}
 	}
 	return all

@@ -35,6 +35,8 @@ type finding struct {
 	about    *facts.Email             // an email that is wrong; only its first finding counts
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
+	retry          *facts.Retry // of an absent email, if one is queued
+	byClock        bool         // a duplicate that the fake clock may have caused
 	// exemption is set, and nothing else, for a candidate that is no finding.
 	exemption string
 

@@ -75,6 +75,7 @@ func Broken(m *facts.Model, r *facts.Record) (names []string) {
 // Counting chooses between a run whose clock was moved early and its repeat. A repeat cannot take back a loss.
 func Counting(m *facts.Model, first, repeat *facts.Record) *facts.Record {
 	if judgeRun(m, first).has(verify.Fail, absent) && !judgeRun(m, repeat).has(verify.Fail, absent) {
+		first.DuplicatesUnconfirmed = !judgeRun(m, repeat).has(verify.Fail, avoidable)
 		return first
 	}
 	counts := *repeat

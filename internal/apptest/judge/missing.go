@@ -57,7 +57,11 @@ func checkMissing(r *facts.Run) []finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
 		_, metCase := r.CaseOf(d.Promise.Recipient)
 		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
+		retry, queued := r.RetryOf(d)
 		switch {
+		case queued && !f.id.final() && !neverQueued:
+			jobs--
+			return withRetry(f, retry)
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
 		case jobs <= 0, len(r.Excused) > 0, f.id.final(), neverQueued:

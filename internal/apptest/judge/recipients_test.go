@@ -55,7 +55,7 @@ func TestADelayOnTheFakeClockNamesTheRealTime(t *testing.T) {
 			s.confirm(3)
 		}
 	})
-	require.Equal(t, "after 5 s to 5 h on the fake clock, 5 s of real time", Judge(l, r).Emails[0].Detail)
+	require.Equal(t, "after 5 s of real time, and up to 5 h on the fake clock", Judge(l, r).Emails[0].Detail)
 }
 
 const staff = "anna@books.test"

@@ -134,6 +134,7 @@ func either(first bool, a, b string) string {
 // addWait says what is known about the missing emails: not that they are lost.
 func (j *judgement) addWait(f *reports.ApplicationFault) {
 	r, longer := j.Run, sum(j.findings, hangs)+sum(j.findings, keepsFailing) > 0
+	longer = longer || slices.ContainsFunc(j.findings, func(f finding) bool { return f.verdict == verify.Undecided && (f.byClock || hasRetry(f)) })
 	say := func(text string) { f.Reason = strings.TrimPrefix(f.Reason+"; "+text, "; ") }
 	if f.Verdict != verify.Invalid && (j.has(verify.Fail, absent) || j.has(verify.Undecided, absent)) {
 		waited, text := j.waited()
@@ -146,7 +147,7 @@ func (j *judgement) addWait(f *reports.ApplicationFault) {
 		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
 	}
 	if longer {
-		f.LongerCommand = r.CommandWithin(max(10*time.Minute, 5*j.Within))
+		f.LongerCommand = r.CommandWithin(max(10*time.Minute, 5*j.Within, j.withinForRetries()))
 	}
 }
 
@@ -157,9 +158,11 @@ func (j *judgement) waited() (time.Duration, string) {
 	case r.Silence != nil:
 		return r.Silence.Lasted, fmt.Sprintf("%s had not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",
 			missing, About(r.Silence.Lasted), About(r.Silence.Allowed))
+	case slices.ContainsFunc(j.findings, hasRetry):
+		return j.Within, text + "; " + j.describeRetries()
 	case r.ClockMoved():
 		waited = r.Elapsed(j.FaultEnded(), r.Closed)
-		text += ", nor when the application's clock was moved forward by " + About(r.ClockAhead(r.Closed))
+		text += " of real time, nor when the application's clock was moved forward by " + About(r.ClockAhead(r.Closed)) + ", which moves no timer in memory"
 	case r.Slept && j.Processes:
 		text += "; the application slept, and did not look at its fake clock"
 	}
@@ -181,8 +184,8 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	longest := longestDelay(r)
 	theirs := either(j.Expect, "expect decides about their emails", "their emails may arrive or not")
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
-	note(f.Delayed > 0, "%s arrived after %s on the application's clock, which mailproof moved forward in steps. That took %s of real time: if a timer in memory sent it, that is the delay.",
-		Emails(f.Delayed), longest.onFakeClock(), About(longest.real))
+	note(f.Delayed > 0, "%s arrived only after mailproof had moved the application's clock forward, so the delay was not measured: it is at least %s, the real wait, and at most %s.",
+		Emails(f.Delayed), About(longest.real), About(longest.took))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
 	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
 	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",

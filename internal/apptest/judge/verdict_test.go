@@ -567,7 +567,7 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 		after         func(s *story)
 	}{
 		"two workers send after the step":         {want: true, after: func(s *story) { s.confirm(3); s.confirm(3) }},
-		"one from before the step is repeated":    {after: func(s *story) { s.confirm(3); s.confirm(2) }},
+		"one from before the step is repeated":    {want: true, after: func(s *story) { s.confirm(3); s.confirm(2) }},
 		"late only by the moved clock":            {written: true, want: true, after: func(s *story) { s.confirm(3) }},
 		"the same, but no within was written":     {after: func(s *story) { s.confirm(3) }},
 		"late in real time too, so late for sure": {written: true, after: func(s *story) { s.pass(time.Minute); s.confirm(3) }},
@@ -578,7 +578,9 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 				c.after(s)
 			}
 		})
-		require.Equal(t, c.want, facts.ModelOf(l).ClockMayBeToBlame((*facts.Record)(&r)), name)
+		m := facts.ModelOf(l)
+		_, duplicate := m.DuplicateAfterStep((*facts.Record)(&r))
+		require.Equal(t, c.want, duplicate || m.LateByStep((*facts.Record)(&r)), name)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/joblog"
 )
 
 const (
@@ -147,7 +148,12 @@ type Record struct {
 	// Lifetimes were measured in another run, without a fault, because an email of this one did not work.
 	Lifetimes []Lifetime `json:"lifetimes,omitempty"`
 
+	// Jobs are those that the application wrote to its queues, if these stood behind proxies.
+	Jobs []joblog.Job `json:"jobs,omitempty"`
+
 	Steps []Step `json:"steps,omitempty"`
+	// DuplicatesUnconfirmed is true if the run was repeated with a standing clock, and no duplicate has failed there.
+	DuplicatesUnconfirmed bool `json:"duplicates_unconfirmed,omitempty"`
 	// Followers says for each program of the application whether its clock follows the steps.
 	Followers map[string]bool `json:"followers,omitempty"`
 	// Slept is true if no program has woken up after the last step.

@@ -1,0 +1,82 @@
+package wire
+
+import (
+	"regexp"
+	"strings"
+
+	"mailproof/internal/joblog"
+)
+
+// newJob describes a write to a queue.
+func (s *session) newJob(key string, payload []byte, whole bool) joblog.Entry {
+	e := joblog.Parse(payload, whole)
+	e.Service, e.Key, e.Queue, e.Task = string(s.proxy.config.Protocol), key, withoutIDs(key), taskIn(payload)
+	return e
+}
+
+func (s *session) addJob(e joblog.Entry, held bool) {
+	if log := s.proxy.config.Jobs; log != nil {
+		_, served := s.proxy.served.Load(e.Queue)
+		e.Served = e.Served || served
+		log.Add(e, held)
+	}
+}
+
+// updateJobs changes the unfinished jobs of this server, until change returns false.
+func (s *session) updateJobs(change func(e *joblog.Entry, now int64) (more bool)) {
+	if log := s.proxy.config.Jobs; log != nil {
+		log.Update(string(s.proxy.config.Protocol), change)
+	}
+}
+
+// take gives a job to the client of this connection.
+func (s *session) take(e *joblog.Entry, now int64) {
+	e.Taken, e.Disconnected, e.Taker, e.Served = now, 0, s.conn, true
+	s.proxy.served.Store(e.Queue, true)
+}
+
+// leaveJobs ends the connection for the jobs that it has taken. RabbitMQ queues them again.
+func (s *session) leaveJobs() {
+	s.updateJobs(func(e *joblog.Entry, now int64) bool {
+		if e.Taker == s.conn && e.Service == string(RabbitMQ) && !e.Popped {
+			e.Taken, e.Taker = 0, nil
+		} else if e.Taker == s.conn {
+			e.Disconnected = now
+		}
+		return true
+	})
+}
+
+// addsToNow matches SQL in which the server computes a time in the future.
+var addsToNow = regexp.MustCompile(`(?i)(now|current_timestamp|clock_timestamp|utc_timestamp)(\(\d*\))?\s*\+|date_add\(`)
+
+// noteRows takes a committed INSERT or UPDATE with a time in the future for a job.
+func (s *sqlSession) noteRows(w *work) {
+	var row *write
+	for _, each := range w.writes {
+		stored := (each.changed || each.unknown && each.found) && !strings.HasPrefix(each.name, "DELETE")
+		if stored && (row == nil || row.defers == "") {
+			row = each
+		}
+	}
+	if row == nil || s.proxy.config.Jobs == nil {
+		return
+	}
+	e := s.newJob(tableOf(row.name), w.data, len(w.data) < maxPart)
+	if e.Opaque, e.Defers, e.Task = true, row.defers != "", row.defers; e.Due > 0 || e.Defers {
+		s.addJob(e, false)
+	}
+}
+
+// notePoll marks the rows of the table that a statement uses.
+func (s *sqlSession) notePoll(statement string) {
+	table := tableOf(statement)
+	s.updateJobs(func(e *joblog.Entry, now int64) bool {
+		if e.Key == table {
+			e.Polled = now
+		}
+		return true
+	})
+}
+
+func tableOf(statement string) string { return statement[strings.IndexByte(statement, ' ')+1:] }

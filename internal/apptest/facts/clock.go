@@ -1,0 +1,60 @@
+package facts
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/internal/apptest/record"
+	"mailproof/internal/joblog"
+)
+
+// reactionTime is how long after a step a worker that polls may begin what the step has made due.
+const reactionTime = 20 * time.Second
+
+// stepBetween reports whether the clock was moved between two instants, further than the emails need without a fault.
+func (r *Run) stepBetween(from, to int64) bool {
+	return slices.ContainsFunc(r.Steps, func(s record.Step) bool { return s.At > from && s.At <= to && s.Ahead > r.Delay })
+}
+
+// DuplicateAfterStep returns how long after the end of the fault the last avoidable duplicate began that followed a
+// step. A step ends the lease of a job, while its worker is only slow, or waits on a timer in memory.
+func (m *Model) DuplicateAfterStep(rec *Record) (after time.Duration, found bool) {
+	r := m.Read(rec)
+	for _, d := range r.Arrived() {
+		for i, again := range d.Copies[1:] {
+			if r.stepBetween(0, again.From) && !r.Unavoidable(d.Copies[i], again) {
+				after, found = max(after, Since(again.From, r.FaultEnded())), true
+			}
+		}
+	}
+	return after, found
+}
+
+// StepMayHaveRepeated reports whether a duplicate may be one that real time would not give. Real time gives it
+// too if it recurs in a run whose clock stood for longer, and if either the email had arrived before any step, or
+// both copies followed steps at once, so that no timer in memory sent them.
+func (r *Run) StepMayHaveRepeated(d Delivery, first, second Attempt) bool {
+	if !r.stepBetween(0, second.From) || !r.ClockMayFollow() {
+		return false
+	}
+	if r.DuplicatesUnconfirmed {
+		return true
+	}
+	followsStep := func(a Attempt) bool { return r.stepBetween(a.From-reactionTime.Nanoseconds(), a.From) }
+	onTimer := slices.ContainsFunc(r.Jobs, func(j joblog.Job) bool {
+		return j.Taken > 0 && Since(j.Taken, j.At) < r.delayOf(j)/2 && !r.stepBetween(j.At, j.Taken) && r.stepBetween(j.At, first.From)
+	})
+	order, _ := r.OrderOf(d.Promise.Recipient)
+	return r.stepBetween(order.From, first.From) && (onTimer || !followsStep(first) || !followsStep(second))
+}
+
+// LateByStep reports whether only a step has made an email late. A timer in memory may have sent it in time.
+func (m *Model) LateByStep(rec *Record) bool {
+	r := m.Read(rec)
+	ended := r.FaultEnded()
+	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
+		at := d.Copies[0].From
+		inTime := Since(at, ended) <= r.Within
+		return r.stepBetween(0, at) && inTime && r.Elapsed(ended, at) > r.Within && !r.CameOnTime(d)
+	})
+}

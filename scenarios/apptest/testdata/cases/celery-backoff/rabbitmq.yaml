@@ -1,0 +1,6 @@
+services: [rabbitmq]
+orders: 4
+quiet: 2s
+processes:
+  worker: celery -A app worker -c 1 -l info
+order: python3 app.py $EMAIL
