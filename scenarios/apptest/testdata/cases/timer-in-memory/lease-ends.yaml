@@ -1,7 +1,6 @@
 orders: 2
-quiet: 1s
+quiet: 3s
 processes:
   worker: python3 app.py worker
 order: python3 app.py order $EMAIL
-env: {RETRY: "10", SWEEP: "0", LEASE: "20"}
-within: 3m
+env: {RETRY: "7", SWEEP: "0", LEASE: "20"}
