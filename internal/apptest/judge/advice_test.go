@@ -48,7 +48,7 @@ func TestAdviceLeavesOutWhatTheEvidenceRefutes(t *testing.T) {
 func TestADelayAfterStepsOfTheClockIsStatedByItsBounds(t *testing.T) {
 	f := Judge(whenBroken(func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.step(5 * time.Hour); s.confirm(3) }))
 	require.Contains(t, f.Emails[0].Detail, "after 10 s of real time, and up to 5 h")
-	require.Contains(t, f.Notes[0], "after 10 s of real time, and up to 5 h")
+	require.Contains(t, f.Notes[0], "at least 10 s, the real wait, and at most 5 h")
 }
 
 func TestATimelineShowsTheCauseBeforeItsEffect(t *testing.T) {
