@@ -77,7 +77,7 @@ func From(ctx context.Context) *Log {
 }
 
 // Add notes a write. One with the due time of a job that has left its place is that job, in a new place:
-// held is true if that is where a worker notes the jobs which it has taken. Other writes there are no jobs.
+// held is true if that is where a worker notes the jobs which it has taken. Any other write there needs a due time.
 func (l *Log) Add(e Entry, held bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +95,7 @@ func (l *Log) Add(e Entry, held bool) {
 		}
 	case dead, held && !IsForRetries(e.Queue):
 	default:
-		e.At, e.Served = evidence.Now(), e.Served || IsForRetries(e.Queue)
+		e.At, e.Served = evidence.Now(), e.Served || IsForRetries(e.Queue) && !held
 		l.entries = append(l.entries[max(0, len(l.entries)+1-maxJobs):], &e)
 	}
 }

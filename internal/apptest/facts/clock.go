@@ -42,10 +42,12 @@ func (r *Run) StepMayHaveRepeated(d Delivery, first, second Attempt) bool {
 	}
 	followsStep := func(a Attempt) bool { return r.stepBetween(a.From-reactionTime.Nanoseconds(), a.From) }
 	onTimer := slices.ContainsFunc(r.Jobs, func(j joblog.Job) bool {
-		return j.Taken > 0 && Since(j.Taken, j.At) < r.delayOf(j)/2 && !r.stepBetween(j.At, j.Taken) && r.stepBetween(j.At, first.From)
+		takenEarly := j.Taken > 0 && r.Elapsed(j.At, j.Taken) < r.delayOf(j)/2
+		return takenEarly && r.stepBetween(j.At, first.From)
 	})
 	order, _ := r.OrderOf(d.Promise.Recipient)
-	return r.stepBetween(order.From, first.From) && (onTimer || !followsStep(first) || !followsStep(second))
+	byStepsAlone := !onTimer && followsStep(first) && followsStep(second)
+	return r.stepBetween(order.From, first.From) && !byStepsAlone
 }
 
 // LateByStep reports whether only a step has made an email late. A timer in memory may have sent it in time.
@@ -54,7 +56,7 @@ func (m *Model) LateByStep(rec *Record) bool {
 	ended := r.FaultEnded()
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From
-		inTime := Since(at, ended) <= r.Within
-		return r.stepBetween(0, at) && inTime && r.Elapsed(ended, at) > r.Within && !r.CameOnTime(d)
+		lateOnFakeClockOnly := Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within
+		return r.stepBetween(0, at) && lateOnFakeClockOnly && !r.CameOnTime(d)
 	})
 }

@@ -71,9 +71,17 @@ func (r *Run) jobsFor(customer string, attempts []Attempt) []joblog.Job {
 		follows := j.At > since && Since(j.At, until) <= queueingTime
 		ofAnother := !slices.Contains(j.Addresses, customer) && slices.ContainsFunc(j.Addresses, func(a string) bool { return r.Promises[a] != nil })
 		// Such a job looks like that of a new order, and only its moment makes it a retry.
-		requeued := len(attempts) > 0 && !j.Opaque && r.delayOf(j) == 0 && !r.ordering(j, customer)
-		return follows && !ofAnother && (requeued || !r.isUsual(j))
+		requeued := func() bool { return len(attempts) > 0 && r.isPlain(j) && !r.ordering(j, customer) }
+		if !follows || ofAnother {
+			return false
+		}
+		return !r.isUsual(j) || requeued()
 	})
+}
+
+// isPlain reports whether a job has no delay, and is in a queue from which workers take jobs.
+func (r *Run) isPlain(j joblog.Job) bool {
+	return r.delayOf(j) == 0 && slices.ContainsFunc(r.Jobs, func(other joblog.Job) bool { return other.Queue == j.Queue && other.Taken > 0 })
 }
 
 // ordering reports whether a job may have been written by the order of another customer.

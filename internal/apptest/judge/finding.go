@@ -45,6 +45,9 @@ type finding struct {
 	known   *record.Known
 }
 
+// inDoubt reports whether a finding cannot fail a run.
+func (f finding) inDoubt() bool { return f.mayCome || f.byClock || f.class == inconclusive }
+
 // newFinding is a finding about one email.
 func newFinding(r *facts.Run, class class, c cause, what, recipient, name string, attempts []facts.Attempt) finding {
 	return finding{cause: c, class: class, n: 1, attempts: attempts, mail: new(mailOf(r, what, recipient, name, c, attempts))}

@@ -64,6 +64,10 @@ func TestAnEmailWhoseRetryIsQueuedIsNotLost(t *testing.T) {
 		"a row that a poll has left":   {lost, withQueuedJob(func(s *story, j *joblog.Job) { s.nextDay(); j.Opaque, j.Polled = true, s.pass(1) })},
 		"a row with the moved time":    {lost, withQueuedJob(func(_ *story, j *joblog.Job) { j.Opaque, j.Due = true, 0 })},
 		"a row that the server defers": {queued, withQueuedJob(func(_ *story, j *joblog.Job) { j.Opaque, j.Due, j.Defers = true, 0, true })},
+		"a heartbeat is no retry": {lost, func(s *story) {
+			withQueuedJob(func(s *story, _ *joblog.Job) { s.Jobs = nil })(s)
+			s.Jobs = append(s.Jobs, joblog.Job{Queue: "schedulers", At: s.Repaired + 1, Served: true})
+		}},
 		"a reminder is no retry": {lost, func(s *story) {
 			if withQueuedJob(func(*story, *joblog.Job) {})(s); !s.broken() {
 				s.queue()

@@ -74,7 +74,7 @@ func (j *judgement) weigh() {
 	}
 	for _, l := range limits(j.Model) {
 		counts := func(f finding) bool { return f.known == nil && slices.Contains(l.classes, f.class) }
-		certain := func(f finding) bool { return counts(f) && !f.mayCome && !f.byClock && f.class != inconclusive }
+		certain := func(f finding) bool { return counts(f) && !f.inDoubt() }
 		exceeded, certainly := l.max.Exceeded(sum(j.findings, counts)), l.max.Exceeded(sum(j.findings, certain))
 		for i := range j.findings {
 			switch f := &j.findings[i]; {
