@@ -24,16 +24,20 @@ const smoke = "smoke"
 
 // smokeCases are run by .ci/run. Each result needs its fault to take effect, and to be recorded.
 var smokeCases = []testCase{
-	// The proxies of MySQL, Kafka and RabbitMQ lose one email each.
-	{file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
-	// The proxy of Postgres fails an order, and that of Redis loses an email.
-	{file: "dual-write", verdict: verify.Fail, says: "Redis LPUSH", faults: []string{`step-fails: fail lost=1( unavoidable=\d+)? failed=\d+`}},
+	// Each server's proxy fails an order, and those of Postgres and MySQL a second one with an open connection.
+	// A lost email would show the same, but is awaited for much longer.
+	{file: "five-servers", verdict: verify.Pass, faults: []string{"step-fails: pass failed=7"}},
 	// The providers' APIs, through the HTTPS proxy.
 	{file: "providers", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=2"}},
 	// SMTP and the fake clock.
 	{file: "backoff-5min", verdict: verify.Pass, says: "to 5 min on the fake clock", faults: []string{"rejected-once: pass delayed=20"}},
 	// A kill, and open.
 	{file: "tokens-in-memory", verdict: verify.Fail, says: "does-not-work", faults: []string{"killed-before-storing: fail unusable=3"}},
+}
+
+// unsavedCases have no saved records either.
+var unsavedCases = []testCase{
+	{prefix: "live.", file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
 }
 
 // selectedCases returns the cases that the flags select.
@@ -55,7 +59,7 @@ func liveCases(t *testing.T) []testCase {
 	for i := range all {
 		all[i].prefix = smoke + "."
 	}
-	all = append(all, cases...)
+	all = slices.Concat(all, unsavedCases, cases)
 	for _, c := range all {
 		isTwin := func(other testCase) bool { return other.file == c.file && other.fixed }
 		needsTwin := c.verdict == verify.Fail && !slices.ContainsFunc(all, isTwin)
