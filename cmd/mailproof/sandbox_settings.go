@@ -20,6 +20,8 @@ func (c sandbox) inherit(environ []string, settings map[string]string) {
 		case match[1] == "HTTP_TOKEN":
 			_, _ = fmt.Fprintf(c.Out, "add -H \"Authorization: Bearer $%s\" to that service's requests\n", name)
 			settings[name] = value
+		case match[1] == "EMAIL_WEBHOOK_PASSWORD": // the SMTP fake posts its bounces without one
+			unused = append(unused, name)
 		case match[1] == "SEND_TOKENS", match[1] == "SUPPORT_TOKEN", strings.HasSuffix(name, "_WEBHOOK_KEY"), strings.HasSuffix(name, "_WEBHOOK_PASSWORD"):
 			settings[name] = value
 		default:

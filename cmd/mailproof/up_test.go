@@ -103,6 +103,7 @@ func TestUpUsesTokensAndNamesIgnoredSettings(t *testing.T) {
 	require.Equal(t, map[string]string{"NOTIFYD_MAIL_FROM": "a@b.test", "NOTIFYD_HTTP_TOKEN": "x", "BOOKINGD_HTTP_TOKEN": "y"}, env)
 	require.Contains(t, out.String(), "ignores NOTIFYD_SMTP_ADDR\n")
 
-	sandbox{Out: &out}.inherit([]string{"NOTIFYD_MAILGUN_WEBHOOK_KEY=k", "NOTIFYD_SES_WEBHOOK_PASSWORD=p"}, env)
+	sandbox{Out: &out}.inherit([]string{"NOTIFYD_MAILGUN_WEBHOOK_KEY=k", "NOTIFYD_SES_WEBHOOK_PASSWORD=p", "NOTIFYD_EMAIL_WEBHOOK_PASSWORD=e"}, env)
+	require.Contains(t, out.String(), "ignores NOTIFYD_EMAIL_WEBHOOK_PASSWORD\n")
 	require.Equal(t, "kp", env["NOTIFYD_MAILGUN_WEBHOOK_KEY"]+env["NOTIFYD_SES_WEBHOOK_PASSWORD"])
 }

@@ -40,7 +40,8 @@ func TestIsHardBounce(t *testing.T) {
 		{StageRcpt, 550, "5.7.1", "No such user or not allowed", false},
 		{StageRcpt, 550, "5.1.1", "<shop@example.test>: Sender address rejected: User unknown in virtual mailbox table", false},
 		{StageRcpt, 550, "5.1.8", "Bad outbound address", false},
-		{StageRcpt, 550, "", "Requested action not taken: mailbox unavailable", false}, // RFC 5321 also uses it for a policy
+		{StageRcpt, 550, "", "Requested action not taken: mailbox unavailable", true},
+		{StageRcpt, 550, "", "Requested action not taken: mailbox unavailable\nReject due to policy restrictions", false},
 		{StageRcpt, 550, "", "Relaying denied: unknown user", false},
 		{StageDot, 554, "5.6.0", "Invalid address in header", false},
 		{StageMail, 550, "5.1.1", "User unknown", false},

@@ -118,7 +118,8 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL AND to_regclass('sms_attempts') IS NOT NULL
 			AND to_regclass('notification_requests') IS NOT NULL AND to_regproc('resent_row_deleted') IS NOT NULL
-			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL`).Scan(&ok)
+			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
+			AND to_regclass('address_reports') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}

@@ -59,8 +59,8 @@ func TestPostfixBouncesThroughAnAlias(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	maps.Copy(p.env, map[string]string{"NOTIFYD_SMTP_ADDR": "127.0.0.1:2525", "NOTIFYD_BOUNCE_ADDRESS": "bounces@example.test"})
 	n := p.start(nil) // not at the alias's address
-	reasons := map[string]string{"gone": "hard bounce: 5.1.1", "forwarded": "hard bounce: 5.1.1", "full": "soft bounce: 5.2.2", "policy": "soft bounce: 5.7.1"}
-	for _, name := range []string{"gone", "forwarded", "full", "policy", "anna"} {
+	reasons := map[string]string{"gone": "hard bounce: 5.1.1", "team": "soft bounce: 5.1.1", "full": "soft bounce: 5.2.2", "policy": "soft bounce: 5.7.1"}
+	for _, name := range []string{"gone", "team", "full", "policy", "anna"} {
 		p.produce(p.confirmed(name))
 		p.awaitState("ticket:"+name, "SENT")
 	}
@@ -70,10 +70,10 @@ func TestPostfixBouncesThroughAnAlias(t *testing.T) {
 	})
 	n.kill()
 
-	n = p.start(map[string]string{"NOTIFYD_WEBHOOK_ADDR": "127.0.0.1:8081"})
+	n = p.start(map[string]string{"NOTIFYD_WEBHOOK_ADDR": "127.0.0.1:8081", "NOTIFYD_EMAIL_WEBHOOK_PASSWORD": "password-of-the-alias"})
 	for name, reason := range reasons {
 		p.awaitBounce(n, "ticket:"+name, reason)
 	}
-	require.Equal(t, map[string]delivery.SuppressionReason{"gone@example.test": "bounced", "forwarded@example.test": "bounced"}, p.suppressions())
+	require.Equal(t, map[string]delivery.SuppressionReason{"gone@example.test": "bounced"}, p.suppressions())
 	require.Equal(t, len(reasons), p.count(`SELECT count(*) FROM provider_reports`))
 }

@@ -40,10 +40,11 @@ smtpd_reject_unlisted_recipient = no
 transport_maps = inline:{{full@example.test = error:5.2.2 Mailbox full}, {policy@example.test = error:5.7.1 Not wanted here}}
 alias_maps = texthash:$dir/conf/aliases
 END
+echo password-of-the-alias >"$dir/conf/password"
 cat >"$dir/conf/aliases" <<END
 anna /dev/null
-forwarded elsewhere@example.test
-bounces "|$dir/notifyd bounce http://127.0.0.1:8081"
+team anna@example.test, left@example.test
+bounces "|$dir/notifyd bounce --password-file $dir/conf/password http://127.0.0.1:8081"
 END
 cat >"$dir/conf/master.cf" <<END
 127.0.0.1:2525 inet n - n - - smtpd

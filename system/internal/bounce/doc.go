@@ -8,7 +8,10 @@
 //
 //   - A report counts only for the email whose reference it quotes, and suppresses only that
 //     email's recipient. A reference holds a keyed hash, so only those who saw the email know it.
-//   - Only a bad address and a complaint suppress. A delay and an automatic reply change nothing.
+//   - A report without a reference changes no email. It suppresses its address only if nobody but
+//     the provider can have written it, and a stored email went to that address.
+//   - Only a bad address and a complaint suppress: no full mailbox, and no bad member of an alias.
+//     A delay and an automatic reply change nothing.
 //   - A request gets 2xx only when its reports are stored or will never count.
 //   - Repeats and any order are harmless, so the age of a signature is not checked.
 //   - No URL of a payload is fetched, and nothing of an unreadable one is logged.

@@ -88,8 +88,7 @@ func (e *email) walk(contentType, transferEncoding string, body io.Reader, depth
 	}
 }
 
-// bounce makes one report of all recipients. An email has several only if an alias expanded its
-// address, which is then bad only if all of them are.
+// bounce makes one report of all recipients. An email has several only if an alias expanded its address.
 func (e *email) bounce() report {
 	var r report
 	allHard := true
@@ -98,7 +97,8 @@ func (e *email) bounce() report {
 			allHard = false
 			continue
 		}
-		r.kind = bounceKind(to["status"], to["diagnostic-code"], mailbox(to["final-recipient"]), false)
+		failed := cmp.Or(mailbox(to["x-actual-recipient"]), mailbox(to["final-recipient"])) // Sendmail names an alias's member in the first
+		r.kind, r.failed = bounceKind(to["status"], to["diagnostic-code"], failed, noVerdict), append(r.failed, failed)
 		r.recipient, r.detail = mailbox(cmp.Or(to["original-recipient"], to["final-recipient"])), join(to["status"], to["diagnostic-code"])
 		allHard = allHard && r.kind == hardBounce
 	}

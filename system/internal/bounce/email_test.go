@@ -81,7 +81,17 @@ func TestEmails(t *testing.T) {
 		{"bytes that Postgres refuses", failure("5.1.1", "smtp; 550 5.1.1 \x00\xff"), hard},
 		{"a delay", func(m message) string { return m.dsn(recipient(m.to, "delayed", "4.4.1", "X-Postfix; timed out")) }, nothing},
 		{"a success", func(m message) string { return m.dsn(recipient(m.to, "delivered", "2.0.0", "")) }, nothing},
-		{"forwarded to a dead address", func(m message) string { return m.dsn(unknownUser("other@else.test")) }, hard},
+		{"forwarded to a dead address", func(m message) string { return m.dsn(unknownUser("other@else.test")) }, soft},
+		{"the only dead member of an alias", func(m message) string {
+			return m.dsn("Original-Recipient: rfc822;" + m.to + "\r\n" + unknownUser("member@example.test"))
+		}, soft},
+		{"a dead member at Sendmail", func(m message) string {
+			return m.dsn("X-Actual-Recipient: RFC822; member@else.test\r\n" + unknownUser(m.to))
+		}, soft},
+		{"the recipient in capitals", func(m message) string { return m.dsn(unknownUser(strings.ToUpper(m.to))) }, hard},
+		{"the recipient in quotes", func(m message) string { return m.dsn(unknownUser(`"` + strings.Replace(m.to, "@", `"@`, 1))) }, hard},
+		{"a dead address with 552", failure("5.0.0", "smtp; 552 1 Requested mail action aborted, mailbox not found"), hard},
+		{"a full mailbox with 5.1.1", failure("5.1.1", "smtp; 552 5.1.1 Recipient overquota"), soft},
 		{"one member of an alias", func(m message) string {
 			return m.dsn(recipient("alive@else.test", "delivered", "2.0.0", ""), unknownUser("other@else.test"))
 		}, soft},

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"mailproof/system/httpserver"
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	// emailPath takes raw emails from anybody, as the bounce address does.
+	// emailPath takes raw emails. Even with a password anybody can write to it, through the bounce address.
 	emailPath = "/webhooks/email"
 
 	// maxBody holds SendGrid's largest batch, 768 KB. Of an email, only so much is read: the report
@@ -36,34 +37,48 @@ const (
 
 var (
 	errUnauthorized = errors.New("the password or signature is missing or wrong")
+	errClosed       = errors.New("the settings do not open this route")
 	errTooLarge     = errors.New("the body is too large: the limit is 1 MiB, and 32 MiB for an email")
 	errBusy         = errors.New("too many large requests at once")
 )
 
 // source is one route.
 type source struct {
-	name     string
-	password string // for basic authentication; empty: none
+	name      string
+	closed    bool
+	passwords []string // for basic authentication; empty: none
+	// challenged means that each request first comes without its password.
+	challenged bool
+	// bodyIsAuthentic means that only the provider can have written the body, so a report needs no reference.
+	bodyIsAuthentic bool
 	// read returns errUnauthorized for a wrong signature. Its other errors are logged, so they must not quote the body.
 	read func(header http.Header, body []byte) ([]report, error)
 }
 
-// Routes adds the route for emails, and that of each configured provider.
+// Routes adds the routes for emails and providers, and logs what is doubtful about their settings.
+// A closed route counts its requests as refused, so that a lost setting raises an alert.
 func (s *Service) Routes(mux *http.ServeMux, server *httpserver.Server) {
-	large := make(chan struct{}, maxLargeBodies)
+	large, set := make(chan struct{}, maxLargeBodies), s.Settings
 	route := func(src source) http.Handler { return handler{s, src, server, large} }
-	mux.Handle("POST /webhooks/email", route(source{name: "email", read: readEmail}))
-	if password := s.Settings.SESWebhookPassword; password != "" {
-		mux.Handle("POST /webhooks/ses", route(source{name: "ses", password: password, read: ses{s.Log}.read}))
-	}
-	if key := s.Settings.SendGridWebhookKey; key != "" {
-		mux.Handle("POST /webhooks/sendgrid", route(source{name: "sendgrid", read: sendGrid{sendGridKey(key)}.read}))
-	}
-	if password := s.Settings.PostmarkWebhookPassword; password != "" {
-		mux.Handle("POST /webhooks/postmark", route(source{name: "postmark", password: password, read: readPostmark}))
-	}
-	if key := s.Settings.MailgunWebhookKey; key != "" {
-		mux.Handle("POST /webhooks/mailgun", route(source{name: "mailgun", read: mailgun{key}.read}))
+	mux.Handle("POST /webhooks/email", route(source{
+		name: "email", closed: set.EmailWebhookDisabled, passwords: secrets(set.EmailWebhookPassword), read: readEmail,
+	}))
+	mux.Handle("POST /webhooks/ses", route(source{
+		name: "ses", closed: set.SESWebhookPassword == "", passwords: secrets(set.SESWebhookPassword),
+		challenged: true, bodyIsAuthentic: true, read: ses{s.Log}.read,
+	}))
+	mux.Handle("POST /webhooks/sendgrid", route(source{
+		name: "sendgrid", closed: set.SendGridWebhookKey == "", bodyIsAuthentic: true, read: sendGrid{sendGridKeys(set.SendGridWebhookKey)}.read,
+	}))
+	mux.Handle("POST /webhooks/postmark", route(source{
+		name: "postmark", closed: set.PostmarkWebhookPassword == "", passwords: secrets(set.PostmarkWebhookPassword),
+		bodyIsAuthentic: true, read: readPostmark,
+	}))
+	mux.Handle("POST /webhooks/mailgun", route(source{
+		name: "mailgun", closed: set.MailgunWebhookKey == "", read: mailgun{secrets(set.MailgunWebhookKey)}.read,
+	}))
+	for _, warning := range set.warnings() {
+		s.Log.Warn(warning)
 	}
 }
 
@@ -75,9 +90,14 @@ type handler struct {
 }
 
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if h.source.password != "" && !hasPassword(r, h.source.password) {
+	if h.source.closed {
+		h.refuse(w, http.StatusNotFound, errClosed)
+		return
+	}
+	matches := func(password string) bool { return hasPassword(r, password) }
+	if len(h.source.passwords) > 0 && !slices.ContainsFunc(h.source.passwords, matches) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="webhooks"`) // SNS sends its password only after this
-		if r.Header.Get("Authorization") == "" {
+		if h.source.challenged && r.Header.Get("Authorization") == "" {
 			http.Error(w, errUnauthorized.Error(), http.StatusUnauthorized)
 		} else {
 			h.refuse(w, http.StatusUnauthorized, errUnauthorized)
@@ -151,7 +171,7 @@ func (h handler) process(w http.ResponseWriter, r *http.Request, body []byte) {
 			h.count(slog.LevelDebug, webhook.Ignored, "event ignored: neither a bounce nor a complaint")
 			continue
 		}
-		key, res, err := h.service.record(r.Context(), report, waitUntil)
+		key, res, err := h.service.record(r.Context(), h.source, report, waitUntil)
 		attrs := []any{logging.DedupeKey, key, "type", report.kind.label}
 		switch res {
 		case webhook.Failing:

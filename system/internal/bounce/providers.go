@@ -10,7 +10,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -31,20 +34,27 @@ func decode(body []byte, into any) error {
 
 // sendGrid reads batches of the signed event webhook:
 // https://www.twilio.com/docs/sendgrid/for-developers/tracking-events/event
-type sendGrid struct{ key *ecdsa.PublicKey }
+type sendGrid struct{ keys []*ecdsa.PublicKey }
 
-// sendGridKey returns nil for a text that is no verification key.
-func sendGridKey(text string) *ecdsa.PublicKey {
-	der, _ := base64.StdEncoding.DecodeString(text) // the next line fails too
-	parsed, _ := x509.ParsePKIXPublicKey(der)
-	key, _ := parsed.(*ecdsa.PublicKey)
-	return key
+// sendGridKeys returns nil unless the setting consists of verification keys, separated by commas.
+func sendGridKeys(setting string) (keys []*ecdsa.PublicKey) {
+	for text := range strings.SplitSeq(setting, ",") {
+		der, _ := base64.StdEncoding.DecodeString(text) // the next line fails too
+		parsed, _ := x509.ParsePKIXPublicKey(der)
+		key, ok := parsed.(*ecdsa.PublicKey)
+		if !ok {
+			return nil
+		}
+		keys = append(keys, key)
+	}
+	return keys
 }
 
 func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 	signature, err := base64.StdEncoding.DecodeString(header.Get("X-Twilio-Email-Event-Webhook-Signature"))
 	sum := sha256.Sum256(append([]byte(header.Get("X-Twilio-Email-Event-Webhook-Timestamp")), body...))
-	if err != nil || !ecdsa.VerifyASN1(s.key, sum[:], signature) {
+	verifies := func(key *ecdsa.PublicKey) bool { return ecdsa.VerifyASN1(key, sum[:], signature) }
+	if err != nil || !slices.ContainsFunc(s.keys, verifies) {
 		return nil, errUnauthorized
 	}
 	var events []struct {
@@ -53,6 +63,7 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 		Ref       string `json:"message_ref"`
 		SMTPID    string `json:"smtp-id"`
 		MessageID string `json:"sg_message_id"`
+		EventID   string `json:"sg_event_id"`
 	}
 	if err := decode(body, &events); err != nil {
 		return nil, err
@@ -60,13 +71,17 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 	reports := make([]report, len(events))
 	for i, e := range events {
 		id, _, _ := strings.Cut(e.MessageID, ".") // the rest names SendGrid's servers
-		r := report{refs: []string{e.Ref, e.SMTPID}, recipient: e.Email, providerID: id, detail: join(e.Type, e.Reason)}
+		r := report{refs: []string{e.Ref, e.SMTPID}, recipient: e.Email, providerID: id, eventID: e.EventID, detail: join(e.Type, e.Reason)}
 		switch {
+		case e.Event == "bounce" && (e.Type == "bounce" || e.Type == ""):
+			r.kind = bounceKind(e.Status, e.Reason, e.Email, saysHard)
 		case e.Event == "bounce":
-			r.kind = bounceKind(e.Status, e.Reason, e.Email, e.Type == "bounce" || e.Type == "")
+			r.kind = bounceKind(e.Status, e.Reason, e.Email, saysSoft)
 		case e.Event == "spamreport":
 			r.kind = complaint
-		case e.Event == "dropped" && (e.Reason == "Bounced Address" || e.Reason == "Spam Reporting Address" || e.Reason == "Invalid"):
+		case e.Event == "dropped" && e.Reason == "Spam Reporting Address":
+			r.kind = blocklistedComplainer
+		case e.Event == "dropped" && (e.Reason == "Bounced Address" || e.Reason == "Invalid"):
 			r.kind = blocklisted
 		case e.Event == "dropped":
 			r.kind = dropped
@@ -80,6 +95,11 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 const maxPostmarkValue = 80
 
 func postmarkField(i int) string { return metadataName + strconv.Itoa(i+1) }
+
+var (
+	deliveryExpired   = regexp.MustCompile(`(?i)\b5\.4\.7\b|\b(time|message|queue)[ .]expired`)
+	inactiveRecipient = regexp.MustCompile(`(?i)\binactive (recipient|address)|marked as inactive|suppress|\b406\b`)
+)
 
 // readPostmark reads the bounce and spam complaint webhooks: https://postmarkapp.com/developer/webhooks/bounce-webhook
 func readPostmark(_ http.Header, body []byte) ([]report, error) {
@@ -99,22 +119,31 @@ func readPostmark(_ http.Header, body []byte) ([]report, error) {
 		ref.WriteString(metadata[postmarkField(i)])
 	}
 	r := report{refs: []string{ref.String()}, recipient: e.Email, providerID: e.MessageID, detail: join(e.Type, e.Details)}
-	switch e.Type { // Transient is a delay
+	switch e.Type {
 	case "HardBounce", "BadEmailAddress":
-		r.kind = bounceKind("", e.Details, e.Email, true)
+		r.kind = bounceKind("", e.Details, e.Email, saysHard)
 	case "SoftBounce", "DnsError", "Blocked", "DMARCPolicy", "SpamNotification", "VirusNotification":
-		r.kind = bounceKind("", e.Details, e.Email, false)
+		r.kind = bounceKind("", e.Details, e.Email, saysSoft)
+	case "Transient":
+		if deliveryExpired.MatchString(e.Details) { // otherwise a delay
+			r.kind = softBounce
+		}
 	case "SpamComplaint":
 		r.kind = complaint
-	case "SMTPApiError", "ManuallyDeactivated":
+	case "ManuallyDeactivated":
+		r.kind = blocklisted
+	case "SMTPApiError": // https://postmarkapp.com/developer/webhooks/smtp-api-error
 		r.kind = dropped
+		if e.Details == "" || inactiveRecipient.MatchString(e.Details) { // an error of the sender must suppress nobody
+			r.kind = blocklisted
+		}
 	}
 	return []report{r}, nil
 }
 
 // mailgun reads its webhooks: https://documentation.mailgun.com/docs/mailgun/user-manual/webhooks/webhook-payloads
-// Their signature does not cover the event, so here too the reference is what ties one to an email.
-type mailgun struct{ key string }
+// Their signature does not cover the event, so only an event with a reference counts.
+type mailgun struct{ keys []string }
 
 func (m mailgun) read(_ http.Header, body []byte) ([]report, error) {
 	var payload struct {
@@ -132,32 +161,41 @@ func (m mailgun) read(_ http.Header, body []byte) ([]report, error) {
 				}
 			}
 			Status struct {
-				Code                 json.Number
+				Code                 any // a number, or a text such as "5.1.1"
 				Message, Description string
 				Enhanced             string `json:"enhanced-code"`
 			} `json:"delivery-status"`
 		} `json:"event-data"`
 	}
-	_ = json.Unmarshal(body, &payload) // what is no JSON has no signature
-	mac := hmac.New(sha256.New, []byte(m.key))
-	_, _ = mac.Write([]byte(payload.Signature.Timestamp.String() + payload.Signature.Token)) // never fails
-	want := []byte(hex.EncodeToString(mac.Sum(nil)))
-	if !hmac.Equal(want, []byte(payload.Signature.Signature)) && !hmac.Equal(want, []byte(payload.Signature.Parent)) {
+	err := decode(body, &payload)
+	verifies := func(key string) bool {
+		mac := hmac.New(sha256.New, []byte(key))
+		_, _ = mac.Write([]byte(payload.Signature.Timestamp.String() + payload.Signature.Token)) // never fails
+		want := []byte(hex.EncodeToString(mac.Sum(nil)))
+		return hmac.Equal(want, []byte(payload.Signature.Signature)) || hmac.Equal(want, []byte(payload.Signature.Parent))
+	}
+	if err != nil || !slices.ContainsFunc(m.keys, verifies) { // what is no JSON has no signature
 		return nil, errUnauthorized
 	}
-	e := payload.Data
-	reply := strings.TrimSpace(e.Status.Code.String() + " " + cmp.Or(e.Status.Message, e.Status.Description))
+	e, code := payload.Data, ""
+	if e.Status.Code != nil {
+		code = fmt.Sprint(e.Status.Code)
+	}
+	reply := strings.TrimSpace(code + " " + cmp.Or(e.Status.Message, e.Status.Description))
 	r := report{refs: []string{e.Message.Headers.MessageID}, recipient: e.Recipient, detail: join(e.Reason, reply)}
 	switch {
 	case e.Event == "complained":
 		r.kind = complaint
 	case e.Event != "failed" || e.Severity != "permanent":
-	case e.Reason == "suppress-bounce" || e.Reason == "suppress-complaint":
+	case e.Reason == "suppress-complaint":
+		r.kind = blocklistedComplainer
+	case e.Reason == "suppress-bounce":
 		r.kind = blocklisted
 	case e.Reason == "suppress-unsubscribe":
 		r.kind = dropped
 	default:
-		r.kind = bounceKind(e.Status.Enhanced, reply, e.Recipient, e.Reason == "bounce" || e.Reason == "hardfail")
+		provider := map[string]verdict{"bounce": saysHard, "hardfail": saysHard, "old": saysSoft, "espblock": saysSoft}[e.Reason]
+		r.kind = bounceKind(cmp.Or(e.Status.Enhanced, code), reply, e.Recipient, provider)
 	}
 	return []report{r}, nil
 }

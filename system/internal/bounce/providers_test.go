@@ -39,7 +39,8 @@ func (f *fixture) sesEvent(m message, fields string) string {
 			headers = append(headers, map[string]string{"name": name, "value": m.header.Get(name)})
 		}
 	}
-	return fmt.Sprintf(`{%s,"mail":{"messageId":"0100-1","destination":[%q],"headersTruncated":false,"headers":%s}}`, fields, m.to, f.marshal(headers))
+	return fmt.Sprintf(`{%s,"mail":{"messageId":"0100-1","destination":[%q],"headersTruncated":false,"headers":%s}}`,
+		strings.ReplaceAll(fields, "{to}", m.to), m.to, f.marshal(headers))
 }
 
 func viaSES(f *fixture, m message, fields, secret string) int {
@@ -94,7 +95,7 @@ func viaMailgun(f *fixture, m message, fields, secret string) int {
 }
 
 func sesBounce(bounceType, subType, recipient string) string {
-	return fmt.Sprintf(`"notificationType":"Bounce","bounce":{"bounceType":%q,"bounceSubType":%q,"bouncedRecipients":[{"emailAddress":"a@b.test"%s}]}`,
+	return fmt.Sprintf(`"notificationType":"Bounce","bounce":{"bounceType":%q,"bounceSubType":%q,"bouncedRecipients":[{"emailAddress":"{to}"%s}]}`,
 		bounceType, subType, recipient)
 }
 
@@ -115,6 +116,14 @@ func TestProviders(t *testing.T) {
 		{viaSES, sesBounce("Permanent", "General", `,"status":"5.7.1","diagnosticCode":"smtp; 550 5.7.1 Rejected"`), soft},
 		{viaSES, sesBounce("Permanent", "OnAccountSuppressionList", ``), listed},
 		{viaSES, sesBounce("Transient", "MailboxFull", ``), soft},
+		{viaSES, sesBounce("Transient", "MailboxFull", `,"diagnosticCode":"smtp; 550 5.1.1 Invalid recipient"`), soft},
+		{viaSES, sesBounce("Permanent", "General", `,"diagnosticCode":"smtp; 550 5.1.1 Recipient overquota"`), soft},
+		{viaSES, sesBounce("Permanent", "General", `,"diagnosticCode":"smtp; 552 Aborted"`), hard},
+		{viaSES, sesBounce("Permanent", "General", `,"diagnosticCode":"smtp; 550 Access denied"`), hard},
+		{viaSES, sesBounce("Transient", "General", `,"diagnosticCode":"smtp; 550 5.1.1 Niet afgeleverd"`), soft},
+		{viaSES, sesBounce("Transient", "General", `,"diagnosticCode":"smtp; 550 5.4.4 Invalid domain"`), hard},
+		{viaSES, strings.Replace(sesBounce("Permanent", "General", ``), "{to}", "member@else.test", 1), soft},
+		{viaSES, `"eventType":"Complaint","complaint":{"complaintSubType":"OnAccountSuppressionList"}`, listedComplainer},
 		{viaSES, sesBounce("Transient", "General", ``), nothing}, // out of office
 		{viaSES, `"eventType":"Complaint","complaint":{"complaintFeedbackType":"abuse","complaintSubType":null}`, complained},
 		{viaSES, `"notificationType":"Complaint","complaint":{}`, complained},
@@ -127,6 +136,7 @@ func TestProviders(t *testing.T) {
 		{viaSendGrid, `"event":"bounce","type":"blocked","status":"5.0.0","reason":"554 Not today"`, soft},
 		{viaSendGrid, `"event":"dropped","reason":"Bounced Address"`, listed},
 		{viaSendGrid, `"event":"dropped","reason":"Spam Content"`, failed},
+		{viaSendGrid, `"event":"dropped","reason":"Spam Reporting Address"`, listedComplainer},
 		{viaSendGrid, `"event":"spamreport"`, complained},
 		{viaSendGrid, `"event":"deferred","response":"450 later"`, nothing},
 
@@ -135,7 +145,12 @@ func TestProviders(t *testing.T) {
 		{viaPostmark, `"RecordType":"Bounce","Type":"SoftBounce","TypeCode":4096,"Details":"smtp;552 Mailbox full"`, soft},
 		{viaPostmark, `"RecordType":"Bounce","Type":"Transient","TypeCode":2`, nothing},
 		{viaPostmark, `"RecordType":"Bounce","Type":"AutoResponder","TypeCode":64`, nothing},
-		{viaPostmark, `"RecordType":"Bounce","Type":"SMTPApiError","TypeCode":100007`, failed},
+		{viaPostmark, `"RecordType":"Bounce","Type":"SMTPApiError","TypeCode":100007`, listed},
+		{viaPostmark, `"Type":"SMTPApiError","Details":"You tried to send to recipient(s) that have been marked as inactive."`, listed},
+		{viaPostmark, `"Type":"SMTPApiError","Details":"The 'From' address is not a Sender Signature on your account."`, failed},
+		{viaPostmark, `"Type":"ManuallyDeactivated"`, listed},
+		{viaPostmark, `"Type":"Transient","Details":"smtp;554 5.4.7 delivery time expired"`, soft},
+		{viaPostmark, `"Type":"Transient","Details":"smtp;400 4.4.7 Message delayed"`, nothing},
 		{viaPostmark, `"RecordType":"SpamComplaint","Type":"SpamComplaint"`, complained},
 
 		{viaMailgun, mailgunFailure("permanent", "generic", 550, "5.1.1 Nobody here"), hard},
@@ -144,6 +159,8 @@ func TestProviders(t *testing.T) {
 		{viaMailgun, mailgunFailure("permanent", "old", 602, "Too old"), soft},
 		{viaMailgun, mailgunFailure("permanent", "suppress-bounce", 605, ""), listed},
 		{viaMailgun, mailgunFailure("temporary", "generic", 452, "4.2.2 Full"), nothing},
+		{viaMailgun, mailgunFailure("permanent", "suppress-complaint", 607, ""), listedComplainer},
+		{viaMailgun, `"delivery-status":{"code":"5.1.1"},"event":"failed","severity":"permanent","reason":"generic"`, hard},
 		{viaMailgun, `"event":"complained"`, complained},
 		{viaMailgun, `"event":"delivered"`, nothing},
 	} {
@@ -226,6 +243,11 @@ func TestSNS(t *testing.T) {
 	require.Contains(t, f.seen.text(), url)
 	require.False(t, fetched.Load())
 
+	const validated = "Successfully validated SNS topic for Amazon SES event publishing."
+	require.Equal(t, http.StatusOK, f.post("ses", validated, basic(testToken)))
+	require.Equal(t, http.StatusOK, f.post("ses", `{"Type":"Notification","Message":"`+validated+`"}`, basic(testToken)))
+	require.Zero(t, f.seen.count(Unreadable))
+
 	require.Equal(t, http.StatusOK, f.post("ses", "{"+sesBounce("Permanent", "General", "")+"}", basic(testToken)))
 	require.Contains(t, f.seen.text(), "Include original email headers")
 }
@@ -236,7 +258,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 	for name, s := range map[string]Settings{
 		"BOUNCE_ADDRESS": {BounceAddress: "Shop <b@shop.test>"}, "SES_WEBHOOK_PASSWORD": {SESWebhookPassword: "short"},
 		"POSTMARK_WEBHOOK_PASSWORD": {PostmarkWebhookPassword: "short"}, "SENDGRID_WEBHOOK_KEY": {SendGridWebhookKey: "SG.an-api-key"},
-		"MAILGUN_WEBHOOK_KEY": {MailgunWebhookKey: testToken + "\n"},
+		"MAILGUN_WEBHOOK_KEY": {MailgunWebhookKey: testToken + "\n"}, "EMAIL_WEBHOOK_PASSWORD": {EmailWebhookPassword: "short"},
 	} {
 		require.ErrorContains(t, first(s.CheckBounces()), name+": ")
 	}

@@ -47,7 +47,7 @@ const (
 
 // record applies one report, and returns the key of its email. A report may overtake the outcome
 // of its attempt: it then waits for that until waitUntil.
-func (s *Service) record(ctx context.Context, r report, waitUntil time.Time) (key string, res webhook.Result, err error) {
+func (s *Service) record(ctx context.Context, from source, r report, waitUntil time.Time) (key string, res webhook.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+max(0, time.Until(waitUntil)))
 	defer cancel()
 	if err := s.Load(ctx); err != nil {
@@ -55,8 +55,10 @@ func (s *Service) record(ctx context.Context, r report, waitUntil time.Time) (ke
 	}
 	ref, ok := s.secret.Load().find(r.refs)
 	if !ok {
-		return "", webhook.Ignored, nil
+		res, err = s.recordByAddress(ctx, from, r)
+		return "", res, err
 	}
+	r.kind = r.kindFor(func(to string) bool { return s.secret.Load().tag(to) == ref.tag })
 	row, err := s.Store.ByKey(ctx, ref.key)
 	if r.providerID == "" && row.ProviderMsgID != nil {
 		r.providerID = *row.ProviderMsgID

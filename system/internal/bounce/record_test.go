@@ -14,6 +14,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/explaintest"
+	"mailproof/system/internal/address"
 	"mailproof/system/notify/worker"
 )
 
@@ -117,6 +118,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	m := f.sent("anna")
 	f.exec(`INSERT INTO notifications (id, dedupe_key, booking_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested)
 		SELECT gen_random_uuid(), 'ticket:' || i, '', 'TICKET_CONFIRMATION', 'EMAIL', '', '{}', 'CANCELLED', 1, 1, true FROM generate_series(1, $1::int) i`, rows)
+	f.exec(`UPDATE notifications SET campaign_id = 'spring' WHERE recipient = '' AND dedupe_key LIKE '%0'`)
 	f.exec(`INSERT INTO provider_reports SELECT id, 'bounced', '', 'soft bounce' FROM notifications; ANALYZE`)
 	tx, err := f.DB.Begin(t.Context())
 	require.NoError(t, err)
@@ -124,7 +126,10 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e := explaintest.New(t, tx, "internal/bounce", rows)
 	e.Explain("bounce_key", sqlSecret)
 	e.Explain("write_bounce", sqlWriteReport, m.row.ID, "bounced", "1", "hard bounce")
-	e.Check(func(string) int64 { return 1 })
+	e.Explain("wrote_to", sqlWroteTo, address.Spellings(m.to), address.Hashes(m.to))
+	e.Explain("wrote_to", sqlWroteTo, address.Spellings("stranger@example.test"), address.Hashes("stranger@example.test"))
+	e.Explain("write_address_report", sqlWriteAddressReport, []byte("digest"))
+	e.Check(func(statement string) int64 { return max(1, map[string]int64{"wrote_to": 5}[statement]) })
 }
 
 func TestBounceHasItsOwnTimeAndTheIDOfTheAttempt(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -72,6 +73,9 @@ func (s *secret) find(candidates []string) (reference, bool) {
 	}
 	return reference{}, false
 }
+
+// referenceShape matches the references of any installation, at the start of a Message-ID or alone.
+var referenceShape = regexp.MustCompile(`^[< \t]*[\w-]{24}\.[\w-]+(@|$)`)
 
 // Load reads the secret, which a migration has made. After it has succeeded once it does nothing.
 func (s *Service) Load(ctx context.Context) error {

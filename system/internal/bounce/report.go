@@ -14,7 +14,11 @@ type report struct {
 	// refs are Message-IDs and other values that may be the email's reference.
 	refs []string
 	// recipient is the address that the report names. It may be another one, to which the email was forwarded.
-	recipient  string
+	recipient string
+	// failed are the addresses at which the delivery failed, if the report tells them from the recipient.
+	failed []string
+	// eventID tells a repeat from a new report, together with providerID.
+	eventID    string
 	providerID string
 	detail     string // in the words of the provider or the server
 }
@@ -30,20 +34,50 @@ var (
 	hardBounce = kind{"bounced", "hard bounce", delivery.ReasonBounced}
 	softBounce = kind{"bounced", "soft bounce", ""}
 	complaint  = kind{"complained", "complaint", delivery.ReasonComplained}
-	// The provider did not try to deliver these two.
-	blocklisted = kind{"suppressed", "on the provider's suppression list", delivery.ReasonBounced}
-	dropped     = kind{"failed", "dropped by the provider", ""}
+	// The provider did not try to deliver these three.
+	blocklisted           = kind{"suppressed", "on the provider's suppression list", delivery.ReasonBounced}
+	blocklistedComplainer = kind{blocklisted.event, blocklisted.label, delivery.ReasonComplained}
+	dropped               = kind{"failed", "dropped by the provider", ""}
 )
 
-// bounceKind classifies a failed delivery. Providers also call policy rejections and full mailboxes
-// permanent, so providerSaysHard decides only if the server's reply is unclear.
-func bounceKind(status, diagnostic, recipient string, providerSaysHard bool) kind {
-	switch cause := smtpreply.Quoted(status, diagnostic).Cause(recipient); {
-	case cause == smtpreply.BadAddress, cause == smtpreply.Unclear && providerSaysHard:
+// verdict is the provider's own classification of a bounce.
+type verdict int
+
+const (
+	noVerdict verdict = iota
+	saysHard
+	saysSoft
+)
+
+// bounceKind classifies a failed delivery. Providers also call policy rejections permanent and unknown
+// domains transient, so a clear reply of the server overrules their verdict.
+func bounceKind(status, diagnostic, recipient string, provider verdict) kind {
+	hard := false
+	switch smtpreply.Quoted(status, diagnostic).Cause(recipient) {
+	case smtpreply.BadAddress:
+		hard = true
+	case smtpreply.LikelyBadAddress:
+		hard = provider != saysSoft
+	case smtpreply.Unclear:
+		hard = provider == saysHard
+	}
+	if hard {
 		return hardBounce
-	default:
+	}
+	return softBounce
+}
+
+// kindFor returns the report's kind for an email whose recipient isRecipient recognises. A bounce lists only
+// the members of an alias that failed, so a bad address other than the recipient says nothing about the alias.
+func (r report) kindFor(isRecipient func(address string) bool) kind {
+	isOther := func(address string) bool {
+		unquoted := strings.ReplaceAll(address, `"`, "") // Postfix quotes an unusual local part
+		return address != "" && !isRecipient(address) && !isRecipient(unquoted)
+	}
+	if r.kind == hardBounce && slices.ContainsFunc(r.failed, isOther) {
 		return softBounce
 	}
+	return r.kind
 }
 
 // feedbackKind classifies a Feedback-Type (RFC 5965, 6430, 6591). Only some are a recipient's complaint.

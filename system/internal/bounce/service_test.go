@@ -95,7 +95,7 @@ func (o *observed) text() string {
 	return o.log.String()
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, changes ...func(*Settings)) *fixture {
 	t.Helper()
 	pool, err := pgxpool.New(t.Context(), servers.NewDatabase(t))
 	require.NoError(t, err)
@@ -109,11 +109,14 @@ func newFixture(t *testing.T) *fixture {
 	require.NoError(t, err)
 	f.Service = &Service{
 		Settings: Settings{
-			SESWebhookPassword: testToken, PostmarkWebhookPassword: testToken, MailgunWebhookKey: testToken,
+			BounceAddress: "bounces@shop.test", SESWebhookPassword: testToken, PostmarkWebhookPassword: testToken, MailgunWebhookKey: testToken,
 			SendGridWebhookKey: base64.StdEncoding.EncodeToString(public),
 		},
 		DB: pool, Count: f.seen, Log: logging.New(f.seen, slog.LevelDebug), Timeout: time.Minute,
 		Store: delivery.New(pool, delivery.Config{Lease: time.Hour, MaxAttempts: 3, RetryDelays: []time.Duration{time.Hour}, Events: "mail.events"}),
+	}
+	for _, change := range changes {
+		change(&f.Settings)
 	}
 	require.Empty(t, f.Settings.CheckBounces())
 	require.NoError(t, f.Load(t.Context()))
@@ -197,12 +200,13 @@ func (f *fixture) exec(sql string, args ...any) {
 
 // What reports can do to an email, as [fixture.effects] lists it.
 const (
-	nothing    = ""
-	hard       = "bounced EmailBounced suppressed:bounced"
-	soft       = "bounced EmailBounced"
-	complained = "complained suppressed:complained"
-	listed     = "suppressed EmailBounced suppressed:bounced"
-	failed     = "failed EmailBounced"
+	nothing          = ""
+	hard             = "bounced EmailBounced suppressed:bounced"
+	soft             = "bounced EmailBounced"
+	complained       = "complained suppressed:complained"
+	listed           = "suppressed EmailBounced suppressed:bounced"
+	listedComplainer = "suppressed EmailBounced suppressed:complained"
+	failed           = "failed EmailBounced"
 )
 
 // effects lists an email's reports, its events EmailBounced and the suppression of its recipient.

@@ -1,6 +1,7 @@
 package bounce
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"log/slog"
@@ -32,13 +33,14 @@ type sesEvent struct {
 	Reject    struct{ Reason string }
 }
 
+// topicValidated begins the plain text that SES publishes when a topic becomes an event destination.
+const topicValidated = "Successfully validated SNS topic"
+
 var errNoHeaders = errors.New(`the notification has no headers: turn on "Include original email headers" in SES`)
 
 func (s ses) read(_ http.Header, body []byte) ([]report, error) {
 	var envelope struct{ Type, Message, SubscribeURL, TopicArn string }
-	if err := decode(body, &envelope); err != nil {
-		return nil, err
-	}
+	_ = decode(body, &envelope) // what is no envelope is decoded as an event below
 	switch envelope.Type {
 	case "": // raw message delivery
 	case "Notification":
@@ -50,19 +52,25 @@ func (s ses) read(_ http.Header, body []byte) ([]report, error) {
 	default:
 		return []report{{}}, nil
 	}
+	if bytes.HasPrefix(body, []byte(topicValidated)) {
+		return []report{{}}, nil
+	}
 	var e sesEvent
 	if err := decode(body, &e); err != nil {
 		return nil, err
 	}
 	r := e.report()
 	if r.kind != (kind{}) && len(e.Mail.Headers) == 0 {
-		return nil, errNoHeaders
+		return []report{r}, errNoHeaders // it can still suppress its address
 	}
 	return []report{r}, nil
 }
 
 func (e sesEvent) report() report {
-	r := report{providerID: e.Mail.MessageID, recipient: first(e.Mail.Destination)}
+	r := report{providerID: e.Mail.MessageID}
+	if len(e.Mail.Destination) == 1 { // as in each email of ours
+		r.recipient = e.Mail.Destination[0]
+	}
 	for _, h := range e.Mail.Headers {
 		if strings.EqualFold(h.Name, refHeader) || strings.EqualFold(h.Name, "Message-ID") {
 			r.refs = append(r.refs, h.Value)
@@ -72,10 +80,11 @@ func (e sesEvent) report() report {
 	case "Bounce":
 		to := first(e.Bounce.BouncedRecipients)
 		r.kind, r.detail = e.bounceKind(to), join(e.Bounce.BounceType, e.Bounce.BounceSubType, to.DiagnosticCode)
+		r.failed = []string{mailbox(to.EmailAddress)} // the Final-Recipient, if SES got a bounce email
 	case "Complaint":
 		r.kind, r.detail = feedbackKind(e.Complaint.ComplaintFeedbackType), join(e.Complaint.ComplaintFeedbackType, e.Complaint.ComplaintSubType)
 		if strings.Contains(e.Complaint.ComplaintSubType, "Suppress") {
-			r.kind = blocklisted
+			r.kind = blocklistedComplainer
 		}
 	case "Reject":
 		r.kind, r.detail = dropped, e.Reject.Reason
@@ -84,7 +93,7 @@ func (e sesEvent) report() report {
 }
 
 func (e sesEvent) bounceKind(to sesRecipient) kind {
-	permanent := e.Bounce.BounceType == "Permanent"
+	provider := map[string]verdict{"Permanent": saysHard, "Transient": saysSoft}[e.Bounce.BounceType]
 	quotesServer := to.Status != "" || to.DiagnosticCode != ""
 	switch subType := e.Bounce.BounceSubType; {
 	case strings.Contains(subType, "Suppress"):
@@ -93,10 +102,12 @@ func (e sesEvent) bounceKind(to sesRecipient) kind {
 		return dropped
 	case to.Action == "delayed":
 		return kind{}
-	case !permanent && subType == "General" && !quotesServer: // how SES reports an out-of-office reply
+	case subType == "MailboxFull":
+		return softBounce
+	case provider != saysHard && subType == "General" && !quotesServer: // how SES reports an out-of-office reply
 		return kind{}
 	}
-	return bounceKind(to.Status, to.DiagnosticCode, to.EmailAddress, permanent)
+	return bounceKind(to.Status, to.DiagnosticCode, to.EmailAddress, provider)
 }
 
 func first[T any](list []T) (value T) {

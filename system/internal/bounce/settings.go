@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"mailproof/system/httpserver"
 	"mailproof/system/mail"
@@ -12,10 +14,12 @@ import (
 // Settings are variables that notifyd and monolithd share.
 type Settings struct {
 	BounceAddress           string `env:"BOUNCE_ADDRESS" doc:"envelope sender over SMTP, to which mail servers return bounces; empty: the address of MAIL_FROM"`
-	SESWebhookPassword      string `env:"SES_WEBHOOK_PASSWORD" secret:"all" doc:"password that SNS sends to /webhooks/ses at WEBHOOK_ADDR by basic authentication, with any user; empty: not accepted"`
-	SendGridWebhookKey      string `env:"SENDGRID_WEBHOOK_KEY" doc:"verification key of SendGrid's signed event webhook to /webhooks/sendgrid at WEBHOOK_ADDR; empty: not accepted"`
-	PostmarkWebhookPassword string `env:"POSTMARK_WEBHOOK_PASSWORD" secret:"all" doc:"password that Postmark sends to /webhooks/postmark at WEBHOOK_ADDR by basic authentication, with any user; empty: not accepted"`
-	MailgunWebhookKey       string `env:"MAILGUN_WEBHOOK_KEY" secret:"all" doc:"HTTP webhook signing key of Mailgun, for /webhooks/mailgun at WEBHOOK_ADDR; empty: not accepted"`
+	EmailWebhookDisabled    bool   `env:"EMAIL_WEBHOOK_DISABLED" envDefault:"false" doc:"closes /webhooks/email at WEBHOOK_ADDR, which takes bounce emails"`
+	EmailWebhookPassword    string `env:"EMAIL_WEBHOOK_PASSWORD" secret:"all" doc:"password for /webhooks/email by basic authentication, with any user; NEW,OLD accepts both; empty: none is needed"`
+	SESWebhookPassword      string `env:"SES_WEBHOOK_PASSWORD" secret:"all" doc:"password that SNS sends to /webhooks/ses at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
+	SendGridWebhookKey      string `env:"SENDGRID_WEBHOOK_KEY" doc:"verification key of SendGrid's signed event webhook to /webhooks/sendgrid at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
+	PostmarkWebhookPassword string `env:"POSTMARK_WEBHOOK_PASSWORD" secret:"all" doc:"password that Postmark sends to /webhooks/postmark at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
+	MailgunWebhookKey       string `env:"MAILGUN_WEBHOOK_KEY" secret:"all" doc:"HTTP webhook signing key of Mailgun, for /webhooks/mailgun at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
 }
 
 // CheckBounces returns the mistakes of the settings. Each begins with the name of a variable, without its prefix.
@@ -28,13 +32,46 @@ func (s Settings) CheckBounces() (out []error) {
 	if name, address, err := mail.ParseFrom(s.BounceAddress); s.BounceAddress != "" && (err != nil || name != "" || address != s.BounceAddress) {
 		check("BOUNCE_ADDRESS", fmt.Errorf("is %q, must be an address such as bounces@shop.test", s.BounceAddress))
 	}
+	check("EMAIL_WEBHOOK_PASSWORD", httpserver.CheckToken(s.EmailWebhookPassword))
 	check("SES_WEBHOOK_PASSWORD", httpserver.CheckToken(s.SESWebhookPassword))
 	check("POSTMARK_WEBHOOK_PASSWORD", httpserver.CheckToken(s.PostmarkWebhookPassword))
-	if s.SendGridWebhookKey != "" && sendGridKey(s.SendGridWebhookKey) == nil {
-		check("SENDGRID_WEBHOOK_KEY", errors.New("must be the verification key that SendGrid shows: an ECDSA public key in base64"))
+	if s.SendGridWebhookKey != "" && sendGridKeys(s.SendGridWebhookKey) == nil {
+		check("SENDGRID_WEBHOOK_KEY", errors.New("must be the verification key that SendGrid shows: an ECDSA public key in base64, or NEW,OLD"))
 	}
 	if httpserver.CheckToken(s.MailgunWebhookKey) != nil {
 		check("MAILGUN_WEBHOOK_KEY", errors.New("must be the HTTP webhook signing key that Mailgun shows"))
+	}
+	return out
+}
+
+// secrets returns the values that a setting accepts. A single password may contain a comma, so the whole
+// is always one of them, and NEW,OLD is split only if both parts are long enough to be passwords.
+func secrets(setting string) []string {
+	if setting == "" {
+		return nil
+	}
+	parts := strings.Split(setting, ",")
+	isTooShort := func(part string) bool { return part == "" || httpserver.CheckToken(part) != nil }
+	if len(parts) != 2 || slices.ContainsFunc(parts, isTooShort) {
+		return []string{setting}
+	}
+	return append(parts, setting)
+}
+
+// warnings describes settings that are valid, but probably not what the operator wants.
+func (s Settings) warnings() (out []string) {
+	isOpen := !s.EmailWebhookDisabled && s.EmailWebhookPassword == ""
+	if isOpen && s.BounceAddress == "" {
+		out = append(out, "/webhooks/email is open although BOUNCE_ADDRESS is not set, so a recipient can report their own email as bounced: "+
+			"set EMAIL_WEBHOOK_DISABLED=true or EMAIL_WEBHOOK_PASSWORD")
+	}
+	for name, setting := range map[string]string{
+		"EMAIL_WEBHOOK_PASSWORD": s.EmailWebhookPassword, "SES_WEBHOOK_PASSWORD": s.SESWebhookPassword,
+		"POSTMARK_WEBHOOK_PASSWORD": s.PostmarkWebhookPassword, "MAILGUN_WEBHOOK_KEY": s.MailgunWebhookKey,
+	} {
+		if strings.Contains(setting, ",") && len(secrets(setting)) == 1 {
+			out = append(out, name+" has a comma, but is used as one value: NEW,OLD needs two values of at least 16 characters")
+		}
 	}
 	return out
 }

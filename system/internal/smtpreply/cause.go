@@ -11,9 +11,10 @@ import (
 type Cause int
 
 const (
-	Unclear    Cause = iota
-	BadAddress       // the mailbox or its domain does not exist, has moved or is closed
-	Other            // a full mailbox, a policy, a limit, the sender, the content, or anything temporary
+	Unclear          Cause = iota
+	BadAddress             // the text says that the mailbox or its domain does not exist, has moved or is closed
+	LikelyBadAddress       // only a code or a stock phrase says so, which servers also use for other causes
+	Other                  // a full mailbox, a policy, a limit, the sender, the content, or anything temporary
 )
 
 func anyOf(patterns ...string) *regexp.Regexp { return regexp.MustCompile(strings.Join(patterns, "|")) }
@@ -24,31 +25,56 @@ var causes = []struct {
 	cause Cause
 	match *regexp.Regexp
 }{
+	// A full mailbox.
+	{Other, anyOf(`^\d+ [45]\.2\.2 `, `quota|\b((mail|in)box|folder|disk)?full\b|\bstorage\b|\b(insufficient|enough|out of) (\w+ )?space\b`,
+		`\b(pleine?|voll|llen[oa]|piena|cheia)\b`)},
+	// Google Workspace reports a domain that does not exist with the status 4.0.0.
+	{BadAddress, anyOf(`'mx' lookup of \S+ responded with code nxdomain\b`)},
 	{Other, anyOf(`^[234]`, `^\d+ [24]\.\d`)},
-	// How Microsoft 365, Outlook.com and Cisco's gateways reject an address that is not in their directory.
-	{BadAddress, anyOf(`^5\d\d 5\.4\.1 .*recipient address rejected: access denied`,
-		`^550 5\.5\.0 .*requested action not taken: mailbox unavailable`, `^550 .*#5\.1\.0 address rejected`)},
-	{Other, anyOf(
-		`\b(sender|from address|mail from|relay(ing)? (access )?denied|spam|policy|block(ed|list)|blacklist|reputation|authenticat\w+)\b`,
-		`\b(access denied|preferences|banned|(dns|r)bl|spamhaus|dmarc|spf|dkim|virus|name server)\b`,
-		`\b(quota|full|rate|temporar\w+|try again|too (many|much|large|big)|limits?|exceed\w*|throttl\w+)\b`)},
-	// RFC 3463, RFC 7505.
-	{BadAddress, anyOf(`^5\d\d 5\.(1\.(1|2|3|6|10)|2\.1) `)},
+	// Replies of Microsoft 365, Outlook.com, Cisco's gateways and Free that the next row would take for a policy.
+	{BadAddress, anyOf(`^5\d\d 5\.4\.1 .*recipient address(es)? rejected ?: access denied`,
+		`^550 5\.5\.0 .*`+mailboxUnavailable, `^550 .*#5\.1\.0 address rejected`, `\bmailbox .*due to inactivity`)},
+	{Other, anyOf(`^5\d\d 5\.1\.[78] `,
+		`\b(sender|from address|mail from|relay(ing)? (access )?(denied|disallowed)|spam|policy|reputation|authenticat\w+)\b`,
+		`\b(blocked|(block|black) ?list\w*|preferences|banned|not (allowed|permitted)|content (denied|rejected)|virus)\b`,
+		`\b((dns|r)bl|spamhaus|dmarc|spf|dkim|helo|ehlo|ptr|r(everse )?dns)\b|\bname server\b[^:)]`,
+		`\b(rate|temporar\w+|try again|too (many|much|large|big)|limits?|exceed\w*|throttl\w+)\b`)},
+	// Japanese carriers say "user unknown" when the recipient's own filter rejects an email: with the
+	// status 5.2.0, which means that the mailbox exists, or without an address. Postfix says it with 5.7.1
+	// only as the text of an access rule.
+	{Other, anyOf(`^5\d\d 5\.2\.0 `, `\b550 : user unknown`, `^5\d\d 5\.7\.1 .*recipient address rejected: user unknown`)},
+	{BadAddress, anyOf(noSuchRecipient, `\b(host|domain)( \{domain\})? does not accept mail\W*($|\(null ?mx)`)},
+	// The enhanced codes (RFC 3463) of a policy, the content, a limit, a loop and a protocol error.
+	{Other, anyOf(`^5\d\d 5\.([67]\.\d+|2\.([3-9]|\d\d+)|3\.[1-5]|4\.[67]|5\.[1-4]) `)},
+	{Unclear, anyOf(`\baccess denied\b`)},
 	// Without these words, "unable to route" may be a mistake in the relay's own routes.
-	{BadAddress, anyOf(`^5\d\d 5\.4\.4 .*\b(domain|host|dns|mx)\b`)},
-	{Other, anyOf(`^552 `, `^5\d\d 5\.([267]\.\d+|1\.[78]|3\.[1-5]|4\.[67]|5\.[1-4]) `)},
-	// What is left has no enhanced code, or one that says little.
-	{BadAddress, anyOf(`^55[0134] .*(` + noSuchMailbox + `|` + noSuchDomain + `)`)},
+	{BadAddress, anyOf(`^5\d\d 5\.4\.4 .*\b(domain|host|dns|mx)\b`, `^55\d .*(`+noSuchMailbox+`|`+noSuchDomain+`)`)},
+	// 552 means a full mailbox (RFC 5321), but Yahoo also uses it for an unknown one.
+	{Unclear, anyOf(`^552 `)},
+	// RFC 3463, RFC 7505. GMX and WEB.DE reply with the stock phrase, and add words for any other cause.
+	{LikelyBadAddress, anyOf(`^5\d\d 5\.(1\.(1|2|3|6|10)|2\.1) `, `^550 .*`+mailboxUnavailable)},
 }
 
 const (
+	mailboxUnavailable = `requested action not taken: mailbox unavailable`
+
+	// noSuchRecipient holds under any code, as it cannot mean the sender's account or a header.
+	noSuchRecipient = `\b(no such|unknown) (user|recipient|mailbox)\b|\binvalid recipient\b|\brecip(ient)?notfound\b` +
+		`|\b(user|recipient|addressee|mailbox)( \{to\})?( is| was)? (unknown|not found|does( not|n't) exist)` +
+		`|\b(mailbox|you tried to reach) (is disabled|is inactive|does not exist)|\{to\} is no longer valid` +
+		`|\brecipient address rejected: inactive|doesn't have an? [\w{}.]* ?account`
+
+	// noSuchMailbox and noSuchDomain hold only if the enhanced code names no other cause.
 	noSuchMailbox = `\b(unknown|invalid|no such|no valid|inactive|unroute?able|non-?existent) (\w+ )?(user|recipient|mailbox|address|account)` +
 		`|\b(user|recipient|mailbox|account)( \{to\})?( is| was| has been)? (unknown|not found|does( not|n't) exist|disabled|inactive|no longer)` +
-		`|\baddress (does( not|n't) exist|not found)|\bno mailbox\b|\bnot our (user|customer)|doesn't have an? [\w{}.]* ?account`
+		`|\baddress (does( not|n't) exist|not found)|\bno mailbox\b|\bnot our (user|customer)`
 
 	noSuchDomain = `(\b(unknown|invalid|no such|unroute?able|non-?existent) (\w+ )?(domain|host)|\bnxdomain\b` +
 		`|\b(domain|host)( name)?( \{domain\})?( is| was)? (unknown|not found|does( not|n't) exist))`
 )
+
+// IsBadAddress reports whether the cause suppresses an address about which no provider has given a verdict.
+func (c Cause) IsBadAddress() bool { return c == BadAddress || c == LikelyBadAddress }
 
 // Cause says why the server rejected an email to recipient.
 func (r Reply) Cause(recipient string) Cause {
