@@ -12,7 +12,7 @@ import (
 type TwilioSettings struct {
 	TwilioURL         string  `env:"TWILIO_URL" doc:"Twilio's API, https://api.twilio.com; it has no default; with it, this process sends SMS"`
 	TwilioAccountSID  string  `env:"TWILIO_ACCOUNT_SID" doc:"the account, AC…"`
-	TwilioAuthToken   string  `env:"TWILIO_AUTH_TOKEN" secret:"all" doc:"the account's auth token; with an API key it is needed only for status callbacks"`
+	TwilioAuthToken   string  `env:"TWILIO_AUTH_TOKEN" secret:"all" doc:"the account's auth token; with an API key it is needed only for status callbacks; NEW,OLD logs in with the first, and accepts callbacks of both"`
 	TwilioAPIKey      string  `env:"TWILIO_API_KEY" doc:"an API key, SK…, to log in with instead of the auth token"`
 	TwilioAPISecret   string  `env:"TWILIO_API_SECRET" secret:"all" doc:"the password of that key"`
 	TwilioFrom        string  `env:"TWILIO_FROM" doc:"sender of SMS: a number (+15005550006), a short code, a name of at most 11 characters, or a messaging service (MG…)"`
@@ -83,6 +83,7 @@ func (s TwilioSettings) TwilioMessagesURL() string {
 
 // TwilioAuthorization is the value of the header Authorization.
 func (s TwilioSettings) TwilioAuthorization() string {
-	login := cmp.Or(s.TwilioAPIKey, s.TwilioAccountSID) + ":" + cmp.Or(s.TwilioAPISecret, s.TwilioAuthToken)
+	authToken, _, _ := strings.Cut(s.TwilioAuthToken, ",")
+	login := cmp.Or(s.TwilioAPIKey, s.TwilioAccountSID) + ":" + cmp.Or(s.TwilioAPISecret, authToken)
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(login))
 }

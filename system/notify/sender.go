@@ -63,7 +63,7 @@ func Check(cfg config.Config) error {
 	}
 	var secretErr error
 	if cfg.ResendWebhookSecret != "" {
-		if _, secretErr = webhook.ParseSecret(cfg.ResendWebhookSecret); secretErr != nil {
+		if _, secretErr = webhook.New(webhook.Config{Secret: cfg.ResendWebhookSecret}); secretErr != nil {
 			secretErr = fmt.Errorf("%sRESEND_WEBHOOK_SECRET: %w", config.Prefix, secretErr)
 		}
 	}

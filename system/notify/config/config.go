@@ -62,7 +62,7 @@ type Config struct {
 	ResendURL           string `env:"RESEND_URL" envDefault:"https://api.resend.com" doc:"the API, without /emails"`
 	ResendAPIKey        string `env:"RESEND_API_KEY" secret:"all" doc:"key of the API, must be set when the transport is resend"`
 	ResendList          string `env:"RESEND_LIST" envDefault:"on" doc:"with transport resend: on looks UNKNOWN emails up in the provider's list of emails; the key must be one that may read; off for one that may send only"`
-	ResendWebhookSecret string `env:"RESEND_WEBHOOK_SECRET" secret:"all" doc:"signing key whsec_… of the webhook that Resend sends to /webhooks/resend at WEBHOOK_ADDR; empty: webhooks are not accepted"`
+	ResendWebhookSecret string `env:"RESEND_WEBHOOK_SECRET" secret:"all" doc:"signing key whsec_… of the webhook that Resend sends to /webhooks/resend at WEBHOOK_ADDR; NEW,OLD accepts both; empty: webhooks are not accepted"`
 	// KeyLifetime and a lease end before the mail server forgets the key (OB-09).
 	KeyLifetime time.Duration `env:"KEY_LIFETIME" envDefault:"23h" doc:"with policy idempotent, and always over Resend: an email whose outcome is unknown is not sent again later than this after its first claim; the mail server must remember keys for longer than this plus a lease (Resend: 24h)"`
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/smtpreply"
 )
 
 // Suppressor stops marketing to the recipient of an email: see [delivery.Store.SuppressRecipient].
@@ -30,6 +31,10 @@ func Suppresses(event, bounceType string) (delivery.SuppressionReason, bool) {
 
 func (h *Handler) suppress(ctx context.Context, key string, means meaning, e event) error {
 	reason, ok := Suppresses(means.reported, e.Data.Bounce.Type)
+	reply := smtpreply.Quoted("", strings.Join(e.Data.Bounce.Diagnostic, " "))
+	if reply.Cause(e.recipient()) == smtpreply.Other { // such as a full mailbox that the provider calls permanent
+		return nil
+	}
 	if !ok || h.cfg.Suppressions == nil {
 		return nil
 	}

@@ -52,5 +52,8 @@ func TestHardBouncesAndComplaintsSuppress(t *testing.T) {
 		assert.Equal(t, http.StatusOK, answer(&s, c[0], c[1]), c)
 		assert.Equal(t, c[2], s.got, c)
 	}
+	var full suppressed
+	assert.Equal(t, http.StatusOK, answer(&full, "bounced", `Permanent","diagnosticCode":["smtp; 552 5.1.1 Recipient overquota"],"subType":"General`))
+	assert.Empty(t, full.got, "a full mailbox")
 	assert.Equal(t, http.StatusServiceUnavailable, answer(&suppressed{err: errUnavailable}, "complained", ""))
 }

@@ -155,8 +155,10 @@ func (t Twilio) signed(r *http.Request) bool {
 	}
 	bare := strings.TrimSuffix(u.Host, ":"+u.Port())
 	return slices.ContainsFunc([]string{u.Host, bare, bare + ":443"}, func(host string) bool {
-		mac := hmac.New(sha1.New, []byte(t.AuthToken))
-		_, _ = mac.Write([]byte(strings.Replace(t.URL, u.Host, host, 1) + "?" + r.URL.RawQuery + form.String()))
-		return hmac.Equal(got, mac.Sum(nil))
+		return slices.ContainsFunc(strings.Split(t.AuthToken, ","), func(token string) bool { // NEW,OLD during a rotation
+			mac := hmac.New(sha1.New, []byte(token))
+			_, _ = mac.Write([]byte(strings.Replace(t.URL, u.Host, host, 1) + "?" + r.URL.RawQuery + form.String()))
+			return token != "" && hmac.Equal(got, mac.Sum(nil))
+		})
 	})
 }

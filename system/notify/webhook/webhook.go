@@ -77,6 +77,8 @@ const (
 	Refused Result = "refused"  // not signed by the provider, or too old
 	Failing Result = "failed"   // the database is unavailable: the provider shall repeat it
 	Against Result = "conflict" // the provider has a copy of an email that ended unsent
+
+	unreadable Result = "unreadable" // signed, but no event
 )
 
 func Results() []string {
@@ -95,7 +97,7 @@ type Counter interface {
 }
 
 type Config struct {
-	// Secret is the webhook's signing secret, whsec_ and base64.
+	// Secret is the webhook's signing secret, whsec_ and base64. During a rotation it is NEW,OLD.
 	Secret  string
 	Store   Store
 	Reports ReportStore
@@ -114,21 +116,25 @@ type Config struct {
 
 // Handler answers the provider's requests.
 type Handler struct {
-	cfg    Config
-	secret []byte
+	cfg     Config
+	secrets [][]byte
 }
 
 var _ http.Handler = (*Handler)(nil)
 
 func New(cfg Config) (*Handler, error) {
-	secret, err := ParseSecret(cfg.Secret)
-	if err != nil {
-		return nil, err
+	var secrets [][]byte
+	for text := range strings.SplitSeq(cfg.Secret, ",") {
+		secret, err := ParseSecret(text)
+		if err != nil {
+			return nil, err
+		}
+		secrets = append(secrets, secret)
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Handler{cfg, secret}, nil
+	return &Handler{cfg, secrets}, nil
 }
 
 // ParseSecret reads a signing secret. Its error does not quote it.
@@ -162,7 +168,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var e event
 	if err := json.Unmarshal(body, &e); err != nil {
 		// Signed and not readable: a repetition would not change it.
-		h.done(w, Ignored, http.StatusOK, "malformed webhook ignored", slog.Any("error", err))
+		h.done(w, unreadable, http.StatusOK, "malformed webhook ignored", slog.Any("error", err))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.cfg.Timeout)
@@ -336,15 +342,17 @@ func (h *Handler) verify(head http.Header, body []byte) error {
 	if err != nil {
 		return errors.New("its time is no number")
 	}
-	mac := hmac.New(sha256.New, h.secret)
-	_, _ = fmt.Fprintf(mac, "%s.%s.", id, at)
-	_, _ = mac.Write(body)
-	want := mac.Sum(nil)
 	signed := false
-	for s := range strings.FieldsSeq(signatures) {
-		version, text, _ := strings.Cut(s, ",")
-		got, err := base64.StdEncoding.DecodeString(text)
-		signed = signed || version == "v1" && err == nil && hmac.Equal(got, want)
+	for _, secret := range h.secrets {
+		mac := hmac.New(sha256.New, secret)
+		_, _ = fmt.Fprintf(mac, "%s.%s.", id, at)
+		_, _ = mac.Write(body)
+		want := mac.Sum(nil)
+		for s := range strings.FieldsSeq(signatures) {
+			version, text, _ := strings.Cut(s, ",")
+			got, err := base64.StdEncoding.DecodeString(text)
+			signed = signed || version == "v1" && err == nil && hmac.Equal(got, want)
+		}
 	}
 	if !signed {
 		return errors.New("its signature is not the provider's")
@@ -358,7 +366,7 @@ func (h *Handler) verify(head http.Header, body []byte) error {
 func (h *Handler) done(w http.ResponseWriter, res Result, status int, text string, args ...any) {
 	h.cfg.Count.Webhook(string(res))
 	level := slog.LevelInfo
-	if res == Refused || res == Failing || res == Against {
+	if slices.Contains([]Result{Refused, Failing, Against, unreadable}, res) {
 		level = slog.LevelWarn
 	}
 	h.cfg.Log.With(args...).Log(context.Background(), level, text, "result", string(res))
