@@ -141,6 +141,12 @@ groups:
         annotations:
           summary: "{{ $value }} messages of lane {{ $labels.lane }} were accepted and then not delivered. The table provider_reports has the reasons."
           runbook: docs/runbooks/README.md#messagesreturned
+      - alert: ReportsNotRecorded
+        expr: sum by (result) (increase(notifyd_webhooks_total{result=~"refused|unreadable"}[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} webhooks or bounce emails were {{ $labels.result }} within an hour. Bounces and complaints may be missing. The log has the reason."
+          runbook: docs/runbooks/README.md#reportsnotrecorded
       - alert: SMSCapReached
         expr: sum(increase(notifyd_alerts_total{kind="sms-cap"}[15m])) > 0
         labels: {severity: page}
