@@ -37,7 +37,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	secret := []byte("a secret of the provider")
 	s := &service{
 		pool: pool, store: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
-		bounces: new(bounce.Service),
+		bounces: &bounce.Service{Log: slog.New(slog.DiscardHandler)},
 		cfg: config.Config{
 			WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour,
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
