@@ -33,7 +33,8 @@ type Service struct {
 // sqlWriteReport returns no row for a repeat. A hard bounce replaces a soft one, which another copy of the
 // email may have had, and then returns false.
 const sqlWriteReport = `-- write_bounce
-INSERT INTO provider_reports AS r (notification_id, event, provider_id, reason) VALUES ($1, $2, $3, $4)
+INSERT INTO provider_reports AS r (notification_id, event, provider_id, reason, marketing)
+VALUES ($1, $2, $3, $4, coalesce((SELECT type = 'MARKETING' FROM notifications WHERE id = $1), false))
 ON CONFLICT (notification_id, event) DO UPDATE SET provider_id = EXCLUDED.provider_id, reason = EXCLUDED.reason
 WHERE starts_with(r.reason, 'soft bounce') AND starts_with(EXCLUDED.reason, 'hard bounce')
 RETURNING r.told_at = statement_timestamp()`
