@@ -154,21 +154,25 @@ func (u upgrading) replaced(o faults.Outage) faults.Outage {
 			return w, err
 		}
 		after, err := executable(p)
-		if err == nil && after == before {
-			err = fmt.Errorf("%s runs the same program as before", o.Target)
+		// A program that has not changed since the release has the same bytes, so the files are compared by path.
+		if err == nil && after.path == before.path {
+			err = fmt.Errorf("%s runs the same program file as before", o.Target)
 		}
-		w.Text += fmt.Sprintf("; the SHA-256 of its program was %.8s and is %.8s", before, after)
+		w.Text += fmt.Sprintf("; the SHA-256 of its program was %.8s and is %.8s", before.sha256, after.sha256)
 		return w, err
 	}
 	return o
 }
 
-func executable(p targets.Process) (sha256 string, err error) {
+type programFile struct{ path, sha256 string }
+
+func executable(p targets.Process) (programFile, error) {
 	path, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID()))
 	if err != nil {
-		return "", fmt.Errorf("the program of %s: %w", p.Name(), err)
+		return programFile{}, fmt.Errorf("the program of %s: %w", p.Name(), err)
 	}
-	return fingerprint(path)
+	sha256, err := fingerprint(path)
+	return programFile{path, sha256}, err
 }
 
 // killedWhileSending kills a mail service that waits for the 250 of some emails, and starts it again.
