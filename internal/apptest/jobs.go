@@ -150,15 +150,15 @@ func (s *schedule) update(faults []Fault) error {
 	return s.judgeWith(entries)
 }
 
-// learn has the runs without a fault made, and measures the last one, which is the most like that of a fault.
+// measure has the runs without a fault made, and measures the last one, which is the most like that of a fault.
 // It looks for their memory and their files only if asked to.
-func (s *schedule) learn(ctx context.Context, inspect bool) (needed cost, err error) {
+func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome, needed cost) {
 	marks, done := make(chan string), make(chan outcome, 1)
 	var used meter
 	used.read()
 	cpu, began := used.cpu, used.at
 	go func() {
-		done <- s.first.do(ctx, task{Snapshots: snapshot.Store{Cache: s.cache}}, func(text string) {
+		done <- s.first.do(ctx, t, func(text string) {
 			if text == servicesStarted || text == runBegins {
 				marks <- text
 			}
@@ -185,8 +185,7 @@ func (s *schedule) learn(ctx context.Context, inspect bool) (needed cost, err er
 		case o := <-done:
 			used.read()
 			needed.cpu, needed.seconds = max(needed.cpu, used.cpu-cpu), time.Since(began).Seconds()
-			s.learned, s.copies = o.Learned, o.Snapshots
-			return needed, o.err
+			return o, needed
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
@@ -29,6 +30,10 @@ type task struct {
 	Snapshots snapshot.Store // of the runs without a fault, which get only its Cache
 	// Schedule is nil for a fault of the catalogue. Otherwise Fault names the folder of the run.
 	Schedule *Schedule
+	// The runs without a fault are left out if the snapshot that was made at KeptWith is reused. Trace asks
+	// for the files that they use.
+	KeptWith time.Time
+	Trace    bool
 }
 
 // outcome of a task.
@@ -36,6 +41,8 @@ type outcome struct {
 	Progress    string // not "": the task goes on
 	Learned     Learned
 	Snapshots   snapshot.Store
+	Learning    snapshot.Learning
+	Reused      bool // see [task.KeptWith]
 	Record      Record
 	Error       string
 	NotTestable bool
@@ -81,9 +88,7 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 	say := func(text string) { progress(notice + text) }
 	if t.Fault == "" {
 		r.machine.Snapshots.Cache, r.machine.Snapshots.Say = t.Snapshots.Cache, say
-		o.Learned, o.err = Learn(ctx, c, r.machine)
-		o.Snapshots = r.machine.Snapshots
-		return o
+		return learnUnlessKept(ctx, c, r.machine, t)
 	}
 	var f Fault
 	if t.Schedule != nil {

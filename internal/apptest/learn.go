@@ -101,20 +101,19 @@ func (s *study) first(ctx context.Context) (*facts.Record, error) {
 	if s.Plain.String() != s.Config.File.Plain.String() {
 		s.Notes = append(s.Notes, s.Plain.String())
 	}
-	// Only the processes and the command open get libfaketime.
-	hasClock := s.Clock && (s.Settings.Processes || s.Settings.Open)
-	if err == nil || !hasClock || errors.Is(err, application.ErrHarness) || errors.Is(err, snapshot.ErrPrepare) || ctx.Err() != nil {
+	if err == nil || !s.hasClock() || errors.Is(err, application.ErrHarness) || errors.Is(err, snapshot.ErrPrepare) || ctx.Err() != nil {
 		return r, err
 	}
 	return s.testClock(ctx, err)
 }
 
+// hasClock reports whether a command gets libfaketime. Only the processes and open do.
+func (s *study) hasClock() bool { return s.Clock && (s.Settings.Processes || s.Settings.Open) }
+
 // testClock finds out whether libfaketime made the first run fail: only if the application works without it, and then
 // fails with it again.
 func (s *study) testClock(ctx context.Context, failure error) (*facts.Record, error) {
-	evidence, _, _ := strings.Cut(failure.Error(), "\n\n")
-	s.Config.Progress(notice + evidence)
-	s.Config.Progress(notice + "the first run failed, and is repeated without libfaketime, in case that is the cause")
+	s.Config.Progress(notice + evidenceOf(failure) + "\nthe first run failed, and is repeated without libfaketime, in case that is the cause")
 	s.Clock = false
 	without, err := s.run(ctx, 1)
 	if err != nil {
@@ -250,17 +249,35 @@ func (t *trial) givesUpOrders() bool {
 	return false
 }
 
-// run returns an error unless an email has arrived at a customer. The error first names the routes that the fake lacks.
+// run returns an error unless an email has arrived at a customer.
 func (s *study) run(ctx context.Context, n int) (*facts.Record, error) {
-	t := newTester(s.Config, s.machine, s.Learned)
-	r, err := s.runWith(ctx, t, n)
-	if err != nil && len(t.unknownRoutes) > 0 {
-		err = fmt.Errorf("the application requested %q, which the fake does not have, and got 404.\nThen %w", strings.Join(t.unknownRoutes, ", "), err)
+	r, err := s.runOnce(ctx, n)
+	l := snapshot.LearningOf(&s.machine.Snapshots)
+	failed := err != nil && ctx.Err() == nil && !errors.Is(err, snapshot.ErrPrepare) && !errors.As(err, new(needsPlainer))
+	if failed && l.Trace { // tracing must not be the reason why an application cannot be tested
+		l.Trace = false
+		if willBeRepeated := n == 1 && s.hasClock(); !willBeRepeated {
+			s.Config.Progress(notice + evidenceOf(err) + "\nthe run is repeated without tracing its files, in case that is the cause")
+			return s.run(ctx, n)
+		}
 	}
 	return r, err
 }
 
-func (s *study) runWith(ctx context.Context, t *tester, n int) (*facts.Record, error) {
+// evidenceOf is the first paragraph of an error.
+func evidenceOf(err error) string {
+	evidence, _, _ := strings.Cut(err.Error(), "\n\n")
+	return evidence
+}
+
+// runOnce makes one attempt. Its error first names the routes that the fake lacks.
+func (s *study) runOnce(ctx context.Context, n int) (_ *facts.Record, err error) {
+	t := newTester(s.Config, s.machine, s.Learned)
+	defer func() {
+		if err != nil && len(t.unknownRoutes) > 0 {
+			err = fmt.Errorf("the application requested %q, which the fake does not have, and got 404.\nThen %w", strings.Join(t.unknownRoutes, ", "), err)
+		}
+	}()
 	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
 	if err != nil {
 		return nil, err

@@ -40,6 +40,8 @@ type Store struct {
 	Outside States
 	// Reused says that an earlier test saved it. Insisted says that nothing may turn it off.
 	Reused, Insisted bool
+
+	learning Learning
 }
 
 // Sayf calls Say.

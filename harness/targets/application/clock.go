@@ -153,7 +153,7 @@ func (c *Clock) Followers(s *System) map[string]bool {
 		if err != nil || exe == "" || found[name] || slices.Contains(helpers, name) {
 			continue
 		}
-		if args, _ := p.CmdLine(); len(args) > 0 && filepath.Base(args[0]) == "sendmail" { // usually mailproof's own
+		if args, _ := p.CmdLine(); len(args) > 0 && (filepath.Base(args[0]) == "sendmail" || args[0] == "/proc/self/exe") { // usually mailproof's own
 			continue
 		}
 		loaded, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))

@@ -32,7 +32,7 @@ type usedFiles struct {
 	socket  string          // of a server outside the test
 }
 
-// filesUsed sorts the paths of a trace of prepare.
+// filesUsed sorts the paths of a trace: of prepare, or of a fault-free run.
 func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFiles {
 	u := usedFiles{outside: snapshot.States{}, inputs: snapshot.States{}, written: map[string]bool{}}
 	folder := realPaths(s.file.Dir)
@@ -82,6 +82,9 @@ func (s *System) ownPaths() []string {
 	paths := []string{"/proc", "/sys", s.scratch, s.certificates, filepath.Dir(s.dir), store.Dir, store.Cache.Dir, store.Cache.File}
 	for _, v := range s.servers {
 		paths = append(paths, v.home)
+	}
+	if clock := s.machine.Clock; clock != nil {
+		paths = append(paths, clock.dir)
 	}
 	return slices.Concat(s.mounts, realPaths(slices.Concat(paths, s.mounts, s.machine.ownFiles)...))
 }
