@@ -82,7 +82,7 @@ func TestDraftNamesAMissingDatabaseAndAMissingWorker(t *testing.T) {
 		noDatabase, noWorker bool
 	}{
 		"neither":                {texts{"manage.py": "", "settings.py": broker}, true, true},
-		"both, in deep folders":  {texts{"manage.py": "", "a/settings.py": broker + engine, "a/utils/celery.py": "Celery()"}, false, false},
+		"both, in deep folders":  {texts{"manage.py": "", "a/settings.py": broker + engine, "a/utils/celery.py": "Celery[Task]()"}, false, false},
 		"only a scheduler":       {texts{"Procfile": "web: ./web\nbeat: celery beat", "settings.py": broker}, false, true},
 		"a folder of migrations": {texts{"db/migrations/1.sql": ""}, true, false},
 		"a library":              {texts{"requirements.txt": "celery==5.7.0"}, false, true},

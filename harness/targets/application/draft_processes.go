@@ -160,11 +160,14 @@ func (d *draft) python() string {
 	return "python3"
 }
 
-var celeryFile = regexp.MustCompile(`^(\w+/)+celery\w*\.py$`)
+var (
+	celerySource = regexp.MustCompile(`Celery(\[.*\])?\(`)
+	celeryFile   = regexp.MustCompile(`^(\w+/)+celery\w*\.py$`)
+)
 
 // noteCelery remembers the first module that creates a Celery application.
 func (d *draft) noteCelery(file, text string) {
-	if d.celeryApp == "" && celeryFile.MatchString(file) && strings.Contains(text, "Celery(") {
+	if d.celeryApp == "" && celeryFile.MatchString(file) && celerySource.MatchString(text) {
 		d.celeryApp = strings.ReplaceAll(strings.TrimSuffix(file, ".py"), "/", ".")
 	}
 }
