@@ -49,7 +49,7 @@ func (c Config) runInputs() (map[string]string, error) {
 	return map[string]string{
 		"the seed":                 fmt.Sprint(c.Seed),
 		"the file or --within":     snapshot.Digest(string(text), string(loaded)),
-		"a variable of the file":   snapshot.Digest(os.ExpandEnv(string(loaded))),
+		"the value of a variable":  snapshot.Digest(os.ExpandEnv(string(loaded))),
 		"mailproof or libfaketime": snapshot.Digest(fmt.Sprint(programs)),
 		"the date":                 now.Format(time.DateOnly) + now.UTC().Format(time.DateOnly),
 	}, errors.Join(readErr, marshalErr, selfErr)
