@@ -159,6 +159,7 @@ var cases = []testCase{
 	{file: "dual-write/ack-first", verdict: verify.Fail, says: "and final dot: the order exists", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{file: "dual-write/workload", verdict: verify.Fail, says: "killed after Redis RPOP", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{file: "dual-write/workload", fixed: true, verdict: verify.Pass, says: "the gap between an order and its email", faults: []string{"killed-after-step: pass" + excused}},
+	{file: "reads-placed-before-commit", verdict: verify.Undecided, says: "SELECT accounts", faults: []string{"step-fails: undecided" + excused}},
 	{file: "providers", verdict: verify.Fail, says: "twilio: attempts affected", faults: []string{`error-after-storing: fail avoidable=1 unavoidable=2`}},
 	{file: "providers", fixed: true, verdict: verify.Pass, faults: []string{
 		"reply-lost: pass unavoidable=2", "batch-partly-failed: skipped", "bad-address: pass", "killed-after-storing: pass unavoidable=2",
