@@ -40,7 +40,7 @@ func (r *Run) AftermathOf(recipient string, attempts []Attempt) (next Aftermath)
 	}
 	next.Unnamed = r.UnnamedAfter(since)
 	for _, s := range r.Statements {
-		own := names(s, recipient)
+		own := Names(s, recipient)
 		switch {
 		case s.To < since, !own && r.namesCustomer(s):
 		case s.State != "":
@@ -69,14 +69,15 @@ func addStatement(all []Statement, s Statement) []Statement {
 
 func sameKind(a, b Statement) bool { return a.Name == b.Name && a.State == b.State }
 
-// names allows for other bytes beside an address: it was cut from a binary protocol.
-func names(s Statement, recipient string) bool {
+// Names reports whether a statement carries an address. Other bytes may stand beside it, because it was cut
+// from a binary protocol.
+func Names(s Statement, recipient string) bool {
 	return slices.ContainsFunc(s.Addresses, func(address string) bool { return strings.Contains(address, recipient) })
 }
 
 func (r *Run) namesCustomer(s Statement) bool {
 	for recipient := range r.Promises {
-		if names(s, recipient) {
+		if Names(s, recipient) {
 			return true
 		}
 	}
@@ -97,7 +98,7 @@ func (r *Run) blocks(s Statement, own bool) bool {
 	// One after which its customer's email has arrived does no harm.
 	survived := slices.ContainsFunc(r.Statements, func(other Statement) bool {
 		return sameKind(s, other) && len(other.Addresses) == 1 && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
-			return a.Stored && a.From > other.From && names(other, RecipientOf(a))
+			return a.Stored && a.From > other.From && Names(other, RecipientOf(a))
 		})
 	})
 	// One that has failed before any fault belongs to a timer, or to each order.
@@ -146,6 +147,9 @@ func (r *Run) refusedConnections() int {
 	}
 	return r.Unconnected
 }
+
+// SilenceEnded reports whether the fault was a silent connection that is closed, so that no email still waits on it.
+func (r *Run) SilenceEnded() bool { return r.Fault == "silent-connection" && r.Silence == nil }
 
 // Retried reports whether a missing email was attempted again, and for how long on the application's clock. Attempts
 // without a recipient show that only by their number. A client may try two addresses for one connection.

@@ -30,17 +30,18 @@ var explainedByRetries = []defect{notRetried, jobLost, lostInOutage, lostUnexpla
 // verdict as it is.
 func addAftermath(r *facts.Run, f *finding) {
 	next := r.AftermathOf(f.mail.Recipient, f.attempts)
-	f.mail.Next = describeAftermath(r, next)
+	f.mail.Next = describeAftermath(r, f.mail.Recipient, next)
 	lasted, retried := r.Retried(f.attempts, next)
 	switch {
 	case !slices.Contains(explainedByRetries, f.id):
 	case next.Blocking != nil:
 		f.cause = f.failsInRetry(fmt.Sprintf(resumeJob, next.Blocking.Name))
-		f.title = fmt.Sprintf("An email is lost because its retry fails at %s", next.Blocking.Name)
+		f.title = either(f.mayCome, "An email has not come", "An email is lost") + " because its retry fails at " + next.Blocking.Name
 		f.mail.Detail = "its job was run again, and " + next.Blocking.Name + " failed"
+	case hasRetry(*f):
 	case r.RepeatsError() && !retried:
 		f.cause = f.failsInRetry(fixLoggedError)
-		f.title = "An email is lost, and one error is logged again and again"
+		f.title = "An email is missing, and one error is logged again and again"
 		f.mail.Detail = "it did not reach the mail server after the fault"
 	case f.id != notRetried, f.advice != "", !retried:
 	case f.mayCome: // nothing shows that the retries have ended
@@ -57,7 +58,10 @@ func (c cause) failsInRetry(advice string) cause {
 	return because(retryFails, c.detail, advice).formerly(append([]defect{c.id}, c.formerIDs...)...)
 }
 
-func describeAftermath(r *facts.Run, next facts.Aftermath) (lines []string) {
+func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (lines []string) {
+	name := func(s facts.Statement) string {
+		return s.Name + either(facts.Names(s, recipient), "", ", for this or another email,")
+	}
 	if n := len(next.Unnamed); n > 0 {
 		first, last := next.Unnamed[0], next.Unnamed[n-1]
 		lines = append(lines, fmt.Sprintf("an attempt, for this or another email, failed before it named a recipient%s: %s",
@@ -67,10 +71,10 @@ func describeAftermath(r *facts.Run, next facts.Aftermath) (lines []string) {
 		lines = append(lines, fmt.Sprintf("connections refused in the whole run: %d, for %s that did not arrive", next.Refused, Emails(len(r.Missing()))))
 	}
 	for _, s := range next.Failed[:min(len(next.Failed), maxStatements)] {
-		lines = append(lines, fmt.Sprintf("%s failed%s: %s (%s)", s.Name, howOften(r, s.Count, s.From, s.To), s.Error, s.SQL))
+		lines = append(lines, fmt.Sprintf("%s failed%s: %s (%s)", name(s), howOften(r, s.Count, s.From, s.To), s.Error, s.SQL))
 	}
 	for _, s := range next.Deleted[:min(len(next.Deleted), maxStatements)] {
-		lines = append(lines, fmt.Sprintf("%s removed %d %s (%s)", s.Name, s.Rows, either(s.Rows == 1, "row", "rows"), s.SQL))
+		lines = append(lines, fmt.Sprintf("%s removed %d %s (%s)", name(s), s.Rows, either(s.Rows == 1, "row", "rows"), s.SQL))
 	}
 	if l := r.NewLogLine; l != nil {
 		lines = append(lines, fmt.Sprintf("most frequent new line in %s (%d in the whole run): %s", l.File, l.Count, l.Text))
@@ -78,7 +82,7 @@ func describeAftermath(r *facts.Run, next facts.Aftermath) (lines []string) {
 	return lines
 }
 
-// howOften is ", 10 times within 2 s" on the application's clock, and "" for once.
+// howOften is " 10 times within 2 s" on the application's clock, and "" for once.
 func howOften(r *facts.Run, n int, from, to int64) string {
-	return either(n == 1, "", fmt.Sprintf(", %d times within %s", n, About(max(time.Second, r.Elapsed(from, to)))))
+	return either(n == 1, "", fmt.Sprintf(" %d times within %s", n, About(max(time.Second, r.Elapsed(from, to)))))
 }

@@ -61,7 +61,7 @@ func checkMissing(r *facts.Run) []finding {
 		switch {
 		case queued && !f.id.final() && !neverQueued:
 			jobs--
-			return withRetry(f, retry)
+			f = withRetry(f, retry)
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
 		case jobs <= 0, len(r.Excused) > 0, f.id.final(), neverQueued:
@@ -131,6 +131,8 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
 		return because(notRetried, "attempts were refused before they named a recipient, and none named this one", "", ifNotRetried(retryClosed)...)
+	case r.SilenceEnded():
+		return because(notRetried, "a connection got no response, and no attempt for this email followed", "", ifNotRetried(retryClosed)...).formerly(lostUnexplained)
 	}
 	return unexplained(r, "no attempt for it reached the mail server")
 }
