@@ -53,6 +53,19 @@ func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
 	}
 }
 
+func TestTheScreenShowsAnExampleOfEachAdviceAndWhatHappenedNext(t *testing.T) {
+	for name, want := range map[string]string{
+		"example-hides-other-cause": `(?s)7 emails: .*Only 250 after the final dot.*Another example.*In refused, .*6 emails: .*open a new connection`,
+		"record-blocks-retry":       `then: INSERT notifications failed.*duplicate key.*INSERT INTO notifications.*\n.*then: .*worker\.log.*duplicate key`,
+		"attempts-spent-at-once":    `(?s)then: .*cron\.log.*little or no delay`,
+	} {
+		s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/"+name+".json.gz")
+		var out strings.Builder
+		newTestScreen(&out).end(judge.Conclude(s.Learned, s.Records), "report")
+		require.Regexp(t, want, out.String())
+	}
+}
+
 func TestSkipIsTheOppositeOfOnly(t *testing.T) {
 	file, f := application.File{Order: "x"}, testFlags{network: "none", skip: []string{"paused", "flood"}}
 	require.NoError(t, f.check(file))

@@ -135,6 +135,17 @@ var cases = []testCase{
 	{file: "content/subject-changes-on-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "rejected-after-dot: pass"}},
 	{file: "job-before-commit", verdict: verify.Fail, says: "runs before its order is committed", faults: []string{"step-slow: fail lost=1"}},
 	{file: "job-before-commit", fixed: true, verdict: verify.Pass, faults: []string{"step-slow: pass"}},
+	{file: "attempts-spent-at-once", verdict: verify.Fail, says: "1 finding: An email is lost because its retries are used up within seconds", faults: []string{
+		`rate-limited: fail lost=\d+`, `refused: fail lost=\d+`,
+	}},
+	{file: "attempts-spent-at-once", fixed: true, verdict: verify.Pass, faults: []string{"rate-limited: pass", "refused: pass"}},
+	{file: "record-blocks-retry", verdict: verify.Fail, says: "1 finding: An email is lost because its retry fails at INSERT notifications", faults: []string{
+		"rejected-once: fail lost=20", "killed-after-step: fail lost=1" + excused, "silent-connection: fail lost=1",
+	}},
+	{file: "record-blocks-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "killed-before-storing: pass"}},
+	{file: "example-hides-other-cause", verdict: verify.Fail, says: "1 finding: An email is lost after a temporary error", faults: []string{
+		`rejected-after-dot: fail lost=\d+`, `refused: fail lost=\d+`,
+	}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
 	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
 	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"partly-rejected: fail lost=1"}},
