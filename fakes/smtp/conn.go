@@ -48,6 +48,8 @@ type conn struct {
 	id      int64
 	crowded bool // one connection too many
 
+	admitted atomic.Bool // it counts towards the limit of connections
+
 	tlsFirst  bool         // TLS begins with the first byte
 	handshake atomic.Int32 // a handshakeState
 	closedTLS atomic.Bool  // the client has ended its side of TLS

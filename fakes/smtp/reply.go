@@ -129,6 +129,9 @@ func (c *conn) Write(p []byte) (int, error) {
 // greet asks the rules of the connection before the greeting leaves.
 func (c *conn) greet(greeting []byte) error {
 	c.greeted = true
+	if err := c.enforceLimit(); err != nil {
+		return err
+	}
 	if c.tlsFirst {
 		if err := c.secure(); err != nil {
 			return err

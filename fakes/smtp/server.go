@@ -146,9 +146,12 @@ type Options struct {
 	// MaxRecipients of one email (452 4.5.3 above it); default 100, the least
 	// that RFC 5321 4.5.3.1.8 allows.
 	MaxRecipients int
-	// MaxConnections at once (421 4.7.0 above it); 0 refuses none. Whatever it
+	// MaxConnections at once (see OverLimit); 0 refuses none. Whatever it
 	// is, silent clients keep nobody out: see [socket.Conn].
 	MaxConnections int
+	// OverLimit is what a connection above MaxConnections gets: "421" (the default) as its greeting,
+	// a "reset", or "silence" until it is the oldest that waits and another has ended, as at Postfix.
+	OverLimit string
 	// IdleTimeout bounds the wait for the next bytes; default 5 minutes
 	// (RFC 5321 4.5.3.2.7).
 	IdleTimeout time.Duration
@@ -195,6 +198,10 @@ func (o *Options) defaults() error {
 	o.HangTimeout = cmp.Or(o.HangTimeout, 10*time.Minute)
 	o.KeepBody = cmp.Or(o.KeepBody, 32<<20)
 	o.KeepBodies = cmp.Or(o.KeepBodies, 128<<20)
+	o.OverLimit = cmp.Or(o.OverLimit, overLimit421)
+	if err := checkOverLimit(o.OverLimit); err != nil {
+		return err
+	}
 	if o.BounceURL != "" && !httpcore.IsWebhookURL(o.BounceURL) {
 		return errors.New("the bounce URL must be one such as http://127.0.0.1:8082/webhooks/email")
 	}
@@ -224,6 +231,8 @@ type Server struct {
 
 	mu       sync.Mutex
 	closing  bool
+	admitted int     // connections within the limit
+	waiting  []*conn // for a place within it, the oldest first
 	nextConn int64
 	conns    map[*conn]struct{}
 	failed   []FailedHandshake
@@ -356,13 +365,6 @@ func (s *Server) Close() error {
 	return errors.Join(err, s.files.firstError())
 }
 
-// LimitConnections changes [Options.MaxConnections]. Connections that exist stay.
-func (s *Server) LimitConnections(n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.opt.MaxConnections = n
-}
-
 func (s *Server) enter(c *conn) bool {
 	sharedID := shared.Of(s.opt.Shared).NextConnection()
 	s.mu.Lock()
@@ -373,7 +375,7 @@ func (s *Server) enter(c *conn) bool {
 	s.nextConn++
 	c.id = cmp.Or(sharedID, s.nextConn)
 	s.conns[c] = struct{}{}
-	c.crowded = s.opt.MaxConnections > 0 && len(s.conns) > s.opt.MaxConnections
+	s.admit(c)
 	return true
 }
 
@@ -383,5 +385,6 @@ func (s *Server) leave(c *conn) bool {
 	defer s.mu.Unlock()
 	_, was := s.conns[c]
 	delete(s.conns, c)
+	s.release(c)
 	return was
 }
