@@ -11,6 +11,7 @@ import (
 	"net/textproto"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/emersion/go-sasl"
@@ -35,18 +36,32 @@ type session struct {
 	dead   bool // it broke before DATA was accepted, and not by a timeout
 
 	accepted bool // the server accepted the last email
+
+	// onClose is set while an account counts the connection.
+	onClose atomic.Pointer[func()]
 }
 
-// open runs the session up to where MAIL may follow. A rejection until then is about the client,
-// not about an email.
-func (c *session) open(ctx context.Context) error {
+// greet reads the greeting and sends EHLO. If that fails, it closes the connection.
+func (c *session) greet(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, c.closeHard)
 	over := c.sock
 	if c.cfg.TLS {
 		over = tls.Client(c.sock, c.cfg.tls()) // shakes hands when the greeting is read
 	}
-	if err := c.hello(newConn(over, "")); err != nil {
+	err := c.hello(newConn(over, ""))
+	if !stop() && err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.closeHard()
 		return refusal(failure(ctx, StageEHLO, err))
 	}
+	return nil
+}
+
+// login runs a greeted session up to where MAIL may follow. A rejection until then is about the
+// client, not about an email.
+func (c *session) login(ctx context.Context) error {
 	if c.cfg.StartTLS {
 		if err := c.startTLS(ctx); err != nil {
 			return refusal(failure(ctx, StageSTARTTLS, err))
@@ -321,7 +336,14 @@ func (c *session) closeHard() {
 	if tcp, ok := c.sock.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
 	}
+	c.close()
+}
+
+func (c *session) close() {
 	_ = c.sock.Close()
+	if onClose := c.onClose.Swap(nil); onClose != nil {
+		(*onClose)()
+	}
 }
 
 // quit ends an idle session. Its errors do not matter: each email has had its
@@ -329,5 +351,5 @@ func (c *session) closeHard() {
 func (c *session) quit() {
 	c.client.CommandTimeout = quitTimeout
 	_ = c.client.Quit()
-	_ = c.sock.Close()
+	c.close()
 }

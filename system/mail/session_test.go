@@ -23,7 +23,7 @@ func TestFinalDotHasALimitOfItsOwn(t *testing.T) {
 			s, err := NewSMTPSender(SMTPConfig{Addr: "unused:25", Names: []string{"n"}})
 			require.NoError(t, err)
 			c := &session{cfg: &s.cfg, name: "n", sock: client, expiry: time.NewTimer(time.Hour)}
-			require.NoError(t, c.open(context.Background()))
+			require.NoError(t, c.greet(context.Background()))
 			s.slots[0].idle.Store(c)
 			_, err = s.Send(t.Context(), Message{From: shop, To: bob, Bytes: []byte("text\r\n")}, nil)
 			require.Equal(t, accepted, err == nil, "%v", err)

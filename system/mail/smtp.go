@@ -166,9 +166,15 @@ func (s *SMTPSender) takeSlot(ctx context.Context) (*slot, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	last := len(s.unused) - 1
-	place := s.unused[last]
-	s.unused = s.unused[:last]
+	chosen := len(s.unused) - 1
+	for i, place := range slices.Backward(s.unused) {
+		if place.idle.Load() != nil { // a session is better than a dial
+			chosen = i
+			break
+		}
+	}
+	place := s.unused[chosen]
+	s.unused = slices.Delete(s.unused, chosen, chosen+1)
 	return place, nil
 }
 
@@ -191,22 +197,39 @@ func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() er
 	}
 	toDot, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
 	defer cancel()
+	watch := newDialWatch(ctx, &s.cfg)
+	for {
+		id, dialFailed, err := s.sendInSlot(ctx, toDot, watch, m, beforeCommit)
+		if !dialFailed {
+			return id, err
+		}
+		if !watch.retries(toDot, err) {
+			return "", watch.failure(err)
+		}
+	}
+}
+
+// sendInSlot sends over an idle session, or else over a new one.
+func (s *SMTPSender) sendInSlot(ctx, toDot context.Context, watch *dialWatch, m Message, beforeCommit func() error) (id string, dialFailed bool, err error) {
 	place, err := s.takeSlot(toDot)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	defer s.putBack(place)
 	if c := place.idle.Swap(nil); c != nil {
+		watch.connected()
 		id, err := s.sendOver(ctx, toDot, place, c, m, beforeCommit)
 		if !c.dead {
-			return id, err
+			return id, false, err
 		}
 	}
-	c, err := s.connect(toDot, place)
+	c, err := s.connect(toDot, watch, place)
 	if err != nil {
-		return "", err
+		return "", true, err
 	}
-	return s.sendOver(ctx, toDot, place, c, m, beforeCommit)
+	watch.connected()
+	id, err = s.sendOver(ctx, toDot, place, c, m, beforeCommit)
+	return id, false, err
 }
 
 // sendOver sends over one session. toDot ends it before the final dot, ctx after it.
@@ -232,15 +255,15 @@ func (s *SMTPSender) sendOver(ctx, toDot context.Context, place *slot, c *sessio
 
 // connect opens a session that is ready for MAIL.
 // If the server rejects a token, it is renewed and tried once more.
-func (s *SMTPSender) connect(ctx context.Context, place *slot) (*session, error) {
+func (s *SMTPSender) connect(ctx context.Context, watch *dialWatch, place *slot) (*session, error) {
 	if s.tokens == nil {
-		return s.dial(ctx, place, "")
+		return s.dial(ctx, watch, place, "")
 	}
 	token, err := s.tokens.get(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.dial(ctx, place, token)
+	c, err := s.dial(ctx, watch, place, token)
 	if f, _ := FailureOf(err); f.Stage != StageAuth || f.Code/100 != 5 {
 		return c, err
 	}
@@ -248,17 +271,22 @@ func (s *SMTPSender) connect(ctx context.Context, place *slot) (*session, error)
 	if renewal != nil || fresh == token {
 		return nil, cmp.Or(renewal, err)
 	}
-	return s.dial(ctx, place, fresh)
+	return s.dial(ctx, watch, place, fresh)
 }
 
-func (s *SMTPSender) dial(ctx context.Context, place *slot, token string) (*session, error) {
-	sock, err := s.dialContext(ctx, "tcp", s.cfg.Addr)
+func (s *SMTPSender) dial(ctx context.Context, watch *dialWatch, place *slot, token string) (*session, error) {
+	c := &session{cfg: &s.cfg, name: place.name, token: token}
+	err := watch.dial(ctx, c, func(ctx context.Context) (err error) {
+		if c.sock, err = s.dialContext(ctx, "tcp", s.cfg.Addr); err != nil {
+			return refusal(Failure{Stage: StageConnect, Err: err})
+		}
+		return c.greet(ctx)
+	})
 	if err != nil {
-		return nil, refusal(Failure{Stage: StageConnect, Err: err})
+		return nil, err
 	}
-	c := &session{cfg: &s.cfg, name: place.name, token: token, sock: sock}
 	defer context.AfterFunc(ctx, c.closeHard)()
-	if err := c.open(ctx); err != nil {
+	if err := c.login(ctx); err != nil {
 		c.closeHard()
 		return nil, err
 	}

@@ -3,12 +3,14 @@
 //
 // Each request takes a [Place] and reports the reply. While no limit is stated or known, a place
 // costs no statement, and no wait beyond marketing's slow start. After a throttle the processes share one row
-// of table provider_budgets: what the provider took before it throttled gives the rate, and its refusals
-// give the number of connections. Both are raised again from time to time.
+// of table provider_budgets: what the provider took before it throttled gives the rate, and the
+// connections that worked while it refused one give their number. Both are raised again from time to time.
+// For that, a process with open SMTP connections writes their number into the row about once a second.
 //
 // It guarantees:
 //
 //   - No other request gets a place while a ticket waits for one, in any process. Urgent ones go first.
+//   - An idle connection keeps no other lane or process from connecting.
 //   - No place is given during a Retry-After, which counts for a minute at most.
 //   - No lock is held in the database, so a process that stands still stops no other. Without the
 //     database each process goes on with what it knows.
@@ -22,6 +24,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -66,6 +69,8 @@ const (
 	senderFailed
 	countryFailed
 	probed // an SMS goes to a paused country
+
+	slowToGreet // what looked like a limit of connections is none
 )
 
 // Reply is what became of a request.
@@ -115,6 +120,10 @@ type Budget struct {
 	lastReply string // the text of the last throttle
 	closers   []func()
 	window    window
+	sessions  sessions
+	readAt    time.Duration // when the statement began that gave the view
+
+	closing sync.Mutex // held while idle connections are closed; it is taken before mu
 
 	noting    sync.Mutex
 	incidents map[string]incident
@@ -137,35 +146,18 @@ func New(cfg Config) *Budget {
 // clock is this process's monotonic time.
 func (b *Budget) clock() time.Duration { return time.Since(b.began) }
 
-// OnConnectionLimit adds a sender. If it has a method CloseIdle, that is called after each request
-// while connections are limited: idle ones may count, and would lock out tickets.
-func (b *Budget) OnConnectionLimit(sender any) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if s, ok := sender.(interface{ CloseIdle() }); ok {
-		b.closers = append(b.closers, s.CloseIdle)
-	}
-}
-
-func (b *Budget) closeIdle(refused bool) {
-	b.mu.Lock()
-	closers, limit := b.closers, b.view.Connections.Limit
-	b.mu.Unlock()
-	if limit > 0 || refused {
-		for _, closeIdle := range closers {
-			closeIdle()
-		}
-	}
-}
-
 // Place allows one request.
 type Place struct {
-	b     *Budget
-	asked time.Duration
-	rank  time.Duration // the order in line
-	given chan struct{}
-	event event
-	done  bool
+	b       *Budget
+	asked   time.Duration
+	rank    time.Duration // the order in line
+	given   chan struct{}
+	event   event
+	done    bool
+	urgent  bool
+	refused bool // a dial for it has failed while other connections worked
+
+	connectedAt atomic.Int64 // by the process's clock; 0: it has not dialled; the maximum: it waits for a connection
 }
 
 // Take waits for a place. The error is that of ctx. The caller must call [Place.Done].
@@ -205,10 +197,11 @@ func (b *Budget) ask(class Class, first bool) *Place {
 	if first {
 		rank -= day
 	}
-	if class == Urgent {
+	urgent := class == Urgent
+	if urgent {
 		class, rank = Ticket, rank-2*day
 	}
-	p := &Place{b: b, asked: b.used, rank: rank, given: make(chan struct{}), event: event{class: class, began: b.used}}
+	p := &Place{b: b, asked: b.used, rank: rank, urgent: urgent, given: make(chan struct{}), event: event{class: class, began: b.used}}
 	if !b.limited {
 		b.busy[class]++
 		close(p.given)
@@ -247,8 +240,8 @@ func (p *Place) Done(r Reply) {
 		return
 	}
 	p.done = true
-	if r.Kind != Unused {
-		b.closeIdle(r.Kind == TooManyConnections) // before the connection counts as free
+	if r.Kind == TooManyConnections {
+		b.closeIdle(nil) // before the connection counts as free
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -258,6 +251,9 @@ func (p *Place) Done(r Reply) {
 	}
 	if b.busy[e.class]--; e.class == Marketing {
 		b.window.end(e.at)
+	}
+	if r.Kind == Accepted && e.class != Lookup {
+		b.sessions.acceptedAt = e.at
 	}
 	if r.Kind == Throttled || r.Kind == TooManyConnections {
 		b.limited, b.hold = true, max(b.hold, e.at+r.hold())

@@ -197,7 +197,7 @@ func TestProcessesRaiseOneAlertAndCloseIdleConnections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg, seen := Config{Store: newMemory()}, &observer{alerts: map[alerts.Alert]bool{}}
 		all := []*Budget{New(cfg), New(cfg), New(cfg)}
-		all[2].OnConnectionLimit(seen) // it is never refused itself
+		all[1].OnConnectionLimit(seen)
 		for _, b := range all {
 			go b.Run(t.Context(), seen, metrics.New())
 		}

@@ -64,7 +64,9 @@ func (b *Budget) drive() {
 type plan struct {
 	state   state
 	changed bool
-	events  int // so many of the process's events are in it
+	limited bool          // the process's own history is in it
+	began   time.Duration // by this process's clock
+	events  int           // so many of the process's events are in it
 	given   []grant
 	wait    time.Duration // until the next place may be free
 }
@@ -97,7 +99,7 @@ func (b *Budget) plan() plan {
 	defer b.mu.Unlock()
 	offset := b.shared.offset
 	now := b.clock() + offset
-	p := plan{state: b.view.clone(), events: len(b.events), wait: refreshEvery}
+	p := plan{state: b.view.clone(), limited: b.limited, began: b.clock(), events: len(b.events), wait: refreshEvery}
 	s := &p.state
 	if b.limited {
 		for _, c := range b.own {
@@ -110,12 +112,14 @@ func (b *Budget) plan() plan {
 		s.apply(e, b.cfg.Limits)
 	}
 	s.Hold = max(s.Hold, b.hold+offset)
-	own := peer{Busy: b.busy}
+	own := b.ownEntry()
 	for class := range classes {
 		b.serve(&p, class, &own)
 	}
 	p.changed = p.events > 0 || len(p.given) > 0
-	if s.limited(b.cfg.Limits) && s.announce(b.name, own) {
+	_, announced := s.Peers[b.name]
+	needsEntry := s.limited(b.cfg.Limits) || own.Open > 0 || own.Blocked || announced
+	if needsEntry && s.announce(b.name, own) {
 		p.changed = true
 	}
 	return p
@@ -159,10 +163,13 @@ func (b *Budget) carryOut(p plan) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock()
-	if b.events = b.events[p.events:]; p.changed && b.limited {
+	if b.events = b.events[p.events:]; p.changed && p.limited {
 		b.own = nil
 	}
-	b.view, b.offset = p.state, b.shared.offset
+	if c := p.state.Connections; p.events > 0 && c.RefusedAt > b.view.Connections.RefusedAt {
+		b.cfg.Log.Info("the provider limits connections", "limit", c.Limit)
+	}
+	b.view, b.offset, b.readAt = p.state, b.shared.offset, p.began
 	b.limited = len(b.events) > 0 || b.view.limited(b.cfg.Limits) || now < b.hold
 	for _, g := range p.given {
 		class := g.place.event.class
@@ -178,6 +185,7 @@ func (b *Budget) carryOut(p plan) {
 		g.place.event = e
 		close(g.place.given)
 	}
+	b.releaseSurplus()
 }
 
 // patienceOf is how long a request waits before the limits count as too tight for it: longer than

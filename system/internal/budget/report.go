@@ -49,7 +49,6 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 	}
 	for ctx.Err() == nil {
 		s, fresh, waiting := b.refresh()
-		b.closeIdle(false)
 		if !b.cfg.SMS {
 			m.Budget(s.rate(b.cfg.Limits), s.Connections.Limit, s.Day.sum())
 		}

@@ -29,6 +29,9 @@ const (
 	peerLife = 3 * time.Second
 	// peerPoll is how often a request that waits for another process looks again.
 	peerPoll = 25 * time.Millisecond
+	// overtakeFor is how much longer than this process's first request that of another may have waited
+	// before it gets the next free connection. An urgent one counts as having waited for days.
+	overtakeFor = time.Second
 
 	day, dayCell = 24 * time.Hour, 15 * time.Minute
 )
@@ -61,6 +64,13 @@ type peer struct {
 	Seen    instant
 	Busy    [classes]int     // requests in progress
 	Waiting [classes]instant // since when the first in line waits; 0: none does
+
+	// Its SMTP connections: see [sessions].
+	Open       int           `json:",omitempty"`
+	Dialing    int           `json:",omitempty"`
+	Blocked    bool          `json:",omitempty"`
+	Greeting   time.Duration `json:",omitempty"`
+	AcceptedAt instant       `json:",omitempty"`
 }
 
 func (s state) clone() state {
@@ -153,6 +163,10 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 		for c, n := range p.Busy {
 			busy[c] += n
 		}
+		busy[Ticket] += max(0, p.Open-total(p.Busy)) // its idle connections
+		if p.Waiting[class] > 0 && p.Waiting[class] < own.Waiting[class]-overtakeFor {
+			busy[class]++
+		}
 		yields = yields || class != Ticket && p.Waiting[Ticket] > 0
 		second = second || p.Waiting[class] > 0 && p.Waiting[class] < own.Waiting[class]
 	}
@@ -213,6 +227,7 @@ type event struct {
 	waited    bool              // a limit held it back
 	counted   bool              // by [state.take]
 	to        pause.Destination // of a later report
+	working   int               // the connections that were open when one more was refused; 0: not counted
 }
 
 func (s *state) apply(e event, l Limits) {
@@ -229,7 +244,9 @@ func (s *state) apply(e event, l Limits) {
 	case Throttled:
 		s.throttled(e)
 	case TooManyConnections:
-		s.Connections.refused(e.at, e.began)
+		s.Connections.refused(e.at, e.began, e.working)
+	case slowToGreet:
+		s.Connections = connections{}
 	case Unused:
 		if e.counted {
 			s.Next -= s.interval(l)

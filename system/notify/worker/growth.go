@@ -30,6 +30,7 @@ type growth struct {
 	min, max int
 	resize   func(workers int)
 	slow     func() int // the sends that hold no worker
+	shrunk   func()     // closes the connections of removed workers; may be nil
 
 	mu        sync.Mutex
 	size      int
@@ -47,6 +48,9 @@ type growth struct {
 // resize must not block. Call Grow before the first delivery.
 func (w *Worker) Grow(minWorkers, maxWorkers int, resize func(workers int)) {
 	w.growth = &growth{min: minWorkers, max: maxWorkers, size: minWorkers, resize: resize, slow: func() int { return len(w.slow.places) }}
+	if pool, ok := w.cfg.Sender.(interface{ CloseIdle() }); ok {
+		w.growth.shrunk = pool.CloseIdle
+	}
 }
 
 // queued is how long a claimed row has waited, by the database's clock.
@@ -107,6 +111,9 @@ func (g *growth) count(waited bool) {
 func (g *growth) setSize(size int) {
 	g.streak = 0
 	if size = min(max(size, g.min), g.max); size != g.size {
+		if size < g.size && g.shrunk != nil {
+			go g.shrunk()
+		}
 		g.size = size
 		g.resize(size)
 	}

@@ -5,13 +5,16 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/mail"
 )
 
 // burst is a lane of 8 to 128 workers in the virtual time of a bubble.
@@ -168,4 +171,27 @@ func TestWorkerGrowsForRowsThatWaitedSinceTheyWereDue(t *testing.T) {
 			require.Equal(t, c.want, got, name)
 		})
 	}
+}
+
+type idlePool struct {
+	mail.EmailSender
+	closes atomic.Int32
+}
+
+func (p *idlePool) CloseIdle() { p.closes.Add(1) }
+
+func TestShrinkingClosesIdleSessions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		pool := &idlePool{}
+		w := New(Config{Type: contract.TicketConfirmation, Sender: pool})
+		w.Grow(8, 128, func(int) {})
+		w.growth.mu.Lock()
+		w.growth.setSize(50)
+		w.growth.mu.Unlock()
+		synctest.Wait()
+		require.Zero(t, pool.closes.Load())
+		time.Sleep(2 * shrinkEvery)
+		require.EqualValues(t, 1, pool.closes.Load())
+	})
 }

@@ -107,12 +107,19 @@ func (w *Worker) extendWhileSlow(ctx context.Context, d *amqp.Delivery, row deli
 			return
 		}
 		permit.leave()
+		// The wait for a connection says nothing about the domain, and more attempts would make it longer.
+		firstExtension := time.Now().Add(interval)
+		for permit.place.ConnectedWithin(slowAfter) && time.Now().Before(firstExtension) {
+			if retry.Sleep(ctx, slowAfter/20) != nil {
+				return
+			}
+		}
 		w.slow.add(domain, w.cfg.Now())
 		defer w.slow.remove(domain)
 		w.cfg.Metrics.Slow(w.lane, 1)
 		defer w.cfg.Metrics.Slow(w.lane, -1)
 		beside = beside || w.leavePlace(d)
-		for retry.Sleep(ctx, interval) == nil && w.extend(ctx, row, held) {
+		for wait := time.Until(firstExtension); retry.Sleep(ctx, wait) == nil && w.extend(ctx, row, held); wait = interval {
 		}
 		<-ctx.Done()
 	})

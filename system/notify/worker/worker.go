@@ -20,6 +20,7 @@
 //   - While the mail server is unavailable or rejects the sender, the lane pauses, and
 //     no email loses an attempt. An error that may depend on the recipient holds back only what the
 //     failures cover: that message, its country or domain, or the lane.
+//   - A limit of connections is no outage: while others work, an email waits for a session.
 //   - Emails with large attachments stay within the memory limit, and wait for it without a
 //     lease or a worker.
 //   - An email that is throttled or rejected again and again while others pass does lose its

@@ -1,0 +1,55 @@
+package budget
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The provider serves 100 connections, and a refusal is noticed at once.
+func TestAHighConnectionLimitIsKeptAndRarelyProbed(t *testing.T) {
+	t.Parallel()
+	var c connections
+	refusals := 0
+	for now := time.Hour; now < time.Hour+10*time.Minute; now += 100 * time.Millisecond {
+		if c.Limit == 0 || c.Limit > 100 {
+			refusals++
+			c.refused(now, now, 100)
+		}
+		c.grow(now, now)
+		require.GreaterOrEqual(t, c.Limit, 90)
+	}
+	require.Less(t, refusals, 8)
+}
+
+func TestAConnectionLimitThatIsGoneIsDroppedInSeconds(t *testing.T) {
+	t.Parallel()
+	var c connections
+	c.refused(time.Hour, time.Hour, 4)
+	require.Equal(t, 4, c.Limit)
+	for now := time.Hour; now < time.Hour+10*time.Second; now += 50 * time.Millisecond {
+		c.grow(now, now)
+	}
+	require.Zero(t, c)
+}
+
+func TestUrgentGetsTheNextConnectionOfAnotherProcess(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cfg := Config{Store: newMemory()}
+		busy, other := New(cfg), New(cfg)
+		request(busy, Ticket, time.Second, Reply{Kind: TooManyConnections})
+		for range 200 {
+			go func() {
+				if place, err := busy.Take(t.Context(), Ticket); err == nil {
+					time.Sleep(200 * time.Millisecond)
+					place.Done(Reply{Kind: Refused}) // the limit does not rise
+				}
+			}()
+		}
+		for range 5 {
+			time.Sleep(time.Second)
+			require.True(t, request(other, Urgent, 500*time.Millisecond, Reply{Kind: Refused}))
+		}
+	})
+}
