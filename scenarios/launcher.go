@@ -400,7 +400,7 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 		}
 		return err
 	}
-	opt := smtp.Options{Seed: c.spec.Seed, Mode: smtp.Plain, MaxConnections: c.spec.System.Connections, Rules: serviceTime(c.spec.System)}
+	opt := smtp.Options{Seed: c.spec.Seed, Mode: smtp.Plain, MaxConnections: c.spec.System.Connections, OverLimit: c.spec.System.overLimit, Rules: serviceTime(c.spec.System)}
 	if c.spec.Variant.Deduplicating {
 		opt.Mode = smtp.DedupByKey
 	}

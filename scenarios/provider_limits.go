@@ -53,7 +53,10 @@ func providerLimits() []Scenario {
 	parallel := underProviderLimit("-parallel", "Office 365 accepts three emails at a time", faults.ProviderParallel, limitedCampaign)
 	parallel.System.ServiceTime = connectionTime
 
-	return []Scenario{full, short, three, resend, parallel, connectionsLimited(), quotaUsedUp()}
+	return []Scenario{
+		full, short, three, resend, parallel, connectionsLimited(), quotaUsedUp(),
+		connectionBurst("silence", "greets no other"), connectionBurst("reset", "resets the others"),
+	}
 }
 
 func underProviderLimit(suffix, title, limit string, campaign int) Scenario {

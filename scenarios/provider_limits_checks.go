@@ -28,6 +28,7 @@ func providerLimitChecks() []check {
 	return []check{
 		{limitCostsNothing, "The provider's limit is met. No refusal costs an email one of its attempts, and no email is DEAD.", checkLimitCostsNothing},
 		{ticketsUnderLimit, fmt.Sprintf("Under the provider's limit, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation until the mail server has accepted the email.", ac6), checkTicketsUnderLimit},
+		{urgentUnderLimit, fmt.Sprintf("While a burst fills the mail server's connections, each urgent email arrives within %s, and no alert reports an outage.", urgentWithin), checkUrgentUnderLimit},
 		{marketingGetsTheRest, "The mail server accepts marketing emails for at least half of what its limit allows alongside the tickets.", checkMarketingGetsTheRest},
 		{quotaReturns, fmt.Sprintf("A quota that is used up raises one alert. Within %s after it has returned, the mail server gets tickets and marketing again.", resumesWithin), checkQuotaReturns},
 	}

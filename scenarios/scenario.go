@@ -179,7 +179,8 @@ type System struct {
 	ServiceTime time.Duration
 	Connections int
 
-	bounceEmails bool // the SMTP server posts its bounces to the mail service
+	bounceEmails bool   // the SMTP server posts its bounces to the mail service
+	overLimit    string // what a connection above Connections gets
 }
 
 // Load is the open-loop workload: arrivals keep their schedule whatever the

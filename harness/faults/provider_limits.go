@@ -95,5 +95,5 @@ func (l connectionLimit) Witness(context.Context) (Witness, error) {
 	if len(refused) == 0 {
 		return Witness{}, nil
 	}
-	return Witness{Text: fmt.Sprintf("%d connections were greeted with 421", len(refused)), Count: len(refused), Refused: refused}, nil
+	return Witness{Text: fmt.Sprintf("%d connections exceeded the limit", len(refused)), Count: len(refused), Refused: refused}, nil
 }

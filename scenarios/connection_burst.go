@@ -1,0 +1,91 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+	"mailproof/loadgen"
+)
+
+const (
+	urgentUnderLimit = "urgent-under-limit"
+	// urgentWithin is how long a customer waits for a login code.
+	urgentWithin = 5 * time.Second
+
+	// The lanes of two mail services begin below burstConnections, and grow beyond it: the limit lets
+	// 40 emails a second through.
+	burstConnections, burstServiceTime = 20, 500 * time.Millisecond
+	burstTickets, burstPerSecond       = 800, 100
+	burstCodes                         = 16
+)
+
+// connectionBurst lets the ticket lanes grow into the mail server's connection limit, while a login code
+// is requested each second. overLimit is a value of the fake's option of that name.
+func connectionBurst(overLimit, what string) Scenario {
+	s := Scenario{
+		Name:     limitsName + "-" + overLimit,
+		Title:    fmt.Sprintf("a burst of tickets and some login codes meet a mail server that serves %d connections, and %s", burstConnections, what),
+		Proves:   []string{"AC6", "OB-10"},
+		Variants: []Variant{atLeastOnce()},
+		Minimums: evidence.Minimums{Confirmed: burstTickets, Faults: 1},
+		Checks:   append(everyEmail(), limitCostsNothing, urgentUnderLimit),
+		System:   notifydDefaults(),
+		Load:     Load{Baseline: 5, Bookings: burstTickets, PerSecond: burstPerSecond},
+		Adjust: func(p *Plan, _ *rand.Rand) {
+			for i := 1; i <= burstCodes; i++ {
+				key := fmt.Sprintf("code-%d", i)
+				p.Notifications = append(p.Notifications, Notification{Key: key, To: key + "@customers.test", At: Duration(time.Duration(i) * time.Second), Urgent: true})
+			}
+		},
+		FaultNames:         []string{faults.ProviderConnections},
+		FaultsUntilSettled: true,
+		Faults: func(env *Env) []faults.Fault {
+			return []faults.Fault{permanentLimit{faults.ProviderLimit(faults.ProviderConnections, env.Mail)}}
+		},
+		Quiesce: 4 * time.Minute,
+		Expect:  45 * time.Second,
+	}
+	s.System.MailServices, s.System.OwnTemplates = 2, true
+	s.System.Connections, s.System.overLimit, s.System.ServiceTime = burstConnections, overLimit, burstServiceTime
+	return s
+}
+
+// permanentLimit only witnesses the limit with which the mail server was started.
+type permanentLimit struct{ faults.Fault }
+
+func (permanentLimit) Inject(context.Context) error { return nil }
+func (permanentLimit) Remove(context.Context) error { return nil }
+
+func checkUrgentUnderLimit(c *checking) {
+	if c.metLimit() == nil {
+		return
+	}
+	var longest time.Duration
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if o.Name != evidence.OpNotify || !o.Terms.Urgent {
+			continue
+		}
+		c.looked(1)
+		stored := slices.IndexFunc(c.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
+		if stored < 0 {
+			c.find(verify.Fail, o.Key, "the urgent email never arrived")
+			continue
+		}
+		arrived := c.Attempts[stored].DotAt
+		took := time.Duration(arrived - o.Call)
+		if longest = max(longest, took); took > urgentWithin {
+			c.missedFor(o.Key, o.Call, arrived, fmt.Sprintf("the urgent email waited %s for a connection", loadgen.Text(took)))
+		}
+	}
+	c.measure("longest wait of an urgent email", longest.Seconds(), "s", "")
+	if c.Final != nil && slices.ContainsFunc(c.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
+		c.find(verify.Fail, "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
+	}
+}
