@@ -38,7 +38,9 @@ func TestUrgentGetsTheNextConnectionOfAnotherProcess(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg := Config{Store: newMemory()}
 		busy, other := New(cfg), New(cfg)
-		request(busy, Ticket, time.Second, Reply{Kind: TooManyConnections})
+		for _, b := range []*Budget{busy, other} {
+			request(b, Ticket, time.Second, Reply{Kind: TooManyConnections})
+		}
 		for range 200 {
 			go func() {
 				if place, err := busy.Take(t.Context(), Ticket); err == nil {
