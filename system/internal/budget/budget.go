@@ -123,7 +123,7 @@ type Budget struct {
 	sessions  sessions
 	readAt    time.Duration // when the statement began that gave the view
 
-	closing sync.Mutex // held while idle connections are closed; it is taken before mu
+	closing chan struct{} // held while idle connections are closed; it is taken before mu
 
 	noting    sync.Mutex
 	incidents map[string]incident
@@ -136,7 +136,7 @@ func New(cfg Config) *Budget {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	b := &Budget{cfg: cfg, name: uuid.NewString()[:8], began: time.Now(), kicks: make(chan struct{}, 1), incidents: map[string]incident{}}
-	b.limited = b.view.limited(cfg.Limits)
+	b.limited, b.closing = b.view.limited(cfg.Limits), make(chan struct{}, 1)
 	b.window = window{head: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 	b.offset = time.Duration(b.began.UnixNano())
 	b.shared.offset = b.offset

@@ -13,11 +13,15 @@ import (
 const (
 	// sessionPoll is how often a dial that waits looks again. A diagnosis takes at most sessionWait.
 	sessionPoll, sessionWait = 50 * time.Millisecond, 500 * time.Millisecond
+	// closeLag is how long a closed connection still counts. The server needs a moment too, and a dial
+	// that it refused meanwhile would lower the limit.
+	closeLag = 20 * time.Millisecond
 )
 
 // sessions counts the SMTP connections of one process. b.mu guards it.
 type sessions struct {
 	open, dialing int
+	closed        int // those of open that ended less than closeLag ago
 	overdue       int // dials whose greeting is late: it may never come, so they keep no other dial out
 	failed        int // dials since the last greeting
 	silent        int // overdue ones since then, while other connections worked
@@ -45,8 +49,8 @@ func (b *Budget) OnConnectionLimit(sender any) {
 // closeIdle closes the idle connections, if that is still needed when an earlier call has ended. needed
 // is called with b.mu held, and may be nil.
 func (b *Budget) closeIdle(needed func() bool) {
-	b.closing.Lock()
-	defer b.closing.Unlock()
+	b.closing <- struct{}{}
+	defer func() { <-b.closing }()
 	b.mu.Lock()
 	closers := b.closers
 	if needed != nil && !needed() {
@@ -55,6 +59,9 @@ func (b *Budget) closeIdle(needed func() bool) {
 	b.mu.Unlock()
 	for _, closeIdle := range closers {
 		closeIdle()
+	}
+	if len(closers) > 0 {
+		time.Sleep(closeLag + time.Millisecond) // until they do not count
 	}
 }
 
@@ -102,7 +109,7 @@ func (b *Budget) releaseSurplus() {
 		others, used := b.others()
 		own, limit := s.open+s.dialing, b.view.Connections.Limit
 		full := limit > 0 && own+used >= limit
-		return own > total(b.busy) && (full || others.Blocked)
+		return own-s.closed > total(b.busy) && (full || others.Blocked)
 	}
 	if s.closing || !needed() {
 		return
@@ -176,6 +183,14 @@ func (p *Place) ConnectedWithin(d time.Duration) bool {
 func (b *Budget) Closed() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.sessions.closed++
+	time.AfterFunc(closeLag, b.uncount)
+}
+
+func (b *Budget) uncount() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.sessions.closed--
 	if b.sessions.open--; b.view.Connections.Limit > 0 || b.sessions.open == 0 {
 		b.kick()
 	}
