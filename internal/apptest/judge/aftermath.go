@@ -12,8 +12,9 @@ const (
 	retryLonger = "The application retries, but not for long enough. An outage can last for hours: allow more attempts, with growing delays."
 	retryLater  = "The application retries with little or no delay, so a short outage uses up all attempts. " +
 		"Wait before each retry, with growing delays, and keep trying for hours."
-	resumeJob = "The job is run again, but %s fails before the email is sent. Let a retry continue after what an earlier attempt has stored, " +
-		"for example with an upsert, and skip only an email that is marked as sent."
+	fixStatement = "%s fails after the fault, either when the retry is scheduled or when it runs. Fix the cause of that error."
+	resumeJob    = " If the key is one that an earlier attempt has stored, let the retry continue, for example with an upsert, " +
+		"and skip only an email that is marked as sent."
 	fixLoggedError = "The application logs this error far more often than the fault gave it one. If the line comes from retries, " +
 		"they fail before they reach the mail server: look for what the first attempt has left behind or used up. If it does not, no retry was seen."
 
@@ -26,6 +27,9 @@ const (
 // explainedByRetries are the defects that only say which fault came before a loss. What followed can say more.
 var explainedByRetries = []defect{notRetried, jobLost, lostInOutage, lostUnexplained}
 
+// duplicateKeyStates are the SQLSTATEs of Postgres and MySQL. MySQL has the same one for other constraints.
+var duplicateKeyStates = []string{"23505", "23000"}
+
 // addAftermath shows what the application did after it lost an email, and corrects the cause by that. It leaves the
 // verdict as it is.
 func addAftermath(r *facts.Run, f *finding) {
@@ -35,9 +39,10 @@ func addAftermath(r *facts.Run, f *finding) {
 	switch {
 	case !slices.Contains(explainedByRetries, f.id):
 	case next.Blocking != nil:
-		f.cause = f.failsInRetry(fmt.Sprintf(resumeJob, next.Blocking.Name))
+		isDuplicateKey := slices.Contains(duplicateKeyStates, next.Blocking.State)
+		f.cause = f.failsInRetry(fmt.Sprintf(fixStatement, next.Blocking.Name) + either(isDuplicateKey, resumeJob, ""))
 		f.title = either(f.mayCome, "An email has not come", "An email is lost") + " because its retry fails at " + next.Blocking.Name
-		f.mail.Detail = "its job was run again, and " + next.Blocking.Name + " failed"
+		f.mail.Detail = next.Blocking.Name + " failed after the fault"
 	case hasRetry(*f):
 	case r.RepeatsError() && !retried:
 		f.cause = f.failsInRetry(fixLoggedError)

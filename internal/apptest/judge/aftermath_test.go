@@ -79,6 +79,16 @@ func TestWhatFollowedALossDecidesItsCause(t *testing.T) {
 	}
 }
 
+// The statement may be the one that schedules the retry, such as an UPDATE with an error text that is too long.
+func TestAFailedStatementDoesNotProveThatTheJobRanAgain(t *testing.T) {
+	for state, isDuplicateKey := range map[string]bool{"23505": true, "23000": true, "22001": false, "23514": false, "42703": false} {
+		found := Judge(whenBroken(func(s *story) { s.rejectAtDot(3); s.failInsert(state, 1, customer(3)) })).Causes[0]
+		require.EqualValues(t, retryFails, found.ID)
+		require.NotContains(t, found.Emails[0].Detail+found.Advice[0], "run again", state)
+		require.Equal(t, isDuplicateKey, strings.Contains(found.Advice[0], "upsert"), state)
+	}
+}
+
 func TestLossesWithOneFailingStatementAreOneFindingThatFormerIDsAccept(t *testing.T) {
 	l, rejected := whenBroken(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9) })
 	_, killed := whenBroken(func(s *story) { s.event("worker", application.Killed); s.failInsert("23505", 9) })
