@@ -12,7 +12,9 @@ import (
 )
 
 // Releases returns the commits of the earlier releases, the oldest first.
-func Releases() []string { return []string{firstRelease, "3ee7648", "d26ea514", "c6dccd07", "2df4e90e"} }
+func Releases() []string {
+	return []string{firstRelease, "3ee7648", "d26ea514", "c6dccd07", "2df4e90e"}
+}
 
 // CheckRelease returns why the services of a release cannot be built here, or nil.
 func CheckRelease(ctx context.Context, commit string) error {

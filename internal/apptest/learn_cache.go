@@ -96,7 +96,8 @@ func (s *schedule) openRuns(inputs map[string]string, inspect bool) *keptRuns {
 		return nil
 	}
 	kept := &keptRuns{archive: archive}
-	isCandidate := archive.Inputs["the seed"] == inputs["the seed"] && json.Unmarshal(archive.Data, kept) == nil
+	summary, err := snapshot.RunsSummary(archive)
+	isCandidate := err == nil && archive.Inputs["the seed"] == inputs["the seed"] && json.Unmarshal(summary, kept) == nil
 	if isCandidate && (kept.Inspected || !inspect) {
 		why := archive.Stale(inputs, time.Now())
 		if why == "" {
@@ -131,8 +132,8 @@ func (s *schedule) keepRuns(ctx context.Context, runs keptRuns, inputs map[strin
 		return err
 	}
 	now := time.Now()
-	m := snapshot.Manifest{Made: now, Expires: now.Add(maxRunsAge), Inputs: inputs, Used: l.Used, Data: data}
-	return snapshot.KeepRuns(ctx, snapshot.RunsCache(s.cache), m, s.Dir, folders)
+	m := snapshot.Manifest{Made: now, Expires: now.Add(maxRunsAge), Inputs: inputs, Used: l.Used}
+	return snapshot.KeepRuns(ctx, snapshot.RunsCache(s.cache), m, data, s.Dir, folders)
 }
 
 // learnUnlessKept is a runner's part of [schedule.learn].

@@ -54,8 +54,6 @@ type Manifest struct {
 	Password  string
 	Addresses Addresses
 	Outside   States
-	// Data is what [KeepRuns] keeps besides the folders.
-	Data []byte
 }
 
 // Stale says why a test with these inputs cannot use the snapshot, "" if it can.

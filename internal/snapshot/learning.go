@@ -5,6 +5,7 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"time"
 )
@@ -33,15 +34,20 @@ func RunsCache(c Cache) Cache {
 	return c
 }
 
-// KeepRuns puts some entries of a folder into a [RunsCache].
-func KeepRuns(ctx context.Context, c Cache, m Manifest, folder string, entries []string) error {
+const runsSummary = "summary"
+
+// KeepRuns puts some entries of a folder into a [RunsCache], with a summary that can be read without unpacking them.
+func KeepRuns(ctx context.Context, c Cache, m Manifest, summary []byte, folder string, entries []string) error {
 	return withStore(c, func(s Store) error {
-		if err := s.Save(ctx, runsArchive, folder, entries...); err != nil {
+		if err := errors.Join(os.WriteFile(s.path(runsSummary), summary, 0o600), s.Save(ctx, runsArchive, folder, entries...)); err != nil {
 			return err
 		}
-		return s.Keep(m, []string{runsArchive})
+		return s.Keep(m, []string{runsSummary, runsArchive})
 	})
 }
+
+// RunsSummary returns the summary that [KeepRuns] has kept.
+func RunsSummary(k *Kept) ([]byte, error) { return fs.ReadFile(k.file, runsSummary) }
 
 // RestoreRuns unpacks what [KeepRuns] has kept into a folder.
 func RestoreRuns(ctx context.Context, k *Kept, folder string) error {
