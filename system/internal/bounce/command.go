@@ -89,6 +89,9 @@ func post(ctx context.Context, args []string, password string, email io.Reader) 
 		return err
 	}
 	_ = response.Body.Close() // only the status counts
+	if response.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%s responded with %s: it is not the service's WEBHOOK_ADDR, or EMAIL_WEBHOOK_DISABLED is set", target.Redacted(), response.Status)
+	}
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s responded with %s", target.Redacted(), response.Status)
 	}

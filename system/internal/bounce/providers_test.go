@@ -142,6 +142,10 @@ func TestProviders(t *testing.T) {
 
 		{viaPostmark, `"RecordType":"Bounce","Type":"HardBounce","TypeCode":1,"Details":"No details"`, hard},
 		{viaPostmark, `"RecordType":"Bounce","Type":"HardBounce","TypeCode":1,"Details":"smtp;550 5.7.1 Rejected by policy"`, soft},
+		{viaPostmark, `"Type":"HardBounce","Details":"smtp;550 5.1.1 <member@else.test>: Recipient address rejected: User unknown"`, soft},
+		{viaPostmark, `"Type":"HardBounce","Details":"smtp;550 5.1.1 No such user, write to <postmaster@else.test>"`, hard},
+		{viaSendGrid, `"event":"bounce","type":"bounce","status":"5.1.1","reason":"550 <member@else.test>... User unknown"`, soft},
+		{viaSES, sesBounce("Permanent", "General", `,"diagnosticCode":"smtp; 550 5.7.1 <{to}>: Recipient address rejected: User unknown"`), hard},
 		{viaPostmark, `"RecordType":"Bounce","Type":"SoftBounce","TypeCode":4096,"Details":"smtp;552 Mailbox full"`, soft},
 		{viaPostmark, `"RecordType":"Bounce","Type":"Transient","TypeCode":2`, nothing},
 		{viaPostmark, `"RecordType":"Bounce","Type":"AutoResponder","TypeCode":64`, nothing},

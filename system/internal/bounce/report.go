@@ -1,6 +1,7 @@
 package bounce
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -67,6 +68,10 @@ func bounceKind(status, diagnostic, recipient string, provider verdict) kind {
 	return softBounce
 }
 
+// rejectedAddress finds the address that Postfix and Sendmail put directly after the codes of a reply. Any
+// other address in a reply may be the sender's or the postmaster's.
+var rejectedAddress = regexp.MustCompile(`\b5\d\d[ -](?:5\.\d+\.\d+ )?<([^<>\s]+@[^<>\s]+)>`)
+
 // kindFor returns the report's kind for an email whose recipient isRecipient recognises. A bounce lists only
 // the members of an alias that failed, so a bad address other than the recipient says nothing about the alias.
 func (r report) kindFor(isRecipient func(address string) bool) kind {
@@ -74,7 +79,11 @@ func (r report) kindFor(isRecipient func(address string) bool) kind {
 		unquoted := strings.ReplaceAll(address, `"`, "") // Postfix quotes an unusual local part
 		return address != "" && !isRecipient(address) && !isRecipient(unquoted)
 	}
-	if r.kind == hardBounce && slices.ContainsFunc(r.failed, isOther) {
+	failed := r.failed
+	if quoted := rejectedAddress.FindStringSubmatch(r.detail); len(failed) == 0 && quoted != nil {
+		failed = quoted[1:]
+	}
+	if r.kind == hardBounce && slices.ContainsFunc(failed, isOther) {
 		return softBounce
 	}
 	return r.kind

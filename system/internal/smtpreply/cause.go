@@ -41,8 +41,9 @@ var causes = []struct {
 		`\b(rate|temporar\w+|try again|too (many|much|large|big)|limits?|exceed\w*|throttl\w+)\b`)},
 	// Japanese carriers say "user unknown" when the recipient's own filter rejects an email: with the
 	// status 5.2.0, which means that the mailbox exists, or without an address. Postfix says it with 5.7.1
-	// only as the text of an access rule.
-	{Other, anyOf(`^5\d\d 5\.2\.0 `, `\b550 : user unknown`, `^5\d\d 5\.7\.1 .*recipient address rejected: user unknown`)},
+	// only as the text of an access rule. The last two may be true all the same.
+	{Other, anyOf(`^5\d\d 5\.2\.0 `)},
+	{Unclear, anyOf(`\b550 : user unknown`, `^5\d\d 5\.7\.1 .*recipient address rejected: user unknown`)},
 	{BadAddress, anyOf(noSuchRecipient, `\b(host|domain)( \{domain\})? does not accept mail\W*($|\(null ?mx)`)},
 	// The enhanced codes (RFC 3463) of a policy, the content, a limit, a loop and a protocol error.
 	{Other, anyOf(`^5\d\d 5\.([67]\.\d+|2\.([3-9]|\d\d+)|3\.[1-5]|4\.[67]|5\.[1-4]) `)},

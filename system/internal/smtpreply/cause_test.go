@@ -21,7 +21,10 @@ func TestCause(t *testing.T) {
 			"550 5.7.27 Host does not accept mail",
 		},
 		LikelyBadAddress: {"550 5.1.1 Niemand da", "550 Requested action not taken: mailbox unavailable"},
-		Unclear:          {"552 Requested mail action aborted", "552 5.1.1 Niet afgeleverd", "550 Access denied", "550 5.1.1 Access denied"},
+		Unclear: {
+			"552 Requested mail action aborted", "552 5.1.1 Niet afgeleverd", "550 Access denied", "550 5.1.1 Access denied",
+			"550 : User unknown", "550 5.7.1 <quota@example.test>: Recipient address rejected: User unknown",
+		},
 		Other: {
 			"552 5.1.1 Recipient overquota",
 			"550 5.1.1 Postfach voll",
@@ -35,8 +38,6 @@ func TestCause(t *testing.T) {
 			"550 Requested action not taken: mailbox unavailable. IP address is block listed",
 			"550 5.7.1 This host does not accept mail from you",
 			"450 4.7.25 Client host rejected: NXDOMAIN",
-			"550 : User unknown",
-			"550 5.7.1 <quota@example.test>: Recipient address rejected: User unknown",
 			"550 5.2.0 Unknown user",
 		},
 	} {
