@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -268,19 +269,12 @@ func (c *conn) readBy(t time.Time) {
 	}
 }
 
+// readData discards what the session has left unread of a body.
 func (c *conn) readData(p []byte) (int, error) {
-	b, err := c.peekBody(len(p))
-	if err != nil {
+	if _, err := io.Copy(io.Discard, &dataBody{c, math.MaxInt64}); err != nil {
 		return 0, err
 	}
-	n, end := c.eod.scan(b)
-	if end {
-		if err := c.injectInBody(true); err != nil {
-			return 0, err
-		}
-		c.mode = modeCommand
-	}
-	return c.take(p, b[:n]), nil
+	return c.readRest(p), nil
 }
 
 // dataBody reads the body of a DATA command without go-smtp, which would scan each byte a second

@@ -2,10 +2,9 @@ package smtp
 
 import "bytes"
 
-// eodScanner finds the end of an email's data, <CRLF>.<CRLF>, in a stream. It
-// must agree byte for byte with the reader of go-smtp that gets the same bytes:
-// if the two disagreed, a command would be taken for data or data for a command
-// (SMTP smuggling). A fuzz test compares them.
+// eodScanner finds the end of an email's data, <CRLF>.<CRLF>, in a stream. A bare LF ends no line.
+// go-smtp gets only [endOfData], never the data: its reader misses an end behind CR CR LF, and two
+// readers that disagree would take data for a command (SMTP smuggling).
 type eodScanner struct{ state eodState }
 
 type eodState uint8
@@ -17,24 +16,6 @@ const (
 	eodCR
 	eodData
 )
-
-// scan returns how many bytes of b still belong to the data, its terminator
-// included, and whether the terminator was among them.
-func (s *eodScanner) scan(b []byte) (n int, end bool) {
-	for i := 0; i < len(b); i++ {
-		if s.state == eodData {
-			skip := bytes.IndexByte(b[i:], '\r')
-			if skip < 0 {
-				return len(b), false
-			}
-			i += skip
-		}
-		if s.step(b[i]) {
-			return i + 1, true
-		}
-	}
-	return len(b), false
-}
 
 // unstuff copies data from src to dst without the dots that RFC 5321 4.5.2 adds
 // at the beginning of lines, and without the terminator. dst must be longer
@@ -73,33 +54,18 @@ func (s *eodScanner) unstuff(dst, src []byte) (out, in int, end bool) {
 
 // step takes one byte and reports the end of the data.
 func (s *eodScanner) step(c byte) bool {
-	next := eodData
-	switch s.state {
-	case eodBeginLine:
-		switch c {
-		case '.':
-			next = eodDot
-		case '\r':
-			next = eodCR
-		}
-	case eodDot:
-		if c == '\r' {
-			next = eodDotCR
-		}
-	case eodDotCR:
-		if c == '\n' {
-			s.state = eodBeginLine
-			return true
-		}
-	case eodCR:
-		if c == '\n' {
-			next = eodBeginLine
-		}
-	case eodData:
-		if c == '\r' {
-			next = eodCR
-		}
+	was := s.state
+	switch {
+	case c == '.' && was == eodBeginLine:
+		s.state = eodDot
+	case c == '\r' && was == eodDot:
+		s.state = eodDotCR
+	case c == '\r':
+		s.state = eodCR
+	case c == '\n' && (was == eodCR || was == eodDotCR):
+		s.state = eodBeginLine
+	default:
+		s.state = eodData
 	}
-	s.state = next
-	return false
+	return was == eodDotCR && c == '\n'
 }

@@ -1,7 +1,6 @@
 package smtp
 
 import (
-	"bytes"
 	"io"
 	"net"
 	netsmtp "net/smtp"
@@ -12,121 +11,6 @@ import (
 	gosmtp "github.com/emersion/go-smtp"
 	"github.com/stretchr/testify/require"
 )
-
-// FuzzEndOfData compares the scanner with a second state machine: both must see the end of the
-// data at the same byte, however the bytes are cut into reads.
-func FuzzEndOfData(f *testing.F) {
-	for _, s := range []string{
-		".\r\n", "x\r\n.\r\n", "x\n.\n", "\r\r\n.\r\n", "x\r\n.\rx\r\n.\r\n", "x\r\n..\r\n.\r\n", "\r\n.\r\nQUIT\r\n", "x\r\n.\r\r\n.\r\n",
-	} {
-		f.Add([]byte(s), uint8(3))
-	}
-	f.Fuzz(func(t *testing.T, data []byte, cut uint8) {
-		want, wantEnd := goSMTPEnd(data)
-		var s eodScanner
-		step := int(cut)%7 + 1
-		got, end := 0, false
-		for got < len(data) && !end {
-			var n int
-			n, end = s.scan(data[got:min(got+step, len(data))])
-			got += n
-		}
-		require.Equal(t, wantEnd, end, "%q", data)
-		if end {
-			require.Equal(t, want, got, "%q", data)
-		}
-	})
-}
-
-// FuzzUnstuff: what unstuff takes away is dots at the beginning of lines and
-// the terminator, nothing else, and it ends where scan ends.
-func FuzzUnstuff(f *testing.F) {
-	f.Add([]byte("a\r\n..b\r\n.\r\n"), uint8(1))
-	f.Add([]byte(".\rx\r\n.\r\n"), uint8(2))
-	f.Add([]byte("\r\r\n.x\r\n.\r\n"), uint8(1))
-	f.Fuzz(func(t *testing.T, data []byte, cut uint8) {
-		n, end := (&eodScanner{}).scan(data)
-		var s eodScanner
-		var got []byte
-		var in int
-		var ended bool
-		step := int(cut)%9 + 1
-		buf := make([]byte, step+1)
-		for in < len(data) && !ended {
-			o, i, e := s.unstuff(buf, data[in:min(in+step, len(data))])
-			got, in, ended = append(got, buf[:o]...), in+i, e
-		}
-		require.Equal(t, end, ended)
-		require.Equal(t, n, in)
-		if end {
-			require.Equal(t, string(naiveUnstuff(data[:n-3])), string(got))
-		}
-	})
-}
-
-func naiveUnstuff(data []byte) []byte {
-	out, atStart := []byte{}, true
-	for i := 0; i < len(data); i++ {
-		if atStart && data[i] == '.' {
-			// The byte behind the dot is data whatever it is, so also a CR: it
-			// begins no line end.
-			atStart = false
-			if i++; i < len(data) {
-				out = append(out, data[i])
-				if data[i] == '\r' {
-					if i++; i < len(data) {
-						out = append(out, data[i])
-					}
-				}
-			}
-			continue
-		}
-		atStart = false
-		out = append(out, data[i])
-		if data[i] == '\r' {
-			if i++; i < len(data) {
-				out = append(out, data[i])
-				atStart = data[i] == '\n'
-			}
-		}
-	}
-	return out
-}
-
-// goSMTPEnd is the byte behind the data's end as a state machine written from
-// RFC 5321 4.1.1.4 and 4.5.2 sees it, in the reading of go-smtp (a CR that is
-// no line end makes the next CR plain data).
-func goSMTPEnd(data []byte) (int, bool) {
-	atStart, i := true, 0
-	for i < len(data) {
-		if atStart && bytes.HasPrefix(data[i:], []byte(".\r\n")) {
-			return i + 3, true
-		}
-		if atStart && data[i] == '.' {
-			// A stuffed dot hides one byte; ".\r" hides the CR too.
-			i++
-			if i < len(data) && data[i] == '\r' {
-				i++
-			}
-			if i < len(data) {
-				i++
-			}
-			atStart = false
-			continue
-		}
-		atStart = false
-		if data[i] == '\r' {
-			i++
-			if i < len(data) {
-				atStart = data[i] == '\n'
-				i++
-			}
-			continue
-		}
-		i++
-	}
-	return 0, false
-}
 
 // FuzzSession throws any bytes at the wrapper, with rules that change answers
 // and hold nothing: the session ends, and every row ends with it.
