@@ -67,7 +67,7 @@ func (a Attachment) Text() string {
 // Email decodes an email, of which the end may be missing.
 func Email(raw []byte) Message {
 	r := reader{boundaries: map[string]bool{}}
-	r.raw = r.endHeader(withoutPrefix(raw))
+	r.raw = r.endHeader(withoutPrefix(withoutDoubleCR(raw)))
 	root, err := r.parse()
 	if r.endHeadersOfParts() {
 		root, err = r.parse()

@@ -17,6 +17,16 @@ func withoutPrefix(raw []byte) []byte {
 	return raw
 }
 
+var binaryPart = regexp.MustCompile(`(?im)^Content-Transfer-Encoding:\s*binary`)
+
+// withoutDoubleCR undoes a sendmail's adding a CR to lines that had one. A binary part may mean these bytes.
+func withoutDoubleCR(raw []byte) []byte {
+	if !bytes.Contains(raw, []byte("\r\r\n")) || binaryPart.Match(raw) {
+		return raw
+	}
+	return bytes.ReplaceAll(raw, []byte("\r\r\n"), []byte("\r\n"))
+}
+
 // endHeader adds the empty line to a header that runs into the text, which enmime would drop.
 func (r *reader) endHeader(part []byte) []byte {
 	at, text, goesOn := 0, -1, false

@@ -168,7 +168,11 @@ func (c *conn) nextCommand() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if pass && len(bytes.TrimSpace(line)) == len(c.verb) && line[len(c.verb)] == ' ' {
+		bare := pass && len(bytes.TrimSpace(line)) == len(c.verb)
+		if bare && (c.verb == "EHLO" || c.verb == "HELO") {
+			return []byte(c.verb + " unknown\r\n"), nil // go-smtp needs a name
+		}
+		if bare && line[len(c.verb)] == ' ' {
 			return []byte(c.verb + "\r\n"), nil // go-smtp refuses a space at the end
 		}
 		if pass {

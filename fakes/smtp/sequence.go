@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"mailproof/fakes/internal/shared"
 )
 
 // chunking is how far an email that is sent with BDAT has come.
@@ -44,13 +46,16 @@ func (c *conn) refusal(verb string, arg []byte) reply {
 		return reply{554, "5.5.1", "No valid recipients"}
 	case is("DATA", "RSET", "STARTTLS") && !bare:
 		return reply{501, "5.5.4", verb + " takes no argument"}
-	case is("EHLO", "HELO", "VRFY") && bare:
+	case is("EHLO", "HELO") && bare && !c.lenient(), is("VRFY") && bare:
 		return reply{501, "5.5.4", verb + " needs an argument"}
 	case is("STARTTLS") && c.secured:
 		return reply{554, "5.5.1", "TLS is already active"}
 	}
 	return reply{}
 }
+
+// lenient reports whether the server is the inbox, which like Mailpit takes mailers on a machine with a bad host name.
+func (c *conn) lenient() bool { return shared.Of(c.srv.opt.Shared) != nil }
 
 // refuse sends a refusal. It does not count as an error: to close the connection would hide the client's defect.
 // The first nested MAIL of a transaction gets a row, as the evidence of a missing RSET.
@@ -85,13 +90,14 @@ func (c *conn) refuseChunk(size int64, r reply) error {
 var badAddress = reply{501, "5.1.3", "Bad address syntax"}
 
 // badDomain reports whether an address ends with no host name, or is a list. go-smtp takes all that follows the first @.
-func badDomain(address string) bool {
+func badDomain(address string, outerHyphens bool) bool {
 	at := strings.LastIndexByte(address, '@')
 	if at < 0 || strings.HasPrefix(address[at:], "@[") {
 		return false
 	}
 	for label := range strings.SplitSeq(strings.TrimSuffix(address[at+1:], "."), ".") {
-		if label == "" || strings.Trim(label, "-") != label || strings.ContainsAny(label, "!\"#$%&'()*+,/:;<=?[\\]^`{|}~") {
+		badHyphen := !outerHyphens && strings.Trim(label, "-") != label
+		if label == "" || badHyphen || strings.ContainsAny(label, "!\"#$%&'()*+,/:;<=?[\\]^`{|}~") {
 			return true
 		}
 	}

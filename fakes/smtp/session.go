@@ -217,7 +217,7 @@ func (t *tx) again() (first bool) {
 
 // Mail begins a transaction: from here on the ledger has a row.
 func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
-	if badDomain(from) {
+	if badDomain(from, s.c.lenient()) {
 		return badAddress.smtpError()
 	}
 	c := s.c
@@ -264,7 +264,7 @@ func (s *session) refuse(t *tx, rows []*row, out outcome) error {
 
 // Rcpt adds a recipient, or refuses it.
 func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
-	if badDomain(to) {
+	if badDomain(to, false) {
 		return badAddress.smtpError()
 	}
 	c := s.c

@@ -14,6 +14,7 @@ const maxHeader = 256 << 10
 
 // ReadFields returns the header of a message or a part, unfolded but not decoded. It skips what is no field.
 func ReadFields(raw []byte) textproto.MIMEHeader {
+	raw = bytes.TrimLeft(raw, " \t") // the first line continues none
 	r := bufio.NewReaderSize(bytes.NewReader(raw[:min(len(raw), maxHeader)]), 512)
 	fields, err := enmime.ReadHeader(r, ignoreErrors{})
 	if err != nil || fields == nil {

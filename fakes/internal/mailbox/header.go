@@ -1,6 +1,7 @@
 package mailbox
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"mime"
@@ -115,7 +116,7 @@ func appendField(b []byte, name, value string) []byte {
 	return append(b, name+": "+oneLine.Replace(value)+"\r\n"...)
 }
 
-// stored returns the bytes as they were sent. If some are missing, problem says so.
+// stored returns the bytes that were sent, with CR CR LF as CRLF. If some are missing, problem says so.
 func (m *Message) stored() (raw []byte, problem string) {
 	raw, ok := m.box.mail(m.Rows[0])
 	if _, first, _ := m.box.ledger.MessagesChanged(); m.ID < first {
@@ -129,6 +130,9 @@ func (m *Message) stored() (raw []byte, problem string) {
 		return append(raw, "\r\n"+problem+"\r\n"...), problem
 	case m.Transport == "smtp" && int64(len(raw)) < m.Size:
 		return raw, fmt.Sprintf("The message has %d bytes, and only the first %d were kept.", m.Size, len(raw))
+	}
+	if bytes.Contains(raw, []byte("\r\r\n")) { // a sendmail has added a CR to lines that had one
+		raw = bytes.ReplaceAll(raw, []byte("\r\r\n"), []byte("\r\n"))
 	}
 	return raw, ""
 }
