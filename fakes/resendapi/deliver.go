@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,18 +35,14 @@ type Delivery struct {
 	Next *time.Time `json:"next,omitempty"`
 }
 
-// deliveriesKept bounds the log of deliveries.
-const deliveriesKept = 4096
-
 // signingPrefix begins each signing secret of a webhook.
 const signingPrefix = "whsec_"
 
-// Deliveries lists the latest attempts to deliver webhooks (4,096 at least),
+// Deliveries lists the latest attempts to deliver webhooks (10,000 at least),
 // oldest first.
 func (s *Server) Deliveries() []Delivery {
-	s.hooks.mu.Lock()
-	defer s.hooks.mu.Unlock()
-	return append([]Delivery{}, s.hooks.log...)
+	log, _ := s.hooks.sender.Attempts()
+	return log
 }
 
 func (k *hooks) note(h *webhook, m *message, d Delivery) {
@@ -58,10 +55,7 @@ func (k *hooks) note(h *webhook, m *message, d Delivery) {
 func (k *hooks) record(h *webhook, m *message, d Delivery) {
 	d.ID, d.Webhook, d.Event, d.EmailID, d.Key, d.Attempt, d.Fault = m.id, h.id, m.event, m.email, m.key, m.attempt, m.fault
 	d.URL, d.At = h.endpoint, k.s.wall()
-	if len(k.log) >= 2*deliveriesKept {
-		k.log = slices.Clone(k.log[deliveriesKept:])
-	}
-	k.log = append(k.log, d)
+	k.sender.Record(h.queue.ctx, d)
 }
 
 // message is one event on its way to one webhook.
@@ -115,7 +109,7 @@ func byTime(a, b *message) int {
 }
 
 // queueMax bounds the events that wait for one webhook, because a receiver may never answer.
-const queueMax = 10_000
+const queueMax = httpcore.MaxWaiting
 
 // push queues a message; false when it is a new one and too many wait.
 func (q *deliveryQueue) push(m *message) bool {
@@ -160,29 +154,24 @@ func (q *deliveryQueue) close() {
 func (q *deliveryQueue) run() {
 	defer close(q.done)
 	for q.ctx.Err() == nil {
-		m, wait := q.next()
-		if m != nil {
+		if m, due := q.next(); m != nil {
 			q.deliver(m)
-			continue
-		}
-		select {
-		case <-time.After(wait):
-		case <-q.kick:
-		case <-q.ctx.Done():
+		} else {
+			q.k.sender.WaitUntil(q.ctx, due, q.kick)
 		}
 	}
 }
 
-// next takes the message that is due, or says how long to wait.
+// next takes the message that is due, or says when the next one is.
 func (q *deliveryQueue) next() (*message, time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 {
-		return nil, time.Hour
+		return nil, math.MaxInt64
 	}
 	m := q.waiting[0]
-	if wait := m.due - q.k.s.engine.Now(); wait > 0 {
-		return nil, wait
+	if m.due > q.k.s.engine.Now() {
+		return nil, m.due
 	}
 	q.waiting[0], q.waiting = nil, q.waiting[1:]
 	return m, 0
@@ -276,7 +265,8 @@ func (q *deliveryQueue) post(url string, m *message, shift time.Duration, forge 
 	if forge {
 		secret = signingPrefix + "Zm9yZ2Vk"
 	}
-	status, err := q.request(url, m.body, map[string]string{
+	status, err := q.k.sender.Post(q.ctx, url, m.body, map[string]string{
+		"Content-Type": "application/json", "User-Agent": "Svix-Webhooks/1.0 (fake)",
 		"svix-id": m.id, "svix-timestamp": at, "svix-signature": sign(secret, m.id, at, m.body),
 	})
 	d := Delivery{Status: status}
@@ -291,12 +281,6 @@ func (q *deliveryQueue) post(url string, m *message, shift time.Duration, forge 
 		q.push(&again)
 	}
 	q.k.note(q.hook, m, d)
-}
-
-// request returns the status of the reply.
-func (q *deliveryQueue) request(url string, body []byte, headers map[string]string) (int, error) {
-	headers["Content-Type"], headers["User-Agent"] = "application/json", "Svix-Webhooks/1.0 (fake)"
-	return httpcore.Post(q.ctx, q.k.client, url, body, headers)
 }
 
 // sign makes a Svix signature: HMAC-SHA256 with the decoded secret over id,

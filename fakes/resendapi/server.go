@@ -118,7 +118,7 @@ func open(opt Options) (*Server, error) {
 		sightings: &sightings{last: map[digest]sighting{}, max: core.Ledger.Retention.Rows},
 	}
 	s.hooks = newHooks(s)
-	core.OnAdvance(s.hooks.wake)
+	core.OnAdvance(s.hooks.sender.ClockMoved)
 	if s.emails, err = newEmailStore(opt.KeepMails); err != nil {
 		return nil, errors.Join(err, core.Close())
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -24,11 +23,10 @@ var eventTypes = []string{
 
 type hooks struct {
 	s      *Server
-	client *http.Client
+	sender *httpcore.Sender[Delivery]
 
 	mu     sync.Mutex
 	all    []*webhook // in the order in which they were made
-	log    []Delivery
 	closed bool
 }
 
@@ -50,7 +48,7 @@ func (h *webhook) wants(event string) bool {
 }
 
 func newHooks(s *Server) *hooks {
-	return &hooks{s: s, client: httpcore.NewClient(s.opt.RemoteWebhooks, s.opt.WebhookTimeout)}
+	return &hooks{s: s, sender: httpcore.NewSender[Delivery](s.opt.RemoteWebhooks, s.opt.WebhookTimeout, webhooksMax, s.engine.Now)}
 }
 
 const webhooksMax = 100
@@ -257,15 +255,10 @@ func (k *hooks) cancel(id string) {
 	k.each(func(q *deliveryQueue) { q.change(func(m *message) bool { return !m.of(id) }) })
 }
 
-// wake lets the queues look at the clock.
-func (k *hooks) wake() { k.each((*deliveryQueue).wake) }
-
 // reset forgets what waits and what was delivered; webhooks stay.
 func (k *hooks) reset() {
 	k.each(func(q *deliveryQueue) { q.change(func(*message) bool { return false }) })
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.log = nil
+	k.sender.Forget()
 }
 
 func (k *hooks) each(f func(*deliveryQueue)) {
@@ -284,5 +277,5 @@ func (k *hooks) close() {
 	for _, h := range all {
 		h.queue.close()
 	}
-	k.client.CloseIdleConnections()
+	k.sender.Close()
 }

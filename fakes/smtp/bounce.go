@@ -67,7 +67,7 @@ func (c *conn) lifecycle(t *tx, r *row) {
 			quoted := scripted(a)
 			report.Status, report.Reply = cmp.Or(quoted.enhanced, strconv.Itoa(a.Code/100)+".0.0"), quoted.line()
 		}
-		c.srv.bounces.Post(report, fault.Action.For.Or(time.Second))
+		c.srv.bounces.Send(report, fault.Action.For.Or(time.Second))
 		t.note(ev, fault)
 	}
 }

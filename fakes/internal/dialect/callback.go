@@ -6,9 +6,7 @@ import (
 	"crypto/sha1" // Twilio's choice
 	"encoding/base64"
 	"errors"
-	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -22,9 +20,6 @@ import (
 const (
 	callbackTimeout   = 15 * time.Second
 	parallelCallbacks = 32
-	// maxWaiting bounds the SMS with callbacks to come, because a receiver may never answer.
-	maxWaiting    = 10_000
-	callbacksKept = 10_000
 )
 
 // Callback is one attempt to tell the sender of an SMS its status.
@@ -39,9 +34,8 @@ type Callback struct {
 
 // Callbacks returns the latest ones (10,000 at least) that are over, the oldest first.
 func (s *Set) Callbacks() []Callback {
-	s.carrier.mu.Lock()
-	defer s.carrier.mu.Unlock()
-	return append([]Callback{}, s.carrier.log...)
+	log, _ := s.carrier.sender.Attempts()
+	return log
 }
 
 // Signature is the X-Twilio-Signature of a form that is posted to a URL.
@@ -65,22 +59,8 @@ type courier struct {
 }
 
 func (k *carrier) follow(p planned, address, token string) {
-	k.mu.Lock()
-	c, full := courier{k, k.ctx, p, address, token}, k.waiting >= maxWaiting
-	if !full {
-		k.waiting++
-	}
-	k.mu.Unlock()
-	if full {
-		c.record(Callback{SID: p.SID, Error: "not sent: too many callbacks are waiting"})
-		return
-	}
-	k.running.Go(func() {
-		c.run()
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.waiting--
-	})
+	k.sender.Go(func(ctx context.Context) { courier{k, ctx, p, address, token}.run() },
+		Callback{SID: p.SID, Error: "not sent: too many callbacks are waiting"})
 }
 
 func (c courier) run() {
@@ -113,21 +93,7 @@ func (c courier) event(ch change) script.Event {
 
 // waitUntil waits for a time on the movable clock; false if the callbacks were ended.
 func (c courier) waitUntil(at time.Time) bool {
-	for c.ctx.Err() == nil {
-		c.mu.Lock()
-		moved := c.moved
-		c.mu.Unlock()
-		left := at.Sub(c.core.Wall())
-		if left <= 0 {
-			return true
-		}
-		select {
-		case <-time.After(left):
-		case <-moved:
-		case <-c.ctx.Done():
-		}
-	}
-	return false
+	return c.sender.WaitUntil(c.ctx, at.Sub(c.core.Started), nil)
 }
 
 func (c courier) deliver(ch change, faults []script.Fault, due time.Time) {
@@ -149,14 +115,14 @@ func (c courier) deliver(ch change, faults []script.Fault, due time.Time) {
 	entry := Callback{SID: c.sms.SID, Status: ch.status, Fault: strings.Join(names, ",")}
 	if times == 0 {
 		entry.Error = "not sent: a rule dropped it"
-		c.record(entry)
+		c.sender.Record(c.ctx, entry)
 	}
 	for ; times > 0 && c.waitUntil(due); times-- {
 		code, err := c.post(c.form(ch), token)
 		if entry.Code, entry.Error = code, ""; err != nil {
 			entry.Error = err.Error()
 		}
-		c.record(entry)
+		c.sender.Record(c.ctx, entry)
 	}
 }
 
@@ -175,56 +141,25 @@ func (c courier) form(ch change) url.Values {
 	return form
 }
 
+// post signs the URL that the sender named, without its login and its fragment, wherever the callback goes.
 func (c courier) post(form url.Values, token string) (int, error) {
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-	case <-c.ctx.Done():
-		return 0, c.ctx.Err()
-	}
-	req, err := c.request(form, token)
+	signed, _, _ := strings.Cut(c.url, "#")
+	target, err := url.Parse(signed)
 	if err != nil {
 		return 0, errors.New("not sent: the URL is wrong")
 	}
-	res, err := c.client.Do(req)
-	if err != nil {
-		return 0, errors.Unwrap(err) // without the URL, which may hold a secret
-	}
-	defer func() { _ = res.Body.Close() }()
-	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 64<<10))
-	return res.StatusCode, nil
-}
-
-// request signs the URL that the sender named, without its login and its fragment, wherever the callback goes.
-func (c courier) request(form url.Values, token string) (*http.Request, error) {
-	signed, _, _ := strings.Cut(c.url, "#")
-	req, err := http.NewRequestWithContext(c.ctx, http.MethodPost, signed, strings.NewReader(form.Encode()))
-	if err != nil {
-		return nil, err
-	}
-	if req.URL.User != nil {
-		public := *req.URL
+	if target.User != nil {
+		public := *target
 		public.User = nil
 		signed = public.String()
 	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
-	req.Header.Set("User-Agent", "TwilioProxy/1.1")
-	req.Header.Set("X-Twilio-Signature", Signature(token, signed, form))
+	headers := map[string]string{
+		"Content-Type": "application/x-www-form-urlencoded; charset=utf-8", "User-Agent": "TwilioProxy/1.1",
+		"X-Twilio-Signature": Signature(token, signed, form),
+	}
 	if c.opt.CallbackAddr != "" {
-		req.Header.Set("X-Forwarded-Proto", req.URL.Scheme)
-		req.URL.Scheme, req.URL.Host = "http", c.opt.CallbackAddr // the header Host stays
+		headers["X-Forwarded-Proto"], headers["Host"] = target.Scheme, target.Host
+		target.Scheme, target.Host = "http", c.opt.CallbackAddr
 	}
-	return req, nil
-}
-
-func (c courier) record(entry Callback) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ctx.Err() != nil {
-		return // forgotten meanwhile
-	}
-	if len(c.log) >= 2*callbacksKept {
-		c.log = slices.Delete(c.log, 0, callbacksKept)
-	}
-	c.log = append(c.log, entry)
+	return c.sender.Post(c.ctx, target.String(), []byte(form.Encode()), headers)
 }

@@ -149,7 +149,7 @@ func (s *Set) Close() error {
 	if s == nil {
 		return nil
 	}
-	s.carrier.close()
+	s.carrier.sender.Close()
 	return s.contents.Close()
 }
 

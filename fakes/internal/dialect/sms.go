@@ -2,8 +2,6 @@ package dialect
 
 import (
 	"cmp"
-	"context"
-	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -69,37 +67,21 @@ func (p planned) at(now time.Time) SMS {
 
 // carrier keeps the SMS, and tells their senders what becomes of them.
 type carrier struct {
-	core    *httpcore.Server
-	opt     Options
-	client  *http.Client
-	slots   chan struct{} // of callbacks on their way
-	running sync.WaitGroup
+	core   *httpcore.Server
+	opt    Options
+	sender *httpcore.Sender[Callback]
 
 	mu      sync.Mutex
 	all     []planned            // only appended to and cut at the front, so that it can be read without the lock
 	dropped int                  // from the front of all
 	bySID   map[string]int       // index in all, plus dropped
 	freeAt  map[string]time.Time // when the queue of each sender is empty
-	ctx     context.Context      // ends the callbacks of all
-	stop    context.CancelFunc
-	moved   chan struct{} // closed and replaced when the clock is moved
-	waiting int           // SMS with callbacks to come
-	log     []Callback
 }
 
 func newCarrier(core *httpcore.Server, opt Options) *carrier {
-	k := &carrier{
-		core: core, opt: opt, client: httpcore.NewClient(opt.RemoteWebhooks, callbackTimeout),
-		slots: make(chan struct{}, parallelCallbacks), bySID: map[string]int{}, freeAt: map[string]time.Time{}, moved: make(chan struct{}),
-	}
-	k.ctx, k.stop = context.WithCancel(context.Background())
-	core.OnAdvance(func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		close(k.moved)
-		k.moved = make(chan struct{})
-	})
-	return k
+	sender := httpcore.NewSender[Callback](opt.RemoteWebhooks, callbackTimeout, parallelCallbacks, core.Engine.Now)
+	core.OnAdvance(sender.ClockMoved)
+	return &carrier{core: core, opt: opt, sender: sender, bySID: map[string]int{}, freeAt: map[string]time.Time{}}
 }
 
 // accept keeps an SMS, and asks the rules what becomes of it. callback is a URL, or "".
@@ -202,16 +184,7 @@ func (k *carrier) dropOldest() {
 func (k *carrier) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.stop()
-	k.ctx, k.stop = context.WithCancel(context.Background())
-	k.all, k.bySID, k.log = nil, map[string]int{}, nil
+	k.sender.Forget()
+	k.all, k.bySID = nil, map[string]int{}
 	clear(k.freeAt)
-}
-
-func (k *carrier) close() {
-	k.mu.Lock()
-	k.stop()
-	k.mu.Unlock()
-	k.running.Wait()
-	k.client.CloseIdleConnections()
 }
