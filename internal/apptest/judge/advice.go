@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
 )
@@ -78,6 +79,8 @@ func ifJobLost(keep string) []tip {
 		tipIf(both(not(situation.stillPending), not(situation.metError)), keep),
 		tipIf(both(not(situation.stillPending), situation.metError),
 			"The job was not run again after the error. Let the queue retry a job that fails, and remove it only after the mail server has accepted its email."),
+		tipIf(both(not(situation.stillPending), situation.lostReply),
+			"If this step takes the job, no worker has received it. The same step must record it as running, with a time limit after which a worker gets it again."),
 		tipIf(situation.stillPending, "pending still counts a job, and no worker takes it again. Give each job a time limit after which another worker gets it."),
 	}
 }
@@ -116,6 +119,9 @@ func (s situation) metError() bool {
 	p, met := s.CaseOf(s.mail.Recipient)
 	return met && p.Fails()
 }
+
+// lostReply reports whether a service did a step of the email's order, and its reply was lost.
+func (s situation) lostReply() bool { return s.metError() && s.Fault == faults.StepReplyLost }
 
 // retriedElsewhere returns an attempt of the test that was rejected at another stage than this email's last one, and then repeated.
 func (s situation) retriedElsewhere() (rejected facts.Attempt, ok bool) {

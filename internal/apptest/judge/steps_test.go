@@ -3,6 +3,7 @@ package judge
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -112,4 +113,18 @@ func TestSwallowedErrorIsNoDualWriteUnlessSomethingWasCommitted(t *testing.T) {
 	require.Equal(t, "error-swallowed", at(insert))
 	require.Equal(t, "error-swallowed", at(commit))
 	require.Equal(t, "dual-write", at(insert, "ann@example.test"))
+}
+
+// A job that was handed out in a lost reply never ran, so retrying failed jobs does not bring it back.
+func TestAJobWhoseReplyIsLostNeedsATimeLimit(t *testing.T) {
+	claim := faults.Step{Process: "worker", Service: "postgres", Name: "UPDATE jobs"}
+	steps := []faults.Step{{Process: "web", Service: "postgres", Name: "COMMIT"}, claim}
+	for fault, wantTimeLimit := range map[string]bool{faults.StepReplyLost: true, faults.StepFails: false} {
+		found := Judge(whenBroken(func(s *story) {
+			s.Fault = fault
+			s.Breaks = &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: claim.Label(), Customers: []string{customer(3)}, Sends: true}}}
+		})).Causes[0]
+		require.EqualValues(t, jobLost, found.ID)
+		require.Equal(t, wantTimeLimit, strings.Contains(strings.Join(found.Advice, " "), "time limit"), fault)
+	}
 }
