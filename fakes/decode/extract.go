@@ -26,20 +26,34 @@ var (
 	moment   = regexp.MustCompile(`^(?:1[5-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?$|20\d\d-?[01]\d-?[0-3]\d(?:$|[T_][\d.Z-]*$|\d{4,}$))|\d:\d\d`)
 	year     = regexp.MustCompile(`^20[2-4]\d$`)
 	halves   = regexp.MustCompile(`\b(\d{3}) (\d{3})\b`)
+	// A row of numbers is one code if its groups have the same length. Single digits may stand in a cell each.
+	numbers = regexp.MustCompile(`\b\d+(?:[-:/.,]\d+)*(?:\p{Zs}\d+(?:[-:/.,]\d+)*)+\b`)
+	groups  = regexp.MustCompile(`^(?:\d\d(?:\pZ\d\d){2,3}|\d{3}(?:\pZ\d{3}){1,2}|\d{4}\pZ\d{4}|\d{5}\pZ\d{5})$`)
+	cells   = regexp.MustCompile(`\b\d(?: \d){3,9}\b`)
+
+	// What stands directly before a code, or after it.
+	introduction = regexp.MustCompile(`(?::| is|(?i:\b(?:use|enter) (?:the |this )?code)) [*"'“]*$`)
+	instruction  = regexp.MustCompile(`(?i)\b(?:use|enter|type) [*"'“]*$`)
+	purpose      = regexp.MustCompile(`(?i)^[*"'”]* (?:to (?:sign|log|verify|confirm|reset|activate|complete|finish|continue)|as your)`)
+	coupon       = regexp.MustCompile(`(?i)(?:promo|coupon|discount|voucher|gift|referral|gutschein|rabatt|% off)[^.!]{0,25}$`)
+	discount     = regexp.MustCompile(`(?i)^[^.!]{0,25}(?:% off|at checkout|discount)`)
+
+	blockElements = strings.Fields("br div h1 h2 h3 h4 h5 h6 li p table tr")
 )
 
 // Links returns each link once, in order of appearance: those of the text, then those of the HTML with its
 // entities decoded. Images, style sheets and mailto: are no links. A link may lack its scheme.
 func (m Message) Links() []string {
 	links, _ := cutLinks(m.Text)
-	more, _ := readHTML(m.HTML)
+	more, _ := readHTML(m.HTML, "")
 	return distinct(append(links, more...))
 }
 
 // Codes returns what a recipient may have to type, each once, in order of appearance. If some stand beside a
-// word such as "code" or "PIN", it returns only those, and named is true. Nothing inside a link is a code.
+// word such as "code" or "PIN", it returns only those, and named is true. Coupons come last.
+// Nothing inside a link is a code.
 func (m Message) Codes() (codes []string, named bool) {
-	codes, others := findCodes(m.Prose())
+	codes, others := findCodes(m.prose("\n"))
 	if len(codes) > 0 {
 		return codes, true
 	}
@@ -48,16 +62,31 @@ func (m Message) Codes() (codes []string, named bool) {
 
 // Prose returns what a recipient reads, without links: the subject, the text, and the visible text of the HTML.
 // Like [Message.Links] and [Message.Codes], it reads the first MiB of each.
-func (m Message) Prose() (subject, text, html string) {
+func (m Message) Prose() (subject, text, html string) { return m.prose("") }
+
+func (m Message) prose(betweenBlocks string) (subject, text, html string) {
 	_, subject = cutLinks(Header(m.Header.Get("Subject")))
 	_, text = cutLinks(m.Text)
-	_, html = readHTML(m.HTML)
+	_, html = readHTML(m.HTML, betweenBlocks)
 	return subject, text, html
 }
 
+// joinDigits makes one word of a code that is written in groups, and one line of the text.
+func joinDigits(text string) string {
+	join := func(digits string) string { return strings.Join(strings.Fields(digits), "") }
+	text = numbers.ReplaceAllStringFunc(text, func(row string) string {
+		if groups.MatchString(row) {
+			return join(row)
+		}
+		return row
+	})
+	return halves.ReplaceAllString(cells.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), join), "$1$2")
+}
+
 func findCodes(texts ...string) (named, others []string) {
+	var coupons []string
 	for _, text := range texts {
-		text = halves.ReplaceAllString(strings.Join(strings.Fields(text), " "), "$1$2")
+		text = joinDigits(text)
 		used := 0 // a name belongs to one code
 		for _, at := range word.FindAllStringIndex(text, -1) {
 			w := text[at[0]:at[1]]
@@ -67,17 +96,22 @@ func findCodes(texts ...string) (named, others []string) {
 			}
 			before, after := text[max(used, at[0]-80):at[0]], text[at[1]:min(len(text), at[1]+40)]
 			name := codeName.MatchString(before) || strings.HasPrefix(after, " is ") && codeName.MatchString(after)
-			direct := name && (strings.HasSuffix(before, ": ") || strings.HasSuffix(before, " is "))
+			direct := name && introduction.MatchString(before)
+			name = name || instruction.MatchString(before) && purpose.MatchString(after)
 			switch plausible := digit && codeLike.MatchString(w) && !year.MatchString(w); {
 			case notACode.MatchString(before):
 			case name && plausible, direct && (codeLike.MatchString(w) || digit && !strings.ContainsAny(w, "@.,/")):
-				named, used = append(named, w), at[1]
+				if used = at[1]; coupon.MatchString(before) || discount.MatchString(after) {
+					coupons = append(coupons, w)
+				} else {
+					named = append(named, w)
+				}
 			case plausible:
 				others = append(others, w)
 			}
 		}
 	}
-	return distinct(named), distinct(others)
+	return distinct(append(named, coupons...)), distinct(others)
 }
 
 // cutLinks takes the links out of a plain text.
@@ -100,7 +134,7 @@ func cutLinks(text string) (links []string, rest string) {
 }
 
 // readHTML returns the links, and the visible text without them.
-func readHTML(source string) (links []string, text string) {
+func readHTML(source, betweenBlocks string) (links []string, text string) {
 	var out strings.Builder
 	hidden, inLink := false, false
 	for z := html.NewTokenizer(strings.NewReader(source[:min(len(source), maxSearched)])); z.Next() != html.ErrorToken; {
@@ -113,14 +147,15 @@ func readHTML(source string) (links []string, text string) {
 			continue
 		}
 		hidden = t.Type == html.StartTagToken && slices.Contains([]string{"style", "script", "title"}, t.Data)
+		if slices.Contains(blockElements, t.Data) {
+			out.WriteString(betweenBlocks)
+		}
 		if t.Data != "a" {
 			continue
 		}
 		inLink = t.Type == html.StartTagToken
-		for _, a := range t.Attr {
-			if link := strings.TrimSpace(a.Val); a.Key == "href" && !noPage.MatchString(link) {
-				links = append(links, link)
-			}
+		if link := strings.TrimSpace(attribute(t, "href")); !noPage.MatchString(link) {
+			links = append(links, link)
 		}
 	}
 	return links, out.String()
