@@ -21,7 +21,8 @@ def send_reset(recipient: str) -> None:
     message["From"] = "Shop <shop@shop.test>"
     message["To"] = recipient
     message["Subject"] = "Reset your password"
-    message.set_content(f"Choose a new password: {URL}{path}")
+    logo = f'<a href="{URL}/"><img src="{URL}/logo.png" alt="Shop"></a>'
+    message.set_content(f'{logo}<p><a href="{URL}{path}">Choose a new password</a></p>', subtype="html")
     for attempt in range(5):
         try:
             with smtplib.SMTP("127.0.0.1", SMTP_PORT, local_hostname="shop.test", timeout=30) as smtp:

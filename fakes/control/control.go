@@ -104,7 +104,7 @@ func Handler(api API) http.Handler {
 	for pattern, f := range h.Extra {
 		mux.HandleFunc(pattern, f)
 	}
-	mux.Handle("GET /", Strict(h.page().ServeHTTP, parameters["/"]...))
+	mux.Handle("GET /", h.page())
 	return guard(api.Origins, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if mailpit.Owns(r.URL.Path) {
 			h.inbox.ServeHTTP(w, r)
@@ -426,9 +426,15 @@ func (h *handler) addRules(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusUnprocessableEntity, err)
 		return
 	}
+	added := map[string][]string{"ids": ids}
+	for _, rule := range h.Engine.Rules() {
+		if rule.Warning != "" && slices.Contains(ids, rule.ID) {
+			added["warnings"] = append(added["warnings"], "rule "+rule.ID+" "+rule.Warning)
+		}
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusCreated)
-	write(w, map[string]any{"ids": ids})
+	write(w, added)
 }
 
 // clearRules removes all rules, or only those of one recipient, so that a test leaves the others' alone.

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"mailproof/fakes/decode"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 )
@@ -312,7 +313,7 @@ func FuzzRender(f *testing.F) {
 	f.Add([]byte("Subject: x\r\n\r\nhi"))
 	f.Add([]byte("Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n--b--"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		_, err := json.Marshal(render(raw))
+		_, err := json.Marshal(render(decode.Email(raw), len(raw)))
 		require.NoError(t, err)
 	})
 }

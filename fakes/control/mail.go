@@ -30,6 +30,7 @@ type part struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
 	Size int    `json:"size"`
+	ID   string `json:"content_id,omitempty"`
 	Text string `json:"text,omitempty"` // of a text, an invitation or an attached email
 }
 
@@ -48,7 +49,7 @@ func (h *handler) load(w http.ResponseWriter, r *http.Request) (int64, []byte, b
 
 func (h *handler) mail(w http.ResponseWriter, r *http.Request) {
 	if id, raw, ok := h.load(w, r); ok {
-		v := render(raw)
+		v := render(h.inbox.Box.Decode(raw), len(raw))
 		v.ID, v.Problem = id, strings.TrimSpace(h.cut(id, raw)+"\n"+v.Problem)
 		write(w, v)
 	}
@@ -87,7 +88,7 @@ func (h *handler) htmlMail(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("X-DNS-Prefetch-Control", "off")
-	page, _ := forFrame(decode.Email(raw))
+	page, _ := forFrame(h.inbox.Box.Decode(raw))
 	_, _ = io.WriteString(w, page)
 }
 
@@ -97,7 +98,7 @@ func (h *handler) attachment(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	all := decode.Email(raw).Attachments
+	all := h.inbox.Box.Decode(raw).Attachments
 	n, err := strconv.Atoi(r.PathValue("n"))
 	if err != nil || n < 0 || n >= len(all) {
 		fail(w, http.StatusNotFound, fmt.Errorf("the email has %d attachments, from 0", len(all)))
@@ -129,16 +130,15 @@ var mainHeaders = []string{
 	"From", "To", "Cc", "Bcc", "Reply-To", "Subject", "Date", "Message-Id", "X-Dedupe-Key", "X-Mailproof-Channel", "X-Mailproof-Template",
 }
 
-func render(raw []byte) view {
-	m := decode.Email(raw)
+func render(m decode.Message, kept int) view {
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Header)), func(name string) bool { return slices.Contains(mainHeaders, name) })
 	_, missing := forFrame(m)
 	v := view{
 		Headers: headers(m, mainHeaders), OtherHeaders: headers(m, others), Text: m.Text, HasHTML: m.HasHTML,
-		Attachments: []part{}, Kept: len(raw), Problem: strings.TrimSpace(strings.Join(append(m.Problems, missing), "\n")),
+		Attachments: []part{}, Kept: kept, Problem: strings.TrimSpace(strings.Join(append(m.Problems, missing), "\n")),
 	}
 	for _, a := range m.Attachments {
-		v.Attachments = append(v.Attachments, part{Name: a.Name, Type: a.Type, Size: len(a.Data), Text: preview(a)})
+		v.Attachments = append(v.Attachments, part{Name: a.Name, Type: a.Type, Size: len(a.Data), ID: a.ID, Text: preview(a)})
 	}
 	return v
 }

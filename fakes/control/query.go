@@ -16,7 +16,6 @@ var windowNames = []string{"since", "limit", "tail", "format", "running"}
 
 // parameters of the GET routes, by path. A route that is not here has none.
 var parameters = map[string][]string{
-	"/":                {"live", "row"},
 	"/ledger":          append(ledger.FilterNames(), windowNames...),
 	"/log":             append(ledger.FilterNames(), windowNames...),
 	"/events":          {"since"},

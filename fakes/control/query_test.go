@@ -9,7 +9,7 @@ import (
 
 func TestEveryGetRouteRefusesAQueryThatItDoesNotUnderstand(t *testing.T) {
 	f := start(t)
-	paths := []string{"/"}
+	var paths []string
 	for pattern := range (&handler{}).routes() {
 		if path, ok := strings.CutPrefix(pattern, "GET "); ok {
 			paths = append(paths, strings.NewReplacer("{id}", "1", "{n}", "0").Replace(path))
@@ -36,7 +36,7 @@ func TestHarmlessParametersAreAccepted(t *testing.T) {
 	f := start(t)
 	for _, path := range []string{
 		"/ledger?_=1&_=2", "/log?_t=1&running=true", "/holds?_=1", "/ledger?key=a&key=a", "/ledger?doubled=1&duplicated=true",
-		"/?live=0&row=3", "/verdict?key=50%25off&only=once", "/quiet?for=1ms&within=1h",
+		"/?live=0&row=3", "/?start=50", "/verdict?key=50%25off&only=once", "/quiet?for=1ms&within=1h",
 	} {
 		f.do("GET", path, "", 200)
 	}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -14,6 +15,8 @@ type Message struct {
 	At time.Time
 	// These are as in its rows.
 	Transport, Client, Peer, Sender, Subject, Key string
+	// Username is the name with which the client logged in, if it did. No row has it, as it may be a secret.
+	Username string
 	// Recipients are those for which it was stored, and Rows the IDs of their rows.
 	Recipients []string
 	Rows       []int64
@@ -22,6 +25,7 @@ type Message struct {
 
 	first   *Row
 	release func()
+	deleted bool
 }
 
 // Fault names the faults that were injected into its first row so far, as [Attempt.Fault] does.
@@ -49,19 +53,26 @@ func (m *Message) cost() int64 {
 }
 
 type messages struct {
-	list    []*Message // only appended to and cut at the front, so that it can be read without the lock
+	list    []*Message // its elements are never overwritten, so that it can be read without the lock
 	lastID  int64
 	bytes   int64
+	deleted bool // the list may have a deleted message
 	changed notifier
 }
 
 // AddMessage lists an email that [Row.Store] has stored for these rows. The server must already have
 // its contents. release is called if [Ledger.Retention] drops the message, so that the server frees them.
 func (l *Ledger) AddMessage(rows []*Row, size int64, release func()) {
+	l.AddMessageAs("", rows, size, release)
+}
+
+// AddMessageAs is [Ledger.AddMessage] for a client that has logged in.
+func (l *Ledger) AddMessageAs(username string, rows []*Row, size int64, release func()) {
 	if len(rows) == 0 {
 		return
 	}
 	m := &Message{Size: size, At: time.Now().Round(0), Recipients: make([]string, len(rows)), Rows: make([]int64, len(rows))}
+	m.Username = Clip(username)
 	if l.drops() {
 		m.release = release
 	}
@@ -95,13 +106,28 @@ func (l *Ledger) addMessage(m *Message, rows []*Row) (dropped []*Message) {
 	return ms.trim(l.Retention)
 }
 
+// MarkDeleted makes [Ledger.Retention] drop the message before any other. It stays until its room is needed.
+func (l *Ledger) MarkDeleted(m *Message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m.deleted, l.messages.deleted = true, true
+}
+
 func (ms *messages) trim(keep Retention) (dropped []*Message) {
-	all := ms.list
-	for len(ms.list) > 1 && (above(len(ms.list), keep.Messages) || above(ms.bytes, keep.Bytes)) {
-		ms.bytes -= ms.list[0].cost()
-		ms.list = ms.list[1:]
+	isFull := func() bool { return above(len(ms.list), keep.Messages) || above(ms.bytes, keep.Bytes) }
+	if ms.deleted && isFull() {
+		ms.deleted, ms.list = false, slices.DeleteFunc(slices.Clone(ms.list), func(m *Message) bool {
+			if m.deleted {
+				ms.bytes, dropped = ms.bytes-m.cost(), append(dropped, m)
+			}
+			return m.deleted
+		})
 	}
-	return all[:len(all)-len(ms.list)]
+	for len(ms.list) > 1 && isFull() {
+		ms.bytes -= ms.list[0].cost()
+		ms.list, dropped = ms.list[1:], append(dropped, ms.list[0])
+	}
+	return dropped
 }
 
 func above[N int | int64](n, limit N) bool { return limit > 0 && n > limit }
@@ -111,18 +137,23 @@ func (l *Ledger) Messages(after int64) []*Message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.messages.list
-	n := int64(len(list))
-	newer := min(max(l.messages.lastID-max(after, 0), 0), n)
-	return list[n-newer : n : n]
+	i, found := slices.BinarySearchFunc(list, after, func(m *Message, id int64) int { return cmp.Compare(m.ID, id) })
+	if found {
+		i++
+	}
+	return slices.Clip(list[i:])
 }
 
 // MessagesChanged returns a channel that is closed when a message is added or the ledger is reset, and
-// the IDs of the messages that it has now. Without any, first is last+1.
+// the IDs of its oldest and newest message. Without any, first is last+1.
 func (l *Ledger) MessagesChanged() (changed <-chan struct{}, first, last int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ms := &l.messages
-	return ms.changed.watch(), ms.lastID - int64(len(ms.list)) + 1, ms.lastID
+	if first = ms.lastID + 1; len(ms.list) > 0 {
+		first = ms.list[0].ID
+	}
+	return ms.changed.watch(), first, ms.lastID
 }
 
 func (l *Ledger) drops() bool { return l.Retention != Retention{} }

@@ -32,6 +32,7 @@ func (a attachment) write(w *multipart.Writer) {
 		"Content-Disposition": {mime.FormatMediaType("attachment", map[string]string{"filename": name})},
 	}
 	if a.ContentID != "" {
+		h.Set("Content-Disposition", mime.FormatMediaType("inline", map[string]string{"filename": name}))
 		h.Set("Content-Id", "<"+oneLine.Replace(strings.Trim(a.ContentID, "<>"))+">")
 	}
 	p, _ := w.CreatePart(h) // writing into a buffer does not fail

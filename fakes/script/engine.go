@@ -196,6 +196,8 @@ type State struct {
 	Rule
 	Injected  int  `json:"injected"`
 	Exhausted bool `json:"healed"`
+	// Warning says so if some of the inbox's transports cannot carry the rule out.
+	Warning string `json:"warning,omitempty"`
 
 	// Deprecated: Use Injected.
 	Struck int `json:"struck"`
@@ -209,7 +211,7 @@ func (e *Engine) Rules() []State {
 	defer e.mu.Unlock()
 	out := make([]State, 0, len(e.rules))
 	for _, r := range e.rules {
-		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted()}.withEarlierNames())
+		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted(), Warning: e.warning(r)}.withEarlierNames())
 	}
 	return out
 }

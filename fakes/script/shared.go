@@ -73,6 +73,26 @@ func appendNew(list, more []Stage) []Stage {
 	return list
 }
 
+// warning is "" for a rule that applies to every transport that it matches. The caller holds e.mu.
+func (e *Engine) warning(r *entry) string {
+	var able []string
+	passedOver := false
+	for _, m := range e.members {
+		if m.applies(r) {
+			able = append(able, m.transport)
+		} else if Glob(r.Match.Transport, m.transport) {
+			passedOver = true
+		}
+	}
+	switch {
+	case !passedOver:
+		return ""
+	case slices.Equal(able, []string{"smtp"}):
+		return `applies only to SMTP; the providers' APIs take an action such as {"stage":"request","kind":"reply","code":503}`
+	}
+	return "applies only to " + join(able)
+}
+
 // applies reports whether this engine's server can carry out the rule.
 func (e *Engine) applies(r *entry) bool { return !slices.Contains(r.unable, e) }
 

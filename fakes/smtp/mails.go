@@ -1,6 +1,7 @@
 package smtp
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -84,8 +85,9 @@ func (m *mailStore) remove(k *keptMail) {
 	defer m.mu.Unlock()
 	m.free(k)
 	k.data = nil
-	for len(m.order) > 0 && len(m.order[0].rows) == 0 {
-		m.dropOldest()
+	if i := slices.Index(m.order, k); i >= 0 {
+		copy(m.order[1:], m.order[:i])
+		m.order[0], m.order = nil, m.order[1:]
 	}
 }
 

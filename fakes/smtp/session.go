@@ -23,8 +23,9 @@ import (
 
 // session is what go-smtp calls for one connection.
 type session struct {
-	c  *conn
-	tx *tx // guarded by c.mu
+	c    *conn
+	tx   *tx    // guarded by c.mu
+	user string // who has logged in
 }
 
 func (s *Server) newSession(gc *gosmtp.Conn) (gosmtp.Session, error) {
@@ -385,7 +386,7 @@ func (s *session) store(t *tx) reply {
 		return reply{250, "2.0.0", "Ok: duplicate of an earlier mail"}
 	}
 	mails := c.srv.mails
-	c.srv.ledger.AddMessage(stored, t.size, func() { mails.remove(kept) })
+	c.srv.ledger.AddMessageAs(s.user, stored, t.size, func() { mails.remove(kept) })
 	return reply{250, "2.0.0", "Ok: queued as " + strconv.FormatInt(stored[0].ID(), 10)}
 }
 
@@ -481,6 +482,7 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 func (s *session) authenticate(user, pass string) error {
 	users := s.c.srv.opt.Users
 	if want, ok := users[user]; users == nil || (ok && want == pass) {
+		s.user = user
 		return nil
 	}
 	return usual[535].smtpError()

@@ -37,7 +37,7 @@ const overflows = page => page.evaluate(() =>
 test('search, open, follow a link, delete', async ({ page, site }) => {
   await send({ subject: 'Invoice', cc: 'bob@shop.test', bcc: 'eve@shop.test', text: 'Total: 5' });
   await page.goto(inbox);
-  await expect(rows(page)).toHaveText([/Shop.*ann@shop.test.*bob@shop.test.*eve@shop.test.*Invoice.*Total: 5/]);
+  await expect(rows(page)).toHaveText([/Shop.*ann@shop.test.*Cc: bob@shop.test.*Bcc: eve@shop.test.*Invoice.*Total: 5/]);
   await send({ subject: 'Welcome', html: `<img src="${site.url}/logo"><a href="${site.url}/confirm?a=1&amp;b=2" target="_self">Confirm</a> your account` });
   await expect(rows(page)).toHaveText([/Welcome/, /Invoice/]);
   await expect(page).toHaveTitle(/^\(2\)/);
@@ -77,12 +77,31 @@ test('an email runs no script, and its text stays text', async ({ page, site }) 
     await email.getByText('Submit').click({ noWaitAfter: true });
     expect(await email.locator('body').innerText()).not.toContain('script ran');
   }
-  for (const name of ['Text', 'Attachments', 'Headers']) {
+  for (const name of ['HTML source', 'Text', 'Attachments', 'Headers']) {
     await page.getByRole('tab', { name }).click();
     await expect(page.getByRole('tabpanel')).toContainText('<img src=x');
     await expect(page.locator('img')).toHaveCount(0);
   }
   expect(site.paths).toEqual([]);
+});
+
+test('HTML source, previews of images, and a remembered choice for remote images', async ({ page }) => {
+  const content = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
+  const html = '<p class="greeting">Grüße</p><img src="cid:logo"><!-- <img src="https://cdn.shop.test/a.png"> -->'; // requests nothing
+  await send({ html, attachments: [{ filename: 'logo.png', cid: 'logo', content }, { filename: 'photo.png', content }, { filename: 'bill.pdf', content }] });
+  await page.goto(inbox);
+  await expect(rows(page)).toContainText('2 attachments');
+  await rows(page).click();
+  await page.getByLabel('Load remote images').check();
+  await page.reload();
+  await expect(page.getByLabel('Load remote images')).toBeChecked();
+  await expect(page.locator('iframe')).toHaveAttribute('src', /images=all/);
+
+  await page.getByRole('tab', { name: 'HTML source' }).click();
+  await expect(page.getByRole('tabpanel')).toHaveText(html);
+  await page.getByRole('tab', { name: 'Attachments (2 + 1 inline)' }).click();
+  await expect(viewer(page).getByRole('img')).toHaveCount(2);
+  await expect(page.getByAltText('Preview of photo.png')).toHaveJSProperty('naturalWidth', 1);
 });
 
 test('two password resets are two emails, and a retry is a duplicate', async ({ page }) => {

@@ -11,7 +11,7 @@ test('the reset email survives a 451', async ({ page, request }) => {
 
   const email = await request.get(`${inbox}/wait`, { params: { recipient: to, timeout: '20s' } });
   await expect(email).toBeOK();
-  await page.goto((await email.json()).Links[0]);
+  await page.goto((await email.json()).Link);
   await expect(page.getByRole('heading')).toHaveText('Choose a new password');
 
   const refused = await request.get(`${inbox}/ledger`, { params: { recipient: to, injected: true } });

@@ -16,7 +16,7 @@ def test_reset_email_survives_a_451():
 
     email = requests.get(f"{INBOX}/wait", params={"recipient": to, "timeout": "20s"})
     assert email.ok, email.text
-    assert "Choose a new password" in requests.get(email.json()["Links"][0]).text
+    assert "Choose a new password" in requests.get(email.json()["Link"]).text
 
     refused = requests.get(f"{INBOX}/ledger", params={"recipient": to, "injected": "true"}).json()
     assert [row["code"] for row in refused["rows"]] == [451]

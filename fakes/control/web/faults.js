@@ -5,11 +5,11 @@ function item(title, detail, ...buttons) {
   return el('div', { className: 'item' }, el('div', { className: 'grow' }, el('code', {}, title), el('small', {}, detail)), ...buttons);
 }
 
-function ruleItem({ id, match, action: { stage, kind, code, error, limit, for: duration }, count: times, injected, healed }) {
+function ruleItem({ id, match, action: { stage, kind, code, error, limit, for: duration }, count: times, injected, healed, warning }) {
   const effect = [kind, code, error, limit && `limit ${limit}`, duration && `for ${duration}`].filter(Boolean).join(' ');
   const conditions = Object.entries(match).map(([name, value]) => `${name} ${typeof value === 'object' ? JSON.stringify(value) : value}`);
   const usage = `injected ${injected}${times ? ` of ${times}` : ''}${healed ? ', used up' : ''}`;
-  return item(`${stage}: ${effect}`, `${id} · ${conditions.join(', ') || 'everything'} · ${usage}`,
+  return item(`${stage}: ${effect}`, `${id} · ${conditions.join(', ') || 'everything'} · ${usage}${warning ? ` · ${warning}` : ''}`,
     button('Remove', () => api(`rules/${encodeURIComponent(id)}`, 'DELETE')));
 }
 

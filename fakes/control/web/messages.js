@@ -3,7 +3,7 @@
 
 const PAGE_SIZE = 50, MAX_LISTED_RECIPIENTS = 3;
 
-const recipientsOf = message => [...message.To ?? [], ...message.Cc ?? [], ...message.Bcc ?? []];
+const recipientsOf = message => ['To', 'Cc', 'Bcc'].flatMap(field => (message[field] ?? []).map(to => ({ ...to, field })));
 const isSMS = message => message.Mailproof.Transport === 'twilio';
 const subjectOf = message => message.Subject || (isSMS(message) ? 'SMS' : '(no subject)');
 
@@ -24,7 +24,7 @@ function messageRow(message) {
   const { Name, Address } = message.From ?? {};
   return linkedRow(message.ID, `${message.Read ? '' : 'unread'} ${message.Mailproof.Copy > 1 ? 'duplicate' : ''}`,
     cell('from', el('div', { className: 'clamp' }, isolated(Name || Address || '(no sender)')), Name && el('small', {}, isolated(Address))),
-    cell('to', ...recipients.slice(0, MAX_LISTED_RECIPIENTS).map(to => el('div', {}, isolated(to.Address || to.Name))),
+    cell('to', ...recipients.slice(0, MAX_LISTED_RECIPIENTS).map(to => el('div', {}, to.field !== 'To' && el('span', { className: 'dim' }, `${to.field}: `), isolated(to.Address || to.Name))),
       more > 0 && el('small', {}, `and ${more} more`)),
     cell('what',
       el('a', { className: 'subject clamp' }, isolated(subjectOf(message))),

@@ -5,9 +5,13 @@ const MAX_TEXT = 1_000_000, MAX_LINKS = 1000, MAX_TIMELINE = 100, MAX_TIMELINE_R
 const WEB_LINK = /(https?:\/\/[^\s<>"]*[^\s<>"'.,;:!?)\]])/i;
 const REMOTE_IMAGE = /(?:src|srcset|background|url)\s*[=(]\s*(?:["']|&quot;)?\s*(?:https?:)?\/\/(?!(?:127\.0\.0\.1|(?:[\w.-]+\.)?localhost)[:/])/i;
 const WIDTHS = { Phone: '375px', Tablet: '768px', Full: '100%' };
+const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/, MAX_THUMBNAILS = 50;
 
-/** The reader's choices, which outlast the message. */
-const preview = { width: 'Full', remoteImages: false };
+/** The browser's storage, or a stand-in where its settings forbid it. */
+const storage = (() => { try { return localStorage ?? {}; } catch { return {}; } })();
+
+/** The reader's choices, which outlast the message. That of remote images also outlasts the page. */
+const preview = { width: 'Full', remoteImages: storage.mailproofRemoteImages === 'true' };
 
 const notice = text => el('p', { className: 'banner warn' }, text);
 const scrolling = (...children) => el('div', { className: 'scroll' }, ...children);
@@ -20,10 +24,7 @@ function textPane(text) {
   return scrolling(cutNotice(text), pre);
 }
 
-async function sourcePane(path) {
-  const source = await api(`${path}/raw`);
-  return scrolling(cutNotice(source), el('pre', {}, source.slice(0, MAX_TEXT)));
-}
+const sourcePane = source => scrolling(cutNotice(source), el('pre', {}, source.slice(0, MAX_TEXT)));
 
 function htmlPane(path, message) {
   const pane = el('div', { className: 'preview' });
@@ -37,7 +38,7 @@ function htmlPane(path, message) {
     for (const choice of widths) choice.ariaPressed = String(choice.textContent === name);
   }
   function toggleImages(event) {
-    preview.remoteImages = event.target.checked;
+    storage.mailproofRemoteImages = preview.remoteImages = event.target.checked;
     pane.replaceWith(htmlPane(path, message));
   }
   setWidth(preview.width);
@@ -56,7 +57,9 @@ function linksPane({ Links, Codes }) {
 
 function attachmentsPane(path, attachments) {
   return scrolling(...attachments.map((file, n) => el('div', { className: 'file' },
-    newTab(`${path}/attachments/${n}`, isolated(file.name || 'attachment')), el('small', {}, `${file.type}, ${bytes(file.size)}`),
+    newTab(`${path}/attachments/${n}`, isolated(file.name || file.content_id || 'attachment')),
+    el('small', {}, `${file.type}, ${bytes(file.size)}${file.inline ? ', inline' : ''}`),
+    IMAGE_TYPE.test(file.type) && n < MAX_THUMBNAILS && el('img', { loading: 'lazy', src: `${path}/attachments/${n}`, alt: `Preview of ${file.name || 'an image'}` }),
     file.text && el('details', {}, el('summary', {}, 'Show its text'), el('pre', { dir: 'auto' }, file.text)))));
 }
 
@@ -65,13 +68,17 @@ function emailTabs(mail, message) {
   if (!mail) return [];
   const path = `mails/${mail.id}`, text = mail.text || message?.Text || '';
   const found = message ?? { Links: [], Codes: [] };
+  const inlineIDs = new Set(message?.Inline.map(part => part.ContentID));
+  const files = mail.attachments.map(file => ({ ...file, inline: inlineIDs.has(file.content_id) }));
+  const inline = files.filter(file => file.inline).length;
   return [
     mail.has_html && ['HTML', () => htmlPane(path, message)],
+    message?.HTML && ['HTML source', () => sourcePane(message.HTML)],
     (text || !mail.has_html) && ['Text', () => textPane(text)],
     found.Links.length + found.Codes.length > 0 && [found.Links.length ? `Links (${found.Links.length})` : 'Codes', () => linksPane(found)],
-    mail.attachments.length > 0 && [`Attachments (${mail.attachments.length})`, () => attachmentsPane(path, mail.attachments)],
+    files.length > 0 && [`Attachments (${files.length - inline}${inline ? ` + ${inline} inline` : ''})`, () => attachmentsPane(path, files)],
     ['Headers', () => scrolling(fields([...mail.headers, ...mail.other_headers]))],
-    ['Source', () => sourcePane(path)],
+    ['Raw', async () => sourcePane(await api(`${path}/raw`))],
   ].filter(Boolean);
 }
 

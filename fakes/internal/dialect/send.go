@@ -163,7 +163,7 @@ func (r *request) accept(s *send, sends bool) *failure {
 			row.Store("", core.Fake.Now())
 			row.Update(func(a *ledger.Attempt) { a.Stage = string(httpcore.StageStored) })
 		}
-		core.Ledger.AddMessage(m.rows, int64(len(raw)), r.set.remover(httpcore.RowIDs(m.rows), m.sms))
+		core.Ledger.AddMessage(m.rows, int64(len(raw)), r.set.remover(httpcore.RowIDs(m.rows), m.id))
 	}
 	return nil
 }

@@ -104,11 +104,9 @@ func (s *Set) keep(m *Message, raw []byte) error {
 }
 
 // remover returns a function that forgets the message of these rows.
-func (s *Set) remover(rows []int64, sms bool) func() {
+func (s *Set) remover(rows []int64, id string) func() {
 	return func() {
-		if sms {
-			s.carrier.dropOldest()
-		}
+		s.carrier.drop(id)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, row := range rows {

@@ -71,17 +71,16 @@ type carrier struct {
 	opt    Options
 	sender *httpcore.Sender[Callback]
 
-	mu      sync.Mutex
-	all     []planned            // only appended to and cut at the front, so that it can be read without the lock
-	dropped int                  // from the front of all
-	bySID   map[string]int       // index in all, plus dropped
-	freeAt  map[string]time.Time // when the queue of each sender is empty
+	mu     sync.Mutex
+	all    []*planned // its elements are never overwritten, so that it can be read without the lock
+	bySID  map[string]*planned
+	freeAt map[string]time.Time // when the queue of each sender is empty
 }
 
 func newCarrier(core *httpcore.Server, opt Options) *carrier {
 	sender := httpcore.NewSender[Callback](opt.RemoteWebhooks, callbackTimeout, parallelCallbacks, core.Engine.Now)
 	core.OnAdvance(sender.ClockMoved)
-	return &carrier{core: core, opt: opt, sender: sender, bySID: map[string]int{}, freeAt: map[string]time.Time{}}
+	return &carrier{core: core, opt: opt, sender: sender, bySID: map[string]*planned{}, freeAt: map[string]time.Time{}}
 }
 
 // accept keeps an SMS, and asks the rules what becomes of it. callback is a URL, or "".
@@ -92,12 +91,12 @@ func (k *carrier) accept(r *request, t SMS, callback string, validity time.Durat
 		a = faults[len(faults)-1].Action
 	}
 	k.mu.Lock()
-	p := planned{t, k.enqueue(t, a, validity)}
-	k.bySID[t.SID], k.all = k.dropped+len(k.all), append(k.all, p)
+	p := &planned{t, k.enqueue(t, a, validity)}
+	k.bySID[t.SID], k.all = p, append(k.all, p)
 	k.mu.Unlock()
 	if callback != "" {
 		_, password, _ := r.R.BasicAuth()
-		k.follow(p, callback, cmp.Or(k.opt.AuthToken, password))
+		k.follow(*p, callback, cmp.Or(k.opt.AuthToken, password))
 	}
 }
 
@@ -134,11 +133,11 @@ func changesOf(a script.Action, now time.Time, usual time.Duration) []change {
 func (k *carrier) find(account, sid string) (SMS, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	i, ok := k.bySID[sid]
-	if i -= k.dropped; !ok || k.all[i].Account != account {
+	p, ok := k.bySID[sid]
+	if !ok || p.Account != account {
 		return SMS{}, false
 	}
-	return k.all[i].at(k.core.Wall()), true
+	return p.at(k.core.Wall()), true
 }
 
 // list returns at most n of the SMS that fit, the newest first. It begins behind the one of the SID after, if that
@@ -147,10 +146,9 @@ func (k *carrier) list(after string, skip, n int, fits func(SMS) bool) (found []
 	k.mu.Lock()
 	all := k.all
 	end, known := k.bySID[after]
-	end -= k.dropped
 	k.mu.Unlock()
 	if known {
-		all = all[:end]
+		all = all[:slices.Index(all, end)]
 	} else if after != "" {
 		return nil, false
 	}
@@ -172,19 +170,22 @@ func (s *Set) SMS() []SMS {
 	return all
 }
 
-func (k *carrier) dropOldest() {
+// drop forgets an SMS that the ledger has dropped.
+func (k *carrier) drop(sid string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.all) > 0 {
-		delete(k.bySID, k.all[0].SID)
-		k.all, k.dropped = k.all[1:], k.dropped+1
+	if i := slices.Index(k.all, k.bySID[sid]); i == 0 {
+		k.all = k.all[1:]
+	} else if i > 0 {
+		k.all = slices.Concat(k.all[:i], k.all[i+1:])
 	}
+	delete(k.bySID, sid)
 }
 
 func (k *carrier) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.sender.Forget()
-	k.all, k.bySID = nil, map[string]int{}
+	k.all, k.bySID = nil, map[string]*planned{}
 	clear(k.freeAt)
 }

@@ -164,6 +164,8 @@ func (s *Server) handler(route func(*Call), side http.Handler) http.Handler {
 			side.ServeHTTP(w, r)
 		case r.URL.Path == "/_control":
 			http.Redirect(w, r, "/_control/", http.StatusMovedPermanently)
+		case isCrossOrigin(r):
+			http.Error(w, "requests from web pages of other origins are refused", http.StatusForbidden)
 		case s.begin():
 			defer s.running.Done()
 			c := &Call{s: s, W: w, R: r, conn: socket.HTTPConn(r.Context()).(*conn), Client: ledger.Clip(r.Header.Get("User-Agent"))}
@@ -171,6 +173,13 @@ func (s *Server) handler(route func(*Call), side http.Handler) http.Handler {
 			route(c)
 		}
 	})
+}
+
+// isCrossOrigin reports whether a browser sent the request for a foreign page. An image's request has no Origin.
+func isCrossOrigin(r *http.Request) bool {
+	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
+	_, host, _ := strings.Cut(origin, "://")
+	return origin != "" && host != r.Host || site == "cross-site" || site == "same-site"
 }
 
 // Control is the control API and the page, for an api that says what only its provider knows.

@@ -3,8 +3,11 @@ package mailbox
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"net/textproto"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,14 +20,15 @@ import (
 	"mailproof/fakes/decode"
 )
 
-// Content is a whole message as Mailpit reads it. It is not cached.
+// Content is a whole message as Mailpit reads it. It is not cached, but simultaneous readers share it.
 type Content struct {
-	Raw                 []byte
+	Fields              textproto.MIMEHeader
 	Text, HTML          string // Text is made from the HTML if there is none
 	Inline, Attachments []*enmime.Part
 	Problem             string // says what is missing
 
 	embedded int // parts that call themselves inline
+	sent     []byte
 }
 
 // Summary is what a list shows of the content.
@@ -47,27 +51,70 @@ const (
 	maxConverted  = 4 << 20
 )
 
+// maxParsing bounds the bytes of the emails that are parsed at a time. A larger one is parsed alone.
+const maxParsing = 32 << 20
+
+// reserve waits until an email may be parsed.
+func (b *Box) reserve(raw []byte) (release func()) {
+	size := int64(min(len(raw), maxParsing))
+	_ = b.parsing.Acquire(context.Background(), size) // fails only when the context ends
+	return func() { b.parsing.Release(size) }
+}
+
+// Decode is [decode.Email] within the limit of what is parsed at a time.
+func (b *Box) Decode(raw []byte) decode.Message {
+	defer b.reserve(raw)()
+	return decode.Email(raw)
+}
+
 func (m *Message) content(withText bool) Content {
-	raw, problem := m.stored()
-	c := Content{Raw: m.withEnvelope(raw), Problem: problem}
-	if !c.parse(withText) {
-		c.parseLeniently()
+	shared, _, _ := m.box.parses.Do(fmt.Sprint(m.ID, withText), func() (any, error) {
+		raw, problem := m.stored()
+		defer m.box.reserve(raw)()
+		c := Content{Fields: m.fields(raw), Problem: problem, sent: raw}
+		if head, rest := m.withEnvelope(raw); !c.parse(io.MultiReader(bytes.NewReader(head), bytes.NewReader(rest)), withText) {
+			c.parseLeniently()
+		}
+		if withText && c.Text == "" {
+			c.Text = visibleText(c.HTML, true)
+		}
+		return c, nil
+	})
+	return shared.(Content)
+}
+
+// maxReparsed is how much of an email is read a second time, for its links and codes.
+const maxReparsed = 1 << 20
+
+// Bodies returns the texts in which to look for links and codes. Unlike Mailpit's parser, [decode.Email] joins
+// flowed lines and several HTML parts.
+func (c Content) Bodies() decode.Message {
+	d := decode.Email(c.sent[:min(len(c.sent), maxReparsed)])
+	if len(c.sent) > maxReparsed {
+		d.Text, d.HTML = cmp.Or(c.Text, d.Text), cmp.Or(c.HTML, d.HTML)
 	}
-	if withText && c.Text == "" {
-		c.Text = visibleText(c.HTML, true)
+	return d
+}
+
+func countMultiparts(raw []byte) (n int) {
+	const name = "multipart/"
+	for piece := range bytes.SplitAfterSeq(raw, []byte("/")) {
+		if bytes.EqualFold(piece[max(len(piece)-len(name), 0):], []byte(name)) {
+			n++
+		}
 	}
-	return c
+	return n
 }
 
 // parse uses Mailpit's parser, which decides the part IDs and the generated text.
-func (c *Content) parse(withText bool) bool {
-	if bytes.Count(bytes.ToLower(c.Raw), []byte("multipart/")) > maxMultiparts {
+func (c *Content) parse(raw io.Reader, withText bool) bool {
+	if countMultiparts(c.sent) > maxMultiparts {
 		return false
 	}
 	e, err := enmime.NewParser(
 		enmime.DisableCharacterDetection(true), enmime.MaxMIMEParts(maxParts), enmime.MaxStoredPartErrors(1),
-		enmime.DisableTextConversion(!withText || len(c.Raw) > maxConverted),
-	).ReadEnvelope(bytes.NewReader(c.Raw))
+		enmime.DisableTextConversion(!withText || len(c.sent) > maxConverted),
+	).ReadEnvelope(raw)
 	if err != nil {
 		return false
 	}
@@ -78,7 +125,7 @@ func (c *Content) parse(withText bool) bool {
 
 // parseLeniently reads a message that Mailpit would lose.
 func (c *Content) parseLeniently() {
-	d := decode.Email(c.Raw)
+	d := decode.Email(c.sent)
 	c.Text, c.HTML = d.Text, d.HTML
 	c.Problem = cmp.Or(c.Problem, strings.Join(d.Problems, " "))
 	for i, a := range d.Attachments {
@@ -101,7 +148,8 @@ func (m *Message) Summary() *Summary {
 	h := sha256.New()
 	_, _ = fmt.Fprint(h, len(c.Text), c.Text, len(c.HTML), c.HTML) // a hash takes everything
 	for _, p := range c.Parts() {
-		_, _ = fmt.Fprintf(h, "%q %d %s", p.FileName, len(p.Content), p.Content)
+		_, _ = fmt.Fprintf(h, "%q %d ", p.FileName, len(p.Content))
+		_, _ = h.Write(p.Content)
 	}
 	h.Sum(s.digest[:0])
 	m.summary.Store(s)
@@ -129,10 +177,9 @@ func (c Content) snippet() string {
 // searchText is what a bare term searches: addresses, subject, file names, and the HTML or else the text.
 func (m *Message) searchText() string {
 	c := m.content(false)
-	fields := ReadFields(c.Raw)
 	var words []string
 	for _, name := range []string{"From", "Subject", "To", "Cc", "Bcc", "Reply-To", "Return-Path"} {
-		words = append(words, decode.Header(fields.Get(name)))
+		words = append(words, decode.Header(c.Fields.Get(name)))
 	}
 	words = append(words, cmp.Or(visibleText(c.HTML, true), c.Text))
 	for _, a := range c.Attachments {

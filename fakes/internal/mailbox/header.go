@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"mime"
 	"net/mail"
+	"net/textproto"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -56,7 +59,8 @@ func (m *Message) Header() *Header {
 func (m *Message) RawSize() int64 {
 	if m.rawSize.Load() == 0 {
 		raw := m.Sent()
-		m.rawSize.Store(max(int64(len(raw)), m.Size) + int64(len(m.addedFields(m.Header(), readListed(raw)))))
+		head, rest := m.withEnvelope(raw)
+		m.rawSize.Store(max(m.Size-int64(len(raw)), 0) + int64(len(head)+len(rest)))
 	}
 	return m.rawSize.Load()
 }
@@ -144,10 +148,30 @@ func (m *Message) Sent() []byte {
 }
 
 // Raw returns the message with its envelope in the header: Bcc, Return-Path and Received.
-func (m *Message) Raw() []byte { return m.withEnvelope(m.Sent()) }
+func (m *Message) Raw() io.Reader {
+	head, rest := m.withEnvelope(m.Sent())
+	return io.MultiReader(bytes.NewReader(head), bytes.NewReader(rest))
+}
 
-func (m *Message) withEnvelope(raw []byte) []byte {
-	return append(m.addedFields(m.Header(), readListed(raw)), raw...)
+// Fields returns the header of [Message.Raw].
+func (m *Message) Fields() textproto.MIMEHeader { return m.fields(m.Sent()) }
+
+func (m *Message) fields(raw []byte) textproto.MIMEHeader {
+	return ReadFields(slices.Concat(m.withEnvelope(raw[:min(len(raw), maxHeader)])))
+}
+
+var returnPathField = regexp.MustCompile(`(?i)\A(?:[^\r\n].*\n)*?(Return-Path:.*\n(?:[ \t].*\n)*)`)
+
+// withEnvelope returns two pieces, so that a large message is not copied. The envelope's sender replaces another Return-Path.
+func (m *Message) withEnvelope(raw []byte) (head, rest []byte) {
+	fields := readListed(raw)
+	head = m.addedFields(m.Header(), fields)
+	if own := fields.Get("Return-Path"); own != "" && strings.Trim(own, "<>") != m.Sender {
+		if at := returnPathField.FindSubmatchIndex(raw[:min(len(raw), maxHeader)]); at != nil {
+			return append(head, raw[:at[2]]...), raw[at[3]:]
+		}
+	}
+	return head, raw
 }
 
 // addresses returns none for a list that cannot be parsed.

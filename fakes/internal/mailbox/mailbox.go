@@ -4,7 +4,7 @@
 // Guarantees:
 //
 //   - Nothing happens at intake. A message is parsed when a request first needs it.
-//   - Deleting a message leaves the ledger alone, and an ID is never used again.
+//   - Deleting a message leaves the ledger's rows alone, and an ID is never used again.
 //   - What is cached of a message goes when the ledger drops it. Searchable text has a limit of its own.
 //
 // It imports nothing of this module but the packages ledger and decode.
@@ -21,6 +21,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
+
 	"mailproof/fakes/ledger"
 )
 
@@ -29,6 +32,9 @@ type Box struct {
 	ledger *ledger.Ledger
 	mail   func(row int64) ([]byte, bool)
 	prefix string // of IDs, so that those of an earlier process name nothing
+
+	parsing *semaphore.Weighted // bytes of the emails that are being parsed
+	parses  singleflight.Group
 
 	mu       sync.Mutex
 	messages []*Message // oldest first; readers share the array, so it is only appended to
@@ -55,7 +61,10 @@ const prefixLen, numberLen = 10, 12
 
 // New returns the view of l. mail returns the bytes of a stored row, or their beginning.
 func New(l *ledger.Ledger, mail func(row int64) ([]byte, bool)) *Box {
-	return &Box{ledger: l, mail: mail, prefix: rand.Text()[:prefixLen], similar: map[similarity][]*Message{}}
+	return &Box{
+		ledger: l, mail: mail, prefix: rand.Text()[:prefixLen], similar: map[similarity][]*Message{},
+		parsing: semaphore.NewWeighted(maxParsing),
+	}
 }
 
 // PublicID is the ID of the message in the APIs.
@@ -108,7 +117,8 @@ func position(list []*Message, n int64) int {
 	return i
 }
 
-// Get returns the messages that have one of the IDs. It ignores unknown ones.
+// Get returns the messages that have one of the IDs. It ignores unknown ones. The ID of a message's first
+// row, which SMTP's "queued as" names, is an ID too.
 func (b *Box) Get(ids ...string) []*Message {
 	all := b.All()
 	var found []*Message
@@ -116,18 +126,25 @@ func (b *Box) Get(ids ...string) []*Message {
 		n, ok := b.Number(id)
 		if i := position(all, n); ok && i < len(all) && all[i].ID == n {
 			found = append(found, all[i])
+		} else if row, err := strconv.ParseInt(id, 10, 64); err == nil {
+			if i := slices.IndexFunc(all, func(m *Message) bool { return m.Rows[0] == row }); i >= 0 {
+				found = append(found, all[i])
+			}
 		}
 	}
 	return found
 }
 
-// Delete takes messages out of the view.
+// Delete takes messages out of the view, and offers their room to newer ones.
 func (b *Box) Delete(messages []*Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := len(b.messages)
 	b.remove(messages)
 	b.deleted += before - len(b.messages)
+	for _, m := range messages {
+		b.ledger.MarkDeleted(m.Message)
+	}
 }
 
 // Deleted counts the messages that [Box.Delete] has taken out.

@@ -2,6 +2,7 @@ package mailbox
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -97,7 +98,11 @@ func FuzzAnyEmailAndSearch(f *testing.F) {
 			s.Search(q)
 		}
 		m := s.All()[0]
-		require.True(t, strings.HasSuffix(string(m.Content().Raw), raw))
+		whole, err := io.ReadAll(m.Raw())
+		require.NoError(t, err)
+		require.EqualValues(t, len(whole), m.RawSize())
+		require.True(t, strings.HasSuffix(string(whole), raw) || ReadFields([]byte(raw)).Get("Return-Path") != "")
+		m.Content().Bodies().ActionLinks()
 		require.LessOrEqual(t, len(m.Summary().Snippet), maxSnippet+len("..."))
 	})
 }

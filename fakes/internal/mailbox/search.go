@@ -221,9 +221,12 @@ var (
 	dayLayouts = []string{
 		"2006-1-2", "2006/1/2", "2006.1.2", "1/2/2006", "1/2/06", "20060102", "Jan 2 2006", "January 2 2006",
 		"2 Jan 2006", "2 January 2006", "Mon 2 Jan 2006", "Mon Jan 2 2006", "2006-01", "2006/01", "2006",
+		"20060102150405", "200601021504", "2-Jan-2006", "2-Jan-06", "2.1.2006",
 	}
 	timeLayouts = []string{"", "T15:04:05", " 15:04:05", "T15:04", " 15:04", " 3:04:05 PM", " 3:04 PM", " 3:04PM"}
-	zoneLayouts = []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " MST"}
+	zoneLayouts = []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " GMT-0700", " MST"}
+	// JavaScript writes the name of the zone after its offset.
+	zoneName = regexp.MustCompile(`( GMT[+-]\d{4}) .*`)
 )
 
 // ParseDate reads a date with or without a time, or Unix time in seconds or milliseconds.
@@ -236,7 +239,7 @@ func ParseDate(text, zone string) (time.Time, error) {
 		}
 	}
 	given := text
-	text = strings.ToUpper(normalize(text))
+	text = zoneName.ReplaceAllString(strings.ToUpper(normalize(text)), "$1")
 	switch n, err := strconv.ParseInt(text, 10, 64); {
 	case err == nil && len(text) == 10:
 		return time.Unix(n, 0), nil

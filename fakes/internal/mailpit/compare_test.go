@@ -2,9 +2,11 @@ package mailpit_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	netsmtp "net/smtp"
 	"net/url"
 	"os"
 	"os/exec"
@@ -72,7 +74,7 @@ func startMailpit(t testing.TB) server {
 	web := freeAddr(t)
 	s.url = "http://" + web
 	cmd := exec.Command(program, "--smtp", s.smtp, "--listen", web, "--database", filepath.Join(t.TempDir(), "db"), "--max", "0",
-		"--enable-chaos", "--disable-version-check", "--smtp-disable-rdns", "--quiet")
+		"--enable-chaos", "--disable-version-check", "--smtp-disable-rdns", "--quiet", "--smtp-auth-accept-any", "--smtp-auth-allow-insecure")
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
@@ -137,7 +139,30 @@ func transcript(t *testing.T, s server) (out []string) {
 		r := s.do(parts[0], parts[1], parts[2])
 		out = append(out, request, "  "+masked(t, r, strings.NewReplacer(fromID...)))
 	}
-	return append(out, "")
+	return append(append(out, s.edgeCases(t)...), "")
+}
+
+// edgeCases sends an email after a login, and fetches it by the ID in the final reply.
+func (s server) edgeCases(t *testing.T) (out []string) {
+	c, err := netsmtp.Dial(s.smtp)
+	require.NoError(t, err)
+	require.NoError(t, c.Auth(netsmtp.PlainAuth("", "billing", "secret", "127.0.0.1")))
+	require.NoError(t, errors.Join(c.Mail(edgeCase.from), c.Rcpt(edgeCase.to[0]), c.Text.PrintfLine("DATA")))
+	_, _, err = c.Text.ReadResponse(354)
+	require.NoError(t, err)
+	require.NoError(t, c.Text.PrintfLine("%s.", edgeCase.data))
+	_, reply, err := c.Text.ReadResponse(250)
+	require.NoError(t, errors.Join(err, c.Quit()))
+
+	_, queued, _ := strings.Cut(reply, "queued as ")
+	ids := strings.NewReplacer(s.list("/api/v1/messages")[0].ID, "{queued}")
+	for _, path := range []string{"/api/v1/message/{queued}", "/api/v1/message/{queued}/headers", "/view/{queued}.html", "/api/v1/messages"} {
+		out = append(out, "GET "+path, "  "+masked(t, s.do("GET", strings.Replace(path, "{queued}", queued, 1), ""), ids))
+	}
+	s.do("POST", "/api/v1/send", `{"From": {"Email": "a@x.test"}, "To": [{"Email": "b@x.test"}]}`, "Authorization", "Basic YXBpOnNlY3JldA==")
+	var sent struct{ Username string }
+	s.get("/api/v1/message/latest", &sent)
+	return append(out, "Username after a send as api: "+sent.Username)
 }
 
 var (
@@ -174,7 +199,7 @@ func mask(v any) {
 	for name, value := range object {
 		text, _ := value.(string)
 		switch {
-		case isMessage && (name == "Mailproof" || name == "Links" || name == "Codes"):
+		case isMessage && (name == "Mailproof" || name == "Link" || name == "Links" || name == "Codes"):
 			delete(object, name)
 		case name == "Created", name == "Received", isMessage && name == "Size", name == "Errors" && text != "",
 			name == "Date" && !strings.HasPrefix(text, "2025-03"):

@@ -49,6 +49,13 @@ var corpus = []email{
 		"Content-Disposition: attachment; filename=scan.pdf", "Content-Transfer-Encoding: base64", "", "JVBERi0xLjQK")},
 }
 
+// edgeCase has another Return-Path than its envelope, and Content-IDs with a space and parentheses.
+var edgeCase = email{"bounce@shop.test", []string{"ann@x.test"}, lines(
+	"From: shop@shop.test", "Return-Path: <other@shop.test>", "To: ann@x.test", "Subject: Logos", "Message-ID: <edge@shop.test>",
+	"Content-Type: multipart/related; boundary=r", "", "--r", "Content-Type: text/html", "", `<p>Hello</p><img src="cid:company logo"><img src="cid:logo(1)">`,
+	"--r", "Content-Type: image/png", "Content-ID: <company logo>", "Content-Disposition: inline", "Content-Transfer-Encoding: base64", "", png,
+	"--r", "Content-Type: image/png", "Content-ID: <logo(1)>", "Content-Disposition: inline", "Content-Transfer-Encoding: base64", "", png, "--r--")}
+
 // requests follow the corpus. {n} is the ID of its n-th email, from 1.
 // None deletes a known and an unknown ID together, after which Mailpit 1.30.1 stops answering.
 var requests = `
@@ -135,5 +142,6 @@ var (
 	otherTerms = []string{
 		"is:read", "is:unread", "is:tagged", "IS:Tagged", "has:attachment", "has:attachments", "has:inline", "has:nothing", "larger:3k", "smaller:3kb",
 		"larger:0.003M", "larger:big", "after:2020-01-01", "before:2020/01/01", `after:"2099-01-01 10:00"`, "before:12/31/2099", "after:", "-", `"`,
+		"after:20991229084702", "before:20201229084702", "after:29-Dec-2099",
 	}
 )

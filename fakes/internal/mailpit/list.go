@@ -45,7 +45,7 @@ func commonOf(m *mailbox.Message, problem string) common {
 	h := m.Header()
 	return common{
 		ID: m.PublicID(), MessageID: h.MessageID, From: h.From, To: h.To, Cc: h.Cc, Bcc: h.Bcc, ReplyTo: orEmpty(h.ReplyTo),
-		Subject: h.Subject, Tags: m.Tags(), Size: m.RawSize(),
+		Subject: h.Subject, Username: m.Username, Tags: m.Tags(), Size: m.RawSize(),
 		Mailproof: origin{m.Rows, m.Recipients, m.Transport, m.Fault(), m.Copy(), problem},
 	}
 }

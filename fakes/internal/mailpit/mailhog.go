@@ -52,7 +52,7 @@ func hogMessageOf(m *mailbox.Message) hogMessage {
 		h.To = append(h.To, hogPathOf(to))
 	}
 	h.MIME, h.Content.MIME = h.Content.MIME, nil
-	for name, values := range mailbox.ReadFields(m.Raw()) {
+	for name, values := range m.Fields() {
 		if name == "Received" || name == "Return-Path" {
 			h.Content.Headers[name] = values
 		}
@@ -162,7 +162,7 @@ func (a *API) hogDownload(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Disposition", `attachment; filename="`+m.PublicID()+`.eml"`)
-	return write(w, "message/rfc822", m.Raw())
+	return writeRaw(w, "message/rfc822", m)
 }
 
 func (a *API) hogDelete(_ http.ResponseWriter, r *http.Request) error {

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"html"
+	"io"
 	"net/http"
 	"net/mail"
 	"net/url"
@@ -21,7 +22,7 @@ import (
 	"mailproof/fakes/internal/mailbox"
 )
 
-// Message is the JSON of a whole message. Mailpit has neither Links nor Codes.
+// Message is the JSON of a whole message. Mailpit has no Link, Links or Codes.
 type Message struct {
 	common
 	ReturnPath          string
@@ -29,6 +30,7 @@ type Message struct {
 	Date                time.Time
 	Text, HTML          string
 	Inline, Attachments []attachment
+	Link                string
 	Links, Codes        []string
 }
 
@@ -48,7 +50,7 @@ type listUnsubscribe struct {
 func (a *API) Open(m *mailbox.Message) Message {
 	a.mark(true, m)
 	c := m.Content()
-	fields, decoded := mailbox.ReadFields(c.Raw), decode.Email(c.Raw)
+	fields, decoded := c.Fields, c.Bodies()
 	date, err := mail.ParseDate(fields.Get("Date"))
 	if _, offset := date.Zone(); err != nil || max(offset, -offset) >= 24*60*60 { // JSON has no such zone
 		date = created(m)
@@ -58,7 +60,7 @@ func (a *API) Open(m *mailbox.Message) Message {
 		common: commonOf(m, c.Problem).withoutNull(), ReturnPath: cmp.Or(m.Sender, m.Header().From.Address), Date: date,
 		ListUnsubscribe: unsubscribeLinks(decode.Header(fields.Get("List-Unsubscribe")), fields.Get("List-Unsubscribe-Post")),
 		Text:            c.Text, HTML: c.HTML, Inline: attachments(c.Inline), Attachments: attachments(c.Attachments),
-		Links: orEmpty(decoded.Links()), Codes: orEmpty(codes),
+		Link: cmp.Or(decoded.ActionLinks()...), Links: orEmpty(decoded.Links()), Codes: orEmpty(codes),
 	}
 }
 
@@ -139,7 +141,7 @@ func (a *API) headers(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, mailbox.ReadFields(m.Raw()))
+	return writeJSON(w, m.Fields())
 }
 
 func (a *API) raw(w http.ResponseWriter, r *http.Request) error {
@@ -150,7 +152,13 @@ func (a *API) raw(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Query().Get("dl") == "1" {
 		w.Header().Set("Content-Disposition", `attachment; filename="`+m.PublicID()+`.eml"`)
 	}
-	return write(w, "text/plain; charset=utf-8", m.Raw())
+	return writeRaw(w, "text/plain; charset=utf-8", m)
+}
+
+func writeRaw(w http.ResponseWriter, contentType string, m *mailbox.Message) error {
+	w.Header().Set("Content-Type", contentType)
+	_, _ = io.Copy(w, m.Raw()) // fails only if the client has disconnected
+	return nil
 }
 
 func (a *API) part(w http.ResponseWriter, r *http.Request) error {
@@ -205,7 +213,8 @@ func webRoot(r *http.Request) string {
 	return strings.TrimSuffix(path.Dir(path.Dir(path.Clean(u.EscapedPath()))), "/")
 }
 
-var cidURL = regexp.MustCompile(`(?i)cid:[^\s"'<>)]+`)
+// Between quotes, a cid: URL may have spaces and parentheses.
+var quotedCID, bareCID = regexp.MustCompile(`(?i)cid:[^"'<>]+`), regexp.MustCompile(`(?i)cid:[^\s"'<>)]+`)
 
 // linkParts replaces each cid: URL (RFC 2392) by the address of its part.
 func linkParts(c mailbox.Content, base string) []byte {
@@ -213,7 +222,7 @@ func linkParts(c mailbox.Content, base string) []byte {
 	for _, p := range c.Parts() {
 		parts[strings.ToLower(p.ContentID)] = p.PartID
 	}
-	return cidURL.ReplaceAllFunc([]byte(c.HTML), func(cid []byte) []byte {
+	link := func(cid []byte) []byte {
 		id := strings.ToLower(html.UnescapeString(string(cid[len("cid:"):])))
 		if plain, err := url.PathUnescape(id); err == nil && parts[id] == "" {
 			id = plain
@@ -222,5 +231,6 @@ func linkParts(c mailbox.Content, base string) []byte {
 			return cid
 		}
 		return []byte(html.EscapeString(base + parts[id]))
-	})
+	}
+	return bareCID.ReplaceAllFunc(quotedCID.ReplaceAllFunc([]byte(c.HTML), link), link)
 }

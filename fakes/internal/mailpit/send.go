@@ -65,10 +65,11 @@ func (a *API) accept(r *http.Request) (id string, err error) {
 		Reply: "200 OK", Code: http.StatusOK, ReplyWritten: true,
 	}
 	attempt.Peer, _, _ = net.SplitHostPort(r.RemoteAddr)
-	return a.store(attempt, recipients, raw)
+	username, _, _ := r.BasicAuth()
+	return a.store(username, attempt, recipients, raw)
 }
 
-func (a *API) store(attempt ledger.Attempt, recipients []string, raw []byte) (id string, err error) {
+func (a *API) store(username string, attempt ledger.Attempt, recipients []string, raw []byte) (id string, err error) {
 	l := a.fake.Ledger
 	_, _, last := l.MessagesChanged()
 	var rows []*ledger.Row
@@ -79,7 +80,7 @@ func (a *API) store(attempt ledger.Attempt, recipients []string, raw []byte) (id
 		defer row.Finish(attempt.From, nil)
 		rows = append(rows, row)
 	}
-	l.AddMessage(rows, attempt.Size, a.sent.keep(rows, raw))
+	l.AddMessageAs(username, rows, attempt.Size, a.sent.keep(rows, raw))
 	for _, m := range l.Messages(last) {
 		if m.Rows[0] == rows[0].ID() {
 			return a.Box.PublicID(m.ID), nil
