@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
 )
 
 // Statement is one of SQL that failed, or that deleted rows.
@@ -124,8 +125,11 @@ func (r *Run) firstInjection() int64 {
 }
 
 // mayHaveDeleted reports whether a DELETE without an address directly follows one of an email's attempts, or
-// follows nothing, as a clean-up does. Any other is that of another email's job.
+// follows nothing, as a clean-up does. Any other is that of another email's job, or of a link that was being opened.
 func (r *Run) mayHaveDeleted(s Statement, attempts []Attempt) bool {
+	if slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From <= s.From && s.From <= o.To }) {
+		return false
+	}
 	for _, a := range slices.Backward(r.Attempts) {
 		if a.From < s.From && Since(s.From, a.To) < RecordingTime {
 			return slices.ContainsFunc(attempts, func(own Attempt) bool { return own.ID == a.ID })

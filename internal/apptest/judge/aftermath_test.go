@@ -62,9 +62,18 @@ func TestWhatFollowedALossDecidesItsCause(t *testing.T) {
 		"one that also failed before": {
 			func(s *story) { s.failInsert(duplicate, 2); s.rejectAtDot(3); s.failInsert(duplicate, 9) }, notRetried, retryAfterDot, "9 times",
 		},
-		"its job is deleted":       {func(s *story) { s.rejectAtDot(3); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs, .* removed 1 row"},
-		"another job is deleted":   {func(s *story) { s.rejectAtDot(3); s.send("staff@shop.test", "Report", ""); s.deleteJob() }, notRetried, retryAfterDot, "^$"},
-		"a clean-up":               {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs"},
+		"its job is deleted":     {func(s *story) { s.rejectAtDot(3); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs, .* removed 1 row"},
+		"another job is deleted": {func(s *story) { s.rejectAtDot(3); s.send("staff@shop.test", "Report", ""); s.deleteJob() }, notRetried, retryAfterDot, "^$"},
+		"a clean-up":             {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs"},
+		"an opened link's token is deleted": {
+			func(s *story) {
+				s.rejectAtDot(3)
+				s.step(time.Hour)
+				from := s.pass(1)
+				s.deleteJob()
+				s.Opens = []record.Open{{Row: 1, From: from, To: s.pass(1)}}
+			}, notRetried, retryAfterDot, "^$",
+		},
 		"the fault is logged":      {func(s *story) { s.rejectAtDot(3); s.logs(2, true) }, notRetried, retryAfterDot, "worker.log .*no such file"},
 		"an error fills the log":   {func(s *story) { s.rejectAtDot(3); s.logs(24, true) }, retryFails, fixLoggedError, "24 in the whole run"},
 		"another line fills it":    {func(s *story) { s.rejectAtDot(3); s.logs(24, false) }, notRetried, retryAfterDot, "24 in the whole run"},
