@@ -93,21 +93,30 @@ func (a Application) Distinct() []ApplicationFinding { return a.group(Applicatio
 func (a Application) Known() []ApplicationFinding { return a.group(ApplicationFault.known) }
 
 // group puts together the causes with one id and one place. One without a place joins the last with its id.
+// An undecided cause joins a failure only if it needs the same advice: a queued retry does not show a loss.
 func (a Application) group(causes func(ApplicationFault) []ApplicationCause) (all []ApplicationFinding) {
-	places := map[string]string{}
+	places, failing := map[string]string{}, map[[2]string]bool{}
 	for _, f := range a.Faults {
 		for _, c := range causes(f) {
 			places[c.ID] = cmp.Or(c.Place, places[c.ID])
+			if c.Verdict == verify.Fail {
+				failing[[2]string{c.ID, mainAdvice(c.Advice)}] = true
+			}
 		}
 	}
-	index := map[[2]string]int{}
+	type groupKey struct {
+		id, place string
+		undecided bool
+	}
+	index := map[groupKey]int{}
 	for _, f := range a.Faults {
 		for _, c := range causes(f) {
-			key := [2]string{cmp.Or(c.ID, c.Finding), cmp.Or(c.Place, places[c.ID])}
+			undecided := c.Verdict == verify.Undecided && !failing[[2]string{c.ID, mainAdvice(c.Advice)}]
+			key := groupKey{cmp.Or(c.ID, c.Finding), cmp.Or(c.Place, places[c.ID]), undecided}
 			i, seen := index[key]
 			if !seen {
 				i, index[key] = len(all), len(all)
-				all = append(all, ApplicationFinding{ID: c.ID, Place: key[1], harm: c.Harm})
+				all = append(all, ApplicationFinding{ID: c.ID, Place: key.place, harm: c.Harm})
 			}
 			all[i].add(f, c, len(causes(f)))
 		}

@@ -97,6 +97,16 @@ func TestAQueuedRetryIsNoExampleOfALoss(t *testing.T) {
 	}
 }
 
+func TestAFaultWhoseRetryIsQueuedDoesNotShowAnothersLoss(t *testing.T) {
+	l, queued := tell(1, Settings{}, withQueuedJob(func(*story, *joblog.Job) {}))
+	_, lost := tell(1, Settings{}, withQueuedJob(func(_ *story, j *joblog.Job) { j.Finished = true }))
+	queued.Fault, lost.Fault = "queued", "lost"
+	found := Conclude(l, []Record{queued, lost}).Distinct()
+	require.Len(t, found, 2)
+	require.Equal(t, []verify.Verdict{verify.Fail, verify.Undecided}, []verify.Verdict{found[0].Verdict, found[1].Verdict})
+	require.Equal(t, "not-retried, shown by lost", found[0].ShownBy())
+}
+
 func TestARetryThatComesOnTimeWasNotDelayedByAStep(t *testing.T) {
 	l, r := tell(1, Settings{}, withQueuedJob(func(s *story, _ *joblog.Job) {
 		s.step(5 * time.Hour)
