@@ -39,8 +39,8 @@ imports() {
     $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog)$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
-    $1 == "mailproof/internal/snapshot" { print $1 " must not import " $2 ": the harness imports it" }
+    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail)$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
+    $1 ~ /^mailproof\/internal\/(snapshot|sendmail)$/ { print $1 " must not import " $2 ": the harness imports it" }
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|facts|record|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'

@@ -15,10 +15,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+	_ "time/tzdata" // the inbox's image has no time zones
 
 	"github.com/spf13/cobra"
 
@@ -44,6 +46,9 @@ func (e verdictError) Error() string { return string(e.verdict) }
 func run(args []string) int {
 	ctx, stop := interruptible(os.Stderr)
 	defer stop()
+	if filepath.Base(args[0]) == "sendmail" { // a link to the program
+		args = slices.Insert(args, 1, "inbox", "sendmail")
+	}
 	return exitCode(execute(ctx, rootCommand(args[0]), args[1:]), os.Stderr)
 }
 
@@ -125,6 +130,8 @@ stopped immediately by a second Ctrl-C.`,
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(initCommand(), versionCommand())
 	root.AddCommand(cli.Commands()...)
+	inbox, _, _ := root.Find([]string{"inbox"})
+	inbox.AddCommand(sendmailCommand())
 	addLinuxCommands(root, shellWord(binary))
 	groupCommands(root)
 	return root

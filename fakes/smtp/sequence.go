@@ -57,6 +57,13 @@ func (c *conn) refusal(verb string, arg []byte) reply {
 // lenient reports whether the server is the inbox, which like Mailpit takes mailers on a machine with a bad host name.
 func (c *conn) lenient() bool { return shared.Of(c.srv.opt.Shared) != nil }
 
+func (c *conn) passwordMatches(configured, given string) bool {
+	if all := shared.Of(c.srv.opt.Shared); all != nil {
+		return all.PasswordMatches(configured, given)
+	}
+	return configured == given
+}
+
 // refuse sends a refusal. It does not count as an error: to close the connection would hide the client's defect.
 // The first nested MAIL of a transaction gets a row, as the evidence of a missing RSET.
 func (c *conn) refuse(r reply) error {

@@ -481,7 +481,7 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 
 func (s *session) authenticate(user, pass string) error {
 	users := s.c.srv.opt.Users
-	if want, ok := users[user]; users == nil || (ok && want == pass) {
+	if want, ok := users[user]; users == nil || (ok && s.c.passwordMatches(want, pass)) {
 		s.user = user
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"strings"
 	"sync"
 	"time"
 )
@@ -22,6 +23,7 @@ type Listener struct {
 	WriteTimeout time.Duration
 
 	address net.Addr
+	reopen  string // the address with its port, for Reopen
 
 	mu     sync.Mutex
 	l      net.Listener // nil while shut
@@ -33,13 +35,18 @@ type Listener struct {
 	maxBodies int64
 }
 
-// Open listens on a TCP address.
+// Open listens on a TCP address. The host "localhost" is 127.0.0.1, and also ::1 if that is available.
 func Open(addr string) (*Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := listen(addr)
 	if err != nil {
 		return nil, err
 	}
+	reopen := l.Addr().String()
+	if _, ok := l.(*dualStack); ok {
+		reopen = strings.Replace(reopen, "127.0.0.1", "localhost", 1)
+	}
 	return &Listener{
+		reopen:       reopen,
 		WriteTimeout: 30 * time.Second, address: l.Addr(), l: l, opened: make(chan struct{}), conns: map[*Conn]struct{}{}, maxBodies: maxBodies,
 	}, nil
 }
@@ -125,7 +132,7 @@ func (g *Listener) Reopen() error {
 	if g.l != nil || g.closed {
 		return nil
 	}
-	l, err := net.Listen("tcp", g.address.String())
+	l, err := listen(g.reopen)
 	if err != nil {
 		return fmt.Errorf("listening again on %s: %w", g.address, err)
 	}

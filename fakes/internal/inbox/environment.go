@@ -5,11 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/tg123/go-htpasswd"
+
+	"mailproof/fakes/internal/certificate"
+	"mailproof/fakes/internal/mailpit"
 )
 
 // MaxMessageBytes bounds the size of one email that may be configured.
@@ -20,6 +27,7 @@ type environment struct {
 	*Options
 	cert, key string
 	acceptAny bool
+	warnings  []string
 }
 
 // variables has a function for each variable of Mailpit that the inbox honours.
@@ -30,10 +38,12 @@ func (e *environment) variables() map[string]func(string) error {
 		"MP_UI_BIND_ADDR":             address(&e.HTTPAddr),
 		"MP_WEBROOT":                  e.setWebRoot,
 		"MP_API_CORS":                 e.setOrigins,
-		"MP_MAX_MESSAGES":             count(&e.MaxMessages, 0),
+		"MP_MAX_MESSAGES":             count(&e.MaxMessages),
 		"MP_MAX_MESSAGE_SIZE":         e.setMessageSize,
-		"MP_SMTP_MAX_RECIPIENTS":      count(&e.SMTP.MaxRecipients, 1),
+		"MP_SMTP_MAX_RECIPIENTS":      count(&e.SMTP.MaxRecipients),
 		"MP_SMTP_AUTH":                e.setUsers,
+		"MP_SMTP_AUTH_FILE":           e.readUsers,
+		"MP_CHAOS_TRIGGERS":           e.setChaos,
 		"MP_SMTP_AUTH_ACCEPT_ANY":     enable(&e.acceptAny),
 		"MP_SMTP_TLS_CERT":            text(&e.cert),
 		"MP_SMTP_TLS_KEY":             text(&e.key),
@@ -48,14 +58,19 @@ func (e *environment) variables() map[string]func(string) error {
 
 // consequences says what ignoring a variable means, where that may surprise.
 var consequences = map[string]string{
-	"MP_DATABASE":       "emails are not kept over a restart",
-	"MP_DATA_FILE":      "emails are not kept over a restart",
-	"MP_UI_AUTH":        "the page and the API need no login",
-	"MP_UI_AUTH_FILE":   "the page and the API need no login",
-	"MP_UI_TLS_CERT":    "the page and the API use plain HTTP",
-	"MP_SMTP_AUTH_FILE": "name the users in MP_SMTP_AUTH",
-	"MP_CHAOS_TRIGGERS": "use PUT /api/v1/chaos or --rules",
+	"MP_DATABASE":                "emails are not kept over a restart",
+	"MP_DATA_FILE":               "emails are not kept over a restart",
+	"MP_UI_AUTH":                 "the page and the API need no login",
+	"MP_UI_AUTH_FILE":            "the page and the API need no login",
+	"MP_UI_TLS_CERT":             "the page and the API use plain HTTP",
+	"MP_SEND_API_AUTH":           "the page and the API need no login",
+	"MP_SEND_API_AUTH_FILE":      "the page and the API need no login",
+	"MP_SMTP_ALLOWED_RECIPIENTS": "every recipient is accepted",
+	"MP_SMTP_TLS_REQUIRED":       "use MP_SMTP_REQUIRE_STARTTLS",
 }
+
+// optional variables are ignored with a warning if their value cannot be used.
+var optional = []string{"MP_SMTP_AUTH_FILE", "MP_CHAOS_TRIGGERS"}
 
 // ReadEnvironment applies Mailpit's variables, given as NAME=value. It returns a warning for each one
 // that it ignores. An empty variable counts as unset.
@@ -67,9 +82,11 @@ func (o *Options) ReadEnvironment(environ []string) (warnings []string, err erro
 		switch set := known[name]; {
 		case !strings.HasPrefix(name, "MP_") || value == "":
 		case set == nil:
-			warnings = append(warnings, strings.TrimSuffix(name+" is ignored: "+consequences[name], ": "))
+			e.warn(strings.TrimSuffix(name+" is ignored: "+consequences[name], ": "))
 		default:
-			if err := set(value); err != nil {
+			if err := set(value); err != nil && slices.Contains(optional, name) {
+				e.warn(name + " is ignored: " + err.Error())
+			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -77,16 +94,22 @@ func (o *Options) ReadEnvironment(environ []string) (warnings []string, err erro
 	if e.acceptAny && o.SMTP.RequireAuth {
 		return nil, errors.New("MP_SMTP_AUTH and MP_SMTP_AUTH_ACCEPT_ANY contradict each other; set one of them")
 	}
-	return warnings, e.loadCertificate()
+	return e.warnings, e.loadCertificate()
 }
 
-func (e *environment) loadCertificate() error {
+func (e *environment) warn(text string) { e.warnings = append(e.warnings, text) }
+
+func (e *environment) loadCertificate() (err error) {
 	needsTLS := e.SMTP.ImplicitTLS || e.SMTP.RequireTLS
 	switch {
 	case e.cert == "" && e.key == "" && !needsTLS:
 		return nil
 	case e.cert == "" || e.key == "":
 		return errors.New("SMTP with TLS needs both MP_SMTP_TLS_CERT and MP_SMTP_TLS_KEY")
+	}
+	if hosts, ok := strings.CutPrefix(e.cert, "sans:"); ok {
+		e.SMTP.TLS, _, err = certificate.SelfSigned(365*24*time.Hour, strings.Split(strings.ReplaceAll(hosts, " ", ""), ",")...)
+		return err
 	}
 	pair, err := tls.LoadX509KeyPair(e.cert, e.key)
 	if err != nil {
@@ -97,22 +120,58 @@ func (e *environment) loadCertificate() error {
 }
 
 func (e *environment) setUsers(list string) error {
-	e.SMTP.Users, e.SMTP.RequireAuth = map[string]string{}, true
+	users := map[string]string{}
 	for user := range strings.FieldsSeq(list) {
 		name, password, ok := strings.Cut(user, ":")
-		switch {
-		case !ok:
+		if !ok {
 			return errors.New("want name:password, several separated by spaces")
-		case hashed.MatchString(password):
-			return fmt.Errorf("the password of %q is hashed; give it as plain text", name)
 		}
-		e.SMTP.Users[name] = password
+		if parsePassword(password) == nil {
+			return fmt.Errorf("the hashed password of %q is malformed", name)
+		}
+		users[name] = password
+	}
+	e.SMTP.Users, e.SMTP.RequireAuth = users, true
+	return nil
+}
+
+// readUsers comes after MP_SMTP_AUTH and MP_SMTP_AUTH_ACCEPT_ANY, because the variables are sorted.
+func (e *environment) readUsers(file string) error {
+	list, err := os.ReadFile(file)
+	switch {
+	case err != nil:
+		return err
+	case e.acceptAny:
+		return errors.New("MP_SMTP_AUTH_ACCEPT_ANY is set")
+	}
+	return e.setUsers(comment.ReplaceAllString(string(list), ""))
+}
+
+// parsePassword reads plain text and the hashes of htpasswd. It returns nil for a malformed hash.
+func parsePassword(text string) htpasswd.EncodedPasswd {
+	for _, parse := range htpasswd.DefaultSystems {
+		if password, err := parse(text); err != nil {
+			break
+		} else if password != nil {
+			return password
+		}
 	}
 	return nil
 }
 
+func passwordMatches(configured, given string) bool {
+	password := parsePassword(configured)
+	return password != nil && password.MatchesPassword(given)
+}
+
+func (e *environment) setChaos(triggers string) error {
+	rules, err := mailpit.ChaosRules(triggers)
+	e.Rules = append(e.Rules, rules...)
+	return err
+}
+
 var (
-	hashed    = regexp.MustCompile(`^(\$(2[abxy]?|apr1|[156])\$|\{S?SHA\})`)
+	comment   = regexp.MustCompile(`(?m)^#.*`)
 	plainPath = regexp.MustCompile(`^[\w/.@-]*$`)
 )
 
@@ -131,11 +190,12 @@ func (e *environment) setOrigins(list string) error {
 
 func (e *environment) setMessageSize(value string) error {
 	var megabytes int
-	if err := count(&megabytes, 0)(value); err != nil {
+	if err := count(&megabytes)(value); err != nil {
 		return err
 	}
 	if megabytes > MaxMessageBytes>>20 {
-		return fmt.Errorf("%d is above the limit of %d MiB", megabytes, MaxMessageBytes>>20)
+		e.warn(fmt.Sprintf("MP_MAX_MESSAGE_SIZE is lowered to the limit of %d MiB", MaxMessageBytes>>20))
+		megabytes = 0
 	}
 	if e.SMTP.MaxMessageBytes = int64(megabytes) << 20; megabytes == 0 {
 		e.SMTP.MaxMessageBytes = MaxMessageBytes
@@ -152,8 +212,8 @@ func text(to *string) func(string) error {
 
 func address(to *string) func(string) error {
 	return func(value string) error {
-		if _, _, err := net.SplitHostPort(value); err != nil {
-			return fmt.Errorf("%q is not host:port", value)
+		if _, _, err := net.SplitHostPort(value); err != nil && SocketPath(value) == "" {
+			return fmt.Errorf("%q is not host:port or unix:path:mode", value)
 		}
 		*to = value
 		return nil
@@ -162,15 +222,15 @@ func address(to *string) func(string) error {
 
 func enable(to *bool) func(string) error {
 	return func(value string) error {
-		*to = slices.Contains([]string{"1", "true", "yes"}, strings.ToLower(value))
+		*to = slices.Contains([]string{"1", "t", "true", "yes"}, strings.ToLower(value))
 		return nil
 	}
 }
 
-func count(to *int, minimum int) func(string) error {
+func count(to *int) func(string) error {
 	return func(value string) (err error) {
-		if *to, err = strconv.Atoi(value); err != nil || *to < minimum {
-			return fmt.Errorf("%q is not a whole number of at least %d", value, minimum)
+		if *to, err = strconv.Atoi(value); err != nil || *to < 0 {
+			return fmt.Errorf("%q is not a whole number of at least 0", value)
 		}
 		return nil
 	}

@@ -36,6 +36,7 @@ func Providers() []string { return append([]string{resend}, providers.Names()...
 // Options of an inbox.
 type Options struct {
 	// SMTP has the address, login, TLS and sizes of the SMTP server. Its Seed, NoMagic and KeyHeader hold for all.
+	// Its address, like HTTPAddr, may be unix:PATH:MODE.
 	SMTP smtp.Options
 	// HTTPAddr has the page and the APIs of mailproof, Mailpit and MailHog, below WebRoot ("" or "/path").
 	HTTPAddr, WebRoot string
@@ -75,6 +76,7 @@ type Inbox struct {
 // Start listens and serves until Close. A provider that cannot start does not stop the rest.
 func Start(opt Options) (*Inbox, error) {
 	in := &Inbox{state: shared.New(opt.SMTP.Seed, opt.retention()), Addrs: map[string]string{}}
+	in.state.PasswordMatches = passwordMatches
 	handler, err := in.start(opt)
 	in.state.Open(handler)
 	if err != nil {
@@ -85,7 +87,8 @@ func Start(opt Options) (*Inbox, error) {
 
 func (in *Inbox) start(opt Options) (http.Handler, error) {
 	opt.SMTP.Shared, opt.SMTP.KeepBodies, opt.SMTP.KeepBody = in.state.Handle(), math.MaxInt64, int(opt.SMTP.MaxMessageBytes)
-	opt.SMTP.RemoteWebhooks = opt.RemoteWebhooks
+	smtpAddr := opt.SMTP.Addr
+	opt.SMTP.Addr, opt.SMTP.RemoteWebhooks = tcpAddress(smtpAddr), opt.RemoteWebhooks
 	srv, err := smtp.Start(opt.SMTP)
 	if err != nil {
 		return nil, err
@@ -93,7 +96,7 @@ func (in *Inbox) start(opt Options) (http.Handler, error) {
 	in.Fake, in.servers, in.Addrs["smtp"] = srv.Fake, []io.Closer{srv}, Reachable(srv.Addr())
 	// The page takes its port before a provider can.
 	var page http.Handler
-	side, err := control.Serve(opt.HTTPAddr, below(opt.WebRoot, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	side, err := control.Serve(tcpAddress(opt.HTTPAddr), below(opt.WebRoot, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		in.state.Wait()
 		page.ServeHTTP(w, r)
 	})))
@@ -102,12 +105,18 @@ func (in *Inbox) start(opt Options) (http.Handler, error) {
 		return page, fmt.Errorf("page: %w", err)
 	}
 	in.servers = append(in.servers, side)
-	in.URL = "http://" + Reachable(strings.TrimPrefix(side.URL(), "http://")) + opt.WebRoot
+	pageAddr := Reachable(strings.TrimPrefix(side.URL(), "http://"))
+	in.URL = "http://" + pageAddr + opt.WebRoot
+	if err := errors.Join(in.forwardSocket(smtpAddr, srv.Addr()), in.forwardSocket(opt.HTTPAddr, pageAddr)); err != nil {
+		return page, err
+	}
 	for i, name := range Providers() {
 		port := opt.ProviderPort
 		if port != 0 {
 			port += i
 		}
+		opt := opt
+		opt.SMTP.Seed += uint64(i) // for the IDs, or two providers would give the same ones
 		if err := in.startProvider(name, net.JoinHostPort(opt.Host, strconv.Itoa(port)), opt); err != nil {
 			in.Failed = append(in.Failed, err)
 		}

@@ -305,13 +305,36 @@ func TestVariables(t *testing.T) {
 
 	for environ, cause := range map[string]string{
 		"MP_MAX_MESSAGES=-1": "MP_MAX_MESSAGES", "MP_MAX_MESSAGES=many": "whole number", "MP_UI_BIND_ADDR=8025": "host:port",
-		"MP_SMTP_AUTH=ann": "name:password", "MP_SMTP_AUTH=ann:$2y$05$x": "hashed", "MP_WEBROOT=a?b": "only letters",
+		"MP_SMTP_AUTH=ann": "name:password", "MP_SMTP_AUTH=ann:{SHA}x": "malformed", "MP_WEBROOT=a?b": "only letters",
 		"MP_SMTP_REQUIRE_TLS=yes": "MP_SMTP_TLS_CERT", "MP_SMTP_TLS_CERT=none MP_SMTP_TLS_KEY=none": "open none",
-		"MP_SMTP_AUTH=a:b MP_SMTP_AUTH_ACCEPT_ANY=1": "contradict", "MP_MAX_MESSAGE_SIZE=9999": "limit of 512",
+		"MP_SMTP_AUTH=a:b MP_SMTP_AUTH_ACCEPT_ANY=1": "contradict",
 	} {
 		_, err := new(Options).ReadEnvironment(strings.Fields(environ))
 		require.ErrorContains(t, err, cause)
 	}
+}
+
+func TestSettingsThatCannotBeUsedOnlyWarn(t *testing.T) {
+	for environ, warning := range map[string]string{
+		"MP_MAX_MESSAGE_SIZE=9999": "limit of 512", "MP_SMTP_AUTH_FILE=none": "MP_SMTP_AUTH_FILE is ignored: open none",
+		"MP_SMTP_AUTH_FILE=inbox.go MP_SMTP_AUTH_ACCEPT_ANY=1": "ACCEPT_ANY is set", "MP_CHAOS_TRIGGERS=Sender": "not like Sender:451:50",
+		"MP_CHAOS_TRIGGERS=Sender:451:5,Recipient:250:5": "between 400 and 599",
+	} {
+		var opt Options
+		warnings, err := opt.ReadEnvironment(strings.Fields(environ))
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(warnings, "\n"), warning)
+		require.False(t, opt.SMTP.RequireAuth)
+		require.Empty(t, opt.Rules)
+	}
+}
+
+func TestProvidersGiveDifferentIDs(t *testing.T) {
+	in, id := start(t, Options{}), regexp.MustCompile(`[0-9a-f-]{36}`)
+	_, resend := request(t, "POST", in.Addrs["resend"]+"/emails", `{"from":"a@shop.test","to":["b@shop.test"],"subject":"s","text":"t"}`)
+	_, postmark := request(t, "POST", in.Addrs["postmark"]+"/email", `{"From":"a@shop.test","To":"b@shop.test","Subject":"s","TextBody":"t"}`)
+	require.Regexp(t, id, postmark)
+	require.NotEqual(t, id.FindString(resend), id.FindString(postmark))
 }
 
 // certificateFiles returns Mailpit's variables for a new certificate, and a client's configuration that trusts it.

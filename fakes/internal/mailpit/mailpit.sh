@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compares the fake with the real Mailpit and records its responses in testdata/mailpit.txt. Then it runs
-# the clients of Mailpit and MailHog against the fake. Needs Go, npm and Python, and installs into a temporary folder.
+# the clients of Mailpit and MailHog against the fake, and compares settings and sendmail.
+# Needs Go, npm and Python, and installs into a temporary folder.
 # MAILPIT names the program; without it, micromamba installs one. Arguments go to the test, such as -rapid.checks=100000.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -18,3 +19,5 @@ python3 -m venv "$dir/venv"
 export MAILPIT MAILPIT_CLIENTS=$dir
 go test -vet=off -count=1 -timeout=30m -v -run ^TestMailpit . -rapid.checks=5000 -rapid.nofailfile "$@"
 go test -vet=off -count=1 -run ^TestResponses .
+go test -vet=off -count=1 -v -run ^TestMailpit mailproof/fakes/cli mailproof/internal/sendmail
+go test -vet=off -count=1 -run ^TestEachSettingOfMailpit mailproof/fakes/cli

@@ -20,6 +20,8 @@ type State struct {
 	Ledger *ledger.Ledger
 	// APIs has the part of each server that has started.
 	APIs []control.API
+	// PasswordMatches compares the password of a login with a configured one, which may be hashed.
+	PasswordMatches func(configured, given string) bool
 
 	connections atomic.Int64
 	control     http.Handler

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"mailproof/harness/targets/application/internal/sendmail"
 	"mailproof/harness/targets/application/internal/trust"
+	"mailproof/internal/sendmail"
 )
 
 const usualSendmail = "/usr/sbin/sendmail"

@@ -21,13 +21,21 @@ type options struct {
 	inHeaders  bool   // -t: the headers name recipients
 	keepDots   bool   // -i: a line with one dot does not end the email
 	recipients []string
+	server     string // -S; a test has its own
+	maxBytes   int
 }
 
+// longOptions are those of Mailpit's sendmail that have a value.
+var longOptions = map[string]string{"--smtp-addr": "-S", "--from": "-f", "--from-name": "-F"}
+
 func parse(args []string) options {
-	const withValue = "ABCFLNORVXabfhopr"
-	o := options{mode: "m"}
+	const withValue = "ABCFLNORSVXabefhopr"
+	o := options{mode: "m", maxBytes: mostBytes}
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
+		if name, value, _ := strings.Cut(arg, "="); longOptions[name] != "" {
+			arg = longOptions[name] + value
+		}
 		switch {
 		case arg == "--":
 			o.recipients = append(o.recipients, args[i+1:]...)
@@ -70,6 +78,8 @@ func (o *options) set(letter byte, value string) {
 		o.mode = value
 	case 'q':
 		o.mode = "q"
+	case 'S':
+		o.server = value
 	case 'C':
 		o.settings = value
 	}
@@ -93,9 +103,9 @@ var (
 
 // read reads an email, and takes its Bcc header out.
 func read(in io.Reader, o options) (message, error) {
-	text, err := io.ReadAll(io.LimitReader(in, mostBytes+1))
-	if err != nil || len(text) > mostBytes {
-		return message{}, failure{exitData, cmp.Or(err, fmt.Errorf("the email is larger than %d MiB", mostBytes>>20))}
+	text, err := io.ReadAll(io.LimitReader(in, int64(o.maxBytes)+1))
+	if err != nil || len(text) > o.maxBytes {
+		return message{}, failure{exitData, cmp.Or(err, fmt.Errorf("the email is larger than %d MiB", o.maxBytes>>20))}
 	}
 	if end := loneDot.FindIndex(text); end != nil && !o.keepDots {
 		text = text[:end[0]]

@@ -1,16 +1,18 @@
-// Package sendmail is the sendmail command of a test. It hands each email to one SMTP server at
-// once, as msmtp does, and has no queue: the exit status says what became of the email.
+// Package sendmail is the sendmail command of a test and of the inbox. It hands each email to one SMTP
+// server at once, as msmtp does, and has no queue: the exit status says what became of the email.
 //
 // A program that imports this package turns into that command when [Script] starts it.
 package sendmail
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -54,6 +56,22 @@ func Script(program, server, machine string) string {
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	return fmt.Sprintf("#!/bin/sh\n%s=%s %s=%s %s=\"$0\" exec %s \"$@\"\n",
 		serverVariable, quote(server), machineVariable, quote(machine), nameVariable, quote(program))
+}
+
+// LikeMailpit runs the command with the flags and variables of Mailpit's sendmail, and returns its exit status.
+func LikeMailpit(args []string, in io.Reader, out, warnings io.Writer) (int, error) {
+	o := parse(slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-o" })) // it has no value there
+	o.sender = cmp.Or(o.sender, os.Getenv("MP_SENDMAIL_FROM"))
+	o.inHeaders, o.keepDots, o.maxBytes = len(o.recipients) == 0, true, 512<<20
+	err := run(cmp.Or(o.server, os.Getenv("MP_SENDMAIL_SMTP_ADDR"), "localhost:1025"), o, in, out, warnings)
+	return status(err), err
+}
+
+func dial(server string) (net.Conn, error) {
+	if path, ok := strings.CutPrefix(server, "unix:"); ok {
+		return net.Dial("unix", path)
+	}
+	return net.DialTimeout("tcp", server, 30*time.Second)
 }
 
 func command(server string, args []string) int {
@@ -128,7 +146,7 @@ func run(server string, o options, in io.Reader, out, warnings io.Writer) error 
 
 // converse lets the caller speak SMTP with the server.
 func converse(server string, in io.Reader, out io.Writer) error {
-	c, err := net.Dial("tcp", server)
+	c, err := dial(server)
 	if err != nil {
 		_, _ = io.WriteString(out, "421 4.4.1 The mail server cannot be reached\r\n")
 		return err
@@ -136,7 +154,7 @@ func converse(server string, in io.Reader, out io.Writer) error {
 	defer func() { _ = c.Close() }()
 	go func() {
 		_, _ = io.Copy(c, in) // the other direction reports a broken connection
-		_ = c.(*net.TCPConn).CloseWrite()
+		_ = c.(interface{ CloseWrite() error }).CloseWrite()
 	}()
 	_, err = io.Copy(out, c)
 	return err
@@ -145,10 +163,11 @@ func converse(server string, in io.Reader, out io.Writer) error {
 // send delivers to all recipients that the server does not refuse permanently, or to none. So a
 // caller that tries again after a failure makes no needless duplicate.
 func send(server string, m message, warnings io.Writer) error {
-	c, err := gosmtp.Dial(server)
+	conn, err := dial(server)
 	if err != nil {
 		return err
 	}
+	c := gosmtp.NewClient(conn)
 	defer func() { _ = c.Close() }()
 	c.CommandTimeout, c.SubmissionTimeout = commandTimeout, finalTimeout
 	if err := c.Mail(m.sender, nil); err != nil {

@@ -2,6 +2,8 @@ package sendmail
 
 import (
 	"io"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -51,4 +53,50 @@ func TestCallerCanSpeakSMTP(t *testing.T) {
 	commands := "HELO x\r\nMAIL FROM:<a@x.test>\r\nRCPT TO:<b@x.test>\r\nDATA\r\nSubject: Hi\r\n\r\n.\r\nQUIT\r\n"
 	require.NoError(t, run(server.Addr(), parse([]string{"-bs"}), strings.NewReader(commands), &replies, io.Discard))
 	require.Contains(t, replies.String(), "queued")
+}
+
+func TestTheInboxHasTheFlagsOfMailpitsSendmail(t *testing.T) {
+	requireMailpitsFlags(t, func(args []string, email string) error {
+		_, err := LikeMailpit(args, strings.NewReader(email), io.Discard, io.Discard)
+		return err
+	})
+}
+
+func TestMailpitSendmailHasTheseFlags(t *testing.T) {
+	if os.Getenv("MAILPIT") == "" {
+		t.Skip("needs Mailpit: make mailpit")
+	}
+	requireMailpitsFlags(t, func(args []string, email string) error {
+		cmd := exec.Command(os.Getenv("MAILPIT"), append([]string{"sendmail"}, args...)...)
+		cmd.Stdin = strings.NewReader(email)
+		return cmd.Run()
+	})
+}
+
+func requireMailpitsFlags(t *testing.T, sendmail func(args []string, email string) error) {
+	const email = "From: shop@x.test\r\nTo: ann@x.test\r\nBcc: cy@x.test\r\nSubject: Hi\r\n\r\none\r\n.\r\ntwo\r\n"
+	for args, want := range map[string]string{
+		"-S ADDR":                          "env>ann env>cy",
+		"-t -i -SADDR -f flag@x.test":      "flag>ann flag>cy",
+		"-o -S ADDR -t -v dee@x.test":      "env>dee",
+		"-t --smtp-addr ADDR -F Shop":      "env>ann env>cy",
+		"--smtp-addr=ADDR -e m -B 8 -oi":   "env>ann env>cy",
+		"--from flag@x.test -- dee@x.test": "flag>dee",
+	} {
+		t.Run(args, func(t *testing.T) {
+			server, unused := smtp.New(t), smtp.New(t)
+			t.Setenv("MP_SENDMAIL_FROM", "env@x.test")
+			if t.Setenv("MP_SENDMAIL_SMTP_ADDR", server.Addr()); strings.Contains(args, "ADDR") {
+				t.Setenv("MP_SENDMAIL_SMTP_ADDR", unused.Addr())
+			}
+			require.NoError(t, sendmail(strings.Fields(strings.ReplaceAll(args, "ADDR", server.Addr())), email))
+			var got []string
+			for _, a := range server.Ledger() {
+				got = append(got, strings.ReplaceAll(a.Sender+">"+a.Recipient, "@x.test", ""))
+				text, _ := server.Mail(a.ID)
+				require.Contains(t, string(text), "\r\n\r\none\r\n.\r\ntwo\r\n")
+			}
+			require.Equal(t, want, strings.Join(got, " "))
+		})
+	}
 }
