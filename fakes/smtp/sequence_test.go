@@ -64,6 +64,8 @@ func stated(sequence []string, postfix, fake string) bool {
 		return postfix == "555" && fake == "500"
 	case last == "auth-unknown": // RFC 4954 4
 		return postfix == "535" && fake == "504"
+	case postfix == "501" && fake == "452": // go-smtp counts the recipients before the fake checks a domain
+		return strings.HasPrefix(last, "rcpt")
 	case last == "rcpt-local", last == "rcpt-name": // Postfix repairs these addresses
 		return (postfix == "250" || postfix == "452") && fake == "501"
 	}

@@ -58,9 +58,13 @@ func (m *Message) Header() *Header {
 // RawSize is the size of [Message.Raw], also if its end was not kept.
 func (m *Message) RawSize() int64 {
 	if m.rawSize.Load() == 0 {
-		raw := m.Sent()
+		raw, problem := m.stored()
 		head, rest := m.withEnvelope(raw)
-		m.rawSize.Store(max(m.Size-int64(len(raw)), 0) + int64(len(head)+len(rest)))
+		size := int64(len(head) + len(rest))
+		if problem != "" {
+			size += max(m.Size-int64(len(raw)), 0)
+		}
+		m.rawSize.Store(size)
 	}
 	return m.rawSize.Load()
 }
