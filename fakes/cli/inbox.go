@@ -146,7 +146,7 @@ func (f *inboxFlags) run(c *cobra.Command) error {
 	if err = cmp.Or(err, f.rules.read()); err != nil {
 		return err
 	}
-	opt.Rules = slices.Concat(f.rules.Rules, opt.Rules) // the file's first, because errors count them
+	opt.Rules = f.rules.Rules
 	in, err := inbox.Start(opt)
 	if err != nil {
 		return taken(f.rules.explain(err), "--smtp and --http choose other addresses")

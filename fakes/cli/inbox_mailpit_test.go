@@ -93,7 +93,7 @@ func sample(t *testing.T, name string) string {
 
 var honoured = regexp.MustCompile(`^(-[slm]|--(smtp|listen|max))$|(?i)[-_](` + strings.ReplaceAll(
 	`(smtp|ui)-bind-addr|webroot|api-cors|max-messages|max-message-size|smtp-max-recipients|smtp-auth(-file|-accept-any|-allow-insecure)?|`+
-		`smtp-tls-(cert|key)|smtp-require-(start)?tls|smtp-disable-rdns|disable-version-check|enable-chaos|chaos-triggers`, "-", "[-_]") + `)$`)
+		`smtp-tls-(cert|key)|smtp-require-(start)?tls|smtp-disable-rdns|disable-version-check|enable-chaos`, "-", "[-_]") + `)$`)
 
 func TestEachSettingOfMailpitIsHonouredOrIgnoredWithAWarning(t *testing.T) {
 	for name, value := range map[string]string{
@@ -178,10 +178,10 @@ func requireSettingsAreHonoured(t *testing.T, start func(*testing.T, ...string))
 			})
 		}
 	}
-	t.Run("chaos and no number of recipients", func(t *testing.T) {
-		c := session(t, "--chaos-triggers", "Sender:451:0,Recipients:452:100", "--smtp-max-recipients", "0")
+	t.Run("no number of recipients", func(t *testing.T) {
+		c := session(t, "--smtp-max-recipients", "0")
 		require.NoError(t, c.Mail("a@shop.test"))
-		require.ErrorContains(t, c.Rcpt("ann@shop.test"), "452")
+		require.NoError(t, c.Rcpt("ann@shop.test"))
 	})
 	t.Run("Unix sockets", func(t *testing.T) {
 		dir := shortTempDir(t)

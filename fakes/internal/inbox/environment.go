@@ -16,7 +16,6 @@ import (
 	"github.com/tg123/go-htpasswd"
 
 	"mailproof/fakes/internal/certificate"
-	"mailproof/fakes/internal/mailpit"
 )
 
 // MaxMessageBytes bounds the size of one email that may be configured.
@@ -43,7 +42,6 @@ func (e *environment) variables() map[string]func(string) error {
 		"MP_SMTP_MAX_RECIPIENTS":      count(&e.SMTP.MaxRecipients),
 		"MP_SMTP_AUTH":                e.setUsers,
 		"MP_SMTP_AUTH_FILE":           e.readUsers,
-		"MP_CHAOS_TRIGGERS":           e.setChaos,
 		"MP_SMTP_AUTH_ACCEPT_ANY":     enable(&e.acceptAny),
 		"MP_SMTP_TLS_CERT":            text(&e.cert),
 		"MP_SMTP_TLS_KEY":             text(&e.key),
@@ -66,11 +64,9 @@ var consequences = map[string]string{
 	"MP_SEND_API_AUTH":           "the page and the API need no login",
 	"MP_SEND_API_AUTH_FILE":      "the page and the API need no login",
 	"MP_SMTP_ALLOWED_RECIPIENTS": "every recipient is accepted",
+	"MP_CHAOS_TRIGGERS":          "use PUT /api/v1/chaos or --rules",
 	"MP_SMTP_TLS_REQUIRED":       "use MP_SMTP_REQUIRE_STARTTLS",
 }
-
-// optional variables are ignored with a warning if their value cannot be used.
-var optional = []string{"MP_SMTP_AUTH_FILE", "MP_CHAOS_TRIGGERS"}
 
 // ReadEnvironment applies Mailpit's variables, given as NAME=value. It returns a warning for each one
 // that it ignores. An empty variable counts as unset.
@@ -84,7 +80,7 @@ func (o *Options) ReadEnvironment(environ []string) (warnings []string, err erro
 		case set == nil:
 			e.warn(strings.TrimSuffix(name+" is ignored: "+consequences[name], ": "))
 		default:
-			if err := set(value); err != nil && slices.Contains(optional, name) {
+			if err := set(value); err != nil && name == "MP_SMTP_AUTH_FILE" {
 				e.warn(name + " is ignored: " + err.Error())
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
@@ -162,12 +158,6 @@ func parsePassword(text string) htpasswd.EncodedPasswd {
 func passwordMatches(configured, given string) bool {
 	password := parsePassword(configured)
 	return password != nil && password.MatchesPassword(given)
-}
-
-func (e *environment) setChaos(triggers string) error {
-	rules, err := mailpit.ChaosRules(triggers)
-	e.Rules = append(e.Rules, rules...)
-	return err
 }
 
 var (

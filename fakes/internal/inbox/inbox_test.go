@@ -317,15 +317,13 @@ func TestVariables(t *testing.T) {
 func TestSettingsThatCannotBeUsedOnlyWarn(t *testing.T) {
 	for environ, warning := range map[string]string{
 		"MP_MAX_MESSAGE_SIZE=9999": "limit of 512", "MP_SMTP_AUTH_FILE=none": "MP_SMTP_AUTH_FILE is ignored: open none",
-		"MP_SMTP_AUTH_FILE=inbox.go MP_SMTP_AUTH_ACCEPT_ANY=1": "ACCEPT_ANY is set", "MP_CHAOS_TRIGGERS=Sender": "not like Sender:451:50",
-		"MP_CHAOS_TRIGGERS=Sender:451:5,Recipient:250:5": "between 400 and 599",
+		"MP_SMTP_AUTH_FILE=inbox.go MP_SMTP_AUTH_ACCEPT_ANY=1": "ACCEPT_ANY is set",
 	} {
 		var opt Options
 		warnings, err := opt.ReadEnvironment(strings.Fields(environ))
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(warnings, "\n"), warning)
 		require.False(t, opt.SMTP.RequireAuth)
-		require.Empty(t, opt.Rules)
 	}
 }
 

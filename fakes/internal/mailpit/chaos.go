@@ -5,10 +5,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
 	"mailproof/fakes/script"
@@ -59,43 +55,15 @@ func (a *API) setChaos(w http.ResponseWriter, r *http.Request) error {
 	if err := readJSON(r, &body); err != nil {
 		return err
 	}
-	rules, codes, err := rulesOf([3]trigger{body.Sender, body.Recipient, body.Authentication})
-	if err != nil {
-		return err
-	}
-	if err := a.replaceChaos(rules, codes); err != nil {
-		return fmt.Errorf("chaos needs SMTP; add a rule with POST /rules instead: %w", err)
-	}
-	return a.getChaos(w, r)
-}
-
-// triggerSetting has a group for each of chaosRules, then the code and the probability.
-var triggerSetting = regexp.MustCompile(`^(?i:(sender)|(recipients?)|(auth(?:entication)?)):(\d{3}):(\d{1,3})$`)
-
-// ChaosRules reads the value of --chaos-triggers.
-func ChaosRules(list string) ([]script.Rule, error) {
-	var triggers [3]trigger
-	for setting := range strings.SplitSeq(list, ",") {
-		m := triggerSetting.FindStringSubmatch(strings.TrimSpace(setting))
-		if m == nil {
-			return nil, fmt.Errorf("%q is not like Sender:451:50", setting)
-		}
-		t := &triggers[slices.IndexFunc(m[1:], func(name string) bool { return name != "" })]
-		t.ErrorCode, _ = strconv.Atoi(m[4])
-		t.Probability, _ = strconv.Atoi(m[5])
-	}
-	rules, _, err := rulesOf(triggers)
-	return rules, err
-}
-
-func rulesOf(triggers [3]trigger) (rules []script.Rule, codes [3]int, err error) {
-	for i, t := range triggers {
+	var rules []script.Rule
+	var codes [3]int
+	for i, t := range []trigger{body.Sender, body.Recipient, body.Authentication} {
 		c := chaosRules[i]
 		switch codes[i] = cmp.Or(t.ErrorCode, c.code); {
 		case codes[i] < 400 || codes[i] > 599:
-			return nil, codes, fmt.Errorf("%s: error code must be between 400 and 599", c.trigger)
+			return fmt.Errorf("%s: error code must be between 400 and 599", c.trigger)
 		case t.Probability < 0 || t.Probability > 100:
-			return nil, codes, fmt.Errorf("%s: probability must be between 0 and 100", c.trigger)
+			return fmt.Errorf("%s: probability must be between 0 and 100", c.trigger)
 		case t.Probability > 0:
 			rules = append(rules, script.Rule{
 				ID: c.id, Match: script.Match{Probability: new(float64(t.Probability) / 100)},
@@ -103,7 +71,10 @@ func rulesOf(triggers [3]trigger) (rules []script.Rule, codes [3]int, err error)
 			})
 		}
 	}
-	return rules, codes, nil
+	if err := a.replaceChaos(rules, codes); err != nil {
+		return fmt.Errorf("chaos needs SMTP; add a rule with POST /rules instead: %w", err)
+	}
+	return a.getChaos(w, r)
 }
 
 func (a *API) replaceChaos(rules []script.Rule, codes [3]int) error {
