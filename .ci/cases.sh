@@ -13,13 +13,13 @@ if [ ! -x "$venv/bin/pip" ]; then
 fi
 "$venv/bin/pip" install --quiet --disable-pip-version-check -r scenarios/apptest/testdata/cases/requirements.txt
 
-# One case is in PHP and one in JavaScript. Their tools are installed only if they run.
+# Some cases are in PHP or JavaScript. Their tools are installed only if they run.
 names=${1:-}
 selected() { [[ -z $names || $names == *"$1"* ]]; }
-if selected attempts-spent-at-once && ! php -r 'require "libphp-phpmailer/autoload.php"; new PDO("sqlite::memory:");' &>/dev/null; then
+if { selected attempts-spent-at-once || selected varied-; } && ! php -r 'require "libphp-phpmailer/autoload.php"; new PDO("sqlite::memory:");' &>/dev/null; then
   "$GO" run ./harness/internal/apt/aptinstall php-cli php-sqlite3 libphp-phpmailer
 fi
-if selected record-blocks-retry; then
+if selected record-blocks-retry || selected varied-; then
   command -v npm >/dev/null || "$GO" run ./harness/internal/apt/aptinstall npm
   install -D -m 644 -t bin/cases-node scenarios/apptest/testdata/cases/package.json
   npm install --silent --no-audit --no-fund --prefix bin/cases-node

@@ -40,6 +40,18 @@ var unsavedCases = []testCase{
 	{prefix: "live.", file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
 }
 
+// variedCases are correct applications, model-written without knowledge of the judge. Their emails differ in
+// ids, times, counters, seats and languages, so any finding in them is false.
+func variedCases(t *testing.T) (varied []testCase) {
+	t.Helper()
+	folders, err := filepath.Glob(filepath.Join("testdata", "cases", "varied-*"))
+	require.NoError(t, err)
+	for _, folder := range folders {
+		varied = append(varied, testCase{prefix: "live.", file: filepath.Base(folder), verdict: verify.Pass, faults: []string{"rejected-after-dot: pass.*"}})
+	}
+	return varied
+}
+
 // selectedCases returns the cases that the flags select.
 func selectedCases(t *testing.T) []testCase {
 	t.Helper()
@@ -59,7 +71,7 @@ func liveCases(t *testing.T) []testCase {
 	for i := range all {
 		all[i].prefix = smoke + "."
 	}
-	all = slices.Concat(all, unsavedCases, cases)
+	all = slices.Concat(all, unsavedCases, variedCases(t), cases)
 	for _, c := range all {
 		isTwin := func(other testCase) bool { return other.file == c.file && other.fixed }
 		needsTwin := c.verdict == verify.Fail && !slices.ContainsFunc(all, isTwin)
