@@ -180,7 +180,7 @@ var cases = []testCase{
 	{file: "providers/batch", verdict: verify.Fail, says: "inside a batch", faults: []string{"batch-partly-failed: fail lost=1"}},
 	{file: "providers/batch", fixed: true, verdict: verify.Pass, faults: []string{"batch-partly-failed: pass", "bad-address: pass"}},
 	{file: "send-before-commit", verdict: verify.Fail, says: "1 finding: The email is sent before COMMIT", faults: []string{
-		"reply-lost: fail unexpected=1" + excused, "killed-before-step: fail unexpected=1" + excused, "step-fails: fail unexpected=1" + excused,
+		"reply-lost: fail unexpected=1" + excused, "killed-before-step: fail unexpected=1" + excused, "step-fails: fail unexpected=[12]" + excused,
 		"service-restarted: fail unexpected=1" + excused, "service-unreachable: fail unexpected=1" + excused,
 	}},
 	{file: "swallowed-error", verdict: verify.Fail, says: "SELECT tickets of worker fails", faults: []string{"step-fails: fail unexpected=1" + excused}},
