@@ -158,3 +158,20 @@ func TestCancelBehindALateConfirmation(t *testing.T) {
 	m.arrives().claimed("notifyd-1.w1").try().sent()
 	requirePass(t, w.rest().evaluate())
 }
+
+func TestARepeatAfterTheRelaysTimeoutIsAMissedLimit(t *testing.T) {
+	t.Parallel()
+	verdict := func(gap time.Duration, others float64) verify.Verdict {
+		w := newWorld("at-least-once", "plain")
+		w.mail(simName(0)).delivered().topic = 2
+		w.pass(time.Minute)
+		w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &evidence.Machine{Seconds: 120, Cores: 2, Others: 120 * others}})
+		w.rest()
+		w.final.Topic[1].Producer = ""
+		w.final.Topic[1].Time = w.final.Topic[1].Time.Add(gap)
+		return w.evaluate().Verdict
+	}
+	require.Equal(t, verify.Invalid, verdict(10*time.Second, 1.8), "other programs kept the relay from marking it")
+	require.Equal(t, verify.Fail, verdict(10*time.Second, 0), "an idle machine")
+	require.Equal(t, verify.Fail, verdict(time.Second, 1.8), "too soon for a timeout")
+}

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +12,10 @@ import (
 // publishTolerance is how long after the end of a fault a relay may still find out
 // that its session is broken.
 const publishTolerance = time.Second
+
+// relayTimeout is the relay's timeout for a statement. A relay that cannot mark an event for so
+// long rightly publishes it again, and a busy machine can cause that.
+const relayTimeout = 5 * time.Second
 
 // repeatsExplained leaves out what the harness itself put on the topic.
 var repeatsExplained = rule{
@@ -37,9 +42,15 @@ var repeatsExplained = rule{
 			if mark, ok := marks[rec.EventID]; ok {
 				until = min(until, mark)
 			}
-			if !e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
-				r.breach(rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
-					rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
+			if e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
+				continue
+			}
+			text := fmt.Sprintf("event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
+				rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
+			if time.Duration(until-before.At) >= relayTimeout {
+				r.missed(e, before.At, until, rec.Key, "%s", text)
+			} else {
+				r.breach(rec.Key, "%s", text)
 			}
 		}
 	},
