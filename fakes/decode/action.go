@@ -16,10 +16,11 @@ var (
 	otherAction = regexp.MustCompile(`(?i)log[-_ ]?in|sign[-_ ]?in|download|\b(?:join|continue|pay|get started|(?:view|track) (?:your|my|order|invoice))\b`)
 	boilerplate = regexp.MustCompile(`(?i)\b(?:in (?:your |a )?browser|web version|privacy|terms|help|support|faq|contact|app store|google play|` +
 		`(?:did ?n.?t|did not) (?:request|ask)|(?:was ?n.?t|not) (?:you|me))\b`)
-	buttonStyle = regexp.MustCompile(`(?i)btn|button|\bcta\b|background`)
-	origin      = regexp.MustCompile(`^\w+://[^/?#]*`)
-	campaign    = regexp.MustCompile(`\butm_\w+=[^&#]*`)
-	token       = regexp.MustCompile(`(?i:token|code|key|signature)=|[\dA-Z]\w{15}|\w{15}[\dA-Z]|[\da-f]{8}-[\da-f]{4}-`)
+	socialProfile = regexp.MustCompile(`(?i)^https?://(?:www\.)?(?:facebook|instagram|linkedin|pinterest|tiktok|twitter|x|youtube)\.com/`)
+	buttonStyle   = regexp.MustCompile(`(?i)btn|button|\bcta\b|background`)
+	origin        = regexp.MustCompile(`^\w+://[^/?#]*`)
+	campaign      = regexp.MustCompile(`\butm_\w+=[^&#]*`)
+	token         = regexp.MustCompile(`(?i:token|code|key|signature)=|[\dA-Z]\w{15}|\w{15}[\dA-Z]|[\da-f]{8}-[\da-f]{4}-`)
 	// lastPhrase captures what follows the last link, sentence or paragraph. It may itself end with a full stop.
 	lastPhrase = regexp.MustCompile(`(?s)^.*(?:://\S+\s|[.!?]\s|。|\n\s*\n)(\PL*\pL.*)$`)
 )
@@ -31,7 +32,7 @@ type label struct {
 }
 
 // ActionLinks returns the links that may carry the email's action, such as a password reset, the most likely
-// first. It leaves out unsubscribe links, and an image that leads to a home page.
+// first. It leaves out unsubscribe links, social profiles, and an image that leads to a home page.
 func (m Message) ActionLinks() []string {
 	labels, scores := m.labels(), map[string]int{}
 	links := slices.DeleteFunc(m.Links(), func(link string) bool {
@@ -40,7 +41,8 @@ func (m Message) ActionLinks() []string {
 		scores[link] = l.score(path, isHome || isImage)
 		hasAction := mainAction.MatchString(path) || otherAction.MatchString(path)
 		optsOut := optOut.MatchString(path) || !hasAction && optOut.MatchString(l.text+l.alt)
-		return optsOut || isHome && isImage || strings.Contains(m.Header.Get("List-Unsubscribe"), "<"+link+">")
+		isDecoration := isHome && isImage || !hasAction && socialProfile.MatchString(link)
+		return optsOut || isDecoration || strings.Contains(m.Header.Get("List-Unsubscribe"), "<"+link+">")
 	})
 	slices.SortStableFunc(links, func(a, b string) int { return scores[b] - scores[a] })
 	return links

@@ -20,12 +20,13 @@ var (
 	word = regexp.MustCompile(`\d[\dT-]*(?:[:/,.]\d+)+\w*|` +
 		`[\p{Latin}\d]+(?:(?:[-_]+|[.@+'])[\p{Latin}\d]+)*|[^\P{L}\p{Latin}]+`)
 
-	codeName = regexp.MustCompile(`(?i)code\b|\b(?:otp|pin|tan|token|passwor[dt]|key|kod)\b|c[oó]digo|codice|код|码|碼|コード|코드`)
-	notACode = regexp.MustCompile(`(?i)(?:\b(?:order|invoice|booking|zip|(?:zip|post|postal) ?code)|[#$€£©])\W{0,3}$`)
-	codeLike = regexp.MustCompile(`^(?:\d{4,10}|[A-Z\d]{5,}|[A-Z\d]{3,}(?:-[A-Z\d]{3,})+|[\w.-]{16,})$`)
-	moment   = regexp.MustCompile(`^(?:1[5-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?$|20\d\d-?[01]\d-?[0-3]\d(?:$|[T_][\d.Z-]*$|\d{4,}$))|\d:\d\d`)
-	year     = regexp.MustCompile(`^20[2-4]\d$`)
-	halves   = regexp.MustCompile(`\b(\d{3}) (\d{3})\b`)
+	codeName  = regexp.MustCompile(`(?i)code\b|\b(?:otp|pin|tan|token|passwor[dt]|key|kod)\b|c[oó]digo|codice|код|码|碼|コード|코드`)
+	notACode  = regexp.MustCompile(`(?i)(?:\b(?:order|invoice|booking|zip|(?:zip|post|postal) ?code)|[#$€£©])\W{0,3}$`)
+	codeLike  = regexp.MustCompile(`^(?:\d{4,10}|[A-Z\d]{5,}|[A-Z\d]{3,}(?:-[A-Z\d]{3,})+|[\w.-]{16,})$`)
+	moment    = regexp.MustCompile(`^(?:1[5-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?$|20\d\d-?[01]\d-?[0-3]\d(?:$|[T_][\d.Z-]*$|\d{4,}$))|\d:\d\d`)
+	year      = regexp.MustCompile(`^20[2-4]\d$`)
+	usZipCode = regexp.MustCompile(`, [A-Z]{2} \d{5}(?:-\d{4})?$`)
+	halves    = regexp.MustCompile(`\b(\d{3}) (\d{3})\b`)
 	// A row of numbers is one code if its groups have the same length. Single digits may stand in a cell each.
 	numbers = regexp.MustCompile(`\b\d+(?:[-:/.,]\d+)*(?:\p{Zs}\d+(?:[-:/.,]\d+)*)+\b`)
 	groups  = regexp.MustCompile(`^(?:\d\d(?:\pZ\d\d){2,3}|\d{3}(?:\pZ\d{3}){1,2}|\d{4}\pZ\d{4}|\d{5}\pZ\d{5})$`)
@@ -106,7 +107,7 @@ func findCodes(texts ...string) (named, others []string) {
 				} else {
 					named = append(named, w)
 				}
-			case plausible:
+			case plausible && !usZipCode.MatchString(before+w):
 				others = append(others, w)
 			}
 		}

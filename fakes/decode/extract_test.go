@@ -27,6 +27,7 @@ func TestCodes(t *testing.T) {
 		"Your code for order 10023: KLMNOP":                      "KLMNOP",
 		"Room 4711. 123 456 is your login code":                  "123456",
 		"验证码123456请勿泄露":                                          "123456",
+		"Enter 482913. Shop, San Francisco, CA 94104":            "482913",
 		"Enter A7K-9PQ to go on":                                 "A7K-9PQ",
 		"Use 482913 to sign in. Promo code: SAVE20":              "482913 SAVE20",
 		"Use code SAVE20 for 20% off. Your login code is 482913": "482913 SAVE20",
@@ -62,20 +63,21 @@ func TestTheFirstActionLinkIsTheOneThatAPersonWouldFollow(t *testing.T) {
 	const logo, secret = `<a href="https://x.test/?utm_source=email"><img src=l.png alt=Shop></a>`, "0f8fad5bd9cb469fa165"
 	a := func(path, text string) string { return `<a href="https://x.test/` + path + `">` + text + "</a> " }
 	for name, c := range map[string]struct{ text, html, want string }{
-		"after a logo":        {html: logo + a("r/7", "Weiter"), want: "r/7"},
-		"after a name":        {html: a("", "Shop") + a("r/7", "Weiter"), want: "r/7"},
-		"only a logo":         {html: logo + "Your code is 123456"},
-		"only an opt-out":     {html: a("u/"+secret, "Unsubscribe")},
-		"after a menu":        {html: logo + a("sale", "Sale") + a("login", "Log in") + a("r/7", "Reset your password"), want: "r/7"},
-		"a token":             {html: a("login", "Log in") + a("t/"+secret, "続ける"), want: "t/" + secret},
-		"a button":            {html: a("sale", "Soldes") + `<a class="btn" href="https://x.test/o/7">Voir</a>`, want: "o/7"},
-		"an image as button":  {html: a("sale", "Sale") + a("c/7", `<img alt="Confirm">`), want: "c/7"},
-		"a token at the root": {html: logo + a("?token=7", "<img src=go.png>"), want: "?token=7"},
-		"not the web version": {html: a("v/"+secret, "View in browser") + a("t/"+secret, "Weiter"), want: "t/" + secret},
-		"not the help page":   {html: a("help/reset-password", "Help") + a("t/"+secret, "Sign in"), want: "t/" + secret},
-		"not the objection":   {html: a("reset/"+secret, "This wasn't me") + a("verify/"+secret, "Yes"), want: "verify/" + secret},
-		"all are tracked":     {html: a("c/1"+secret, "<img src=l.png>") + a("c/2"+secret, "Blog") + a("c/3"+secret, "Verify email"), want: "c/3" + secret},
-		"plain text":          {text: "Shop ( https://x.test/ )\n\nChoose a new password:\nhttps://x.test/r/7\n\nhttps://x.test/blog", want: "r/7"},
+		"after a logo":          {html: logo + a("r/7", "Weiter"), want: "r/7"},
+		"after a name":          {html: a("", "Shop") + a("r/7", "Weiter"), want: "r/7"},
+		"only a logo":           {html: logo + "Your code is 123456"},
+		"only a social profile": {html: `Your code is 123456 <a href="https://www.facebook.com/shop">Facebook</a>`},
+		"only an opt-out":       {html: a("u/"+secret, "Unsubscribe")},
+		"after a menu":          {html: logo + a("sale", "Sale") + a("login", "Log in") + a("r/7", "Reset your password"), want: "r/7"},
+		"a token":               {html: a("login", "Log in") + a("t/"+secret, "続ける"), want: "t/" + secret},
+		"a button":              {html: a("sale", "Soldes") + `<a class="btn" href="https://x.test/o/7">Voir</a>`, want: "o/7"},
+		"an image as button":    {html: a("sale", "Sale") + a("c/7", `<img alt="Confirm">`), want: "c/7"},
+		"a token at the root":   {html: logo + a("?token=7", "<img src=go.png>"), want: "?token=7"},
+		"not the web version":   {html: a("v/"+secret, "View in browser") + a("t/"+secret, "Weiter"), want: "t/" + secret},
+		"not the help page":     {html: a("help/reset-password", "Help") + a("t/"+secret, "Sign in"), want: "t/" + secret},
+		"not the objection":     {html: a("reset/"+secret, "This wasn't me") + a("verify/"+secret, "Yes"), want: "verify/" + secret},
+		"all are tracked":       {html: a("c/1"+secret, "<img src=l.png>") + a("c/2"+secret, "Blog") + a("c/3"+secret, "Verify email"), want: "c/3" + secret},
+		"plain text":            {text: "Shop ( https://x.test/ )\n\nChoose a new password:\nhttps://x.test/r/7\n\nhttps://x.test/blog", want: "r/7"},
 	} {
 		got := cmp.Or(Message{Text: c.text, HTML: c.html}.ActionLinks()...)
 		assert.Equal(t, c.want, strings.TrimPrefix(got, "https://x.test/"), name)
