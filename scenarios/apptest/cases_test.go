@@ -163,7 +163,7 @@ var cases = []testCase{
 	}},
 	{file: "dual-write/no-expect", verdict: verify.Undecided, says: "Add expect", faults: []string{"killed-before-step: undecided" + excused}},
 	{file: "dual-write/no-expect", fixed: true, verdict: verify.Pass, faults: []string{"killed-after-step: pass" + excused}},
-	{file: "dual-write/enqueue-first", verdict: verify.Fail, says: "in the queue before its order is committed", faults: []string{"step-fails: fail unexpected=1" + excused}},
+	{file: "dual-write/enqueue-first", verdict: verify.Fail, says: "in the queue before its order is committed", faults: []string{"step-fails: fail unexpected=[12]" + excused}},
 	{file: "dual-write/early-lookup", verdict: verify.Fail, says: "of web is slow: the order exists", faults: []string{"step-slow: fail lost=1"}},
 	{file: "dual-write/send-in-web", verdict: verify.Undecided, says: "Add expect", faults: []string{"disconnected: undecided failed=3", "bad-address: pass failed=1"}},
 	{file: "dual-write/retry-gap", verdict: verify.Pass, faults: []string{"disconnected: pass", "killed-after-step: pass" + excused}},

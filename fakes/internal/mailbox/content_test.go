@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/jhillyerd/enmime/v2"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/ledger"
@@ -20,16 +21,27 @@ func withAttachment(size int) string {
 		strings.Repeat(strings.Repeat("AB/d", 19)+"\r\n", size/78) + "--b--\r\n"
 }
 
-func TestALargeEmailIsParsedOnceAndNotCopied(t *testing.T) {
-	const size = 8 << 20
-	s := newStore(ledger.Retention{})
-	s.add("ann@x", withAttachment(size))
+func allocatedBy(f func()) float64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	links := s.All()[0].Content().Bodies().Links()
+	f()
 	runtime.ReadMemStats(&after)
-	require.Equal(t, []string{"https://x.test/confirm"}, links)
-	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(4*size))
+	return float64(after.TotalAlloc - before.TotalAlloc)
+}
+
+// The reference is one parse in the same build, because the race detector changes how much that allocates.
+func TestLongALargeEmailIsParsedOnce(t *testing.T) {
+	email := withAttachment(8 << 20)
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", email)
+	oneParse := allocatedBy(func() {
+		_, err := enmime.ReadEnvelope(strings.NewReader(email))
+		require.NoError(t, err)
+	})
+	read := allocatedBy(func() {
+		require.Equal(t, []string{"https://x.test/confirm"}, s.All()[0].Content().Bodies().Links())
+	})
+	require.Less(t, read/oneParse, 1.7)
 }
 
 func TestReadersWaitForRoomAndShareOneParse(t *testing.T) {
