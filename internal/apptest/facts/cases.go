@@ -260,6 +260,9 @@ func (s StepRow) SendsEmail() bool { return s.Service == faults.TheMailServer }
 // NoCustomerLeft is the reason of a gap that more orders would close.
 const NoCustomerLeft = faults.NoCustomerLeft
 
+// StepReplyLost is the fault in which a service does a step, and its reply is lost.
+const StepReplyLost = faults.StepReplyLost
+
 // StepRows merges the steps of the runs: one that only a later run has seen stands behind the one that it
 // followed there. runs counts those that have learned steps.
 func StepRows(records []record.Record) (rows []StepRow, runs int) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
 )
@@ -121,7 +120,7 @@ func (s situation) metError() bool {
 }
 
 // lostReply reports whether a service did a step of the email's order, and its reply was lost.
-func (s situation) lostReply() bool { return s.metError() && s.Fault == faults.StepReplyLost }
+func (s situation) lostReply() bool { return s.metError() && s.Fault == facts.StepReplyLost }
 
 // retriedElsewhere returns an attempt of the test that was rejected at another stage than this email's last one, and then repeated.
 func (s situation) retriedElsewhere() (rejected facts.Attempt, ok bool) {
