@@ -3,6 +3,7 @@ package apptest
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +32,9 @@ func tryTwin(t *testing.T, traits string, change func(*application.File), faults
 	}
 	c := config(t, file, faults...)
 	c.Within = 8 * time.Second
+	if strings.Contains(traits, "moves-on") { // within also ends the silence, and all other emails must arrive before that
+		c.Within = 40 * time.Second
+	}
 	result, err := Run(t.Context(), c)
 	require.NoError(t, err)
 	require.Len(t, result.Faults, len(faults), "%+v", result.Faults)
