@@ -171,7 +171,8 @@ func TestProgramsNameCurrentPages(t *testing.T) {
 		for _, link := range pagePattern.FindAllString(read(t, file), -1) {
 			named++
 			page, anchor, _ := strings.Cut(link, "#")
-			if _, err := os.Stat(filepath.Join(repository, page)); err != nil || isRedirect(t, page) {
+			isReleasedConstant := file == "system/notify/bridge/bridge.go" && page == "docs/sms.md" // the value of NoSMS
+			if _, err := os.Stat(filepath.Join(repository, page)); err != nil || isRedirect(t, page) && !isReleasedConstant {
 				t.Errorf("%s names %s, which is missing or has moved", file, page)
 			} else if anchor != "" && !slices.Contains(anchors(read(t, page)), anchor) {
 				t.Errorf("%s: %s has no heading #%s", file, page, anchor)
