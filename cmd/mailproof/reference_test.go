@@ -47,7 +47,7 @@ func TestTheManualStaysShort(t *testing.T) {
 	t.Parallel()
 	generated := []string{"docs/benchmarks/m06-notification.md", "docs/crash-table.md"}
 	total := 0
-	for _, page := range markdownFiles(t) {
+	for _, page := range pages(t) {
 		if !slices.Contains(generated, page) {
 			words := len(strings.Fields(docgen.Prose(read(t, page))))
 			t.Logf("%6d %s", words, page)
