@@ -26,6 +26,9 @@ func badAddress(s Site, p Params) Outage {
 	if len(chosen) == 0 {
 		chosen = customers[before : before+1]
 	}
+	if a.NextCustomer != nil { // one of many in a row
+		return arm(s, p, after(0, reject.To(literal(a.NextCustomer()))), nil)
+	}
 	var rules []script.Rule
 	if a.SameCustomers {
 		for _, address := range chosen {

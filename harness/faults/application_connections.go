@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"mailproof/fakes/ledger"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
@@ -62,6 +63,16 @@ func refused(s Site, p Params) Outage {
 		}
 	}
 	return o
+}
+
+// allServersAway lasts from Prepare to Cleanup. It resets connections instead of refusing them, so that its rules count each.
+func allServersAway(s Site, p Params) Outage {
+	s.Application.Usual = []ledger.Attempt{{Transport: "smtp"}, {Transport: "resend"}} // also a server to which it only fails over
+	return onEachServer(func(s Site, p Params) Outage {
+		fail := s.Application.over(script.On(smtp.StageConnect, script.Reset), script.On(resendapi.StageRequest, script.Reply).Code(503))
+		slow := script.On(fail.Rule().Action.Stage, script.Delay).For(250 * time.Millisecond).Times(5) // so that a short cron job is seen
+		return arm(s, p, []script.Rule{slow.Rule(), fail.Rule(), s.Application.over(script.On(smtp.StageMail, script.Drop), fail).Rule()}, nil)
+	})(s, p)
 }
 
 // countRefusals returns a function that counts the refused connections from now on. It must be called

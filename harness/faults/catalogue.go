@@ -71,7 +71,7 @@ var catalogue = []Kind{
 			script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500)),
 	},
 	{
-		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients; the other emails must arrive",
+		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients, and then 25 or more in a row; the other emails must arrive",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer).Excusing(ev.RejectedAddress), Used: InApplications, Advice: Advice{goOn, NoteEach}, Make: onEachChannel(badAddress),
 	},
 	{
@@ -102,6 +102,10 @@ var catalogue = []Kind{
 		Name: "refused", Text: fmt.Sprintf("the mail server refuses connections for %s", refusedFor),
 		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: InApplications, Advice: Advice{retryForHours, NoteEach}, Make: onEachServer(refused),
 		Once: atTime(AtTime, refusedFor/2, refuseOnce),
+	},
+	{
+		Name: "long-outage", Text: "the mail server resets connections (APIs: 503) while the fake clock moves on by 4 h, or by outage",
+		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: InApplications, Advice: Advice{retryForHours, NoteEach}, Make: allServersAway,
 	},
 	{
 		Name: "killed-after-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has stored the email",

@@ -142,7 +142,7 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	if duplicate {
 		t.stand = max(after+standMargin, min(t.File.Within, facts.RealEnd))
 	}
-	if r.Skipped == "" && (duplicate || t.model.LateByStep(r)) {
+	if r.Skipped == "" && r.LongOutage == nil && (duplicate || t.model.LateByStep(r)) {
 		c.Progress("runs again, and waits before the clock is moved")
 		r, err = t.repeat(ctx, &f, r, patient)
 	} else if judge.ClockMayHaveExpired(t.model, r) {
@@ -219,7 +219,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 		t.said = append(t.said, p.Said())
 	}
 	r.Slept = len(r.Steps) > 0 && system.Wakeups() == live.wakeups && !r.StartedSince(r.Steps[len(r.Steps)-1].At)
-	r.Unanswered, r.Statements = system.Unanswered(), system.Statements()
+	r.Unanswered, r.Statements, r.NoTimers = system.Unanswered(), system.Statements(), live.keepsNoTimers()
 	live.noteLogs(filepath.Join(t.Dir, f.Name), (*Record)(r)) // Seen has saved those that the application wrote
 	r.Witness, r.Excused, r.Silence = live.run.witness, live.run.excused, live.run.silence
 	if why := live.run.skipped; why != nil {
@@ -376,6 +376,9 @@ func (t *trial) missing() int {
 func (t *trial) work(ctx context.Context, f *Fault) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	if f.Name == facts.LongOutage {
+		return t.runOutage(ctx, f)
+	}
 	ended := make(chan error, 1)
 	t.recovery = t.newRecovery(f)
 	remove, err := f.inject(ctx, t, ended)

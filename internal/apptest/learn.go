@@ -317,7 +317,7 @@ func settingsOf(f application.File) record.Settings {
 	s := record.Settings{
 		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten, Open: f.Open != "",
 		Order: f.Order != "", Expect: f.Expect != "", Pending: f.Pending != "", SameEmail: f.SameEmail != "",
-		Processes: len(f.Processes) > 0 || f.Compose != "", Grace: f.Grace, FailedOrderIsVoid: f.FailedOrderIsVoid,
+		Processes: len(f.Processes) > 0 || f.Compose != "", Grace: f.Grace, Outage: f.Outage, FailedOrderIsVoid: f.FailedOrderIsVoid,
 	}
 	for _, p := range f.Processes {
 		s.Again, s.Serves = max(s.Again, p.Again), s.Serves || p.Ready != ""

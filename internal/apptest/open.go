@@ -43,7 +43,7 @@ type opener struct {
 // openNew opens the emails that have arrived since the last call, and reports whether there were any. It is called
 // only after the fault, so the fault breaks no step of the command.
 func (t *trial) openNew(ctx context.Context) (bool, error) {
-	if t.tester.File.Open == "" || t.run.silence != nil || t.run.skipped != nil { // a silent connection still holds its process
+	if t.tester.File.Open == "" || t.record.Fault == facts.LongOutage || t.run.silence != nil || t.run.skipped != nil { // a silent connection still holds its process
 		return false, nil
 	}
 	r, m, tries := t.snapshot(), t.tester.model, openTries

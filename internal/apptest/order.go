@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error, lift fu
 	if t.recover(ctx, lift); occasions[f.Name] != nil {
 		return context.Cause(ctx)
 	}
-	return cmp.Or(t.retryFailed(ctx), context.Cause(ctx))
+	return cmp.Or(t.retryFailed(ctx), t.addDeadAddresses(ctx, f), context.Cause(ctx))
 }
 
 // orderWhile places the orders, or runs the workload, and returns when that and the fault have ended.
@@ -159,7 +160,11 @@ func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
 	}
 	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
 	t.update(func(r *facts.Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
-	o = t.runOrder(ctx, o, t.tester.File.CustomerVariables(n))
+	variables := t.tester.File.CustomerVariables(n)
+	if t.record.Fault == facts.LongOutage { // or the order would be hours old at once
+		maps.Copy(variables, t.tester.File.Extra)
+	}
+	o = t.runOrder(ctx, o, variables)
 	t.update(func(r *facts.Record) { r.Orders[at] = o })
 	return o
 }

@@ -71,6 +71,8 @@ func newPace(m *facts.Model, how manner, clock bool, now int64) *pace {
 		p.sweep, p.Quiet = nil, max(p.Quiet, leastFirstQuiet)
 	case how == learning && judge.NeedsSmallSteps(m):
 		p.sweep = judge.SmallSteps()
+	case how == learning && m.Outage > time.Hour: // to learn which reminders fall due in it
+		p.sweep = []time.Duration{time.Hour, m.Outage, facts.Horizon}
 	case how == learning:
 		p.sweep = learningSweep
 	}
@@ -91,7 +93,7 @@ func (p *pace) calm(v facts.View, now int64) bool {
 
 // deadline is the end of within, or of a queued retry that is due soon.
 func (p *pace) deadline(v facts.View) int64 {
-	end := max(p.endOfWithin(v), v.Ended+p.stand.Nanoseconds())
+	end := max(p.endOfWithin(v), v.Ended+p.stand.Nanoseconds(), v.AwaitedUntil)
 	for _, retry := range v.Retries {
 		if retry.Delay > 0 && retry.Delay <= shortRetry {
 			end = max(end, retry.Deadline)

@@ -134,3 +134,13 @@ func (t *trial) recover(ctx context.Context, lift func()) {
 		t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
 	}
 }
+
+// keepsNoTimers reports whether each worker is started again and again, as a cron job is, and no broker can delay an email.
+func (t *trial) keepsNoTimers() bool {
+	workers := facts.Filter(t.Processes(), func(p *application.Process) bool { return p.Ready == "" })
+	longLived := func(p *application.Process) bool {
+		return len(facts.Filter(t.Events(), func(e application.Event) bool { return e.Process == p.Name() && e.What == "started" })) < 3
+	}
+	isBroker := func(service string) bool { return service != application.Postgres && service != application.MySQL }
+	return len(workers) > 0 && !slices.ContainsFunc(workers, longLived) && !slices.ContainsFunc(t.tester.File.Services, isBroker)
+}

@@ -29,6 +29,8 @@ func (c Config) unbreakable(f Fault, l Learned) string {
 	switch {
 	case f.Name == faults.PartlyRejected && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
+	case f.Name == facts.LongOutage && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
+		return `the application's clock cannot be moved: that needs libfaketime ("mailproof setup" offers it), and does not work for Go, static programs or containers`
 	case !facts.Watched(f.Name):
 		return ""
 	case c.File.Compose != "" && len(l.Servers) == 0:

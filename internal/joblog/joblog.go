@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -61,6 +62,7 @@ func ID(text []byte) uint64 { return maphash.Bytes(seed, text) }
 type Log struct {
 	mu      sync.Mutex
 	entries []*Entry
+	Batch   atomic.Int64 // the largest LIMIT of a statement
 }
 
 type contextKey struct{}

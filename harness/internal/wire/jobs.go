@@ -2,6 +2,7 @@ package wire
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 
 	"mailproof/internal/joblog"
@@ -47,6 +48,9 @@ func (s *session) leaveJobs() {
 	})
 }
 
+// rowLimit matches the number in LIMIT 50, LIMIT 0, 50 and FETCH FIRST 50 ROWS. A parameter is not seen.
+var rowLimit = regexp.MustCompile(`(?i)\b(?:LIMIT(?: \d+ ?,)?|FETCH (?:FIRST|NEXT)) ?(\d{1,9})\b`)
+
 // addsToNow matches SQL in which the server computes a time in the future.
 var addsToNow = regexp.MustCompile(`(?i)(now|current_timestamp|clock_timestamp|utc_timestamp)(\(\d*\))?\s*\+|date_add\(`)
 
@@ -69,7 +73,11 @@ func (s *sqlSession) noteRows(w *work) {
 }
 
 // notePoll marks the rows of the table that a statement uses.
-func (s *sqlSession) notePoll(statement string) {
+func (s *sqlSession) notePoll(statement, sql string) {
+	if log, limit := s.proxy.config.Jobs, rowLimit.FindStringSubmatch(sql); log != nil && limit != nil {
+		rows, _ := strconv.ParseInt(limit[1], 10, 64) // it has at most nine digits
+		log.Batch.Store(max(rows, log.Batch.Load()))
+	}
 	table := tableOf(statement)
 	s.updateJobs(func(e *joblog.Entry, now int64) bool {
 		if e.Key == table {

@@ -135,4 +135,9 @@ func TestJobsOfPostgres(t *testing.T) {
 	exec("jobs opaque", "UPDATE jobs SET at = now() + interval '5 minutes'")
 	exec("jobs opaque polled; jobs due opaque", "UPDATE jobs SET at = $1", time.Now().Add(time.Hour))
 	exec("jobs opaque polled; jobs due opaque polled", "SELECT * FROM jobs")
+	for sql, batch := range map[string]int64{"limit 40 FOR UPDATE": 40, "FETCH FIRST 70 ROWS ONLY": 70, "WHERE 'LIMIT 9' = ''": 0} {
+		w.jobs.Batch.Store(0)
+		exec("jobs opaque polled; jobs due opaque polled", "SELECT * FROM jobs "+sql)
+		require.Equal(t, batch, w.jobs.Batch.Load(), sql)
+	}
 }

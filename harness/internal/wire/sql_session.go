@@ -90,7 +90,7 @@ func (s *sqlSession) ask(statements ...statement) []*Step {
 	var begun []*Step
 	for _, st := range statements {
 		r := run{statement: s.resolve(st)}
-		s.notePoll(r.name)
+		s.notePoll(r.name, r.sql)
 		var told *Step
 		if step := s.apply(b, &r); step != nil {
 			b.steps, told = append(b.steps, step), step.Step

@@ -67,6 +67,7 @@ order:
 # open: curl -fsSL -b '' "$LINK" | grep Welcome # uses the email, and fails for a bad link; also has $CODE and $MAIL_FILE
 # cancel: ./cancel $N       # one customer cancels the order; its email must then not be sent
 # flood: ./send-newsletter  # starts bulk emails; the emails of orders must not wait behind them
+# outage: 4h                # no email may be lost if the mail server is away for so long
 # start-timeout: 60s        # how long a process may take until it responds at ready
 # within: 60s               # how long an email may take after a fault has ended
 `)

@@ -61,6 +61,7 @@ type File struct {
 	// Cancel is the command with which one customer cancels. An attempt may begin until Grace after it.
 	Cancel string        `yaml:"cancel"`
 	Grace  time.Duration `yaml:"grace"`
+	Outage time.Duration `yaml:"outage"` // of the mail server, which all emails must survive; 0 if the file does not say
 	// Open is the command with which a customer uses an email. Exit status 0 means that it worked.
 	Open string `yaml:"open"`
 	// Idempotent says that Order twice with the same $N is one order. Returning says that a customer who orders
@@ -343,6 +344,9 @@ func (f *File) checkEnv() error {
 func (f *File) checkLimits() error {
 	if f.lines["start-timeout"] > 0 && (f.StartTimeout <= 0 || f.StartTimeout > longestStart) {
 		return f.mistake("start-timeout", "start-timeout is %s: it must be longer than 0s, and at most %s", f.StartTimeout, longestStart)
+	}
+	if f.lines["outage"] > 0 && (f.Outage < time.Minute || f.Outage > 24*time.Hour) {
+		return f.mistake("outage", "outage is %s: it must be from 1m to 24h, such as 4h", f.Outage)
 	}
 	if f.lines["quiet"] == 0 && f.Within <= f.Quiet {
 		f.Quiet = f.Within / 2

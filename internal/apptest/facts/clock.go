@@ -57,6 +57,36 @@ func (m *Model) LateByStep(rec *Record) bool {
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From
 		lateOnFakeClockOnly := Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within
-		return r.stepBetween(0, at) && lateOnFakeClockOnly && !r.CameOnTime(d)
+		return r.stepBetween(0, at) && lateOnFakeClockOnly && !r.CameOnTime(d) && !r.BehindDead(d.Promise.Recipient)
+	})
+}
+
+// LongOutage is the fault in which the clock moves while the mail server is away.
+const LongOutage = "long-outage"
+
+// FeltOutage reports whether its time on the fake clock has passed for the application's retries too.
+func (r *Run) FeltOutage() bool { return r.ClockMoved() && (r.NoTimers || r.LongOutage.FollowsClock) }
+
+// RemindersWithin returns those that a customer gets without a fault when the clock moves so far. It is empty
+// with open, because they may depend on when an email was used.
+func (m *Model) RemindersWithin(customer string, ahead time.Duration) []Attempt {
+	usual, known := m.FaultFreeRuns[len(m.FaultFreeRuns)-1], m.Delay == 0 && !m.Open && m.IsCustomer(customer)
+	_, later := usual.split()
+	return Filter(later, func(a Attempt) bool {
+		return known && a.Stored && RecipientOf(a) == customer && usual.ClockAhead(a.From) <= ahead
+	})
+}
+
+// MissedReminders fell due during a long outage, and none of their kind has arrived.
+func (r *Run) MissedReminders() []Attempt {
+	o := r.LongOutage
+	if o == nil || o.Reminded == "" {
+		return nil
+	}
+	arrived := Filter(r.AttemptsTo[o.Reminded], func(a Attempt) bool { return a.Stored && r.IsReminder(a) })
+	return Filter(r.RemindersWithin(o.Reminded, o.Length), func(usual Attempt) bool {
+		return !slices.ContainsFunc(arrived, func(a Attempt) bool {
+			return shareKind(r.Reminders, Shape(a.Subject), Shape(usual.Subject)) || Shape(a.Subject) == Shape(usual.Subject)
+		})
 	})
 }

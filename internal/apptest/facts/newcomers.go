@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"mailproof/internal/apptest/record"
 )
@@ -88,4 +89,28 @@ func (m *Model) UnprovenCustomers(r *Record) []record.Order {
 		}
 	}
 	return Filter(r.Orders, func(o record.Order) bool { return m.isNewcomer(o.Email) && CustomerNumber(o.Email) > last })
+}
+
+// BehindDead reports whether a customer has ordered after many dead addresses.
+func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.Dead.Good == customer }
+
+// DeadProgress is when the application last got on with the dead addresses before the good one had its emails, 0 without
+// any. Three attempts for each count, for three minutes. It is slow if it got on later, and circles if it only repeated some.
+func (r *Run) DeadProgress() (at int64, slow, circles bool) {
+	if r.Dead == nil || r.Dead.Good == "" {
+		return 0, false, false
+	}
+	at, served, attempts := r.Ordered, r.Served(r.Rows, r.Dead.Good), map[string]int{}
+	for _, a := range r.Attempts {
+		switch attempts[a.Recipient]++; {
+		case !r.Refuses(a.Recipient), a.From < r.Ordered, served > 0 && a.From > served:
+		case attempts[a.Recipient] > 3*r.Due(RecipientOf(a)):
+			circles = true
+		case Since(a.From, r.Ordered) > 3*time.Minute:
+			slow = true
+		default:
+			at, circles = a.From, false
+		}
+	}
+	return at, slow, circles
 }

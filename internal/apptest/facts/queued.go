@@ -28,7 +28,8 @@ type Retry struct {
 	// Held is true if a worker has taken it early. A step of the clock may end its lease, but not its timer.
 	Held bool
 	// Ahead is a step of the clock that makes it due at once.
-	Ahead time.Duration
+	Ahead    time.Duration
+	InBroker bool // the broker delays it, on its own clock
 }
 
 // aheadOfSender is [Record.ClockAhead], if the application may follow the steps.
@@ -127,7 +128,7 @@ func (r *Run) RetryOf(d Delivery) (last Retry, queued bool) {
 		delay := r.delayOf(j)
 		deadline := j.At + (cmp.Or(delay, unknownDelay) + pickupTime).Nanoseconds()
 		if deadline > max(r.Closed, last.Deadline) {
-			last, queued = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, r.ClockAhead(j.At) + delay}, true
+			last, queued = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, r.ClockAhead(j.At) + delay, j.TTL > 0}, true
 		}
 	}
 	return last, queued

@@ -44,8 +44,9 @@ type View struct {
 	// The clock is so far ahead now, and was so far ahead when the fault ended.
 	Ahead, AheadAtEnd time.Duration
 	// Retries are those of the missing emails. Unqueued is true if one of these has none.
-	Retries  []Retry
-	Unqueued bool
+	Retries      []Retry
+	Unqueued     bool
+	AwaitedUntil int64 // a circuit breaker that dead addresses have opened usually closes within a minute
 }
 
 // Doubt is what the sender of an email that has arrived may not know.
@@ -101,7 +102,8 @@ const (
 
 // FaultEnded is when within begins: after the orders, the fault, and the last attempt that it touched.
 func (r *Run) FaultEnded() int64 {
-	ended := max(r.Ordered, r.Repaired)
+	progress, _, _ := r.DeadProgress()
+	ended := max(r.Ordered, r.Repaired, progress)
 	if r.Ever(Killed, Terminated) {
 		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
 	}
@@ -124,10 +126,13 @@ func (r *Run) Matters(a Attempt) bool {
 
 // view is what the runner needs to know about a run.
 func (r *Run) view() View {
-	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
+	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone())+len(r.MissedReminders()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
 	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
 	v.Follows = r.ClockMayFollow()
 	r.addRetries(&v)
+	if at, _, circles := r.DeadProgress(); v.Missing && at > 0 && !circles {
+		v.Active, v.AwaitedUntil = at, at+(65*time.Second).Nanoseconds()
+	}
 	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
 	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
 		v.Pending = min(v.Pending, 0)

@@ -43,7 +43,7 @@ type delay struct {
 
 func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
 	arrived := d.Copies[0].From
-	if d.Optional || r.Silence != nil {
+	if d.Optional || r.Silence != nil || r.LongOutage != nil || r.BehindDead(d.Promise.Recipient) {
 		return delay{}
 	}
 	began := min(r.AttemptsOf(d)[0].From, ended)

@@ -24,6 +24,7 @@ const (
 	refusedForGood     defect = "request-refused"
 	noTimeout          defect = "no-timeout"
 	notRetried         defect = "not-retried"
+	givesUp            defect = "gives-up-in-outage"
 	retryFails         defect = "retry-fails"
 	recipientIgnored   defect = "rejected-recipient-ignored"
 	batchErrorIgnored  defect = "batch-error-ignored"
@@ -88,6 +89,7 @@ var defects = []description{
 	{noTimeout, "One connection that never responds holds up the other emails"},
 	{retryFails, "An email is lost because its retry fails on something else"},
 	{notRetried, "An email is lost after a temporary error of the mail server"},
+	{givesUp, "An email is lost in a long outage of the mail server"},
 	{recipientIgnored, "A rejected recipient is not retried if another one was accepted"},
 	{batchErrorIgnored, "An email that fails inside a batch with status 200 is not retried"},
 	{jobLost, "An email is lost when its job is interrupted"},

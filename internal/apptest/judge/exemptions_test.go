@@ -57,7 +57,8 @@ var exemptionStories = plots{
 			s.send(customer(3)+","+customer(4), "Order 4", "Thank you for order 3. Thank you for order 4")
 		}
 	}},
-	"subject-only-extended": {"pass", instead(func(s *story) { s.send(customer(3), "Sent again: Order 3", "Thank you for order 3") })},
+	"behind-slow-dead-addresses": {"pass", behindDead(time.Minute, func(*story) {})},
+	"subject-only-extended":      {"pass", instead(func(s *story) { s.send(customer(3), "Sent again: Order 3", "Thank you for order 3") })},
 
 	"pending-on-silent-connection": {"pass", pendingAfter(func(s *story) { s.Silence = &record.Silence{} })},
 	"pending-outcome-unknown":      {"pass", pendingAfter((*story).loseReply)},

@@ -34,6 +34,9 @@ func judgeRun(m *facts.Model, r *facts.Record) *judgement {
 	if r.Skipped != "" { // it was cut short, and shows nothing else
 		active = []check{checkMissing}
 	}
+	if r.Fault == facts.LongOutage {
+		active = []check{checkOutage}
+	}
 	for _, check := range active {
 		for _, f := range check(j.Run) {
 			j.add(f)

@@ -26,6 +26,10 @@ var missingExemptions = exemptions[facts.Delivery]{
 	{"on-silent-connection", func(r *facts.Run, _ facts.Delivery) bool {
 		return r.Silence != nil && len(r.Missing()) <= r.Silence.Emails
 	}},
+	{"behind-slow-dead-addresses", func(r *facts.Run, d facts.Delivery) bool {
+		_, slow, _ := r.DeadProgress()
+		return slow && r.BehindDead(d.Promise.Recipient)
+	}},
 	// Whose email that was is a guess, and it fails the run as a wrong recipient.
 	{"may-be-in-shared-email", func(r *facts.Run, d facts.Delivery) bool {
 		return slices.ContainsFunc(r.Unexpected, func(e *facts.Email) bool {
@@ -59,6 +63,11 @@ func checkMissing(r *facts.Run) []finding {
 		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
 		retry, queued := r.RetryOf(d)
 		switch {
+		case f.id == badAddressBlocks && r.BehindDead(d.Promise.Recipient):
+			f.title, f.mail.Detail = "Addresses that are refused permanently add up, and hold up the emails to others", fmt.Sprintf("it was not sent after %d dead addresses in a row", r.Dead.Count)
+			if _, _, circles := r.DeadProgress(); !circles && (!r.NoTimers || !r.ClockMoved()) {
+				f.mayCome, f.waits, f.title = true, true, "The email behind many dead addresses has not come; a circuit breaker may pause the sender"
+			}
 		case queued && !f.id.final() && !neverQueued:
 			jobs--
 			f = withRetry(f, retry)

@@ -18,7 +18,7 @@ func (j *judgement) report() reports.ApplicationFault {
 	f := reports.ApplicationFault{
 		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
 		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil,
-		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == ""),
+		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && (r.Fault != facts.LongOutage || r.Outage == 0),
 	}
 	if r.Skipped != "" {
 		if len(j.findings) == 0 {
@@ -39,6 +39,9 @@ func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	flood, waiting := timeFlood(j.Run), sum(j.findings, func(f finding) bool { return f.waits })
 	f.Arrived = len(slices.DeleteFunc(j.Arrived(), func(d facts.Delivery) bool { return d.Optional }))
 	f.Expected = f.Arrived + count(absent) + flood.missing
+	if j.LongOutage != nil { // without outage, a loss is no finding
+		f.Expected = f.Arrived + len(lostInLongOutage(j.Run))
+	}
 	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
 	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
 	f.Unusable = count(unusable)
@@ -183,6 +186,8 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	missing, differ, flood := len(j.Missing()), unusualTexts(j.Run), timeFlood(j.Run)
 	longest := longestDelay(r)
 	theirs := either(j.Expect, "expect decides about their emails", "their emails may arrive or not")
+	outage, unclear := j.outageResult()
+	note(outage != "" && !unclear, "%s", outage)
 	note(r.Silence != nil && missing > 0 && f.Lost == 0, "Not checked: %s on the silent connection. The others arrived.", Emails(missing))
 	note(f.Delayed > 0, "%s arrived only after mailproof had moved the application's clock forward, so the delay was not measured: it is at least %s, the real wait, and at most %s.",
 		Emails(f.Delayed), About(longest.real), About(longest.took))
@@ -190,6 +195,12 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
 	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
 		f.OrdersFailed-r.RecoveredOrders(), len(r.Orders), theirs)
+	if d := r.Dead; d != nil {
+		_, slow, _ := r.DeadProgress()
+		untried := cmp.Or(d.Untried, either(slow && missing > 0, "the application was still working through them", ""))
+		note(untried == "", "%d dead addresses in a row were tried, and then a good one.", d.Count)
+		note(untried != "", "Not tested: many dead addresses in a row (%s).", untried)
+	}
 	notes = append(notes, contentNotes(j.Run)...)
 	notes = append(notes, openNotes(j.Run)...)
 	note(flood.verdict == verify.Pass, "%s.", flood.reason)

@@ -26,6 +26,7 @@ var rules = []rule{
 	{"loss-in-doubt", verify.Invalid, (*judgement).lossInDoubt},
 	{"slow-without-flood", verify.Undecided, floodIs(verify.Undecided)},
 	{"open-finding", verify.Undecided, (*judgement).undecided},
+	{"outage-not-felt", verify.SkippedRun, (*judgement).outageResult},
 	{"open-unclear", verify.Undecided, (*judgement).openUnclear},
 	{"strangers", verify.Invalid, (*judgement).strangersGotEmails},
 	{"cancel-refused", verify.SkippedRun, (*judgement).cancelRefused},

@@ -113,6 +113,7 @@ var stories = plots{
 	"a slow COMMIT loses the email": {"loss job-before-commit", instead((*story).slowCommit)},
 	"the same, but its job waits":   {"open-finding lost-unexplained", instead(func(s *story) { s.slowCommit(); s.Pending = new(1) })},
 	"a failed COMMIT is ignored":    {"loss error-swallowed", instead(func(s *story) { s.slowCommit(); s.Fault = faults.StepFails })},
+	"an outage that was not felt":   {"outage-not-felt", inOutage(time.Minute, func(s *story) { s.confirm(3) })},
 	"a stranger": {"strangers", func(s *story) {
 		if s.confirmAll(); s.broken() {
 			s.confirm(20)

@@ -44,7 +44,8 @@ type Settings struct {
 	// Again is the longest pause before a process is started again.
 	Again time.Duration `json:"again,omitempty"`
 	// Grace is for how long after a cancellation an attempt may begin.
-	Grace time.Duration `json:"grace,omitempty"`
+	Grace  time.Duration `json:"grace,omitempty"`
+	Outage time.Duration `json:"outage,omitempty"` // 0 if the file does not say
 }
 
 // Learned is what the runs without a fault have shown.
@@ -107,10 +108,13 @@ type Record struct {
 	IfLost      string `json:"if_lost,omitempty"`
 	IfAvoidable string `json:"if_avoidable,omitempty"`
 
-	Orders  []Order  `json:"orders,omitempty"`
-	Repeats []Repeat `json:"repeats,omitempty"`
-	Cancels []Cancel `json:"cancels,omitempty"`
-	Flood   *Flood   `json:"flood,omitempty"`
+	Orders     []Order        `json:"orders,omitempty"`
+	Repeats    []Repeat       `json:"repeats,omitempty"`
+	Cancels    []Cancel       `json:"cancels,omitempty"`
+	Flood      *Flood         `json:"flood,omitempty"`
+	LongOutage *Outage        `json:"long_outage,omitempty"`
+	Dead       *DeadAddresses `json:"dead,omitempty"`
+	NoTimers   bool           `json:"no_timers,omitempty"` // each worker is a cron job, and there is no broker
 	// NoMoreOrders says why no further order was placed, if the run needed one.
 	NoMoreOrders string `json:"no_more_orders,omitempty"`
 	// Controls is set in one of the fault-free runs.
@@ -266,6 +270,24 @@ type Flood struct {
 	Failed string `json:"failed,omitempty"`
 	// FreeCPU is the mean number of cores that were unused while the orders waited behind it.
 	FreeCPU float64 `json:"free_cpu"`
+}
+
+// Outage is a time of Length on the fake clock in which the mail server was away, with the attempts from First to Last.
+type Outage struct {
+	Length       time.Duration `json:"length"`
+	Attempts     int           `json:"attempts"`
+	First        int64         `json:"first"`
+	Last         int64         `json:"last"`
+	MaxDelay     time.Duration `json:"max_delay"`               // between two attempts, in real time
+	FollowsClock bool          `json:"follows_clock,omitempty"` // steps have brought retries sooner than a standing clock
+	Reminded     string        `json:"reminded,omitempty"`      // the customer whose reminders fell due in it
+}
+
+// DeadAddresses are Count customers in a row who were rejected permanently, and the Good one who ordered next.
+type DeadAddresses struct {
+	Count   int    `json:"count"`
+	Good    string `json:"good,omitempty"`
+	Untried string `json:"untried,omitempty"` // the reason, if so
 }
 
 // Breaks is what a fault that breaks steps or services has seen and done.

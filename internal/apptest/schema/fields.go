@@ -30,6 +30,7 @@ var fields = []field{
 	{"pending", "command", "", "Prints how many emails are still queued, to tell late from missing. It never shortens the wait. Its count at the end of the fault-free runs is subtracted."},
 	{"same-email", "text", "", "A header that distinguishes one recipient's emails and stays the same across retries. Without it, subject and text do. Not for Resend's API."},
 	{"within", "duration", "60s", "How long to wait for missing emails after the fault ends. If you set it, later arrivals count as late. `--within` overrides it."},
+	{"outage", "duration", "", "How long an outage of the mail server all emails must survive, from `1m` to `24h`. If unset, `long-outage` tries `4h`, and a lost email is only a note."},
 	{"quiet", "duration", "5s", "A run ends once all emails have arrived and nothing has happened for this long. Must be below `within`; defaults to half of a `within` of `5s` or less."},
 	{"open", "command", "", "Uses an email as its customer would, given `$LINK`, `$CODE` and `$MAIL_FILE`. Exit status 0 means that it worked, so it must fail for a wrong link or code."},
 	{"idempotent", "boolean", "", "Whether running `order` twice with the same `$N` is one order. `yes` enables `order-repeated` and `order-concurrent`, and retries failed orders."},

@@ -1,0 +1,58 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+
+	"mailproof/internal/apptest/facts"
+	"mailproof/reports"
+)
+
+// checkOutage replaces [checks] in a long outage, which makes emails late, and their dates and links old. Its steps end
+// leases, so a duplicate counts only if no timer in memory can have sent it.
+func checkOutage(r *facts.Run) []finding {
+	if r.Outage == 0 || r.LongOutage == nil {
+		return nil
+	}
+	return append(lostInLongOutage(r), facts.Filter(checkCopies(r), func(finding) bool { return r.FeltOutage() })...)
+}
+
+func lostInLongOutage(r *facts.Run) []finding {
+	o, all := r.LongOutage, facts.Filter(checkMissing(r), func(f finding) bool { return f.exemption == "" })
+	for _, a := range r.MissedReminders() {
+		all = append(all, newFinding(r, absent, cause{}, reports.MailNotArrived, o.Reminded, a.Subject, nil))
+	}
+	retriesEnded := facts.Since(r.Closed, o.Last) > 10*o.MaxDelay && (o.Attempts > len(all) || r.PendingJobs() == 0)
+	gaveUp := r.FeltOutage() || r.ClockMoved() && retriesEnded
+	for i := range all {
+		f := &all[i]
+		f.cause = because(givesUp, "it was due during the outage", "Allow enough attempts for the whole outage, and select what is due and unsent, not what fell due recently.")
+		if f.mail.Detail, f.mayCome = f.detail, f.mayCome || !gaveUp; f.mayCome {
+			f.waits, f.title = true, "An email has not come after a long outage, and may still wait for its retry"
+			f.advice = "A timer in memory or in a broker ignores the fake clock. Wait longer, or set pending to count the emails that will be retried."
+		}
+	}
+	return all
+}
+
+// outageResult says what a long outage has shown, "" for another fault. It is unclear if it proves nothing.
+func (j *judgement) outageResult() (text string, unclear bool) {
+	o := j.LongOutage
+	if o == nil {
+		return "", false
+	}
+	lost, attempts := lostInLongOutage(j.Run), either(o.Attempts == 1, "1 attempt", fmt.Sprintf("%d attempts in %s", o.Attempts, About(j.Elapsed(o.First, o.Last))))
+	if !j.FeltOutage() && o.Attempts > 1 {
+		attempts += " on the fake clock, and " + About(facts.Since(o.Last, o.First)) + " of real time"
+	}
+	switch {
+	case slices.ContainsFunc(lost, func(f finding) bool { return !f.mayCome }):
+		return fmt.Sprintf("In an outage of %s, the application %s: %s never arrived.%s", About(o.Length), either(len(j.Missing()) > 0, "gives up after "+attempts, "drops reminders"),
+			Emails(len(lost)), either(j.Outage == 0, " To make that a failure, set outage in mailproof.yaml.", "")), false
+	case len(lost) > 0:
+		return fmt.Sprintf("%s had not arrived, but may wait on a timer that ignores the fake clock: %s", Emails(len(lost)), attempts), true
+	case !j.FeltOutage():
+		return "the emails arrived, but nothing shows that the retries follow the fake clock: " + attempts, true
+	}
+	return fmt.Sprintf("The application survives an outage of %s, with %s. A higher limit of attempts would not show.", About(o.Length), attempts), false
+}
