@@ -73,7 +73,7 @@ func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) (err error) {
 	case f.Name != "bad-address" || len(t.run.excused) == 0:
 		return nil
 	case file.Order == "" || good-n < 2:
-		dead.Untried = "it needs order without orders, and an application that emails further customers at once"
+		dead.Untried = "that takes further customers: the file must have order and no number of orders, and each order must email its $EMAIL at once"
 	case slices.ContainsFunc(t.run.excused, r.OrderFailed) || !t.await(ctx, file.Within, func() bool { return t.missing() == 0 }):
 		dead.Untried = "after the first rejection, its order failed or other emails were missing"
 	default:

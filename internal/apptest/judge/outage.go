@@ -54,5 +54,5 @@ func (j *judgement) outageResult() (text string, unclear bool) {
 	case !j.FeltOutage():
 		return "the emails arrived, but nothing shows that the retries follow the fake clock: " + attempts, true
 	}
-	return fmt.Sprintf("The application survives an outage of %s, with %s. A higher limit of attempts would not show.", About(o.Length), attempts), false
+	return fmt.Sprintf("The application survives an outage of %s, with %s for all waiting emails together. A higher limit of attempts would not show.", About(o.Length), attempts), false
 }
