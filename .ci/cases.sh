@@ -16,7 +16,7 @@ fi
 # Some cases are in PHP or JavaScript. Their tools are installed only if they run.
 names=${1:-}
 selected() { [[ -z $names || $names == *"$1"* ]]; }
-if { selected attempts-spent-at-once || selected reminder-window-missed || selected varied-; } && ! php -r 'require "libphp-phpmailer/autoload.php"; new PDO("sqlite::memory:");' &>/dev/null; then
+if { selected attempts-spent-at-once || selected first-name-cached || selected reminder-window-missed || selected varied-; } && ! php -r 'require "libphp-phpmailer/autoload.php"; new PDO("sqlite::memory:");' &>/dev/null; then
   "$GO" run ./harness/internal/apt/aptinstall php-cli php-sqlite3 libphp-phpmailer
 fi
 if selected record-blocks-retry || selected varied-; then

@@ -76,7 +76,8 @@ type Config struct {
 	// Again is the command that runs one fault again.
 	Again func(fault string) string
 
-	cache snapshot.Cache // see [WithCache]
+	cache         snapshot.Cache // see [WithCache]
+	afterFirstRun func(Learned)  // if it is set, [Learn] leaves the single order to its caller
 }
 
 // WithCache returns a Config whose test keeps the snapshot of prepare for the next one.
@@ -235,7 +236,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 // without proxies, and the second which jobs it writes without a fault.
 func (t *tester) newJobLog(f *Fault) *joblog.Log {
 	hasQueue := slices.ContainsFunc(t.File.Services, func(name string) bool { return name != application.Kafka })
-	if !hasQueue || f.floods() || len(t.learned.Runs) == 0 {
+	if !hasQueue || f.floods() || f.alone > 0 || len(t.learned.Runs) == 0 {
 		return nil
 	}
 	return new(joblog.Log)
@@ -387,6 +388,9 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	}
 	remove = sync.OnceFunc(remove)
 	defer remove()
+	if f.alone > 0 {
+		return t.orderAlone(ctx, f.alone)
+	}
 	if f.floods() {
 		return t.flood(ctx, ended)
 	}

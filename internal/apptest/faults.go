@@ -22,6 +22,7 @@ type Fault struct {
 	probes     *[]facts.Probe // of a run that measures how long emails work
 	// countsCustomers is true for a fault-free run that only shows whether the last customer gets an email.
 	countsCustomers bool
+	alone           int // $N of the only customer of a fault-free run, or 0
 }
 
 // Faults lists all of them, in the order in which they are reported.

@@ -62,14 +62,16 @@ type schedule struct {
 	load      func() load // since the last call
 	admission admission
 
-	first   runner // has the runs that nothing may disturb
-	learned Learned
-	copies  snapshot.Store // first has them
-	records map[string]Record
-	alone   map[string]string // why a fault was repeated
-	missed  map[string]int    // emails that had not arrived in its first run
-	most    int               // runs at the same time
-	said    sync.Map          // the notices
+	first     runner // has the runs that nothing may disturb
+	learned   Learned
+	copies    snapshot.Store // first has them
+	records   map[string]Record
+	alone     map[string]string // why a fault was repeated
+	missed    map[string]int    // emails that had not arrived in its first run
+	most      int               // runs at the same time
+	said      sync.Map          // the notices
+	single    sync.WaitGroup    // the run with a single order, if it runs beside the second
+	singleRun *Record
 }
 
 // tick is the time between two readings of the load, and so between the beginnings of two runs.
@@ -155,14 +157,19 @@ func (s *schedule) update(faults []Fault) error {
 func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome, needed cost) {
 	marks, done := make(chan string), make(chan outcome, 1)
 	var used meter
+	if j, ok := s.first.(*job); ok {
+		used.root = j.cmd.Process.Pid // without the single order
+	}
 	used.read()
 	cpu, began := used.cpu, used.at
 	go func() {
 		done <- s.first.do(ctx, t, func(text string) {
-			if text == servicesStarted || text == runBegins {
+			if text == servicesStarted || text == runBegins || strings.HasPrefix(text, aloneIsDue) {
 				marks <- text
 			}
-			s.report(text, s.Progress)
+			if !strings.HasPrefix(text, aloneIsDue) {
+				s.report(text, s.Progress)
+			}
 		})
 	}()
 	var ticks <-chan time.Time
@@ -173,6 +180,9 @@ func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome
 	for {
 		select {
 		case mark := <-marks:
+			if encoded, due := strings.CutPrefix(mark, aloneIsDue); due {
+				s.startAlone(ctx, encoded, needed, inspect)
+			}
 			if used.read(); mark == servicesStarted {
 				needed.services = used.cpu - cpu
 			}

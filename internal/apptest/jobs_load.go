@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -55,6 +56,7 @@ func (a *admission) admits(now load, ages []time.Duration) bool {
 
 // meter reads what the test uses of the machine.
 type meter struct {
+	root      int // the process whose family it reads, 0 for this one
 	at        time.Time
 	cpu, idle float64 // seconds so far, of the test and of the machine
 	family    []procfs.Proc
@@ -63,8 +65,8 @@ type meter struct {
 // read returns the load since the last reading.
 func (m *meter) read() load {
 	before := *m
-	*m = meter{at: time.Now(), idle: idleSeconds()}
-	for _, p := range family(os.Getpid()) {
+	*m = meter{root: m.root, at: time.Now(), idle: idleSeconds()}
+	for _, p := range family(cmp.Or(m.root, os.Getpid())) {
 		const ticks = 100                                     // per second, in /proc
 		m.cpu += float64(p.stat.CUTime+p.stat.CSTime) / ticks // of children that have ended
 		if p.PID != os.Getpid() {

@@ -90,6 +90,11 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 		r.machine.Snapshots.Cache, r.machine.Snapshots.Say = t.Snapshots.Cache, say
 		return learnUnlessKept(ctx, c, r.machine, t)
 	}
+	store := &r.machine.Snapshots
+	*store, store.Say = t.Snapshots, say
+	if t.Fault == aloneRun {
+		return outcome{Record: runAlone(ctx, c, r.machine, t.Learned)}
+	}
 	var f Fault
 	if t.Schedule != nil {
 		c.Seed, f = t.Schedule.Seed, faultOf(*t.Schedule, t.Fault)
@@ -100,8 +105,6 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 		}
 		f = chosen[0]
 	}
-	store := &r.machine.Snapshots
-	*store, store.Say = t.Snapshots, say
 	o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
 	repeatedAlone := r.beside && o.err != nil
 	if store.Prepared != nil && !store.Insisted && !repeatedAlone && ctx.Err() == nil && o.neverWorked() {

@@ -20,7 +20,7 @@ import (
 	"mailproof/internal/snapshot"
 )
 
-// Learn runs the application twice without a fault, and saves what it has learned in c.Dir.
+// Learn runs the application twice without a fault and once with a single order, and saves what it has learned in c.Dir.
 func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
 	s := &study{Config: c, machine: m}
 	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
@@ -35,6 +35,9 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 	}
 	if err != nil {
 		return Learned{}, fmt.Errorf("%w: %w%s", ErrNotTestable, err, snapshotHint(m.Snapshots))
+	}
+	if c.afterFirstRun == nil && len(s.Runs) > 1 {
+		s.Alone = new(runAlone(ctx, c, m, s.Learned))
 	}
 	s.Servers, s.Baseline, s.OnlyStep = m.Servers(), c.Baseline, c.Step
 	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
@@ -67,6 +70,9 @@ func (s *study) study(ctx context.Context) error {
 	m := facts.ModelOf(s.Learned)
 	if m.CountMissing(first.Unswept()) > 0 || judge.Unopenable(s.Learned) != nil {
 		return nil // a second run would only wait as long again
+	}
+	if s.Config.afterFirstRun != nil {
+		s.Config.afterFirstRun(s.Learned)
 	}
 	second, err := s.second(ctx)
 	if err != nil {

@@ -75,7 +75,10 @@ func (s *schedule) learn(ctx context.Context, inspect bool) (cost, error) {
 		t.KeptWith = time.Time{}
 		o, needed = s.measure(ctx, t, inspect)
 	}
-	s.learned, s.copies = o.Learned, o.Snapshots
+	s.single.Wait()
+	if s.learned, s.copies = o.Learned, o.Snapshots; o.err == nil {
+		o.err = s.finishAlone(ctx)
+	}
 	// A finding without a fault is repeated by running again.
 	if o.err == nil && o.Learning.Trace && judge.Conclude(s.learned, nil).Verdict == verify.Pass {
 		runs := keptRuns{
@@ -146,6 +149,12 @@ func learnUnlessKept(ctx context.Context, c Config, m *application.Machine, t ta
 	}
 	if !o.Reused {
 		l.Trace, l.Used = t.Trace, snapshot.States{}
+		c.afterFirstRun = func(first Learned) {
+			alone := task{Fault: aloneRun, Learned: first, Snapshots: *store}
+			alone.Snapshots.Since = time.Time{}
+			encoded, _ := json.Marshal(alone) // without it, the run is made afterwards
+			c.Progress(aloneIsDue + string(encoded))
+		}
 		o.Learned, o.err = Learn(ctx, c, m)
 		o.Learning, l.Trace = *l, false
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -122,6 +123,10 @@ var cases = []testCase{
 	{file: "content/bad-address-ends-loop", fixed: true, verdict: verify.Pass, faults: []string{"bad-address: pass"}},
 	{file: "content/total-changes", verdict: verify.Fail, says: "of its failed attempt has become", faults: []string{`rejected-after-dot: fail unexpected=\d`}},
 	{file: "content/total-changes", fixed: true, verdict: verify.Pass, faults: []string{"rejected-after-dot: pass"}},
+	{file: "first-name-cached", verdict: verify.Fail, says: `orders alone, it has "Dear Buyer 18"`, faults: []string{`no-fault: fail unexpected=\d+`}},
+	{file: "first-name-cached", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
+	{file: "shared-to", verdict: verify.Fail, says: "a single order goes to customer18@", faults: []string{`no-fault: fail unexpected=\d+`}},
+	{file: "shared-to", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "well-known-templates", verdict: verify.Pass, faults: []string{"rejected-after-dot: pass"}},
 	{file: "content/file-lost", verdict: verify.Fail, says: "missing-attachment", faults: []string{`rejected-after-dot: fail unexpected=\d`}},
 	{file: "content/file-twice", verdict: verify.Fail, says: "attachment-repeated", faults: []string{`rejected-after-dot: fail unexpected=\d`}},
@@ -289,7 +294,11 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 			s.Records = append(s.Records, r)
 		}
 	}
-	for _, r := range append(s.Records, s.Learned.Runs...) { // without the names of this machine
+	runs := slices.Concat(s.Records, s.Learned.Runs)
+	if s.Learned.Alone != nil {
+		runs = append(runs, *s.Learned.Alone)
+	}
+	for _, r := range runs { // without the names of this machine
 		for i := range r.Rows {
 			r.Rows[i].Client = ""
 		}

@@ -18,6 +18,7 @@ const (
 	mostCodes     = 10
 	maxAmounts    = 40
 	longestValue  = 80
+	maxHeader     = 800
 )
 
 // Email is what a record keeps of an email. Later releases must read it: add only optional fields.
@@ -37,6 +38,8 @@ type Email struct {
 	// Amounts are the numbers that stand beside a currency. Older records lack them, and the flaws.
 	Amounts []string `json:"amounts,omitempty"`
 	Flaws   Flaws    `json:"flaws,omitzero"`
+	// Headers has the words of those that may hold a customer's name, address or token. Older records lack them.
+	Headers map[string]string `json:"headers,omitempty"`
 }
 
 // File is an attachment or an inline image.
@@ -58,7 +61,12 @@ var formats = map[string]string{
 func Of(m decode.Message) *Email {
 	subject, text, html := m.Prose()
 	e := &Email{Subject: words(subject), Text: words(text), HTML: words(html), Closed: strings.Contains(strings.ToLower(m.HTML), "</html>")}
-	e.Amounts, e.Flaws = amounts(subject+"\n"+text+"\n"+html), flawsOf(m)
+	e.Amounts, e.Flaws, e.Headers = amounts(subject+"\n"+text+"\n"+html), flawsOf(m), map[string]string{}
+	for _, name := range []string{"From", "To", "Cc", "Reply-To", "List-Unsubscribe"} {
+		if value := decode.Header(strings.Join(m.Header[name], " ")); value != "" {
+			e.Headers[name] = words(value[:min(len(value), maxHeader)])
+		}
+	}
 	size := 0
 	for _, link := range m.Links() {
 		if size += len(link) + len(`"",`); size > mostLinkBytes {

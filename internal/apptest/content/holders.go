@@ -53,8 +53,6 @@ type Spread struct {
 	Alone, Shared, Stable int
 	// Erratic is true if other customers shared values in the second run than in the first.
 	Erratic bool
-	// Numbered is true if more than a third of the values have the $N of a customer who got them.
-	Numbered bool
 	// spaces is by [formOf], because one slot may have a code, a price and a quantity.
 	spaces map[int]float64
 }
@@ -80,9 +78,6 @@ func (f Spread) Personal() bool {
 
 // Repeatable reports whether most customers get the same value in each run.
 func (f Spread) Repeatable() bool { return 2*f.Stable > f.Alone }
-
-// Numbered reports whether the first number in the value is the recipient's $N.
-func (h Holder) Numbered() bool { return h.Customer > 0 && h.Customer == firstNumber(h.Part.Value) }
 
 // Spread is that of the holder's slot.
 func (h Holder) Spread() Spread {
@@ -111,7 +106,7 @@ func (t *Template) learnSlots() {
 }
 
 func (t *Template) spreadOf(held [2]Holders) (f Spread) {
-	sharers, values, numbered := [2]map[string]bool{{}, {}}, map[string]bool{}, map[string]bool{}
+	sharers := [2]map[string]bool{{}, {}}
 	alone, shared := map[int]map[string]bool{}, map[int]int{} // by form
 	for i, h := range held {
 		for value, holders := range h {
@@ -136,13 +131,10 @@ func (t *Template) spreadOf(held [2]Holders) (f Spread) {
 			} else {
 				alone[form][value] = true
 			}
-			if values[value] = true; slices.ContainsFunc(holders, Holder.Numbered) {
-				numbered[value] = true
-			}
 		}
 	}
 	f.Erratic = len(held[0]) > 0 && len(held[1]) > 0 && !maps.Equal(sharers[0], sharers[1])
-	f.Numbered, f.spaces = len(numbered) >= several && several*len(numbered) > len(values), map[int]float64{}
+	f.spaces = map[int]float64{}
 	for form, own := range alone {
 		if form > 0 && len(own) >= max(2*several, 2*shared[form]) {
 			f.spaces[form] = spaceOf(own)

@@ -2,18 +2,8 @@ package content
 
 import (
 	"math"
-	"regexp"
 	"slices"
-	"strconv"
 )
-
-var digits = regexp.MustCompile(`\d+`)
-
-// firstNumber is the first one in a value, 0 if it has none.
-func firstNumber(value string) int {
-	n, _ := strconv.Atoi(digits.FindString(value))
-	return n
-}
 
 // spaceOf estimates how many values like these are possible. It multiplies the numbers of characters seen at each
 // position, so a prefix or a counter adds little.

@@ -12,7 +12,6 @@ const several = 3
 type Message struct {
 	*Email
 	Recipient string
-	Customer  int // the recipient's $N, or 0
 	Transport string
 	Stored    bool
 	At        int64     // in nanoseconds

@@ -33,7 +33,7 @@ func MessagesOf(r *Record, emails ...[]*Email) (all []*Message) {
 	}
 	for _, a := range slices.SortedStableFunc(slices.Values(r.Rows), ByTime) {
 		if kept, to := r.Contents[a.ID].Parts, RecipientOf(a); kept != nil {
-			s := content.Message{Email: kept, Recipient: to, Customer: CustomerNumber(to), Transport: a.Transport, Stored: a.Stored, At: a.From}
+			s := content.Message{Email: kept, Recipient: to, Transport: a.Transport, Stored: a.Stored, At: a.From}
 			all = append(all, &Message{&s, a, of[a.ID]})
 		}
 	}

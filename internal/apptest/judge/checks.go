@@ -20,6 +20,7 @@ var checks = []check{
 	checkCopies,
 	checkDelays,
 	checkTexts,
+	checkAlone,
 	checkContent,
 	checkRecipients,
 	checkReminders,

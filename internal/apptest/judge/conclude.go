@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,6 +36,9 @@ func Conclude(l Learned, records []Record) reports.Application {
 	}
 	if why := notKilled(m, records); why != "" {
 		result.NotTested = append(result.NotTested, why)
+	}
+	if l.Alone != nil && len(m.AloneEmails) == 0 {
+		result.NotTested = append(result.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
 	}
 	addCrashTable(&result, records)
 	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), notOpened(m))

@@ -20,6 +20,7 @@ var (
 	batchID  = regexp.MustCompile(`(?i)(?:\bref|\?[\w-]*sig(?:nature)?)$`)
 
 	customerName = regexp.MustCompile(`(?i)customer\d+`)
+	digits       = regexp.MustCompile(`\d+`)
 	capitals     = regexp.MustCompile(`^[A-Z-]+$`)
 	// identifier is too long, or has too many letters, for a count or a price.
 	identifier = regexp.MustCompile(`^\d{5,}$|^\pL[\pL_-]+\d[\w-]*$`)
@@ -101,10 +102,10 @@ func leaksOf(r *facts.Run, s *facts.Message, held content.Holders, piledFile str
 // findOwner takes whom a greeting names, or who had the value without a fault, or who had it first.
 func (l *leak) findOwner(r *facts.Run) (greeted bool) {
 	value, holders := l.Part.Value, l.held[l.Part.Value]
-	if r.Order && greeting.MatchString(l.Part.Label) {
+	if r.Order && len(r.AloneEmails) == 0 && greeting.MatchString(l.Part.Label) { // otherwise [checkAlone] needs no words
 		for _, o := range r.Orders {
-			numbered := slices.ContainsFunc(holders, func(h content.Holder) bool { return h.Recipient == o.Email && h.Numbered() })
-			if numbered && l.Spread().Numbered || names(value, o.Email) {
+			numbered := l.held.Has(value, o.Email) && names("customer"+strings.TrimLeft(digits.FindString(value), "0"), o.Email)
+			if numbered && l.Template != nil && !r.UsualContent().Constant(value, l.Template) || names(value, o.Email) {
 				l.owner = content.Holder{Message: &content.Message{Recipient: o.Email, Template: l.Template}, Part: l.Part}
 				return true
 			}

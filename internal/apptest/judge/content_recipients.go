@@ -1,8 +1,11 @@
 package judge
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"mailproof/internal/apptest/content"
 	"mailproof/internal/apptest/facts"
@@ -29,7 +32,8 @@ func (e envelope) recipients() []string { return facts.Map(e, facts.RecipientOf)
 // gain is a recipient whom an email has taken over from an earlier one.
 type gain struct {
 	facts.Attempt
-	piled bool
+	piled  bool   // or visible to the recipient
+	detail string // if the single order shows it
 }
 
 var gainExemptions = exemptions[gain]{
@@ -51,14 +55,36 @@ var gainExemptions = exemptions[gain]{
 // checkRecipients finds emails that gain the recipients of the one before, whoever those are.
 func checkRecipients(r *facts.Run) []finding {
 	all := envelopesOf(r.Record)
-	gains := piledRecipients(all)
+	gains := gainedCustomers(r)
+	if len(gains) == 0 {
+		gains = piledRecipients(all)
+	}
 	if len(gains) == 0 && !r.FaultFree() {
 		gains = leftoverRecipients(r, all)
 	}
 	return gainExemptions.findings(r, gains, func(g gain) finding {
-		c := because(wrongRecipient, "the email also goes to the recipients of the one before", buildFromOwnData)
+		c := because(wrongRecipient, cmp.Or(g.detail, "the email also goes to the recipients of the one before"), buildFromOwnData)
 		return newFinding(r, unwanted, c, reports.MailUnexpected, facts.RecipientOf(g.Attempt), g.Subject, []facts.Attempt{g.Attempt})
 	})
+}
+
+// gainedCustomers finds emails with more customers in their envelope or headers than that of the single order.
+func gainedCustomers(r *facts.Run) (gains []gain) {
+	others := func(v facts.Version, more ...string) []string {
+		all := strings.Fields(strings.ToLower(strings.Join(slices.AppendSeq(more, maps.Values(v.Content.Parts.Headers)), " ")))
+		return facts.Filter(slices.Compact(slices.Sorted(slices.Values(all))), func(a string) bool { return a != v.Recipient && facts.CustomerNumber(a) > 0 })
+	}
+	for _, ref := range r.References() {
+		for _, n := range slices.Sorted(maps.Keys(ref.Current)) {
+			v, alone := ref.Current[n], Some(append([]string{ref.Recipient}, ref.With...))
+			reported := slices.ContainsFunc(r.Unexpected, func(e *facts.Email) bool { return slices.Contains(v.With, e.Recipient) })
+			if !reported && len(others(v, v.With...)) > len(others(ref.Version, ref.With...)) {
+				detail := fmt.Sprintf("it is also addressed to %s; the email of a single order goes to %s", Some(others(v, v.With...)), alone)
+				gains = append(gains, gain{v.Copies[0], len(others(v)) > 0 || v.Content.Text != ref.Content.Text, detail})
+			}
+		}
+	}
+	return gains
 }
 
 // piledRecipients finds a list of recipients that grows from email to email.
@@ -70,7 +96,7 @@ func piledRecipients(all []envelope) (gains []gain) {
 	for _, group := range append(slices.Collect(maps.Values(byShape)), all) { // a name in the subject gives each its own shape
 		sets := facts.Map(group, envelope.recipients)
 		for i, gained := range content.PiledUp(sets) {
-			gains = append(gains, gain{group[i][slices.Index(sets[i], gained[0])], true})
+			gains = append(gains, gain{group[i][slices.Index(sets[i], gained[0])], true, ""})
 		}
 	}
 	slices.SortFunc(gains, func(a, b gain) int { return int(a.ID - b.ID) })

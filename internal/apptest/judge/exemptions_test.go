@@ -158,6 +158,9 @@ func TestEachExemptionHasAStory(t *testing.T) {
 	for _, c := range contentStories {
 		reach(tell(1, Settings{}, c.plot))
 	}
+	for _, c := range companyStories {
+		reach(tellWithSingle(1, c.change))
+	}
 	names := exemptionNames(t)
 	require.Equal(t, names, union(nil, names...), "two exemptions have one name")
 	require.ElementsMatch(t, names, slices.Collect(maps.Keys(reached)), "add a story to exemptionStories")

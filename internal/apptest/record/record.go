@@ -55,6 +55,8 @@ type Learned struct {
 	Settings Settings `json:"settings"`
 	// Runs without a fault: two, or one that already has a finding.
 	Runs []Record `json:"runs"`
+	// Alone is the run with a single order. If there was none, its Skipped says why. Older records lack it.
+	Alone *Record `json:"alone,omitempty"`
 	// Plain is what the application does not work with; each run leaves it out.
 	Plain application.Plain `json:"plain"`
 	// Clock is true if the processes get a clock that can be moved.

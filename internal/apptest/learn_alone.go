@@ -1,0 +1,81 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
+)
+
+const (
+	aloneRun   = facts.NoFault + "-alone" // the fault-free run with a single order
+	aloneIsDue = "alone: "                // a progress after the first run, followed by the task of that run as JSON
+)
+
+// runAlone lets one customer order on a fresh system. Skipped says why if that shows nothing.
+func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) Record {
+	if c.File.Order == "" {
+		return Record{Skipped: "write order instead of workload"}
+	}
+	// Others often get the values of the first or the last customer. Data from a short list differs between 1 and 18.
+	t, n := newTester(c, m, l), max(c.File.Orders-2, min(c.File.Orders, facts.Several))
+	for n > 1 && !t.model.IsCustomer(c.File.Address(n)) {
+		n--
+	}
+	r, err := t.run(ctx, &Fault{Name: aloneRun, alone: n}, hurried)
+	if err != nil {
+		return Record{Skipped: "the run with a single order failed: " + firstLine(err)}
+	}
+	if o := r.Orders[0]; o.Failed != "" {
+		r.Skipped = "a single order, by " + o.Email + ", failed"
+	}
+	return Record(*r)
+}
+
+// orderAlone ends as soon as the customer's usual emails have arrived, or after as long as the first run took.
+func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
+	first, m := t.tester.learned.Runs[0], t.tester.model
+	if i := slices.IndexFunc(first.Orders, func(o record.Order) bool { return o.Failed == "" }); i > 0 {
+		wait(ctx, 2*facts.Since(first.Orders[i].From, first.Began)) // the application takes orders only after a while
+	}
+	limited, cancel := context.WithTimeout(ctx, t.tester.withinOrStart())
+	defer cancel()
+	o := t.placeOrder(limited, n)
+	if m.Delay > 0 {
+		err = t.makeDue(ctx)
+	}
+	t.await(ctx, facts.Since(first.Closed, first.Began)+m.Again, func() bool { return o.Failed != "" || m.Served(t.rows(), o.Email) != 0 })
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// startAlone begins that run beside the second one, if the application can run twice and its services start quickly.
+func (s *schedule) startAlone(ctx context.Context, encoded string, needed cost, inspected bool) {
+	var t task
+	fit, _ := needed.jobs(2, runtime.GOMAXPROCS(0), freeMemory())
+	parallel := s.load != nil && (inspected || s.Most > 1) && fit > 1 && needed.services < 1
+	if !parallel || json.Unmarshal([]byte(encoded), &t) != nil {
+		return
+	}
+	s.copies = t.Snapshots
+	s.single.Go(func() {
+		if beside, err := s.newRunner(filepath.Join("services", aloneRun), true); err == nil {
+			s.singleRun = new(beside.do(ctx, t, func(string) {}).Record)
+			_ = beside.close() // its guardian cleans up
+		}
+	})
+}
+
+// finishAlone makes that run now, unless it has got an email beside the others.
+func (s *schedule) finishAlone(ctx context.Context) (err error) {
+	if s.learned.Alone = s.singleRun; len(facts.ModelOf(s.learned).AloneEmails) == 0 && len(s.learned.Runs) > 1 {
+		o := s.first.do(ctx, task{Fault: aloneRun, Learned: s.learned, Snapshots: s.copies}, func(text string) { s.report(text, s.Progress) })
+		s.learned.Alone, err = &o.Record, o.err
+	}
+	return cmp.Or(context.Cause(ctx), err, record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned))
+}
