@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"time"
 
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
@@ -62,7 +63,7 @@ func (s *schedule) startAlone(ctx context.Context, encoded string, needed cost, 
 	if !parallel || json.Unmarshal([]byte(encoded), &t) != nil {
 		return
 	}
-	s.copies = t.Snapshots
+	s.copies, t.Snapshots.Since = t.Snapshots, time.Time{} // only the first job saves a snapshot
 	s.single.Go(func() {
 		if beside, err := s.newRunner(filepath.Join("services", aloneRun), true); err == nil {
 			s.singleRun = new(beside.do(ctx, t, func(string) {}).Record)

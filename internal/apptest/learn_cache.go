@@ -150,9 +150,7 @@ func learnUnlessKept(ctx context.Context, c Config, m *application.Machine, t ta
 	if !o.Reused {
 		l.Trace, l.Used = t.Trace, snapshot.States{}
 		c.afterFirstRun = func(first Learned) {
-			alone := task{Fault: aloneRun, Learned: first, Snapshots: *store}
-			alone.Snapshots.Since = time.Time{}
-			encoded, _ := json.Marshal(alone) // without it, the run is made afterwards
+			encoded, _ := json.Marshal(task{Fault: aloneRun, Learned: first, Snapshots: *store}) // without it, the run is made afterwards
 			c.Progress(aloneIsDue + string(encoded))
 		}
 		o.Learned, o.err = Learn(ctx, c, m)

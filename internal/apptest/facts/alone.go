@@ -2,6 +2,7 @@ package facts
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,17 +14,21 @@ import (
 type Version struct {
 	*Email
 	Values []Value
+	places map[string][]Value
 }
 
 // Value is a part in a field, such as the subject or a header.
 type Value struct {
-	Field string
+	Field, Place string // Place is the same for the values of one slot in one field
 	content.Part
 }
 
 // At returns the values that stand in the same place as another.
-func (v Version) At(place Value) []Value {
-	return Filter(v.Values, func(own Value) bool { return own.Field == place.Field && own.Slot == place.Slot })
+func (v Version) At(other Value) []Value { return v.places[other.Place] }
+
+// Has reports whether a version has a value in the same place.
+func (v Version) Has(other Value) bool {
+	return slices.ContainsFunc(v.At(other), func(own Value) bool { return own.Value == other.Value })
 }
 
 // Reference is an email of the customer who ordered alone, and the same email of each customer by $N.
@@ -68,7 +73,7 @@ func (r *Run) versionsOf(single *Email, fixed map[string]bool) map[int]Version {
 }
 
 func versionOf(e *Email, fixed map[string]bool) Version {
-	c, v := e.Content.Parts, Version{Email: e}
+	c, v := e.Content.Parts, Version{Email: e, places: map[string][]Value{}}
 	fields := map[string]*content.Email{"subject": {Subject: c.Subject}, "text": {Text: c.Text, Links: c.Links, Files: c.Files}, "HTML": {HTML: c.HTML}}
 	for name, words := range c.Headers {
 		fields[name+" header"] = &content.Email{Text: words}
@@ -76,7 +81,8 @@ func versionOf(e *Email, fixed map[string]bool) Version {
 	fields["envelope"] = &content.Email{Text: strings.Join(e.With, " ")}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		for _, p := range Filter(fields[name].Parts(fixed), func(p content.Part) bool { return p.Value != "" }) {
-			v.Values = append(v.Values, Value{name, p})
+			value := Value{name, fmt.Sprint(name, p.Slot), p}
+			v.Values, v.places[value.Place] = append(v.Values, value), append(v.places[value.Place], value)
 		}
 	}
 	return v

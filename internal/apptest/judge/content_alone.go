@@ -21,11 +21,11 @@ type swap struct {
 
 // valueExemptions decide from the runs whether the single order's customer has rightly got another value in company.
 var valueExemptions = exemptions[swap]{
-	// Such as a row id or a token.
-	{"value-of-nobody-else", func(_ *facts.Run, s swap) bool { return s.other == 0 }},
+	{"row-id-or-token", func(_ *facts.Run, s swap) bool { return s.other == 0 }},
 	// Who orders alone is also the first, and gets the first customer's table, agent or status.
 	{"value-of-a-position", func(_ *facts.Run, s swap) bool {
-		return slices.ContainsFunc(s.lost(), func(v facts.Value) bool { return len(s.holders(s.Usual[0], v))+len(s.holders(s.Usual[1], v)) > 0 })
+		held := func(v facts.Value) bool { return len(s.holders(s.Usual[0], v))+len(s.holders(s.Usual[1], v)) > 0 }
+		return slices.ContainsFunc(s.lost(), func(v facts.Value) bool { return (isNumber(s.is) || !isNumber(v)) && held(v) })
 	}},
 	{"count-or-date", func(_ *facts.Run, s swap) bool {
 		numbers := len(facts.Filter(s.lost(), isNumber))
@@ -33,9 +33,9 @@ var valueExemptions = exemptions[swap]{
 	}},
 	// Another customer's value reaches a neighbour or many in each run, and the first or the last customer has a fixed one.
 	{"random-value", func(_ *facts.Run, s swap) bool {
-		varies := func(n int) bool { return !slices.Equal(valuesAt(s.Usual[0][n], s.is), valuesAt(s.Usual[1][n], s.is)) }
-		optionalFile := s.was.Value == "" && slices.ContainsFunc(s.customers, varies)
-		return optionalFile || varies(slices.Min(s.customers)) && varies(slices.Max(s.customers)) || !s.spreads(s.Usual[0]) || !s.spreads(s.Usual[1])
+		varies := func(n int) bool { return len(missingIn(s.Usual[0][n], s.Usual[1][n].At(s.is))) > 0 }
+		random := varies(slices.Min(s.customers)) && varies(slices.Max(s.customers)) || s.was.Value == "" && slices.ContainsFunc(s.customers, varies)
+		return random || !s.spreads(s.Usual[0]) || !s.spreads(s.Usual[1])
 	}},
 	{"own-value-comes-first", ownComesFirst},
 }
@@ -69,9 +69,10 @@ func checkAlone(r *facts.Run) (all []finding) {
 	return all
 }
 
-// newValues has those of the single order's customer that replace another, or are a further attachment.
+// newValues has those of the single order's customer that replace another or add a file. One word stands for a phrase.
 func (s swap) newValues() (all []swap) {
-	for _, s.is = range missingIn(s.Version, s.Current[s.N].Values) {
+	phrase := func(a, b facts.Value) bool { return a.Place == b.Place && isName(a.Part) && isName(b.Part) }
+	for _, s.is = range slices.CompactFunc(missingIn(s.Version, s.Current[s.N].Values), phrase) {
 		s.was, s.other = append(s.lost(), facts.Value{})[0], append(s.holders(s.Current, s.is), 0)[0]
 		moreFiles := s.Current[s.N].Shape == s.Shape && len(s.Current[s.N].Content.Parts.Files) > len(s.Content.Parts.Files)
 		if s.was.Value != "" || moreFiles && s.is.Type == content.InFileName {
@@ -118,20 +119,15 @@ func isNumber(v facts.Value) bool {
 	return v.Type != content.InFile && content.HasDigit(v.Value) && !content.IsToken(v.Value)
 }
 
-func valuesAt(v facts.Version, place facts.Value) []string {
-	return facts.Map(v.At(place), func(v facts.Value) string { return v.Value })
-}
-
-// missingIn returns the values that a version does not have in their place.
 func missingIn(v facts.Version, values []facts.Value) []facts.Value {
-	return facts.Filter(values, func(own facts.Value) bool { return !slices.Contains(valuesAt(v, own), own.Value) })
+	return slices.DeleteFunc(slices.Clone(values), v.Has)
 }
 
 func (s swap) lost() []facts.Value { return missingIn(s.Current[s.N], s.At(s.is)) }
 
 // holders are the customers of a run who have a value in its place, without the one of the single order.
 func (s swap) holders(run map[int]facts.Version, v facts.Value) []int {
-	return facts.Filter(s.customers, func(n int) bool { return n != s.N && slices.Contains(valuesAt(run[n], v), v.Value) })
+	return facts.Filter(s.customers, func(n int) bool { return n != s.N && run[n].Has(v) })
 }
 
 func (s swap) spreads(run map[int]facts.Version) bool {
@@ -149,5 +145,5 @@ func ownComesFirst(_ *facts.Run, s swap) bool {
 	s.was, _ = facts.Find(s.Values, func(v facts.Value) bool {
 		return v.Type == content.InText && v.Field == s.was.Field && v.Value == s.was.Value && label(v) == label(s.was)
 	})
-	return s.numberIn(s.Current[s.n]) == s.n || s.n == s.N && slices.Contains(valuesAt(s.Current[s.n], s.was), s.was.Value)
+	return s.numberIn(s.Current[s.n]) == s.n || s.n == s.N && s.Current[s.n].Has(s.was)
 }

@@ -118,11 +118,11 @@ var companyStories = map[string]struct {
 	"a Reply-To that piles up": {"wrong-recipient/wrong-recipient", func(l *letter) { l.header = "Reply-To: " + strings.Join(l.batch(), ", ") + "\r\n" }},
 	"the language of the first": {"leaked-content/leaked-content", func(l *letter) {
 		l.subject = fmt.Sprint(either(l.first%2 == 0, "Ihre Bestellung ", "Your order "), l.position)
-		l.write(either(l.first%2 == 0, "Vielen Dank, %s, bis bald im Laden", "Thanks, %s, see you soon"), firstNames[l.n])
+		l.write(either(l.first%2 == 0, "Vielen Dank, %s, bis bald im Laden: %d", "Thanks, %s, see you soon: %d"), firstNames[l.n], l.position)
 	}},
 
-	"a row id":              {"value-of-nobody-else", func(l *letter) { l.write("Order %d is here", l.position) }},
-	"a random token":        {"value-of-nobody-else", func(l *letter) { l.write("See http://x.test/%s", l.token()) }},
+	"a row id":              {"row-id-or-token", func(l *letter) { l.write("Order %d is here", l.position) }},
+	"a random token":        {"row-id-or-token", func(l *letter) { l.write("See http://x.test/%s", l.token()) }},
 	"agents take turns":     {"value-of-a-position", func(l *letter) { l.write("Your agent is %s", firstNames[1+l.position%3]) }},
 	"a table for each four": {"value-of-a-position", func(l *letter) { l.write("Join http://x.test/tables/%d", (l.position+3)/4) }},
 	"a waiting list": {"value-of-a-position", func(l *letter) {
