@@ -8,10 +8,9 @@ import (
 // Marketing starts slowly while no limit is known (as TCP, RFC 5681): all requests that are in
 // progress when the provider's limit is reached will be refused.
 const (
-	// firstWindow requests may be in progress, and one more for every WidenAfter that have ended.
+	// firstWindow requests may be in progress, and one more for every widenAfter that have ended.
 	firstWindow = 2
-	// WidenAfter also paces the lanes that grow in a burst.
-	WidenAfter = 4
+	widenAfter  = 4
 	// One request may exceed the window every stallAfter, so that slow replies stop nothing.
 	stallAfter = 100 * time.Millisecond
 	// restartAfter is the pause after which the window is small again.
@@ -65,7 +64,7 @@ func (b *Budget) hasRoom() bool {
 	return b.limited || busy < w.size()
 }
 
-func (w *window) size() int { return firstWindow + w.ended/WidenAfter }
+func (w *window) size() int { return firstWindow + w.ended/widenAfter }
 
 // turn is the window for requests that wait in line: a provider may accept again before its
 // refusals have given a rate. It returns when one more may join the busy ones.

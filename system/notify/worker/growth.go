@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/budget"
 )
 
 const (
@@ -15,7 +14,10 @@ const (
 	// the provider's limits stay below it.
 	minLoad = 2.0 / 3
 	// loadWindow is the time constant of the moving average of that share.
-	loadWindow = 250 * time.Millisecond
+	loadWindow = 100 * time.Millisecond
+	// An accepted email earns one worker for each growEvery that the server took, and maxStep at most.
+	// Each round of replies then quadruples the lane of a slow server, and adds little to that of a fast one.
+	growEvery, maxStep = 60 * time.Millisecond, 3
 	// minServerTime: a faster reply is mostly CPU time, which more connections do not save.
 	minServerTime = 10 * time.Millisecond
 	// shrinkEvery is how often unused workers are removed, and how long none is added after the
@@ -23,9 +25,9 @@ const (
 	shrinkEvery = 5 * time.Second
 )
 
-// growth sizes a lane by slow start. It adds a worker after [budget.WidenAfter] emails in a row
-// that waited for one and were accepted, while the workers were waiting for the server. Growth has
-// a price: a kill leaves one unknown outcome for each connection in use.
+// growth sizes a lane by slow start. Emails that are accepted while the workers wait for the server earn
+// more workers, which are added if the next email had to wait. Growth has a price: a kill leaves one
+// unknown outcome for each connection in use.
 type growth struct {
 	min, max int
 	resize   func(workers int)
@@ -38,8 +40,9 @@ type growth struct {
 	share     float64 // of the workers that are sending, since changed
 	load      float64 // the moving average of share, up to changed
 	changed   time.Time
-	streak    int // of emails that call for another worker
-	peak      int // of the workers that waited for an accepting server, since the last shrink
+	earned    float64       // workers, by the last emails in a row
+	took      time.Duration // the last of them
+	peak      int           // of the workers that waited for an accepting server, since the last shrink
 	holdUntil time.Time
 	shrinking bool // a timer will call shrink
 }
@@ -70,6 +73,7 @@ func (g *growth) send(waited time.Duration) (end func(*result)) {
 	defer g.mu.Unlock()
 	began := time.Now()
 	g.addSending(1)
+	g.grow(waited)
 	return func(res *result) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -77,18 +81,18 @@ func (g *growth) send(waited time.Duration) (end func(*result)) {
 		g.addSending(-1)
 		switch took := time.Since(began); {
 		case res.server == isUnavailable: // perhaps for the added connections only
-			g.holdUntil = time.Now().Add(shrinkEvery)
+			g.earned, g.holdUntil = 0, time.Now().Add(shrinkEvery)
 			g.setSize(g.size * 3 / 4)
 		case res.outcome == accepted && took >= minServerTime:
 			g.peak = max(g.peak, busy)
-			g.count(waited >= took)
+			g.earn(took)
 		default:
-			g.streak = 0
+			g.earned = 0
 		}
 	}
 }
 
-// busy is the number of workers that are sending. Like the next three methods, it needs g.mu.
+// busy is the number of workers that are sending. Like the next four methods, it needs g.mu.
 func (g *growth) busy() int { return max(0, g.sending-g.slow()) }
 
 func (g *growth) addSending(n int) {
@@ -98,18 +102,26 @@ func (g *growth) addSending(n int) {
 	g.share, g.changed = min(1, float64(g.busy())/float64(g.size)), now
 }
 
-// count notes an accepted email.
-func (g *growth) count(waited bool) {
-	needsWorker := waited && g.load >= minLoad
-	if !needsWorker || time.Now().Before(g.holdUntil) {
-		g.streak = 0
-	} else if g.streak++; g.streak == budget.WidenAfter {
-		g.setSize(g.size + 1)
+// earn notes an accepted email.
+func (g *growth) earn(took time.Duration) {
+	if g.load < minLoad || time.Now().Before(g.holdUntil) {
+		g.earned = 0
+		return
+	}
+	g.earned, g.took = g.earned+min(maxStep, took.Seconds()/growEvery.Seconds()), took
+}
+
+// grow adds the earned workers if an email has waited for half of the server's time.
+func (g *growth) grow(waited time.Duration) {
+	if waited < g.took/2 {
+		g.earned = 0
+	} else if more := int(g.earned); more > 0 {
+		g.earned -= float64(more)
+		g.setSize(g.size + more)
 	}
 }
 
 func (g *growth) setSize(size int) {
-	g.streak = 0
 	if size = min(max(size, g.min), g.max); size != g.size {
 		if size < g.size && g.shrunk != nil {
 			go g.shrunk()

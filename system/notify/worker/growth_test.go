@@ -23,6 +23,7 @@ type burst struct {
 	server, other     time.Duration            // for each email: the mail server, and all else
 	reply             func(sending int) result // nil: accepted
 	failsAfter        time.Duration            // 0: a failure takes as long as an email
+	gap               time.Duration            // between two sends, as the provider's budget keeps it
 	maxWorkers        int
 	slowSends         int // that never end
 }
@@ -41,10 +42,14 @@ func (b burst) run(t *testing.T) (r burstResult) {
 		g := &growth{min: size, max: cmp.Or(b.maxWorkers, 128), size: size, slow: func() int { return b.slowSends }}
 		locked := func(f func()) { mu.Lock(); defer mu.Unlock(); f() }
 		var dispatch func()
+		var turn time.Time
 		handle := func(due time.Time) {
 			defer emails.Done()
 			waited := time.Since(due)
 			time.Sleep(b.other)
+			var wait time.Duration
+			locked(func() { wait = max(0, time.Until(turn)); turn = time.Now().Add(wait + b.gap) })
+			time.Sleep(wait)
 			end, res := g.send(waited), result{outcome: accepted, server: answers}
 			locked(func() {
 				if sending++; b.reply != nil {
@@ -93,9 +98,10 @@ func TestLaneGrowsInABurst(t *testing.T) {
 	t.Parallel()
 	for _, server := range []time.Duration{20 * ms, 50 * ms, 200 * ms} {
 		r := burst{emails: 5000, perSecond: 500, server: server, other: server / 5}.run(t)
-		require.Less(t, r.p95, 3*time.Second, "server takes %s", server)
+		require.Less(t, r.p95, 600*ms, "server takes %s", server)
 		require.LessOrEqual(t, r.peak, 128)
 	}
+	require.Less(t, burst{emails: 5000, perSecond: 500, server: 200 * ms, other: 10 * ms}.run(t).p95, 400*ms, "twice the time of the server")
 	require.Equal(t, 20, burst{emails: 500, perSecond: 500, server: 200 * ms, maxWorkers: 20}.run(t).peak)
 }
 
@@ -112,7 +118,7 @@ func TestLaneDoesNotGrowWhereConnectionsDoNotHelp(t *testing.T) {
 	for name, b := range map[string]burst{
 		"no email waits":             {perSecond: 39, server: 200 * ms},
 		"the CPU is short":           {server: 50 * ms, other: 50 * ms},
-		"the provider's rate limits": {server: 200 * ms, other: 400 * ms},
+		"the provider's rate limits": {server: 200 * ms, gap: time.Second / 14},
 		"the server is fast":         {server: 5 * ms, perSecond: 5000},
 		"only slow sends wait":       {server: 50 * ms, other: 50 * ms, slowSends: 32},
 		"an outage":                  {server: 5 * time.Second, reply: always(result{outcome: transient, server: isUnavailable})},
