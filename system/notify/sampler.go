@@ -11,6 +11,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/ticketchunk"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/observe"
@@ -107,7 +108,7 @@ func (s *sampler) rows(ctx context.Context) error {
 }
 
 func (s *sampler) queues(ctx context.Context) error {
-	names := []string{contract.QueueDLQ, contract.QueueChunks}
+	names := []string{contract.QueueDLQ, contract.QueueChunks, ticketchunk.Queue}
 	for _, t := range s.types {
 		names = append(names, t.Queue())
 	}
