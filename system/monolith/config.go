@@ -1,10 +1,12 @@
 package monolith
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
+	"os"
 	"slices"
 	"time"
 
@@ -44,7 +46,8 @@ type Config struct {
 
 	ProviderRate float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"emails per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 
-	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel"`
+	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
+	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`
 	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server in addition to the workers"`
 	Policy       delivery.Policy `env:"POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once"`
 	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt"`
@@ -89,6 +92,7 @@ func Load(vars map[string]string) (Config, error) {
 		}
 	}
 	if len(problems) == 0 {
+		c.MaxWorkers = cmp.Or(c.MaxWorkers, defaultMaxWorkers(c.Workers, vars))
 		problems = c.problems()
 	}
 	problems = append(problems, c.transportProblems()...)
@@ -97,6 +101,17 @@ func Load(vars map[string]string) (Config, error) {
 	}
 	return c, nil
 }
+
+// defaultMaxWorkers keeps the number that an operator has set: it may be all that the provider allows.
+func defaultMaxWorkers(workers int, vars map[string]string) int {
+	if vars[Prefix+"WORKERS"] != "" || vars == nil && os.Getenv(Prefix+"WORKERS") != "" {
+		return workers
+	}
+	return 128
+}
+
+// maxWorkers also holds for a Config that Load has not made.
+func (c Config) maxWorkers() int { return max(c.Workers, c.MaxWorkers) }
 
 func (c Config) problems() []error {
 	out := envconfig.AboveZero(Prefix, c)
@@ -108,6 +123,8 @@ func (c Config) problems() []error {
 	// TRAP-1-3: a lease that a send outlives gives the email to a second worker.
 	bad(c.SendDeadline*4/3 > c.Lease, "LEASE: is %s, must be longer than SEND_DEADLINE (%s) by a third at least", c.Lease, c.SendDeadline)
 	bad(c.ProviderRate > 0 && c.ProviderRate < 0.01, "PROVIDER_RATE: is %g a second, must be 0.01 at least", c.ProviderRate)
+	limit := max(c.Workers, 1000)
+	bad(c.MaxWorkers < c.Workers || c.MaxWorkers > limit, "MAX_WORKERS: is %d, must be from WORKERS = %d to %d", c.MaxWorkers, c.Workers, limit)
 	bad(c.Pool == 1, "POOL: must be at least 2")
 	bad(!slices.Contains([]string{"off", "starttls", "implicit"}, c.SMTPTLS), "SMTP_TLS: is %q, must be off, starttls or implicit", c.SMTPTLS)
 	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckBounces()) {

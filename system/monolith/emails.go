@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,67 +15,6 @@ import (
 	"mailproof/system/pgsession"
 )
 
-// work sends emails until ctx ends, and returns when the attempts in progress are finished.
-// The context attempts ends them.
-func (s *Service) work(ctx, attempts context.Context) {
-	defer context.AfterFunc(ctx, s.worker.Stop)()
-	var workers sync.WaitGroup
-	var one func()
-	one = func() {
-		for ctx.Err() == nil {
-			replaced := false
-			found := s.worker.Next(attempts, s.claim, func() {
-				replaced = true // the mail server is slow: another worker handles the next email
-				workers.Go(one)
-			})
-			if replaced {
-				return
-			}
-			if !found {
-				s.idle.Add(1)
-				select {
-				case <-s.wakeUps:
-				case <-ctx.Done():
-				}
-				s.idle.Add(-1)
-			}
-		}
-	}
-	for range s.cfg.Workers {
-		workers.Go(one)
-	}
-	workers.Wait()
-}
-
-// wake lets every idle worker look for emails.
-func (s *Service) wake() {
-	for range s.cfg.Workers {
-		select {
-		case s.wakeUps <- struct{}{}:
-		default: // enough are requested already
-		}
-	}
-}
-
-// listen wakes the workers at each notification, until ctx ends.
-func (s *Service) listen(ctx context.Context) {
-	forever := s.retry
-	forever.Timeout = 0
-	_ = forever.Do(ctx, "listen for notifications", nil, func(ctx context.Context) error {
-		conn, err := pgx.ConnectConfig(ctx, s.pool.Config().ConnConfig)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // nothing is lost with it
-		_, err = conn.Exec(ctx, "LISTEN "+channel)
-		for err == nil {
-			s.wake() // at first for the notifications before LISTEN
-			_, err = conn.WaitForNotification(ctx)
-		}
-		return err
-	})
-}
-
 // claim claims an email for one worker. Workers that ask at the same moment share one
 // transaction: the first one claims for all, and each takes one of the answers.
 func (s *Service) claim(ctx context.Context) (delivery.Claim, time.Time, error) {
@@ -85,11 +23,15 @@ func (s *Service) claim(ctx context.Context) (delivery.Claim, time.Time, error) 
 	defer s.claiming.Unlock()
 	defer s.asking.Add(-1) // before the unlock, so that it counts only those without an answer
 	if len(s.answers) == 0 {
+		s.gather()
 		s.asked = time.Now()
 		workers := int(s.asking.Load())
 		won, err := s.claimBatch(ctx, workers)
 		if err != nil {
 			return delivery.Claim{}, s.asked, err
+		}
+		if s.lastBatch, s.backlog = len(won), len(won) == workers; s.backlog {
+			s.wake()
 		}
 		s.answers = append(won, make([]delivery.Claim, workers-len(won))...)
 	}
@@ -98,11 +40,33 @@ func (s *Service) claim(ctx context.Context) (delivery.Claim, time.Time, error) 
 	return answer, s.asked, nil
 }
 
+// claimEvery is the usual time between two batches in a burst. Each statement has a fixed cost of
+// several emails, and the emails of one batch also share their later statements.
+const claimEvery = 8 * time.Millisecond
+
+// gather lets the next batch grow if the last one had several emails. With a backlog, it waits only for workers.
+func (s *Service) gather() {
+	for s.lastBatch > 1 && time.Since(s.asked) < claimEvery {
+		if s.backlog && int(s.asking.Load()) >= s.cfg.Workers {
+			return
+		}
+		time.Sleep(claimEvery / 8)
+	}
+}
+
 // claimingStore is the workers' store. A worker claims by id only an email that was throttled, and
 // its order may be gone by then.
 type claimingStore struct {
-	*delivery.Store
+	*delivery.BatchingStore
 	s *Service
+}
+
+// StoreRendered keeps an email with attachments out of the shared statement, which it would delay.
+func (c claimingStore) StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error) {
+	if len(mail) > 64<<10 {
+		return c.Store.StoreRendered(ctx, id, token, mail)
+	}
+	return c.BatchingStore.StoreRendered(ctx, id, token, mail)
 }
 
 func (c claimingStore) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Claim, error) {

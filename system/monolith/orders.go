@@ -72,7 +72,8 @@ func (s *Service) Place(ctx context.Context, id string, details contract.EventDa
 	}
 	isNew := false
 	err = s.transaction(ctx, "place order "+id, func(ctx context.Context, tx pgx.Tx) error {
-		if isNew, err = s.place(ctx, tx, id, details); err != nil {
+		if isNew, err = s.place(ctx, tx, id, details); err != nil || isNew {
+			o = Order{ID: id, Status: "PLACED", Email: "pending", EventData: details}
 			return err
 		}
 		o, err = read(ctx, tx, id)

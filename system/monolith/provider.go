@@ -23,7 +23,7 @@ func (c Config) overResend() bool { return c.Transport == "resend" }
 
 // sender has a connection for each attempt in progress, with a name of its own in the mail server's log.
 func (c Config) sender() (mail.EmailSender, error) {
-	names := make([]string, c.Workers+c.SlowSends)
+	names := make([]string, c.maxWorkers()+c.SlowSends)
 	for i := range names {
 		names[i] = fmt.Sprintf("monolithd-%s.%d", c.Instance, i+1)
 	}
@@ -33,6 +33,7 @@ func (c Config) sender() (mail.EmailSender, error) {
 	return mail.NewSMTPSender(c.ApplyTo(mail.SMTPConfig{
 		Addr: c.SMTPAddr, Names: names, StartTLS: c.SMTPTLS == "starttls", TLS: c.SMTPTLS == "implicit",
 		Username: c.SMTPUser, Password: c.SMTPPassword, SendTimeout: c.SendDeadline, DotTimeout: c.DotTimeout,
+		Pipelining: true,
 	}))
 }
 

@@ -63,11 +63,13 @@ type Service struct {
 	closeProvider func()
 	messages      wakeup.Publisher
 	// See claim.
-	asking   atomic.Int32
-	claiming sync.Mutex
-	asked    time.Time
-	answers  []delivery.Claim
-	unsure   uuid.UUID // of a claim whose reply was lost
+	asking    atomic.Int32
+	claiming  sync.Mutex
+	asked     time.Time
+	answers   []delivery.Claim
+	lastBatch int
+	backlog   bool      // the last batch had an email for each worker, so more may be due
+	unsure    uuid.UUID // of a claim whose reply was lost
 	// rejecting are the emails whose rows cannot be claimed. Until batchesFrom the others are
 	// claimed one by one.
 	rejecting   map[uuid.UUID]bool
@@ -129,7 +131,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.worker = worker.New(worker.Config{
 		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.EnvelopeSender(renderer.From()),
 		Account: worker.NewAccount(s.budget),
-		Store:   claimingStore{s.emails, s}, Works: s.works, Sender: sender, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
+		Store:   claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Sender: sender, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
 		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
