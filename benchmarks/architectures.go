@@ -38,6 +38,13 @@ type shop struct {
 	stop   func(context.Context) error
 }
 
+func (s *shop) mustOrder(ctx context.Context, t ticket) error {
+	if outcome := s.order(ctx, t); outcome != evidence.OpOK {
+		return fmt.Errorf("order %s: %s", t.booking, outcome)
+	}
+	return nil
+}
+
 // architecturesSection sends the same orders through both architectures, one after the other.
 func (r *runner) architecturesSection(ctx context.Context) error {
 	var errs []error
@@ -45,7 +52,7 @@ func (r *runner) architecturesSection(ctx context.Context) error {
 		Architecture
 		start func(context.Context) (*shop, error)
 	}{
-		{Architecture{Name: "monolithd", Servers: "Postgres"}, r.startMonolith},
+		{Architecture{Name: "monolithd", Servers: "Postgres"}, func(ctx context.Context) (*shop, error) { return r.startMonolith(ctx, nil) }},
 		{Architecture{Name: "bookingd and notifyd", Servers: "Postgres, Kafka, three RabbitMQ nodes"}, r.startBoth},
 	} {
 		for i := range r.size.repeats {
@@ -69,8 +76,8 @@ func (r *runner) startBoth(ctx context.Context) (*shop, error) {
 	return &shop{Target: s, server: s.server, order: order, stop: s.stop}, nil
 }
 
-func (r *runner) startMonolith(ctx context.Context) (*shop, error) {
-	server, err := smtp.Start(smtp.Options{})
+func (r *runner) startMonolith(ctx context.Context, rules []smtp.Rule) (*shop, error) {
+	server, err := smtp.Start(smtp.Options{Rules: rules})
 	if err != nil {
 		return nil, err
 	}
@@ -130,12 +137,7 @@ func (r *runner) measureRate(ctx context.Context, s *shop, repeat int, into *Arc
 	var clients errgroup.Group
 	clients.SetLimit(orderClients)
 	for _, t := range tickets {
-		clients.Go(func() error {
-			if outcome := s.order(ctx, t.Op); outcome != evidence.OpOK {
-				return fmt.Errorf("order %s: %s", t.Op.booking, outcome)
-			}
-			return nil
-		})
+		clients.Go(func() error { return s.mustOrder(ctx, t.Op) })
 	}
 	if err := clients.Wait(); err != nil {
 		return err

@@ -29,7 +29,7 @@ const (
 // burstCase is one configuration of the system in a burst, beside River with as many SMTP connections.
 type burstCase struct {
 	EmailMillis int64 `json:"email_ms"`
-	Notifyds    int   `json:"notifyds"`
+	Notifyds    int   `json:"notifyds"` // 0: the system is monolithd
 	// Consumers is NOTIFYD_TICKET_CONSUMERS. Only results of earlier releases have it.
 	Consumers int       `json:"consumers,omitempty"`
 	System    burstRuns `json:"system"`
@@ -45,44 +45,62 @@ type burstRun struct {
 	LastSeconds      float64 `json:"last_seconds"` // the last email was accepted
 	Retries          int64   `json:"retries"`      // of confirmations that failed
 	Connections      int     `json:"connections"`  // to the mail server, at one time
+	// CPU is in seconds, by program.
+	CPU map[string]float64 `json:"cpu_seconds,omitempty"`
 }
 
 // ticketSender confirms bookings and sends their tickets.
-type ticketSender interface {
-	sender
-	bookingDatabase() string
-	confirmBooking(ctx context.Context, id string) error
-	ledger() []smtp.Attempt
-}
-
-func (m mailServer) ledger() []smtp.Attempt { return m.server.Ledger() }
-
-func (s *system) bookingDatabase() string { return s.Databases()[0].URL }
-
-func (s *system) confirmBooking(ctx context.Context, id string) error {
-	_, err := s.ConfirmBooked(ctx, id)
-	return err
+type ticketSender struct {
+	mailServer
+	bookings string // the database that needs the bookings first; monolithd has none before the order
+	confirm  func(context.Context, ticket) error
+	programs map[string][]int
+	stop     func(context.Context) error
 }
 
 // burstSection measures the default settings with a mail server that replies immediately.
 func (r *runner) burstSection(ctx context.Context) error {
-	r.result.Burst = []burstCase{{Notifyds: 1}, {Notifyds: 3}}
+	r.result.Burst = []burstCase{{}, {Notifyds: 1}, {Notifyds: 3}}
 	return r.measureBursts(ctx, r.result.Burst)
 }
 
 // slowBurstSection measures the default settings with a slow mail server. The lane must grow.
 func (r *runner) slowBurstSection(ctx context.Context) error {
 	slow := slowEmail.Milliseconds()
-	r.result.SlowBurst = []burstCase{{EmailMillis: slow, Notifyds: 1}, {EmailMillis: slow, Notifyds: 3}}
+	r.result.SlowBurst = []burstCase{{EmailMillis: slow}, {EmailMillis: slow, Notifyds: 1}, {EmailMillis: slow, Notifyds: 3}}
 	return r.measureBursts(ctx, r.result.SlowBurst)
 }
 
 func (r *runner) measureBursts(ctx context.Context, cases []burstCase) error {
 	built, err := r.buildRiver(ctx)
-	for i := 0; i < r.size.longRepeats && err == nil; i++ {
+	for i := 0; i < r.size.burstRepeats && err == nil; i++ {
 		err = r.burstRound(ctx, built, i, cases)
 	}
 	return err
+}
+
+// Name is that of the system in this case.
+func (c burstCase) Name() string {
+	if c.Notifyds == 0 {
+		return "monolithd"
+	}
+	return fmt.Sprint(c.Notifyds, " notifyd")
+}
+
+func (r *runner) startTicketSender(ctx context.Context, notifyds int, rules []smtp.Rule) (ticketSender, error) {
+	if notifyds == 0 {
+		m, err := r.startMonolith(ctx, rules)
+		if err != nil {
+			return ticketSender{}, err
+		}
+		return ticketSender{mailServer: mailServer{m.server}, confirm: m.mustOrder, programs: programsOf(m), stop: m.stop}, nil
+	}
+	s, err := r.start(ctx, systemConfig{name: "burst", defaults: true, notifyds: notifyds, rules: rules})
+	if err != nil {
+		return ticketSender{}, err
+	}
+	confirm := func(ctx context.Context, t ticket) error { _, err := s.ConfirmBooked(ctx, t.booking); return err }
+	return ticketSender{s.mailServer, s.Databases()[0].URL, confirm, s.programs(), s.stop}, nil
 }
 
 // burstRound sends the same burst through the system and River, case by case.
@@ -93,7 +111,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		return err
 	}
 	measure := func(name string, s ticketSender, rest time.Duration, into *burstRuns) error {
-		run, err := warmBurst(ctx, s, warm, rest, tickets)
+		run, err := r.warmBurst(ctx, s, warm, rest, tickets)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, errors.Join(err, s.stop(ctx)))
 		}
@@ -103,23 +121,24 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		return s.stop(ctx)
 	}
 	for i, c := range cases {
-		config := systemConfig{name: "burst", defaults: true, notifyds: c.Notifyds, rules: takes(time.Duration(c.EmailMillis) * time.Millisecond)}
+		rules := takes(time.Duration(c.EmailMillis) * time.Millisecond)
 		var rest time.Duration
 		if c.EmailMillis > 0 {
 			rest = shrinkTime
 		}
-		s, err := r.start(ctx, config)
+		s, err := r.startTicketSender(ctx, c.Notifyds, rules)
 		if err != nil {
 			return err
 		}
-		if err := measure(fmt.Sprintf("%d notifyd, %d ms", c.Notifyds, c.EmailMillis), s, rest, &cases[i].System); err != nil {
+		if err := measure(fmt.Sprintf("%s, %d ms", c.Name(), c.EmailMillis), s, rest, &cases[i].System); err != nil {
 			return err
 		}
-		peer, err := r.startRiver(ctx, built, peakConnections(s.ledger()), config.rules, "-tickets")
+		peer, err := r.startRiver(ctx, built, peakConnections(s.server.Ledger()), rules, "-tickets")
 		if err != nil {
 			return err
 		}
-		if err := measure(fmt.Sprintf("River, %d ms", c.EmailMillis), peer, 0, &cases[i].River); err != nil {
+		s = ticketSender{peer.mailServer, peer.database, peer.confirm, peer.programs(), peer.stop}
+		if err := measure(fmt.Sprintf("River, %d ms", c.EmailMillis), s, 0, &cases[i].River); err != nil {
 			return err
 		}
 	}
@@ -137,9 +156,11 @@ func drawBurst(seed uint64, purpose string, n int) (schedule, error) {
 	return tickets, err
 }
 
-func warmBurst(ctx context.Context, s ticketSender, warm schedule, rest time.Duration, tickets schedule) (burstRun, error) {
-	if err := insertBookings(ctx, s.bookingDatabase(), slices.Concat(warm, tickets)); err != nil {
-		return burstRun{}, err
+func (r *runner) warmBurst(ctx context.Context, s ticketSender, warm schedule, rest time.Duration, tickets schedule) (burstRun, error) {
+	if s.bookings != "" {
+		if err := insertBookings(ctx, s.bookings, slices.Concat(warm, tickets)); err != nil {
+			return burstRun{}, err
+		}
 	}
 	if _, err := runBurst(ctx, s, warm); err != nil {
 		return burstRun{}, fmt.Errorf("warm-up: %w", err)
@@ -147,7 +168,13 @@ func warmBurst(ctx context.Context, s ticketSender, warm schedule, rest time.Dur
 	if !loadgen.Wait(ctx, rest) {
 		return burstRun{}, context.Cause(ctx)
 	}
-	return runBurst(ctx, s, tickets)
+	cpu := r.measureCPU(s.programs)
+	run, err := runBurst(ctx, s, tickets)
+	if run.CPU = cpu(); s.programs["notifyd"] == nil { // the brokers are idle
+		delete(run.CPU, "Kafka")
+		delete(run.CPU, "RabbitMQ")
+	}
+	return run, err
 }
 
 // insertBookings gives the system and River the same rows.
@@ -179,7 +206,7 @@ func runBurst(ctx context.Context, s ticketSender, tickets schedule) (burstRun, 
 		ctx, cancel := context.WithTimeout(ctx, ticketBound(0))
 		defer cancel()
 		// An overloaded bookingd responds with 503 and expects a retry.
-		for err := s.confirmBooking(ctx, t.booking); err != nil; err = s.confirmBooking(ctx, t.booking) {
+		for err := s.confirm(ctx, t); err != nil; err = s.confirm(ctx, t) {
 			if !loadgen.Wait(ctx, pollEvery) {
 				fail(err)
 				return
@@ -192,9 +219,9 @@ func runBurst(ctx context.Context, s ticketSender, tickets schedule) (burstRun, 
 		return run, err
 	}
 	err := await(ctx, pollEvery, burstBound, func() (bool, error) {
-		return s.stored() >= before+len(tickets) && run.read(s.ledger(), tickets, start) == 0, nil
+		return s.stored() >= before+len(tickets) && run.read(s.server.Ledger(), tickets, start) == 0, nil
 	})
-	if missing := run.read(s.ledger(), tickets, start); err == nil && missing > 0 {
+	if missing := run.read(s.server.Ledger(), tickets, start); err == nil && missing > 0 {
 		err = fmt.Errorf("%d of %d tickets did not arrive within %s", missing, len(tickets), burstBound)
 	}
 	return run, err
@@ -250,9 +277,32 @@ func (b burstRuns) Cells() []string {
 	if retries := spreadOver(b, func(r burstRun) float64 { return float64(r.Retries) }); retries.Max > 0 {
 		confirmed += fmt.Sprintf(", %s retries", retries)
 	}
-	p95 := spreadOver(b, func(r burstRun) float64 { return Repeats{r.Tickets}.P95().Median })
+	p95 := spreadOver(b, burstRun.p95)
 	return []string{
 		spreadOver(b, func(r burstRun) float64 { return float64(r.Connections) }).String(), confirmed,
-		spreadOver(b, func(r burstRun) float64 { return r.LastSeconds }).String() + " s", p95.Millis(), verdict(p95.Median < ticketLimitMillis),
+		spreadOver(b, func(r burstRun) float64 { return r.LastSeconds }).String() + " s", p95.Millis(),
 	}
+}
+
+func (r burstRun) p95() float64 { return Repeats{r.Tickets}.P95().Median }
+
+// CPU is the CPU time of one ticket in milliseconds, by program.
+func (b burstRuns) CPU() map[string]float64 {
+	var works []Work
+	for _, r := range b {
+		works = append(works, Work{Emails: len(r.Tickets), CPU: r.CPU})
+	}
+	return cpuMillis(works, len(works))
+}
+
+// Goal says what the system's p95 should be, and whether it is.
+func (c burstCase) Goal() string {
+	p95 := spreadOver(c.System, burstRun.p95).Median
+	switch {
+	case c.Notifyds > 0:
+		return "< 1 s: " + verdict(p95 < 1000)
+	case c.EmailMillis == 0:
+		return "< 250 ms: " + verdict(p95 < 250)
+	}
+	return "≤ 2 × River's: " + verdict(p95 <= 2*spreadOver(c.River, burstRun.p95).Median)
 }

@@ -29,11 +29,27 @@ func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {
 	}
 	run := burstRun{DueSeconds: 1, ConfirmedSeconds: 1.01}
 	require.Equal(t, 1, run.read(ledger[:2], tickets, s))
-	require.Equal(t, "**missed**", burstRuns{run}.Cells()[4])
+	require.Equal(t, "< 1 s: **missed**", burstCase{Notifyds: 1, System: burstRuns{run}}.Goal())
 	require.Zero(t, run.read(ledger, tickets, s))
 	late := run
 	late.ConfirmedSeconds, late.Retries = 2, 7
 	text, err := markdown(&Result{Burst: []burstCase{{Notifyds: 3, System: burstRuns{late}, River: burstRuns{run}}, {}}}, "")
 	require.NoError(t, err)
-	require.Contains(t, text, "| 0 ms | 3 notifyd, default settings | 2 | 2 s, **late**, 7 retries | 5 s | 4 s | met |\n| 0 ms | River | 2 | 1.01 s | 5 s | 4 s | met |\n\n")
+	require.Contains(t, text, "| 0 ms | 3 notifyd, default settings | 2 | 2 s, **late**, 7 retries | 5 s | 4 s | < 1 s: **missed** |\n| 0 ms | River | 2 | 1.01 s | 5 s | 4 s | |\n\n")
+}
+
+func TestBurstShowsTheMonolithBesideRiver(t *testing.T) {
+	t.Parallel()
+	run := func(p95 time.Duration, program string) burstRuns {
+		tickets := Samples{between(1, 1+int64(p95)), between(1, 1+int64(p95))}
+		return burstRuns{{Tickets: tickets, CPU: map[string]float64{program: 0.002, "Postgres": 0.004, "mail server and clients": 0.001}}}
+	}
+	const ms = time.Millisecond
+	river := run(220*ms, "River")
+	require.Equal(t, "< 250 ms: met", burstCase{System: run(249*ms, "monolithd"), River: river}.Goal())
+	require.Equal(t, "≤ 2 × River's: **missed**", burstCase{EmailMillis: 200, System: run(441*ms, "monolithd"), River: river}.Goal())
+	text, err := markdown(&Result{SlowBurst: []burstCase{{EmailMillis: 200, System: run(440*ms, "monolithd"), River: river}}}, "")
+	require.NoError(t, err)
+	require.Contains(t, text, "| 440 ms | ≤ 2 × River's: met |\n")
+	require.Contains(t, text, "| monolithd | 1 ms | – | 2 ms | – | – | 0.5 ms | 3.5 ms |\n| River | 1 ms |")
 }

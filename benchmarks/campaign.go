@@ -115,7 +115,9 @@ func (s *system) campaign(ctx context.Context, n int) error {
 }
 
 // programs returns the ids of the system's processes by program.
-func (s *system) programs() map[string][]int {
+func (s *system) programs() map[string][]int { return programsOf(s) }
+
+func programsOf(s targets.Target) map[string][]int {
 	pids := map[string][]int{}
 	for _, p := range s.Processes() {
 		program, _, _ := strings.Cut(p.Name(), "-")

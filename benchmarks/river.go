@@ -112,10 +112,8 @@ func (p *river) campaign(ctx context.Context, n int) error {
 	return p.post(ctx, "/campaigns/"+campaignID, body)
 }
 
-func (p *river) bookingDatabase() string { return p.database }
-
-func (p *river) confirmBooking(ctx context.Context, id string) error {
-	return p.post(ctx, "/bookings/"+id+"/confirm", nil)
+func (p *river) confirm(ctx context.Context, t ticket) error {
+	return p.post(ctx, "/bookings/"+t.booking+"/confirm", nil)
 }
 
 func (p *river) post(ctx context.Context, path string, body io.Reader) error {

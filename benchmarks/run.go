@@ -35,14 +35,15 @@ type Config struct {
 
 // size is how much is measured.
 type size struct {
-	goalRepeats int // of the ratios that are goals
-	longRepeats int // of measurements that take a minute or more
-	repeats     int // of every other measurement
-	tickets     int // per repeat
-	flood       int // marketing emails of a campaign
-	slowFlood   int // the same where the mail server takes time for each email
-	baseline    int // emails of each baseline of a campaign, and of a campaign beside the peer
-	deadDelays  []time.Duration
+	goalRepeats  int // of the ratios that are goals
+	longRepeats  int // of measurements that take a minute or more
+	burstRepeats int
+	repeats      int // of every other measurement
+	tickets      int // per repeat
+	flood        int // marketing emails of a campaign
+	slowFlood    int // the same where the mail server takes time for each email
+	baseline     int // emails of each baseline of a campaign, and of a campaign beside the peer
+	deadDelays   []time.Duration
 
 	prefetch, consumers []int
 	queued              int // messages in the queue that bare consumers empty
@@ -56,14 +57,14 @@ type size struct {
 
 var (
 	fullSize = size{
-		goalRepeats: 5, longRepeats: 1, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
+		goalRepeats: 5, longRepeats: 1, burstRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
 		queuedTickets: 1000, besideTickets: 500, burst: 5000,
 		sectionBound: 15 * time.Minute, runBound: 90 * time.Minute,
 	}
 	quickSize = size{
-		goalRepeats: 2, longRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
+		goalRepeats: 2, longRepeats: 1, burstRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
 		prefetch:   []int{1, 50}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
 		queuedTickets: 500, besideTickets: 100, burst: 500,
@@ -76,7 +77,7 @@ const MaxRepeats = 100
 
 // repeated returns the size with n repeats of each measurement, and with the time for them.
 func (s size) repeated(n int) size {
-	s.goalRepeats, s.longRepeats, s.repeats = n, n, n
+	s.goalRepeats, s.longRepeats, s.burstRepeats, s.repeats = n, n, n, n
 	s.sectionBound, s.runBound = time.Duration(n)*s.sectionBound, time.Duration(n)*s.runBound
 	return s
 }
