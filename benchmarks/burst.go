@@ -79,8 +79,8 @@ func (r *runner) measureBursts(ctx context.Context, cases []burstCase) error {
 	return err
 }
 
-// Name is that of the system in this case.
-func (c burstCase) Name() string {
+// name is that of the system in this case.
+func (c burstCase) name() string {
 	if c.Notifyds == 0 {
 		return "monolithd"
 	}
@@ -130,7 +130,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		if err != nil {
 			return err
 		}
-		if err := measure(fmt.Sprintf("%s, %d ms", c.Name(), c.EmailMillis), s, rest, &cases[i].System); err != nil {
+		if err := measure(fmt.Sprintf("%s, %d ms", c.name(), c.EmailMillis), s, rest, &cases[i].System); err != nil {
 			return err
 		}
 		peer, err := r.startRiver(ctx, built, peakConnections(s.server.Ledger()), rules, "-tickets")
@@ -286,8 +286,8 @@ func (b burstRuns) Cells() []string {
 
 func (r burstRun) p95() float64 { return Repeats{r.Tickets}.P95().Median }
 
-// CPU is the CPU time of one ticket in milliseconds, by program.
-func (b burstRuns) CPU() map[string]float64 {
+// cpu is the CPU time of one ticket in milliseconds, by program.
+func (b burstRuns) cpu() map[string]float64 {
 	var works []Work
 	for _, r := range b {
 		works = append(works, Work{Emails: len(r.Tickets), CPU: r.CPU})
@@ -295,8 +295,8 @@ func (b burstRuns) CPU() map[string]float64 {
 	return cpuMillis(works, len(works))
 }
 
-// Goal says what the system's p95 should be, and whether it is.
-func (c burstCase) Goal() string {
+// goal says what the system's p95 should be, and whether it is.
+func (c burstCase) goal() string {
 	p95 := spreadOver(c.System, burstRun.p95).Median
 	switch {
 	case c.Notifyds > 0:

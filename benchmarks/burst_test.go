@@ -29,7 +29,7 @@ func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {
 	}
 	run := burstRun{DueSeconds: 1, ConfirmedSeconds: 1.01}
 	require.Equal(t, 1, run.read(ledger[:2], tickets, s))
-	require.Equal(t, "< 1 s: **missed**", burstCase{Notifyds: 1, System: burstRuns{run}}.Goal())
+	require.Equal(t, "< 1 s: **missed**", burstCase{Notifyds: 1, System: burstRuns{run}}.goal())
 	require.Zero(t, run.read(ledger, tickets, s))
 	late := run
 	late.ConfirmedSeconds, late.Retries = 2, 7
@@ -46,8 +46,8 @@ func TestBurstShowsTheMonolithBesideRiver(t *testing.T) {
 	}
 	const ms = time.Millisecond
 	river := run(220*ms, "River")
-	require.Equal(t, "< 250 ms: met", burstCase{System: run(249*ms, "monolithd"), River: river}.Goal())
-	require.Equal(t, "≤ 2 × River's: **missed**", burstCase{EmailMillis: 200, System: run(441*ms, "monolithd"), River: river}.Goal())
+	require.Equal(t, "< 250 ms: met", burstCase{System: run(249*ms, "monolithd"), River: river}.goal())
+	require.Equal(t, "≤ 2 × River's: **missed**", burstCase{EmailMillis: 200, System: run(441*ms, "monolithd"), River: river}.goal())
 	text, err := markdown(&Result{SlowBurst: []burstCase{{EmailMillis: 200, System: run(440*ms, "monolithd"), River: river}}}, "")
 	require.NoError(t, err)
 	require.Contains(t, text, "| 440 ms | ≤ 2 × River's: met |\n")

@@ -39,6 +39,7 @@ func markdown(r *Result, svg string) (string, error) {
 		"memory": func(works []Work) Spread { return spreadOver(works, Work.PeakMB) },
 		"over":   func(a, b float64) string { return number(a / b) },
 
+		"burstName": burstCase.name, "burstGoal": burstCase.goal, "burstCPU": burstRuns.cpu,
 		"mainGoals": r.mainGoals, "otherGoals": r.otherGoals, "backlogGoal": r.backlogGoal, "verdict": verdict, "origin": r.origin,
 		"picture": func() string { return url.PathEscape(svg) },
 		"layout":  strings.NewReplacer(shippedLayout, "default").Replace,
