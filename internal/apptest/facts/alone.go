@@ -64,7 +64,8 @@ func (r *Run) versionsOf(single *Email, fixed map[string]bool) map[int]Version {
 	similar, versions := map[int][]*Email{}, map[int]Version{}
 	for _, d := range r.Arrived() {
 		n := CustomerNumber(d.Email.Recipient)
-		if n > 0 && r.Usual[d.Email.Recipient] != nil && d.Content.Parts != nil && closest(d.Email, r.AloneEmails) == single {
+		isUsualCustomer := n > 0 && r.Usual[d.Email.Recipient] != nil
+		if isUsualCustomer && d.Content.Parts != nil && closest(d.Email, r.AloneEmails) == single {
 			similar[n] = append(similar[n], d.Email)
 			versions[n] = versionOf(closest(single, similar[n]), fixed)
 		}

@@ -57,7 +57,8 @@ func (m *Model) LateByStep(rec *Record) bool {
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From
 		lateOnFakeClockOnly := Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within
-		return r.stepBetween(0, at) && lateOnFakeClockOnly && !r.CameOnTime(d) && !r.BehindDead(d.Promise.Recipient)
+		excused := r.CameOnTime(d) || r.BehindDead(d.Promise.Recipient)
+		return r.stepBetween(0, at) && lateOnFakeClockOnly && !excused
 	})
 }
 
@@ -73,7 +74,8 @@ func (m *Model) RemindersWithin(customer string, ahead time.Duration) []Attempt 
 	usual, known := m.FaultFreeRuns[len(m.FaultFreeRuns)-1], m.Delay == 0 && !m.Open && m.IsCustomer(customer)
 	_, later := usual.split()
 	return Filter(later, func(a Attempt) bool {
-		return known && a.Stored && RecipientOf(a) == customer && usual.ClockAhead(a.From) <= ahead
+		received := a.Stored && RecipientOf(a) == customer
+		return known && received && usual.ClockAhead(a.From) <= ahead
 	})
 }
 

@@ -44,7 +44,8 @@ type delay struct {
 
 func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
 	arrived := d.Copies[0].From
-	if d.Optional || r.Silence != nil || r.LongOutage != nil || r.BehindDead(d.Promise.Recipient) {
+	delayedByFault := r.Silence != nil || r.LongOutage != nil || r.BehindDead(d.Promise.Recipient)
+	if d.Optional || delayedByFault {
 		return delay{}
 	}
 	began := min(r.AttemptsOf(d)[0].From, ended)

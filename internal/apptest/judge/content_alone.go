@@ -34,7 +34,8 @@ var valueExemptions = exemptions[swap]{
 	// Another customer's value reaches a neighbour or many in each run, and the first or the last customer has a fixed one.
 	{"random-value", func(_ *facts.Run, s swap) bool {
 		varies := func(n int) bool { return len(missingIn(s.Usual[0][n], s.Usual[1][n].At(s.is))) > 0 }
-		random := varies(slices.Min(s.customers)) && varies(slices.Max(s.customers)) || s.was.Value == "" && slices.ContainsFunc(s.customers, varies)
+		randomFile := s.was.Value == "" && slices.ContainsFunc(s.customers, varies)
+		random := varies(slices.Min(s.customers)) && varies(slices.Max(s.customers)) || randomFile
 		return random || !s.spreads(s.Usual[0]) || !s.spreads(s.Usual[1])
 	}},
 	{"own-value-comes-first", ownComesFirst},
@@ -143,7 +144,8 @@ func ownComesFirst(_ *facts.Run, s swap) bool {
 		return either(isNumber(v), v.Label[strings.LastIndex(v.Label, " ")+1:], "")
 	}
 	s.was, _ = facts.Find(s.Values, func(v facts.Value) bool {
-		return v.Type == content.InText && v.Field == s.was.Field && v.Value == s.was.Value && label(v) == label(s.was)
+		sameValue := v.Field == s.was.Field && v.Value == s.was.Value
+		return v.Type == content.InText && sameValue && label(v) == label(s.was)
 	})
 	return s.numberIn(s.Current[s.n]) == s.n || s.n == s.N && s.Current[s.n].Has(s.was)
 }

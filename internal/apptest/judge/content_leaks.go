@@ -105,7 +105,8 @@ func (l *leak) findOwner(r *facts.Run) (greeted bool) {
 	if r.Order && len(r.AloneEmails) == 0 && greeting.MatchString(l.Part.Label) { // otherwise [checkAlone] needs no words
 		for _, o := range r.Orders {
 			numbered := l.held.Has(value, o.Email) && names("customer"+strings.TrimLeft(digits.FindString(value), "0"), o.Email)
-			if numbered && l.Template != nil && !r.UsualContent().Constant(value, l.Template) || names(value, o.Email) {
+			personal := numbered && l.Template != nil && !r.UsualContent().Constant(value, l.Template)
+			if personal || names(value, o.Email) {
 				l.owner = content.Holder{Message: &content.Message{Recipient: o.Email, Template: l.Template}, Part: l.Part}
 				return true
 			}

@@ -15,10 +15,11 @@ import (
 // report puts a judgement into counts and words. It decides nothing.
 func (j *judgement) report() reports.ApplicationFault {
 	r := j.Run
+	required := r.Fault == facts.LongOutage && r.Outage != 0 // by the file
 	f := reports.ApplicationFault{
 		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
 		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil,
-		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && (r.Fault != facts.LongOutage || r.Outage == 0),
+		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && !required,
 	}
 	if r.Skipped != "" {
 		if len(j.findings) == 0 {
