@@ -16,7 +16,10 @@ type failure struct {
 	facts.Use
 	facts.Ages
 	lifetime facts.Lifetime
-	why      string // the name of its exemption, "" if the application is to blame
+	// renewed is true if another email of its kind has waited beyond the lifetime, and worked. A step of the clock
+	// may then have come between the renewal of this one's token and its attempt.
+	renewed bool
+	why     string // the name of its exemption, "" if the application is to blame
 }
 
 // young reports whether an email of this age has worked.
@@ -41,7 +44,7 @@ var openExemptions = exemptions[failure]{
 	{ageUnknown, func(_ *facts.Run, f failure) bool { return !f.young() && f.lifetime.Fails == 0 }},
 	{openedLate, func(_ *facts.Run, f failure) bool {
 		expiredInQueue := f.lifetime.Fails <= f.MinAge && f.lifetime.Works >= f.Waited
-		return !f.young() && !expiredInQueue
+		return !f.young() && (!expiredInQueue || f.renewed)
 	}},
 }
 
@@ -51,6 +54,10 @@ func failures(r *facts.Run) (all []failure) {
 	for _, u := range uses {
 		if u.Failed() && r.IsUsable(u.Name()) {
 			f := failure{Use: u, Ages: r.AgesOf(u), lifetime: r.LifetimeOf(u.Name(), known)}
+			f.renewed = f.Stepped && slices.ContainsFunc(uses, func(other facts.Use) bool {
+				works := len(other.Opens) > 0 && !other.Failed()
+				return works && r.OneKind(u.Name(), other.Name()) && r.AgesOf(other).MinAge >= f.lifetime.Fails
+			})
 			f.why = openExemptions.find(r, f)
 			all = append(all, f)
 		}

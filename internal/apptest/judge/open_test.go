@@ -54,13 +54,30 @@ func hangingOpen(s *story) { s.open(s.confirm(3), "killed").Hung = true }
 
 func TestVerdictOnOpenedEmails(t *testing.T) {
 	plots{
-		"no copy works":                 {"fail unusable=1", opening(deadLink)},
-		"the order was rolled back":     {"fail unusable=1 failed=1", opening(func(s *story) { s.Orders[2].Failed = "500"; deadLink(s) })},
-		"another copy works":            {"pass unavoidable=1", opening(func(s *story) { deadLink(s); s.loseReply(); s.open(s.confirm(3), "") })},
-		"a second try works":            {"pass", opening(func(s *story) { a := s.confirm(3); s.open(a, "500"); s.open(a, "") })},
-		"the order was cancelled":       {"pass", opening(func(s *story) { deadLink(s); s.cancel(""); s.pass(time.Minute) })},
-		"expired before the step":       {"fail unusable=1 delayed=1", opening(retried(15*time.Minute, false))},
-		"expired within the step":       {"pass delayed=1", opening(retried(20*time.Minute, false))},
+		"no copy works":             {"fail unusable=1", opening(deadLink)},
+		"the order was rolled back": {"fail unusable=1 failed=1", opening(func(s *story) { s.Orders[2].Failed = "500"; deadLink(s) })},
+		"another copy works":        {"pass unavoidable=1", opening(func(s *story) { deadLink(s); s.loseReply(); s.open(s.confirm(3), "") })},
+		"a second try works":        {"pass", opening(func(s *story) { a := s.confirm(3); s.open(a, "500"); s.open(a, "") })},
+		"the order was cancelled":   {"pass", opening(func(s *story) { deadLink(s); s.cancel(""); s.pass(time.Minute) })},
+		"expired before the step":   {"fail unusable=1 delayed=1", opening(retried(15*time.Minute, false))},
+		"expired within the step":   {"pass delayed=1", opening(retried(20*time.Minute, false))},
+		"a step came between its renewal and its attempt": {"pass delayed=2", func(s *story) {
+			s.orders()
+			s.confirmAll(3, 4)
+			for i := range s.Rows {
+				s.open(&s.Rows[i], "")
+			}
+			if s.broken() {
+				s.rejectAtDot(3)
+				s.rejectAtDot(4)
+				s.step(15 * time.Minute)
+				s.step(30 * time.Minute)
+				s.open(s.confirm(4), "")
+				s.step(time.Hour)
+				deadLink(s)
+				s.Lifetimes = []record.Lifetime{{Subject: "Order 8", Age: 15 * time.Minute}}
+			}
+		}},
 		"late, and it never expires":    {"fail unusable=1 delayed=1", opening(retried(time.Hour, true))},
 		"the lifetime is unknown":       {"undecided delayed=1", opening(retried(time.Minute, true))},
 		"an empty email is one finding": {"fail unexpected=1", opening(func(s *story) { s.open(s.send(customer(3), "Order 3", ""), "no URL") })},
