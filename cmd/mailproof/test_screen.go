@@ -171,7 +171,7 @@ func lastLine(result reports.Application, width int) string {
 	case result.Verdict == verify.Pass && result.Summary == "":
 		line = "No email was lost, and none was duplicated without need."
 	case result.Verdict == verify.Pass:
-		line = "No new finding. The lines above say what was accepted."
+		line = "No new finding, but see the summary above."
 	case len(found) > 0 && found[0].Verdict == result.Verdict:
 		line = found[0].Text
 	}

@@ -104,7 +104,7 @@ var catalogue = []Kind{
 		Once: atTime(AtTime, refusedFor/2, refuseOnce),
 	},
 	{
-		Name: "long-outage", Text: "the mail server resets connections (APIs: 503) while the fake clock moves on by 4 h, or by outage",
+		Name: "long-outage", Text: "the mail server resets connections (APIs: 503) while the fake clock moves on by 4 h, or by the outage that the file sets",
 		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: InApplications, Advice: Advice{retryForHours, NoteEach}, Make: allServersAway,
 	},
 	{

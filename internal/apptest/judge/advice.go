@@ -155,7 +155,7 @@ func (s situation) lastFailure() string {
 	switch {
 	case n > 0 && s.RejectedForNow(s.attempts[n-1]):
 		return rejection(s.attempts[n-1])
-	case n == 0 && s.Unconnected > 0:
+	case n == 0 && s.Unconnected > 0 && s.Unconnected <= len(s.Missing()): // further ones may be retries
 		return "a refused connection"
 	}
 	return ""

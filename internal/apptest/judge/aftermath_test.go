@@ -111,6 +111,15 @@ func TestLossesWithOneFailingStatementAreOneFindingThatFormerIDsAccept(t *testin
 	require.Equal(t, verify.Pass, Conclude(l, []Record{rejected, killed}).Verdict)
 }
 
+func TestMoreRefusalsThanEmailsMayBeRetries(t *testing.T) {
+	l, retried := whenBroken(func(s *story) { s.rejectAtDot(3); s.confirm(3) })
+	retried.Fault = "at-dot"
+	for refusals, want := range map[int]string{1: "but not after a refused connection", 2: retryClosed} {
+		_, refused := whenBroken(func(s *story) { s.Unconnected = refusals })
+		require.Contains(t, Conclude(l, []Record{retried, refused}).Distinct()[0].Example.Advice[0], want)
+	}
+}
+
 func TestEachAdviceHasAnExampleAndTheLargestLossIsFirst(t *testing.T) {
 	l, atDot := whenBroken(func(s *story) { s.rejectAtDot(3) })
 	_, refused := tell(1, Settings{Processes: true}, func(s *story) {

@@ -172,7 +172,7 @@ func (t test) summary(result reports.Application) string {
 	if len(known) > 0 {
 		text = append(text, "The baseline accepts "+worstOf(known, "known finding"))
 	}
-	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late < f.Expected {
+	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late < f.Expected && result.Verdict == verify.Pass {
 		text = append(text, f.Notes[0]) // that it gives up
 	}
 	if text = union(text, t.allowed(), t.failedOrders(), t.missedBefore()); len(text) == 0 {

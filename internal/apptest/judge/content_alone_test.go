@@ -184,10 +184,10 @@ func TestAnEmailMustNotDependOnWhoElseHasOrdered(t *testing.T) {
 }
 
 func TestTheFindingShowsBothVersionsAndABaselineAcceptsIt(t *testing.T) {
-	l, r := tellWithSingle(1, companyStories["the first name for all"].change)
+	l, _ := tellWithSingle(1, companyStories["the first name for all"].change)
 	require.Regexp(t, `"Guten Tag Ann".*alone.*"Guten Tag Rex"`, Conclude(l, nil).Faults[0].Emails[0].Detail)
 	for _, name := range []string{"the name of each batch", "one To for each batch"} {
-		l, r = tellWithSingle(1, companyStories[name].change)
+		l, r := tellWithSingle(1, companyStories[name].change)
 		l.Baseline = Baseline(l, nil)
 		require.Equal(t, verify.Pass, Conclude(l, []Record{r}).Verdict, name)
 	}

@@ -45,9 +45,10 @@ func (j *judgement) outageResult() (text string, unclear bool) {
 	if !j.FeltOutage() && o.Attempts > 1 {
 		attempts += " on the fake clock, and " + About(facts.Since(o.Last, o.First)) + " of real time"
 	}
+	gaveUp := "gives up after " + attempts + either(len(j.Missing()) > 1, ", counted for all emails together", "")
 	switch {
 	case slices.ContainsFunc(lost, func(f finding) bool { return !f.mayCome }):
-		return fmt.Sprintf("In an outage of %s, the application %s: %s never arrived.%s", About(o.Length), either(len(j.Missing()) > 0, "gives up after "+attempts, "drops reminders"),
+		return fmt.Sprintf("In an outage of %s, the application %s: %s never arrived.%s", About(o.Length), either(len(j.Missing()) > 0, gaveUp, "drops reminders"),
 			Emails(len(lost)), either(j.Outage == 0, " To make that a failure, set outage in mailproof.yaml.", "")), false
 	case len(lost) > 0:
 		return fmt.Sprintf("%s had not arrived, but may wait on a timer that ignores the fake clock: %s", Emails(len(lost)), attempts), true
