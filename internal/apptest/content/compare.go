@@ -170,15 +170,22 @@ func Set(words []string) map[string]bool {
 }
 
 // Distance counts the words, links and files that only one of two emails has.
-func (e *Email) Distance(other *Email) (n int) {
-	pieces := func(e *Email) map[string]bool {
-		all := Set(slices.Concat(e.Words(), e.Links))
-		for _, f := range e.Files {
-			all[f.Name], all[f.Digest] = true, true
-		}
-		return all
+func (e *Email) Distance(other *Email) int { return e.Pieces().Distance(other.Pieces()) }
+
+// Pieces are the words, links and files of an email. They save time where it is compared with many others.
+type Pieces map[string]bool
+
+// Pieces returns those of e.
+func (e *Email) Pieces() Pieces {
+	all := Set(slices.Concat(e.Words(), e.Links))
+	for _, f := range e.Files {
+		all[f.Name], all[f.Digest] = true, true
 	}
-	own, theirs := pieces(e), pieces(other)
+	return all
+}
+
+// Distance is [Email.Distance].
+func (own Pieces) Distance(theirs Pieces) (n int) {
 	for piece := range own {
 		if theirs[piece] {
 			n -= 2

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,38 +36,66 @@ type Reference struct {
 	N       int               // who ordered alone
 	Usual   []map[int]Version // in the fault-free runs
 	Current map[int]Version   // in the run that is judged
+	fixed   map[string]bool   // the words of the template that both emails have equally often
 }
 
 // References is empty unless the single order got an email.
 func (r *Run) References() []Reference {
-	return Map(r.AloneEmails, func(e *Email) Reference {
-		usual, n := Map(r.FaultFreeRuns, func(run *Record) *Run { return r.Read(run.Unswept()) }), CustomerNumber(e.Recipient)
-		var fixed map[string]bool // the words of the template that both emails have equally often
-		if own := usual[0].versionsOf(e, nil)[n]; own.Email != nil && r.templateOf(own.Shape) != nil {
-			fixed = maps.Clone(r.templateOf(own.Shape).Words)
-			count := func(e *Email, word string) int {
-				return len(Filter(e.Content.Parts.Words(), func(w string) bool { return w == word }))
-			}
-			maps.DeleteFunc(fixed, func(word string, _ bool) bool { return count(e, word) != count(own.Email, word) })
+	if r.references == nil && len(r.AloneEmails) > 0 {
+		r.references = slices.Clone(r.usualReferences())
+		for i, similar := range r.similarToAlone() {
+			r.references[i].Current = versionsOf(similar, r.references[i].fixed)
 		}
-		return Reference{versionOf(e, fixed), n, Map(usual, func(u *Run) map[int]Version { return u.versionsOf(e, fixed) }), r.versionsOf(e, fixed)}
-	})
+	}
+	return r.references
 }
 
-// versionsOf picks each customer's email that is most like one of the single order, unless another of those is closer.
-func (r *Run) versionsOf(single *Email, fixed map[string]bool) map[int]Version {
-	closest := func(to *Email, all []*Email) *Email {
-		distance := func(e *Email) int { return e.Content.Parts.Distance(to.Content.Parts) }
-		return slices.MinFunc(all, func(a, b *Email) int { return cmp.Compare(distance(a), distance(b)) })
+// learnReferences returns them without Current.
+func (m *Model) learnReferences() (all []Reference) {
+	usual := Map(m.FaultFreeRuns, func(run *Record) []map[int]*Email { return m.Read(run.Unswept()).similarToAlone() })
+	for i, e := range m.AloneEmails {
+		ref := Reference{N: CustomerNumber(e.Recipient)}
+		if own := usual[0][i][ref.N]; own != nil && m.templateOf(own.Shape) != nil {
+			surplus := map[string]int{}
+			for _, word := range e.Content.Parts.Words() {
+				surplus[word]++
+			}
+			for _, word := range own.Content.Parts.Words() {
+				surplus[word]--
+			}
+			ref.fixed = maps.Clone(m.templateOf(own.Shape).Words)
+			maps.DeleteFunc(ref.fixed, func(word string, _ bool) bool { return surplus[word] != 0 })
+		}
+		ref.Version = versionOf(e, ref.fixed)
+		ref.Usual = Map(usual, func(run []map[int]*Email) map[int]Version { return versionsOf(run[i], ref.fixed) })
+		all = append(all, ref)
 	}
-	similar, versions := map[int][]*Email{}, map[int]Version{}
+	return all
+}
+
+// similarToAlone has, for each email of the single order, the one of each customer that is most like it, and
+// no closer to another of them.
+func (r *Run) similarToAlone() []map[int]*Email {
+	singles := Map(r.AloneEmails, func(e *Email) content.Pieces { return e.Content.Parts.Pieces() })
+	similar, least := Map(singles, func(content.Pieces) map[int]*Email { return map[int]*Email{} }), map[[2]int]int{}
 	for _, d := range r.Arrived() {
 		n := CustomerNumber(d.Email.Recipient)
-		isUsualCustomer := n > 0 && r.Usual[d.Email.Recipient] != nil
-		if isUsualCustomer && d.Content.Parts != nil && closest(d.Email, r.AloneEmails) == single {
-			similar[n] = append(similar[n], d.Email)
-			versions[n] = versionOf(closest(single, similar[n]), fixed)
+		if n == 0 || r.Usual[d.Email.Recipient] == nil || d.Content.Parts == nil {
+			continue
 		}
+		distances := Map(singles, d.Content.Parts.Pieces().Distance)
+		i := slices.Index(distances, slices.Min(distances))
+		if similar[i][n] == nil || distances[i] < least[[2]int{i, n}] {
+			similar[i][n], least[[2]int{i, n}] = d.Email, distances[i]
+		}
+	}
+	return similar
+}
+
+func versionsOf(emails map[int]*Email, fixed map[string]bool) map[int]Version {
+	versions := map[int]Version{}
+	for n, e := range emails {
+		versions[n] = versionOf(e, fixed)
 	}
 	return versions
 }

@@ -49,9 +49,10 @@ type Model struct {
 	// Texts are those of all emails, also of reminders.
 	Texts texts
 	// FaultFreeRuns are those without a fault, with their reminders.
-	FaultFreeRuns []*Record
-	AloneEmails   []*Email // of the single order, if their content was kept
-	UsualContent  func() *UsualContent
+	FaultFreeRuns   []*Record
+	AloneEmails     []*Email // of the single order, if their content was kept
+	UsualContent    func() *UsualContent
+	usualReferences func() []Reference
 	// Uneven are the emails that only one of the runs had.
 	Uneven [2][]Promise
 
@@ -94,6 +95,7 @@ func ModelOf(l record.Learned) *Model {
 		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}
 	m.FaultFreeRuns, m.UsualContent = RecordsOf(l.Runs), sync.OnceValue(m.learnContent)
+	m.usualReferences = sync.OnceValue(m.learnReferences)
 	if len(l.Runs) == 0 {
 		return m
 	}

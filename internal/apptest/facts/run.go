@@ -22,6 +22,7 @@ type Run struct {
 	// but nothing says whether they were ordered. Others are of another kind.
 	Unexpected, Strangers, Others []*Email
 	bulk                          []*Email // of a flood
+	references                    []Reference
 }
 
 // Read turns a record into facts: it gives each email that arrived to its promise.
