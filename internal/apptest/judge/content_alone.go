@@ -49,7 +49,8 @@ var numberExemptions = exemptions[swap]{
 		return !slices.ContainsFunc(s.customers, own) || !slices.Contains(s.customers, s.numberIn(s.Usual[0][s.N]))
 	}},
 	{"number-from-a-list", func(_ *facts.Run, s swap) bool {
-		return s.other != s.N && s.alwaysHas(s.n, s.other) && s.alwaysHas(s.N, s.N)
+		leaksToNeighbour := s.other == s.N && (s.alwaysHas(s.N-1, s.N) || s.alwaysHas(s.N+1, s.N))
+		return !leaksToNeighbour && s.alwaysHas(s.n, s.other) && s.alwaysHas(s.N, s.N)
 	}},
 	{"number-of-a-second-order", func(r *facts.Run, _ swap) bool { return len(r.Repeats) > 0 }},
 	{"own-number-comes-first", ownComesFirst},

@@ -145,6 +145,7 @@ var companyStories = map[string]struct {
 	"the minute after 17":   {"number-by-chance", func(l *letter) { l.write("14時%d分", 17+l.run/singleRun) }},
 	"a sum of all orders":   {"number-by-chance", func(l *letter) { l.write("We have raised %d so far", (l.first+l.n)*l.position/2) }},
 	"a list of 19 products": {"number-from-a-list", func(l *letter) { l.write("Product %d is here", (l.n-1)%19+1) }},
+	"a list that has 18":    {"number-from-a-list", func(l *letter) { l.write("Go to gate %d now", 15+l.n%5) }},
 	"a second order": {"number-of-a-second-order", func(l *letter) {
 		if l.write("Order %d is here", l.n); l.broken() && l.n == 3 {
 			l.Repeats, l.text = []record.Repeat{{}}, "Order 0004 is here"
