@@ -170,13 +170,13 @@ func Set(words []string) map[string]bool {
 }
 
 // Distance counts the words, links and files that only one of two emails has.
-func (e *Email) Distance(other *Email) int { return e.Pieces().Distance(other.Pieces()) }
+func (e *Email) Distance(other *Email) int { return PiecesOf(e).Distance(PiecesOf(other)) }
 
 // Pieces are the words, links and files of an email. They save time where it is compared with many others.
 type Pieces map[string]bool
 
-// Pieces returns those of e.
-func (e *Email) Pieces() Pieces {
+// PiecesOf returns those of e.
+func PiecesOf(e *Email) Pieces {
 	all := Set(slices.Concat(e.Words(), e.Links))
 	for _, f := range e.Files {
 		all[f.Name], all[f.Digest] = true, true

@@ -76,14 +76,14 @@ func (m *Model) learnReferences() (all []Reference) {
 // similarToAlone has, for each email of the single order, the one of each customer that is most like it, and
 // no closer to another of them.
 func (r *Run) similarToAlone() []map[int]*Email {
-	singles := Map(r.AloneEmails, func(e *Email) content.Pieces { return e.Content.Parts.Pieces() })
+	singles := Map(r.AloneEmails, func(e *Email) content.Pieces { return content.PiecesOf(e.Content.Parts) })
 	similar, least := Map(singles, func(content.Pieces) map[int]*Email { return map[int]*Email{} }), map[[2]int]int{}
 	for _, d := range r.Arrived() {
 		n := CustomerNumber(d.Email.Recipient)
 		if n == 0 || r.Usual[d.Email.Recipient] == nil || d.Content.Parts == nil {
 			continue
 		}
-		distances := Map(singles, d.Content.Parts.Pieces().Distance)
+		distances := Map(singles, content.PiecesOf(d.Content.Parts).Distance)
 		i := slices.Index(distances, slices.Min(distances))
 		if similar[i][n] == nil || distances[i] < least[[2]int{i, n}] {
 			similar[i][n], least[[2]int{i, n}] = d.Email, distances[i]
