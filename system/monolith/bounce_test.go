@@ -1,12 +1,16 @@
 package monolith
 
 import (
+	"context"
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
 )
 
 // The rules are tested in package bounce. This shows that monolithd's settings reach them.
@@ -25,4 +29,30 @@ func TestBounceChangesTheOrdersEmail(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, response.Body.Close())
 	s.awaitEmail("o1", "bounced")
+}
+
+func TestDeliveryEventSettlesAnUnknownEmailAndItsAlert(t *testing.T) {
+	t.Parallel()
+	const password = "0123456789abcdef0123"
+	s := startShop(t, map[string]string{
+		"WEBHOOK_ADDR": "127.0.0.1:0", "POSTMARK_WEBHOOK_PASSWORD": password, "POLICY": "at-most-once", "RECONCILER_INTERVAL": "20ms",
+	}, smtp.On(smtp.StageStored, smtp.Drop))
+	s.order("o1", "anna")
+	const open = `SELECT count(*) FROM alerts WHERE kind = 'mail-unknown' AND resolved_at IS NULL`
+	s.eventually("the alert is raised", func() bool { return one[int](s, open) == 1 })
+
+	addr := regexp.MustCompile(`"webhook_addr":"(.+?)"`).FindStringSubmatch(s.log.String())[1]
+	attempt := s.mail.Ledger()[0]
+	response, err := http.Post("http://postmark:"+password+"@"+addr+"/webhooks/postmark", "application/json", strings.NewReader(
+		fmt.Sprintf(`{"RecordType":"Delivery","Recipient":%q,"Metadata":{"message_ref1":%q}}`, attempt.Recipient, attempt.MessageID)))
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
+	s.awaitEmail("o1", "sent")
+	s.eventually("the alert is resolved", func() bool { return one[int](s, open) == 0 })
+	s.operate(func(ctx context.Context, o Operator) {
+		story, err := o.Trace(ctx, key("o1"))
+		require.NoError(t, err)
+		require.NotNil(t, story.Mails[0].DeliveredAt)
+		require.Contains(t, strings.Join(story.Findings, "\n"), "it arrived")
+	})
 }

@@ -120,7 +120,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL AND to_regclass('sms_attempts') IS NOT NULL
 			AND to_regclass('notification_requests') IS NOT NULL AND to_regproc('resent_row_deleted') IS NOT NULL
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
-			AND to_regclass('address_reports') IS NOT NULL`).Scan(&ok)
+			AND to_regclass('provider_deliveries') IS NOT NULL`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}
@@ -383,7 +383,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), renderer: renderer,
 	}
 	s.links, links.DB = links, pool
-	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: pool, Store: s.store, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
+	// Most reports are about campaigns, so none of them gets a connection of the tickets.
+	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())

@@ -27,7 +27,7 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 	}
 	l, err := httpserver.Listen(ctx, httpserver.Config{
 		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.failed, Log: s.log,
-		AtOnce: 4, // the tickets need the other database connections; the provider repeats a refused webhook
+		AtOnce: 4, // the lanes need the other database connections; the provider repeats a refused webhook
 	})
 	if err != nil {
 		return nil, "", fmt.Errorf(config.Prefix+"WEBHOOK_ADDR: %w", err)
@@ -52,8 +52,8 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 		return nil, nil
 	}
 	h, err := webhook.New(webhook.Config{
-		Secret: s.cfg.ResendWebhookSecret, Store: s.store, Reports: webhook.Reports{DB: s.pool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
-		Suppressions: s.store, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
+		Suppressions: s.marketingStore, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 	})
 	if err != nil {
 		return nil, errors.New(config.Prefix + "RESEND_WEBHOOK_SECRET: " + err.Error())

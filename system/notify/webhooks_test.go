@@ -24,7 +24,7 @@ import (
 )
 
 // The provider sends several webhooks for each email of a campaign. The database answers none of
-// them here, so each webhook that is processed keeps a connection.
+// them here, so each webhook that is processed keeps a connection. The service has no pool for tickets.
 func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	t.Parallel()
 	const hooks, poolSize = 20, 16
@@ -36,7 +36,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	defer pool.Close()
 	secret := []byte("a secret of the provider")
 	s := &service{
-		pool: pool, store: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
+		marketingPool: pool, marketingStore: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
 		bounces: &bounce.Service{Log: slog.New(slog.DiscardHandler)},
 		cfg: config.Config{
 			WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour,

@@ -1,4 +1,4 @@
-// Package bounce records the bounces and complaints of emails that went out over SMTP.
+// Package bounce records the deliveries, bounces and complaints of emails that went out over SMTP.
 //
 //	SES, SendGrid, Postmark, Mailgun ─┐                        ┌─▶ table provider_reports
 //	                                  ├─▶ report ─▶ [Service] ─┼─▶ suppression
@@ -12,6 +12,7 @@
 //     the provider can have written it, and a stored email went to that address.
 //   - Only a bad address and a complaint suppress: no full mailbox, and no bad member of an alias.
 //     A delay and an automatic reply change nothing.
+//   - Each report with a reference proves that the email was accepted, so it is not sent again.
 //   - A request gets 2xx only when its reports are stored or will never count.
 //   - Repeats and any order are harmless, so the age of a signature is not checked.
 //   - No URL of a payload is fetched, and nothing of an unreadable one is logged.

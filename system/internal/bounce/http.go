@@ -165,10 +165,18 @@ func (h handler) process(w http.ResponseWriter, r *http.Request, body []byte) {
 	if err != nil { // a repeat would not change it
 		h.count(slog.LevelWarn, Unreadable, "bounce report not readable", "error", err, "bytes", len(body))
 	}
+	isDelivery := func(r report) bool { return r.kind == delivered }
+	if deliveries := slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return !isDelivery(r) }); len(deliveries) > 0 {
+		if err := h.recordDeliveries(r.Context(), deliveries); err != nil {
+			h.count(slog.LevelWarn, webhook.Failing, "delivery not recorded, its sender must repeat it", "error", err)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+	}
 	status, waitUntil := http.StatusOK, time.Now().Add(outcomeTimeout)
-	for _, report := range reports {
+	for _, report := range slices.DeleteFunc(reports, isDelivery) {
 		if report.kind == (kind{}) {
-			h.count(slog.LevelDebug, webhook.Ignored, "event ignored: neither a bounce nor a complaint")
+			h.count(slog.LevelDebug, webhook.Ignored, "event ignored: not a delivery, a bounce or a complaint")
 			continue
 		}
 		key, res, err := h.service.record(r.Context(), h.source, report, waitUntil)

@@ -73,6 +73,8 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 		id, _, _ := strings.Cut(e.MessageID, ".") // the rest names SendGrid's servers
 		r := report{refs: []string{e.Ref, e.SMTPID}, recipient: e.Email, providerID: id, eventID: e.EventID, detail: join(e.Type, e.Reason)}
 		switch {
+		case e.Event == "delivered":
+			r.kind, r.deliveredTo = delivered, []string{e.Email}
 		case e.Event == "bounce" && (e.Type == "bounce" || e.Type == ""):
 			r.kind = bounceKind(e.Status, e.Reason, e.Email, saysHard)
 		case e.Event == "bounce":
@@ -101,11 +103,11 @@ var (
 	inactiveRecipient = regexp.MustCompile(`(?i)\binactive (recipient|address)|marked as inactive|suppress|\b406\b`)
 )
 
-// readPostmark reads the bounce and spam complaint webhooks: https://postmarkapp.com/developer/webhooks/bounce-webhook
+// readPostmark reads the delivery, bounce and spam complaint webhooks: https://postmarkapp.com/developer/webhooks/bounce-webhook
 func readPostmark(_ http.Header, body []byte) ([]report, error) {
 	var e struct {
-		Type, Email, Details, MessageID string
-		Metadata                        map[string]string
+		RecordType, Type, Email, Recipient, Details, MessageID string
+		Metadata                                               map[string]string
 	}
 	if err := decode(body, &e); err != nil {
 		return nil, err
@@ -119,7 +121,9 @@ func readPostmark(_ http.Header, body []byte) ([]report, error) {
 		ref.WriteString(metadata[postmarkField(i)])
 	}
 	r := report{refs: []string{ref.String()}, recipient: e.Email, providerID: e.MessageID, detail: join(e.Type, e.Details)}
-	switch e.Type {
+	switch cmp.Or(e.Type, e.RecordType) {
+	case "Delivery":
+		r.kind, r.deliveredTo = delivered, []string{e.Recipient}
 	case "HardBounce", "BadEmailAddress":
 		r.kind = bounceKind("", e.Details, e.Email, saysHard)
 	case "SoftBounce", "DnsError", "Blocked", "DMARCPolicy", "SpamNotification", "VirusNotification":
@@ -184,6 +188,8 @@ func (m mailgun) read(_ http.Header, body []byte) ([]report, error) {
 	reply := strings.TrimSpace(code + " " + cmp.Or(e.Status.Message, e.Status.Description))
 	r := report{refs: []string{e.Message.Headers.MessageID}, recipient: e.Recipient, detail: join(e.Reason, reply)}
 	switch {
+	case e.Event == "delivered":
+		r.kind, r.deliveredTo = delivered, []string{e.Recipient}
 	case e.Event == "complained":
 		r.kind = complaint
 	case e.Event != "failed" || e.Severity != "permanent":

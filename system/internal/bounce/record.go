@@ -95,21 +95,9 @@ func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, 
 	if err := s.write(ctx, r, row); err != nil {
 		return "", err
 	}
-	res := webhook.Known
-	if row.Status != delivery.Sent { // the report proves that a server accepted the email
-		out, err := s.Store.Accepted(ctx, row.ID, noClaim, r.providerID)
-		if err != nil {
-			return "", err
-		}
-		if row = out.Row; out.Applied {
-			res = webhook.Found
-		}
-	}
-	switch {
-	case row.Status != delivery.Sent && row.Status != delivery.Sending:
-		return webhook.Against, nil
-	case r.kind == complaint: // it arrived
-		return res, nil
+	row, res, err := s.settle(ctx, row, r.providerID)
+	if err != nil || res == webhook.Against || r.kind == complaint { // an email with a complaint has arrived
+		return res, err
 	}
 	for row.Status == delivery.Sending {
 		if time.Now().After(waitUntil) {
@@ -124,6 +112,22 @@ func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, 
 		}
 	}
 	return webhook.Bounced, s.Store.Bounced(ctx, row.DedupeKey)
+}
+
+// settle treats a report as the proof that a server accepted the email. An UNKNOWN or waiting row becomes SENT
+// at once, and a SENDING one when its attempt or its lease ends.
+func (s *Service) settle(ctx context.Context, row delivery.Row, providerID string) (delivery.Row, webhook.Result, error) {
+	if row.Status == delivery.Sent {
+		return row, webhook.Known, nil
+	}
+	out, err := s.Store.Accepted(ctx, row.ID, noClaim, providerID)
+	switch {
+	case out.Applied:
+		return out.Row, webhook.Found, err
+	case out.Row.Status == delivery.Sent || out.Row.Status == delivery.Sending:
+		return out.Row, webhook.Known, err
+	}
+	return out.Row, webhook.Against, err
 }
 
 // write stores the report and its suppression together, so that a repeat does not bring back

@@ -128,6 +128,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e.Explain("write_bounce", sqlWriteReport, m.row.ID, "bounced", "1", "hard bounce")
 	e.Explain("wrote_to", sqlWroteTo, address.Spellings(m.to), address.Hashes(m.to))
 	e.Explain("wrote_to", sqlWroteTo, address.Spellings("stranger@example.test"), address.Hashes("stranger@example.test"))
+	e.Explain("attempted", sqlAttempted, []string{m.row.DedupeKey})
 	e.Explain("write_address_report", sqlWriteAddressReport, []byte("digest"))
 	e.Check(func(statement string) int64 { return max(1, map[string]int64{"wrote_to": 5}[statement]) })
 }

@@ -18,13 +18,15 @@ type report struct {
 	recipient string
 	// failed are the addresses at which the delivery failed, if the report tells them from the recipient.
 	failed []string
+	// deliveredTo are the addresses whose mail servers accepted the email.
+	deliveredTo []string
 	// eventID tells a repeat from a new report, together with providerID.
 	eventID    string
 	providerID string
 	detail     string // in the words of the provider or the server
 }
 
-// kind of a report. The zero value changes nothing: a delivery, a delay, an automatic reply.
+// kind of a report. The zero value changes nothing: a delay, an automatic reply.
 type kind struct {
 	event    string // in table provider_reports
 	label    string // begins the stored reason
@@ -35,6 +37,7 @@ var (
 	hardBounce = kind{"bounced", "hard bounce", delivery.ReasonBounced}
 	softBounce = kind{"bounced", "soft bounce", ""}
 	complaint  = kind{"complained", "complaint", delivery.ReasonComplained}
+	delivered  = kind{label: "delivery"}
 	// The provider did not try to deliver these three.
 	blocklisted           = kind{"suppressed", "on the provider's suppression list", delivery.ReasonBounced}
 	blocklistedComplainer = kind{blocklisted.event, blocklisted.label, delivery.ReasonComplained}

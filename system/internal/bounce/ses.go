@@ -30,6 +30,7 @@ type sesEvent struct {
 		BouncedRecipients         []sesRecipient
 	}
 	Complaint struct{ ComplaintFeedbackType, ComplaintSubType string }
+	Delivery  struct{ Recipients []string }
 	Reject    struct{ Reason string }
 }
 
@@ -77,6 +78,8 @@ func (e sesEvent) report() report {
 		}
 	}
 	switch cmp.Or(e.NotificationType, e.EventType) {
+	case "Delivery":
+		r.kind, r.deliveredTo = delivered, e.Delivery.Recipients
 	case "Bounce":
 		to := first(e.Bounce.BouncedRecipients)
 		r.kind, r.detail = e.bounceKind(to), join(e.Bounce.BounceType, e.Bounce.BounceSubType, to.DiagnosticCode)

@@ -125,6 +125,9 @@ func sentAnswer(r delivery.Row, m trace.Mail) answer {
 			}
 		}
 	}
+	if m.DeliveredAt != nil {
+		return answer{Tone: good, Short: "Yes", Text: "It arrived at the recipient's mail server, as the provider reported on " + clock(*m.DeliveredAt) + "."}
+	}
 	if slices.ContainsFunc(m.Audit, func(e dlq.Entry) bool { return e.Action == "found" }) {
 		return answer{Tone: good, Short: "Yes", Text: "An operator recorded that it arrived."}
 	}

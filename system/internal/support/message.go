@@ -180,6 +180,7 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		}
 		add(&a.CreatedAt, "Operators were alerted: "+cmp.Or(alertTopics[alerts.Kind(a.Kind)], a.Kind)+".", reply)
 	}
+	add(m.DeliveredAt, "The provider reported that it arrived.", quote{})
 	for _, report := range m.Reports {
 		add(&report.ReportedAt, cmp.Or(reportTexts[report.Event], "The provider reported: "+report.Event+"."), quoteOf(report.Reason, r.Payload))
 	}

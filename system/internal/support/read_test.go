@@ -292,3 +292,17 @@ func TestEventOfAReplayIsNoFailure(t *testing.T) {
 	m := trace.Mail{Events: []delivery.OutboxEvent{{Type: "EmailFailed", Replayed: true, PublishedAt: new(time.Now())}}}
 	require.Contains(t, timelineOf(delivery.Row{Status: delivery.Pending}, m)[0].Text, "was replayed")
 }
+
+func TestADeliveredEmailHasArrivedUnlessItBounces(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	const key, arrived = "ticket:b1", "It arrived at the recipient"
+	s.add(key, "anna@example.test", "")
+	s.attempt(key, delivery.Sent, "")
+	require.NotContains(t, s.open(key).text(), arrived)
+	s.exec(`INSERT INTO provider_deliveries SELECT id FROM notifications`)
+	require.Contains(t, s.open(key).text(), arrived)
+	require.Contains(t, s.search("anna@example.test").text(), arrived)
+	s.report(key, "bounced", "")
+	require.NotContains(t, s.open(key).text(), arrived)
+}

@@ -17,6 +17,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/address"
+	"mailproof/system/internal/arrival"
 	"mailproof/system/internal/holds"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/trace"
@@ -145,6 +146,9 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		var err error
 		if r.Status == delivery.Sent {
 			m.Reports, err = webhook.Reports{DB: p.Pool}.Of(ctx, r.ID)
+		}
+		if err == nil && r.Status == delivery.Sent {
+			m.DeliveredAt, err = arrival.ReportedAt(ctx, p.Pool, r.ID)
 		}
 		if err == nil && r.Status != delivery.Cancelled {
 			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)

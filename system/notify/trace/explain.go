@@ -136,6 +136,9 @@ func copies(m Mail) []string {
 // reported explains what the provider reported after it had accepted the email.
 func reported(m Mail) []string {
 	var out []string
+	if m.DeliveredAt != nil && len(m.Reports) == 0 { // a mail server may accept an email and then return it
+		out = append(out, m.DedupeKey+": delivered, reported by the provider: it arrived at the recipient's mail server")
+	}
 	for _, r := range m.Reports {
 		what := "the recipient does not have it. If the address is right, remove it from the provider's list of suppressed addresses, then send the email again"
 		if r.Event == "complained" {

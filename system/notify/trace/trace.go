@@ -18,6 +18,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/arrival"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
@@ -72,6 +73,7 @@ type Mail struct {
 	Events       []delivery.OutboxEvent `json:"mail_events,omitempty"`
 	Audit        []dlq.Entry            `json:"audit,omitempty"`
 	Reports      []webhook.Report       `json:"provider_reports,omitempty"`
+	DeliveredAt  *time.Time             `json:"delivered_at,omitempty"` // when the provider reported its delivery
 	Provider     []ProviderLine         `json:"provider_log,omitempty"`
 	ProviderNote string                 `json:"provider_note,omitempty"`
 	Erased       bool                   `json:"erased,omitempty"` // its recipient and data
@@ -159,6 +161,9 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	if m.Reports, err = t.Reports.Of(ctx, r.ID); err != nil {
 		return m, err
 	}
+	if m.DeliveredAt, err = arrival.ReportedAt(ctx, t.Reports.DB, r.ID); err != nil {
+		return m, err
+	}
 	for i := range m.Reports {
 		m.Reports[i].Reason = logging.Mask(m.Reports[i].Reason)
 	}
@@ -216,6 +221,7 @@ func timeline(s Report) []Moment {
 		for _, a := range m.Alerts {
 			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, a.Details)
 		}
+		add(m.DeliveredAt, m.DedupeKey, "delivered, reported by the provider")
 		for _, r := range m.Reports {
 			add(&r.ReportedAt, m.DedupeKey, "%s, reported by the provider: %s", r.Event, orNone(r.Reason))
 		}

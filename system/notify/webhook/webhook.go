@@ -43,8 +43,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/arrival"
 	"mailproof/system/notify/logging"
 )
 
@@ -275,6 +277,10 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 		if err = h.report(ctx, row, means, e); err == nil && means.returned {
 			res = Bounced
 		}
+	}
+	isArrival := e.Type == "email.delivered" && (res == Found || res == Known && row.Type != contract.Marketing)
+	if reports, ok := h.cfg.Reports.(Reports); ok && isArrival { // ReportStore is released, and cannot get a method
+		err = arrival.Write(ctx, reports.DB, row.ID)
 	}
 	switch {
 	case err != nil:

@@ -1,0 +1,73 @@
+package bounce
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/arrival"
+	"mailproof/system/notify/logging"
+	"mailproof/system/notify/webhook"
+)
+
+// sqlAttempted reads no email's content. A row without a token has had no attempt.
+const sqlAttempted = `-- attempted
+SELECT dedupe_key, id, type, status, recipient FROM notifications WHERE dedupe_key = ANY($1::text[]) AND token > 0`
+
+// recordDeliveries applies the delivery events of one request together. Those of marketing emails
+// that are SENT share one read, and write nothing.
+func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
+	s := h.service
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	if err := s.Load(ctx); err != nil {
+		return err
+	}
+	secret, refs, keys := s.secret.Load(), make([]reference, len(reports)), make([]string, len(reports))
+	for i, r := range reports {
+		refs[i], _ = secret.find(r.refs) // no row has the empty key
+		keys[i] = refs[i].key
+	}
+	rows, err := s.attempted(ctx, keys)
+	if err != nil {
+		return err
+	}
+	var arrived []uuid.UUID
+	for i, r := range reports {
+		isRecipient := func(to string) bool { return secret.tag(to) == refs[i].tag }
+		row, found := rows[keys[i]]
+		if keyWasReused := row.Recipient != "" && !isRecipient(row.Recipient); !found || keyWasReused {
+			h.count(slog.LevelDebug, webhook.Ignored, "delivery ignored: it quotes no stored email")
+			continue
+		}
+		// A delivery to another address, such as an archive's, proves only that the provider accepted the email.
+		isSentMarketing := row.Type == contract.Marketing && row.Status == delivery.Sent
+		if !isSentMarketing && slices.ContainsFunc(r.deliveredTo, isRecipient) {
+			arrived = append(arrived, row.ID)
+		}
+		_, res, err := s.settle(ctx, row, logging.Plain(cmp.Or(r.providerID, refs[i].text), maxProviderID))
+		if err != nil {
+			return err
+		}
+		level := map[webhook.Result]slog.Level{webhook.Known: slog.LevelDebug, webhook.Against: slog.LevelWarn}[res]
+		h.count(level, res, "delivery reported", logging.DedupeKey, row.DedupeKey)
+	}
+	return arrival.Write(ctx, s.DB, arrived...)
+}
+
+// attempted returns the rows of these keys, with only the fields that a delivery event needs.
+func (s *Service) attempted(ctx context.Context, keys []string) (map[string]delivery.Row, error) {
+	found, _ := s.DB.Query(ctx, sqlAttempted, keys) // ForEachRow returns its error
+	rows, r := map[string]delivery.Row{}, delivery.Row{}
+	_, err := pgx.ForEachRow(found, []any{&r.DedupeKey, &r.ID, &r.Type, &r.Status, &r.Recipient}, func() error {
+		rows[r.DedupeKey] = r
+		return nil
+	})
+	return rows, err
+}
