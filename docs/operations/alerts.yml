@@ -67,6 +67,13 @@ groups:
         annotations:
           summary: "The mail server rejects the sender or is unavailable. All {{ $labels.lane }} emails wait, none is lost. The table alerts has the reason."
           runbook: docs/runbooks/README.md#lanepaused
+      - alert: BackupProviderInUse
+        expr: max(notifyd_provider_in_use{provider="backup"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Emails go through the backup provider. The table alerts has the reason."
+          runbook: docs/runbooks/README.md#backupproviderinuse
       - alert: MailServerSlow
         # 32 is the default of NOTIFYD_SLOW_SENDS.
         expr: max by (lane) (notifyd_slow_sends) >= 32

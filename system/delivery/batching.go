@@ -116,7 +116,7 @@ func (s *Store) claimArgs(asked []claiming) []any {
 	for i, q := range asked {
 		ids[i], claimIDs[i] = q.id, q.claimID
 	}
-	return []any{binary(ids), s.cfg.Lease, s.resendable, binary(claimIDs)}
+	return []any{binary(ids), s.cfg.Lease, s.resendable, binary(claimIDs), s.cfg.MarketingProvider}
 }
 
 func (s *Store) answerClaims(ctx context.Context, asked []claiming, won []Row) []*Claim {

@@ -54,7 +54,7 @@ var claimBriefly = strings.Replace(sqlClaim, "WHERE ", "WHERE set_config('lock_t
 func (s *Store) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
 	var last Claim
 	for range claimRounds {
-		won, err := s.one(ctx, claimBriefly, id, s.cfg.Lease, s.resendable, claimID)
+		won, err := s.one(ctx, claimBriefly, id, s.cfg.Lease, s.resendable, claimID, s.cfg.MarketingProvider)
 		if err == nil {
 			return s.won(won), nil
 		}
@@ -89,7 +89,7 @@ func isLockTimeout(err error) bool {
 //
 // claimID is new for each call. After an error rows may be claimed all the same: see [Store.GiveBack].
 func (s *Store) ClaimBatch(ctx context.Context, t contract.MailType, limit int, claimID uuid.UUID) ([]Claim, error) {
-	res, err := s.db.Query(ctx, sqlClaimBatch, limit, s.cfg.Lease, s.resendable, string(t), claimID)
+	res, err := s.db.Query(ctx, sqlClaimBatch, limit, s.cfg.Lease, s.resendable, string(t), s.cfg.MarketingProvider, claimID)
 	if err != nil {
 		return nil, fmt.Errorf("claim %d of %s: %w", limit, t, err)
 	}

@@ -91,6 +91,10 @@ type Row struct {
 	Version        int64 // rises with each transition
 	// DiscardedAt is when an operator gave it up as UNKNOWN.
 	DiscardedAt *time.Time
+	// Provider is that of the last claim: "" for the primary, "backup" or "marketing".
+	Provider string
+	// ProviderToken is above 0 if an unresolved attempt may have gone to another provider than the primary.
+	ProviderToken int64
 
 	// Attachments are set only for rendering, from [Store.Attachments].
 	Attachments []contract.Attachment
@@ -112,7 +116,7 @@ func (r *Row) dest() []any {
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
 		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Recoveries, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
-		&r.DiscardedAt,
+		&r.DiscardedAt, &r.Provider, &r.ProviderToken,
 	}
 }
 
@@ -134,6 +138,8 @@ type Config struct {
 	Events string
 	// RequestEvents is the same for requests without a booking.
 	RequestEvents string
+	// MarketingProvider is what a claim records for a marketing email: see [Row.Provider].
+	MarketingProvider string
 }
 
 // Validate names everything that is wrong with the configuration.

@@ -340,7 +340,7 @@ func diffEvents() []diffEvent {
 			return err == nil && out[0].New, err
 		}, model: rowmodel.Model.Insert},
 		{name: "claim", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.resendable, uuid.New())
+			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.resendable, uuid.New(), "")
 			if errors.Is(err, ErrNoRow) {
 				return false, nil
 			}
@@ -386,7 +386,7 @@ func batchEvents() []diffEvent {
 			return rows, err
 		}, model: rowmodel.Model.Claim},
 		{name: "claim_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
-			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.resendable, []uuid.UUID{})
+			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.resendable, []uuid.UUID{}, "")
 		}, model: rowmodel.Model.Claim},
 		{name: "cancel_campaign_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
 			return grouped(ctx, s, s.statement(sqlCancelCampaignGroup), scanRow)

@@ -138,6 +138,7 @@ const (
   first_claimed_at = coalesce(n.first_claimed_at, ` + clock + `),
   rescues = 0,
   rescued_at = NULL,
+  ` + setProvider + `,
   ` + transition
 )
 
@@ -148,7 +149,7 @@ const (
   n.cancel_requested, n.late_accepted, n.late_provider_id,
   n.locked_until, n.next_attempt_at, n.send_after, n.expires_at, n.published_at, n.dlq_published_at,
   n.first_claimed_at, n.provider_msg_id, n.last_error, n.rescues, n.created_at, n.changed_at, n.sent_at, n.version,
-  n.discarded_at`
+  n.discarded_at, n.provider, n.provider_token`
 
 	mailColumn = `(SELECT m.mail FROM notification_mails m WHERE m.notification_id = n.id)`
 
@@ -216,7 +217,7 @@ RETURNING ` + columns + `, ` + claimedMail
 // holds are left to it.
 const sqlClaimBatch = `-- claim_batch
 ` + picked + `
-UPDATE notifications n SET claim_id = $5, ` + setClaimed + `
+UPDATE notifications n SET claim_id = $6, ` + setClaimed + `
 FROM picked WHERE n.id = picked.id
 RETURNING ` + columns + `, ` + claimedMail
 

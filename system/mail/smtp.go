@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/emersion/go-smtp"
+
 	"mailproof/system/internal/address"
 )
 
@@ -296,6 +298,25 @@ func (s *SMTPSender) dial(ctx context.Context, watch *dialWatch, place *slot, to
 		}
 	})
 	return c, nil
+}
+
+// Probe checks without an email that the server accepts the login and the sender's address, over a
+// connection of its own. Its errors are those of Send.
+func (s *SMTPSender) Probe(ctx context.Context, from string) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
+	defer cancel()
+	c, err := s.connect(ctx, &dialWatch{}, &slot{name: s.cfg.Names[0]})
+	if err != nil {
+		return err
+	}
+	c.expiry.Stop()
+	defer c.endWith(ctx)()
+	defer c.quit()
+	if err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from))}); err != nil {
+		f := failure(ctx, StageMail, err)
+		return rowOf(f, from, "").refusal(f)
+	}
+	return nil
 }
 
 // Close implements [EmailSender].

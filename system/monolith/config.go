@@ -46,6 +46,12 @@ type Config struct {
 
 	ProviderRate float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"emails per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 
+	BackupSMTPAddr     string  `env:"BACKUP_SMTP_ADDR" doc:"host:port of a second provider, which sends the emails while the first fails; empty: none"`
+	BackupSMTPUser     string  `env:"BACKUP_SMTP_USER" doc:"as SMTP_USER, for that server"`
+	BackupSMTPPassword string  `env:"BACKUP_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
+	BackupSMTPTLS      string  `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
+	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
+
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
 	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`
 	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server in addition to the workers"`
@@ -127,7 +133,7 @@ func (c Config) problems() []error {
 	bad(c.MaxWorkers < c.Workers || c.MaxWorkers > limit, "MAX_WORKERS: is %d, must be from WORKERS = %d to %d", c.MaxWorkers, c.Workers, limit)
 	bad(c.Pool == 1, "POOL: must be at least 2")
 	bad(!slices.Contains([]string{"off", "starttls", "implicit"}, c.SMTPTLS), "SMTP_TLS: is %q, must be off, starttls or implicit", c.SMTPTLS)
-	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckBounces()) {
+	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.logins()[1].Check(c.Transport), c.CheckBounces()) {
 		bad(true, "%v", err)
 	}
 	_, _, err := mail.ParseFrom(c.MailFrom)

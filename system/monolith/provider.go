@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/failover"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/reconciler"
@@ -21,20 +24,38 @@ import (
 
 func (c Config) overResend() bool { return c.Transport == "resend" }
 
-// sender has a connection for each attempt in progress, with a name of its own in the mail server's log.
-func (c Config) sender() (mail.EmailSender, error) {
+// connectionNames gives each attempt in progress a name of its own in the mail server's log.
+func (c Config) connectionNames() []string {
 	names := make([]string, c.maxWorkers()+c.SlowSends)
 	for i := range names {
 		names[i] = fmt.Sprintf("monolithd-%s.%d", c.Instance, i+1)
 	}
+	return names
+}
+
+func (c Config) sender() (mail.EmailSender, error) {
+	names := c.connectionNames()
 	if c.overResend() {
 		return mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: names, SendTimeout: c.SendDeadline})
 	}
-	return mail.NewSMTPSender(c.ApplyTo(mail.SMTPConfig{
-		Addr: c.SMTPAddr, Names: names, StartTLS: c.SMTPTLS == "starttls", TLS: c.SMTPTLS == "implicit",
-		Username: c.SMTPUser, Password: c.SMTPPassword, SendTimeout: c.SendDeadline, DotTimeout: c.DotTimeout,
-		Pipelining: true,
-	}))
+	return c.logins()[0].Sender(names, c.SendDeadline, c.DotTimeout)
+}
+
+// logins are the primary and the backup.
+func (c Config) logins() []failover.Login {
+	return []failover.Login{
+		{Addr: c.SMTPAddr, User: c.SMTPUser, Password: c.SMTPPassword, TLS: c.SMTPTLS, Settings: c.SMTPSettings},
+		{
+			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
+			Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo}, Limits: budget.Limits{Rate: c.BackupSMTPRate},
+		},
+	}
+}
+
+// CheckLogins logs in at both providers, if there is a backup, and prints the results. Only a rejection is an error.
+func CheckLogins(ctx context.Context, out io.Writer, cfg Config) error {
+	_, from, _ := mail.ParseFrom(cfg.MailFrom) // Load has checked it
+	return failover.CheckLogins(ctx, out, cfg.EnvelopeSender(from), cfg.logins()...)
 }
 
 func (s *Service) render(r *mail.Renderer) func(delivery.Row) ([]byte, error) {

@@ -21,6 +21,7 @@ import (
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/internal/support"
@@ -41,20 +42,21 @@ import (
 
 // Service is one running monolithd.
 type Service struct {
-	cfg     Config
-	log     *slog.Logger
-	pool    *pgxpool.Pool
-	emails  *delivery.Store
-	alerts  *alerts.Raiser
-	metrics *metrics.Set
-	retry   retry.Retrier
-	worker  *worker.Worker
-	budget  *budget.Budget
-	sweeper *sweeper.Sweeper
-	bounces *bounce.Service
-	broker  *broker       // nil: Postgres notifies the workers
-	idle    atomic.Int32  // workers that wait
-	wakeUps chan struct{} // each lets one of them look for emails
+	cfg      Config
+	log      *slog.Logger
+	pool     *pgxpool.Pool
+	emails   *delivery.Store
+	alerts   *alerts.Raiser
+	metrics  *metrics.Set
+	retry    retry.Retrier
+	worker   *worker.Worker
+	budget   *budget.Budget
+	accounts *failover.Accounts
+	sweeper  *sweeper.Sweeper
+	bounces  *bounce.Service
+	broker   *broker       // nil: Postgres notifies the workers
+	idle     atomic.Int32  // workers that wait
+	wakeUps  chan struct{} // each lets one of them look for emails
 	// Emails that belong to no order.
 	requests *request.Service
 	// For UNKNOWN emails, and for operators.
@@ -127,11 +129,20 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.account(), Store: budget.Postgres{Pool: pool}, Log: log,
 	})
 	s.budget.OnConnectionLimit(sender)
+	s.accounts = failover.NewAccounts(failover.Process{
+		Name: "monolithd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
+		Budget: s.budget, DB: pool, Alerts: s.alerts, Metrics: s.metrics, Log: log,
+	}, cfg.logins()...)
+	providers, err := s.accounts.Add([]worker.Provider{{Sender: sender, Account: worker.NewAccount(s.budget)}}, failover.Backup, cfg.connectionNames())
+	if err != nil {
+		pool.Close()
+		return nil, err
+	}
 	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: pool, Store: s.emails, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
 	s.worker = worker.New(worker.Config{
 		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.EnvelopeSender(renderer.From()),
-		Account: worker.NewAccount(s.budget),
-		Store:   claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Sender: sender, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
+		Providers: providers, Router: s.accounts.Router, SwitchProvider: s.emails.SwitchProvider,
+		Store: claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: retry.Backoff{First: time.Second, Max: time.Minute},
 		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
@@ -144,7 +155,6 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		s.broker = newBroker(cfg, s.wake, log)
 	}
 	s.messages = wakeup.Publisher{Broker: notifier{s}, Log: log, Count: s.metrics}
-	var err error
 	if s.provider, s.closeProvider, err = s.providerLog(); err != nil {
 		pool.Close()
 		return nil, err
@@ -232,6 +242,7 @@ func (s *Service) Run(ctx context.Context) error {
 			})
 		}
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
+		background(func() { s.accounts.Run(ctx) })
 		s.log.Info("ready")
 		s.work(ctx, attempts)
 	})
@@ -254,6 +265,9 @@ func (s *Service) prepare(ctx context.Context) error {
 			return err
 		}
 		if err := s.bounces.Load(ctx); err != nil {
+			return err
+		}
+		if err := s.accounts.Router.Load(ctx); err != nil {
 			return err
 		}
 		if err := audit.Up(ctx, pool); err != nil {

@@ -34,6 +34,7 @@ import (
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/purge"
@@ -158,6 +159,7 @@ type service struct {
 	precedence         worker.Precedence
 	budget             *budget.Budget
 	account            *worker.Account
+	accounts           *failover.Accounts
 	smsOrigins         []smsOrigin
 	memory             *memory.Limit
 	renderer           *mail.Renderer
@@ -170,7 +172,7 @@ type service struct {
 type lane struct {
 	mailType  contract.MailType
 	consumers []*amqp.Consumer
-	sender    mail.EmailSender
+	providers []worker.Provider
 	worker    *worker.Worker
 }
 
@@ -246,7 +248,11 @@ func (s *service) runPipeline(ctx context.Context) error {
 	if err := s.retry.Do(ctx, "read the key for bounces", nil, s.bounces.Load); err != nil {
 		return stopped(ctx, err)
 	}
+	if err := s.retry.Do(ctx, "read the choice of provider", nil, s.accounts.Router.Load); err != nil {
+		return stopped(ctx, err)
+	}
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { s.accounts.Run(ctx); return nil })
 	g.Go(func() error { return s.bridgeConsumer.Run(ctx) })
 	g.Go(func() error { s.rounds(ctx, "parked cancellations", holdEvery, s.holdRest); return nil })
 	g.Go(func() error {
@@ -305,8 +311,10 @@ func (l *lane) run(ctx context.Context, drain time.Duration) error {
 		consuming.Go(func() error { return c.Run(running, drain) })
 	}
 	err := consuming.Wait()
-	if closeErr := l.sender.Close(); err == nil && closeErr != nil && ctx.Err() == nil {
-		err = closeErr
+	for _, p := range l.providers {
+		if closeErr := p.Sender.Close(); err == nil && closeErr != nil && ctx.Err() == nil {
+			err = closeErr
+		}
 	}
 	return err
 }
@@ -402,6 +410,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	s.budget = s.newBudget()
 	s.account = worker.NewAccount(s.budget)
+	s.accounts = failover.NewAccounts(failover.Process{
+		Name: "notifyd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
+		Budget: s.budget, DB: pool, Alerts: s.alerts, Metrics: s.metrics, Log: log,
+	}, logins(cfg)...)
 	s.smsOrigins = s.newSMSOrigins()
 	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
@@ -560,14 +572,15 @@ func (s *service) addLane(l laneSpec) error {
 	t, slow := l.mailType, l.slowSends(s.cfg.SlowSends)
 	// A pool of its own for each lane: marketing cannot take the tickets'
 	// connections (M6-17, TRAP-M6-6).
-	sender, account, err := s.senderOf(t, l.workers()+slow)
+	providers, err := s.providersOf(t, l.workers()+slow)
 	if err != nil {
 		return fmt.Errorf("sender of lane %s: %w", t.Lane(), err)
 	}
 	w := worker.New(worker.Config{
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.EnvelopeSender(s.renderer.From()),
-		Store: l.store, Works: l.works, Sender: sender, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
-		Retry: s.retry, Limit: l.limit, Account: account, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
+		Store: l.store, Works: l.works, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
+		Providers: providers, Router: s.accounts.Router, SwitchProvider: s.store.SwitchProvider,
+		Retry: s.retry, Limit: l.limit, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: retry.Backoff{First: time.Second, Max: time.Minute}, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
 	})
 	w.SetLimits(s.memory, s.smsCaps())
@@ -576,7 +589,7 @@ func (s *service) addLane(l laneSpec) error {
 		retryQueues[i] = contract.RetryQueue(t, d)
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
-	s.lanes = append(s.lanes, &lane{mailType: t, sender: sender, worker: w, consumers: s.consumersOf(l, w)})
+	s.lanes = append(s.lanes, &lane{mailType: t, providers: providers, worker: w, consumers: s.consumersOf(l, w)})
 	return nil
 }
 

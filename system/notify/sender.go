@@ -1,11 +1,15 @@
 package notify
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/failover"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/webhook"
@@ -30,11 +34,43 @@ func newSender(cfg config.Config, t contract.MailType, connections int) (mail.Em
 			URL: cfg.ResendURL, APIKey: cfg.ResendAPIKey, UserAgents: names, SendTimeout: cfg.SendDeadline,
 		})
 	}
-	return mail.NewSMTPSender(cfg.ApplyTo(mail.SMTPConfig{
-		Addr: cfg.SMTPAddr, Names: names, StartTLS: cfg.SMTPTLS == "starttls", TLS: cfg.SMTPTLS == "implicit",
-		Username: cfg.SMTPUser, Password: cfg.SMTPPassword, SendTimeout: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Pipelining: true,
-	}))
+	return logins(cfg)[0].Sender(names, cfg.SendDeadline, cfg.DotTimeout)
+}
+
+// logins are the SMTP accounts, the primary first.
+func logins(c config.Config) []failover.Login {
+	helo := mail.SMTPSettings{SMTPHelo: c.SMTPHelo}
+	return []failover.Login{
+		{Addr: c.SMTPAddr, User: c.SMTPUser, Password: c.SMTPPassword, TLS: c.SMTPTLS, Settings: c.SMTPSettings},
+		{
+			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
+			Settings: helo, Limits: budget.Limits{Rate: c.BackupSMTPRate},
+		},
+		{
+			Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
+			Settings: helo, Limits: budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
+		},
+	}
+}
+
+// providersOf returns those of a lane, the preferred one first.
+func (s *service) providersOf(t contract.MailType, connections int) ([]worker.Provider, error) {
+	names := connectionNames(s.cfg, t.Lane(), connections)
+	if t == contract.Marketing && s.accounts.Has(failover.Marketing) {
+		return s.accounts.Add(nil, failover.Marketing, names)
+	}
+	sender, account, err := s.senderOf(t, connections)
+	providers := []worker.Provider{{Sender: sender, Account: account}}
+	if err != nil || t == contract.Marketing || t.Channel() == contract.SMS {
+		return providers, err
+	}
+	return s.accounts.Add(providers, failover.Backup, names)
+}
+
+// CheckLogins logs in at each SMTP account, if there are several, and prints the results. Only a rejection is an error.
+func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
+	_, from, _ := mail.ParseFrom(cfg.MailFrom) // config.Load has checked it
+	return failover.CheckLogins(ctx, out, cfg.EnvelopeSender(from), logins(cfg)...)
 }
 
 func newRenderer(cfg config.Config, links mail.LinkSigner) (*mail.Renderer, error) {

@@ -20,6 +20,7 @@ import (
 	"mailproof/system/envconfig"
 	"mailproof/system/failpoint"
 	"mailproof/system/internal/bounce"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/mailcmd"
 	"mailproof/system/monolith"
 	"mailproof/system/notify/dlq"
@@ -61,9 +62,12 @@ func command(out io.Writer) *cobra.Command {
 	}
 	root.AddCommand(&cobra.Command{
 		Use: "config", Short: "Print every environment variable with its value, default and meaning; secrets are masked", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := load()
-			return errors.Join(envconfig.Describe(out, monolith.Prefix, cfg), err)
+			if err := errors.Join(envconfig.Describe(out, monolith.Prefix, cfg), err); err != nil {
+				return err
+			}
+			return monolith.CheckLogins(cmd.Context(), out, cfg)
 		},
 	})
 	root.AddCommand(mailcmd.Program{
@@ -73,6 +77,7 @@ func command(out io.Writer) *cobra.Command {
 		Trace:     open(func(o monolith.Operator) mailcmd.Tracer { return o }),
 		Erase:     open(func(o monolith.Operator) mailcmd.Eraser { return o }),
 		Purge:     open(func(o monolith.Operator) mailcmd.Purge { return o.Purge }),
+		Provider:  openProviders,
 		NotErased: "messages in RabbitMQ if it is used",
 	}.Commands()...)
 	root.AddCommand(bounce.Command("monolithd"))
@@ -83,6 +88,13 @@ func command(out io.Writer) *cobra.Command {
 func load() (monolith.Config, error) {
 	cfg, err := monolith.Load(nil)
 	return cfg, errors.Join(err, failpoint.Check())
+}
+
+func openProviders(cmd *cobra.Command, do func(context.Context, failover.Store) error) error {
+	if cfg, err := load(); err == nil && cfg.BackupSMTPAddr == "" {
+		return errors.New(monolith.Prefix + "BACKUP_SMTP_ADDR is not set, so there is only one provider")
+	}
+	return open(func(o monolith.Operator) failover.Store { return failover.Store{DB: o.Dead().DB} })(cmd, do)
 }
 
 // open gives a command its part of the operator. The result of a command is on stdout, so the log is on stderr.

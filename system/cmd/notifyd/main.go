@@ -100,7 +100,7 @@ func command(out io.Writer) *cobra.Command {
 		},
 		&cobra.Command{
 			Use: "config", Short: "Print every environment variable with its value, default and meaning; secrets are masked", Args: cobra.NoArgs,
-			RunE: func(*cobra.Command, []string) error {
+			RunE: func(cmd *cobra.Command, _ []string) error {
 				cfg, err := config.Load()
 				if printErr := config.Describe(out, cfg); printErr != nil {
 					return fmt.Errorf("print: %w", printErr)
@@ -108,7 +108,10 @@ func command(out io.Writer) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return notify.Check(cfg)
+				if err := notify.Check(cfg); err != nil {
+					return err
+				}
+				return notify.CheckLogins(cmd.Context(), out, cfg)
 			},
 		},
 	)

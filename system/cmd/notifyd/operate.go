@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/internal/erase"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/mailcmd"
 	"mailproof/system/internal/purge"
 	"mailproof/system/notify"
@@ -35,6 +37,9 @@ func mailCommands(out io.Writer) []*cobra.Command {
 		Purge: func(cmd *cobra.Command, do func(context.Context, mailcmd.Purge) error) error {
 			return operate(cmd, withPurger, do)
 		},
+		Provider: func(cmd *cobra.Command, do func(context.Context, failover.Store) error) error {
+			return operate(cmd, withProviders, do)
+		},
 		NotErased: "the bookings of bookingd, events in Kafka, messages in RabbitMQ",
 	}.Commands()
 }
@@ -47,6 +52,13 @@ func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do fun
 	return withRowStore(ctx, cfg, log, func(ctx context.Context, s rowStore) error {
 		return do(ctx, purge.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true}.All)
 	})
+}
+
+func withProviders(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, failover.Store) error) error {
+	if cfg.BackupSMTPAddr == "" {
+		return errors.New(config.Prefix + "BACKUP_SMTP_ADDR is not set, so there is only one provider")
+	}
+	return withRowStore(ctx, cfg, log, func(ctx context.Context, s rowStore) error { return do(ctx, failover.Store{DB: s.pool}) })
 }
 
 func outboxCommand(out io.Writer) *cobra.Command {

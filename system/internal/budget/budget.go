@@ -48,10 +48,10 @@ const (
 type Limits struct {
 	Rate       float64 // requests per second
 	DailyQuota int     // emails in any 24 hours
-	Reserve    int     // the part of DailyQuota that is kept for tickets; 0 means a fifth
+	Reserve    int     // the part of DailyQuota that is kept for tickets; 0 means a fifth, -1 none
 }
 
-func (l Limits) reserve() int { return cmp.Or(l.Reserve, (l.DailyQuota+4)/5) }
+func (l Limits) reserve() int { return max(0, cmp.Or(l.Reserve, (l.DailyQuota+4)/5)) }
 
 // Kind of a reply.
 type Kind int
@@ -96,6 +96,8 @@ type Config struct {
 	Log     *slog.Logger
 	// SMS is set for the account that sends them. Its alerts say so, and it leaves the gauges to that of the emails.
 	SMS bool
+	// Name is set for a further account of emails. It begins the subjects of its alerts, and leaves the gauges to the primary.
+	Name string
 }
 
 // Budget is one process's view of an account. It is safe for concurrent use.

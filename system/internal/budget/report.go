@@ -37,6 +37,7 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 	var last time.Time
 	raised := map[string]string{}
 	raise := func(kind alerts.Kind, subject, detail string) {
+		subject = strings.TrimSpace(b.cfg.Name + " " + subject)
 		_, occurrence := b.Incident(ctx, subject, subject, incidentGap)
 		if raised[subject] == occurrence {
 			return
@@ -49,7 +50,7 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 	}
 	for ctx.Err() == nil {
 		s, fresh, waiting := b.refresh()
-		if !b.cfg.SMS {
+		if !b.cfg.SMS && b.cfg.Name == "" {
 			m.Budget(s.rate(b.cfg.Limits), s.Connections.Limit, s.Day.sum())
 		}
 		if fresh > 0 {

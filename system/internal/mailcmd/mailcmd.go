@@ -1,5 +1,5 @@
 // Package mailcmd has the commands for operators that notifyd and monolithd share: dlq, send-again,
-// unknown, holds, trace, erase and purge. Results go to [Program.Out].
+// unknown, holds, trace, erase, purge and provider. Results go to [Program.Out].
 //
 // It must not read a configuration or open a connection: the [Program] does.
 package mailcmd
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/failover"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
@@ -44,15 +45,17 @@ type Program struct {
 	Trace   Open[Tracer]
 	Erase   Open[Eraser]
 	Purge   Open[Purge]
+	// Provider fails if no backup is configured.
+	Provider Open[failover.Store]
 	// NotErased names the places of its own that erase does not reach.
 	NotErased string
 	// DeadLetters is set if it has a dead-letter queue, which dlq sync repairs.
 	DeadLetters bool
 }
 
-// Commands returns dlq, send-again, unknown, holds, trace, erase and purge.
+// Commands returns dlq, send-again, unknown, holds, trace, erase, purge and provider.
 func (p Program) Commands() []*cobra.Command {
-	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.holdsCommand(), p.traceCommand(), p.eraseCommand(), p.purgeCommand()}
+	commands := []*cobra.Command{p.dlqCommand(), p.sendAgainCommand(), p.unknownCommand(), p.holdsCommand(), p.traceCommand(), p.eraseCommand(), p.purgeCommand(), p.providerCommand()}
 	p.name(commands)
 	return commands
 }

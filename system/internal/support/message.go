@@ -12,6 +12,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/holds"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -27,8 +28,8 @@ type message struct {
 	Timeline []moment
 	Actions  []action
 
-	Booking, Status, Lane, ProviderID string
-	Attempts, AttemptLimit            int
+	Booking, Status, Lane, Provider, ProviderID string
+	Attempts, AttemptLimit                      int
 }
 
 type moment struct {
@@ -65,6 +66,9 @@ func (p *page) message(ctx context.Context, key string, n notice) (screen, error
 	m := message{
 		summary: summarise(r, traced), Timeline: timelineOf(r, traced), Booking: r.BookingID, Status: string(r.Status), Lane: r.Type.Lane(),
 		ProviderID: identifier(traced.ProviderID, r.Payload), Attempts: r.Attempts, AttemptLimit: r.AttemptLimit,
+	}
+	if r.Provider != "" || p.Router != nil && r.Token > 0 && r.Channel == contract.Email {
+		m.Provider = failover.Label(r.Provider)
 	}
 	if m.Others, err = p.summaries(ctx, slices.Delete(sendings, i, i+1)); err != nil {
 		return screen{}, err

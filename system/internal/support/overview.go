@@ -19,11 +19,12 @@ const maxCount = 1000
 
 // overview is the first screen.
 type overview struct {
-	Piles  []pile
-	Lanes  []lane
-	Alerts []accountAlert
-	Late   []string // names of lanes
-	Calm   bool     // nothing needs a person
+	Piles    []pile
+	Lanes    []lane
+	Alerts   []accountAlert
+	Late     []string // names of lanes
+	Provider string   // why the choice of provider needs attention
+	Calm     bool     // nothing needs a person
 }
 
 // pile is what waits for a decision.
@@ -67,11 +68,13 @@ var (
 		alerts.ProviderLimit:         "The provider's limit slowed sending down",
 		alerts.SMSFailed:             "SMS were not delivered",
 		alerts.SMSCap:                "A limit on SMS was reached",
+		alerts.ProviderFailover:      "Emails went through the backup provider",
 	}
 )
 
 func (p *page) overview(ctx context.Context) (screen, error) {
-	o := overview{Calm: true}
+	o := overview{Provider: p.Router.Status()}
+	o.Calm = o.Provider == ""
 	err := p.addPiles(ctx, &o)
 	if err == nil {
 		err = p.addLanes(ctx, &o)

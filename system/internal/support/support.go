@@ -26,6 +26,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/failover"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/parked"
 )
@@ -50,6 +51,7 @@ type Config struct {
 	Lanes    []contract.MailType
 	// Pause returns why this process holds a lane back, or "".
 	Pause     func(contract.MailType) string
+	Router    *failover.Router // nil: there is no backup
 	Retention time.Duration
 	Log       *slog.Logger
 }

@@ -48,11 +48,13 @@ const (
 	SMSFailed Kind = "sms-failed"
 	// SMSCap: a cap refuses SMS. It is raised once for each cap and day.
 	SMSCap Kind = "sms-cap"
+	// ProviderFailover: emails go through the backup provider.
+	ProviderFailover Kind = "provider-failover"
 )
 
 func Kinds() []string {
 	var out []string
-	for _, k := range []Kind{MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead, SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap} {
+	for _, k := range []Kind{MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead, SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover} {
 		out = append(out, string(k))
 	}
 	return out

@@ -27,6 +27,7 @@ import (
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/kafka"
@@ -80,6 +81,19 @@ type Config struct {
 	ProviderRate         float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"requests per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
 	ProviderDailyQuota   int     `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
 	ProviderDailyReserve int     `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
+
+	BackupSMTPAddr     string  `env:"BACKUP_SMTP_ADDR" doc:"host:port of a second provider, which sends all emails but marketing while the first fails; empty: none"`
+	BackupSMTPUser     string  `env:"BACKUP_SMTP_USER" doc:"as SMTP_USER, for that server"`
+	BackupSMTPPassword string  `env:"BACKUP_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
+	BackupSMTPTLS      string  `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
+	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
+
+	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
+	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
+	MarketingSMTPPassword   string  `env:"MARKETING_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
+	MarketingSMTPTLS        string  `env:"MARKETING_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
+	MarketingSMTPRate       float64 `env:"MARKETING_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
+	MarketingSMTPDailyQuota int     `env:"MARKETING_SMTP_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"as PROVIDER_DAILY_QUOTA, without a reserve"`
 
 	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
 	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; NEW,OLD changes it; empty: it is made once and kept in the database"`
@@ -292,7 +306,11 @@ func (c Config) checkAddresses(bad report) {
 	default:
 		bad("SMTP_TLS", "is %q, must be off, starttls or implicit", c.SMTPTLS)
 	}
-	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.CheckTwilio(), c.CheckBounces()) {
+	logins := slices.Concat(
+		failover.Login{Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS}.Check(c.Transport),
+		failover.Login{Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS}.Check(c.Transport),
+	)
+	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), logins, c.CheckTwilio(), c.CheckBounces()) {
 		name, mistake, _ := strings.Cut(err.Error(), ": ")
 		bad(name, "%s", mistake)
 	}
@@ -413,6 +431,10 @@ func (c Config) sweeperWarnings() []string {
 
 // Delivery is the row store's part.
 func (c Config) Delivery() delivery.Config {
+	marketing := failover.Primary
+	if c.MarketingSMTPAddr != "" {
+		marketing = failover.Marketing
+	}
 	return delivery.Config{
 		Lease: c.Lease, RetryDelays: c.RetryDelays, MaxAttempts: c.MaxAttempts,
 		Policies: map[contract.MailType]delivery.Policy{
@@ -423,7 +445,7 @@ func (c Config) Delivery() delivery.Config {
 			contract.TextMessage:        c.SMSPolicy,
 			contract.UrgentTextMessage:  c.SMSPolicy,
 		},
-		Events: c.mailEvents(), RequestEvents: c.requestEvents(),
+		Events: c.mailEvents(), RequestEvents: c.requestEvents(), MarketingProvider: marketing,
 	}
 }
 

@@ -6,6 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type budget struct {
 	waits                    *prometheus.CounterVec
 	rate, connections, daily *prometheus.GaugeVec
+	inUse                    *prometheus.GaugeVec
 }
 
 func (s *Set) newBudget() budget {
@@ -14,6 +15,7 @@ func (s *Set) newBudget() budget {
 		rate:        s.gauge("provider_rate", "requests per second that all processes together may make now; 0: no limit is known"),
 		connections: s.gauge("provider_connections", "requests that all processes together may have in progress; 0: no limit is known"),
 		daily:       s.gauge("provider_daily_used", "emails of all processes in the last 24 hours; 0 unless a daily quota is set"),
+		inUse:       s.gauge("provider_in_use", "1 for the provider that this process prefers now, primary or backup; missing without a backup", "provider"),
 	}
 }
 
@@ -22,6 +24,15 @@ func (s *Set) Budget(rate float64, connections, dailyUsed int) {
 	s.budget.rate.WithLabelValues().Set(rate)
 	s.budget.connections.WithLabelValues().Set(float64(connections))
 	s.budget.daily.WithLabelValues().Set(float64(dailyUsed))
+}
+
+// ProviderInUse sets whether this process sends through a provider.
+func (s *Set) ProviderInUse(provider string, inUse bool) {
+	v := 0.0
+	if inUse {
+		v = 1
+	}
+	s.budget.inUse.WithLabelValues(provider).Set(v)
 }
 
 // BudgetWait adds the seconds that a worker waited for a place within the provider's limits.

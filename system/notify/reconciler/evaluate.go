@@ -76,6 +76,9 @@ func evaluate(row delivery.Row, p Page, now time.Time, b Bounds) verdict {
 			return verdict{Found, l.ProviderID, "the log shows a copy: " + string(l.Event), l.Returned}
 		}
 	}
+	if row.ProviderToken > 0 {
+		return open("an attempt went to another provider than that of the log")
+	}
 	for _, l := range p.Lines {
 		if l.Key != row.DedupeKey {
 			continue

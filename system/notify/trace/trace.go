@@ -69,6 +69,7 @@ type Mail struct {
 	CancelAsked  bool                   `json:"cancel_requested"`
 	FirstClaimed *time.Time             `json:"first_claimed_at,omitempty"`
 	ProviderID   string                 `json:"provider_id,omitempty"`
+	Via          string                 `json:"provider,omitempty"` // of the last attempt, unless it is the primary
 	Alerts       []delivery.RaisedAlert `json:"alerts,omitempty"`
 	Events       []delivery.OutboxEvent `json:"mail_events,omitempty"`
 	Audit        []dlq.Entry            `json:"audit,omitempty"`
@@ -140,7 +141,7 @@ func (t Tracer) rows(ctx context.Context, asked delivery.Row, booking string) ([
 func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	m := Mail{
 		Mail: dlq.View(r), Type: string(r.Type), Generation: r.Generation, Unsettled: r.Unresolved, CancelAsked: r.CancelAsked,
-		FirstClaimed: r.FirstClaimedAt, Erased: r.EventID != nil && r.Recipient == "" && string(r.Payload) == "{}",
+		Via: r.Provider, FirstClaimed: r.FirstClaimedAt, Erased: r.EventID != nil && r.Recipient == "" && string(r.Payload) == "{}",
 	}
 	if r.ProviderMsgID != nil {
 		m.ProviderID = *r.ProviderMsgID
@@ -175,6 +176,9 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 func (t Tracer) provider(ctx context.Context, r delivery.Row) ([]ProviderLine, string) {
 	if r.Channel == contract.SMS {
 		return nil, "look the provider id up in Twilio's log of messages"
+	}
+	if r.Provider != "" {
+		return nil, "look it up at the " + r.Provider + " provider"
 	}
 	if t.Log == nil {
 		return nil, "its log is unknown: " + Report{monolith: t.Monolith}.variable("PROVIDER_LOG_URL") + " is not set"
@@ -217,6 +221,9 @@ func timeline(s Report) []Moment {
 			add(m.SentAt, m.DedupeKey, "SENT at attempt %d, provider id %q", m.Attempts, m.ProviderID)
 		} else {
 			add(&m.Changed, m.DedupeKey, "became %s after %d of %d attempts, last error: %s", m.Status, m.Attempts, m.Limit, orNone(m.Error))
+		}
+		if m.Via != "" {
+			out[len(out)-1].What += " (" + m.Via + " provider)"
 		}
 		for _, a := range m.Alerts {
 			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, a.Details)

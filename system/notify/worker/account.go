@@ -125,17 +125,17 @@ func (w *Worker) class() budget.Class {
 
 // awaitPlace waits until the lane runs and the account's budget has a place for it.
 func (w *Worker) awaitPlace(ctx context.Context, first bool) (*permit, error) {
-	take := w.cfg.Account.budget.Take
+	take := (*budget.Budget).Take
 	if first {
-		take = w.cfg.Account.budget.TakeFirst
+		take = (*budget.Budget).TakeFirst
 	}
 	for {
-		permit, err := w.breaker.enter(ctx)
+		permit, err := w.enter(ctx)
 		if err != nil {
 			return nil, err
 		}
 		began := w.cfg.Now()
-		if permit.place, err = take(ctx, w.class()); err != nil {
+		if permit.place, err = take(permit.provider().Account.budget, ctx, w.class()); err != nil {
 			permit.leave()
 			return nil, err
 		}
@@ -155,27 +155,27 @@ func (p *permit) giveBack() {
 
 // weigh decides what a reply about the rate or the account means for the email and the lane, and
 // returns what the budget must know.
-func (w *Worker) weigh(row delivery.Row, res *result) budget.Reply {
+func (w *Worker) weigh(p *provider, row delivery.Row, res *result) budget.Reply {
 	f, replied := mail.FailureOf(res.err)
 	switch {
 	case res.outcome == accepted:
-		w.suspects.pass(row.Recipient)
-		return budget.Reply{Kind: budget.Accepted, Again: w.cfg.Account.pass(row.ID), Segments: res.segments}
+		p.suspects.pass(row.Recipient)
+		return budget.Reply{Kind: budget.Accepted, Again: p.Account.pass(row.ID), Segments: res.segments}
 	case res.outcome == ambiguous:
-		w.weighLostReply(row, res)
+		w.weighLostReply(p, row, res)
 		return budget.Reply{Kind: budget.Unknown, Segments: res.segments}
 	case !replied:
 		return budget.Reply{}
 	case !res.throttled && res.outcome != senderRejected:
 		return budget.Reply{Kind: budget.Refused}
 	}
-	r, keep := w.cfg.Account.refuse(row.ID, w.cfg.Now())
+	r, keep := p.Account.refuse(row.ID, w.cfg.Now())
 	if r.blamed() {
 		res.refusal.Free, res.refusal.Err = false, "refused while other emails pass: "+res.refusal.Err
 	}
 	if !res.throttled {
 		w.weighRejection(f, r, res)
-		w.weighRecipient(row, f, r, res)
+		w.weighRecipient(p, row, f, r, res)
 		return budget.Reply{Kind: budget.Refused}
 	}
 	if res.keep = keep && f.RetryAfter <= keepFor; res.keep {
@@ -214,10 +214,10 @@ func (w *Worker) awaitDue(ctx context.Context, wait time.Duration) error {
 
 // pauseAlert returns the alert of a paused lane. A rejected sender is one incident for all lanes
 // and processes.
-func (w *Worker) pauseAlert(ctx context.Context, kind alerts.Kind) alerts.Alert {
-	a := alerts.Alert{Kind: kind, Subject: w.lane, Occurrence: w.breaker.episode()}
+func (w *Worker) pauseAlert(ctx context.Context, p *provider, kind alerts.Kind) alerts.Alert {
+	a := alerts.Alert{Kind: kind, Subject: w.lane, Occurrence: p.breaker.episode()}
 	if kind == alerts.SenderRejected {
-		a.Subject, a.Occurrence = w.cfg.Account.budget.Incident(ctx, string(kind), w.lane, incidentGap)
+		a.Subject, a.Occurrence = p.Account.budget.Incident(ctx, string(kind), w.lane, incidentGap)
 	}
 	return a
 }

@@ -33,7 +33,7 @@ func refusing(t *testing.T, err error, before func(*world, *Worker), f func(*wor
 		w := newWorld(t)
 		w.sendErr, w.settled = err, settledAs(delivery.Failed, time.Second)
 		worker := w.worker()
-		worker.cfg.Now, worker.breaker.now, worker.breaker.pause = time.Now, time.Now, retry.Backoff{First: time.Second, Max: time.Minute}
+		worker.cfg.Now, worker.providers[0].breaker.now, worker.providers[0].breaker.pause = time.Now, time.Now, retry.Backoff{First: time.Second, Max: time.Minute}
 		worker.cfg.Render = func(delivery.Row) ([]byte, error) {
 			before(w, worker)
 			return []byte("mail"), nil
@@ -64,11 +64,11 @@ func TestEmailThatIsThrottledForLongFreesItsWorker(t *testing.T) {
 
 func TestOnlyAnEmailThatIsRefusedWhileOthersPassLosesAttempts(t *testing.T) {
 	t.Parallel()
-	others := func(_ *world, worker *Worker) { worker.cfg.Account.pass(uuid.New()) }
+	others := func(_ *world, worker *Worker) { worker.providers[0].Account.pass(uuid.New()) }
 	atTheLimit := func(_ *world, worker *Worker) {
 		id := uuid.New()
-		worker.cfg.Account.refuse(id, time.Now())
-		worker.cfg.Account.pass(id)
+		worker.providers[0].Account.refuse(id, time.Now())
+		worker.providers[0].Account.pass(id)
 	}
 	for name, c := range map[string]struct {
 		err    error
@@ -110,8 +110,8 @@ func TestATicketMayAlwaysTry(t *testing.T) {
 				for range 10 {
 					w.deliver(context.Background(), worker, body(t))
 				}
-				require.GreaterOrEqual(t, worker.breaker.left(), c.least)
-				require.LessOrEqual(t, worker.breaker.left(), c.pause)
+				require.GreaterOrEqual(t, worker.providers[0].breaker.left(), c.least)
+				require.LessOrEqual(t, worker.providers[0].breaker.left(), c.pause)
 				require.NotContains(t, w.steps, "transient")
 				require.Len(t, slices.Compact(w.alerts), 1)
 			})

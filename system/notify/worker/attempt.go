@@ -56,8 +56,9 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	}
 	ctx, cancel := outlive(ctx)
 	defer cancel()
-	permit.place.Done(w.weigh(row, &res))
+	permit.place.Done(w.weigh(permit.provider(), row, &res))
 	w.report(permit, &res)
+	w.failOver(permit.provider(), &res)
 	if res.unstored != nil {
 		_, _ = w.store(ctx, row, res.unstored) // if this fails, the next attempt renders the email again
 	}
@@ -67,6 +68,9 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	}
 	w.measure(out, res, held.since)
 	attrs := attrsOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
+	if out.Row.Provider != "" {
+		attrs = append(attrs, "provider", out.Row.Provider)
+	}
 	if !out.Applied {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		w.cfg.Log.Warn("claim lost while sending, reading the row again", append(attrs, "error", res.err)...)
@@ -87,7 +91,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	if res.awaits.Files > 0 && !out.Row.Status.Settled() && w.awaitMemory(ctx, d, res.awaits) {
 		return true, nil
 	}
-	return false, w.finish(ctx, d, out, res)
+	return false, w.finish(ctx, d, permit.provider(), out, res)
 }
 
 // report tells the circuit breaker what the attempt says about the mail server. An
@@ -105,7 +109,7 @@ func (w *Worker) report(permit *permit, res *result) {
 		return
 	}
 	res.refusal.Free = true
-	res.refusal.RetryAfter = cmp.Or(res.refusal.RetryAfter, w.breaker.left())
+	res.refusal.RetryAfter = cmp.Or(res.refusal.RetryAfter, permit.g.left())
 }
 
 // measure records how long the claim lasted and how old a sent email is. The age is
@@ -125,7 +129,7 @@ func (w *Worker) measure(out delivery.Outcome, res result, asked time.Time) {
 }
 
 // finish publishes the retry, dead letter or alert that the row needs, and acks.
-func (w *Worker) finish(ctx context.Context, d *amqp.Delivery, out delivery.Outcome, res result) error {
+func (w *Worker) finish(ctx context.Context, d *amqp.Delivery, p *provider, out delivery.Outcome, res result) error {
 	if !out.Row.Status.Settled() {
 		if err := w.scheduleRetry(ctx, wakeup.Message(out.Row), out.Wait); err != nil {
 			return err
@@ -139,7 +143,7 @@ func (w *Worker) finish(ctx context.Context, d *amqp.Delivery, out delivery.Outc
 	if res.alert == "" {
 		return nil
 	}
-	alert := w.pauseAlert(ctx, res.alert)
+	alert := w.pauseAlert(ctx, p, res.alert)
 	alert.EventID, alert.Detail = header(d, contract.HeaderEventID), res.err.Error()
 	return w.raise(ctx, alert)
 }
@@ -156,7 +160,14 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	if row.Channel != w.cfg.Type.Channel() {
 		return otherChannel(row), nil
 	}
-	if wait := w.pausedFor(row); wait > 0 {
+	switch unsent, err := w.route(ctx, row, permit); {
+	case err != nil:
+		return result{}, err
+	case unsent != nil:
+		return *unsent, nil
+	}
+	p := permit.provider()
+	if wait := w.pausedFor(p, row); wait > 0 {
 		return w.postpone(errPaused, wait), nil
 	}
 	if wait := w.awaitRoom(ctx, domainOf(row.Recipient)); wait > 0 {
@@ -176,7 +187,7 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	defer w.extendWhileSlow(ctx, d, row, held, permit)()
 	var res result
 	defer w.growth.send(queued(row))(&res)
-	id, err := w.cfg.Sender.Send(permit.place.Context(ctx), mail.Message{
+	id, err := p.Sender.Send(permit.place.Context(ctx), mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)
@@ -185,7 +196,7 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 		}
 		return nil
 	})
-	res = classify(id, w.cfg.Account.run.Observe(row.Recipient, err))
+	res = classify(id, p.Account.run.Observe(row.Recipient, err))
 	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}

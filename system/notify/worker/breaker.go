@@ -21,9 +21,10 @@ import (
 // [outageAfter] failures in a row: one that fails for every second connection still
 // accepts most emails.
 type circuitBreaker struct {
-	pause  retry.Backoff
-	now    func() time.Time
-	onEdge func(paused bool)
+	pause    retry.Backoff
+	now      func() time.Time
+	onEdge   func(paused bool)
+	provider *provider // whose attempts it counts
 
 	mu      sync.Mutex
 	pauses  int // in a row; 0 means that the lane runs
@@ -72,6 +73,8 @@ type permit struct {
 	polled bool
 }
 
+func (p *permit) provider() *provider { return p.g.provider }
+
 // valid reports that the lane has not been stopped since the permit was given.
 func (p *permit) valid() bool {
 	p.g.mu.Lock()
@@ -82,22 +85,28 @@ func (p *permit) valid() bool {
 // enter waits until the worker may send.
 func (g *circuitBreaker) enter(ctx context.Context) (*permit, error) {
 	for ctx.Err() == nil {
-		g.mu.Lock()
-		open, now, changed := g.pauses == 0, g.now(), g.changed
-		var wait time.Duration
-		if !open {
-			wait = g.until.Sub(now)
-		}
-		if wait <= 0 && (open || !g.probing) {
-			g.probing = !open
-			p := &permit{g: g, round: g.pauses, probe: !open}
-			g.mu.Unlock()
+		p, wait, changed := g.try()
+		if p != nil {
 			return p, nil
 		}
-		g.mu.Unlock()
 		await(ctx, wait, changed)
 	}
 	return nil, ctx.Err()
+}
+
+// try returns a permit, or else what to wait for.
+func (g *circuitBreaker) try() (p *permit, wait time.Duration, changed <-chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	open := g.pauses == 0
+	if !open {
+		wait = g.until.Sub(g.now())
+	}
+	if wait <= 0 && (open || !g.probing) {
+		g.probing = !open
+		p = &permit{g: g, round: g.pauses, probe: !open}
+	}
+	return p, wait, g.changed
 }
 
 // await returns after wait (when it is above zero), on a change, or when ctx
@@ -195,8 +204,12 @@ func (g *circuitBreaker) episode() string {
 
 // PauseReason returns why this process holds the lane's messages back, or "".
 func (w *Worker) PauseReason() string {
-	if w.breaker.stopped() {
+	if w.paused() {
 		return "paused, because the provider rejects the account or cannot be reached"
 	}
-	return w.cfg.Account.budget.PauseReason(w.class())
+	p := w.providers[0]
+	if len(w.providers) > 1 {
+		p = w.provider(w.cfg.Router.Order()[0])
+	}
+	return p.Account.budget.PauseReason(w.class())
 }

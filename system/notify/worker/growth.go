@@ -51,8 +51,12 @@ type growth struct {
 // resize must not block. Call Grow before the first delivery.
 func (w *Worker) Grow(minWorkers, maxWorkers int, resize func(workers int)) {
 	w.growth = &growth{min: minWorkers, max: maxWorkers, size: minWorkers, resize: resize, slow: func() int { return len(w.slow.places) }}
-	if pool, ok := w.cfg.Sender.(interface{ CloseIdle() }); ok {
-		w.growth.shrunk = pool.CloseIdle
+	w.growth.shrunk = func() {
+		for _, p := range w.providers {
+			if pool, ok := p.Sender.(interface{ CloseIdle() }); ok {
+				pool.CloseIdle()
+			}
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func TestTheWaitForAConnectionMakesNoDomainSlow(t *testing.T) {
 		w := newWorld(t)
 		w.settled, w.slowDot = settledAs(delivery.Sent, 0), 3*time.Second
 		worker := w.worker()
-		worker.cfg.Sender = dialingSender{w}
+		worker.providers[0].Sender = dialingSender{w}
 		go w.deliver(t.Context(), worker, body(t))
 		time.Sleep(5500 * time.Millisecond)
 		require.False(t, worker.slow.slowFor("example.test"))

@@ -93,14 +93,14 @@ func (w *Worker) clock() time.Duration { return w.cfg.Now().Sub(w.began) }
 
 // pausedFor returns how long a claimed message must be postponed, or 0. It then waits in a retry queue, where it
 // blocks neither a worker nor the messages behind it.
-func (w *Worker) pausedFor(row delivery.Row) time.Duration {
-	paused := w.cfg.Account.isSuspect(row.ID) && w.suspects.admitRetry(w.clock(), row.Recipient, w.breaker.stopped()) > 0
-	if !paused && w.cfg.Account.budget.Admit(row.Recipient) == 0 {
+func (w *Worker) pausedFor(p *provider, row delivery.Row) time.Duration {
+	paused := p.Account.isSuspect(row.ID) && p.suspects.admitRetry(w.clock(), row.Recipient, p.breaker.stopped()) > 0
+	if !paused && p.Account.budget.Admit(row.Recipient) == 0 {
 		return 0
 	}
 	// It comes back early, because a probe may end the pause at any time.
 	delays := w.cfg.RetryDelays
-	return wakeup.RetryDelay(delays, w.suspects.nextTurn(w.clock(), delays[len(delays)-1]))
+	return wakeup.RetryDelay(delays, p.suspects.nextTurn(w.clock(), delays[len(delays)-1]))
 }
 
 // mayBeOfRecipient reports that a rejection of the sender may depend on the message's recipient.
@@ -121,19 +121,19 @@ func mayBeOfRecipient(f mail.Failure) bool {
 // second recipient is enough for a quota, which is the account's, and for marketing, whose rejections harm the
 // sender's reputation. A message that is rejected before and after another one passed is the cause, and loses its
 // attempts. A quota needs more proof than that, because it lets some messages pass.
-func (w *Worker) weighRecipient(row delivery.Row, f mail.Failure, r refusals, res *result) {
+func (w *Worker) weighRecipient(p *provider, row delivery.Row, f mail.Failure, r refusals, res *result) {
 	if f.Inferred || !mayBeOfRecipient(f) {
 		return
 	}
 	quota := f.Limit == mail.LimitQuota
-	if r.strikes > 0 && !quota && !w.breaker.stopped() {
+	if r.strikes > 0 && !quota && !p.breaker.stopped() {
 		if res.server = nothing; res.refusal.Free {
 			res.refusal.Free, res.refusal.Err = false, "refused while other emails pass: "+res.refusal.Err
 		}
 		return
 	}
-	w.cfg.Account.suspect(row.ID)
-	found := w.suspects.add(w.clock(), row.Recipient, !quota)
+	p.Account.suspect(row.ID)
+	found := p.suspects.add(w.clock(), row.Recipient, !quota)
 	isNews := !found.known && !found.alone
 	ofAccount := found.spread || quota || w.class() == budget.Marketing
 	if isNews && ofAccount {
@@ -145,8 +145,8 @@ func (w *Worker) weighRecipient(row delivery.Row, f mail.Failure, r refusals, re
 }
 
 // weighLostReply keeps the lost replies of a single recipient from counting as an outage.
-func (w *Worker) weighLostReply(row delivery.Row, res *result) {
-	if found := w.suspects.add(w.clock(), row.Recipient, false); found.known && found.alone {
+func (w *Worker) weighLostReply(p *provider, row delivery.Row, res *result) {
+	if found := p.suspects.add(w.clock(), row.Recipient, false); found.known && found.alone {
 		res.server = nothing
 	}
 }

@@ -35,7 +35,7 @@ func (s rejectsBad) Send(_ context.Context, m mail.Message, _ func() error) (str
 // failingFor runs f with a function that makes one attempt for each recipient's message, and returns the time taken.
 func failingFor(t *testing.T, err error, f func(w *world, worker *Worker, attempt func(...string) time.Duration)) {
 	refusing(t, err, func(*world, *Worker) {}, func(w *world, worker *Worker) {
-		worker.cfg.Sender = rejectsBad{w}
+		worker.providers[0].Sender = rejectsBad{w}
 		f(w, worker, func(recipients ...string) time.Duration {
 			began := time.Now()
 			for _, to := range recipients {
@@ -142,13 +142,13 @@ func TestEvidenceAboutTheAccountStopsTheLaneUntilAFreshMessagePasses(t *testing.
 			failingFor(t, c.err, func(w *world, worker *Worker, attempt func(...string) time.Duration) {
 				worker.cfg.Type = c.lane
 				attempt(c.rejected...)
-				require.Positive(w.t, worker.breaker.left())
+				require.Positive(w.t, worker.providers[0].breaker.left())
 				time.Sleep(delays[0])
 				w.dots = 0
 				require.Zero(w.t, attempt(slices.Repeat(c.rejected, 3)...), "known failures prolong no pause")
 				require.Equal(w.t, 1, w.dots)
 				require.Zero(w.t, attempt("anna@example.test"))
-				require.False(w.t, worker.breaker.stopped())
+				require.False(w.t, worker.providers[0].breaker.stopped())
 				require.NotContains(w.t, w.steps, "transient")
 			})
 		})
@@ -157,9 +157,9 @@ func TestEvidenceAboutTheAccountStopsTheLaneUntilAFreshMessagePasses(t *testing.
 
 func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 	failingFor(t, nil, func(w *world, worker *Worker, attempt func(...string) time.Duration) {
-		worker.cfg.Account = NewAccount(budget.New(budget.Config{SMS: true}))
+		worker.providers[0].Account = NewAccount(budget.New(budget.Config{SMS: true}))
 		for _, number := range numbered("+141555501#", pause.Threshold) {
-			worker.cfg.Account.budget.CountryFailed(number)
+			worker.providers[0].Account.budget.CountryFailed(number)
 		}
 		require.Zero(w.t, attempt(append(numbered("+141555502#", 6), "+4915112345678")...))
 		require.Equal(w.t, 1, w.dots)
@@ -171,7 +171,7 @@ func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 func TestWrongLoginNeedsNoSecondRecipient(t *testing.T) {
 	failingFor(t, rejectedAt(mail.StageResponse, 401), func(_ *world, worker *Worker, attempt func(...string) time.Duration) {
 		attempt("bad")
-		require.Positive(t, worker.breaker.left())
+		require.Positive(t, worker.providers[0].breaker.left())
 	})
 }
 
@@ -180,6 +180,6 @@ func TestLostRepliesOfOneRecipientAreNoOutage(t *testing.T) {
 	failingFor(t, lost, func(_ *world, worker *Worker, attempt func(...string) time.Duration) {
 		require.Zero(t, attempt(slices.Repeat([]string{"bad"}, 10)...))
 		attempt("bad1", "bad2", "bad3", "bad4")
-		require.Positive(t, worker.breaker.left())
+		require.Positive(t, worker.providers[0].breaker.left())
 	})
 }

@@ -20,6 +20,8 @@
 //   - While the mail server is unavailable or rejects the sender, the lane pauses, and
 //     no email loses an attempt. An error that may depend on the recipient holds back only what the
 //     failures cover: that message, its country or domain, or the lane.
+//   - With several providers, an email that one of them has failed to accept goes to the next at once.
+//     One with an unresolved attempt keeps its provider, unless its policy is at-least-once.
 //   - A limit of connections is no outage: while others work, an email waits for a session.
 //   - Emails with large attachments stay within the memory limit, and wait for it without a
 //     lease or a worker.
@@ -44,6 +46,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -142,6 +146,11 @@ type Config struct {
 	Attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
 	// Account is shared by the lanes of a process; nil means one for this lane alone.
 	Account *Account
+	// Providers replace Sender and Account if they are set. Several need a Router.
+	Providers []Provider
+	Router    Router
+	// SwitchProvider is [delivery.Store.SwitchProvider]; nil means that each row keeps its provider.
+	SwitchProvider func(ctx context.Context, id uuid.UUID, token int64, provider string) (string, error)
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
 	// the first claim an email with an unknown outcome may be sent again (OB-09).
 	// 0: there are no keys, and no such limit.
@@ -156,14 +165,15 @@ type Config struct {
 
 // Worker handles the deliveries of one lane. Handle may be called in parallel.
 type Worker struct {
-	cfg     Config
-	lane    string
-	breaker *circuitBreaker
-	slow    *slowSends
-	growth  *growth // nil: the number of workers is fixed
+	cfg    Config
+	lane   string
+	slow   *slowSends
+	growth *growth // nil: the number of workers is fixed
+
+	providers       []*provider
+	stoppedBreakers atomic.Int32
 
 	began    time.Time
-	suspects suspects
 	reserved reservations
 	memory   *memory.Limit // nil: no limit
 	caps     smscap.Caps
@@ -178,14 +188,20 @@ func New(cfg Config) *Worker {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	if cfg.Account == nil {
-		cfg.Account = NewAccount(budget.New(budget.Config{}))
+	if cfg.Providers == nil {
+		cfg.Providers = []Provider{{Sender: cfg.Sender, Account: cfg.Account}}
 	}
 	cfg.Retry.Works = cfg.Works
 	lane := cfg.Type.Lane()
 	w := &Worker{
 		cfg: cfg, lane: lane, began: cfg.Now(), slow: &slowSends{places: make(chan struct{}, cfg.SlowSends), domains: map[string]slowDomain{}},
-		breaker: newBreaker(cfg.Pause, cfg.Now, func(paused bool) { cfg.Metrics.LanePaused(lane, paused) }),
+	}
+	for _, configured := range cfg.Providers {
+		p := &provider{Provider: configured, breaker: newBreaker(cfg.Pause, cfg.Now, w.onBreakerEdge)}
+		if p.breaker.provider = p; p.Account == nil {
+			p.Account = NewAccount(budget.New(budget.Config{}))
+		}
+		w.providers = append(w.providers, p)
 	}
 	w.stopping, w.Stop = context.WithCancel(context.Background())
 	return w
@@ -243,7 +259,7 @@ func notificationID(body []byte) (uuid.UUID, error) {
 // claimAndSend claims the row and sends the email. again means that another worker took
 // the row meanwhile or that the email was throttled, so it must be read once more.
 func (w *Worker) claimAndSend(ctx context.Context, d *amqp.Delivery, id uuid.UUID) (again bool, err error) {
-	permit, err := w.awaitTurn(ctx, w.cfg.Account.goesFirst(id))
+	permit, err := w.awaitTurn(ctx, slices.ContainsFunc(w.providers, func(p *provider) bool { return p.Account.goesFirst(id) }))
 	if err != nil {
 		return false, err
 	}

@@ -508,7 +508,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 				w.settled = settledAs(delivery.Cancelled, 0)
 				worker := w.worker()
 				worker.cfg.Pause = retry.Backoff{First: time.Second, Max: time.Minute}
-				worker.cfg.Now, worker.breaker.now, worker.breaker.pause = time.Now, time.Now, worker.cfg.Pause
+				worker.cfg.Now, worker.providers[0].breaker.now, worker.providers[0].breaker.pause = time.Now, time.Now, worker.cfg.Pause
 				w.deliver(t.Context(), worker, body(t))
 				w.sendErr, w.settled = nil, settledAs(delivery.Sent, 0)
 				began := time.Now()
@@ -524,7 +524,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 type closing struct{ worker *Worker }
 
 func (c *closing) Wait(ctx context.Context) error {
-	place, err := c.worker.cfg.Account.budget.Take(ctx, budget.Marketing)
+	place, err := c.worker.providers[0].Account.budget.Take(ctx, budget.Marketing)
 	if err == nil {
 		place.Done(budget.Reply{Kind: budget.Throttled, RetryAfter: 2 * time.Second})
 	}
@@ -539,7 +539,7 @@ func TestAThrottleDuringTheWaitForATokenCounts(t *testing.T) {
 		w.settled = settledAs(delivery.Sent, 0)
 		worker := w.worker()
 		worker.cfg.Limit = &closing{worker}
-		worker.cfg.Now, worker.breaker.now, worker.breaker.pause = time.Now, time.Now, retry.Backoff{First: time.Second, Max: time.Minute}
+		worker.cfg.Now, worker.providers[0].breaker.now, worker.providers[0].breaker.pause = time.Now, time.Now, retry.Backoff{First: time.Second, Max: time.Minute}
 		began := time.Now()
 		w.deliver(t.Context(), worker, body(t))
 		require.Equal(t, 2*time.Second, time.Since(began).Round(time.Millisecond))
@@ -582,14 +582,14 @@ func TestOnlyAnAnswerOpensAPausedLane(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				worker := w.worker()
-				worker.cfg.Now, worker.breaker.now = time.Now, time.Now
-				p, err := worker.breaker.enter(t.Context())
+				worker.cfg.Now, worker.providers[0].breaker.now = time.Now, time.Now
+				p, err := worker.providers[0].breaker.enter(t.Context())
 				require.NoError(t, err)
 				require.True(t, p.report(rejectsSender))
 				c.set(w, worker)
 				w.deliver(t.Context(), worker, body(t))
 				require.Equal(t, c.steps, w.steps)
-				require.Equal(t, c.opens, worker.breaker.pauses == 0)
+				require.Equal(t, c.opens, worker.providers[0].breaker.pauses == 0)
 			})
 		})
 	}
@@ -714,7 +714,7 @@ func TestStopEndsTheWaitOfAPausedLane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		worker := w.worker()
-		p, err := worker.breaker.enter(t.Context())
+		p, err := worker.providers[0].breaker.enter(t.Context())
 		require.NoError(t, err)
 		p.report(rejectsSender) // the clock of w stands still
 		time.AfterFunc(time.Second, worker.Stop)

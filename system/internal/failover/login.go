@@ -1,0 +1,82 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/system/internal/budget"
+	"mailproof/system/mail"
+)
+
+// The providers, as in column notifications.provider.
+const (
+	Primary   = ""
+	Backup    = "backup"
+	Marketing = "marketing"
+)
+
+// Label is the name of a provider for people.
+func Label(provider string) string { return cmp.Or(provider, "primary") }
+
+// Login is one SMTP account. It is not configured if it has no address.
+type Login struct {
+	Name                      string
+	Addr, User, Password, TLS string
+	Limits                    budget.Limits
+	Settings                  mail.SMTPSettings
+}
+
+// Sender makes a sender with one connection for each name. A zero timeout is the default.
+func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender, error) {
+	return mail.NewSMTPSender(l.Settings.ApplyTo(mail.SMTPConfig{
+		Addr: l.Addr, Names: names, StartTLS: l.TLS == "starttls", TLS: l.TLS == "implicit",
+		Username: l.User, Password: l.Password, SendTimeout: send, DotTimeout: dot, Pipelining: true,
+	}))
+}
+
+// Check returns the mistakes of a further account. Each begins with the name of a variable, without its prefix.
+func (l Login) Check(transport string) []error {
+	variable := strings.ToUpper(l.Name) + "_SMTP_"
+	switch {
+	case l.Addr == "" && l.User+l.Password != "":
+		return []error{errors.New(variable + "ADDR: must be set when its user or password is")}
+	case l.Addr == "":
+		return nil
+	case transport != "smtp":
+		return []error{errors.New(variable + "ADDR: needs the transport smtp, because a stored email belongs to one transport")}
+	case !slices.Contains([]string{"off", "starttls", "implicit"}, l.TLS):
+		return []error{fmt.Errorf("%sTLS: is %q, must be off, starttls or implicit", variable, l.TLS)}
+	}
+	if _, err := l.Sender([]string{"check"}, 0, 0); err != nil {
+		return []error{fmt.Errorf("%s*: %w", variable, err)}
+	}
+	return nil
+}
+
+// CheckLogins logs in at each configured account, if there are several, and prints the results. An account that
+// is unavailable is no error, so that a service can start during an outage.
+func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Login) (rejected error) {
+	if logins = slices.DeleteFunc(logins, func(l Login) bool { return l.Addr == "" }); len(logins) < 2 {
+		return nil
+	}
+	for _, l := range logins {
+		sender, err := l.Sender([]string{"config-check"}, 0, 0)
+		if err == nil {
+			err = sender.Probe(ctx, from)
+		}
+		result := "login accepted"
+		if _, temporary := errors.AsType[*mail.TransientError](err); temporary {
+			result = "not checked, because it is unavailable: " + err.Error()
+		} else if err != nil {
+			result, rejected = "REJECTED", errors.Join(rejected, fmt.Errorf("%s provider: %w", Label(l.Name), err))
+		}
+		_, _ = fmt.Fprintf(out, "%s provider %s: %s\n", Label(l.Name), l.Addr, result) // the exit code has the result too
+	}
+	return rejected
+}
