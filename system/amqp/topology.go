@@ -10,7 +10,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/ticketchunk"
 )
 
 const (
@@ -34,7 +33,6 @@ const withoutLimit = 2_000_000_000
 //	                                          notify.dlx ─#─▶ q.notify.dlq
 //
 //	notify.x ──notify.campaign.*──▶ q.notify.campaign, for chunks of marketing emails
-//	         ──notify.burst.email─▶ q.notify.burst, for chunks of tickets
 //
 //	notify.retry.<lane>.<delay> ─#─▶ q.notify.retry… ──TTL──▶ notify.x
 //
@@ -86,9 +84,6 @@ func (t Topology) Declare(ctx context.Context, ch Declarer) error {
 	if t.Only == "" || t.Only == contract.Marketing {
 		// No limit: a chunk that is delivered again is only split into single messages.
 		d.queue(contract.QueueChunks, contract.Exchange, "notify.campaign.*", amqp091.Table{"x-delivery-limit": int64(withoutLimit)})
-	}
-	if t.Only == "" || t.Only == contract.TicketConfirmation {
-		d.queue(ticketchunk.Queue, contract.Exchange, ticketchunk.RoutingKey, amqp091.Table{"x-delivery-limit": int64(withoutLimit)})
 	}
 	for _, mt := range t.Others {
 		t.lane(&d, mt, t.TicketDelays)

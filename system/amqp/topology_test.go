@@ -58,7 +58,7 @@ func TestTopologyHasQuorumQueuesUnderTheContractsNames(t *testing.T) {
 		got = append(got, name)
 	}
 	require.ElementsMatch(t, []string{
-		"q.notify.ticket", "q.notify.marketing", "q.notify.campaign", "q.notify.burst", "q.notify.dlq",
+		"q.notify.ticket", "q.notify.marketing", "q.notify.campaign", "q.notify.dlq",
 		"q.notify.retry.10s", "q.notify.retry.1m", "q.notify.retry.5m", "q.notify.retry.marketing.1m",
 	}, got)
 }

@@ -1,7 +1,6 @@
 package monolith
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -82,6 +81,8 @@ type Config struct {
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 	Instance     string     `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, in Postgres, and for the mail server"`
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
+
+	loadedWorkers int // Workers, if Load has chosen MaxWorkers
 }
 
 // Load reads the environment, or vars if not nil. The error names every variable that is
@@ -98,7 +99,9 @@ func Load(vars map[string]string) (Config, error) {
 		}
 	}
 	if len(problems) == 0 {
-		c.MaxWorkers = cmp.Or(c.MaxWorkers, defaultMaxWorkers(c.Workers, vars))
+		if c.MaxWorkers == 0 {
+			c.MaxWorkers, c.loadedWorkers = defaultMaxWorkers(c.Workers, vars), c.Workers
+		}
 		problems = c.problems()
 	}
 	problems = append(problems, c.transportProblems()...)
@@ -113,11 +116,18 @@ func defaultMaxWorkers(workers int, vars map[string]string) int {
 	if vars[Prefix+"WORKERS"] != "" || vars == nil && os.Getenv(Prefix+"WORKERS") != "" {
 		return workers
 	}
-	return 128
+	return defaultGrowth
 }
 
-// maxWorkers also holds for a Config that Load has not made.
-func (c Config) maxWorkers() int { return max(c.Workers, c.MaxWorkers) }
+const defaultGrowth = 128
+
+// maxWorkers also holds for a Config that Load has not made, and keeps the number of a program that has changed only Workers.
+func (c Config) maxWorkers() int {
+	if changed := c.loadedWorkers != 0 && c.Workers != c.loadedWorkers; changed && c.MaxWorkers == defaultGrowth {
+		return c.Workers
+	}
+	return max(c.Workers, c.MaxWorkers)
+}
 
 func (c Config) problems() []error {
 	out := envconfig.AboveZero(Prefix, c)

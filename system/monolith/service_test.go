@@ -23,7 +23,6 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/internal/ticketchunk"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -172,7 +171,7 @@ func (s *shop) exec(sql string, args ...any) {
 func TestOrderGetsOneEmail(t *testing.T) {
 	t.Parallel()
 	s := startShop(t, map[string]string{"POLL": "1h"}) // only the notification can wake a worker
-	s.eventually("the workers wait", func() bool { return s.idle.Load() == ticketchunk.Workers })
+	s.eventually("the workers wait", func() bool { return s.idle.Load() == backlogWorkers })
 	s.order("o1", "ann")
 	s.awaitEmail("o1", "sent")
 	status, answer := s.call("POST", "/orders", `{"id":"o1","recipient":"ann@example.test","event":"Final"}`)

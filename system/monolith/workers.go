@@ -5,9 +5,11 @@ import (
 	"sync"
 
 	"github.com/jackc/pgx/v5"
-
-	"mailproof/system/internal/ticketchunk"
 )
+
+// backlogWorkers is how many emails may be in progress where the workers can grow, however fast the
+// mail server is. Fewer would share too few statements.
+const backlogWorkers = 32
 
 // work sends emails until ctx ends, and returns when the attempts in progress are finished.
 // The context attempts ends them.
@@ -45,7 +47,7 @@ func (s *Service) work(ctx, attempts context.Context) {
 	resize := func(n int) {
 		mu.Lock()
 		defer mu.Unlock()
-		for size = max(n, min(ticketchunk.Workers, s.cfg.maxWorkers())); running < size && ctx.Err() == nil; running++ {
+		for size = max(n, min(backlogWorkers, s.cfg.maxWorkers())); running < size && ctx.Err() == nil; running++ {
 			workers.Go(one)
 		}
 	}

@@ -29,6 +29,17 @@ func TestMaxWorkers(t *testing.T) {
 	}
 }
 
+func TestAProgramThatSetsWorkersKeepsItsNumber(t *testing.T) {
+	t.Parallel()
+	cfg, err := Load(map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "x:25"})
+	require.NoError(t, err)
+	require.Equal(t, 128, cfg.maxWorkers())
+	cfg.Workers = 2
+	require.Equal(t, 2, cfg.maxWorkers())
+	cfg.MaxWorkers = 20
+	require.Equal(t, 20, cfg.maxWorkers())
+}
+
 // The orders wait before the start. Only the first notification wakes a worker.
 func TestBacklogIsSentInParallelUpToTheLimit(t *testing.T) {
 	t.Parallel()

@@ -38,7 +38,6 @@ import (
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/purge"
-	"mailproof/system/internal/ticketchunk"
 	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
@@ -489,7 +488,7 @@ func (s *service) newBridge() *kafka.Consumer {
 func (s *service) bridgeConfig() bridge.Config {
 	cfg := bridge.Config{
 		Store: s.store, Parker: bridge.Holds{Pool: s.pool}, Alerts: s.alerts, Messages: s.messages, Retry: s.retry,
-		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: s.requests, TicketChunks: true,
+		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: s.requests,
 	}
 	if s.cfg.SendsSMS() {
 		cfg.InsertSMS = s.store.InsertUnlessCancelled
@@ -593,6 +592,27 @@ func (s *service) addLane(l laneSpec) error {
 	return nil
 }
 
+// consumersOf returns the consumer of a lane's queue, and for marketing that of the chunks too.
+func (s *service) consumersOf(l laneSpec, w *worker.Worker) []*amqp.Consumer {
+	t := l.mailType
+	single := amqp.ConsumerConfig{
+		Config: s.amqp("lane "+t.Lane(), t), Queue: t.Queue(), Consumers: l.consumers, Prefetch: l.prefetch, Parallel: l.parallel,
+		MaxConsumers: l.maxConsumers, AckWithin: l.ackWithin, Handle: w.Handle,
+	}
+	if t != contract.Marketing {
+		c := amqp.NewConsumer(single)
+		if l.maxConsumers > l.consumers {
+			w.Grow(l.consumers, l.maxConsumers, c.Resize)
+		}
+		return []*amqp.Consumer{c}
+	}
+	chunks, prefetch := worker.NewChunks(w, l.workers(), s.marketingStore.ByIDs), worker.ChunkPrefetch(l.workers())
+	single.Handle = chunks.HandleOne
+	return []*amqp.Consumer{amqp.NewConsumer(single), amqp.NewConsumer(amqp.ConsumerConfig{
+		Config: s.amqp("lane marketing chunks", t), Queue: contract.QueueChunks, Consumers: 1, Prefetch: prefetch, Parallel: prefetch, Handle: chunks.Handle,
+	})}
+}
+
 // sweeperStore implements the sweeper's Store.
 type sweeperStore struct {
 	*delivery.Store
@@ -620,7 +640,7 @@ func (n sweeperStore) Expire(ctx context.Context, limit int) (rows []delivery.Ro
 
 func (s *service) sweeper() *sweeper.Sweeper {
 	lanes := []sweeper.Lane{
-		{Type: contract.TicketConfirmation, Prefetch: s.cfg.TicketPrefetch, ChunkPrefetch: ticketchunk.Prefetch(max(s.cfg.TicketConsumers, s.cfg.TicketMaxConsumers))},
+		{Type: contract.TicketConfirmation, Prefetch: s.cfg.TicketPrefetch},
 		{Type: contract.Marketing, Prefetch: s.cfg.MarketingPrefetch, ChunkPrefetch: worker.ChunkPrefetch(s.cfg.MarketingConsumers * s.cfg.MarketingParallel)},
 	}
 	for _, t := range s.requestLanes() {

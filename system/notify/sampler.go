@@ -11,7 +11,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/ticketchunk"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/observe"
@@ -108,7 +107,7 @@ func (s *sampler) rows(ctx context.Context) error {
 }
 
 func (s *sampler) queues(ctx context.Context) error {
-	names := []string{contract.QueueDLQ, contract.QueueChunks, ticketchunk.Queue}
+	names := []string{contract.QueueDLQ, contract.QueueChunks}
 	for _, t := range s.types {
 		names = append(names, t.Queue())
 	}

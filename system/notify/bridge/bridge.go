@@ -30,8 +30,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -104,8 +102,6 @@ type Config struct {
 	// InsertSMS is [delivery.Store.InsertUnlessCancelled], because an earlier release leaves no tombstone for
 	// an SMS. It is nil where no SMS are sent.
 	InsertSMS func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
-	// TicketChunks lets the tickets of a burst share messages. The tickets' lane must then consume these.
-	TicketChunks bool
 }
 
 // Bridge processes batches, one after the other.
@@ -417,8 +413,11 @@ func (b *Bridge) Finish(ctx context.Context) error {
 	if len(b.messages) == 0 {
 		return nil
 	}
-	ids, began := slices.Collect(maps.Keys(b.messages)), time.Now()
-	msgs, linger := b.wakeUps()
+	ids := make([]uuid.UUID, 0, len(b.messages))
+	msgs := make([]amqp.Message, 0, len(b.messages))
+	for id, message := range b.messages {
+		ids, msgs = append(ids, id), append(msgs, message)
+	}
 	if err := b.cfg.Messages.Publish(ctx, msgs...); err != nil {
 		return err
 	}
@@ -429,9 +428,6 @@ func (b *Bridge) Finish(ctx context.Context) error {
 	failpoint.At(fpAfterMark)
 	b.cfg.Metrics.Bridge("published", len(ids))
 	clear(b.messages)
-	if left := linger - time.Since(began); left > 0 {
-		_ = retry.Sleep(ctx, left) // the batch is finished, also if ctx ends
-	}
 	return nil
 }
 

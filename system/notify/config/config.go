@@ -103,7 +103,7 @@ type Config struct {
 	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel; if it is set, the lane grows only with TICKET_MAX_CONSUMERS"`
-	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
+	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst, while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; in addition, a process holds three chunks of up to 250 emails"`

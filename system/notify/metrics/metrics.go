@@ -113,7 +113,7 @@ func New() *Set {
 		s.sampled[name] = s.gauge(name, "sampled: "+help, "lane")
 	}
 	s.sampled[ParkedEvents] = s.gauge(ParkedEvents, "sampled: parked events that wait for a decision")
-	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one covers up to 250 emails in q.notify.campaign, or 16 in q.notify.burst", "queue")
+	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one in q.notify.campaign covers up to 250 emails", "queue")
 	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "sampled: consumers of a queue, of all processes", "queue")
 	s.sampled[KafkaLag] = s.gauge(KafkaLag, "sampled: events that the bridge's group has not committed", "partition")
 	s.Registry.MustRegister(s.sendSeconds, s.holdSeconds, s.mailSeconds,

@@ -30,7 +30,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
-	"mailproof/system/internal/ticketchunk"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
@@ -85,7 +84,7 @@ type Lane struct {
 	Type contract.MailType
 	// Prefetch of each consumer of the lane's queue.
 	Prefetch int
-	// ChunkPrefetch is that of the queue of chunks, for a lane that has one.
+	// ChunkPrefetch is that of [contract.QueueChunks], for the lane that has chunks.
 	ChunkPrefetch int
 }
 
@@ -311,12 +310,8 @@ func (s *Sweeper) announced(ctx context.Context, lane Lane) (ready, prefetched i
 	if err != nil || lane.ChunkPrefetch == 0 {
 		return ready, prefetched, answered, err
 	}
-	queue, size := contract.QueueChunks, contract.MaxChunk
-	if lane.Type == contract.TicketConfirmation {
-		queue, size = ticketchunk.Queue, ticketchunk.Max
-	}
-	chunks, consumers, err := s.cfg.Depth.Depth(ctx, queue)
-	return ready + chunks*size, prefetched + consumers*lane.ChunkPrefetch*size, answered && chunks+consumers > 0, err
+	chunks, consumers, err := s.cfg.Depth.Depth(ctx, contract.QueueChunks)
+	return ready + chunks*contract.MaxChunk, prefetched + consumers*lane.ChunkPrefetch*contract.MaxChunk, answered && chunks+consumers > 0, err
 }
 
 // emptyFor notes that the lane's queue is empty now, and returns the age of the

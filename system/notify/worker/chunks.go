@@ -19,7 +19,7 @@ import (
 // sweeper's grace, however slowly the emails go.
 const keepChunk = 30 * time.Second
 
-// Chunks sends marketing emails or the tickets of a burst, of which one message can name many ([contract.Chunk]).
+// Chunks sends marketing emails, of which one message can name many ([contract.Chunk]).
 //
 // A chunk claims nothing: its rows are claimed one by one, each when a worker is free. It is acked
 // when each of its rows is finished or has a confirmed message of its own. The rows get these
@@ -31,8 +31,8 @@ const keepChunk = 30 * time.Second
 type Chunks struct {
 	w    *Worker
 	rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)
-	// places has one for each email in progress, of chunks and single messages together.
-	places *places
+	// places has one token for each email in progress, of chunks and single messages together.
+	places chan struct{}
 	// turn is held by the chunk whose rows are being started, so that chunks end one after the other.
 	turn chan struct{}
 	idle chan func() // gives a job to a goroutine that waits for one
@@ -40,34 +40,22 @@ type Chunks struct {
 
 // NewChunks lets so many workers send at a time. rows reads those of the ids that exist.
 func NewChunks(w *Worker, workers int, rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)) *Chunks {
-	return &Chunks{w: w, rows: rows, places: newPlaces(workers), turn: make(chan struct{}, 1), idle: make(chan func())}
+	return &Chunks{w: w, rows: rows, places: make(chan struct{}, workers), turn: make(chan struct{}, 1), idle: make(chan func())}
 }
-
-// Resize changes the number of workers, up to that of [NewChunks]. It does not wait.
-func (c *Chunks) Resize(workers int) { c.places.resize(workers) }
 
 // ChunkPrefetch is how many chunks keep so many workers busy while the oldest waits for its last emails.
 func ChunkPrefetch(workers int) int { return 3 + 2*workers/contract.MaxChunk }
 
 // HandleOne is [Worker.Handle] for a message that names one row.
 func (c *Chunks) HandleOne(ctx context.Context, d *amqp.Delivery) {
-	free, ok := c.places.take(c.w.stopping)
-	if !ok {
+	if !take(c.w.stopping, c.places) {
 		return
 	}
+	free := sync.OnceFunc(func() { <-c.places })
 	defer free()
 	shared := *d
 	shared.OnLeavePlace(func() { free(); d.LeavePlace() })
-	c.w.Handle(c.withRoom(ctx, free), &shared)
-}
-
-// withRoom frees the place of a marketing email when its outcome is in line. The tickets' store keeps no
-// order, so their next claim must wait for the commit.
-func (c *Chunks) withRoom(ctx context.Context, free func()) context.Context {
-	if c.w.cfg.Type != contract.Marketing {
-		return ctx
-	}
-	return delivery.WithRoom(ctx, free)
+	c.w.Handle(delivery.WithRoom(ctx, free), &shared)
 }
 
 // Handle handles a chunk. It returns without an ack only if the lane stops.
@@ -91,7 +79,7 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 	p := &progress{ids: ids, acked: make([]bool, len(ids)), left: make(chan struct{}, len(ids))}
 	defer p.running.Wait()
 	defer d.LeavePlace() // the next chunk need not wait for slow emails
-	c.start(ctx, keep, d.Queue, p)
+	c.start(ctx, keep, p)
 	p.await(keep)
 	if c.w.stopping.Err() != nil {
 		p.running.Wait() // the drain finishes what has begun
@@ -118,24 +106,24 @@ func chunkIDs(body []byte) ([]uuid.UUID, error) {
 }
 
 // start gives each row to the next free worker, until keep ends.
-func (c *Chunks) start(ctx, keep context.Context, queue string, p *progress) {
+func (c *Chunks) start(ctx, keep context.Context, p *progress) {
 	if !take(keep, c.turn) {
 		return
 	}
 	defer func() { <-c.turn }()
 	for i, id := range p.ids {
-		free, ok := c.places.take(keep)
-		if !ok {
+		if !take(keep, c.places) {
 			return
 		}
+		free := sync.OnceFunc(func() { <-c.places })
 		leave := sync.OnceFunc(func() { free(); p.left <- struct{}{} })
-		d := amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id), MessageID: id.String(), Queue: queue}, func() error { return p.ack(i) })
+		d := amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id), MessageID: id.String(), Queue: contract.QueueChunks}, func() error { return p.ack(i) })
 		d.OnLeavePlace(leave)
 		p.running.Add(1)
 		c.run(func() {
 			defer p.running.Done()
 			defer leave()
-			c.w.Handle(c.withRoom(ctx, free), d)
+			c.w.Handle(delivery.WithRoom(ctx, free), d)
 		})
 	}
 }
