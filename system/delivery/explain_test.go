@@ -130,6 +130,8 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.acceptedGroup(ctx, []accepting{{id: r.sending, token: 77}, {id: r.dead, token: 1}}))(t)
 	_, err := s.Extend(ctx, r.sending, 77)
 	require.ErrorIs(t, err, ErrNotHeld)
+	_, err = s.SwitchProvider(ctx, r.sending, 77, "backup")
+	require.ErrorIs(t, err, ErrNotHeld)
 	must(s.Due(ctx, contract.TicketConfirmation, batch))(t)
 	must(s.ClaimBatch(ctx, contract.TicketConfirmation, batch, uuid.New()))(t)
 	require.NoError(t, s.GiveBack(ctx, uuid.New()))

@@ -84,6 +84,12 @@ func TestWhatALogProves(t *testing.T) {
 	row := unknown(1)
 	row.FirstClaimedAt = nil
 	require.Equal(t, Open, evaluate(row, whole(), late, bounds).result)
+
+	elsewhere := unknown(1)
+	elsewhere.ProviderToken = 1
+	require.Equal(t, Open, evaluate(elsewhere, whole(), late, bounds).result, "the log of another provider")
+	require.Equal(t, Open, evaluate(elsewhere, whole(line(Closed, "1")), late, bounds).result)
+	require.Equal(t, Found, evaluate(elsewhere, whole(line(Stored, "1")), late, bounds).result)
 }
 
 // A log that is behind, begins late, repeats itself, leaves lines out that are
