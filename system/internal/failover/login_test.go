@@ -1,0 +1,50 @@
+package failover
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
+)
+
+func TestCheckNamesTheVariable(t *testing.T) {
+	for want, l := range map[string]Login{
+		"BACKUP_SMTP_ADDR: must be set": {User: "u", TLS: "off"},
+		"BACKUP_SMTP_TLS":               {Addr: "mail.test:25", TLS: "yes"},
+		"missing port":                  {Addr: "mail.test", TLS: "off"},
+		"in the clear":                  {Addr: "mail.test:25", TLS: "off", User: "u", Password: "p"},
+		"both or none":                  {Addr: "mail.test:25", TLS: "starttls", User: "u"},
+	} {
+		l.Name = Backup
+		require.ErrorContains(t, errors.Join(l.Check("smtp")...), want)
+	}
+	good := Login{Name: Marketing, Addr: "mail.test:25", TLS: "off"}
+	require.Empty(t, good.Check("smtp"))
+	require.ErrorContains(t, errors.Join(good.Check("resend")...), "MARKETING_SMTP_ADDR: needs the transport smtp")
+	require.Empty(t, Login{Name: Backup}.Check("resend"))
+}
+
+func TestCheckLoginsFailsOnlyForARejection(t *testing.T) {
+	works := smtp.New(t)
+	check := func(backup string) (string, error) {
+		var out strings.Builder
+		err := CheckLogins(t.Context(), &out, "shop@example.test", Login{Addr: works.Addr()}, Login{Name: Backup, Addr: backup})
+		return out.String(), err
+	}
+	out, err := check("")
+	require.NoError(t, err)
+	require.Empty(t, out, "one provider alone is not contacted")
+
+	out, err = check(smtp.New(t, smtp.On(smtp.StageMail, smtp.Reply).Code(451)).Addr())
+	require.NoError(t, err)
+	require.Contains(t, out, "primary provider "+works.Addr()+": login accepted")
+	require.Contains(t, out, "not checked")
+
+	out, err = check(smtp.New(t, smtp.On(smtp.StageMail, smtp.Reply).Code(530)).Addr())
+	require.ErrorContains(t, err, "backup provider")
+	require.Contains(t, out, "REJECTED")
+	require.Zero(t, works.Totals().Stored)
+}
