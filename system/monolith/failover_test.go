@@ -39,7 +39,7 @@ func TestFailsOverAtOnceAndReturns(t *testing.T) {
 	require.NoError(t, s.mail.Refuse())
 	s.order("o1", "ann")
 	s.awaitRow(`status = 'SENT' AND provider = 'backup' AND attempts = 1`)
-	require.Equal(t, 1, backup.Totals().Stored)
+	require.EqualValues(t, 1, backup.Totals().Stored)
 	s.eventually("an alert", func() bool { return one[int](s, `SELECT count(*) FROM alerts WHERE kind = 'provider-failover'`) == 1 })
 	require.Contains(t, s.text("/support/"), "The backup provider is in use")
 	require.Contains(t, s.text("/metrics"), `notifyd_provider_in_use{provider="backup"} 1`)
@@ -65,7 +65,7 @@ func TestWhichFailuresChangeTheProvider(t *testing.T) {
 		"error of the system":   {smtp.On(smtp.StageDot, smtp.Reply).Code(451).Text("4.3.0 queue file write error"), "SENT"},
 		"unknown recipient":     {smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).Text("5.1.1 no such user"), "DEAD"},
 		"mailbox full, for now": {smtp.On(smtp.StageRcpt, smtp.Reply).Code(452).Text("4.2.2 mailbox full"), "FAILED"},
-		"lost reply":            {smtp.On(smtp.StageDot, smtp.Swallow), "UNKNOWN"},
+		"lost reply":            {smtp.On(smtp.StageStored, smtp.Drop), "UNKNOWN"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -80,7 +80,7 @@ func TestWhichFailuresChangeTheProvider(t *testing.T) {
 
 func TestAnEmailWithALostReplyWaitsForItsProvider(t *testing.T) {
 	t.Parallel()
-	s, backup := withBackup(t, "idempotent", smtp.On(smtp.StageDot, smtp.Swallow).Times(1))
+	s, backup := withBackup(t, "idempotent", smtp.On(smtp.StageStored, smtp.Drop).Times(1))
 	require.NoError(t, failover.Store{DB: s.pool}.Choose(t.Context(), failover.Choice{Provider: "primary", Actor: "ann", Reason: "a test"}))
 	s.order("o1", "ann")
 	s.awaitRow(`status = 'FAILED' AND unsettled = 1`)

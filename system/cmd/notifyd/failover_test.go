@@ -41,5 +41,5 @@ func TestTicketsFailOverAndCampaignsKeepTheirAccount(t *testing.T) {
 	require.NoError(t, marketing.Listen())
 	p.awaitIdle("sale", "sent")
 	require.Equal(t, 20, p.count(`SELECT count(*) FROM notifications WHERE provider = 'marketing'`))
-	require.Equal(t, []int{0, 1, 20}, []int{p.mail.Totals().Stored, backup.Totals().Stored, marketing.Totals().Stored})
+	require.Equal(t, []int64{0, 1, 20}, []int64{p.mail.Totals().Stored, backup.Totals().Stored, marketing.Totals().Stored})
 }
