@@ -81,6 +81,9 @@ func (t *trial) passOutage(ctx context.Context, o *record.Outage) error {
 		if retried = t.awaitAttempt(ctx, o, dwell); !retried || retriesLeft <= 0 {
 			step = time.Duration(growth * float64(step))
 		}
+		if !retried && m.Outage == 0 && allOverdue(t.view().Retries, m.Delay+passed) {
+			step *= 4 // the queue shows no retry that a long step would pass over
+		}
 		// Retries follow the clock if two in three come sooner than after a pause. The delays of a timer in memory do not shrink.
 		if delay := facts.Since(o.Last, previous); retried && silence > 0 {
 			limit, silence, delays = delay-silence/2, 0, nil
@@ -93,6 +96,11 @@ func (t *trial) passOutage(ctx context.Context, o *record.Outage) error {
 		t.awaitAttempt(ctx, &late, dwell)
 	}
 	return err
+}
+
+// allOverdue reports whether the queue shows retries, and each of them was due before the clock was so far ahead.
+func allOverdue(retries []facts.Retry, ahead time.Duration) bool {
+	return len(retries) > 0 && !slices.ContainsFunc(retries, func(r facts.Retry) bool { return r.Delay == 0 || r.Ahead >= ahead })
 }
 
 // awaitAttempt notes new attempts in o, and gives their sender the time to schedule a retry.

@@ -29,7 +29,7 @@ func (t *trial) settle(ctx context.Context) error {
 	p.start, p.stand = t.tester.withinOrStart(), t.tester.stand
 	p.WithinWritten = p.WithinWritten && t.record.LongOutage == nil && (t.record.Dead == nil || t.record.Dead.Good == "") // no email is late then
 	if o := t.record.LongOutage; o != nil && p.Outage == 0 {                                                              // only a note depends on it
-		p.Within, p.step = min(p.Within, 15*time.Second), slices.Index(ladder, time.Hour)
+		p.Within, p.step = min(p.Within, 15*time.Second), slices.Index(ladder, time.Hour)+2 // climb begins two steps lower
 	} else if o != nil && !o.FollowsClock { // a timer in memory may be running
 		p.Within = max(p.Within, min(10*o.MaxDelay, shortRetry))
 	}
