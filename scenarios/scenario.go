@@ -105,7 +105,8 @@ type Variant struct {
 	// HTTP says that emails go to an API over HTTP, not to an SMTP server.
 	HTTP bool
 	// Release is the commit of an earlier release whose services run at the start; "": today's.
-	Release string
+	Release   string
+	procedure string // of the scenario recovery
 }
 
 func (v Variant) Name() string {
@@ -115,6 +116,9 @@ func (v Variant) Name() string {
 	}
 	if v.Release != "" {
 		name += "-from-" + v.Release
+	}
+	if v.procedure != "" {
+		name += "-" + v.procedure
 	}
 	return name
 }
@@ -303,6 +307,7 @@ func All(d Draw) []Scenario {
 		brokerOutage(),
 		offsetReset(),
 		upgrade(),
+		recovery(),
 		RandomInput(0),
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }

@@ -851,6 +851,7 @@ var catalogue = []Kind{
 		Name: "foreign-duplicate", Text: "each event arrives again from another producer, under another event id",
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
+	{Name: "data-lost", Text: "a database is replaced by its dump, or a broker's queues or topics are deleted", Harm: ev.Breaking(ev.Changed).Excusing("forgotten-send"), Used: InScenarios},
 	{
 		Name: "rewind", Text: "the consumer groups are moved back to the beginning of the topic",
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,

@@ -104,8 +104,9 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 		return
 	}
 	allowed, copies := 0, m.Copies()
+	forgotten := e.excusing("forgotten-send", func(f *evidence.Fault) bool { return slices.Contains(f.Keys, m.Key) }) != nil // by a restore
 	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
-		if e.hasCause(m, copies[i-1], copies[i]) {
+		if forgotten && i == 1 || e.hasCause(m, copies[i-1], copies[i]) {
 			allowed++
 		}
 	}
