@@ -37,6 +37,8 @@ func scenarioChecks() []check {
 		{everyReader, "Each recipient of the campaign has one row, even if listed twice or in another spelling. The email is SENT, or DEAD because the recipient does not exist, or UNKNOWN because its worker was killed.", checkEveryReader},
 		{"calls-are-cut-off", "The mail service is killed while calls for the campaign are open.", checkCutOff},
 		{cancelsMeetSends, "Some cancellations come while their email is sent.", checkCancelsMeetSends},
+		{failsOverAndReturns, "The backup carries emails while the primary provider is down, and the primary carries new ones afterwards.", checkFailsOverAndReturns},
+		{failsOverInTime, fmt.Sprintf("While the primary provider is down, each email arrives within %s. The first one has %s if the provider is silent.", failoverLimit, silentLimit), checkFailsOverInTime},
 		{"expected-outcome", "Each experiment of the requirements has its expected outcome.", checkExperiments},
 		{"unknown-is-resolved", "An email that the server stored and that became UNKNOWN is found in the server's log and ends SENT.", checkReconciled},
 		{bouncesAreReported, "The booking service reports each email that bounced, and no other (A2-14).", checkBounces},

@@ -72,6 +72,7 @@ type Env struct {
 	webhooks *faults.Webhooks
 	tokens   *faults.Tokens
 	sms      faults.WatchedMailServer
+	backup   faults.WatchedMailServer       // only with [System.Backup]
 	kept     func(row int64) ([]byte, bool) // the email of a row of the ledger
 }
 

@@ -245,6 +245,7 @@ type variantInfra struct {
 	spec      EnvSpec
 	stack     infra.Stack
 	server    mailServer
+	backup    *smtp.Server      // nil: the system has one provider
 	sms       *providers.Server // nil: the system sends no SMS
 	callbacks *httptest.Server  // of the SMS provider; nil: the system gets none
 	proxies   *Proxies
@@ -315,6 +316,9 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
+	}
+	if c.backup != nil {
+		running.backup, running.Stored = c.backup, func() int { return int(c.server.Totals().Stored + c.backup.Totals().Stored) }
 	}
 	if c.sms != nil {
 		running.sms = c.sms
@@ -403,6 +407,13 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 	opt := smtp.Options{Seed: c.spec.Seed, Mode: smtp.Plain, MaxConnections: c.spec.System.Connections, OverLimit: c.spec.System.overLimit, Rules: serviceTime(c.spec.System)}
 	if c.spec.Variant.Deduplicating {
 		opt.Mode = smtp.DedupByKey
+	}
+	if c.spec.System.Backup { // it shares neither keys nor log with the primary
+		backup, err := smtp.Start(opt)
+		if err != nil {
+			return err
+		}
+		c.backup, cfg.Env["NOTIFYD_BACKUP_SMTP_ADDR"], cfg.Env["MONOLITHD_BACKUP_SMTP_ADDR"] = backup, backup.Addr(), backup.Addr()
 	}
 	if c.spec.System.ReconcileEvery > 0 {
 		opt.HTTPAddr = "127.0.0.1:0"
@@ -505,19 +516,23 @@ func (c *variantInfra) evidence(ctx context.Context) ([]evidence.Record, error) 
 		c.counted[evidence.CountedChanges+log.Database()] = log.Stats().Changes - c.changes.afterEnd(log.Database())
 	}
 	c.logs = nil
-	totals := c.server.Totals() // first, so that an attempt that begins in between does not count as missing
-	rows := c.server.Ledger()
-	sms, counted := c.smsAttempts(int64(len(rows)))
-	c.counted[evidence.CountedAttempts] = max(totals.Rows+totals.Open, int64(len(rows))) + counted
-	records := make([]evidence.Record, 0, len(rows)+len(sms))
-	add := func(a evidence.Attempt) {
-		records = append(records, evidence.Record{T: a.To, Kind: evidence.KindAttempt, Attempt: &a})
+	var records []evidence.Record
+	add := func(server mailServer, backup bool) { // numbered on from the servers before it
+		totals := server.Totals() // first, so that an attempt that begins in between does not count as missing
+		rows, before := server.Ledger(), int64(len(records))
+		c.counted[evidence.CountedAttempts] += max(totals.Rows+totals.Open, int64(len(rows)))
+		for _, row := range rows {
+			a := attemptOf(row, server.Mail)
+			a.ID, a.Backup = a.ID+before, backup
+			records = append(records, evidence.Record{T: a.To, Kind: evidence.KindAttempt, Attempt: &a})
+		}
 	}
-	for _, row := range rows {
-		add(attemptOf(row, c.server.Mail))
+	add(c.server, false)
+	if c.backup != nil {
+		add(c.backup, true)
 	}
-	for _, a := range sms {
-		add(a)
+	if c.sms != nil {
+		add(c.sms, false)
 	}
 	return records, errors.Join(errs...)
 }
@@ -559,6 +574,9 @@ func (c *variantInfra) close(ctx context.Context) error {
 	}
 	if c.server != nil {
 		errs = append(errs, c.server.Close())
+	}
+	if c.backup != nil {
+		errs = append(errs, c.backup.Close())
 	}
 	return errors.Join(append(errs, c.closeSMS())...)
 }

@@ -18,7 +18,7 @@ const monolithPrefix = "mono-"
 func onMonolith() []Scenario {
 	all := []Scenario{
 		lostReply(), killMidSend(), expiredLease(), permanentErrors(), mailServerDown(), postgresFaults(),
-		lostOrderReply(), impatientCustomers(), orderFlood(),
+		lostOrderReply(), impatientCustomers(), orderFlood(), providerFailover(atMostOnce()),
 	}
 	for i := range all {
 		s := &all[i]

@@ -159,14 +159,14 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 67+3*len(targets.Releases()), "without those on demand")
+	require.Len(t, cells(), 73+3*len(targets.Releases()), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))
 	require.Equal(t, []string{"lost-reply/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once", "lost-reply/at-least-once"))
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send", "kill-mid-send/at-most-once"), "the whole outweighs a part of it")
 	require.Equal(t, []string{"mono-kill-mid-send/at-most-once"}, cells(OnMonolith([]string{"t6.2/at-most-once"})...))
-	require.Len(t, cells(OnMonolith(nil)...), 13)
+	require.Len(t, cells(OnMonolith(nil)...), 14)
 	_, err := Select(all, []string{"t6.9"})
 	require.ErrorContains(t, err, `"t6.9"`)
 	require.ErrorContains(t, err, "lost-reply")

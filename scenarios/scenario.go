@@ -160,6 +160,8 @@ type System struct {
 	APILog bool
 	// Login lets the system use STARTTLS and a password at an SMTP server.
 	Login bool
+	// Backup gives the system a second SMTP provider.
+	Backup bool
 	// OAuth is [Schedule.OAuth].
 	OAuth string
 	// SMS gives the system an SMS provider, and OwnTemplates the templates for a [Notification].
@@ -287,6 +289,9 @@ func All(d Draw) []Scenario {
 		cancelRaces(),
 		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
 		mailServerDown(),
+		providerFailover(idempotent(), atMostOnce(), atLeastOnce()),
+		failoverTime("failover-refused", "the primary provider refuses connections, and single emails must reach the backup in time", "mail-server-down", failoverLimit),
+		failoverTime("failover-silent", "the primary provider is silent, and single emails must reach the backup in time", faultProviderSilent, silentLimit),
 		stalledDomain(),
 		refusedCountry(),
 		dlqReplay(),
@@ -317,7 +322,7 @@ func All(d Draw) []Scenario {
 func Short() []string {
 	return []string{
 		"duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "marketing-flood", "lost-reply", "dlq-replay",
-		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "provider-limits-short",
+		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "provider-limits-short", "provider-failover",
 	}
 }
 

@@ -41,6 +41,8 @@ type Schedule struct {
 	Login bool `json:"login,omitempty"`
 	// OAuth lets it use a token there: one of [TokenWays], or "".
 	OAuth string `json:"oauth,omitempty"`
+	// Backup gives the system a second SMTP provider. Faults of the mail server hit only the first.
+	Backup bool `json:"backup,omitempty"`
 	// WakeUps lets monolithd wake its workers over RabbitMQ.
 	WakeUps bool `json:"wake_ups,omitempty"`
 	// Notifications are what other services ask for meanwhile.
@@ -217,6 +219,9 @@ func (s Schedule) problem() error {
 	if s.WakeUps && !s.Monolith {
 		return errors.New(`wake_ups needs "monolith": the pipeline always has RabbitMQ`)
 	}
+	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
+		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
+	}
 	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem()); err != nil {
 		return err
 	}
@@ -318,7 +323,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
 	system := fast()
-	system.Proxies, system.MailServices = true, 2
+	system.Proxies, system.MailServices, system.Backup = true, 2, s.Backup
 	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
 	system.Monolith, system.WakeUps, system.Login, system.OAuth, system.Env = s.Monolith, s.WakeUps, s.Login, s.OAuth, map[string]string{}
 	if s.OneSender {

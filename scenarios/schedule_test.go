@@ -44,6 +44,7 @@ func TestAScheduleThatCannotBeRun(t *testing.T) {
 		`kafka-killed needs the pipeline`:       {Variant: "at-least-once", Monolith: true, Faults: []Scheduled{{Name: "kafka-killed"}}},
 		`sent-again cannot run with no_sweeper`: {Variant: "at-least-once", NoSweeper: true, Faults: []Scheduled{{Name: "sent-again"}}},
 		`customer "b1": monolithd has no`:       {Variant: "at-least-once", Monolith: true, Customers: []Booking{{ID: "b1", Then: []Step{{Do: Reopen}}}}},
+		`backup needs an SMTP variant`:          {Variant: "idempotent-http", Backup: true},
 		`wake_ups needs "monolith"`:             {Variant: "at-least-once", WakeUps: true},
 		`needs "reconcile": "list"`:             {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
 		`no email is ever "LOST"`:               {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},

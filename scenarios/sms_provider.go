@@ -6,7 +6,6 @@ import (
 	"net/http/httputil"
 
 	"mailproof/fakes/providers"
-	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 )
 
@@ -52,19 +51,4 @@ func (c *variantInfra) closeSMS() error {
 		return nil
 	}
 	return c.sms.Close()
-}
-
-// smsAttempts returns the ledger of the SMS provider, numbered on from that of the mail server. counted
-// is how many it must have.
-func (c *variantInfra) smsAttempts(after int64) (all []evidence.Attempt, counted int64) {
-	if c.sms == nil {
-		return nil, 0
-	}
-	totals := c.sms.Totals()
-	for _, row := range c.sms.Ledger() {
-		a := attemptOf(row, c.sms.Mail)
-		a.ID += after
-		all = append(all, a)
-	}
-	return all, max(totals.Rows+totals.Open, int64(len(all)))
 }

@@ -182,6 +182,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamReplyDeadline: replyDeadline.String(),
 			evidence.ParamDrain:         (s.System.SendDeadline + drainMargin).String(),
 			evidence.ParamStaleAfter:    targets.StaleAfter.String(),
+			evidence.ParamBackup:        strconv.FormatBool(s.System.Backup),
 			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),

@@ -32,6 +32,8 @@ type sandbox struct {
 	Policy string
 	// Monolith runs monolithd and one Postgres instead.
 	Monolith bool
+	// Backup adds a second mail server as the backup provider.
+	Backup bool
 	// Templates is a folder of templates, and From the sender; "" keeps the built-in ones.
 	Templates, From string
 	// RequestEvents is the topic for the outcomes of requests; "" or "off": none.
@@ -40,6 +42,7 @@ type sandbox struct {
 	Out io.Writer
 
 	webhooks string // the mail service's WEBHOOK_ADDR
+	failover string // the instructions for the backup
 }
 
 // sandboxDelays are short, so that a person sees an email become DEAD within seconds.
@@ -143,6 +146,14 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	system.Env[cfg.prefix()+"WEBHOOK_ADDR"] = cfg.webhooks
+	if cfg.Backup {
+		backup, startErr := smtp.Start(smtp.Options{Seed: 1, HTTPAddr: "127.0.0.1:0", BounceURL: "http://" + cfg.webhooks + "/webhooks/email"})
+		if startErr != nil {
+			return fmt.Errorf("up: backup mail server: %w", startErr)
+		}
+		defer func() { err = errors.Join(err, backup.Close()) }()
+		system.Env[cfg.prefix()+"BACKUP_SMTP_ADDR"], cfg.failover = backup.Addr(), fmt.Sprintf(failoverInstructions, backup.URL())
+	}
 	if cfg.Monolith {
 		return cfg.runMonolith(ctx, system, server, dir)
 	}
@@ -170,6 +181,12 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 	<-ctx.Done()
 	return nil
 }
+
+const failoverInstructions = `
+The backup's email page is %s and stays empty until the primary fails:
+  curl -sd '[{"action":{"kind":"drop","stage":"mail"}}]' $FAKE/rules     # the primary fails: new emails reach the backup
+  curl -sX DELETE $FAKE/rules                                            # within 30 s they reach the primary again
+`
 
 // sayEnds tells of a service that ends before the sandbox does.
 func (cfg sandbox) sayEnds(ctx context.Context, dir string) func(evidence.Record) {
@@ -253,10 +270,10 @@ In another shell:
   sleep 1; notifyd dlq list
   curl -sX DELETE $FAKE/rules; notifyd dlq replay --all --actor me
   curl -s $NOTIFYD/metrics | grep ^notifyd_
-
+%s
 Ctrl-C ends it and removes everything but the logs in %s.
 `, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		p.Addr("notifyd-1"), cfg.webhooks, server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), dir)
+		p.Addr("notifyd-1"), cfg.webhooks, server.URL(), smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group(), shellWord(env), cfg.failover, dir)
 }
 
 func (cfg sandbox) explainMonolith(m *targets.Monolith, server *smtp.Server, dir, env string) {
@@ -275,7 +292,7 @@ In another shell:
   curl -sX POST %[1]s/o1/cancel       # the response says whether the email was stopped
   monolithd trace o1                  # the timeline of its email
   monolithd dlq list                  # the emails that could not be sent
-
+%[8]s
 Ctrl-C ends it and removes everything but the logs in %[4]s.
-`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env), m.Addr("monolithd-1"), cfg.webhooks)
+`, orders, server.URL(), filepath.Join(dir, "monolithd-1.log"), dir, shellWord(env), m.Addr("monolithd-1"), cfg.webhooks, cfg.failover)
 }

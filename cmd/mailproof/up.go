@@ -36,6 +36,7 @@ func upCommand() *cobra.Command {
 	cmd.Flags().StringVar(&cfg.Dir, "out", cfg.Dir, "folder for logs and the environment file")
 	cmd.Flags().StringVar(&cfg.Policy, "policy", cfg.Policy, "for tickets whose outcome is unknown: idempotent, at-least-once or at-most-once")
 	cmd.Flags().BoolVar(&cfg.Monolith, "monolith", false, "run the system of one program and one Postgres instead")
+	cmd.Flags().BoolVar(&cfg.Backup, "backup", false, "start a second fake mail server as the backup provider")
 	cmd.Flags().StringVar(&cfg.Templates, "templates", "", "folder of your own email templates, instead of NOTIFYD_TEMPLATES")
 	return cmd
 }

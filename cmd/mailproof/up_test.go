@@ -4,8 +4,10 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -47,6 +49,32 @@ curl -sd '{"id":"o2","recipient":"ann+fault-lifecycle-bounce@example.test","even
 	require.Zero(t, c.end(t), c.said.String())
 	require.NoFileExists(t, filepath.Join(dir, "env"))
 	require.Empty(t, c.left(t), c.said.String())
+}
+
+// The commands that "up --backup" prints move new emails to the backup, and back again.
+func TestUpWithABackupFailsOverAndReturns(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "up")
+	c := startCommand(t, "up", "--monolith", "--backup", "--out", dir)
+	c.sees(t, "Ctrl-C ends it")
+	commands := regexp.MustCompile(`(?m)^  curl .*\$FAKE/rules`).FindAllString(c.said.String(), -1)
+	require.Len(t, commands, 2, c.said.String())
+	backup := regexp.MustCompile(`backup's email page is (\S+) `).FindStringSubmatch(c.said.String())[1]
+	run := func(line string) string {
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", ". "+shellQuote(filepath.Join(dir, "env"))+"\n"+line).CombinedOutput()
+		require.NoError(t, err, "%s\n%s", line, out)
+		return string(out)
+	}
+	orders := 0
+	for i, provider := range []string{backup, "$FAKE"} {
+		run(commands[i])
+		testwait.Until(t, func() bool {
+			orders++
+			run(fmt.Sprintf(`curl -sd '{"id":"o%d","recipient":"guest@example.test","event":"Final"}' $MONOLITHD/orders`, orders))
+			return strings.Contains(run("sleep 0.2; curl -s "+provider+"/log"), `"event":"stored"`)
+		}, "an email reaches "+provider)
+	}
+	c.interrupt(t)
+	require.Zero(t, c.end(t), c.said.String())
 }
 
 func TestUpSaysWhenAServiceEnds(t *testing.T) {

@@ -114,6 +114,8 @@ const (
 	ParamSMSPolicy = "sms_policy"
 	// ParamSuppresses is set if the system may send no marketing to an address that has bounced.
 	ParamSuppresses = "suppresses"
+	// ParamBackup is "true" if the system has a backup provider.
+	ParamBackup = "backup"
 )
 
 // Minimums are what a run must have reached to count at all.
@@ -319,6 +321,7 @@ type Attempt struct {
 	Headers map[string][]string `json:"headers,omitempty"`
 	Parts   []string            `json:"parts,omitempty"`
 	Sender  string              `json:"sender,omitempty"` // of the envelope
+	Backup  bool                `json:"backup,omitempty"` // it went to the backup provider
 }
 
 // Change is one committed change of one row, read from the write-ahead log in

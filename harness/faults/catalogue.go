@@ -248,11 +248,11 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "killed-before-storing", Text: "a mail service is killed while it waits for the reply to DATA",
-		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageData),
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageData),
 	},
 	{
 		Name: "killed-after-storing", Text: "a mail service is killed while it waits for the reply; the mail server has stored the email",
-		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageStored),
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageStored),
 	},
 	{
 		Name: "kill-while-held", Text: "a mail service is killed again and again, at each stage of an SMTP session",
@@ -350,6 +350,14 @@ var catalogue = []Kind{
 		Name: "mail-server-down", Text: "the mail server refuses connections, and closes those that were kept",
 		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupOutages,
 		Make: func(s Site, p Params) Outage { return MailServerDown(s.Mail, p.Lasts) },
+	},
+	{
+		Name: "provider-fails", Text: "the primary provider loses some replies, and then refuses connections; the search configures a backup",
+		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupFailover, Make: providerFails,
+	},
+	{
+		Name: "provider-silent", Text: "the primary provider accepts connections, and replies neither on these nor on pooled ones",
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InScenarios, Make: refusing(providerSilent),
 	},
 	{
 		Name: "reply-lost", Text: "the mail server stores emails, and closes the connection without a reply",

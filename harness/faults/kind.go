@@ -106,6 +106,7 @@ const (
 	GroupInTurn   // each would hide the others, so they come one after the other
 	GroupDamage
 	GroupList
+	GroupFailover // the system has a backup provider
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.

@@ -350,7 +350,11 @@ SELECT dedupe_key,
        || coalesce(', last error: ' || left(last_error, 80), '')
 FROM notifications
 WHERE campaign_id IS NULL
-  AND (status IN ('PENDING', 'SENDING', 'FAILED') OR (status = 'DEAD' AND dlq_published_at IS NULL) OR (status = 'UNKNOWN' AND $1))`
+  AND (status IN ('PENDING', 'SENDING', 'FAILED') OR (status = 'DEAD' AND dlq_published_at IS NULL) OR (status = 'UNKNOWN' AND $1 AND ` + mayBeReconciled + `))`
+
+	// The log is the primary's, so an email that went to the backup stays UNKNOWN. It counts as pending until a
+	// reconciler that trusts that log would have sent it again. Older releases have no such column.
+	mayBeReconciled = `(to_jsonb(notifications)->>'provider' IS DISTINCT FROM 'backup' OR changed_at > clock_timestamp() - interval '18 seconds')`
 
 	// Marketing emails are only counted, from the index. Reading 50,000 rows several times a second
 	// would disturb the measurement.

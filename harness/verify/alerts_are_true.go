@@ -12,6 +12,7 @@ import (
 const (
 	alertUnavailable = "server-unavailable"
 	alertRejected    = "sender-rejected"
+	alertFailover    = "provider-failover"
 )
 
 // outageAfter is how many attempts must fail before the mail server counts as unavailable (ADR 0007).
@@ -21,7 +22,7 @@ const outageAfter = 5
 var alertsAreTrue = rule{
 	name: "alerts-are-true",
 	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
-		"The sender is reported as rejected only after a failed attempt, and the mail server as unavailable only after five failed attempts.",
+		"A rejected sender or a failover is reported only after a failed attempt, and an unavailable mail server only after five failed attempts.",
 	needs: needsWAL,
 	rare:  true,
 	check: func(e *Evidence, r *report) {
@@ -29,7 +30,7 @@ var alertsAreTrue = rule{
 		e.mails(func(m *Mail) {
 			for _, a := range m.Alerts {
 				switch kind := alertKind(a); kind {
-				case alertUnavailable, alertRejected:
+				case alertUnavailable, alertRejected, alertFailover:
 					ofLanes = append(ofLanes, a)
 				case alertUnknown, alertExpired:
 					if r.looked(1); !e.everIn(m, strings.ToUpper(kind)) {
@@ -72,7 +73,7 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {
 	stopped := slices.ContainsFunc(alerts, func(a *evidence.Alert) bool { return alertKind(a) == alertRejected })
 	for _, a := range alerts {
 		needed := outageAfter
-		if stopped {
+		if stopped || alertKind(a) == alertFailover {
 			needed = 1
 		}
 		r.looked(1)

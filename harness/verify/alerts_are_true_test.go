@@ -21,6 +21,8 @@ func TestAnAlertOfALaneNeedsEarlierFailures(t *testing.T) {
 		"an outage":                      {5, []string{unavailable}, verify.Pass},
 		"less than an outage":            {4, []string{unavailable}, verify.Fail},
 		"a rejection":                    {1, []string{rejected}, verify.Pass},
+		"a failover":                     {1, []string{"provider-failover"}, verify.Pass},
+		"a failover without a failure":   {0, []string{"provider-failover"}, verify.Fail},
 		"no rejection":                   {0, []string{rejected}, verify.Fail},
 		"an outage of a lane that waits": {2, []string{rejected, unavailable}, verify.Pass},
 	} {

@@ -199,6 +199,9 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	if !e.costNothing(c) {
 		return ""
 	}
+	if e.awaitsProvider(c) {
+		return "an earlier attempt is unresolved, so it waited for that provider"
+	}
 	f := e.faultOf(m.provider(), func(f *evidence.Fault) bool {
 		return f.Delays != nil && m.DelayedBy(f) && f.Start <= c.At && f.End+e.sendLimit() >= c.At
 	})

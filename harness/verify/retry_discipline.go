@@ -134,7 +134,7 @@ func (m *Mail) byOlderHolder(a, next *evidence.Attempt) bool {
 func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *report) {
 	// An attempt that was cut short by a fault comes again when its lease is
 	// over; single-flight evaluates that.
-	if accepted(a) || e.faultBeforeSettled(m, a, next.From) != "" {
+	if accepted(a) || e.causesFailover(a) || e.faultBeforeSettled(m, a, next.From) != "" {
 		return
 	}
 	// Without a whole reply the client may have given up any time after the

@@ -43,7 +43,7 @@ func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
 	case diff == -1 && tr.From == stSending && i > 0:
 		began := m.Transitions[i-1].At
 		evaluated := slices.IndexFunc(m.Attempts, func(a *evidence.Attempt) bool {
-			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a) && !e.inRun(a)
+			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a) && !e.inRun(a) && !e.causesFailover(a)
 		})
 		if evaluated >= 0 {
 			r.breach(m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)

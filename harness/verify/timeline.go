@@ -148,6 +148,9 @@ func (e *Evidence) attemptLines(m *Mail) []timelineEntry {
 	var lines []timelineEntry
 	for _, a := range m.Attempts {
 		text := fmt.Sprintf("server      attempt %d from %s for %s, session %d", a.ID, a.Client, a.Recipient, a.Session)
+		if a.Backup {
+			text += " of the backup"
+		}
 		if a.Fault != "" {
 			text += ", fault " + a.Fault
 		}

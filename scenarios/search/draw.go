@@ -67,6 +67,7 @@ func (p *Plan) Next() scenarios.Schedule {
 		}
 		reconcile(r, &s)
 		s.Login = !s.HTTP() && s.Marketing < fullFlood && (p.drawn%3 == 0 || has(s, faults.GroupOperators))
+		s.Backup = has(s, faults.GroupFailover) && !s.Needs(faults.NeedsDesk)
 		s.WakeUps = p.Monolith && p.RabbitMQ && p.drawn%3 == 1
 		if s.Needs(faults.NeedsOAuth) || !s.HTTP() && s.Marketing < fullFlood && p.drawn%4 == 2 {
 			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
@@ -128,6 +129,7 @@ var groups = []group{
 	{faults.GroupLimits, "at-least-once", 0},
 	{faults.GroupDamage, "at-least-once", 0},
 	{faults.GroupList, "at-most-once-http", 0},
+	{faults.GroupFailover, "idempotent", smallFlood},
 }
 
 // has lets people work also while each step is broken, because most statements are only theirs.

@@ -127,6 +127,15 @@ func TestFaultsThatHideEachOtherComeInTurnWhileCustomersBook(t *testing.T) {
 	require.Greater(t, s.Customers[len(s.Customers)-1].At, s.Faults[len(s.Faults)-1].After)
 }
 
+func TestTheSearchGivesAFailingProviderABackup(t *testing.T) {
+	t.Parallel()
+	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupFailover })}
+	scenario, err := plan.Next().Scenario("schedule")
+	require.NoError(t, err)
+	require.Contains(t, scenario.FaultNames, "provider-fails")
+	require.True(t, scenario.System.Backup)
+}
+
 func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
 	t.Parallel()
 	for _, runs := range []bool{false, true} {
