@@ -42,6 +42,7 @@ func scenarioChecks() []check {
 		{"expected-outcome", "Each experiment of the requirements has its expected outcome.", checkExperiments},
 		{"unknown-is-resolved", "An email that the server stored and that became UNKNOWN is found in the server's log and ends SENT.", checkReconciled},
 		{bouncesAreReported, "The booking service reports each email that bounced, and no other (A2-14).", checkBounces},
+		{reportsAreRecorded, "On every route, a provider's report that got 2xx is in the database: a delivery, a bounce, a complaint or a failed SMS.", checkReportsRecorded},
 		{bouncesSuppress, "After a hard bounce or a complaint, no later campaign goes to the address. It goes to everybody else, also after a soft bounce.", checkOnlyBadAddressesSuppressed},
 		{"expired-lease-sends-nothing", "A worker that was resumed after another had delivered its email closes the session without the dot: one copy each.", checkExpiredLease},
 		{"parked-and-alerted", "Each malformed event has one alert, which names its place in the topic. Each malformed message is a dead letter.", checkMalformedEvents},

@@ -29,7 +29,7 @@ func reconcileWebhook() Scenario {
 	s.System.ReconcileEvery = 3 * time.Second
 	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
 	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, bouncesAreReported)
+	s.Checks = append(s.Checks, bouncesAreReported, reportsAreRecorded)
 	lose := s.Faults
 	s.Faults = func(env *Env) []faults.Fault { return append(lose(env), newHooking(env)) }
 	return s

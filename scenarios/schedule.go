@@ -329,7 +329,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	if s.OneSender {
 		system.MailServices = 1
 	}
-	system.BookingServices = system.MailServices
+	system.BookingServices, system.bounceEmails = system.MailServices, s.has(faultReports)
 	if s.NoSweeper {
 		system.Env = withoutSweeper()
 	}

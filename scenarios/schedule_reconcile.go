@@ -47,4 +47,7 @@ func (s Schedule) reconciled(scenario *Scenario) {
 	if s.HTTP() && !slices.Contains(scenario.Checks, bouncesAreReported) {
 		scenario.Checks = append(scenario.Checks, bouncesAreReported)
 	}
+	if !slices.Contains(scenario.Checks, reportsAreRecorded) {
+		scenario.Checks = append(scenario.Checks, reportsAreRecorded)
+	}
 }

@@ -34,7 +34,7 @@ func smtpBounces() Scenario {
 	s := infraScenario("smtp-bounces", "accepted emails bounce while the mail service and Postgres are killed; a campaign follows",
 		append([]string{faultSMTPBounces, campaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Proves = []string{"A2-14"}
-	s.Checks = append(everyEmail(), bouncesAreReported, bouncesSuppress, "commands-are-true")
+	s.Checks = append(everyEmail(), bouncesAreReported, reportsAreRecorded, bouncesSuppress, "commands-are-true")
 	s.System.Proxies, s.System.bounceEmails = true, true
 	s.Adjust = func(p *Plan, _ *rand.Rand) {
 		kinds := []string{unknownUser, fullMailbox, blockedByPolicy, complainer}

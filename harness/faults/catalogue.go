@@ -536,6 +536,11 @@ var catalogue = []Kind{
 		Name: "webhooks-irrelevant", Text: "webhooks come that must change nothing: of another type or sender, malformed, too old, or without a signature",
 		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook &^ NeedsShare, Group: GroupAfterSending, Make: webhooksIrrelevant,
 	},
+	{
+		Name: "reports-arrive", Text: "deliveries and complaints are posted to each route for emails, and repeated until they are accepted",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline | NeedsSMTP | NeedsDuration, Group: GroupEachStep,
+		Check: "reports-are-recorded", Settings: reportSettings, Make: reportsArrive,
+	},
 
 	// The SMS provider.
 	{
@@ -595,6 +600,10 @@ var catalogue = []Kind{
 	{
 		Name: "postgres-unreachable", Text: "nothing passes between the system and Postgres; then the connections end",
 		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupStalls, Make: stalls(ev.Postgres, true),
+	},
+	{
+		Name: "postgres-refuses", Text: "all connections to Postgres are reset, and new ones are refused",
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupInTurn, Make: postgresRefuses,
 	},
 	{
 		Name: "mail-database-stalled", Text: "the same as postgres-stalled for the mail service alone; customers go on booking",

@@ -61,6 +61,14 @@ func Stalled(server string, p *proxy.Proxy, lasts time.Duration, cut bool) Outag
 	return stalledBy(func() { p.Stall(true) }, server, p, lasts, cut)
 }
 
+func postgresRefuses(s Site, p Params) Outage {
+	return Outage{Target: "connections to Postgres", Inject: func(ctx context.Context) (Witness, error) {
+		s.Proxies.Postgres.Refuse(true)
+		defer s.Proxies.Postgres.Refuse(false)
+		return counted(s.Proxies.Postgres.Reset(), "connections were cut"), For(p.Lasts)(ctx)
+	}}
+}
+
 // mailDatabaseStalls leaves the booking service working, so events reach a mail service that cannot store them.
 func mailDatabaseStalls(s Site, p Params) Outage {
 	postgres := s.Proxies.Postgres

@@ -2,9 +2,11 @@ package faults
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +14,8 @@ import (
 
 	"mailproof/fakes/resendapi"
 )
+
+const routeHeader = "X-Webhook-Route" // sends a webhook to another route under /webhooks/
 
 // Webhooks stands between the mail API and the processes that accept its webhooks, as a load balancer
 // does: a process has another port after each start. It repeats a webhook that failed after a
@@ -64,14 +68,19 @@ func (h *Webhooks) pass(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(status)
 		return
 	}
+	h.repeat(signedHook{header, body}, time.Second)
+	w.WriteHeader(http.StatusAccepted)
+}
+
+// repeat posts a webhook after a delay, and then each second until the response is final.
+func (h *Webhooks) repeat(hook signedHook, delay time.Duration) {
 	h.waiting.Add(1)
 	h.repeats.Go(func() {
 		defer h.waiting.Add(-1)
-		for final := false; !final && sleep(h.ctx, time.Second); {
-			_, final = h.post(header, body)
+		for final := false; !final && sleep(h.ctx, delay); delay = time.Second {
+			_, final = h.post(hook.header, hook.body)
 		}
 	})
-	w.WriteHeader(http.StatusAccepted)
 }
 
 // post reports whether a repetition would change nothing.
@@ -82,7 +91,8 @@ func (h *Webhooks) post(header http.Header, body []byte) (status int, final bool
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, askBound)
 	defer cancel()
-	resp, _, err := request(ctx, http.MethodPost, all[int(h.turn.Add(1))%len(all)], header, body)
+	base, route := path.Split(all[int(h.turn.Add(1))%len(all)])
+	resp, _, err := request(ctx, http.MethodPost, base+cmp.Or(header.Get(routeHeader), route), header, body)
 	if err != nil {
 		return 0, false
 	}

@@ -594,7 +594,7 @@ func (*Pipeline) Key(booking string, generation int) string {
 func (p *Pipeline) Databases() []Database {
 	return []Database{
 		{Name: bookingDB, URL: p.databaseURL(bookingDB), Tables: []string{"public.bookings", "public.outbox"}},
-		{Name: notifyDB, URL: p.databaseURL(notifyDB), Tables: []string{"public.notifications", "public.alerts", "public.stopped_campaigns"}},
+		{Name: notifyDB, URL: p.databaseURL(notifyDB), Tables: []string{"public.notifications", "public.alerts", "public.stopped_campaigns", "public.provider_reports", "public.provider_deliveries"}},
 	}
 }
 

@@ -132,10 +132,10 @@ var groups = []group{
 	{faults.GroupFailover, "idempotent", smallFlood},
 }
 
-// has lets people work also while each step is broken, because most statements are only theirs.
+// has lets people work also while each step is broken, because most statements are only theirs. Reports also come while Postgres is away.
 func (g group) has(k faults.Kind) bool {
 	return k.Group == g.faults || g.faults == faults.GroupEachStep && k.Group == faults.GroupByHand ||
-		g.faults == faults.GroupByHand && k.Group == faults.GroupSettings
+		g.faults == faults.GroupByHand && k.Group == faults.GroupSettings || g.faults == faults.GroupInTurn && k.Name == "reports-arrive"
 }
 
 // kind is zero for a name that no schedule can have.
@@ -173,6 +173,8 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			}
 		case scenarios.FaultNeeds(name, faults.NeedsOAuth): // late, because it stops all emails
 			f.When, f.After, f.Lasts = "", scenarios.Duration(faultsWithin), scenarios.Duration(2*time.Second)
+		case g.faults == faults.GroupInTurn && name == "reports-arrive":
+			f.While, f.When, f.After, f.Lasts = "postgres-refuses", "", 0, scenarios.Duration(2*time.Second)
 		case g.faults == faults.GroupByHand || g.faults == faults.GroupEachStep:
 			if f.When, f.After = "", between(r, 0, time.Second); f.Lasts > 0 {
 				f.Lasts = scenarios.Duration(12 * time.Second)

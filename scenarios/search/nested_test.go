@@ -64,3 +64,15 @@ func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, [][]int{{0, 1}}, last.Schedule.Nests())
 }
+
+func TestReportsArriveWhilePostgresRefusesConnections(t *testing.T) {
+	t.Parallel()
+	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == kind("postgres-refuses").Group })}
+	s := plan.Next()
+	require.True(t, slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool {
+		return f.Name == "reports-arrive" && f.While == "postgres-refuses"
+	}))
+	scenario, err := s.Scenario("in-turn")
+	require.NoError(t, err)
+	require.Contains(t, scenario.Checks, "reports-are-recorded")
+}

@@ -16,7 +16,6 @@ import (
 	"mailproof/system/notify/webhook"
 )
 
-// sqlAttempted reads no email's content. A row without a token has had no attempt.
 const sqlAttempted = `-- attempted
 SELECT dedupe_key, id, type, status, recipient FROM notifications WHERE dedupe_key = ANY($1::text[]) AND token > 0`
 
@@ -34,8 +33,10 @@ func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
 		refs[i], _ = secret.find(r.refs) // no row has the empty key
 		keys[i] = refs[i].key
 	}
-	rows, err := s.attempted(ctx, keys)
-	if err != nil {
+	selected, _ := s.DB.Query(ctx, sqlAttempted, keys) // ForEachRow returns its error
+	rows, n := map[string]delivery.Row{}, delivery.Row{}
+	keep := func() error { rows[n.DedupeKey] = n; return nil }
+	if _, err := pgx.ForEachRow(selected, []any{&n.DedupeKey, &n.ID, &n.Type, &n.Status, &n.Recipient}, keep); err != nil {
 		return err
 	}
 	var arrived []uuid.UUID
@@ -59,15 +60,4 @@ func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
 		h.count(level, res, "delivery reported", logging.DedupeKey, row.DedupeKey)
 	}
 	return arrival.Write(ctx, s.DB, arrived...)
-}
-
-// attempted returns the rows of these keys, with only the fields that a delivery event needs.
-func (s *Service) attempted(ctx context.Context, keys []string) (map[string]delivery.Row, error) {
-	found, _ := s.DB.Query(ctx, sqlAttempted, keys) // ForEachRow returns its error
-	rows, r := map[string]delivery.Row{}, delivery.Row{}
-	_, err := pgx.ForEachRow(found, []any{&r.DedupeKey, &r.ID, &r.Type, &r.Status, &r.Recipient}, func() error {
-		rows[r.DedupeKey] = r
-		return nil
-	})
-	return rows, err
 }

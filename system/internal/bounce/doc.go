@@ -12,7 +12,6 @@
 //     the provider can have written it, and a stored email went to that address.
 //   - Only a bad address and a complaint suppress: no full mailbox, and no bad member of an alias.
 //     A delay and an automatic reply change nothing.
-//   - Each report with a reference proves that the email was accepted, so it is not sent again.
 //   - A request gets 2xx only when its reports are stored or will never count.
 //   - Repeats and any order are harmless, so the age of a signature is not checked.
 //   - No URL of a payload is fetched, and nothing of an unreadable one is logged.

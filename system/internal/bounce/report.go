@@ -18,12 +18,11 @@ type report struct {
 	recipient string
 	// failed are the addresses at which the delivery failed, if the report tells them from the recipient.
 	failed []string
-	// deliveredTo are the addresses whose mail servers accepted the email.
-	deliveredTo []string
 	// eventID tells a repeat from a new report, together with providerID.
-	eventID    string
-	providerID string
-	detail     string // in the words of the provider or the server
+	eventID     string
+	providerID  string
+	detail      string   // in the words of the provider or the server
+	deliveredTo []string // the addresses whose mail servers accepted the email
 }
 
 // kind of a report. The zero value changes nothing: a delay, an automatic reply.

@@ -145,10 +145,9 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		var m trace.Mail
 		var err error
 		if r.Status == delivery.Sent {
-			m.Reports, err = webhook.Reports{DB: p.Pool}.Of(ctx, r.ID)
-		}
-		if err == nil && r.Status == delivery.Sent {
-			m.DeliveredAt, err = arrival.ReportedAt(ctx, p.Pool, r.ID)
+			if m.Reports, err = (webhook.Reports{DB: p.Pool}).Of(ctx, r.ID); err == nil {
+				m.DeliveredAt, err = arrival.ReportedAt(ctx, p.Pool, r.ID)
+			}
 		}
 		if err == nil && r.Status != delivery.Cancelled {
 			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)
