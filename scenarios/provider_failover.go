@@ -76,7 +76,7 @@ func failoverTime(name, title, fault string, limit time.Duration) Scenario {
 				p.DuringFaults[i].At = Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
 			}
 		},
-		FaultsOf: func(Variant) []string { return []string{fault} },
+		FaultNames: []string{fault}, FaultsOf: func(Variant) []string { return []string{fault} },
 		Faults: func(env *Env) []faults.Fault {
 			return faults.Sequence(evidence.Now, nil, env.outage(fault, faults.Params{ID: fault, Lasts: limit + 8*time.Second + failoverLimit}))
 		},
