@@ -71,7 +71,7 @@ func TestUpWithABackupFailsOverAndReturns(t *testing.T) {
 			orders++
 			run(fmt.Sprintf(`curl -sd '{"id":"o%d","recipient":"guest@example.test","event":"Final"}' $MONOLITHD/orders`, orders))
 			return strings.Contains(run("sleep 0.2; curl -s "+provider+"/log"), `"event":"stored"`)
-		}, "an email reaches "+provider)
+		}, "an email reaches %s", provider)
 	}
 	c.interrupt(t)
 	require.Zero(t, c.end(t), c.said.String())

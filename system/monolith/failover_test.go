@@ -42,6 +42,7 @@ func TestFailsOverAtOnceAndReturns(t *testing.T) {
 	require.EqualValues(t, 1, backup.Totals().Stored)
 	s.eventually("an alert", func() bool { return one[int](s, `SELECT count(*) FROM alerts WHERE kind = 'provider-failover'`) == 1 })
 	require.Contains(t, s.text("/support/"), "The backup provider is in use")
+	require.NotContains(t, s.text("/support/"), "The […] provider")
 	require.Contains(t, s.text("/metrics"), `notifyd_provider_in_use{provider="backup"} 1`)
 	report, err := Operator{s.Service}.Trace(t.Context(), "o1")
 	require.NoError(t, err)

@@ -3,6 +3,7 @@ package failover
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -71,7 +72,8 @@ func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Logi
 			err = sender.Probe(ctx, from)
 		}
 		result := "login accepted"
-		if _, temporary := errors.AsType[*mail.TransientError](err); temporary {
+		_, wrongTLS := errors.AsType[tls.RecordHeaderError](err)
+		if _, temporary := errors.AsType[*mail.TransientError](err); temporary && !wrongTLS {
 			result = "not checked, because it is unavailable: " + err.Error()
 		} else if err != nil {
 			result, rejected = "REJECTED", errors.Join(rejected, fmt.Errorf("%s provider: %w", Label(l.Name), err))

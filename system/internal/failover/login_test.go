@@ -2,6 +2,7 @@ package failover
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -46,5 +47,7 @@ func TestCheckLoginsFailsOnlyForARejection(t *testing.T) {
 	out, err = check(smtp.New(t, smtp.On(smtp.StageMail, smtp.Reply).Code(530)).Addr())
 	require.ErrorContains(t, err, "backup provider")
 	require.Contains(t, out, "REJECTED")
+	err = CheckLogins(t.Context(), io.Discard, "shop@example.test", Login{Addr: works.Addr()}, Login{Name: Backup, Addr: works.Addr(), TLS: "implicit"})
+	require.ErrorContains(t, err, "TLS handshake")
 	require.Zero(t, works.Totals().Stored)
 }

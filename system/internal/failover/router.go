@@ -8,11 +8,11 @@ package failover
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
+	"mailproof/system/internal/budget"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/retry"
 )
@@ -124,15 +124,17 @@ func (r *Router) Status() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch order := r.order(); {
+	case len(order) == 1 && r.health[order[0]].unreachable:
+		return "An operator has forced the " + r.choice + " provider, which has failed"
 	case len(order) == 1:
 		return "An operator has forced the " + r.choice + " provider"
+	case r.health[order[0]].unreachable:
+		return "Both providers have failed"
 	case order[0] == Backup:
 		return "The backup provider is in use, because the primary has failed"
 	}
 	return ""
 }
-
-var errElsewhere = errors.New("another process has reported it")
 
 // Load reads the operator's choice, and exchanges failures with the other processes. Call it before the first email.
 func (r *Router) Load(ctx context.Context) error {
@@ -151,7 +153,7 @@ func (r *Router) Load(ctx context.Context) error {
 		return err
 	}
 	if r.choice != "" && failures > r.failures && !share {
-		r.health[Primary].fail(errElsewhere)
+		r.health[Primary].fail(nil)
 	}
 	r.choice, r.failures = choice, failures
 	return nil
@@ -189,7 +191,7 @@ func (r *Router) alert(ctx context.Context, raised string) string {
 	a := alerts.Alert{Kind: alerts.ProviderFailover, Detail: r.Status()}
 	r.mu.Lock()
 	if cause := r.health[Primary].cause; r.choice != Backup && cause != nil {
-		a.Detail += ": " + cause.Error()
+		a.Detail += budget.ReplyPrefix + cause.Error()
 	}
 	r.mu.Unlock()
 	a.Subject, a.Occurrence = r.cfg.Incident(ctx, string(a.Kind), Backup, incidentGap)

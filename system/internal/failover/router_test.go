@@ -28,7 +28,9 @@ type fleet struct {
 	gauge    map[string]bool
 }
 
-func newFleet() *fleet { return &fleet{down: map[string]bool{}, choice: auto, gauge: map[string]bool{}} }
+func newFleet() *fleet {
+	return &fleet{down: map[string]bool{}, choice: auto, gauge: map[string]bool{}}
+}
 
 func (f *fleet) with(do func()) {
 	f.mu.Lock()
@@ -134,6 +136,7 @@ func TestABrokenBackupTakesNothingOver(t *testing.T) {
 		r := f.start(t)
 		require.True(t, r.Failed(Primary, errRefused))
 		require.False(t, r.Failed(Backup, errRefused), "or the email would go back and forth")
+		require.Equal(t, "Both providers have failed", r.Status())
 		require.Equal(t, Primary, r.Order()[0])
 		pass(time.Minute)
 		require.False(t, r.Failed(Primary, errRefused))

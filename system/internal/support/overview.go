@@ -43,7 +43,7 @@ type accountAlert struct {
 
 // safeDetails keeps the program's own words, and redacts those of a server.
 func (a accountAlert) safeDetails() string {
-	if !slices.Contains([]alerts.Kind{alerts.ProviderLimit, alerts.SMSFailed, alerts.SMSCap}, alerts.Kind(a.Text)) {
+	if !slices.Contains([]alerts.Kind{alerts.ProviderLimit, alerts.SMSFailed, alerts.SMSCap, alerts.ProviderFailover}, alerts.Kind(a.Text)) {
 		return redact(a.Details, nil)
 	}
 	if own, reply, quotes := strings.Cut(a.Details, budget.ReplyPrefix); quotes {

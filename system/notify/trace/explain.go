@@ -120,7 +120,7 @@ func copies(m Mail) []string {
 		out = append(out, fmt.Sprintf("%s: %d attempts, all but the last rejected for certain. One copy was sent", m.DedupeKey, m.Attempts))
 	case unresolved > 0:
 		out = append(out, fmt.Sprintf("%s: %d attempts, and the outcome of %d is unknown (%s). Each of these may have left a copy: "+
-			"policy at-least-once sends again, so that no email is lost", m.DedupeKey, m.Attempts, unresolved, orNone(m.Error)))
+			"the policy decides whether it is sent again", m.DedupeKey, m.Attempts, unresolved, orNone(m.Error)))
 	}
 	switch {
 	case stored > 1:

@@ -187,7 +187,7 @@ func (w *Worker) send(ctx context.Context, d *amqp.Delivery, row delivery.Row, h
 	defer w.extendWhileSlow(ctx, d, row, held, permit)()
 	var res result
 	defer w.growth.send(queued(row))(&res)
-	id, err := p.Sender.Send(permit.place.Context(ctx), mail.Message{
+	id, err := w.abandonable(p)(permit.place.Context(ctx), mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)

@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"mailproof/system/delivery"
@@ -40,6 +42,43 @@ type provider struct {
 const routerPoll = 50 * time.Millisecond
 
 var errPinned = errors.New("postponed: an earlier attempt is unresolved, and its provider is unavailable")
+
+var errAbandoned = errors.New("postponed: its provider has failed meanwhile, and another one takes over")
+
+// abandonable returns the sender of p. With several providers, it gives up a slow attempt before its final dot
+// once p has failed for others, so that no worker waits for the timeout of a silent server.
+func (w *Worker) abandonable(p *provider) func(context.Context, mail.Message, func() error) (string, error) {
+	if len(w.providers) == 1 {
+		return p.Sender.Send
+	}
+	return func(ctx context.Context, m mail.Message, beforeCommit func() error) (string, error) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		var deciding sync.Mutex
+		committed := false
+		watch := time.AfterFunc(slowAfter, func() {
+			for ; ctx.Err() == nil; _ = retry.Sleep(ctx, routerPoll) {
+				replaced := !w.cfg.Router.Reachable(p.Name) && w.cfg.Router.Reachable(w.cfg.Router.Order()[0])
+				deciding.Lock()
+				if replaced && !committed {
+					cancel(errAbandoned)
+				}
+				deciding.Unlock()
+			}
+		})
+		defer watch.Stop()
+		id, err := p.Sender.Send(ctx, m, func() error {
+			deciding.Lock()
+			committed = true
+			deciding.Unlock()
+			return cmp.Or(ctx.Err(), beforeCommit())
+		})
+		if _, unsent := errors.AsType[*mail.TransientError](err); unsent && errors.Is(context.Cause(ctx), errAbandoned) {
+			err = &mail.TransientError{Failure: mail.Failure{Stage: mail.StageConnect, Err: errAbandoned, Free: true}}
+		}
+		return id, err
+	}
+}
 
 func (w *Worker) provider(name string) *provider {
 	for _, p := range w.providers {
@@ -111,7 +150,8 @@ func (w *Worker) takeOver(ctx context.Context, permit *permit, p *provider) bool
 // failOver lets the worker claim an email again at once, if its provider has failed and another one is healthy.
 // After a lost reply, the policy decides about the email as always.
 func (w *Worker) failOver(p *provider, res *result) {
-	if len(w.providers) > 1 && res.blamesProvider() && w.cfg.Router.Failed(p.Name, res.err) && res.outcome != ambiguous {
+	takenOver := len(w.providers) > 1 && res.blamesProvider() && w.cfg.Router.Failed(p.Name, res.err)
+	if takenOver && res.outcome != ambiguous || errors.Is(res.err, errAbandoned) {
 		res.keep, res.refusal.RetryAfter = true, time.Microsecond
 	}
 }
