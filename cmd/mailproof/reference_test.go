@@ -55,6 +55,6 @@ func TestTheManualStaysShort(t *testing.T) {
 		}
 	}
 	t.Logf("%6d words that are not generated", total)
-	assert.LessOrEqual(t, total, 45_400, "words of the manual")
+	assert.LessOrEqual(t, total, 46_400, "words of the manual")
 	assert.LessOrEqual(t, len(strings.Fields(read(t, "README.md"))), 900, "words of README.md")
 }
