@@ -36,7 +36,11 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 	maps.Copy(queries, rules(t))
 
 	server := mailServer(t)
-	p := start(t, config(t, "operate", server, &journal{}))
+	cfg := config(t, "operate", server, &journal{})
+	env := map[string]string{"NOTIFYD_BACKUP_SMTP_ADDR": mailServer(t).Addr()} // notifyd_provider_in_use needs a backup
+	maps.Copy(env, cfg.Env)
+	cfg.Env = env
+	p := start(t, cfg)
 	var exported samples
 	// The sampled gauges come with the first round.
 	require.Eventually(t, func() bool {
@@ -45,7 +49,7 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 			exported.scrape(t, p.Addr(process))
 		}
 		return exported.has("notifyd_kafka_lag_events") && exported.has("notifyd_queue_messages") && exported.has("notifyd_mails_due") &&
-			exported.has("booking_mail_events_lag")
+			exported.has("booking_mail_events_lag") && exported.has("notifyd_provider_in_use")
 	}, time.Minute, 200*time.Millisecond)
 	confirm(t, p, 1) // requests are counted by what was asked for
 	settle(t, p)
