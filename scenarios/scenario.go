@@ -326,10 +326,11 @@ func Short() []string {
 	}
 }
 
-// ShortOf is [Short] with the one variant of marketing-flood that the seed chooses.
+// ShortOf is [Short] with the one variant of marketing-flood, and of provider-failover, that the seed chooses.
 func ShortOf(seed uint64) []string {
 	names, variants := Short(), floodFaultVariants()
 	names[slices.Index(names, floodName)] = floodName + "/" + variants[seed%uint64(len(variants))].Name()
+	names[slices.Index(names, "provider-failover")] += "/" + []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
 	return names
 }
 
