@@ -225,6 +225,9 @@ func timeline(s Report) []Moment {
 		if m.Via != "" {
 			out[len(out)-1].What += " (" + m.Via + " provider)"
 		}
+		if m.SentAt != nil && m.Error != "" {
+			out[len(out)-1].What += "; earlier error: " + m.Error
+		}
 		for _, a := range m.Alerts {
 			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, a.Details)
 		}

@@ -89,6 +89,17 @@ func TestFindings(t *testing.T) {
 	}
 }
 
+func TestTimelineSaysWhyAnEmailWentToTheBackup(t *testing.T) {
+	t.Parallel()
+	last := func(m Mail) string {
+		moments := timeline(Report{Mails: []Mail{m}})
+		return moments[len(moments)-1].What
+	}
+	require.Equal(t, `SENT at attempt 1, provider id "p"`, last(sent(nil)))
+	require.Equal(t, `SENT at attempt 1, provider id "p" (backup provider); earlier error: connection refused`,
+		last(sent(func(m *Mail) { m.Via, m.Error = "backup", "connection refused" })))
+}
+
 // The timeline is in order and begins with the time that the event's id carries.
 func TestTimeline(t *testing.T) {
 	t.Parallel()
