@@ -66,7 +66,12 @@ func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Logi
 	if logins = slices.DeleteFunc(logins, func(l Login) bool { return l.Addr == "" }); len(logins) < 2 {
 		return nil
 	}
-	for _, l := range logins {
+	for i, l := range logins {
+		if first := slices.IndexFunc(logins, func(o Login) bool { return o.Addr == l.Addr && o.User == l.User }); first < i {
+			err := fmt.Errorf("%s provider: it has the address and user of the %s provider", Label(l.Name), Label(logins[first].Name))
+			rejected = errors.Join(rejected, err)
+			continue
+		}
 		sender, err := l.Sender([]string{"config-check"}, 0, 0)
 		if err == nil {
 			err = sender.Probe(ctx, from)

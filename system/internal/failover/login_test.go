@@ -28,6 +28,15 @@ func TestCheckNamesTheVariable(t *testing.T) {
 	require.Empty(t, Login{Name: Backup}.Check("resend"))
 }
 
+func TestCheckLoginsRefusesTheSameAccountTwice(t *testing.T) {
+	addr := smtp.New(t).Addr()
+	primary := Login{Addr: addr}
+	err := CheckLogins(t.Context(), io.Discard, "shop@example.test", primary, Login{Name: Backup, Addr: addr})
+	require.EqualError(t, err, "backup provider: it has the address and user of the primary provider")
+	otherUser := Login{Name: Marketing, Addr: addr, User: "campaigns", Password: "p"}
+	require.NoError(t, CheckLogins(t.Context(), io.Discard, "shop@example.test", primary, otherUser))
+}
+
 func TestCheckLoginsFailsOnlyForARejection(t *testing.T) {
 	works := smtp.New(t)
 	check := func(backup string) (string, error) {
@@ -47,7 +56,7 @@ func TestCheckLoginsFailsOnlyForARejection(t *testing.T) {
 	out, err = check(smtp.New(t, smtp.On(smtp.StageMail, smtp.Reply).Code(530)).Addr())
 	require.ErrorContains(t, err, "backup provider")
 	require.Contains(t, out, "REJECTED")
-	err = CheckLogins(t.Context(), io.Discard, "shop@example.test", Login{Addr: works.Addr()}, Login{Name: Backup, Addr: works.Addr(), TLS: "implicit"})
+	err = CheckLogins(t.Context(), io.Discard, "shop@example.test", Login{Addr: works.Addr()}, Login{Name: Backup, Addr: smtp.New(t).Addr(), TLS: "implicit"})
 	require.ErrorContains(t, err, "TLS handshake")
 	require.Zero(t, works.Totals().Stored)
 }
