@@ -59,7 +59,10 @@ func recovery() Scenario {
 		System: fast(), Load: Load{Baseline: 5, PerSecond: 25}, Minimums: evidence.Minimums{Confirmed: 5}, Expect: 45 * time.Second,
 		FaultNames: []string{faultDataLost}, FaultsOf: func(Variant) []string { return []string{faultDataLost} },
 		Faults: func(env *Env) []faults.Fault {
-			r := &recovering{Env: env, pipeline: env.Target.(*targets.Pipeline), postgresBin: setup.Locate().PostgresBin, extraCopy: procedures[env.Variant.procedure].extraCopy}
+			r := &recovering{
+				Env: env, pipeline: env.Target.(*targets.Pipeline),
+				postgresBin: setup.Locate().PostgresBin, extraCopy: procedures[env.Variant.procedure].extraCopy,
+			}
 			return faults.Sequence(evidence.Now, nil, faults.Outage{Title: faultDataLost, Target: env.Variant.procedure, Inject: r.run})
 		},
 	}
@@ -77,8 +80,10 @@ func checkRecoveryAsPromised(c *checking) {
 		if m := c.Mails[key]; m.Confirmed() && len(c.Faults) == 1 && c.Faults[0].Witness != "" { // else the run is invalid
 			c.looked(1)
 			copies, minCopies := len(m.Copies()), btoi(!m.MayBeCancelled())
-			if maxCopies := minCopies + btoi(slices.Contains(c.Faults[0].Keys, key)); copies < minCopies || copies > maxCopies {
-				c.find(c.failUnlessBehind(copies < minCopies), key, fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies))
+			maxCopies := minCopies + btoi(slices.Contains(c.Faults[0].Keys, key))
+			if copies < minCopies || copies > maxCopies {
+				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
+				c.find(c.failUnlessBehind(copies < minCopies), key, text)
 			}
 		}
 	}
@@ -98,7 +103,8 @@ type recovering struct {
 func (r *recovering) run(ctx context.Context) (faults.Witness, error) {
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	for name := range customerGroups {
-		r.check(errorOf(r.Mail.AddRule(script.Rule{ID: name, Match: script.Match{Recipient: name + ".*"}, Action: faults.RefuseRcpt(r.Mail).Rules[0].Action})))
+		reject := script.Rule{ID: name, Match: script.Match{Recipient: name + ".*"}, Action: faults.RefuseRcpt(r.Mail).Rules[0].Action}
+		r.check(errorOf(r.Mail.AddRule(reject)))
 	}
 	campaign := newMarketing(r.Env, "offer", "old-sent.", groupSize)
 	r.check(errorOf(campaign.handOver(r.ctx, time.Time{})))
