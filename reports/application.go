@@ -48,7 +48,7 @@ type ApplicationFault struct {
 	Expected    int               `json:"expected"`
 	Arrived     int               `json:"arrived"`
 	Lost        int               `json:"lost"`
-	Late        int               `json:"late"` // not arrived, but the application still has to send them
+	Late        int               `json:"late"` // the application still has to send them, or they arrived after within
 	Unavoidable int               `json:"unavoidable"`
 	Avoidable   int               `json:"avoidable"`
 	Again       int               `json:"again"` // arrived, but the application will send them again

@@ -102,6 +102,10 @@ func read(file string) (result reports.Application, err error) {
 		return result, err
 	}
 	for i, f := range result.Faults {
+		waiting := min(f.Late, max(0, f.Expected-f.Arrived-f.Lost))
+		if f.DelayedSeconds > soon { // Late has the delayed emails too, if they arrived after within
+			result.Faults[i].Late = max(f.Late, waiting+f.Delayed)
+		}
 		if f.Lost == 0 || f.Name == facts.NoFault {
 			continue
 		}
@@ -116,8 +120,9 @@ func read(file string) (result reports.Application, err error) {
 			}
 		}
 		if saved.Pending != nil {
-			queued := max(0, min(f.Lost, *saved.Pending-f.Late))
-			f.Lost, result.Faults[i].Late = f.Lost-queued, f.Late+queued
+			queued := max(0, min(f.Lost, *saved.Pending-waiting))
+			f.Lost -= queued
+			result.Faults[i].Late += queued
 		}
 		result.Faults[i].Lost = max(0, f.Lost)
 	}
@@ -189,9 +194,6 @@ func cell(runs []reports.Application, names []string) string {
 				return unknown
 			}
 			evaluated = true
-			if f.DelayedSeconds > soon {
-				f.Late += f.Delayed
-			}
 			worst.Lost, worst.Late = max(worst.Lost, f.Lost), max(worst.Late, f.Late)
 			worst.Avoidable, worst.Again = max(worst.Avoidable, f.Avoidable), max(worst.Again, f.Again)
 		}

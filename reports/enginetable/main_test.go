@@ -54,3 +54,21 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "**2 late**", cell([]reports.Application{result}, []string{faults.ServiceRestarted}))
 }
+
+func TestEachLateEmailCountsOnce(t *testing.T) {
+	for want, f := range map[string]reports.ApplicationFault{
+		"**8 late**": {Arrived: 20, Late: 8, Delayed: 8, DelayedSeconds: 3600}, // after within, and after a clock step
+		"**3 late**": {Arrived: 20, Delayed: 3, DelayedSeconds: 3600},
+		"**5 late**": {Arrived: 18, Late: 2, Delayed: 3, DelayedSeconds: 3600}, // two are still queued
+		"✓":          {Arrived: 20, Delayed: 3, DelayedSeconds: 30},
+	} {
+		f.Name, f.Expected = faults.ServiceRestarted, 20
+		data, err := json.Marshal(reports.Application{Faults: []reports.ApplicationFault{f}})
+		require.NoError(t, err)
+		file := filepath.Join(t.TempDir(), "summary.json")
+		require.NoError(t, os.WriteFile(file, data, 0o666))
+		result, err := read(file)
+		require.NoError(t, err)
+		require.Equal(t, want, cell([]reports.Application{result}, []string{f.Name}))
+	}
+}
