@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/internal/connlimit"
 )
 
 // The provider serves 100 connections, and a refusal is noticed at once.
@@ -54,4 +56,39 @@ func TestUrgentGetsTheNextConnectionOfAnotherProcess(t *testing.T) {
 			require.True(t, request(other, Urgent, 500*time.Millisecond, Reply{Kind: Refused}))
 		}
 	})
+}
+
+// The other connection is closed before the greeting is overdue, so the diagnosis never sees it open.
+func TestASilentDialIsRepeatedIfAnotherConnectionHasWorkedSinceItBegan(t *testing.T) {
+	for name, want := range map[string]struct {
+		reply Kind
+		cause connlimit.Cause
+	}{
+		"it carried an email": {Accepted, connlimit.Vacated},
+		"it carried none":     {Refused, connlimit.Outage},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				cfg := Config{Store: newMemory()}
+				dial := func() (*Place, connlimit.Account) {
+					place, err := New(cfg).Take(t.Context(), Ticket)
+					require.NoError(t, err)
+					account := connlimit.AccountOf(place.Context(t.Context()))
+					require.True(t, account.BeginDial(t.Context()))
+					return place, account
+				}
+				_, silent := dial()
+				dialled := time.Now()
+				place, greeted := dial()
+				greeted.EndDial(true, time.Millisecond)
+				time.Sleep(100 * time.Millisecond)
+				place.Done(Reply{Kind: want.reply})
+				greeted.Closed()
+
+				time.Sleep(connlimit.Silence)
+				refusal := connlimit.Refusal{Dialled: dialled, Since: time.Now(), Silent: true}
+				require.Equal(t, want.cause, silent.Diagnose(t.Context(), refusal))
+			})
+		})
+	}
 }

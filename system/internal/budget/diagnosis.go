@@ -67,11 +67,14 @@ func (d *diagnosis) look() (cause connlimit.Cause, final bool) {
 	if d.since = d.Since.Sub(b.began); d.Silent {
 		d.since += s.greetings.allowance(others.Greeting, !d.place.urgent || d.place.refused)
 	}
+	acceptedAt := max(s.acceptedAt, others.AcceptedAt-b.offset)
 	switch {
+	case d.working == 0 && acceptedAt > d.Dialled.Sub(b.began): // the connection ended before the first look
+		return connlimit.Vacated, true
 	case d.working == 0:
 		// Another process may have connected at the same moment, so the view must be newer than that.
 		return connlimit.Outage, s.dialing == 0 && b.readAt >= d.began+sessionPoll
-	case max(s.acceptedAt, others.AcceptedAt-b.offset) > d.since:
+	case acceptedAt > d.since:
 		d.learn()
 		return connlimit.Limit, true
 	case open == 0:

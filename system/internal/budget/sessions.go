@@ -98,7 +98,7 @@ func (b *Budget) refreshView() {
 func (b *Budget) ownEntry() peer {
 	s := &b.sessions
 	own := peer{Busy: b.busy, Open: s.open, Dialing: s.dialing - s.overdue, Blocked: b.clock() < s.blockedUntil}
-	if s.open > 0 {
+	if s.open > 0 || s.acceptedAt > 0 && b.clock() < s.acceptedAt+peerLife {
 		own.Greeting, own.AcceptedAt = s.greetings.usual, (s.acceptedAt + b.shared.offset).Truncate(time.Millisecond)
 	}
 	return own
