@@ -152,7 +152,8 @@ func (w wait) isBusy(server int) bool {
 	}
 	sent := 0.0
 	for _, a := range w.servers[server].attempts {
-		if seconds, lasted := w.overlap(a); seconds > 0 && a.email.rank() <= w.email.rank() && a.isWork() {
+		isWork := a.isWork() || server == w.server && a.isFirst()
+		if seconds, lasted := w.overlap(a); seconds > 0 && a.email.rank() <= w.email.rank() && isWork {
 			sent += seconds / lasted.Seconds()
 		}
 	}
@@ -188,6 +189,10 @@ const slowAttempt = 5 * sec
 func (a *attempt) isWork() bool {
 	return a.cause.Action == "" || a.means(verdict) || a.means(badAddress)
 }
+
+// isFirst reports an email's first attempt, unless it was throttled. It takes the email's place in a backlog even if it
+// fails, because nobody can know that beforehand.
+func (a *attempt) isFirst() bool { return a == a.email.attempts[0] && !a.cause.isLimit() }
 
 // rateIsRemembered is how long a sender may keep to a rate limit that is gone.
 const rateIsRemembered = 5 * time.Minute

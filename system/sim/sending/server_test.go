@@ -29,6 +29,10 @@ type rateWindow struct {
 	n     time.Duration
 }
 
+// windowPhase is how long before a whole second a window begins. Customers come at whole seconds, and would otherwise
+// always be the first in it, which no real server's clock grants them.
+const windowPhase = 370 * ms
+
 // attempt is a mail transaction that has named its recipient, as the server saw it.
 type attempt struct {
 	span     // to is forever while it lasts
@@ -214,10 +218,10 @@ func (s *server) exceeds(limit behaviour) bool {
 	if limit.MaxConnections > 0 {
 		return s.open >= limit.MaxConnections
 	}
-	window := rateWindow{limit, s.w.now() / limit.Window}
+	window := rateWindow{limit, (s.w.now() + windowPhase) / limit.Window}
 	s.counted[window]++
 	if s.counted[window] == limit.MaxEmails && limit.Window > sec {
-		s.exhausted = append(s.exhausted, span{s.w.now(), min(limit.Until, (window.n+1)*limit.Window)})
+		s.exhausted = append(s.exhausted, span{s.w.now(), min(limit.Until, (window.n+1)*limit.Window-windowPhase)})
 	}
 	return s.counted[window] > limit.MaxEmails
 }
