@@ -116,6 +116,8 @@ func (b *Budget) plan() plan {
 	// Without this, attempts that hang on all connections would keep a limit that is gone.
 	stuck := len(b.lines[Ticket]) > 0 && s.Connections.Limit > 0 && now > max(s.Connections.ChangedAt, s.Last)+maxPatience/2
 	if stuck {
+		_, used := b.others()
+		s.Connections.Limit = max(s.Connections.Limit, used+total(b.busy)) // so that the rise lets one more dial
 		s.Connections.raise(now)
 	}
 	for class := range classes {

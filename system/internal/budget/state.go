@@ -23,6 +23,9 @@ const (
 	ticketsAhead = 4
 	// slowestTickets is the longest time between two tickets that a learned limit may cause.
 	slowestTickets = 2500 * time.Millisecond
+	// maxTicketProbeGap is the longest time between two tickets while the provider throttles. It is shorter than that
+	// between two probes of a paused domain, which could otherwise take every turn.
+	maxTicketProbeGap = pause.MinProbeGap / 2
 	// leastProbeGap and mostProbeGap bound the time between two requests while the provider throttles.
 	leastProbeGap, mostProbeGap = 100 * time.Millisecond, 30 * time.Second
 	// peerLife is how long the entry of a process counts after it was written.
@@ -218,7 +221,7 @@ func (s *state) probeGap(class Class, took time.Duration) time.Duration {
 		gap = max(gap, seconds(0.5/s.Pace.Limit))
 	}
 	if class == Ticket {
-		return min(gap, slowestTickets)
+		return min(gap, maxTicketProbeGap)
 	}
 	return min(gap, mostProbeGap)
 }
@@ -248,8 +251,10 @@ func (s *state) apply(e event, l Limits) {
 		s.accepted(e)
 	case Throttled:
 		s.throttled(e)
-	case Refused: // it has not tested the limit, so the next request may
+	case Refused: // it may not have tested the limit, so the next request does
 		s.ProbeAt[e.class] = min(s.ProbeAt[e.class], e.at)
+		// It may also have used up the limit. The next throttle corrects a rate that is too high, but none that is too low.
+		s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
 	case TooManyConnections:
 		s.Connections.refused(e.at, e.began, e.working)
 	case slowToGreet:
