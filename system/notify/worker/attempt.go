@@ -199,6 +199,9 @@ func (w *Worker) holdBack(ctx context.Context, c *claimed, p *provider) (res res
 // transmit is the dialogue with a provider.
 func (w *Worker) transmit(ctx context.Context, c *claimed, p *provider) (res result) {
 	row := c.row
+	if pool, ok := p.Sender.(interface{ CloseIdle() }); ok && c.permit.logsIn {
+		pool.CloseIdle()
+	}
 	// The watch changes the lease in the background, so the check below reads a copy.
 	began, leaseEnd := w.cfg.Now(), c.held.until
 	watch := w.watch(ctx, c)

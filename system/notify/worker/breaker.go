@@ -32,7 +32,7 @@ type circuitBreaker struct {
 	until     time.Time
 	probing   bool
 	stoppedAt time.Time     // start of the present pause
-	risky     bool          // the last pause was for losesReplies
+	cause     evidence      // of the last pause
 	changed   chan struct{} // closed and renewed with each change
 }
 
@@ -61,9 +61,11 @@ const (
 
 // permit allows one attempt.
 type permit struct {
-	g      *circuitBreaker
-	round  int  // pauses before it
-	probe  bool // it is the test attempt of a stopped lane
+	g     *circuitBreaker
+	round int  // pauses before it
+	probe bool // it is the test attempt of a stopped lane
+	// logsIn: it tests a rejected login. A session from before the rejection would prove nothing.
+	logsIn bool
 	place  *budget.Place
 	waited time.Duration // for the place
 	kept   bool          // its email was throttled, and stays with the worker
@@ -102,7 +104,7 @@ func (g *circuitBreaker) try() (p *permit, wait time.Duration, changed <-chan st
 	}
 	if wait <= 0 && (open || !g.probing) {
 		g.probing = !open
-		p = &permit{g: g, round: g.pauses, probe: !open}
+		p = &permit{g: g, round: g.pauses, probe: !open, logsIn: !open && g.cause == rejectsSender}
 	}
 	return p, wait, g.changed
 }
@@ -142,23 +144,22 @@ func (p *permit) report(e evidence) (stopped bool) {
 	case e == isUnavailable && g.pauses == 0 && g.misses+1 < outageAfter:
 		g.misses++
 	case e == isUnavailable, e == rejectsForNow:
-		g.stop(outagePause)
+		g.stop(e, outagePause)
 	case e == losesReplies:
-		g.stop(0)
-		g.risky = true
+		g.stop(e, 0)
 		g.until = g.now().Add(pause.ProbeGap(g.now().Sub(g.stoppedAt)))
 	default:
-		g.stop(g.pause.Max)
+		g.stop(e, g.pause.Max)
 	}
 	return g.pauses > 0
 }
 
-func (g *circuitBreaker) stop(longest time.Duration) {
+func (g *circuitBreaker) stop(cause evidence, longest time.Duration) {
 	if g.pauses == 0 {
 		g.stoppedAt = g.now()
 		g.onEdge(true)
 	}
-	g.risky = false
+	g.cause = cause
 	g.misses = 0
 	g.pauses++
 	g.until = g.now().Add(min(g.pause.After(g.pauses), longest))
@@ -175,7 +176,7 @@ func (p *permit) leave() {
 func (p *permit) leaveIfHarmless() {
 	p.g.mu.Lock()
 	defer p.g.mu.Unlock()
-	if !p.g.risky {
+	if p.g.cause != losesReplies {
 		p.endTest()
 	}
 }

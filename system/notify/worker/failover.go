@@ -79,9 +79,9 @@ func (w *Worker) sendToOther(ctx context.Context, c *claimed, other *provider, f
 // triesOther reports that an email was certainly not accepted, and that this is not the last word on it.
 func (r result) triesOther() bool { return meanings[r.kind].triesOther || r.refusal.BackupRejected }
 
-// isBusy reports that the provider works, and has no room for the email now.
+// isBusy reports that the provider has not refused the email, and cannot take it now.
 func (r result) isBusy() bool {
-	return r.kind == throttle || r.kind == noSession || errors.Is(r.err, errNoRoom)
+	return r.kind == throttle || r.kind == noSession || r.inTurn && !errors.Is(r.err, errNoBackup)
 }
 
 // rejectsForGood reports that a provider will never accept the email, although its address may be good.

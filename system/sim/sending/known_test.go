@@ -23,9 +23,9 @@ func TestKnownDefects(t *testing.T) {
 	silence := func(from, until time.Duration) behaviour {
 		return behaviour{From: from, Until: until, Action: hangs, Stage: atDot}
 	}
+	const tooManyConns = "421 4.7.0 mail.test Error: too many connections from 192.0.2.1"
 	limit := func(connections int, until time.Duration) behaviour {
-		const reply = "421 4.7.0 mail.test Error: too many connections from 192.0.2.1"
-		return behaviour{Until: until, Action: replies, Stage: atGreeting, MaxConnections: connections, Reply: reply}
+		return behaviour{Until: until, Action: replies, Stage: atGreeting, MaxConnections: connections, Reply: tooManyConns}
 	}
 	rateLimit := func(server, perSecond int) behaviour {
 		const reply = "450 4.7.1 Error: too much mail from 192.0.2.1"
@@ -96,6 +96,35 @@ func TestKnownDefects(t *testing.T) {
 		"one domain is throttled": {Customers: []group{burst("a", 0, 400, 5)}, Behaviours: []behaviour{
 			always(primary, atDot, "@d2.test", "421 4.3.0 Temporary System Problem. Try again later."),
 		}},
+		"a throttled domain has a backlog, before any other has an email": {
+			Customers:  []group{{Name: "a", Type: contract.Urgent, Every: sec, Emails: 60, Domains: 1}, codes(40*sec, 2, 5)},
+			Behaviours: []behaviour{always(primary, atRcpt, "@d0.test", "421 4.3.0 Temporary System Problem. Try again later.")},
+		},
+		"a connection limit comes and goes while slow attempts hold many more": {
+			Customers: []group{burst("a", 0, 40, 1000), codes(5*sec, 1, 1)},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atDot, Delay: 2 * time.Minute},
+				{From: 4 * sec, Until: time.Minute, Action: replies, Stage: atGreeting, MaxConnections: 8, Reply: tooManyConns},
+			},
+		},
+		"Postfix greets nobody above its limit of processes": {
+			Customers:  []group{burst("a", 0, 400, 1000), codes(10*sec, 10, 5)},
+			Behaviours: []behaviour{farAway, {Until: forever, Action: hangs, Stage: atGreeting, MaxConnections: 8, Resumes: true}},
+		},
+		"the password is changed while a session stays open": {
+			Customers: []group{codes(0, 1, 1), {Name: "b", Type: contract.TicketConfirmation, Emails: 1, Domains: 5}, burst("a", 10*sec, 150, 1)},
+			Behaviours: []behaviour{
+				always(primary, atRcpt, "@d0.test", lookupFailure),
+				{From: 5 * sec, Until: forever, Action: replies, Stage: atAuth, Reply: "535 Authentication Credentials Invalid"},
+			},
+		},
+		"the primary defers, and the backup recovers between two retries": {
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 60, Domains: 1000}},
+			Behaviours: []behaviour{
+				always(primary, atRcpt, "", lookupFailure),
+				{Server: backup, Until: 45 * sec, Action: replies, Stage: atMail, Reply: "451 4.7.1 Service unavailable - try again later"},
+			},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
