@@ -40,7 +40,7 @@ func (p *prober) run(ctx context.Context) {
 func (p *prober) isDue() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	needed := p.provider == Primary || p.choice == Backup || p.health[Primary].state() != healthy
+	needed := p.provider == Primary || p.choice == Backup || p.health[Primary].state() != healthy || p.backupAskedAt.After(p.last)
 	since := time.Since(p.last)
 	switch inDoubt := needed && p.health[p.provider].failedLogins > 0; {
 	case inDoubt && p.failures == 0:

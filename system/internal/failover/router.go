@@ -47,7 +47,8 @@ type Router struct {
 	choice     string
 	// backupProblem is why the backup's last probe failed. nil: it passed, or an email was accepted since.
 	backupProblem error
-	rejection     error // of an email by the backup, until its alert is raised
+	rejection     error     // of an email by the backup, until its alert is raised
+	backupAskedAt time.Time // when an email last wanted to fall back on it
 
 	preferred string
 	changed   context.Context // ends when another provider is preferred
@@ -155,6 +156,9 @@ func (r *Router) TakeTrial(backupIsBusy bool) bool {
 func (r *Router) MayFallBackOn(provider string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if provider == Backup {
+		r.backupAskedAt = time.Now()
+	}
 	h := r.health[provider]
 	return slices.Contains(r.order(), provider) && (provider == Primary || !h.losesReplies() || h.takeTrial())
 }

@@ -61,11 +61,12 @@ func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
 }
 
 func (w *Worker) sendToOther(ctx context.Context, c *claimed, other *provider, first result) (result, error) {
-	if first.kind == throttle && !w.router.Route().Overflow { // its turn comes sooner than the other's timeout
-		return postponeInTurn(errStopped), nil
-	}
 	if !errors.Is(first.err, errBound) && !w.router.MayFallBackOn(other.Name) {
 		return postponeInTurn(errAvoided), nil
+	}
+	isTrial := other.Name == failover.Backup && w.router.Reachable(other.Name)
+	if first.kind == throttle && !w.router.Route().Overflow && !isTrial { // its turn comes sooner than the other's timeout
+		return postponeInTurn(errStopped), nil
 	}
 	if why := w.changePermit(ctx, c, other, failover.LongWait); why != nil {
 		return postponeInTurn(why), nil
@@ -144,7 +145,7 @@ func (w *Worker) afterBoth(c *claimed, primary, backup result) result {
 		res.refusal.Err += "; at the backup: " + backup.refusal.Err
 	}
 	mayAcceptSoon := backup.isBusy() && w.router.Healthy(failover.Backup) || errors.Is(backup.err, errAvoided)
-	excused := mayAcceptSoon && c.row.Unresolved <= 1 && queued(c.row) < maxAgeForExcuse
+	excused := mayAcceptSoon && queued(c.row) < maxAgeForExcuse
 	if !excused || res.keep {
 		return res
 	}

@@ -35,6 +35,7 @@ type router interface {
 	TakeTrial(backupIsBusy bool) bool
 	MayFallBackOn(provider string) bool
 	Healthy(provider string) bool
+	Reachable(provider string) bool
 }
 
 func routerOf(cfg Config) router {

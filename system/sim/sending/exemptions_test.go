@@ -2,6 +2,7 @@ package sending
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/system/delivery"
@@ -26,6 +27,7 @@ var exemptions = []struct {
 	{"its own retry delay", wait.inRetryDelay},
 	{"a probe's backoff", wait.inBackoff},
 	{"a backlog", wait.behindBacklog},
+	{"a slow domain", wait.domainIsSlow},
 }
 
 // exemption returns the name of the first one that holds, or "".
@@ -175,6 +177,20 @@ func (w wait) isCrowded() bool {
 		}
 		return b.Server == w.server && b.during(w.span) && allowed > 0 && held >= float64(allowed)/2
 	})
+}
+
+// domainIsSlow: the server took over a second for each email to this domain, and had two or more of them on average.
+// That is a quarter of monolithd's SLOW_SENDS.
+func (w wait) domainIsSlow() bool {
+	const share = 2
+	domain := w.email.recipient[strings.IndexByte(w.email.recipient, '@'):]
+	held := 0.0
+	for _, a := range w.servers[w.server].attempts {
+		if seconds, lasted := w.overlap(a); a.accepted && lasted > sec && strings.HasSuffix(a.email.recipient, domain) {
+			held += seconds / (w.to - w.from).Seconds()
+		}
+	}
+	return held >= share
 }
 
 // greetsLate reports a server that looks like one at its limit of connections.

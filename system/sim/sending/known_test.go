@@ -125,6 +125,17 @@ func TestKnownDefects(t *testing.T) {
 				{Server: backup, Until: 45 * sec, Action: replies, Stage: atMail, Reply: "451 4.7.1 Service unavailable - try again later"},
 			},
 		},
+		"the primary throttles, and the backup has lost replies": {
+			Backup: true, Customers: []group{codes(0, 3, 5)}, Behaviours: []behaviour{
+				always(primary, atMail, "", "454 Temporary service failure"), {Server: backup, Until: 20 * sec, Action: resets, Stage: atDot},
+			},
+		},
+		"one recipient is throttled, and the backup failed its last probe": {
+			Backup: true, Customers: []group{codes(time.Minute, 1, 1)}, Behaviours: []behaviour{
+				always(primary, atRcpt, "", "421 4.3.0 Temporary System Problem. Try again later."),
+				{Server: backup, Until: 5 * sec, Action: resets, Stage: atGreeting},
+			},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
