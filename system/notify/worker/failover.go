@@ -37,6 +37,7 @@ func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
 		_ = w.changePermit(ctx, c, w.provider(failover.Primary), failover.ShortWait) // else the backup gets it
 	}
 	at := c.permit.provider()
+	began := w.clock()
 	first, err := w.sendTo(ctx, c, "")
 	if err != nil {
 		return first, err
@@ -45,7 +46,7 @@ func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
 		// The earlier attempt stays unresolved, so the row becomes UNKNOWN.
 		return resultOf(invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", c.row.Provider)), nil
 	}
-	other := w.alternative(c, at, first)
+	other := w.alternative(c, at, first, queued(c.row)+w.clock()-began)
 	if other == nil || ctx.Err() != nil {
 		return withoutAlternative(first), nil
 	}
@@ -99,11 +100,11 @@ func rejectsForGood(res result, recipient string) bool {
 }
 
 // alternative returns the provider that gets an email after the result at another one, or nil.
-func (w *Worker) alternative(c *claimed, at *provider, res result) *provider {
+func (w *Worker) alternative(c *claimed, at *provider, res result, age time.Duration) *provider {
 	if errors.Is(res.err, errBound) && c.row.Unresolved > 1 {
 		return w.provider(c.row.Provider) // even if the other is forced
 	}
-	waitsFirst := res.kind == throttle && at.Name != failover.Backup && queued(c.row) < failover.LongWait
+	waitsFirst := res.kind == throttle && at.Name != failover.Backup && age < failover.LongWait
 	if waitsFirst || !res.triesOther() {
 		return nil
 	}

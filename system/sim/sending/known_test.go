@@ -136,6 +136,10 @@ func TestKnownDefects(t *testing.T) {
 				{Server: backup, Until: 5 * sec, Action: resets, Stage: atGreeting},
 			},
 		},
+		"the primary's only connection hangs": {
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 20, Domains: 5}},
+			Behaviours: []behaviour{silence(0, time.Minute), limit(1, forever)},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
