@@ -69,10 +69,13 @@ func (h *health) add(result Result, recipient string, cause error) {
 	case result == Lost:
 		h.lost.Fail(0, pause.To(recipient).Hash)
 		fallthrough
-	case result == Refused, now.Sub(h.since) >= LongWait:
+	case result == Refused, h.isStalled():
 		h.refused.Fail(0, pause.To(recipient).Hash)
 	}
 }
+
+// isStalled reports that the provider has accepted nothing in the [LongWait] since a failure.
+func (h *health) isStalled() bool { return !h.since.IsZero() && time.Since(h.since) >= LongWait }
 
 func (h *health) unreachable() bool { return h.failedLogins >= failuresToAvoid }
 

@@ -19,8 +19,8 @@ import (
 const (
 	// strikesToBlame is how often an email must be refused while others pass before it is the cause.
 	strikesToBlame = 5
-	// keepFor is the longest single wait for which a worker keeps an email. One that is throttled again after
-	// [failover.LongWait] goes to a retry queue, so that emails that are always throttled cannot occupy all workers.
+	// keepFor is for how long a worker keeps a throttled email while other throttled ones pass, and [failover.LongWait]
+	// while none does. Then it goes to a retry queue, so that emails that are always throttled cannot occupy all workers.
 	keepFor = 15 * time.Second
 	// incidentGap is how long a lane must run before its next pause is a new incident, with an alert of its own. A
 	// server that accepts some emails can stop the lane every few seconds.
@@ -80,9 +80,13 @@ func (a *Account) refuse(id uuid.UUID, now time.Time) (r refusals, keep bool) {
 	if r.struck = r.count > 0 && a.accepted > r.accepted && a.passed == r.passed; r.struck {
 		r.strikes++
 	}
+	limit := failover.LongWait
+	if r.count > 0 && a.passed > r.passed { // its turn will come too
+		limit = keepFor
+	}
 	r.count, r.accepted, r.passed, r.kept = r.count+1, a.accepted, a.passed, cmp.Or(r.kept, now)
 	a.refused[id] = r
-	return r, now.Sub(r.kept) < failover.LongWait && !r.blamed()
+	return r, now.Sub(r.kept) < limit && !r.blamed()
 }
 
 // release notes that no worker keeps an email any more.
@@ -159,7 +163,8 @@ func (w *Worker) weigh(c *claimed, began time.Duration, res *result) {
 		res.refusal.BackupRejected = true
 		m.router = failover.Rejected
 	}
-	if m.router == failover.Refused && w.clock()-began >= failover.LongWait {
+	notAccepted := m.router == failover.Refused || m.router == failover.Throttled
+	if notAccepted && w.clock()-began >= failover.LongWait {
 		m.router = failover.Lost
 	}
 	w.router.Observe(p.Name, c.row.Recipient, m.router, res.err)

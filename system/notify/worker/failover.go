@@ -69,7 +69,7 @@ func (w *Worker) sendToOther(ctx context.Context, c *claimed, other *provider, f
 	if first.kind == throttle && !w.router.Route().Overflow && !isTrial { // its turn comes sooner than the other's timeout
 		return postponeInTurn(errStopped), nil
 	}
-	if why := w.changePermit(ctx, c, other, failover.LongWait); why != nil {
+	if why := w.changePermit(ctx, c, other, 2*failover.LongWait); why != nil {
 		return postponeInTurn(why), nil
 	}
 	if first.kind != notSent {

@@ -109,17 +109,24 @@ func (w wait) isRestricted() bool {
 }
 
 // inBackoff: a server that rejects the login or the sender is asked again after a growing pause, because repeated
-// logins can lock an account. So is one that has left several dots unanswered, because the next email may hang too.
+// logins can lock an account. So is one that has left several dots unanswered, one of them lately, because the next
+// email may hang too.
 func (w wait) inBackoff() bool {
 	const overdue, several = 10 * sec, 3
-	unanswered := 0
+	unanswered, lately := 0, false
 	for _, a := range w.servers[w.server].attempts {
 		noticed := min(a.to, a.dotAt+overdue)
-		if a.dotAt > 0 && (a.unanswered() || a.to > noticed) && w.overlaps(span{noticed, noticed + maxProbeBackoff}) {
+		if a.dotAt == 0 || !a.unanswered() && a.to == noticed {
+			continue
+		}
+		if w.overlaps(span{noticed, noticed + maxProbeBackoff}) {
+			lately = true
+		}
+		if w.overlaps(span{noticed, a.to + maxProbeBackoff}) {
 			unanswered++
 		}
 	}
-	return unanswered >= several || slices.ContainsFunc(w.servers[w.server].rejectedLogins, func(at time.Duration) bool {
+	return unanswered >= several && lately || slices.ContainsFunc(w.servers[w.server].rejectedLogins, func(at time.Duration) bool {
 		return w.overlaps(span{at, at + maxLoginBackoff})
 	})
 }
@@ -154,7 +161,7 @@ func (w wait) isBusy(server int) bool {
 	}
 	sent := 0.0
 	for _, a := range w.servers[server].attempts {
-		isWork := a.isWork() || server == w.server && a.isFirst()
+		isWork := a.isWork() || server == w.server && w.isScheduled(a)
 		if seconds, lasted := w.overlap(a); seconds > 0 && a.email.rank() <= w.email.rank() && isWork {
 			sent += seconds / lasted.Seconds()
 		}
@@ -179,10 +186,8 @@ func (w wait) isCrowded() bool {
 	})
 }
 
-// domainIsSlow: the server took over a second for each email to this domain, and had two or more of them on average.
-// That is a quarter of monolithd's SLOW_SENDS.
+// domainIsSlow: the server took over a second for each email to this domain, and had at least one of them on average.
 func (w wait) domainIsSlow() bool {
-	const share = 2
 	domain := w.email.recipient[strings.IndexByte(w.email.recipient, '@'):]
 	held := 0.0
 	for _, a := range w.servers[w.server].attempts {
@@ -190,7 +195,7 @@ func (w wait) domainIsSlow() bool {
 			held += seconds / (w.to - w.from).Seconds()
 		}
 	}
-	return held >= share
+	return held >= 1
 }
 
 // greetsLate reports a server that looks like one at its limit of connections.
@@ -206,9 +211,11 @@ func (a *attempt) isWork() bool {
 	return a.cause.Action == "" || a.means(verdict) || a.means(badAddress)
 }
 
-// isFirst reports an email's first attempt, unless it was throttled. It takes the email's place in a backlog even if it
-// fails, because nobody can know that beforehand.
-func (a *attempt) isFirst() bool { return a == a.email.attempts[0] && !a.cause.isLimit() }
+// isScheduled reports one of the attempts to which each email has a right, unless it was throttled. It takes a place in
+// a backlog even if it fails, because nobody can know that beforehand.
+func (w *world) isScheduled(a *attempt) bool {
+	return !a.cause.isLimit() && slices.Index(a.email.attempts, a) < w.maxAttempts
+}
 
 // rateIsRemembered is how long a sender may keep to a rate limit that is gone.
 const rateIsRemembered = 5 * time.Minute

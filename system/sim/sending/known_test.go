@@ -137,7 +137,7 @@ func TestKnownDefects(t *testing.T) {
 			},
 		},
 		"the primary's only connection hangs": {
-			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 20, Domains: 5}},
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 20, Domains: 5}, burst("a", 0, 400, 1000)},
 			Behaviours: []behaviour{silence(0, time.Minute), limit(1, forever)},
 		},
 		"one recipient is rejected like a sender, while others pass": {

@@ -54,9 +54,10 @@ func (a *attempt) means(m meaning) bool { return a.cause.Reply != "" && meaningO
 type session struct {
 	*server
 	conn     *conn
-	admitted bool     // it counts against a limit of connections
-	sender   bool     // MAIL was accepted
-	attempt  *attempt // nil: no recipient is accepted
+	admitted bool          // it counts against a limit of connections
+	sender   bool          // MAIL was accepted
+	mailAt   time.Duration // of the last MAIL
+	attempt  *attempt      // nil: no recipient is accepted
 }
 
 func (s *server) serve(c *conn) {
@@ -101,6 +102,7 @@ func (s *session) handle(line string, lines *bufio.Reader) {
 	case verb == "AUTH":
 		s.step(atAuth, "235 2.7.0 Authentication successful")
 	case verb == "MAIL":
+		s.mailAt = s.w.now()
 		s.sender = s.step(atMail, "250 2.1.0 Ok")
 	case verb == "RCPT" && s.sender:
 		s.beginAttempt(line[strings.IndexByte(line, '<')+1 : strings.IndexByte(line, '>')])
@@ -139,7 +141,7 @@ func (s *session) beginAttempt(recipient string) {
 		if recipient == from { // a probe
 			e = &email{recipient: from}
 		}
-		s.attempt = &attempt{span: span{s.w.now(), forever}, server: s.index, email: e}
+		s.attempt = &attempt{span: span{s.mailAt, forever}, server: s.index, email: e}
 		e.attempts = append(e.attempts, s.attempt)
 	})
 }
