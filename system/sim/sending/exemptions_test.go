@@ -91,7 +91,7 @@ func (w wait) inRetryDelay() bool {
 		if w.counts(a) {
 			failures++
 		}
-		then := wait{w.world, span{a.to - 5*sec, a.to + w.sendDeadline}, w.email, w.server}
+		then := wait{w.world, span{a.from - 5*sec, a.to + w.sendDeadline}, w.email, w.server}
 		if a.server != w.server && !a.unanswered() && then.wouldAccept() && !then.isRestricted() {
 			return false
 		}
@@ -137,7 +137,7 @@ const maxLoginBackoff, maxProbeBackoff = time.Minute, 30 * sec
 // behindBacklog: the server is busy with emails that are at least as urgent, or has no connection left. A primary that
 // sends as much as it can also excuses an idle backup, but one whose connections hang does not.
 func (w wait) behindBacklog() bool {
-	return w.isBusy(w.server) || w.isCrowded() || w.isBusy(primary) && !w.wasForced(backup, w.span)
+	return w.isBusy(w.server) || w.isCrowded() || w.isBusy(primary) && !w.wasForced(backup, instant(w.from))
 }
 
 // fewestSessions is how many sessions a backlog must use where the server allows any number.
