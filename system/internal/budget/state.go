@@ -21,7 +21,8 @@ const (
 	// are no more than ticketsAhead requests ahead of the rate. Marketing pays that back.
 	ticketTurn   = 700 * time.Millisecond
 	ticketsAhead = 4
-	// slowestTickets is the longest time between two tickets that a learned limit may cause.
+	// slowestTickets is the longest time between two tickets that a learned limit may cause. They ignore a lower one,
+	// which more likely comes from an outage.
 	slowestTickets = 2500 * time.Millisecond
 	// maxTicketProbeGap is the longest time between two tickets while the provider throttles. It is shorter than that
 	// between two probes of a paused domain, which could otherwise take every turn.
@@ -139,11 +140,9 @@ func (s *state) turn(class Class, l Limits) instant {
 	if l.Rate > 0 {
 		stated = seconds(1 / (l.Rate * headroom))
 	}
-	switch {
-	case interval <= stated:
+	obeysLearned := s.Pace.Confirmed > 0 && s.At >= s.TicketsFreeUntil && s.Pace.Limit*slowestTickets.Seconds() >= 1
+	if interval <= stated || obeysLearned {
 		return at
-	case s.Pace.Confirmed > 0 && s.At >= s.TicketsFreeUntil:
-		return min(at, s.Last+max(stated, slowestTickets))
 	}
 	return min(at, s.Last+stated)
 }

@@ -126,14 +126,15 @@ func await(ctx context.Context, wait time.Duration, changed <-chan struct{}) {
 }
 
 // report records what the attempt says about the server, and returns whether the lane is
-// stopped. An attempt that began before the last pause changes nothing.
+// stopped. An attempt that began before the last pause changes nothing, unless it brings a reply that seemed lost.
 func (p *permit) report(e evidence) (stopped bool) {
 	g := p.g
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer p.endTest()
+	stale := p.round != g.pauses && (e != answers || g.cause != losesReplies)
 	switch {
-	case p.round != g.pauses || e == nothing:
+	case stale, e == nothing:
 	case e == answers:
 		g.misses = 0
 		if g.pauses > 0 {

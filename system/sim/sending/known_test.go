@@ -140,6 +140,13 @@ func TestKnownDefects(t *testing.T) {
 			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 20, Domains: 5}, burst("a", 0, 400, 1000)},
 			Behaviours: []behaviour{silence(0, time.Minute), limit(1, forever)},
 		},
+		"two outages that sound like throttles meet few emails": {
+			Customers: []group{burst("a", 0, 1, 1), {Name: "b", Type: contract.TicketConfirmation, At: 68 * sec, Every: sec, Emails: 20, Domains: 1}},
+			Behaviours: []behaviour{
+				{Until: time.Minute, Action: replies, Stage: atDot, Reply: "454 Temporary service failure"},
+				{From: 69 * sec, Until: 89 * sec, Action: replies, Stage: atDot, Reply: "454 Temporary service failure"},
+			},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
