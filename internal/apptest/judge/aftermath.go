@@ -135,7 +135,7 @@ func describeConduct(r *facts.Run, f finding) []string {
 	}
 	return facts.Map(r.ConductAfter(lostAt(r, f), processes), func(c facts.Conduct) string {
 		if sent := facts.Filter(c.Attempts, func(a facts.Attempt) bool { return a.Stored }); len(sent) > 0 {
-			return fmt.Sprintf("%s went on, and sent %s after that", c.Process, Emails(len(sent)))
+			return fmt.Sprintf("%s went on, and sent %d other %s", c.Process, len(sent), either(len(sent) == 1, "email", "emails"))
 		}
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
 			return fmt.Sprintf("%s went on trying the mail server, and sent nothing (attempts or connections: %d)", c.Process, n)
@@ -153,7 +153,7 @@ func describeLastConnection(c facts.Connection) string {
 	case c.Lines[n-1].Kind != ledger.LineClosed:
 		return fmt.Sprintf(", and its connection %d stayed open after %q", facts.ConnectionNumber(c), c.Lines[n-1].Text)
 	case facts.Dropped(c):
-		return fmt.Sprintf(" once that had closed its connection %d, after %q", facts.ConnectionNumber(c), c.Lines[n-2].Text)
+		return fmt.Sprintf(" once the server had closed its connection %d, after %q", facts.ConnectionNumber(c), c.Lines[n-2].Text)
 	}
 	return ""
 }
