@@ -141,8 +141,11 @@ func (s *state) turn(class Class, l Limits) instant {
 		stated = seconds(1 / (l.Rate * headroom))
 	}
 	obeysLearned := s.Pace.Confirmed > 0 && s.At >= s.TicketsFreeUntil && s.Pace.Limit*slowestTickets.Seconds() >= 1
-	if interval <= stated || obeysLearned {
+	switch {
+	case interval <= stated:
 		return at
+	case obeysLearned:
+		return min(at, s.Last+max(stated, slowestTickets))
 	}
 	return min(at, s.Last+stated)
 }

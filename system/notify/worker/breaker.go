@@ -173,11 +173,11 @@ func (p *permit) leave() {
 	p.endTest()
 }
 
-// leaveIfHarmless is leave for a slow attempt, unless the next one may hang as well.
+// leaveIfHarmless is leave for a slow attempt, unless the next one may hang as well, or be one more failed login.
 func (p *permit) leaveIfHarmless() {
 	p.g.mu.Lock()
 	defer p.g.mu.Unlock()
-	if p.g.cause != losesReplies {
+	if p.g.cause != losesReplies && p.g.cause != rejectsSender {
 		p.endTest()
 	}
 }

@@ -113,6 +113,12 @@ func (w wait) isRestricted() bool {
 // email may hang too.
 func (w wait) inBackoff() bool {
 	const overdue, several = 10 * sec, 3
+	var lastAccepted time.Duration
+	for _, a := range w.servers[w.server].attempts {
+		if a.accepted && a.to < w.from {
+			lastAccepted = max(lastAccepted, a.to)
+		}
+	}
 	unanswered, lately := 0, false
 	for _, a := range w.servers[w.server].attempts {
 		noticed := min(a.to, a.dotAt+overdue)
@@ -122,7 +128,8 @@ func (w wait) inBackoff() bool {
 		if w.overlaps(span{noticed, noticed + maxProbeBackoff}) {
 			lately = true
 		}
-		if w.overlaps(span{noticed, a.to + maxProbeBackoff}) {
+		stillAvoided := w.Backup && noticed > lastAccepted && noticed < w.to
+		if stillAvoided || w.overlaps(span{noticed, a.to + maxProbeBackoff}) {
 			unanswered++
 		}
 	}
