@@ -18,6 +18,10 @@ import (
 // that throttles it for ever must not keep it from ending.
 const maxAgeForExcuse = 10 * time.Minute
 
+// maxBlocking is for how long an email may hold its worker while it waits for the other provider's budget. A backlog
+// then neither blocks the lane nor runs off into the retry queue before that provider has taken much of it.
+const maxBlocking = 300 * time.Millisecond
+
 var (
 	errBound     = errors.New("postponed: an earlier attempt is unresolved, and its provider is unavailable")
 	errNoRoom    = errors.New("postponed: the provider has no room for it now")
@@ -175,7 +179,7 @@ func (w *Worker) changePermit(ctx context.Context, c *claimed, p *provider, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	decided := make(chan struct{})
-	slow := time.AfterFunc(failover.ShortWait, func() {
+	slow := time.AfterFunc(maxBlocking, func() {
 		defer close(decided)
 		if !c.leavePlace(p.slow) && class != budget.Urgent {
 			cancel()
