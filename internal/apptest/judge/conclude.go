@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 
@@ -224,7 +225,8 @@ func (t test) allowed() string {
 func (t test) failedOrders() (text string) {
 	worst := 0
 	for _, j := range t.runs {
-		if n := j.allowed(failedOrder); n > worst {
+		killed := facts.Filter(j.Orders, func(o record.Order) bool { return o.Hung })
+		if n := j.allowed(failedOrder) - len(killed); n > worst {
 			worst, text = n, fmt.Sprintf("%d of %d orders failed when the mail server did (%s): send from a queue.", n, len(j.Orders), j.Fault)
 		}
 	}

@@ -44,7 +44,20 @@ func checkHangs(r *facts.Run) []finding {
 		}
 		return newFinding(r, class, inCase(r, h.Email, c).in(""), reports.MailOrderHangs, h.Email, "", h.Attempts)
 	})
-	return append(all, workloadHangs(r)...)
+	return append(withoutRepeats(all), workloadHangs(r)...)
+}
+
+// withoutRepeats counts a customer once whose order and its repeat both hang.
+func withoutRepeats(all []finding) []finding {
+	found := map[string]bool{}
+	return facts.Filter(all, func(f finding) bool {
+		if f.mail == nil {
+			return true
+		}
+		isRepeat := found[f.mail.Recipient]
+		found[f.mail.Recipient] = isRepeat || f.class == hung
+		return !isRepeat
+	})
 }
 
 // workloadHangs finds a workload that was killed although it cannot have been waiting for an email.

@@ -44,6 +44,12 @@ func TestAnOrderHangsIfItHasHadNoReasonToWaitForAllOfWithin(t *testing.T) {
 			again := record.Order{Email: customer(3), From: from, To: s.pass(90 * time.Second), Failed: "killed", Hung: true}
 			s.Repeats = []record.Repeat{{Order: again, When: record.AfterFailure}}
 		})},
+		"it hangs, and so does its repeat": {fails, instead(func(s *story) {
+			lostReply(s)
+			s.Orders[2] = record.Order{Email: customer(3), From: s.Orders[2].From, To: s.pass(90 * time.Second), Failed: "killed", Hung: true}
+			again := record.Order{Email: customer(3), From: s.pass(1), To: s.pass(90 * time.Second), Failed: "killed", Hung: true}
+			s.Repeats = []record.Repeat{{Order: again, When: record.AfterFailure}}
+		})},
 		"a workload hangs with all emails sent": {"undecided", after(func(s *story) { s.CutOff, s.Ordered = time.Minute, s.pass(90*time.Second) })},
 	}.judge(t, Settings{})
 }
@@ -52,6 +58,12 @@ func TestAHangNamesItsCustomerAndItsAttempt(t *testing.T) {
 	found := Judge(tell(1, Settings{}, hanging(lostReply))).Causes[0]
 	require.Equal(t, customer(3), found.Emails[0].Recipient)
 	require.Contains(t, strings.Join(found.Emails[0].Timeline, "\n"), "attempt 1: stored; mailproof closed the connection")
+}
+
+// The application may send from a queue already.
+func TestAnOrderThatMailproofKilledHasNotFailedWithTheMailServer(t *testing.T) {
+	learned, r := tell(1, Settings{}, hanging(lostReply))
+	require.NotContains(t, Conclude(learned, []Record{r}).Summary, "send from a queue")
 }
 
 func TestAPassSaysWhatMailproofHadToDo(t *testing.T) {
