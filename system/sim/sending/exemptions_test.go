@@ -143,7 +143,15 @@ const maxLoginBackoff, maxProbeBackoff = time.Minute, 30 * sec
 
 // behindBacklog: the server is busy with emails that are at least as urgent, or has no connection left. A primary that
 // sends as much as it can also excuses an idle backup, but one whose connections hang does not.
+//
+// Like the other causes, it need not last for the whole wait: an email may first wait its turn, and then for a failover.
 func (w wait) behindBacklog() bool {
+	earlier := w
+	earlier.span = span{w.from - maxWait/2, w.to - maxWait/2}
+	return w.hasBacklog() || earlier.hasBacklog()
+}
+
+func (w wait) hasBacklog() bool {
 	return w.isBusy(w.server) || w.isCrowded() || w.isBusy(primary) && !w.wasForced(backup, instant(w.from))
 }
 
