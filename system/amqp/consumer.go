@@ -364,7 +364,8 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 	if stopping { // running handlers still ack over this channel
 		return cause
 	}
-	if errors.Is(cause, errRemoved) && !s.awaitHandlers(sess) {
+	if errors.Is(cause, errRemoved) {
+		cc.c.handlers.Go(func() { s.closeAfterHandlers(conn) })
 		return cause
 	}
 	cc.idle(sess)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"mailproof/system/retry"
 )
 
 var errRemoved = errors.New("the consumer is no longer needed")
@@ -54,12 +52,11 @@ func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connec
 	return context.Cause(sess)
 }
 
-// awaitHandlers also waits for those that have left their place. It returns false if sess ends first.
-func (s *channelSession) awaitHandlers(sess context.Context) bool {
+// closeAfterHandlers also waits for those that have left their place. That can take minutes, in which the consumer
+// may be added again, with a new channel.
+func (s *channelSession) closeAfterHandlers(conn *Connection) {
 	for s.working.Load() > 0 {
-		if retry.Sleep(sess, 50*time.Millisecond) != nil {
-			return false
-		}
+		time.Sleep(50 * time.Millisecond)
 	}
-	return true
+	s.close(conn)
 }

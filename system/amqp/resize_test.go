@@ -50,6 +50,9 @@ func TestResizeAddsConsumersAndRemovesThemWithoutLosingAnAck(t *testing.T) {
 	testwait.Until(t, func() bool { return b.ready(q) == n-13 }, "they requeue what no handler has seen")
 	require.Empty(t, started.c)
 	require.True(t, r.Connected())
+	r.Resize(2)
+	testwait.Until(t, func() bool { return b.ready(q) == n-15 }, "one is added again although its handler still runs")
+	r.Resize(0)
 	close(release)
 	seen := map[string]bool{}
 	for range n {

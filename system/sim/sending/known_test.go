@@ -147,6 +147,10 @@ func TestKnownDefects(t *testing.T) {
 				{From: 69 * sec, Until: 89 * sec, Action: replies, Stage: atDot, Reply: "454 Temporary service failure"},
 			},
 		},
+		"replies hang at the workers that a burst has added": {
+			Customers:  []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 600, Domains: 5}},
+			Behaviours: []behaviour{farAway, silence(500*ms, 5500*ms)},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
