@@ -250,7 +250,7 @@ func (s *state) apply(e event, l Limits) {
 	s.record(e)
 	switch e.Kind {
 	case Accepted:
-		s.accepted(e)
+		s.accepted(e, l)
 	case Throttled:
 		s.throttled(e)
 	case Refused: // it may not have tested the limit, so the next request does
@@ -270,7 +270,7 @@ func (s *state) apply(e event, l Limits) {
 	}
 }
 
-func (s *state) accepted(e event) {
+func (s *state) accepted(e event, l Limits) {
 	if s.ClosedAt > 0 && e.began >= s.ClosedAt {
 		end := max(s.ThrottledAt, s.Hold)
 		lasted := min(end-s.ClosedAt, longestWindow)
@@ -295,16 +295,17 @@ func (s *state) accepted(e event) {
 		s.Connections.grow(e.at, e.began)
 	}
 	if e.Again && s.Closure.Highest > 0 {
-		s.cut(e)
+		s.cut(e, l)
 	}
 }
 
-func (s *state) cut(e event) {
+func (s *state) cut(e event, l Limits) {
 	if e.class == Ticket && e.at < s.TicketsFreeUntil { // it did not keep the rate
 		s.Closure = closure{}
 		return
 	}
 	s.Pace.cut(e.at, s.Closure)
+	s.Next = min(s.Next, s.Last+(ticketsAhead+2)*s.interval(l)) // it may come from a far lower rate
 	s.Closure, s.Next = closure{}, max(s.Next, e.began+seconds(1/s.Pace.rate()))
 	// Tickets that go before their turn may have caused the throttle, so they have used up their lead.
 	if interval := seconds(1 / s.Pace.rate()); e.class == Ticket && s.Pace.Confirmed > 0 && interval > ticketTurn {

@@ -151,6 +151,13 @@ func TestKnownDefects(t *testing.T) {
 			Customers:  []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 600, Domains: 5}},
 			Behaviours: []behaviour{farAway, silence(500*ms, 5500*ms)},
 		},
+		"a rate is first learned far below the stated one": {
+			StatedRate: [2]float64{1}, Customers: []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 10, Domains: 1000}},
+			Behaviours: []behaviour{
+				{Until: forever, Action: replies, Stage: atRcpt, MaxEmails: 1, Window: sec, Reply: tooManyRcpts},
+				{Until: sec, Action: resets, Stage: atDot},
+			},
+		},
 		"one recipient is rejected like a sender, while others pass": {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 100, Domains: 5}},
 			Behaviours: []behaviour{always(primary, atRcpt, "a0@d0.test", "554 5.7.1 <{to}>: Relay access denied")},
