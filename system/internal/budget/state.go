@@ -21,8 +21,8 @@ const (
 	// are no more than ticketsAhead requests ahead of the rate. Marketing pays that back.
 	ticketTurn   = 700 * time.Millisecond
 	ticketsAhead = 4
-	// slowestTickets is the longest time between two tickets that a learned limit may cause. They ignore a lower one,
-	// which more likely comes from an outage.
+	// slowestTickets is the longest time between two tickets that a learned limit may cause. Tickets ignore a
+	// limit that is lower still, because it more likely comes from an outage than from the provider's rate.
 	slowestTickets = 2500 * time.Millisecond
 	// maxTicketProbeGap is the longest time between two tickets while the provider throttles. It is shorter than that
 	// between two probes of a paused domain, which could otherwise take every turn.
@@ -305,7 +305,8 @@ func (s *state) cut(e event, l Limits) {
 		return
 	}
 	s.Pace.cut(e.at, s.Closure)
-	s.Next = min(s.Next, s.Last+(ticketsAhead+2)*s.interval(l)) // it may come from a far lower rate
+	// The next turn may have been set at a far lower rate than the new one.
+	s.Next = min(s.Next, s.Last+(ticketsAhead+2)*s.interval(l))
 	s.Closure, s.Next = closure{}, max(s.Next, e.began+seconds(1/s.Pace.rate()))
 	// Tickets that go before their turn may have caused the throttle, so they have used up their lead.
 	if interval := seconds(1 / s.Pace.rate()); e.class == Ticket && s.Pace.Confirmed > 0 && interval > ticketTurn {

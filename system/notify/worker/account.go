@@ -81,7 +81,8 @@ func (a *Account) refuse(id uuid.UUID, now time.Time) (r refusals, keep bool) {
 		r.strikes++
 	}
 	limit := failover.LongWait
-	if r.count > 0 && a.passed > r.passed { // its turn will come too
+	// Another throttled email has been accepted since this one's last refusal, so this one is likely to be too.
+	if r.count > 0 && a.passed > r.passed {
 		limit = keepFor
 	}
 	r.count, r.accepted, r.passed, r.kept = r.count+1, a.accepted, a.passed, cmp.Or(r.kept, now)
