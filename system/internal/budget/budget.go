@@ -113,6 +113,7 @@ type Budget struct {
 	own       history // accepted while they did not, by this process's clock
 	events    []event // not yet in the state, by this process's clock
 	lines     [classes][]*Place
+	linedUp   [classes]time.Duration // since when each line has not been empty
 	busy      [classes]int
 	hold      time.Duration // the end of a Retry-After, which must not wait for the database
 	used      time.Duration // when the last place was asked for
@@ -209,6 +210,9 @@ func (b *Budget) ask(class Class, first bool) *Place {
 		b.busy[class]++
 		close(p.given)
 		return p
+	}
+	if len(b.lines[class]) == 0 {
+		b.linedUp[class] = b.used
 	}
 	i, _ := slices.BinarySearchFunc(b.lines[class], p.rank+1, func(q *Place, rank time.Duration) int { return cmp.Compare(q.rank, rank) })
 	if b.lines[class] = slices.Insert(b.lines[class], i, p); i == 0 {

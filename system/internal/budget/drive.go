@@ -13,6 +13,9 @@ const (
 	refreshEvery = time.Second
 	// ticketPoll is the same while a ticket waits.
 	ticketPoll = 100 * time.Millisecond
+	// backlogAfter is how long a line must last to show a backlog. A lane with few workers has a short line however
+	// many emails wait in its queue.
+	backlogAfter = 5 * time.Second
 	// storeTimeout is the longest that a ticket waits for the budget's statement. After a failure the
 	// process decides alone for aloneFor.
 	storeTimeout, aloneFor = time.Second, 5 * time.Second
@@ -180,7 +183,8 @@ func (b *Budget) carryOut(p plan) {
 	b.limited = len(b.events) > 0 || b.view.limited(b.cfg.Limits) || now < b.hold
 	for _, g := range p.given {
 		class := g.place.event.class
-		e := event{class: class, began: now, gap: g.gap, counted: true, waited: now-g.place.asked > b.patienceOf(class)}
+		waited := now-g.place.asked > b.patienceOf(class) || now-b.linedUp[class] > backlogAfter
+		e := event{class: class, began: now, gap: g.gap, counted: true, waited: waited}
 		i := slices.Index(b.lines[class], g.place)
 		if i < 0 { // it has left the line
 			e.at = now

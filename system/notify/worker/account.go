@@ -100,6 +100,12 @@ func (a *Account) release(id uuid.UUID) {
 	}
 }
 
+func (w *Worker) release(id uuid.UUID) {
+	for _, p := range w.providers {
+		p.Account.release(id)
+	}
+}
+
 // goesFirst reports that an email has just lost its place. One that is refused again and again
 // must let others try.
 func (a *Account) goesFirst(id uuid.UUID) bool {

@@ -55,9 +55,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	defer cancel()
 	permit.giveBack()
 	if res.err != nil && !res.keep {
-		for _, p := range w.providers {
-			p.Account.release(row.ID)
-		}
+		w.release(row.ID)
 	}
 	if res.inTurn {
 		res.refusal.RetryAfter = w.nextTurn(c)
@@ -206,7 +204,7 @@ func (w *Worker) transmit(ctx context.Context, c *claimed, p *provider) (res res
 	began, leaseEnd := w.cfg.Now(), c.held.until
 	watch := w.watch(ctx, c)
 	defer watch.stop()
-	defer w.growth.send(queued(row))(&res)
+	defer w.growth.send(queued(row), w.router.Route().Overflow)(&res)
 	id, err := p.Sender.Send(c.permit.place.Context(watch.sending), mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: c.bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {

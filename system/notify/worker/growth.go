@@ -68,8 +68,9 @@ func queued(row delivery.Row) time.Duration {
 	return row.ChangedAt.Sub(row.CreatedAt)
 }
 
-// send notes the start of a send whose email has waited so long. A nil growth does nothing.
-func (g *growth) send(waited time.Duration) (end func(*result)) {
+// send notes the start of a send whose email has waited so long. hasAlternative says that another provider can use
+// the workers for which this one has no connection. A nil growth does nothing.
+func (g *growth) send(waited time.Duration, hasAlternative bool) (end func(*result)) {
 	if g == nil {
 		return func(*result) {}
 	}
@@ -84,7 +85,7 @@ func (g *growth) send(waited time.Duration) (end func(*result)) {
 		busy := g.busy()
 		g.addSending(-1)
 		switch took := time.Since(began); {
-		case res.server == isUnavailable, res.server == losesReplies: // perhaps for the added connections only
+		case res.server == isUnavailable && !hasAlternative, res.server == losesReplies: // perhaps for the added connections only
 			g.earned, g.holdUntil = 0, time.Now().Add(shrinkEvery)
 			g.setSize(g.size * 3 / 4)
 		case res.outcome == accepted && took >= minServerTime:

@@ -50,7 +50,7 @@ func (b burst) run(t *testing.T) (r burstResult) {
 			var wait time.Duration
 			locked(func() { wait = max(0, time.Until(turn)); turn = time.Now().Add(wait + b.gap) })
 			time.Sleep(wait)
-			end, res := g.send(waited), result{outcome: accepted, server: answers}
+			end, res := g.send(waited, false), result{outcome: accepted, server: answers}
 			locked(func() {
 				if sending++; b.reply != nil {
 					res = b.reply(sending)
@@ -75,7 +75,7 @@ func (b burst) run(t *testing.T) (r burstResult) {
 		r.peak = size
 		g.resize = func(n int) { locked(func() { size, r.peak = n, max(r.peak, n); dispatch() }) }
 		for range b.slowSends {
-			g.send(0)
+			g.send(0, false)
 		}
 		emails.Add(b.emails)
 		for range b.emails {

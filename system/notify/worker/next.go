@@ -2,12 +2,16 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"github.com/google/uuid"
 
 	"mailproof/system/amqp"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/failover"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/retry"
 )
@@ -21,7 +25,7 @@ type ClaimNext func(ctx context.Context) (c delivery.Claim, asked time.Time, err
 // found is false if no email was due, or if ctx has ended.
 //
 // Its guarantees are those of [Worker.Handle]. [Config.Messages] has nothing to publish, because
-// the next claim finds a row that waits for a retry. A throttled email is claimed again with
+// the next claim finds a row that waits for a retry. For a few seconds, a throttled email is claimed again with
 // [Store.Claim], so that it does not go behind the others.
 //
 // leave is called at most once, while the mail server is slow: then the caller may start
@@ -59,9 +63,22 @@ func (w *Worker) next(ctx context.Context, claim ClaimNext, leave func()) (found
 	err = retry.Safely(func() error {
 		_, err := w.attempt(ctx, d, *won.Row, held{since: asked, until: asked.Add(won.LeaseLeft)}, permit)
 		if err == nil && permit.kept {
-			return w.handle(ctx, d)
+			return w.keep(ctx, d, won.Row.ID)
 		}
 		return err
 	})
 	return true, w.orPutAside(ctx, d, err)
+}
+
+// keep repeats a throttled email for a while. Then it leaves the email to a later claim, because a more urgent one
+// may be due by now.
+func (w *Worker) keep(ctx context.Context, d *amqp.Delivery, id uuid.UUID) error {
+	waiting, cancel := context.WithTimeout(ctx, failover.LongWait)
+	defer cancel()
+	err := w.handle(ctx, waiting, d)
+	if waiting.Err() == nil || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, retry.ErrOwnFault) {
+		return err
+	}
+	w.release(id)
+	return nil
 }

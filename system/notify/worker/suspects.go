@@ -23,6 +23,8 @@ const (
 	// postponedSpacing is the mean time between two postponed messages that come back, so that a large backlog
 	// of them does not occupy the workers.
 	postponedSpacing = 20 * time.Millisecond
+	// spacedAfter is the age from which a message keeps that distance. Short trouble then delays no burst for long.
+	spacedAfter = time.Minute
 )
 
 var errPaused = errors.New("postponed: other messages to this country or domain keep failing")
@@ -165,10 +167,12 @@ type turns struct {
 	last time.Duration
 }
 
-// nextTurn returns how long to postpone a message. It is the shortest retry delay, unless very many wait.
+// nextTurn returns how long to postpone a message. It is the shortest retry delay, unless very many have waited
+// for long.
 func (w *Worker) nextTurn(c *claimed) time.Duration {
 	delays := w.cfg.RetryDelays
-	if c.row.Type.IsUrgent() && w.class() != budget.Urgent { // monolithd: not behind the tickets
+	amongTickets := c.row.Type.IsUrgent() && w.class() != budget.Urgent // in monolithd's one lane
+	if queued(c.row) < spacedAfter || amongTickets {
 		return delays[0]
 	}
 	now := w.clock()

@@ -118,7 +118,10 @@ func TestPausedCountryRetriesOneMessageAtATime(t *testing.T) {
 		require.Equal(w.t, 1, w.dots)
 		require.Equal(w.t, delivery.Refusal{Err: errPaused.Error(), Free: true, RetryAfter: delays[0]}, w.refusal)
 		attempt(slices.Repeat(rejected[1:], 50)...)
-		require.Equal(w.t, delays[1], w.refusal.RetryAfter, "a large backlog comes back later")
+		require.Equal(w.t, delays[0], w.refusal.RetryAfter, "a large backlog that is young comes back soon")
+		w.claims[0].Row.CreatedAt = w.claims[0].Row.ChangedAt.Add(-spacedAfter)
+		attempt(slices.Repeat(rejected[1:], 50)...)
+		require.Equal(w.t, delays[1], w.refusal.RetryAfter, "one that is old comes back later")
 
 		attempt("+14155550100")
 		w.dots = 0

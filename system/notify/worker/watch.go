@@ -92,7 +92,11 @@ func (a *watch) whileSlow(ctx context.Context, interval time.Duration) {
 		}
 	})
 	c.permit.leaveIfHarmless()
-	// The wait for a connection says nothing about the domain, and more attempts would make it longer.
+	slow, domain := a.provider.slow, domainOf(c.row.Recipient)
+	if len(w.router.Route().Order) > 1 { // the next email may go to the other provider
+		c.leavePlace(slow)
+	}
+	// The wait for a connection says nothing about the domain, and more attempts at this provider would make it longer.
 	for c.permit.place.ConnectedWithin(slowAfter) {
 		if retry.Sleep(ctx, slowAfter/20) != nil {
 			return
@@ -100,7 +104,6 @@ func (a *watch) whileSlow(ctx context.Context, interval time.Duration) {
 	}
 	w.cfg.Metrics.Slow(w.lane, 1)
 	defer w.cfg.Metrics.Slow(w.lane, -1)
-	slow, domain := a.provider.slow, domainOf(c.row.Recipient)
 	slow.add(domain, w.cfg.Now())
 	c.leavePlace(slow)
 	overdue := a.awaitOverdue(ctx)

@@ -224,7 +224,7 @@ func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
 	}
 	w.cfg.Metrics.Delivery(w.lane, d.Redelivered || d.DeliveryCount > 0)
 	failpoint.At(fpAfterDelivery)
-	err := retry.Safely(func() error { return w.handle(ctx, d) })
+	err := retry.Safely(func() error { return w.handle(ctx, ctx, d) })
 	if err = w.orPutAside(ctx, d, err); err != nil {
 		w.cfg.Log.Warn("delivery not acked, RabbitMQ will deliver it again", "message_id", d.MessageID, "error", err)
 	}
@@ -238,14 +238,15 @@ func (w *Worker) orPutAside(ctx context.Context, d *amqp.Delivery, err error) er
 	return retry.Safely(func() error { return w.putAside(ctx, d, err) })
 }
 
-func (w *Worker) handle(ctx context.Context, d *amqp.Delivery) error {
+// handle makes attempts until the worker is done with the email. The end of waiting ends only its wait for a turn.
+func (w *Worker) handle(ctx, waiting context.Context, d *amqp.Delivery) error {
 	id, err := notificationID(d.Body)
 	if err != nil {
 		return w.unreadable(ctx, d, err)
 	}
 	defer func() { w.reserved.take(d).Release() }()
 	for {
-		again, err := w.claimAndSend(ctx, d, id)
+		again, err := w.claimAndSend(ctx, waiting, d, id)
 		if err != nil || !again {
 			return err
 		}
@@ -267,8 +268,8 @@ func notificationID(body []byte) (uuid.UUID, error) {
 
 // claimAndSend claims the row and sends the email. again means that another worker took
 // the row meanwhile or that the email was throttled, so it must be read once more.
-func (w *Worker) claimAndSend(ctx context.Context, d *amqp.Delivery, id uuid.UUID) (again bool, err error) {
-	permit, err := w.awaitTurn(ctx, slices.ContainsFunc(w.providers, func(p *provider) bool { return p.Account.goesFirst(id) }))
+func (w *Worker) claimAndSend(ctx, waiting context.Context, d *amqp.Delivery, id uuid.UUID) (again bool, err error) {
+	permit, err := w.awaitTurn(waiting, slices.ContainsFunc(w.providers, func(p *provider) bool { return p.Account.goesFirst(id) }))
 	if err != nil {
 		return false, err
 	}

@@ -110,7 +110,7 @@ func (w wait) isRestricted() bool {
 
 // inBackoff: a server that rejects the login or the sender is asked again after a growing pause, because repeated
 // logins can lock an account. So is one that has left several dots unanswered, one of them lately, because the next
-// email may hang too.
+// email may hang too. With a backup, silence at RCPT or DATA counts as well.
 func (w wait) inBackoff() bool {
 	const overdue, several = 10 * sec, 3
 	var lastAccepted time.Duration
@@ -122,7 +122,10 @@ func (w wait) inBackoff() bool {
 	unanswered, lately := 0, false
 	for _, a := range w.servers[w.server].attempts {
 		noticed := min(a.to, a.dotAt+overdue)
-		if a.dotAt == 0 || !a.unanswered() && a.to == noticed {
+		switch {
+		case w.Backup && a.dotAt == 0 && a.cause.Action == hangs && slices.Contains(withRecipient, a.cause.Stage):
+			noticed = a.to
+		case a.dotAt == 0, !a.unanswered() && a.to == noticed:
 			continue
 		}
 		if w.overlaps(span{noticed, noticed + maxProbeBackoff}) {

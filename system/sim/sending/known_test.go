@@ -40,7 +40,6 @@ func TestKnownDefects(t *testing.T) {
 	farAway := behaviour{Until: forever, Action: delays, Stage: atDot, Delay: 700 * ms}
 	oneLookupFails := behaviour{Until: 20 * sec, Action: replies, Stage: atRcpt, Only: "a600@d0.test", Reply: lookupFailure}
 
-	sim := newSimulation(t)
 	for name, s := range map[string]schedule{
 		"the sender is rejected at RCPT": {Backup: true, Customers: []group{codes(0, 30, 5)}, Behaviours: []behaviour{
 			always(primary, atRcpt, "", "554 5.7.1 <shop@shop.test>: Sender address rejected: Access denied"),
@@ -166,17 +165,55 @@ func TestKnownDefects(t *testing.T) {
 			Customers:  []group{burst("a", 0, 400, 1), burst("b", 5*sec, 5, 5)},
 			Behaviours: []behaviour{{Until: forever, Action: hangs, Stage: atRcpt, Only: "@d0.test"}},
 		},
+		"only the sessions that are open already still work": {
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 300, Domains: 1}},
+			Behaviours: []behaviour{
+				farAway, {From: 500 * ms, Until: forever, Action: replies, Stage: atAuth, Reply: "454 Temporary authentication failure"},
+			},
+		},
+		"one domain is throttled, and the backup is silent before a login": {
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 60, Domains: 5}},
+			Behaviours: []behaviour{
+				always(primary, atDot, "@d4.test", "421 4.3.0 mail.test Server configuration error"),
+				{Server: backup, Until: forever, Action: hangs, Stage: atEHLO, Resumes: true},
+			},
+		},
+		"all workers keep throttled tickets, and codes come": {
+			Processes: 2, Backup: true, StatedRate: [2]float64{backup: 1},
+			Customers: []group{burst("a", 0, 150, 1000), {Name: "code", Type: contract.Urgent, At: 2500 * ms, Emails: 5, Domains: 1}},
+			Behaviours: []behaviour{
+				{Until: time.Minute, Action: replies, Stage: atDot, MaxEmails: 60, Window: time.Minute, Reply: sesThrottle},
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+				{From: 2500 * ms, Until: forever, Action: hangs, Stage: atGreeting, MaxConnections: 1},
+			},
+		},
+		"a short throttle has left a rate, and the lane has few workers": {
+			Customers: []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 150, Domains: 5}, burst("a", 0, 20, 1)},
+			Behaviours: []behaviour{
+				{Until: 5 * sec, Action: replies, Stage: atData, Only: "@d0.test", Reply: "421 4.3.0 mail.test Server configuration error"},
+			},
+		},
+		"new sessions hang, and one worker has the rest of a burst": {
+			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 60, Domains: 5}},
+			Behaviours: []behaviour{
+				farAway, {Until: 20 * sec, Action: hangs, Stage: atData, Only: "code30@d0.test"},
+				{From: 2 * sec, Until: forever, Action: hangs, Stage: atEHLO, Resumes: true},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
 	} {
-		s.Processes = 1
+		s.Processes = max(s.Processes, 1)
 		s.Policy = delivery.AtLeastOnce
-		for _, s.Monolith = range []bool{false, true} {
-			j := sim.judge(s)
-			for _, v := range j.violations {
-				t.Errorf("%s: %s", name, j.describe(v))
+		t.Run(name, func(t *testing.T) {
+			sim := newSimulation(t)
+			for _, s.Monolith = range []bool{false, true} {
+				j := sim.judge(s)
+				for _, v := range j.violations {
+					t.Error(j.describe(v))
+				}
 			}
-		}
+		})
 	}
 }
