@@ -66,6 +66,7 @@ func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
 }
 
 func (w *Worker) sendToOther(ctx context.Context, c *claimed, other *provider, first result) (result, error) {
+	c.permit.giveBack() // if the email was held back, the next one can use its place while it waits for the other provider
 	if !errors.Is(first.err, errBound) && !w.router.MayFallBackOn(other.Name) {
 		return postponeInTurn(errAvoided), nil
 	}
@@ -157,7 +158,8 @@ func (w *Worker) afterBoth(c *claimed, primary, backup result) result {
 	res.refusal.Free = true
 	// The worker waits for the backup, unless that holds up emails that the primary may accept.
 	awaitsRoom := errors.Is(backup.err, errNoRoom) && !w.router.Route().Overflow
-	res.keep = (backup.keep || awaitsRoom) && !w.router.Healthy(failover.Primary)
+	awaitsTurn := backup.keep && !errors.Is(primary.err, errPaused)
+	res.keep = (awaitsTurn || awaitsRoom) && !w.router.Healthy(failover.Primary)
 	res.inTurn = !res.keep
 	if res.keep {
 		res.refusal.RetryAfter = max(backup.refusal.RetryAfter, repeatAfter.First)

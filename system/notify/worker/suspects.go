@@ -49,7 +49,7 @@ type trouble struct {
 	// holdsAll: the pause also holds messages that have not failed, because a failure costs them time or leaves their
 	// outcome unknown. A rejection does neither.
 	holdsAll bool
-	// risky: a probe may be lost or hang, so the probes become rarer.
+	// risky: the last failure was a lost reply. A probe may be lost or hang too, so the probes become rarer.
 	risky bool
 	// rejects: the pause holds the messages that were rejected.
 	rejects bool
@@ -89,7 +89,7 @@ func (s *suspects) add(now time.Duration, recipient string, k kind, holdsAllFrom
 	f.confined = t.Paused() && t.holdsAll
 	t.Fail(now, to.Hash)
 	t.holdsAll = t.holdsAll || t.since <= holdsAllFrom
-	t.risky = t.risky || k == lostReply
+	t.risky = k == lostReply
 	t.rejects = t.rejects || k == senderUnwanted
 	return f
 }

@@ -200,6 +200,21 @@ func TestKnownDefects(t *testing.T) {
 				{From: 2 * sec, Until: forever, Action: hangs, Stage: atEHLO, Resumes: true},
 			},
 		},
+		"after lost replies, the probes of the domains meet a rate limit": {
+			Customers: []group{{Name: "a", Type: contract.TicketConfirmation, At: 5 * sec, Every: 10 * ms, Emails: 60, Domains: 5}},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+				{From: 5 * sec, Until: 65 * sec, Action: resets, Stage: atDot, Stores: true},
+				{From: 5 * sec, Until: forever, Action: replies, Stage: atDot, MaxEmails: 1, Window: sec, Reply: sesThrottle},
+			},
+		},
+		"the primary throttles one domain, whose backlog the backup throttles too": {
+			Backup: true, Customers: []group{burst("a", 0, 400, 1), burst("b", sec, 5, 5)},
+			Behaviours: []behaviour{
+				always(primary, atRcpt, "@d0.test", "454 Temporary service failure"),
+				{Server: backup, Until: time.Minute, Action: replies, Stage: atDot, MaxEmails: 1, Window: sec, Reply: sesThrottle},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
