@@ -143,7 +143,10 @@ func (f testFlags) check(file application.File) error {
 	if err := apptest.CheckFields(file, f.only); err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
-	if len(f.chosen(file)) == 0 {
+	switch none := len(f.chosen(file)) == 0; {
+	case none && f.quick:
+		return errors.New("--skip leaves no fault of --quick to inject")
+	case none:
 		return errors.New("--skip leaves no fault to inject")
 	}
 	return nil
@@ -173,6 +176,9 @@ func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) 
 				return err
 			}
 			say(fmt.Sprintf("\nwrote %s (entries: %d)", path, len(entries)))
+			if f.quick {
+				say("--quick adds nothing for the faults that it left out. Write the baseline with the whole test to accept their findings too.")
+			}
 			return nil
 		}
 	}

@@ -49,7 +49,7 @@ func requireFindingOfAnUnfinishedTest(t *testing.T, dir string) {
 	require.NoError(t, readSummary(dir, &result))
 	require.Equal(t, verify.Fail, result.Verdict)
 	require.Len(t, result.Distinct(), 1)
-	require.Contains(t, result.NotTested, "1 of 2 faults (the test ended early)")
+	require.Contains(t, result.NotTested, "1 of 2 faults (the test ended early): refused")
 	require.FileExists(t, filepath.Join(dir, "index.html"))
 }
 

@@ -126,3 +126,14 @@ func TestALogSaysOnceThatTheFaultsBegin(t *testing.T) {
 	}
 	require.Equal(t, "learning\nfaults\n", out.String())
 }
+
+func TestAQuickTestSaysThatItsBaselineIsPartial(t *testing.T) {
+	for _, quick := range []bool{false, true} {
+		var c apptest.Config
+		c.File.Dir = t.TempDir()
+		var said strings.Builder
+		require.NoError(t, testFlags{update: true, quick: quick}.useBaseline(&c, func(line string) { said.WriteString(line) }))
+		require.NoError(t, c.UpdateBaseline(nil))
+		require.Equal(t, quick, strings.Contains(said.String(), "faults that it left out"))
+	}
+}

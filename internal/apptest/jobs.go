@@ -317,7 +317,8 @@ func (s *schedule) conclude(faults []Fault) reports.Application {
 		result.Faults[i].Alone = s.alone[f.Name]
 	}
 	if len(left) > 0 {
-		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (the test ended early)", len(left), len(faults)))
+		unfinished := fmt.Sprintf("%d of %d faults (the test ended early): %s", len(left), len(faults), strings.Join(left, ", "))
+		result.NotTested = append(result.NotTested, unfinished)
 	}
 	result.Jobs = s.most
 	return result
