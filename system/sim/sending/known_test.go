@@ -196,7 +196,8 @@ func TestKnownDefects(t *testing.T) {
 		"new sessions hang, and one worker has the rest of a burst": {
 			Backup: true, Customers: []group{{Name: "code", Type: contract.Urgent, Every: 10 * ms, Emails: 60, Domains: 5}},
 			Behaviours: []behaviour{
-				farAway, {Until: 20 * sec, Action: hangs, Stage: atData, Only: "code30@d0.test"},
+				farAway,
+				{Until: 20 * sec, Action: hangs, Stage: atData, Only: "code30@d0.test"},
 				{From: 2 * sec, Until: forever, Action: hangs, Stage: atEHLO, Resumes: true},
 			},
 		},
