@@ -76,7 +76,8 @@ func (w *Worker) keep(ctx context.Context, d *amqp.Delivery, id uuid.UUID) error
 	waiting, cancel := context.WithTimeout(ctx, failover.LongWait)
 	defer cancel()
 	err := w.handle(ctx, waiting, d)
-	if waiting.Err() == nil || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, retry.ErrOwnFault) {
+	timedOut := waiting.Err() != nil && errors.Is(err, context.DeadlineExceeded)
+	if !timedOut || errors.Is(err, retry.ErrOwnFault) {
 		return err
 	}
 	w.release(id)

@@ -23,7 +23,8 @@ const (
 	// postponedSpacing is the mean time between two postponed messages that come back, so that a large backlog
 	// of them does not occupy the workers.
 	postponedSpacing = 20 * time.Millisecond
-	// spacedAfter is the age from which a message keeps that distance. Short trouble then delays no burst for long.
+	// spacedAfter is the age from which postponedSpacing applies to a message. A younger one comes back after the
+	// shortest retry delay, so that a few seconds of trouble do not delay a large burst by minutes.
 	spacedAfter = time.Minute
 )
 

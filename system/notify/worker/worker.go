@@ -238,7 +238,8 @@ func (w *Worker) orPutAside(ctx context.Context, d *amqp.Delivery, err error) er
 	return retry.Safely(func() error { return w.putAside(ctx, d, err) })
 }
 
-// handle makes attempts until the worker is done with the email. The end of waiting ends only its wait for a turn.
+// handle makes attempts until the worker is done with the email. When the context waiting ends, it no longer waits
+// for a turn, but an attempt in progress goes on until ctx ends.
 func (w *Worker) handle(ctx, waiting context.Context, d *amqp.Delivery) error {
 	id, err := notificationID(d.Body)
 	if err != nil {
