@@ -23,6 +23,8 @@ const (
 	uselessCuts, uselessFor = 7, time.Minute
 	// A closure up to shortClosure may come from a limit per second, and slow requests.
 	shortClosure = 5 * time.Second
+	// Waiting tickets raise a limit below briskRate in the same time as one of briskRate, although fewer of them pass.
+	briskRate = 4
 	// sample is how many requests say something about a rate.
 	sample = 30
 )
@@ -99,7 +101,8 @@ func (p *pace) grow(now instant, class Class, gap time.Duration) {
 	// Tickets must not wait for minutes behind a limit that is gone. Right after a cut they wait
 	// because of the closure.
 	if class == Ticket && now > p.CutAt+2*leastPatience {
-		step = max(step, 1/float64(int(16)<<min(p.Confirmed, 4)))
+		weight := max(1, min(gap, slowestTickets).Seconds()*briskRate)
+		step = max(step, weight/float64(int(16)<<min(p.Confirmed, 4)))
 	}
 	if p.Progress += step; p.rate() > fastest {
 		*p = pace{}

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/system/internal/pause"
 	"mailproof/system/notify/alerts"
 )
 
@@ -129,6 +130,11 @@ func (r *Router) Observe(provider, recipient string, result Result, cause error)
 				r.backupProblem = nil
 			}
 		default:
+			// A primary that refuses at once replies again. Were it still avoided for its lost replies, emails that it would
+			// accept could wait behind the refused ones at a slow backup.
+			if provider == Primary && (result == Refused || result == Throttled) {
+				r.health[provider].lost = pause.Run{}
+			}
 			r.health[provider].add(result, recipient, cause)
 		}
 	})

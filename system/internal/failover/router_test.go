@@ -186,6 +186,17 @@ func TestAfterRefusedEmailsOnlyAnAcceptedOneDecides(t *testing.T) {
 	})
 }
 
+func TestOnlyThePrimaryMakesUpForLostRepliesByARefusal(t *testing.T) {
+	for provider, overflows := range map[string]bool{Primary: true, Backup: false} {
+		withRouter(t, asUsual, func(t *testing.T, r *Router, _ *surroundings) {
+			fail(r, provider, Lost, 3)
+			fail(r, provider, Refused, 1)
+			require.False(t, r.Healthy(provider))
+			require.Equal(t, overflows, r.Route().Overflow, "provider %q", provider)
+		})
+	}
+}
+
 func TestAProviderThatOwesRepliesGetsNoEmailWithoutNeed(t *testing.T) {
 	withRouter(t, asUsual, func(t *testing.T, r *Router, _ *surroundings) {
 		ended := r.AwaitReply(Primary)

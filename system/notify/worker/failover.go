@@ -174,16 +174,19 @@ func (w *Worker) changePermit(ctx context.Context, c *claimed, p *provider, time
 	if other == nil {
 		return errStopped
 	}
-	class := w.class()
+	class, mayBlock := w.class(), false
 	if c.row.Type.IsUrgent() {
 		class = budget.Urgent // also in monolithd, whose one lane has all types
+		// Tickets may hold all slow sends, so a few urgent emails may keep their workers instead.
+		mayBlock = int(p.urgentWaiting.Add(1)) <= max(1, w.cfg.SlowSends)
+		defer p.urgentWaiting.Add(-1)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	decided := make(chan struct{})
 	slow := time.AfterFunc(maxBlocking, func() {
 		defer close(decided)
-		if !c.leavePlace(p.slow) && class != budget.Urgent {
+		if !c.leavePlace(p.slow) && !mayBlock {
 			cancel()
 		}
 	})

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"mailproof/system/internal/budget"
@@ -82,6 +83,8 @@ type provider struct {
 	breaker  *circuitBreaker
 	suspects suspects
 	slow     *slowSends
+	// urgentWaiting is how many claimed urgent emails wait for its budget.
+	urgentWaiting atomic.Int32
 }
 
 func (w *Worker) provider(name string) *provider {

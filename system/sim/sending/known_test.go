@@ -216,6 +216,24 @@ func TestKnownDefects(t *testing.T) {
 				{Server: backup, Until: time.Minute, Action: replies, Stage: atDot, MaxEmails: 1, Window: sec, Reply: sesThrottle},
 			},
 		},
+		"the throttles of one domain have left a low rate": {
+			Customers: []group{
+				{Name: "a", Type: contract.Urgent, Every: 10 * ms, Emails: 10, Domains: 1000},
+				{Name: "code", Type: contract.Urgent, At: 5 * sec, Every: 10 * ms, Emails: 37, Domains: 1},
+			},
+			Behaviours: []behaviour{{Until: 20 * sec, Action: replies, Stage: atDot, Only: "@d0.test", Reply: "454 Temporary service failure"}},
+		},
+		"after lost replies, a slow backup is busy with codes that the primary rejects": {
+			Backup: true, StatedRate: [2]float64{backup: 1},
+			Customers: []group{
+				{Name: "a", Type: contract.TicketConfirmation, Every: sec, Emails: 30, Domains: 1000},
+				{Name: "code", Type: contract.Urgent, At: 8 * sec, Every: 10 * ms, Emails: 150, Domains: 1},
+			},
+			Behaviours: []behaviour{
+				always(primary, atRcpt, "@d0.test", "554 5.7.1 <{to}>: Relay access denied"),
+				{From: sec, Until: 10 * sec, Action: resets, Stage: atDot, Stores: true},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
