@@ -53,14 +53,20 @@ func (r *Router) Run(ctx context.Context) {
 		}
 		r.cfg.Gauges.ProviderInUse(Label(Primary), inUse == Primary)
 		r.cfg.Gauges.ProviderInUse(Backup, inUse == Backup)
-		for _, a := range r.problems() {
-			r.raise(ctx, a, raised)
+		for _, p := range r.problems() {
+			r.raise(ctx, p, raised)
 		}
 	}
 }
 
-// problems returns the alerts that hold now, and sets the backup's gauge.
-func (r *Router) problems() (found []alerts.Alert) {
+// problem is an alert that holds now. Those of one name share an incident.
+type problem struct {
+	alerts.Alert
+	name string
+}
+
+// problems also sets the backup's gauge.
+func (r *Router) problems() (found []problem) {
 	status := r.Status()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,7 +74,11 @@ func (r *Router) problems() (found []alerts.Alert) {
 		if cause != nil {
 			detail += budget.ReplyPrefix + cause.Error()
 		}
-		found = append(found, alerts.Alert{Kind: kind, Subject: Label(provider), Detail: detail})
+		name := string(kind)
+		if kind == alerts.ProviderFailover && r.choice == Backup {
+			name += " forced" // so that a test of the backup does not hide the next outage
+		}
+		found = append(found, problem{alerts.Alert{Kind: kind, Subject: Label(provider), Detail: detail}, name})
 	}
 	switch {
 	case r.choice == Label(Primary):
@@ -91,10 +101,11 @@ func (r *Router) problems() (found []alerts.Alert) {
 }
 
 // raise raises one alert for each incident. raised has the last occurrence of each kind that this process has stored.
-func (r *Router) raise(ctx context.Context, a alerts.Alert, raised map[alerts.Kind]string) {
+func (r *Router) raise(ctx context.Context, p problem, raised map[alerts.Kind]string) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	a.Subject, a.Occurrence = r.cfg.Incident(ctx, string(a.Kind), a.Subject, incidentGap)
+	a := p.Alert
+	a.Subject, a.Occurrence = r.cfg.Incident(ctx, p.name, a.Subject, incidentGap)
 	if a.Occurrence != raised[a.Kind] && r.cfg.Raise(ctx, a) == nil {
 		raised[a.Kind] = a.Occurrence
 	}

@@ -79,7 +79,9 @@ func withRouter(t *testing.T, prepare func(*surroundings), test func(*testing.T,
 				})
 				return choice, err
 			},
-			Incident: func(_ context.Context, _, subject string, _ time.Duration) (string, string) { return subject, "1" },
+			Incident: func(_ context.Context, problem, subject string, _ time.Duration) (string, string) {
+				return subject, problem
+			},
 			Raise: func(_ context.Context, a ...alerts.Alert) error {
 				s.with(func() { s.alerts = append(s.alerts, a...) })
 				return nil
@@ -252,6 +254,16 @@ func TestTheBackupsRejectionRaisesAnAlertAndMovesNobody(t *testing.T) {
 		pass(2 * syncEvery)
 		require.Equal(t, []alerts.Kind{alerts.BackupFailed}, s.kinds())
 		require.True(t, r.Healthy(Backup))
+	})
+}
+
+func TestAFailoverAfterAForcedBackupIsAnotherIncident(t *testing.T) {
+	withRouter(t, func(s *surroundings) { s.choice = Backup }, func(t *testing.T, r *Router, s *surroundings) {
+		s.with(func() { s.choice = auto })
+		pass(syncEvery)
+		fail(r, Primary, Refused, 3)
+		pass(time.Minute)
+		require.Equal(t, []alerts.Kind{alerts.ProviderFailover, alerts.ProviderFailover}, s.kinds())
 	})
 }
 

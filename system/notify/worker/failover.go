@@ -37,7 +37,9 @@ var (
 // If both refuse it, the primary's answer decides what that costs, so the email fares as it would without a backup.
 // Example: the primary is down, and the backup replies 451. The attempt is free, as during any outage.
 func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
-	if c.permit.provider().Name == failover.Backup && w.router.TakeTrial(c.permit.waited >= failover.ShortWait) {
+	backupIsBusy := c.permit.waited >= failover.ShortWait
+	mayTest := c.row.Unresolved <= 1 || backupIsBusy // an email that may have arrived risks one more copy
+	if c.permit.provider().Name == failover.Backup && mayTest && w.router.TakeTrial(backupIsBusy) {
 		_ = w.changePermit(ctx, c, w.provider(failover.Primary), failover.ShortWait) // else the backup gets it
 	}
 	at := c.permit.provider()
@@ -144,6 +146,9 @@ func (w *Worker) afterBoth(c *claimed, primary, backup result) result {
 	}
 	res := primary
 	res.refusal.BackupRejected = backup.refusal.BackupRejected
+	if primary.kind == notSent && errors.Is(backup.err, errNoBackup) {
+		res.refusal.Err = backup.refusal.Err
+	}
 	if backup.kind != notSent {
 		res.refusal.Replies = [2]delivery.Reply{
 			{Provider: primary.provider, Text: primary.refusal.Err}, {Provider: backup.provider, Text: backup.refusal.Err},

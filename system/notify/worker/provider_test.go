@@ -164,6 +164,26 @@ func TestWhatTwoProvidersMakeOfOneAttempt(t *testing.T) {
 	}
 }
 
+func TestAnEmailThatMayHaveArrivedDoesNotTestThePrimary(t *testing.T) {
+	t.Parallel()
+	for unresolved, asked := range map[int]string{1: "primary", 2: "backup"} { // the present attempt counts too
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.claims[0].Row.Unresolved = unresolved
+			p.avoidPrimary()
+			time.Sleep(time.Minute)
+			p.send(answering(nil), answering(nil))
+			require.Equal(t, []string{asked}, p.asked)
+		})
+	}
+}
+
+func TestAnEmailThatTheBackupHasRejectedSaysWhyItWaits(t *testing.T) {
+	t.Parallel()
+	res := newWorld(t).worker().afterBoth(&claimed{}, postponeInTurn(errStopped), postponeInTurn(errNoBackup))
+	require.Equal(t, errNoBackup.Error(), res.refusal.Err)
+}
+
 func TestAChangeOfProviderEndsAWaitOnlyBeforeTheDot(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

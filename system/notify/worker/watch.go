@@ -15,7 +15,7 @@ import (
 // overdueAfter is when the reply to a final dot is overdue. The attempt still waits for it.
 const overdueAfter = 10 * time.Second
 
-var errOverdue = errors.New("no reply to the final dot for " + overdueAfter.String())
+var errOverdue = errors.New("no reply to the final dot in time")
 
 // watch looks after an email while a provider has it. Most emails end before it does anything.
 //
