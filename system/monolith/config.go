@@ -53,7 +53,7 @@ type Config struct {
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
 	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`
-	SlowSends    int             `env:"SLOW_SENDS" envDefault:"8" doc:"attempts that may wait for a slow mail server in addition to the workers"`
+	SlowSends    int             `env:"SLOW_SENDS" envDefault:"32" doc:"attempts that may wait for a slow mail server in addition to the workers"`
 	Policy       delivery.Policy `env:"POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once"`
 	RetryDelays  []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m,15m" doc:"wait after the first, second, … failed attempt"`
 	MaxAttempts  int             `env:"MAX_ATTEMPTS" envDefault:"5" doc:"attempts before an email is DEAD"`

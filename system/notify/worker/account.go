@@ -158,6 +158,8 @@ func (w *Worker) weigh(c *claimed, began time.Duration, res *result) {
 		r = w.weighThrottle(c, res, &reply)
 	case loginRejected, senderUnwanted:
 		r = w.weighRejection(c, res)
+	case noSession: // it has already waited for a connection
+		res.refusal.RetryAfter = cmp.Or(res.refusal.RetryAfter, repeatAfter.Max)
 	}
 	if res.outcome != accepted && res.outcome != ambiguous {
 		reply.Segments = 0

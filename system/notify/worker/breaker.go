@@ -53,6 +53,7 @@ type evidence int
 const (
 	nothing       evidence = iota // it was not asked, or did not answer
 	answers                       // it accepted or rejected the email
+	letsIn                        // it let the client log in, and then did not answer
 	isUnavailable                 // it accepts no email now
 	rejectsSender                 // it rejects this client
 	rejectsForNow                 // the same, and test attempts may be frequent
@@ -67,8 +68,10 @@ type permit struct {
 	// logsIn: it tests a rejected login. A session from before the rejection would prove nothing.
 	logsIn bool
 	place  *budget.Place
-	waited time.Duration // for the place
-	kept   bool          // its email was throttled, and stays with the worker
+	// changed ends when another provider is preferred than when the permit was asked for. nil: there is only one.
+	changed context.Context
+	waited  time.Duration // for the place
+	kept    bool          // its email was throttled, and stays with the worker
 	// polled: there is no broker, and any worker claims a row as soon as it is due.
 	polled bool
 }
@@ -135,7 +138,8 @@ func (p *permit) report(e evidence) (stopped bool) {
 	stale := p.round != g.pauses && (e != answers || g.cause != losesReplies)
 	switch {
 	case stale, e == nothing:
-	case e == answers:
+	case e == letsIn && (g.pauses == 0 || g.cause != isUnavailable && g.cause != rejectsSender):
+	case e == answers, e == letsIn:
 		g.misses = 0
 		if g.pauses > 0 {
 			g.pauses = 0

@@ -179,6 +179,7 @@ func (w *Worker) changePermit(ctx context.Context, c *claimed, p *provider, time
 	if other == nil {
 		return errStopped
 	}
+	other.changed = w.router.Route().Changed
 	class, mayBlock := w.class(), false
 	if c.row.Type.IsUrgent() {
 		class = budget.Urgent // also in monolithd, whose one lane has all types

@@ -102,7 +102,9 @@ func (w *Worker) awaitPlace(ctx context.Context, first bool) (*permit, error) {
 		return w.awaitPlaceAt(ctx, w.providers[0], w.class(), first)
 	}
 	for ctx.Err() == nil {
-		if permit := w.awaitEither(ctx, w.router.Route(), first); permit != nil {
+		route := w.router.Route()
+		if permit := w.awaitEither(ctx, route, first); permit != nil {
+			permit.changed = route.Changed
 			return permit, nil
 		}
 	}

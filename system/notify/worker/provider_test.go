@@ -34,6 +34,8 @@ type pair struct {
 	choice string
 	asked  []string // the providers, in order
 	bound  bool     // the row may not change its provider
+
+	onFailOver func() // may be nil
 }
 
 func newPair(t *testing.T) *pair {
@@ -67,6 +69,9 @@ func (p *pair) send(primary, backup senderFunc) {
 		})})
 	}
 	cfg.FailOver = func(_ context.Context, _ uuid.UUID, _ int64, provider, _ string) (string, error) {
+		if p.onFailOver != nil {
+			p.onFailOver()
+		}
 		if p.bound {
 			return p.row.Provider, nil
 		}
@@ -216,6 +221,25 @@ func TestAChangeOfProviderEndsAWaitOnlyBeforeTheDot(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAChangeOfProviderDuringTheClaimEndsTheWaitToo(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.onFailOver = p.avoidPrimary
+		p.claims[0].Row.Provider = failover.Backup
+		began := time.Now()
+		p.send(func(ctx context.Context, _ func() error) error {
+			select {
+			case <-time.After(time.Minute):
+			case <-ctx.Done():
+			}
+			return &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Err: io.EOF}}
+		}, answering(nil))
+		require.Equal(t, []string{"primary", "backup"}, p.asked)
+		require.LessOrEqual(t, time.Since(began), 2*slowAfter)
+	})
 }
 
 // fixedOrder is a router of a program that was written for the interface [Router].

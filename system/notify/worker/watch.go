@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -43,7 +44,7 @@ func (w *Worker) watch(ctx context.Context, c *claimed) *watch {
 	if slow := a.provider.slow; slow.slowFor(domainOf(c.row.Recipient)) {
 		c.leavePlace(slow)
 	}
-	changed, interval := w.router.Route().Changed, c.held.until.Sub(c.held.since)/3
+	changed, interval := cmp.Or(c.permit.changed, context.Background()), c.held.until.Sub(c.held.since)/3
 	done := make(chan struct{})
 	timer := time.AfterFunc(min(slowAfter, interval), func() {
 		defer close(done)

@@ -161,8 +161,8 @@ func (w wait) hasBacklog() bool {
 // fewestSessions is how many sessions a backlog must use where the server allows any number.
 const fewestSessions = 16
 
-// maxSessions is how many sessions a lane has at least by default: 128 workers, and monolithd's 8 slow attempts.
-const maxSessions = 136
+// maxSessions is how many sessions a lane has by default: 128 workers and 32 slow attempts.
+const maxSessions = 160
 
 // overlap is how many seconds of an attempt fall into the wait, and how long it lasted.
 func (w wait) overlap(a *attempt) (seconds float64, lasted time.Duration) {

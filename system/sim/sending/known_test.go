@@ -35,6 +35,7 @@ func TestKnownDefects(t *testing.T) {
 		lookupFailure = "451 4.3.0 <{to}>: Temporary lookup failure"
 		sandbox       = "554 Message rejected: Email address is not verified. " + failedIdentities + "{to}"
 		sesThrottle   = "454 Throttling failure: Maximum sending rate exceeded."
+		hostRejected  = "554 5.7.1 <unknown[192.0.2.1]>: Client host rejected: Access denied"
 		tooManyRcpts  = "450 4.7.1 Error: too many recipients from 192.0.2.1"
 	)
 	farAway := behaviour{Until: forever, Action: delays, Stage: atDot, Delay: 700 * ms}
@@ -232,6 +233,32 @@ func TestKnownDefects(t *testing.T) {
 			Behaviours: []behaviour{
 				always(primary, atRcpt, "@d0.test", "554 5.7.1 <{to}>: Relay access denied"),
 				{From: sec, Until: 10 * sec, Action: resets, Stage: atDot, Stores: true},
+			},
+		},
+		"after a rejected login, the test emails are reset at DATA": {
+			Customers: []group{{Name: "code", Type: contract.Urgent, Emails: 150, Domains: 1}, burst("a", 5*sec, 2, 2)},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atGreeting, Delay: 700 * ms},
+				{Until: forever, Action: resets, Stage: atData, Only: "@d0.test"},
+				{From: 5 * sec, Until: 65 * sec, Action: replies, Stage: atGreeting, Reply: hostRejected},
+			},
+		},
+		"the server becomes slow for all domains": {
+			StatedRate: [2]float64{primary: 5},
+			Customers: []group{
+				{Name: "a", Type: contract.TicketConfirmation, Every: 10 * ms, Emails: 20, Domains: 1},
+				{Name: "code", Type: contract.Urgent, At: 1500 * ms, Emails: 20, Domains: 5},
+			},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+				{From: 2 * sec, Until: forever, Action: delays, Stage: atRcpt, Delay: 3 * sec},
+			},
+		},
+		"the only connection is slow to open": {
+			Customers: []group{{Name: "code", Type: contract.Urgent, Every: sec, Emails: 3, Domains: 5}, burst("a", 0, 1, 1)},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atEHLO, Delay: 3 * sec},
+				{Until: forever, Action: hangs, Stage: atGreeting, MaxConnections: 1, Resumes: true},
 			},
 		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
