@@ -124,6 +124,9 @@ func (w *Worker) awaitEither(ctx context.Context, route failover.Route, first bo
 		return permit
 	}
 	if preferred.breaker.stopped() {
+		if permit := w.awaitTestPlace(ctx, preferred); permit != nil {
+			return permit
+		}
 		route.HeadStart = failover.ShortWait
 	}
 	overflow := make(chan *permit, 1)
@@ -143,6 +146,18 @@ func (w *Worker) awaitEither(ctx context.Context, route failover.Route, first bo
 	}
 	if other != nil {
 		other.giveBack()
+	}
+	return permit
+}
+
+// awaitTestPlace returns the permit for a paused provider's test attempt, or nil if none is due. It waits for that
+// provider alone, or the pause would last for as long as the other one has a place sooner.
+func (w *Worker) awaitTestPlace(ctx context.Context, p *provider) *permit {
+	permit, _, _ := p.breaker.try()
+	ctx, cancel := context.WithTimeout(ctx, failover.LongWait)
+	defer cancel()
+	if permit == nil || w.takePlace(ctx, permit, w.class(), true) != nil {
+		return nil
 	}
 	return permit
 }

@@ -261,6 +261,18 @@ func TestKnownDefects(t *testing.T) {
 				{Until: forever, Action: hangs, Stage: atGreeting, MaxConnections: 1, Resumes: true},
 			},
 		},
+		"one process still pauses for the primary, while the other uses its rate": {
+			Processes: 2, Backup: true, StatedRate: [2]float64{primary: 14},
+			Customers: []group{
+				{Name: "a", Type: contract.TicketConfirmation, Every: 10 * ms, Emails: 150, Domains: 1},
+				{Name: "code", Type: contract.Urgent, At: 30 * sec, Every: 5 * sec, Emails: 3, Domains: 5},
+			},
+			Behaviours: []behaviour{
+				always(backup, atDot, "@d0.test", "550 The from address does not match a verified Sender Identity."),
+				{Until: time.Minute, Action: replies, Stage: atAuth, Reply: "451 Authentication failed: Maximum credits exceeded"},
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
