@@ -77,7 +77,7 @@ func (d *diagnosis) look() (cause connlimit.Cause, final bool) {
 	case acceptedAt > d.since:
 		d.learn()
 		return connlimit.Limit, true
-	case open == 0:
+	case open == 0, d.Silent && now >= d.since && s.closedAt > d.Dialled.Sub(b.began):
 		return connlimit.Vacated, true
 	case now >= d.since:
 		s.blockedUntil = now + sessionWait

@@ -29,6 +29,7 @@ type sessions struct {
 	silent        int // overdue ones since then, while other connections worked
 	greetings     greetings
 	acceptedAt    time.Duration // when the provider last accepted an email
+	closedAt      time.Duration // when a connection last ended
 	blockedUntil  time.Duration // a dial waits for the other processes to close idle connections
 	closing       bool          // a goroutine closes the idle ones
 }
@@ -186,6 +187,7 @@ func (b *Budget) Closed() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sessions.closed++
+	b.sessions.closedAt = b.clock()
 	time.AfterFunc(closeLag, b.uncount)
 }
 

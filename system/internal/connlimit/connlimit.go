@@ -44,7 +44,7 @@ type Cause int
 const (
 	Outage    Cause = iota // no other connection is open
 	Undecided              // others are open, but have carried no email meanwhile
-	Vacated                // others were open, and have ended
+	Vacated                // others were open, and have made room by ending
 	Limit                  // others work
 )
 

@@ -273,6 +273,17 @@ func TestKnownDefects(t *testing.T) {
 				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
 			},
 		},
+		"a dial is never greeted, and all other connections but a hanging one are idle": {
+			Customers: []group{
+				{Name: "a", Type: contract.Urgent, Every: sec, Emails: 10, Domains: 1000},
+				{Name: "b", Type: contract.TicketConfirmation, At: 500 * ms, Every: 10 * ms, Emails: 20, Domains: 5},
+			},
+			Behaviours: []behaviour{
+				{Until: forever, Action: hangs, Stage: atGreeting, MaxConnections: 3},
+				{Until: 20 * sec, Action: replies, Stage: atRcpt, Reply: "554 5.7.1 <{to}>: Relay access denied"},
+				{Until: forever, Action: hangs, Stage: atDot, Only: "b13@d3.test"},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
