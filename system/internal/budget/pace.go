@@ -23,7 +23,8 @@ const (
 	uselessCuts, uselessFor = 7, time.Minute
 	// A closure up to shortClosure may come from a limit per second, and slow requests.
 	shortClosure = 5 * time.Second
-	// Waiting tickets raise a limit below briskRate in the same time as one of briskRate, although fewer of them pass.
+	// Below briskRate, in requests per second, each waiting ticket counts for more, so that a low limit rises as soon
+	// as a higher one.
 	briskRate = 4
 	// sample is how many requests say something about a rate.
 	sample = 30

@@ -136,9 +136,9 @@ func (p *permit) report(e evidence) (stopped bool) {
 	defer g.mu.Unlock()
 	defer p.endTest()
 	stale := p.round != g.pauses && (e != answers || g.cause != losesReplies)
+	awaitsLogin := g.pauses > 0 && (g.cause == isUnavailable || g.cause == rejectsSender)
 	switch {
-	case stale, e == nothing:
-	case e == letsIn && (g.pauses == 0 || g.cause != isUnavailable && g.cause != rejectsSender):
+	case stale, e == nothing, e == letsIn && !awaitsLogin:
 	case e == answers, e == letsIn:
 		g.misses = 0
 		if g.pauses > 0 {
