@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	gosmtp "github.com/emersion/go-smtp"
@@ -181,8 +183,8 @@ func (m *Marketing) BaselineCPU() map[string]float64 { return cpuMillis(m.Baseli
 func cpuMillis(works []Work, n int) map[string]float64 {
 	out := map[string]float64{}
 	for _, w := range works {
-		for program, seconds := range w.CPU {
-			ms := 1000 * seconds / float64(w.Emails*n)
+		for _, program := range slices.Sorted(maps.Keys(w.CPU)) { // the order of a sum decides how it is rounded
+			ms := 1000 * w.CPU[program] / float64(w.Emails*n)
 			out[program] += ms
 			out[allPrograms] += ms
 		}
