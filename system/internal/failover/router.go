@@ -130,8 +130,8 @@ func (r *Router) Observe(provider, recipient string, result Result, cause error)
 				r.backupProblem = nil
 			}
 		default:
-			// A primary that refuses at once replies again. Were it still avoided for its lost replies, emails that it would
-			// accept could wait behind the refused ones at a slow backup.
+			// A quick refusal shows that the primary replies again, so its lost replies no longer count. Otherwise
+			// emails that it would accept could wait at a slow backup, behind those that it refuses.
 			if provider == Primary && (result == Refused || result == Throttled) {
 				r.health[provider].lost = pause.Run{}
 			}

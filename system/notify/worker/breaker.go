@@ -53,7 +53,7 @@ type evidence int
 const (
 	nothing       evidence = iota // it was not asked, or did not answer
 	answers                       // it accepted or rejected the email
-	letsIn                        // it let the client log in, and then did not answer
+	acceptsLogin                  // it accepted the login, and then did not answer
 	isUnavailable                 // it accepts no email now
 	rejectsSender                 // it rejects this client
 	rejectsForNow                 // the same, and test attempts may be frequent
@@ -138,8 +138,8 @@ func (p *permit) report(e evidence) (stopped bool) {
 	stale := p.round != g.pauses && (e != answers || g.cause != losesReplies)
 	awaitsLogin := g.pauses > 0 && (g.cause == isUnavailable || g.cause == rejectsSender)
 	switch {
-	case stale, e == nothing, e == letsIn && !awaitsLogin:
-	case e == answers, e == letsIn:
+	case stale, e == nothing, e == acceptsLogin && !awaitsLogin:
+	case e == answers, e == acceptsLogin:
 		g.misses = 0
 		if g.pauses > 0 {
 			g.pauses = 0

@@ -63,7 +63,7 @@ var meanings = map[kind]meaning{
 	isAccepted:     {accepted, costs, stays, answers, account, failover.Accepted, budget.Accepted},
 	verdict:        {permanent, costs, stays, answers, account, failover.Nothing, budget.Refused},
 	deferred:       {transient, costs, moves, answers, account, failover.Refused, budget.Refused},
-	brokenOff:      {transient, costs, moves, letsIn, account, failover.Refused, budget.Refused},
+	brokenOff:      {transient, costs, moves, acceptsLogin, account, failover.Refused, budget.Refused},
 	throttle:       {transient, free, moves, answers, region, failover.Throttled, budget.Throttled},
 	outage:         {transient, free, moves, isUnavailable, account, failover.NoLogin, budget.Refused},
 	loginRejected:  {senderRejected, free, moves, rejectsSender, account, failover.NoLogin, budget.Refused},

@@ -176,7 +176,7 @@ func TestAnEmailThatMayHaveArrivedDoesNotTestThePrimary(t *testing.T) {
 			p := newPair(t)
 			p.claims[0].Row.Unresolved = unresolved
 			p.avoidPrimary()
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // in virtual time, until a test of the primary is due
 			p.send(answering(nil), answering(nil))
 			require.Equal(t, []string{asked}, p.asked)
 		})
