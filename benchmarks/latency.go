@@ -45,7 +45,8 @@ func (r *runner) latencySection(ctx context.Context) error {
 	})
 	// 25 emails at a time in each of two consumers send at most 250 emails per second,
 	// far below what two cores can do: tickets wait for a connection, not for the CPU.
-	parallel := map[string]string{"NOTIFYD_MARKETING_PARALLEL": "25"}
+	// The tickets' pool must be smaller than that, or sharing it would cost nothing.
+	parallel := map[string]string{"NOTIFYD_MARKETING_PARALLEL": "25", "NOTIFYD_TICKET_CONSUMERS": "8", "NOTIFYD_SLOW_SENDS": "1"}
 	slow, err2 := r.compare(ctx, slowEmail, r.size.slowFlood, []layout{
 		{name: shippedLayout, env: parallel, repeats: n},
 		{name: onePoolLayout, mutant: "one-pool", env: parallel, repeats: n},

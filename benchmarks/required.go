@@ -93,9 +93,9 @@ const shippedMarketingConsumers = 2
 func (r *Result) requiredRows() (rows []requiredRow) {
 	latencies := r.ticketLatencies()
 	if slow := r.comparison(true); slow.EmailMillis > 0 {
-		what := fmt.Sprintf("Ticket %s, at %d ms per email: ", behind(slow), slow.EmailMillis)
+		what := fmt.Sprintf("Ticket %s, with few connections and %d ms per email: ", behind(slow), slow.EmailMillis)
 		latencies = append(latencies,
-			newTicketLatency(what+"as shipped", "latency", slow, shippedLayout),
+			newTicketLatency(what+"separate pools", "latency", slow, shippedLayout),
 			newTicketLatency(what+"one pool", "latency", slow, onePoolLayout))
 	}
 	for _, l := range latencies {

@@ -28,7 +28,7 @@ func TestFirstPageHasTheRequiredMeasurementsBeforeAnyGoal(t *testing.T) {
 		"50,000 marketing emails, as shipped | **p50 17 ms, p95 32 ms** | p95 < 5 s: met |",
 		"split: one pool | **p50 25 ms, p95 45 ms** |",
 		"split: one queue | **p50 164 s, p95 167 s** | p95 < 5 s: missed",
-		"200 ms per email: as shipped | **p50 220 ms, p95 5 s** | p95 < 5 s: **missed** |",
+		"200 ms per email: separate pools | **p50 220 ms, p95 5 s** | p95 < 5 s: **missed** |",
 		"Ticket queue's throughput | not measured |",
 		"prefetch 1 / 50, 2 consumers | **695 / 1730 emails/s** |",
 		"(other run) | **p50 3.04 s, p95 3.04 s** | 3 s, the sum of the delays (1 s + 2 s) |",
