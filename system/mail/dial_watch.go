@@ -15,6 +15,7 @@ import (
 type dialWatch struct {
 	account  connlimit.Account // nil: no dial is repeated
 	deadline time.Time         // for the last dial
+	hasSpare func() bool
 
 	dialled time.Time
 	since   time.Time // of the first refusal that is not explained yet
@@ -23,9 +24,9 @@ type dialWatch struct {
 }
 
 // newDialWatch leaves at least half of the send timeout for the email.
-func newDialWatch(ctx context.Context, cfg *SMTPConfig) *dialWatch {
-	wait := min(cfg.CommandTimeout, cfg.SendTimeout/2)
-	return &dialWatch{account: connlimit.AccountOf(ctx), deadline: time.Now().Add(wait)}
+func newDialWatch(ctx context.Context, s *SMTPSender) *dialWatch {
+	wait := min(s.cfg.CommandTimeout, s.cfg.SendTimeout/2)
+	return &dialWatch{account: connlimit.AccountOf(ctx), deadline: time.Now().Add(wait), hasSpare: s.hasSpare}
 }
 
 // dial runs greet, which connects c, and aborts it if the server is silent at its limit.
@@ -63,7 +64,7 @@ func (w *dialWatch) connected() {
 // silentAtLimit returns true when a dial without a greeting should be replaced: other connections work,
 // or those that kept it out have ended.
 func (w *dialWatch) silentAtLimit(ctx context.Context) bool {
-	refusal := connlimit.Refusal{Dialled: w.dialled, Since: w.dialled.Add(connlimit.Silence), Silent: true}
+	refusal := connlimit.Refusal{Dialled: w.dialled, Since: w.dialled.Add(connlimit.Silence), Silent: true, HasSpare: w.hasSpare}
 	for wait := connlimit.Silence; retry.Sleep(ctx, wait) == nil && ctx.Err() == nil; wait = 0 {
 		cause := w.account.Diagnose(ctx, refusal)
 		if cause == connlimit.Limit || cause == connlimit.Vacated {
@@ -91,7 +92,7 @@ func (w *dialWatch) retries(ctx context.Context, err error) bool {
 		if w.since.IsZero() {
 			w.since = time.Now()
 		}
-		refusal := connlimit.Refusal{Dialled: w.dialled, Since: w.since}
+		refusal := connlimit.Refusal{Dialled: w.dialled, Since: w.since, HasSpare: w.hasSpare}
 		if f.Limit == LimitConnections {
 			refusal.Reply = err.Error()
 		}
@@ -106,7 +107,7 @@ func (w *dialWatch) retries(ctx context.Context, err error) bool {
 		w.limited = false
 		return false
 	}
-	return ctx.Err() == nil && time.Now().Before(w.deadline)
+	return ctx.Err() == nil && (time.Now().Before(w.deadline) || w.hasSpare())
 }
 
 var errConnectionLimit = errors.New("the server allows no more connections")

@@ -138,8 +138,9 @@ type SMTPSender struct {
 
 // slot is one place in the pool.
 type slot struct {
-	name string
-	idle atomic.Pointer[session] // nil if there is none
+	name   string
+	idle   atomic.Pointer[session] // nil if there is none
+	usedAt time.Time               // when it was put back; the sender's mu guards it
 }
 
 var _ EmailSender = (*SMTPSender)(nil)
@@ -183,9 +184,21 @@ func (s *SMTPSender) takeSlot(ctx context.Context) (*slot, error) {
 	return place, nil
 }
 
+// spareAfter is longer than a session is idle between two emails of a backlog.
+const spareAfter = 200 * time.Millisecond
+
+// hasSpare reports that a request which waits for a dial would be better off with an idle session.
+func (s *SMTPSender) hasSpare() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.unused, func(place *slot) bool {
+		return place.idle.Load() != nil && time.Since(place.usedAt) >= spareAfter
+	})
+}
+
 func (s *SMTPSender) putBack(place *slot) {
 	s.mu.Lock()
-	s.unused = append(s.unused, place)
+	s.unused, place.usedAt = append(s.unused, place), time.Now()
 	s.mu.Unlock()
 	s.free <- struct{}{}
 }
@@ -202,7 +215,7 @@ func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() er
 	}
 	toDot, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
 	defer cancel()
-	watch := newDialWatch(ctx, &s.cfg)
+	watch := newDialWatch(ctx, s)
 	for {
 		id, dialFailed, err := s.sendInSlot(ctx, toDot, watch, m, beforeCommit)
 		if !dialFailed {

@@ -36,6 +36,9 @@ func (a account) Diagnose(ctx context.Context, r connlimit.Refusal) connlimit.Ca
 	}
 	cause, final := d.look()
 	for !final && a.clock() < max(d.began, d.since)+sessionWait && retry.Sleep(ctx, sessionPoll) == nil {
+		if r.HasSpare != nil && r.HasSpare() {
+			return connlimit.Vacated
+		}
 		cause, final = d.look()
 	}
 	if !final && cause == connlimit.Undecided && ctx.Err() == nil {

@@ -19,7 +19,7 @@ const (
 	// The wait before more than a known limit is tried.
 	leastPatience, mostPatience = 2 * time.Second, 5 * time.Minute
 	// After uselessCuts in quick succession the throttles are taken to have another cause than the
-	// rate. It then does not hold tickets for uselessFor.
+	// rate. It then does not hold tickets for uselessFor, or until as many requests in a row are throttled.
 	uselessCuts, uselessFor = 7, time.Minute
 	// A closure up to shortClosure may come from a limit per second, and slow requests.
 	shortClosure = 5 * time.Second
@@ -68,7 +68,7 @@ func (p *pace) cut(now instant, c closure) {
 		if p.Progress > 0.25 || p.Accepted > 3*sample { // the rate held for a while, so it was only a little too high
 			most *= 1.15
 		} else if p.Confirmed > 1 && p.Accepted < sample && c.Latest > 0 {
-			most = min(most, 1.25*c.Latest)
+			most = min(most, max(1.25*c.Latest, p.Limit/2)) // Latest is too low if it includes idle time
 		}
 		// Not below what the provider has just taken: a series of throttles would add up.
 		taken := c.Latest

@@ -59,6 +59,7 @@ type state struct {
 	// that email may be the cause.
 	Closure          closure
 	TicketsFreeUntil instant // see uselessCuts
+	Throttles        int     `json:",omitempty"` // since a request was accepted
 	Peers            map[string]peer
 	failures
 }
@@ -289,7 +290,7 @@ func (s *state) accepted(e event, l Limits) {
 		e.Again = e.Again || s.Pace.Limit == 0 && s.Refused >= 3
 	}
 	s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
-	s.Pace.Accepted++
+	s.Pace.Accepted, s.Throttles = s.Pace.Accepted+1, 0
 	if e.waited || e.class == Marketing {
 		s.Pace.grow(e.at, e.class, e.gap)
 		s.Connections.grow(e.at, e.began)
@@ -321,6 +322,9 @@ func (s *state) cut(e event, l Limits) {
 }
 
 func (s *state) throttled(e event) {
+	if s.Throttles++; s.Throttles >= uselessCuts && e.at < s.TicketsFreeUntil { // the rate is the cause after all
+		s.TicketsFreeUntil, s.Pace.Quick = 0, 0
+	}
 	if e.RetryAfter > 0 {
 		s.Hold = max(s.Hold, e.at+e.hold())
 	} else if e.Suspect || e.began < s.OpenedAt {

@@ -36,6 +36,8 @@ type Refusal struct {
 	Silent bool
 	// Reply is the server's reply, if that says "too many connections".
 	Reply string
+	// HasSpare reports that the sender has a session that no other request wants. It may be nil.
+	HasSpare func() bool
 }
 
 // Cause is the reason for a [Refusal].
@@ -44,7 +46,7 @@ type Cause int
 const (
 	Outage    Cause = iota // no other connection is open
 	Undecided              // others are open, but have carried no email meanwhile
-	Vacated                // others were open, and have made room by ending
+	Vacated                // others were open, and have made room by ending or by becoming idle
 	Limit                  // others work
 )
 

@@ -84,7 +84,7 @@ func (r *Router) Route() Route {
 	}
 	first, second := r.health[route.Order[0]].state(), r.health[route.Order[1]].state()
 	route.Overflow = second != harmful || first == harmful
-	if route.Order[0] == Primary && first == healthy && !r.health[Primary].isStalled() {
+	if route.Order[0] == Primary && first == healthy {
 		route.HeadStart = LongWait
 	}
 	return route

@@ -154,6 +154,8 @@ func (w *Worker) weigh(c *claimed, began time.Duration, res *result) {
 	case isAccepted:
 		p.suspects.pass(c.row.Recipient)
 		reply.Again = p.Account.pass(c.row.ID)
+	case verdict, deferred:
+		p.suspects.replied(c.row.Recipient)
 	case throttle:
 		r = w.weighThrottle(c, res, &reply)
 	case loginRejected, senderUnwanted:

@@ -42,6 +42,7 @@ type providerAlert struct {
 // means that the row was no longer this worker's, or that it was throttled and is due again.
 func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
 	c := &claimed{d: d, row: row, held: held, permit: permit}
+	w.lastQueued.Store(int64(queued(row)))
 	res, err := w.sendWithinLimits(ctx, c)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)

@@ -130,7 +130,9 @@ func (w *Worker) awaitEither(ctx context.Context, route failover.Route, first bo
 		route.HeadStart = failover.ShortWait
 	}
 	overflow := make(chan *permit, 1)
-	timer := time.AfterFunc(route.HeadStart, func() {
+	// The email is not claimed yet. In a backlog, it has waited about as long as the one before it.
+	headStart := max(failover.ShortWait, route.HeadStart-time.Duration(w.lastQueued.Load()))
+	timer := time.AfterFunc(headStart, func() {
 		defer cancel()
 		permit, _ := w.awaitPlaceAt(ctx, w.provider(route.Order[1]), w.class(), first)
 		overflow <- permit

@@ -110,6 +110,15 @@ func (s *suspects) pass(recipient string) {
 	}
 }
 
+// replied notes a refusal that concerns the message alone. It cost no wait, so the region's next probe may come soon.
+func (s *suspects) replied(recipient string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.regions[pause.To(recipient).Region]; t != nil {
+		t.risky = false
+	}
+}
+
 // admit reports whether a message may be sent now, be it as a probe. While the lane is stopped, its rejected
 // messages share one turn, so that they leave the lane's test attempts to new ones.
 func (s *suspects) admit(now time.Duration, recipient string, wasRejected, laneStopped bool) bool {

@@ -177,6 +177,7 @@ type Worker struct {
 	detached        atomic.Int32 // attempts whose reply is overdue
 	turns           turns
 	stoppedBreakers atomic.Int32
+	lastQueued      atomic.Int64 // how long the email that was claimed last had waited, as a time.Duration
 
 	began    time.Time
 	reserved reservations

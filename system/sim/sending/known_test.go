@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -284,12 +285,48 @@ func TestKnownDefects(t *testing.T) {
 				{Until: forever, Action: hangs, Stage: atDot, Only: "b13@d3.test"},
 			},
 		},
+		"a low rate limit takes so many cuts to find that its throttles look random": {
+			Customers: []group{
+				{Name: "ticket", Type: contract.TicketConfirmation, At: 41 * sec, Every: 10 * ms, Emails: 400, Domains: 1},
+				{Name: "code", Type: contract.Urgent, At: 30 * sec, Emails: 60, Domains: 1},
+			},
+			Behaviours: []behaviour{rateLimit(primary, 1), {Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms}},
+		},
+		"a known rate limit is met again after idle time": {
+			Customers: []group{
+				{Name: "a", Type: contract.Urgent, Emails: 20, Domains: 1, CancelAfter: 10 * ms},
+				{Name: "b", Type: contract.Urgent, Every: sec, Emails: 30, Domains: 1},
+				{Name: "z", Type: contract.TicketConfirmation, At: 70 * sec, Every: 10 * ms, Emails: 75, Domains: 5},
+			},
+			Behaviours: []behaviour{
+				{Until: forever, Action: replies, Stage: atRcpt, MaxEmails: 5, Window: sec, Reply: tooManyRcpts},
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+			},
+		},
+		"the primary allows one connection, and becomes silent on it": {
+			Processes: 2, Backup: true, Customers: []group{{Name: "a", Type: contract.Urgent, Every: 10 * ms, Emails: 400, Domains: 1}},
+			Behaviours: []behaviour{
+				{From: 7 * sec, Until: forever, Action: hangs, Stage: atData, Resumes: true}, limit(1, time.Minute), farAway,
+			},
+		},
+		"a domain that lost its replies rejects its probes, and then accepts": {
+			Policy: delivery.Idempotent, Processes: 2, Backup: true,
+			Customers: []group{
+				{Name: "a", Type: contract.TicketConfirmation, Every: sec, Emails: 30, Domains: 1}, burst("b", 2*sec, 400, 1),
+				{Name: "code", Type: contract.Urgent, At: 40 * sec, Every: sec, Emails: 3, Domains: 5},
+			},
+			Behaviours: []behaviour{
+				always(backup, atDot, "a21@d0.test", "451 4.3.0 Error: queue file write error"),
+				{Until: time.Minute, Action: resets, Stage: atDot},
+				{From: 44 * sec, Until: 104 * sec, Action: replies, Stage: atDot, Reply: "550 5.7.1 message content rejected"},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
 	} {
 		s.Processes = max(s.Processes, 1)
-		s.Policy = delivery.AtLeastOnce
+		s.Policy = cmp.Or(s.Policy, delivery.AtLeastOnce)
 		t.Run(name, func(t *testing.T) {
 			sim := newSimulation(t)
 			for _, s.Monolith = range []bool{false, true} {
