@@ -312,7 +312,8 @@ func TestKnownDefects(t *testing.T) {
 		"a domain that lost its replies rejects its probes, and then accepts": {
 			Policy: delivery.Idempotent, Processes: 2, Backup: true,
 			Customers: []group{
-				{Name: "a", Type: contract.TicketConfirmation, Every: sec, Emails: 30, Domains: 1}, burst("b", 2*sec, 400, 1),
+				{Name: "a", Type: contract.TicketConfirmation, Every: sec, Emails: 30, Domains: 1},
+				burst("b", 2*sec, 400, 1),
 				{Name: "code", Type: contract.Urgent, At: 40 * sec, Every: sec, Emails: 3, Domains: 5},
 			},
 			Behaviours: []behaviour{
