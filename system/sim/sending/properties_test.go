@@ -198,7 +198,9 @@ func (j *judgement) checkEffort(e *email) {
 			j.violated(effort, e, "it is given up at %s, before its %d attempts and their delays", e.changed, j.maxAttempts)
 		}
 	}
-	if j.end >= longestRun && !e.status().Settled() && j.refusedWhileOthersPass(e) > 4*j.maxAttempts {
+	// Each process needs evidence of its own, and sees only the emails that it has sent.
+	enough := 4 * j.maxAttempts * j.Processes
+	if j.end >= longestRun && !e.status().Settled() && j.refusedWhileOthersPass(e) > enough {
 		j.violated(effort, e, "it is always refused while others pass, and does not end")
 	}
 }
