@@ -198,7 +198,8 @@ func (s *SMTPSender) hasSpare() bool {
 
 func (s *SMTPSender) putBack(place *slot) {
 	s.mu.Lock()
-	s.unused, place.usedAt = append(s.unused, place), time.Now()
+	place.usedAt = time.Now()
+	s.unused = append(s.unused, place)
 	s.mu.Unlock()
 	s.free <- struct{}{}
 }

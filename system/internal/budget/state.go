@@ -290,7 +290,8 @@ func (s *state) accepted(e event, l Limits) {
 		e.Again = e.Again || s.Pace.Limit == 0 && s.Refused >= 3
 	}
 	s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
-	s.Pace.Accepted, s.Throttles = s.Pace.Accepted+1, 0
+	s.Pace.Accepted++
+	s.Throttles = 0
 	if e.waited || e.class == Marketing {
 		s.Pace.grow(e.at, e.class, e.gap)
 		s.Connections.grow(e.at, e.began)
@@ -322,7 +323,8 @@ func (s *state) cut(e event, l Limits) {
 }
 
 func (s *state) throttled(e event) {
-	if s.Throttles++; s.Throttles >= uselessCuts && e.at < s.TicketsFreeUntil { // the rate is the cause after all
+	s.Throttles++
+	if s.Throttles >= uselessCuts && e.at < s.TicketsFreeUntil { // the rate is the cause after all
 		s.TicketsFreeUntil, s.Pace.Quick = 0, 0
 	}
 	if e.RetryAfter > 0 {
