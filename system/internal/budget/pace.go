@@ -19,7 +19,8 @@ const (
 	// The wait before more than a known limit is tried.
 	leastPatience, mostPatience = 2 * time.Second, 5 * time.Minute
 	// After uselessCuts in quick succession the throttles are taken to have another cause than the
-	// rate. It then does not hold tickets for uselessFor, or until as many requests in a row are throttled.
+	// rate. Tickets then ignore the rate for uselessFor. That ends early if uselessCuts requests in a row
+	// are throttled.
 	uselessCuts, uselessFor = 7, time.Minute
 	// A closure up to shortClosure may come from a limit per second, and slow requests.
 	shortClosure = 5 * time.Second
