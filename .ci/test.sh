@@ -13,7 +13,7 @@ concurrent() { # directory
   [[ $1 != */system/sim ]] && # its goroutines take turns
     [[ $1 != */system/sim/sending ]] && # its fixed seeds would take minutes; the scheduled job has the detector
     [[ $1 != */apptest/judge ]] && # it only uses sync.OnceValue
-    grep -qE '^\s*go \w|"sync|/sync/|/httptest"|AfterFunc' "$1"/*.go
+    grep -qE '^\s*go \w|"sync(/atomic)?"$|/sync/|/httptest"|AfterFunc' "$1"/*.go
 }
 
 packages=$("$GO" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' "${patterns[@]}") || exit
@@ -35,7 +35,9 @@ if ((${#plain[@]})); then
   "$GO" test -json "${selection[@]}" "$@" "${plain[@]}" || failed=1
 fi
 if ((${#raced[@]})); then
+  # These packages compute much and share no memory of ours. race_on_test.go of notifyd has the same flags.
+  uninstrumented=(-gcflags=regexp/...=-race=false -gcflags=compress/...=-race=false)
   # Without this setting, each process that has the race detector sleeps for a second when it ends.
-  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "${selection[@]}" "$@" "${raced[@]}" || failed=1
+  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "${uninstrumented[@]}" "${selection[@]}" "$@" "${raced[@]}" || failed=1
 fi
 exit $failed

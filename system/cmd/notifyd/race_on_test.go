@@ -3,4 +3,7 @@
 package main
 
 // raceFlags build the binary with the race detector when the tests have it.
-func raceFlags() []string { return []string{"-race"} }
+// They are those of .ci/test.sh. With others, Go compiles most packages again.
+func raceFlags() []string {
+	return []string{"-race", "-gcflags=regexp/...=-race=false", "-gcflags=compress/...=-race=false"}
+}
