@@ -279,6 +279,12 @@ func TestWhatIsNoConnectionLimit(t *testing.T) {
 			require.Less(t, took, within)
 		}
 	})
+}
+
+func TestLongLostAndSlowConnectionsAreNoConnectionLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for name, change := range map[string]func(*limitedServer){
 		"every second connection is lost": func(s *limitedServer) { s.resetEvery.Store(2) },
 		"each greeting takes 3 s":         func(s *limitedServer) { s.slowEvery.Store(1) },

@@ -69,7 +69,7 @@ func TestBacklogIsSentInParallelUpToTheLimit(t *testing.T) {
 
 func TestWorkersGrowWhileTheMailServerIsSlow(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, map[string]string{"MAX_WORKERS": "40", "SLOW_SENDS": "1"}, smtp.On(smtp.StageDot, smtp.Delay).For(500*time.Millisecond))
+	s := newShop(t, map[string]string{"MAX_WORKERS": "40", "SLOW_SENDS": "1"}, smtp.On(smtp.StageDot, smtp.Delay).For(2*time.Second))
 	s.placeMany(1)
 	s.run()
 	s.eventually("more than 32 emails are being sent", func() bool {
