@@ -15,11 +15,11 @@ import (
 // with --help and with the command "config".
 type program struct{ name, file string }
 
-// build puts the program where "make build" does, so that neither links it a second time.
+// build puts the program where "make build" does. Without debug information, linking is faster.
 func build(root, pkg string) (program, error) {
 	file, err := filepath.Abs(filepath.Join(root, "bin", path.Base(pkg)))
 	if err == nil {
-		_, err = output(root, "go", "build", "-o", file, pkg)
+		_, err = output(root, "go", "build", "-ldflags=-w", "-o", file, pkg)
 	}
 	return program{path.Base(pkg), file}, err
 }
