@@ -31,6 +31,8 @@ done <<<"$packages"
 # The long tests are left out, not skipped, so that the summary lists only what this machine cannot run.
 selection=(-short -skip=^TestLong) failed=0
 if [ "$length" = long ]; then selection=(-run=^TestLong); fi
+# Go's cache of test results does not see what a child process compiles or runs, so no package uses it.
+selection+=(-count=1)
 if ((${#plain[@]})); then
   "$GO" test -json "${selection[@]}" "$@" "${plain[@]}" || failed=1
 fi

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,6 +53,9 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Binaries{}, fmt.Errorf("build the system: %w", err)
 	}
+	if err := listSources(root); err != nil {
+		return Binaries{}, fmt.Errorf("build the system: %w", err)
+	}
 	// An interrupted go command can leave its folder of half-built packages.
 	half, err := os.MkdirTemp(dir, "half-built-")
 	if err != nil {
@@ -75,6 +79,14 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 		return Binaries{}, fmt.Errorf("build the system: go %s: %w\n%s", strings.Join(cmd.Args[1:], " "), err, out)
 	}
 	return in(dir), nil
+}
+
+// listSources makes the system's files inputs of a calling test. "go test" notes the folders that a test reads
+// itself, but not those that a child process compiles, and would report a cached result after a change to them.
+func listSources(root string) error {
+	return filepath.WalkDir(filepath.Join(root, "system"), func(_ string, _ fs.DirEntry, err error) error {
+		return err
+	})
 }
 
 // giveUp is how long an interrupted build may take to clean up.
