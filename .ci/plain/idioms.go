@@ -9,20 +9,21 @@ import (
 )
 
 const (
-	// maxValues may stand in one assignment, so that two variables can be swapped.
-	maxValues = 2
-
 	ifAdvice = "the header of this if changes a variable or field other than err: " +
 		"write that statement on a line of its own, before the if"
 	valuesAdvice = "three or more separate values in one assignment: " +
 		"give each variable a line of its own, or make them the fields of a struct"
+	pairAdvice = "two separate values in one assignment, and one is neither a plain name nor a constant: " +
+		"use two lines"
+	mixedAdvice = "&& and || are mixed without parentheses: " +
+		"name the condition that the && makes, on a line of its own"
 )
 
 // breach is one use of a refused idiom.
 type breach struct {
 	file string
 	line int
-	// text is the statement, or the header of the if, without white space.
+	// text is the statement, the condition or the header of the if, without white space.
 	text   string
 	advice string
 }
@@ -39,6 +40,12 @@ func findBreaches(file string, source []byte) ([]breach, error) {
 		text := strings.Join(strings.Fields(string(source[start.Offset:end.Offset])), "")
 		found = append(found, breach{file: file, line: start.Line, text: text, advice: advice})
 	}
+	addValues := func(n ast.Node, values []ast.Expr) {
+		if advice := adviceOnValues(tree, values); advice != "" {
+			add(n.Pos(), n.End(), advice)
+		}
+	}
+	chained := map[ast.Expr]bool{} // in a || b || c, the part a || b is judged with the whole
 	for node := range ast.Preorder(tree) {
 		switch n := node.(type) {
 		case *ast.IfStmt:
@@ -46,12 +53,16 @@ func findBreaches(file string, source []byte) ([]breach, error) {
 				add(n.Pos(), n.Cond.End(), ifAdvice)
 			}
 		case *ast.AssignStmt:
-			if len(n.Rhs) > maxValues {
-				add(n.Pos(), n.End(), valuesAdvice)
-			}
+			addValues(n, n.Rhs)
 		case *ast.ValueSpec:
-			if len(n.Values) > maxValues {
-				add(n.Pos(), n.End(), valuesAdvice)
+			addValues(n, n.Values)
+		case *ast.BinaryExpr:
+			if n.Op != token.LOR {
+				continue
+			}
+			chained[n.X] = true
+			if !chained[n] && hasBareAnd(n) {
+				add(n.Pos(), n.End(), mixedAdvice)
 			}
 		}
 	}
@@ -71,4 +82,16 @@ func changesVariable(statement ast.Stmt) bool {
 		})
 	}
 	return false
+}
+
+// hasBareAnd reports whether one of the alternatives of a condition is an && without parentheses.
+func hasBareAnd(condition ast.Expr) bool {
+	binary, ok := condition.(*ast.BinaryExpr)
+	if !ok {
+		return false
+	}
+	if binary.Op == token.LOR {
+		return hasBareAnd(binary.X) || hasBareAnd(binary.Y)
+	}
+	return binary.Op == token.LAND
 }

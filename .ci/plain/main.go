@@ -1,4 +1,4 @@
-// Command plain refuses two compressed idioms in the Go code that was written after a commit, tests aside.
+// Command plain refuses compressed idioms in the Go code that was written after a commit, tests aside.
 // Run it in the root of the repository:
 //
 //	plain COMMIT

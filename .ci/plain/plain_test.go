@@ -9,8 +9,10 @@ import (
 	"testing"
 )
 
+const imported = `package p; import ("time"; "math/rand/v2"; mq "example.test/amqp"); const limit = 9`
+
 // fileWith returns a Go file whose third line begins the statements.
-func fileWith(statements string) string { return "package p\nfunc f() {\n" + statements + "\n}\n" }
+func fileWith(statements string) string { return imported + "\nfunc f() {\n" + statements + "\n}\n" }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -37,6 +39,26 @@ func TestIdioms(t *testing.T) {
 		"const a, b, c = 1, 2, 3":            valuesAdvice,
 		"if a, b, c := 1, 2, 3; a > b+c {}":  valuesAdvice,
 		"for a, b, c := 1, 2, 3; a < b; {}":  valuesAdvice,
+		"a, b := g(), 1":                     pairAdvice,
+		"a, b = r.a, r.b":                    pairAdvice,
+		"r.a, r.b = a, b+1":                  pairAdvice,
+		"s[i], s[j] = s[j], s[i]":            pairAdvice,
+		"var a, b = n, T{}":                  pairAdvice,
+		"a, b := &limit, <-c":                pairAdvice,
+		"a, b := time.Now(), 0":              pairAdvice,
+		"a, b := math.x, amqp.y":             pairAdvice,
+		"for i, n := 0, len(s); i < n; {}":   pairAdvice,
+		"if a && b || c {}":                  mixedAdvice,
+		"return a || b && c":                 mixedAdvice,
+		"g(a && b || c || d && e || f)":      mixedAdvice,
+		"ok := x && (a || b || c && d)":      mixedAdvice,
+		"if (a && b) || c {}":                "",
+		"if a && (b || c) && !(d || e) {}":   "",
+		"if g(a && b) || c {}":               "",
+		"r.a, r.b = a, nil":                  "",
+		`a, b := -1, "x"`:                    "",
+		"a, b := 2*time.Second, -(limit+1)":  "",
+		"a, b := rand.N, mq.Persistent":      "",
 		"if err = g(); err != nil {}":        "",
 		"if _, err = g(); err != nil {}":     "",
 		"if n, err := g(); err != nil {}":    "",
