@@ -5,46 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"go/types"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
 
-// conflictsFile lists the differences from an earlier release that the last release has too,
-// and that cannot be undone without breaking the last release.
-const conflictsFile = ".ci/api-conflicts.txt"
-
 // checkAPI lists the changes that break a Go program written against a release.
-func checkAPI(root string, all []release) (breaches []string, err error) {
+func checkAPI(root, commit string) (breaches []string, err error) {
 	now, err := publicPackages(root, "./...")
 	if err != nil {
 		return nil, err
 	}
-	conflicts, err := os.ReadFile(filepath.Join(root, conflictsFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	dir, err := sourceOf(root, commit)
+	if err != nil {
 		return nil, err
 	}
-	for i, r := range all {
-		dir, err := sourceOf(root, r.commit)
-		if err != nil {
-			return nil, err
-		}
-		then, err := publicPackages(dir, r.packages...)
-		if err != nil {
-			return nil, err
-		}
-		for _, change := range incompatible(then, now) {
-			line := fmt.Sprintf("since %s: %s", r.commit, change)
-			if i == len(all)-1 || !slices.Contains(strings.Split(string(conflicts), "\n"), line) {
-				breaches = append(breaches, line)
-			}
-		}
+	then, err := publicPackages(dir, "./...")
+	if err != nil {
+		return nil, err
+	}
+	for _, change := range incompatible(then, now) {
+		breaches = append(breaches, fmt.Sprintf("since %s: %s", commit, change))
 	}
 	return breaches, nil
 }

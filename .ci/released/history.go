@@ -23,7 +23,7 @@ func output(dir, program string, args ...string) (string, error) {
 }
 
 // wholeHistory returns an error that says what to do, if the clone lacks a part of the history.
-func wholeHistory(root string, all []release) error {
+func wholeHistory(root string, commit string) error {
 	shallow, err := output(root, "git", "rev-parse", "--is-shallow-repository")
 	if err != nil {
 		return fmt.Errorf("the releases are read from the history, so this must be a git clone: %w", err)
@@ -31,10 +31,8 @@ func wholeHistory(root string, all []release) error {
 	if strings.TrimSpace(shallow) == "true" {
 		return errors.New(`this clone is shallow and lacks the releases: run "git fetch --unshallow" (in GitHub Actions: checkout with fetch-depth: 0)`)
 	}
-	for _, r := range all {
-		if _, err := output(root, "git", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
-			return fmt.Errorf("this clone lacks the release %s; fetch the project's history: %w", r.commit, err)
-		}
+	if _, err := output(root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+		return fmt.Errorf("this clone lacks the release %s; fetch the project's history: %w", commit, err)
 	}
 	return nil
 }

@@ -1,7 +1,7 @@
 // Command released fails if something that a release had is gone or changed: an exported Go
 // name, a name in .ci/names.txt, or a migration. Run it in the root of the repository.
 //
-//	released api            compare the exported Go names with those of the releases
+//	released api            compare the exported Go names with those of the last release
 //	released public         compare the new exported Go names with .ci/public.txt, and refuse leaks of internal ones
 //	released list-public    write them to that file
 //	released migrations     compare the migrations with those of the last release
@@ -18,22 +18,9 @@ import (
 	"strings"
 )
 
-// release is a commit that users may depend on.
-type release struct {
-	commit string
-	// packages are the patterns of those Go packages whose names must stay.
-	packages []string
-}
-
-// releases are in order of time. Most packages of the first have moved: see docs/upgrading.md.
-var releases = []release{
-	{"c153e2a", []string{"./fakes/smtp", "./fakes/resendapi"}},
-	{"3ee7648", []string{"./..."}},
-	{"d26ea514", []string{"./..."}},
-	{"c6dccd07", []string{"./..."}},
-	{"2df4e90e", []string{"./..."}},
-	{"ecb38825", []string{"./..."}},
-}
+// lastRelease is the newest commit that users may depend on. It passed these checks against the release before it, so
+// it has all that the earlier ones had.
+const lastRelease = "34a8cde4"
 
 func main() {
 	breaches, err := run(os.Args[1:])
@@ -49,18 +36,18 @@ func main() {
 }
 
 func run(args []string) ([]string, error) {
-	if err := wholeHistory(".", releases); err != nil {
+	if err := wholeHistory(".", lastRelease); err != nil {
 		return nil, err
 	}
 	switch command := strings.Join(args, " "); {
 	case command == "api":
-		return checkAPI(".", releases)
+		return checkAPI(".", lastRelease)
 	case command == "public":
-		return checkPublic(".", releases[len(releases)-1].commit)
+		return checkPublic(".", lastRelease)
 	case command == "list-public":
-		return listPublic(".", releases[len(releases)-1].commit)
+		return listPublic(".", lastRelease)
 	case command == "migrations":
-		return checkMigrations(".", releases[len(releases)-1].commit)
+		return checkMigrations(".", lastRelease)
 	case command == "names":
 		return checkNames(".")
 	case command == "add":

@@ -124,7 +124,7 @@ func (l list) addRelease(root, commit string) error {
 	}
 	names, err := namesOf(dir, nil)
 	for _, name := range names {
-		l[name] = l[name] || commit == releases[len(releases)-1].commit
+		l[name] = l[name] || commit == lastRelease
 	}
 	return err
 }

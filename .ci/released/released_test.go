@@ -138,13 +138,13 @@ func TestOnlyNewMigrationsMayChange(t *testing.T) {
 
 func TestAShallowCloneIsRefused(t *testing.T) {
 	r := newRepository(t)
-	all := []release{{commit: r.commit()}}
+	released := r.commit()
 	r.write("README.md", "shop")
 	r.commit()
-	r.must(wholeHistory(r.root, all))
+	r.must(wholeHistory(r.root, released))
 	clone := t.TempDir()
 	r.git("clone", "--depth", "1", "file://"+r.root, clone)
-	if err := wholeHistory(clone, all); err == nil || !strings.Contains(err.Error(), "--unshallow") {
+	if err := wholeHistory(clone, released); err == nil || !strings.Contains(err.Error(), "--unshallow") {
 		t.Errorf("error is %v, want the command that fetches the history", err)
 	}
 }
