@@ -71,7 +71,7 @@ test: build ## run unit and integration tests on real servers
 test-long: RACE :=
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
 	@$(BIN)/mailproof setup --tests
-	@$(call run-tests,long)
+	@$(call run-tests,long) $(ARGS)
 
 cases: build ## run the sample applications live against their expected verdicts (CASES="smoke dual-write", SEED=n)
 	@GO="$(GO)" bash .ci/cases.sh "$(CASES)" $(if $(SEED),-seed $(SEED)) $(ARGS)

@@ -67,7 +67,7 @@ other_systems() {
 # What a release had is still there: see .ci/released.
 released() { "$GO" -C .ci build -o ../bin/ci/ ./released && bin/ci/released "$1"; }
 # Go code that was written after this commit has no compressed statements: see .ci/plain.
-plain() { "$GO" -C .ci build -o ../bin/ci/ ./plain && bin/ci/plain ecb38825; }
+plain() { "$GO" -C .ci build -o ../bin/ci/ ./plain && bin/ci/plain 34a8cde4; }
 quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }
 
 # Files that were added after this commit must pass the stricter linters. A moved file is not new.
@@ -87,14 +87,17 @@ module_of() { # file
 }
 # golangci-lint reads whole packages, so what it says about older files is dropped.
 new_go() {
-  local files file linter module packages found status
+  local files file linter module linters packages found status
   files=$(new_files '*.go') || return 1
   [ -n "$files" ] || return 0
   linter=$("$GO" -C .ci tool -n golangci-lint) || return 1
   for module in $(for file in $files; do module_of "$file"; done | sort -u); do
     mapfile -t packages < <(for file in $files; do [ "$(module_of "$file")" != "$module" ] || dirname "$PWD/$file"; done | sort -u)
+    # The steps vet and staticcheck cover the main module, but no other.
+    linters=(--default standard)
+    if [ "$module" = . ]; then linters=(--default none --enable errcheck,ineffassign); fi
     status=0
-    found=$(cd "$module" && "$linter" run --no-config --default standard --allow-serial-runners --path-mode abs --color never \
+    found=$(cd "$module" && "$linter" run --no-config "${linters[@]}" --allow-serial-runners --path-mode abs --color never \
       --max-issues-per-linter 0 --max-same-issues 0 --show-stats=false --output.text.print-issued-lines=false \
       --output.text.path stdout --issues-exit-code 0 "${packages[@]}" 2>&1) || status=$?
     found=${found//"$PWD/"/}
@@ -129,7 +132,7 @@ step api released api
 step public released public
 step names released names
 step migrations released migrations
-step guards quietly "$GO" -C .ci test ./...
+step guards quietly "$GO" -C .ci test -count=1 ./...
 step mutants "$GO" run ./cmd/mailproof mutants --check
 if ((steps == 0)); then
   echo "lint: ONLY=\"${ONLY:-}\" SKIP=\"${SKIP:-}\" leave no step; .ci/lint.sh names them"

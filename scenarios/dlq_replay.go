@@ -30,6 +30,7 @@ func dlqReplay() Scenario {
 		FaultNames: []string{faultReplays},
 		Quiesce:    90 * time.Second,
 		Expect:     70 * time.Second,
+		Alone:      true, // the replays are a burst that has a time limit
 	}
 	s.System.MaxAttempts, s.System.RetryDelays = 2, []time.Duration{time.Second}
 	// A replay can miss a dead letter that a worker or another replay is handling. The service

@@ -20,11 +20,13 @@ env:
   CI: "true"
   # A change is judged with the seed of .ci/run. Scheduled and manual runs try a new one: their id, which "Re-run" keeps.
   RUN_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
+  # The same for the property-based tests.
+  RAPID_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
 jobs:
   test:
     name: lint and tests
     runs-on: ubuntu-24.04
-    timeout-minutes: 40
+    timeout-minutes: 50
     # The set-up of the infrastructure supports Debian 12.
     container:
       image: debian:12.11
@@ -48,7 +50,9 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make lint
       - run: make test
-      - run: make test-long
+      - run: make test-long ARGS=-skip=^TestLongNightly
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: make test-long ARGS=-run=^TestLongNightly
       - run: make cases CASES=smoke
 
   gate:
@@ -90,7 +94,7 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make simulate FOR=20m SEED="$RUN_SEED"
-      - run: go test -race ./system/sim/sending -timeout 20m
+      - run: go test -count=1 -race ./system/sim/sending -timeout 20m
 
   cases:
     name: sample applications

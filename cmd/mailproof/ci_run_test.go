@@ -14,10 +14,12 @@ import (
 	"mailproof/reports"
 )
 
-// standIn replaces each program that .ci/run calls. It notes the call, and fails if that matches $FAILS.
+// standIn replaces each program that .ci/run calls. It notes the call, and fails if that matches $FAILS, or
+// if the property-based tests would draw a new seed.
 const standIn = `#!/usr/bin/env bash
 call="${0##*/} $*"
 echo "$call" >>calls
+[ "$RAPID_SEED" = 1 ] || exit 9
 case $call in
 "mailproof gate --seed 1") mkdir -p runs/gate; ln -s "$GATE_RUN" runs/gate/latest; exit "$GATE_EXIT" ;;
 "mailproof gate"*) exit "$REPEAT_EXIT" ;;
@@ -83,7 +85,7 @@ func TestCIRepeatsOnlyWhatABusyMachineMadeInvalid(t *testing.T) {
 func TestCIFailsIfAnyStepDoes(t *testing.T) {
 	for pattern, reachesGate := range map[string]bool{
 		"make lint SKIP*": false, "make lint ONLY*": false, "make build": false, "mailproof setup*": false,
-		"make*cases*": true, "run.sh*": true, "make test-long": true, "make test": true,
+		"make*cases*": true, "run.sh*": true, "make test-long*": true, "make test": true,
 	} {
 		t.Run(pattern, func(t *testing.T) {
 			output, calls, exit := runCI(t, "FAILS="+pattern)

@@ -159,7 +159,7 @@ func tryFile(t *testing.T, file application.File, faults ...string) map[string]r
 	return out
 }
 
-func TestLongCarefulApplicationPasses(t *testing.T) {
+func TestLongNightlyCarefulApplicationPasses(t *testing.T) {
 	long(t)
 	for _, f := range try(t, "careful", "replies-lost", "killed-after-storing", "killed-at-random", "stopped") {
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
@@ -189,7 +189,7 @@ func TestLongOrderThatHangsOrFailsDoesNotHoldUpTheOthers(t *testing.T) {
 	require.Equal(t, "customer7@mail.example.com", f.Emails[0].Recipient)
 }
 
-func TestLongRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
+func TestLongNightlyRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) {
 	long(t)
 	_, err := exec.LookPath("python3")
 	if _, ok := setup.Faketime(); !ok || err != nil {
@@ -219,7 +219,7 @@ func TestLongApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testin
 	require.Contains(t, result.Notes[0], "did not work with libfaketime")
 }
 
-func TestLongEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
+func TestLongNightlyEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
 	long(t)
 	file := fileOf(t, "careful")
 	worker := file.Processes["worker"]
@@ -266,12 +266,12 @@ func TestStoppedApplicationDoesNotOutliveItsShell(t *testing.T) {
 	require.Equal(t, 1, tryFile(t, file, "stopped")["stopped"].Lost)
 }
 
-func TestLongDuplicateOfAPausedProcessIsAwaited(t *testing.T) {
+func TestLongNightlyDuplicateOfAPausedProcessIsAwaited(t *testing.T) {
 	long(t)
 	require.Equal(t, 1, try(t, "hasty", "paused")["paused"].Avoidable)
 }
 
-func TestLongBatchThatIsNotedAtItsEndIsSentAgainWithoutNeed(t *testing.T) {
+func TestLongNightlyBatchThatIsNotedAtItsEndIsSentAgainWithoutNeed(t *testing.T) {
 	long(t)
 	file := fileOf(t, "clumsy")
 	file.Within = longWithin

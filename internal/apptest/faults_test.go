@@ -41,7 +41,7 @@ func tryTwin(t *testing.T, traits string, change func(*application.File), faults
 	return result.Faults
 }
 
-func TestLongEachEverydayFaultFindsItsDefect(t *testing.T) {
+func TestLongNightlyEachEverydayFaultFindsItsDefect(t *testing.T) {
 	long(t)
 	for _, c := range []struct {
 		fault, traits string
@@ -73,7 +73,7 @@ func TestLongEachEverydayFaultFindsItsDefect(t *testing.T) {
 	}
 }
 
-func TestLongMendedTwinsPassTheEverydayFaults(t *testing.T) {
+func TestLongNightlyMendedTwinsPassTheEverydayFaults(t *testing.T) {
 	long(t)
 	everyday := []string{"rejected-after-dot", "bad-address", "rate-limited", "idle-closed", "silent-connection", "overlap"}
 	for traits, faults := range map[string][]string{

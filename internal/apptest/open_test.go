@@ -84,7 +84,7 @@ func TestSpoilingChangesOnlyTheSecret(t *testing.T) {
 	}
 }
 
-func TestLongOpenFindsATokenThatExpiresBeforeTheRetry(t *testing.T) {
+func TestLongNightlyOpenFindsATokenThatExpiresBeforeTheRetry(t *testing.T) {
 	long(t)
 	_, err := exec.LookPath("python3")
 	if _, ok := setup.Faketime(); !ok || err != nil {

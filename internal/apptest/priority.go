@@ -13,7 +13,7 @@ import (
 // the applications count. quickFaults ends before a quarter of the whole time is exceeded. This command derives the
 // order again, and measures the list on the other half:
 //
-//	go test ./internal/apptest -run TestLongQuickFaults -v
+//	go test ./internal/apptest -run TestLongNightlyQuickFaults -v
 var (
 	quickFaults = []string{
 		"reply-lost", "partly-rejected", "disconnected", "step-fails", "killed-before-storing", "rejected-once",

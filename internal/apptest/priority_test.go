@@ -122,7 +122,7 @@ func faultNames(faults []Fault) []string {
 	return facts.Map(faults, func(f Fault) string { return f.Name })
 }
 
-func TestLongQuickFaultsFindMoreThanTheirShareOfTheTime(t *testing.T) {
+func TestLongNightlyQuickFaultsFindMoreThanTheirShareOfTheTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("judges all saved records: make test-long")
 	}

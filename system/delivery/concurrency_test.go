@@ -1,7 +1,9 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -109,8 +111,9 @@ func (w *turmoil) Accepted(ctx context.Context, id uuid.UUID, token int64, provi
 }
 
 func (w *turmoil) run() {
-	seed := rand.Uint64()
-	w.t.Logf("seed %d", seed)
+	// It shares the seed of the property-based tests, for which 0 means a new one.
+	seed := cmp.Or(flag.Lookup("rapid.seed").Value.(flag.Getter).Get().(uint64), rand.Uint64())
+	w.t.Logf("-rapid.seed=%d", seed)
 	ctx, stop := context.WithCancel(w.t.Context())
 	defer stop()
 	var others errgroup.Group
