@@ -25,7 +25,7 @@ type dialWatch struct {
 
 // newDialWatch leaves at least half of the send timeout for the email.
 func newDialWatch(ctx context.Context, s *SMTPSender) *dialWatch {
-	wait := min(s.cfg.CommandTimeout, s.cfg.SendTimeout/2)
+	wait := min(defaultCommandTimeout, s.cfg.CommandTimeout, s.cfg.SendTimeout/2)
 	return &dialWatch{account: connlimit.AccountOf(ctx), deadline: time.Now().Add(wait), hasSpare: s.hasSpare}
 }
 

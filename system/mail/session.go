@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/textproto"
+	"os"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -37,6 +38,11 @@ type session struct {
 
 	accepted bool // the server accepted the last email
 
+	idleSince time.Time
+	quiet     <-chan bool // when the watch of the idle session has ended: whether the server kept silent and connected
+	stale     bool        // it has been idle for long enough that a firewall may have forgotten it
+	forgotten bool        // it was stale, and did not answer in time
+
 	// onClose is set while an account counts the connection.
 	onClose atomic.Pointer[func()]
 }
@@ -48,7 +54,7 @@ func (c *session) greet(ctx context.Context) error {
 	if c.cfg.TLS {
 		over = tls.Client(c.sock, c.cfg.tls()) // shakes hands when the greeting is read
 	}
-	err := c.hello(newConn(over, ""))
+	err := c.hello(ctx, newConn(over, ""))
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -75,9 +81,10 @@ func (c *session) login(ctx context.Context) error {
 	return nil
 }
 
-func (c *session) hello(over *conn) error {
+func (c *session) hello(ctx context.Context, over *conn) error {
 	c.conn, c.client = over, smtp.NewClient(over)
-	c.client.CommandTimeout, c.client.SubmissionTimeout = c.cfg.CommandTimeout, c.cfg.DotTimeout
+	c.client.CommandTimeout = c.commandTimeout(ctx)
+	c.client.SubmissionTimeout = c.cfg.DotTimeout
 	return c.client.Hello(c.name)
 }
 
@@ -97,12 +104,12 @@ func (c *session) startTLS(ctx context.Context) error {
 	if err := over.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	return c.hello(newConn(over, "220 \r\n")) // go-smtp waits for a greeting, but none follows STARTTLS
+	return c.hello(ctx, newConn(over, "220 \r\n")) // go-smtp waits for a greeting, but none follows STARTTLS
 }
 
 // command sends a command after which go-smtp would do more than is wanted.
 func (c *session) command(name string, want int) error {
-	if err := c.sock.SetDeadline(time.Now().Add(c.cfg.CommandTimeout)); err != nil {
+	if err := c.sock.SetDeadline(time.Now().Add(c.client.CommandTimeout)); err != nil {
 		return err
 	}
 	text := textproto.NewConn(c.conn)
@@ -206,10 +213,17 @@ func (c *session) upToDot(ctx context.Context, m Message, beforeCommit func() er
 
 // begin names sender and recipient and waits for the 354 of DATA.
 func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand, err error) {
+	timeout := c.commandTimeout(ctx)
+	c.client.CommandTimeout = timeout
+	mayBeForgotten := c.stale && timeout > staleTimeout
+	if mayBeForgotten {
+		c.client.CommandTimeout = staleTimeout
+	}
 	if c.reset {
 		// go-smtp's Reset says EHLO again. Some servers reject that or forget the login.
 		if err := c.command("RSET", 250); err != nil {
 			c.broken, c.dead = true, !isTimeout(err)
+			c.forgotten = mayBeForgotten && errors.Is(err, os.ErrDeadlineExceeded)
 			return nil, refusal(Failure{Stage: StageMail, Err: fmt.Errorf("RSET: %w", err)})
 		}
 		c.reset = false
@@ -224,6 +238,8 @@ func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand,
 	c.accepted = false
 	stage := StageMail
 	err = c.client.Mail(m.From, &smtp.MailOptions{Size: int64(len(m.Bytes)), UTF8: utf8})
+	c.forgotten = mayBeForgotten && errors.Is(err, os.ErrDeadlineExceeded)
+	c.client.CommandTimeout = timeout
 	if err == nil {
 		stage = StageRcpt
 		err = c.client.Rcpt(m.To, nil)
@@ -344,6 +360,15 @@ func (c *session) close() {
 	if onClose := c.onClose.Swap(nil); onClose != nil {
 		(*onClose)()
 	}
+}
+
+// discard ends a session that must carry no further email.
+func (c *session) discard() {
+	if c.broken {
+		c.closeHard()
+		return
+	}
+	c.quit()
 }
 
 // quit ends an idle session. Its errors do not matter: each email has had its

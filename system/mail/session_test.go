@@ -28,6 +28,7 @@ func TestFinalDotHasALimitOfItsOwn(t *testing.T) {
 			_, err = s.Send(t.Context(), Message{From: shop, To: bob, Bytes: []byte("text\r\n")}, nil)
 			require.Equal(t, accepted, err == nil, "%v", err)
 			<-done
+			require.NoError(t, server.Close())
 		})
 	}
 }

@@ -14,16 +14,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/emersion/go-smtp"
-
 	"mailproof/system/internal/address"
 	"mailproof/system/internal/tcp"
 )
 
 const (
-	connectTimeout     = 5 * time.Second
-	defaultSendTimeout = 30 * time.Second
-	defaultDotTimeout  = 10 * time.Minute
+	connectTimeout        = 5 * time.Second
+	defaultCommandTimeout = 10 * time.Second
+	defaultSendTimeout    = 30 * time.Second
+	defaultDotTimeout     = 10 * time.Minute
 )
 
 // SMTPConfig describes one mail server.
@@ -49,8 +48,10 @@ type SMTPConfig struct {
 	// accepted the last email of the connection.
 	Pipelining bool
 
-	// IdleLimit, default 30 s, is how long a connection waits for the next email.
-	// Servers close idle ones after a few minutes.
+	// ProbeRecipient is the recipient of [SMTPSender.Probe]. Empty means the sender's own address.
+	ProbeRecipient string
+
+	// IdleLimit, default 30 s, is how long a connection waits for the next email, unless the server ends it sooner.
 	IdleLimit time.Duration
 	// CommandTimeout, default 10 s, limits each command and its reply, up to the
 	// 354 of DATA.
@@ -68,7 +69,7 @@ var ehloName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,253}[A-Za-z0-9]
 
 func (c SMTPConfig) withDefaults() SMTPConfig {
 	c.IdleLimit = cmp.Or(c.IdleLimit, 30*time.Second)
-	c.CommandTimeout = cmp.Or(c.CommandTimeout, 10*time.Second)
+	c.CommandTimeout = cmp.Or(c.CommandTimeout, defaultCommandTimeout)
 	c.SendTimeout = cmp.Or(c.SendTimeout, defaultSendTimeout)
 	c.DotTimeout = cmp.Or(c.DotTimeout, defaultDotTimeout)
 	return c
@@ -83,6 +84,9 @@ func (c SMTPConfig) validate() error {
 		if !ehloName.MatchString(name) {
 			return fmt.Errorf("SMTP EHLO name %q: need letters, digits, dots, hyphens, underscores", name)
 		}
+	}
+	if _, err := ParseAddress(c.ProbeRecipient); c.ProbeRecipient != "" && err != nil {
+		return fmt.Errorf("SMTP probe's recipient: %w", err)
 	}
 	oauth := c.OAuth != OAuthConfig{}
 	if err := c.OAuth.validate(); oauth && err != nil {
@@ -134,6 +138,8 @@ type SMTPSender struct {
 	mu sync.Mutex
 	// unused is a stack, so that low traffic reuses the same few connections before they expire.
 	unused []*slot
+	// trustRefusalsUntil is up to when a reused session's refusal at MAIL is not repeated on a new one.
+	trustRefusalsUntil time.Time
 }
 
 // slot is one place in the pool.
@@ -204,9 +210,8 @@ func (s *SMTPSender) putBack(place *slot) {
 	s.free <- struct{}{}
 }
 
-// Send implements [EmailSender]. If an idle connection turns out to be dead
-// before the server accepted DATA, Send uses a new one, once: that says nothing
-// about the email and costs no attempt.
+// Send implements [EmailSender]. If a reused connection gets a temporary error at MAIL, or turns out to be dead
+// before the server accepted DATA, Send uses a new one, once. Only the second answer counts.
 func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() error) (string, error) {
 	if err := checkMessage(m); err != nil {
 		return "", err
@@ -235,41 +240,38 @@ func (s *SMTPSender) sendInSlot(ctx, toDot context.Context, watch *dialWatch, m 
 		return "", false, err
 	}
 	defer s.putBack(place)
-	if c := place.idle.Swap(nil); c != nil {
+	if c := place.idle.Swap(nil); c != nil && c.resume() {
 		watch.connected()
-		id, err := s.sendOver(ctx, toDot, place, c, m, beforeCommit)
-		if !c.dead {
+		id, err = sendOver(ctx, toDot, c, m, beforeCommit)
+		if !s.failedForItsAge(c, err) {
+			s.keep(place, c)
 			return id, false, err
 		}
+		c.discard()
+		if c.forgotten {
+			toDot = afterForgotten(toDot)
+		}
+		defer func() { s.noteRepeat(err) }()
 	}
 	c, err := s.connect(toDot, watch, place)
 	if err != nil {
 		return "", true, err
 	}
 	watch.connected()
-	id, err = s.sendOver(ctx, toDot, place, c, m, beforeCommit)
+	id, err = sendOver(ctx, toDot, c, m, beforeCommit)
+	s.keep(place, c)
 	return id, false, err
 }
 
 // sendOver sends over one session. toDot ends it before the final dot, ctx after it.
-func (s *SMTPSender) sendOver(ctx, toDot context.Context, place *slot, c *session, m Message, beforeCommit func() error) (string, error) {
+func sendOver(ctx, toDot context.Context, c *session, m Message, beforeCommit func() error) (string, error) {
 	// An earlier release stored Unicode in To. Where that can be sent, it keeps the envelope of its earlier attempts.
 	if to := address.Punycode(m.To); to != m.To {
 		if utf8, _ := c.client.Extension("SMTPUTF8"); !utf8 || !bytes.Contains(m.Bytes, []byte("<"+m.To+">\r\n")) {
 			m.To = to
 		}
 	}
-	id, err := c.send(ctx, toDot, m, beforeCommit)
-	if c.broken {
-		c.closeHard()
-		return id, err
-	}
-	place.idle.Store(c)
-	c.expiry.Reset(s.cfg.IdleLimit)
-	if s.closed.Load() {
-		_ = s.Close() // an earlier Close missed this session
-	}
-	return id, err
+	return c.send(ctx, toDot, m, beforeCommit)
 }
 
 // connect opens a session that is ready for MAIL.
@@ -310,37 +312,11 @@ func (s *SMTPSender) dial(ctx context.Context, watch *dialWatch, place *slot, to
 		return nil, err
 	}
 	c.expiry = time.AfterFunc(s.cfg.IdleLimit, func() {
-		if place.idle.CompareAndSwap(c, nil) { // else it is in use or closed
+		if place.idle.CompareAndSwap(c, nil) && c.resume() { // else it is in use or closed
 			c.quit()
 		}
 	})
 	return c, nil
-}
-
-// Probe checks without an email that the server accepts the login and the sender's address, over a
-// connection of its own. Postfix rejects a sender only at RCPT, so the probe names the sender as its recipient; a
-// reply about that recipient is no error. It sends no DATA. Its errors are those of Send.
-func (s *SMTPSender) Probe(ctx context.Context, from string) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
-	defer cancel()
-	c, err := s.connect(ctx, &dialWatch{}, &slot{name: s.cfg.Names[0]})
-	if err != nil {
-		return err
-	}
-	c.expiry.Stop()
-	defer c.endWith(ctx)()
-	defer c.quit()
-	if err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from))}); err != nil {
-		f := failure(ctx, StageMail, err)
-		return rowOf(f, from, "").refusal(f)
-	}
-	if err := c.client.Rcpt(from, nil); err != nil {
-		f := failure(ctx, StageRcpt, err)
-		if r := rowOf(f, from, from); r.about == AboutAccount {
-			return r.refusal(f)
-		}
-	}
-	return nil
 }
 
 // Close implements [EmailSender].
@@ -355,7 +331,7 @@ func (s *SMTPSender) Close() error {
 func (s *SMTPSender) CloseIdle() {
 	var quits sync.WaitGroup
 	for _, place := range s.slots {
-		if c := place.idle.Swap(nil); c != nil {
+		if c := place.idle.Swap(nil); c != nil && c.resume() {
 			quits.Go(c.quit)
 		}
 	}

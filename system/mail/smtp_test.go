@@ -308,7 +308,7 @@ func TestKeptConnections(t *testing.T) {
 		send(t, s, 1)
 		require.Equal(t, 2, sessions(srv))
 	})
-	for text, again := range map[string]bool{"Rate limit exceeded": false, "Too many messages in this connection": true} {
+	for _, text := range []string{"Rate limit exceeded", "Too many messages in this connection"} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
 			srv := startFake(t, fake.Options{})
@@ -319,7 +319,7 @@ func TestKeptConnections(t *testing.T) {
 			_, err := srv.AddRule(rule)
 			require.NoError(t, err)
 			_, err = s.Send(t.Context(), mailtest.Mail("next"), nil)
-			require.Equal(t, again, err == nil, "is a new connection tried at once? %v", err)
+			require.NoError(t, err, "a new connection is tried at once")
 		})
 	}
 	t.Run("a refusal is followed by RSET", func(t *testing.T) {

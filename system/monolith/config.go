@@ -51,6 +51,8 @@ type Config struct {
 	BackupSMTPTLS      string  `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
 	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 
+	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
+
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
 	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`
 	SlowSends    int             `env:"SLOW_SENDS" envDefault:"32" doc:"attempts that may wait for a slow mail server in addition to the workers"`

@@ -47,7 +47,7 @@ func (c Config) logins() []failover.Login {
 		{Addr: c.SMTPAddr, User: c.SMTPUser, Password: c.SMTPPassword, TLS: c.SMTPTLS, Settings: c.SMTPSettings},
 		{
 			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
-			Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo}, Limits: budget.Limits{Rate: c.BackupSMTPRate},
+			Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo}, Limits: budget.Limits{Rate: c.BackupSMTPRate}, ProbeRecipient: c.BackupProbeRecipient,
 		},
 	}
 }

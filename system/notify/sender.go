@@ -44,7 +44,7 @@ func logins(c config.Config) []failover.Login {
 		{Addr: c.SMTPAddr, User: c.SMTPUser, Password: c.SMTPPassword, TLS: c.SMTPTLS, Settings: c.SMTPSettings},
 		{
 			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
-			Settings: helo, Limits: budget.Limits{Rate: c.BackupSMTPRate},
+			Settings: helo, Limits: budget.Limits{Rate: c.BackupSMTPRate}, ProbeRecipient: c.BackupProbeRecipient,
 		},
 		{
 			Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/overdue"
+	"mailproof/system/internal/silence"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/worker"
@@ -96,6 +97,9 @@ func (a *Accounts) probe(ctx context.Context, provider string) error {
 	sender, err := a.logins[provider].Sender([]string{a.process.Name + ".probe"}, a.process.SendDeadline, 0)
 	if err != nil {
 		return err
+	}
+	if provider == failover.Primary { // emails would leave a slower primary again, whereas a slow backup is better than none
+		ctx = silence.WithLimit(ctx, silence.BeforeFailover)
 	}
 	return sender.Probe(ctx, a.process.From)
 }

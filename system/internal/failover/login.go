@@ -31,19 +31,25 @@ type Login struct {
 	Addr, User, Password, TLS string
 	Limits                    budget.Limits
 	Settings                  mail.SMTPSettings
+	ProbeRecipient            string // empty: the sender
 }
 
-// Sender makes a sender with one connection for each name. A zero timeout is the default.
+// Sender makes a sender with one connection for each name. A zero timeout is the default. A slow greeting or
+// command may use all of send, unless the caller sets a limit with package silence.
 func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender, error) {
 	return mail.NewSMTPSender(l.Settings.ApplyTo(mail.SMTPConfig{
 		Addr: l.Addr, Names: names, StartTLS: l.TLS == "starttls", TLS: l.TLS == "implicit",
 		Username: l.User, Password: l.Password, SendTimeout: send, DotTimeout: dot, Pipelining: true,
+		CommandTimeout: send, ProbeRecipient: l.ProbeRecipient,
 	}))
 }
 
 // Check returns the mistakes of a further account. Each begins with the name of a variable, without its prefix.
 func (l Login) Check(transport string) []error {
 	variable := strings.ToUpper(l.Name) + "_SMTP_"
+	if _, err := mail.ParseAddress(l.ProbeRecipient); l.ProbeRecipient != "" && err != nil {
+		return []error{fmt.Errorf("%s_PROBE_RECIPIENT: %w", strings.ToUpper(l.Name), err)}
+	}
 	switch {
 	case l.Addr == "" && l.User+l.Password != "":
 		return []error{errors.New(variable + "ADDR: must be set when its user or password is")}
@@ -78,9 +84,13 @@ func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Logi
 		}
 		result := "login accepted"
 		_, wrongTLS := errors.AsType[tls.RecordHeaderError](err)
-		if _, temporary := errors.AsType[*mail.TransientError](err); temporary && !wrongTLS {
+		_, temporary := errors.AsType[*mail.TransientError](err)
+		switch {
+		case isDeferral(err):
+			result = "WARNING: it accepts the login, but defers the probe's recipient, and may defer customers too: " + err.Error()
+		case temporary && !wrongTLS:
 			result = "not checked, because it is unavailable: " + err.Error()
-		} else if err != nil {
+		case err != nil:
 			result, rejected = "REJECTED", errors.Join(rejected, fmt.Errorf("%s provider: %w", Label(l.Name), err))
 		}
 		_, _ = fmt.Fprintf(out, "%s provider %s: %s\n", Label(l.Name), l.Addr, result) // the exit code has the result too

@@ -14,6 +14,7 @@ import (
 func TestCheckNamesTheVariable(t *testing.T) {
 	for want, l := range map[string]Login{
 		"BACKUP_SMTP_ADDR: must be set": {User: "u", TLS: "off"},
+		"BACKUP_PROBE_RECIPIENT":        {Addr: "mail.test:25", TLS: "off", ProbeRecipient: "a@b.test\r\nDATA"},
 		"BACKUP_SMTP_TLS":               {Addr: "mail.test:25", TLS: "yes"},
 		"missing port":                  {Addr: "mail.test", TLS: "off"},
 		"in the clear":                  {Addr: "mail.test:25", TLS: "off", User: "u", Password: "p"},
@@ -59,4 +60,31 @@ func TestCheckLoginsFailsOnlyForARejection(t *testing.T) {
 	err = CheckLogins(t.Context(), io.Discard, "shop@example.test", Login{Addr: works.Addr()}, Login{Name: Backup, Addr: smtp.New(t).Addr(), TLS: "implicit"})
 	require.ErrorContains(t, err, "TLS handshake")
 	require.Zero(t, works.Totals().Stored)
+}
+
+func TestCheckLoginsShowsWhatTheBackupSaysToARecipient(t *testing.T) {
+	const sender, outside = "shop@example.test", "someone@outside.test"
+	atRcpt := func(code int) smtp.Builder { return smtp.On(smtp.StageRcpt, smtp.Reply).Code(code) }
+	for name, c := range map[string]struct {
+		rule      smtp.Builder
+		recipient string
+		want      string
+	}{
+		"it defers everybody":              {atRcpt(451), "", "WARNING"},
+		"it closes the connection":         {smtp.On(smtp.StageRcpt, smtp.Drop), "", "WARNING"},
+		"it defers the outside address":    {atRcpt(450).To(outside), outside, "WARNING"},
+		"it does not relay":                {atRcpt(550).To(outside), outside, "REJECTED"},
+		"that is not seen by default":      {atRcpt(550).To(outside), "", "login accepted"},
+		"the sender has no mailbox":        {atRcpt(550).To(sender), "", "login accepted"},
+		"it relays, and defers the sender": {atRcpt(451).To(sender), outside, "login accepted"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backup := smtp.New(t, c.rule)
+			var out strings.Builder
+			err := CheckLogins(t.Context(), &out, sender, Login{Addr: smtp.New(t).Addr()}, Login{Name: Backup, Addr: backup.Addr(), ProbeRecipient: c.recipient})
+			require.Equal(t, c.want == "REJECTED", err != nil, "%v", err)
+			require.Contains(t, out.String(), "backup provider "+backup.Addr()+": "+c.want)
+			require.Zero(t, backup.Totals().Stored)
+		})
+	}
 }

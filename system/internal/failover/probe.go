@@ -62,7 +62,7 @@ func (p *prober) probe(ctx context.Context) {
 		return
 	}
 	f, _ := mail.FailureOf(err)
-	if f.About == mail.AboutRate { // it proves nothing: attempts that hang may hold all connections
+	if f.About == mail.AboutRate && f.Stage != mail.StageRcpt { // it proves nothing: attempts that hang may hold all connections
 		p.last = time.Now()
 		p.failures++
 		return
@@ -85,7 +85,7 @@ func (p *prober) probe(ctx context.Context) {
 			return
 		}
 		if p.provider == Backup {
-			p.backupProblem = err
+			p.noteBackupProbe(err)
 		}
 		h.failedLogins = 0
 		if !loggedIn {
@@ -93,4 +93,19 @@ func (p *prober) probe(ctx context.Context) {
 			h.failedLogins = failuresToAvoid
 		}
 	})
+}
+
+// noteBackupProbe needs r.mu. A first deferral changes nothing, because it may be greylisting.
+func (r *Router) noteBackupProbe(err error) {
+	deferredBefore := r.probeDeferred
+	r.probeDeferred = isDeferral(err)
+	if !r.probeDeferred || deferredBefore {
+		r.backupProblem = err
+	}
+}
+
+// isDeferral reports that a probe has logged in, and then got a temporary error or no reply for its recipient.
+func isDeferral(err error) bool {
+	temporary, ok := errors.AsType[*mail.TransientError](err)
+	return ok && temporary.Stage == mail.StageRcpt
 }

@@ -48,6 +48,7 @@ type Router struct {
 	choice     string
 	// backupProblem is why the backup's last probe failed. nil: it passed, or an email was accepted since.
 	backupProblem error
+	probeDeferred bool      // the backup's last probe, and no email was accepted since
 	rejection     error     // of an email by the backup, until its alert is raised
 	backupAskedAt time.Time // when an email last wanted to fall back on it
 
@@ -128,6 +129,7 @@ func (r *Router) Observe(provider, recipient string, result Result, cause error)
 			*r.health[provider] = health{acceptedAt: time.Now()}
 			if provider == Backup {
 				r.backupProblem = nil
+				r.probeDeferred = false
 			}
 		default:
 			// A quick refusal shows that the primary replies again, so its lost replies no longer count. Otherwise
@@ -174,6 +176,13 @@ func (r *Router) Healthy(provider string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.health[provider].state() == healthy
+}
+
+// LastFailed reports that a provider has failed since it last accepted an email.
+func (r *Router) LastFailed(provider string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.health[provider].since.IsZero()
 }
 
 // Reachable is false from a provider's failed logins until a probe succeeds.

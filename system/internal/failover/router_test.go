@@ -248,6 +248,28 @@ func TestAnIdleBackupIsProbed(t *testing.T) {
 	}
 }
 
+func TestADeferredProbeFailsTheBackupOnlyIfItLasts(t *testing.T) {
+	for _, about := range []mail.About{mail.AboutEmail, mail.AboutRate} {
+		deferral := &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Code: 451, About: about, Err: errors.New("later")}}
+		withRouter(t, func(s *surroundings) { s.probeErr[Backup] = deferral }, func(t *testing.T, r *Router, s *surroundings) {
+			nextProbe := func(err error, wantHealthy bool) {
+				t.Helper()
+				s.with(func() { s.probeErr[Backup] = err })
+				pass(idleEvery + 5*time.Second)
+				s.with(func() { require.Equal(t, wantHealthy, s.backupHealthy) })
+				require.True(t, r.Healthy(Backup) && r.Route().Overflow && r.MayFallBackOn(Backup), "emails still go there")
+			}
+			nextProbe(nil, true) // it was greylisting
+			nextProbe(deferral, true)
+			require.Empty(t, s.kinds())
+			nextProbe(deferral, false)
+			require.Equal(t, []alerts.Kind{alerts.BackupFailed}, s.kinds())
+			s.with(func() { require.Contains(t, s.alerts[0].Detail, "451") })
+			nextProbe(nil, true)
+		})
+	}
+}
+
 func TestTheBackupsRejectionRaisesAnAlertAndMovesNobody(t *testing.T) {
 	withRouter(t, asUsual, func(t *testing.T, r *Router, s *surroundings) {
 		fail(r, Backup, Rejected, 10)

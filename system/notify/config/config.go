@@ -89,6 +89,8 @@ type Config struct {
 	BackupSMTPTLS      string  `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
 	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 
+	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
+
 	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
 	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
 	MarketingSMTPPassword   string  `env:"MARKETING_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
@@ -309,7 +311,10 @@ func (c Config) checkAddresses(bad report) {
 		bad("SMTP_TLS", "is %q, must be off, starttls or implicit", c.SMTPTLS)
 	}
 	logins := slices.Concat(
-		failover.Login{Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS}.Check(c.Transport),
+		failover.Login{
+			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
+			ProbeRecipient: c.BackupProbeRecipient,
+		}.Check(c.Transport),
 		failover.Login{Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS}.Check(c.Transport),
 	)
 	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), logins, c.CheckTwilio(), c.CheckBounces()) {

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/silence"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
@@ -29,6 +30,8 @@ type claimed struct {
 	place      *slowSends // where it has a place for slow attempts, or nil
 	handedOver bool       // d is acked, and a successor is confirmed
 	alerts     []providerAlert
+	// leavesSilence: another provider works, so the email does not wait long for a silent one.
+	leavesSilence bool
 }
 
 // providerAlert is raised after the ack.
@@ -206,7 +209,11 @@ func (w *Worker) transmit(ctx context.Context, c *claimed, p *provider) (res res
 	watch := w.watch(ctx, c)
 	defer watch.stop()
 	defer w.growth.send(queued(row), w.router.Route().Overflow)(&res)
-	id, err := p.Sender.Send(c.permit.place.Context(watch.sending), mail.Message{
+	sending := c.permit.place.Context(watch.sending)
+	if c.leavesSilence {
+		sending = silence.WithLimit(sending, silence.BeforeFailover)
+	}
+	id, err := p.Sender.Send(sending, mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: c.bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)

@@ -65,7 +65,7 @@ type permit struct {
 	g     *circuitBreaker
 	round int  // pauses before it
 	probe bool // it is the test attempt of a stopped lane
-	// logsIn: it tests a rejected login. A session from before the rejection would prove nothing.
+	// logsIn: it tests a provider in trouble. A session from before the trouble would prove nothing.
 	logsIn bool
 	place  *budget.Place
 	// changed ends when another provider is preferred than when the permit was asked for. nil: there is only one.
@@ -107,7 +107,7 @@ func (g *circuitBreaker) try() (p *permit, wait time.Duration, changed <-chan st
 	}
 	if wait <= 0 && (open || !g.probing) {
 		g.probing = !open
-		p = &permit{g: g, round: g.pauses, probe: !open, logsIn: !open && g.cause == rejectsSender}
+		p = &permit{g: g, round: g.pauses, probe: !open, logsIn: !open}
 	}
 	return p, wait, g.changed
 }

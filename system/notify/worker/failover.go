@@ -40,9 +40,12 @@ func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
 	backupIsBusy := c.permit.waited >= failover.ShortWait
 	mayTest := c.row.Unresolved <= 1 || backupIsBusy // an email that may have arrived risks one more copy
 	if c.permit.provider().Name == failover.Backup && mayTest && w.router.TakeTrial(backupIsBusy) {
-		_ = w.changePermit(ctx, c, w.provider(failover.Primary), failover.ShortWait) // else the backup gets it
+		if w.changePermit(ctx, c, w.provider(failover.Primary), failover.ShortWait) == nil { // else the backup gets it
+			c.permit.logsIn = true
+		}
 	}
 	at := c.permit.provider()
+	c.leavesSilence = w.otherWorks(c, at)
 	began := w.clock()
 	first, err := w.sendTo(ctx, c, "")
 	if err != nil {
@@ -82,7 +85,24 @@ func (w *Worker) sendToOther(ctx context.Context, c *claimed, other *provider, f
 	if first.kind != notSent {
 		w.cfg.Log.Warn("not sent, trying the other provider", attrsOf(c.row, "error", first.err)...)
 	}
+	c.leavesSilence = false // no provider remains
 	return w.sendTo(ctx, c, first.refusal.Err)
+}
+
+// otherWorks reports whether a working provider would remain for an email that leaves p.
+func (w *Worker) otherWorks(c *claimed, p *provider) bool {
+	other := w.otherThan(c, p)
+	if other == nil {
+		return false
+	}
+	mustStay := c.row.Unresolved > 1 && w.cfg.KeyLifetime > 0 // its key means nothing to the other
+	return !mustStay && w.router.Healthy(other.Name) && !w.mayRefuseAgain(c, other.Name)
+}
+
+// mayRefuseAgain reports that the email has been tried before, and that the provider's last attempt has failed. Such a
+// provider may still count as healthy. If the email left a slow one for it each time, it would never be sent.
+func (w *Worker) mayRefuseAgain(c *claimed, provider string) bool {
+	return c.row.Token > 1 && w.router.LastFailed(provider)
 }
 
 // triesOther reports that an email was certainly not accepted, and that this is not the last word on it.
@@ -115,6 +135,11 @@ func (w *Worker) alternative(c *claimed, at *provider, res result, age time.Dura
 	if waitsFirst || !res.triesOther() {
 		return nil
 	}
+	return w.otherThan(c, at)
+}
+
+// otherThan returns the other provider if the email may use it, or nil.
+func (w *Worker) otherThan(c *claimed, at *provider) *provider {
 	for _, p := range w.providers {
 		if p != at && !w.isClosedTo(c, p) && slices.Contains(w.router.Route().Order, p.Name) {
 			return p

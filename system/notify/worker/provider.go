@@ -36,6 +36,7 @@ type router interface {
 	TakeTrial(backupIsBusy bool) bool
 	MayFallBackOn(provider string) bool
 	Healthy(provider string) bool
+	LastFailed(provider string) bool
 	Reachable(provider string) bool
 }
 
@@ -66,6 +67,7 @@ func (r plainRouter) Observe(provider, _ string, result failover.Result, cause e
 func (plainRouter) AwaitReply(string) (ended func()) { return func() {} }
 func (plainRouter) TakeTrial(bool) bool              { return false }
 func (r plainRouter) Healthy(provider string) bool   { return r.Reachable(provider) }
+func (plainRouter) LastFailed(string) bool           { return false }
 func (r plainRouter) MayFallBackOn(provider string) bool {
 	return slices.Contains(r.Order(), provider) && r.Reachable(provider)
 }

@@ -78,7 +78,10 @@ func (a *watch) commit() error {
 func (a *watch) abandonBeforeDot() {
 	a.deciding.Lock()
 	defer a.deciding.Unlock()
-	if a.dotAt.IsZero() && a.w.router.Route().Order[0] != a.provider.Name {
+	order := a.w.router.Route().Order
+	isForced := len(order) == 1
+	takesOver := order[0] != a.provider.Name && (isForced || !a.w.mayRefuseAgain(a.c, order[0]))
+	if a.dotAt.IsZero() && takesOver {
 		a.abandon(errAbandoned)
 	}
 }

@@ -28,6 +28,7 @@ var exemptions = []struct {
 	{"a probe's backoff", wait.inBackoff},
 	{"a backlog", wait.behindBacklog},
 	{"a slow domain", wait.domainIsSlow},
+	{"a silent provider", wait.atSilentProvider},
 }
 
 // exemption returns the name of the first one that holds, or "".
@@ -76,6 +77,28 @@ func (w wait) isUnresolved() bool {
 		}
 		return w.Policy == delivery.AtMostOnce || w.Policy == delivery.Idempotent && a.server != w.server
 	})
+}
+
+// maxSilence is how long an email waits for a reply before the final dot while another provider works.
+const maxSilence = 10 * sec
+
+// atSilentProvider: a provider that does not reply may only be slow, so an email waits for it up to SEND_DEADLINE if no
+// other one would have taken it when it began to wait.
+func (w wait) atSilentProvider() bool {
+	for server, s := range w.servers {
+		for _, silent := range s.silences {
+			mayBeOwn := silent.recipient == w.email.recipient || (silent.recipient == "" && silent.from >= w.email.requested)
+			beyond := span{silent.from + maxSilence, min(silent.to, silent.from+w.sendDeadline)}
+			if !mayBeOwn || beyond.to <= beyond.from || !w.overlaps(beyond) {
+				continue
+			}
+			other := wait{w.world, span{silent.from - maxSilence, silent.from}, w.email, 1 - server}
+			if !w.Backup || !other.wouldAccept() || other.isRestricted() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // counts reports whether a failure may cost an attempt.
@@ -218,7 +241,7 @@ func (w wait) domainIsSlow() bool {
 
 // greetsLate reports a server that looks like one at its limit of connections.
 func (b behaviour) greetsLate() bool {
-	return b.Delay > sec && (b.Stage == atGreeting || b.Stage == atEHLO)
+	return b.Action == delays && b.Delay > sec && (b.Stage == atGreeting || b.Stage == atEHLO)
 }
 
 // slowAttempt is how long an attempt must hold its connection to keep even an urgent email from it.
@@ -249,7 +272,7 @@ func (w wait) capacity(server int) float64 {
 			during.from -= rateIsRemembered
 		}
 		switch {
-		case b.Server != server || !b.during(during):
+		case b.Server != server || !b.during(during) || b.concernsOldSessions():
 		case b.MaxConnections > 0:
 			sessions = min(sessions, b.MaxConnections-w.hung(server))
 		case b.MaxEmails > 0 && (rate == 0 || float64(b.MaxEmails)/b.Window.Seconds() < rate):
@@ -285,7 +308,7 @@ func (w wait) wouldAccept() bool {
 	}
 	return !slices.ContainsFunc(w.Behaviours, func(b behaviour) bool {
 		switch {
-		case b.Server != w.server || !b.during(w.span):
+		case b.Server != w.server || !b.during(w.span) || b.concernsOldSessions():
 			return false
 		case b.MaxConnections > 0:
 			return w.hung(w.server) >= b.MaxConnections

@@ -78,8 +78,38 @@ var schedules = rapid.Custom(func(t *rapid.T) schedule {
 	for s.Backup && oneIn(t, 5) {
 		s.Choices = append(s.Choices, choice{startTime(t, nil), oneOf(t, "backup", "backup", "primary", "auto")})
 	}
+	if oneIn(t, 3) {
+		s.Behaviours = append(s.Behaviours, drawEveryday(t, s, oneOf(t, servers...)))
+	}
 	return s
 })
+
+const (
+	idleTimeout   = "451 4.4.2 Timeout waiting for data from client." // Amazon SES
+	milterIsGone  = "451 4.7.1 Service unavailable - try again later"
+	soundsTooFast = "454 Temporary service failure"
+)
+
+// drawEveryday draws what a server does that accepts every email.
+func drawEveryday(t *rapid.T, s schedule, server int) behaviour {
+	b := behaviour{Server: server, Until: forever, Action: oneOf(t, closesIdle, spoils, delays)}
+	switch b.Action {
+	case closesIdle:
+		b.Delay = oneOf(t, sec, 4*sec, 10*sec)
+		b.Reply = oneOf(t, "", idleTimeout, "421 4.4.2 mail.test Error: timeout exceeded")
+	case spoils:
+		b.From = startTime(t, s.Customers)
+		b.Until = b.From
+		b.Stage = atMail
+		b.Reply = oneOf(t, milterIsGone, soundsTooFast)
+	case delays: // as after a DNS timeout
+		b.From = startTime(t, s.Customers)
+		b.Until = oneOf(t, forever, b.From+time.Minute)
+		b.Stage = oneOf(t, atGreeting, atAuth, atMail, atRcpt, atData)
+		b.Delay = oneOf(t, 12*sec, 15*sec)
+	}
+	return b
+}
 
 func drawGroup(t *rapid.T, s schedule, name string) group {
 	g := group{

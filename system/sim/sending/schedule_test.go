@@ -83,6 +83,9 @@ const (
 	resets  action = "resets"
 	hangs   action = "is silent"
 	delays  action = "delays"
+	// These two concern single connections, and never a new one.
+	closesIdle action = "closes an idle connection" // after Delay, with Reply if there is one
+	spoils     action = "refuses the rest of each open session"
 )
 
 // forever is the end of a behaviour that outlasts the run.
@@ -107,6 +110,9 @@ type behaviour struct {
 
 func (b behaviour) isLimit() bool { return b.MaxConnections > 0 || b.MaxEmails > 0 }
 
+// concernsOldSessions reports a behaviour that a new connection avoids.
+func (b behaviour) concernsOldSessions() bool { return b.Action == closesIdle || b.Action == spoils }
+
 func (b behaviour) during(s span) bool { return s.overlaps(span{b.From, b.Until}) }
 
 func (b behaviour) concerns(recipient string) bool {
@@ -114,13 +120,15 @@ func (b behaviour) concerns(recipient string) bool {
 }
 
 func (b behaviour) String() string {
-	text := fmt.Sprintf("the %s %s at %s", providerNames[b.Server], b.Action, b.Stage)
+	text := fmt.Sprintf("the %s %s", providerNames[b.Server], b.Action)
 	add := func(holds bool, format string, args ...any) {
 		if holds {
 			text += fmt.Sprintf(format, args...)
 		}
 	}
-	add(b.Delay > 0, " by %s", b.Delay)
+	add(b.Stage != "", " at %s", b.Stage)
+	add(b.Delay > 0 && b.Action == delays, " by %s", b.Delay)
+	add(b.Action == closesIdle, " after %s", b.Delay)
 	add(b.Only != "", " for %s", b.Only)
 	add(b.MaxConnections > 0, " above %d connections", b.MaxConnections)
 	add(b.MaxEmails > 0, " above %d emails in %s", b.MaxEmails, b.Window)

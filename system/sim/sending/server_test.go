@@ -20,7 +20,14 @@ type server struct {
 	counted        map[rateWindow]int
 	exhausted      []span          // a limit per minute is used up
 	rejectedLogins []time.Duration // and senders that are rejected before a recipient is named
-	attempts       []*attempt      // only in a snapshot
+	silences       []*silence
+	attempts       []*attempt // only in a snapshot
+}
+
+// silence is a time in which a client waited in vain for a reply before the final dot.
+type silence struct {
+	span             // to is forever while it lasts
+	recipient string // "": none was named yet
 }
 
 // rateWindow is the n-th window of a rate limit.
@@ -54,6 +61,7 @@ func (a *attempt) means(m meaning) bool { return a.cause.Reply != "" && meaningO
 type session struct {
 	*server
 	conn     *conn
+	openedAt time.Duration
 	admitted bool          // it counts against a limit of connections
 	sender   bool          // MAIL was accepted
 	mailAt   time.Duration // of the last MAIL
@@ -61,19 +69,36 @@ type session struct {
 }
 
 func (s *server) serve(c *conn) {
-	session := &session{server: s, conn: c}
+	session := &session{server: s, conn: c, openedAt: s.w.now()}
 	defer session.close()
 	if !session.step(atGreeting, "220 mail.test ESMTP") {
 		return
 	}
 	lines := bufio.NewReaderSize(c, 512)
 	for {
-		line, err := lines.ReadString('\n')
+		line, err := session.awaitCommand(lines)
 		if err != nil {
 			return
 		}
 		session.handle(line, lines)
 	}
+}
+
+func (s *session) awaitCommand(lines *bufio.Reader) (string, error) {
+	i := slices.IndexFunc(s.w.Behaviours, func(b behaviour) bool {
+		return b.Action == closesIdle && b.Server == s.index && b.during(instant(s.w.now()))
+	})
+	if i < 0 {
+		return lines.ReadString('\n')
+	}
+	b := s.w.Behaviours[i]
+	_ = s.conn.SetReadDeadline(time.Now().Add(b.Delay))
+	line, err := lines.ReadString('\n')
+	_ = s.conn.SetReadDeadline(time.Time{})
+	if err != nil && b.Reply != "" {
+		s.say(b.Reply)
+	}
+	return line, err
 }
 
 func (s *session) close() {
@@ -152,6 +177,9 @@ func (s *session) step(at stage, success string) bool {
 	if !s.conn.sleep(delay) {
 		return false
 	}
+	if b.Action == hangs && at != atDot {
+		defer s.beginSilence()()
+	}
 	// Postfix greets a connection above its limit when another one ends.
 	for b.Resumes && b.isLimit() && s.conn.sleep(50*ms) {
 		b, _ = s.decide(at)
@@ -175,6 +203,12 @@ func (s *session) step(at stage, success string) bool {
 		return true
 	}
 	return false
+}
+
+func (s *session) beginSilence() (end func()) {
+	wait := &silence{span{s.w.now(), forever}, s.recipient()}
+	s.w.locked(func() { s.silences = append(s.silences, wait) })
+	return func() { s.w.locked(func() { wait.to = s.w.now() }) }
 }
 
 func (s *session) recipient() string {
@@ -201,6 +235,10 @@ func (s *session) decide(at stage) (refusal behaviour, delay time.Duration) {
 	for _, b := range s.w.Behaviours {
 		applies := b.Server == s.index && b.Stage == at && b.during(instant(s.w.now())) && b.concerns(s.recipient())
 		switch {
+		case b.Action == spoils:
+			if b.Server == s.index && b.Stage == at && s.openedAt < b.From && b.From <= s.w.now() {
+				return behaviour{Action: replies, Reply: b.Reply}, delay
+			}
 		case !applies:
 		case b.Action == delays:
 			delay = max(delay, b.Delay)

@@ -189,6 +189,9 @@ func (w *world) snapshot() *world {
 	}
 	for i, s := range w.servers {
 		out.servers[i] = &server{exhausted: slices.Clone(s.exhausted), rejectedLogins: slices.Clone(s.rejectedLogins)}
+		for _, live := range s.silences {
+			out.servers[i].silences = append(out.servers[i].silences, new(*live))
+		}
 	}
 	for _, live := range w.emails {
 		e := *live

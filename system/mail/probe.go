@@ -1,0 +1,42 @@
+package mail
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/emersion/go-smtp"
+
+	"mailproof/system/internal/address"
+)
+
+// Probe checks without an email that the server accepts the login, the sender's address and a recipient, over a
+// connection of its own. The recipient is [SMTPConfig.ProbeRecipient], or else the sender. Only then is a permanent
+// rejection of that recipient no error, because a sender's address need not have a mailbox. It sends no DATA. Its
+// errors are those of Send.
+func (s *SMTPSender) Probe(ctx context.Context, from string) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
+	defer cancel()
+	c, err := s.connect(ctx, &dialWatch{}, &slot{name: s.cfg.Names[0]})
+	if err != nil {
+		return err
+	}
+	c.expiry.Stop()
+	defer c.endWith(ctx)()
+	defer c.quit()
+	to := cmp.Or(address.Punycode(s.cfg.ProbeRecipient), from)
+	if err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from + to))}); err != nil {
+		f := failure(ctx, StageMail, err)
+		return rowOf(f, from, "").refusal(f)
+	}
+	err = c.client.Rcpt(to, nil)
+	if err == nil {
+		return nil
+	}
+	f := failure(ctx, StageRcpt, err)
+	r := rowOf(f, from, to)
+	isVerdict := f.Code/100 == 5 && r.about != AboutAccount
+	if isVerdict && s.cfg.ProbeRecipient == "" {
+		return nil
+	}
+	return r.refusal(f)
+}

@@ -1,0 +1,106 @@
+package mail
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"mailproof/system/internal/silence"
+)
+
+// A kept connection proves nothing about the server. It may have been closed for being idle, a firewall may have
+// forgotten it, or a filter that was restarted may refuse the rest of its session. So a connection is watched while
+// it is idle, and its failure at the start of an email is repeated on a new one, whatever the reply's words.
+const (
+	// A connection that has been idle for staleAfter must answer RSET and MAIL within staleTimeout.
+	staleAfter   = time.Second
+	staleTimeout = 2 * time.Second
+	// trustRefusalsFor is how long refusals count at once after a new connection has confirmed one. It is shorter
+	// than the first retry delay, so that a retry never depends on the connection that has refused it.
+	trustRefusalsFor = 5 * time.Second
+)
+
+// keep puts a session into its slot for the next email, unless it is broken.
+func (s *SMTPSender) keep(place *slot, c *session) {
+	if c.broken {
+		c.closeHard()
+		return
+	}
+	_ = c.sock.SetReadDeadline(time.Time{}) // if the connection is closed, the watch finds that out
+	quiet := make(chan bool, 1)
+	c.quiet = quiet
+	c.idleSince = time.Now()
+	replies := c.conn.r
+	place.idle.Store(c)
+	c.expiry.Reset(s.cfg.IdleLimit)
+	go func() {
+		_, err := replies.Peek(1)
+		interrupted := errors.Is(err, os.ErrDeadlineExceeded)
+		if !interrupted && place.idle.CompareAndSwap(c, nil) {
+			c.closeHard()
+		}
+		quiet <- interrupted
+	}()
+	if s.closed.Load() {
+		_ = s.Close() // an earlier Close missed this session
+	}
+}
+
+// resume ends the watch of an idle session. If the server has spoken or closed meanwhile, it closes the session
+// and returns false.
+func (c *session) resume() bool {
+	if c.quiet == nil {
+		return true
+	}
+	_ = c.sock.SetReadDeadline(time.Unix(1, 0)) // if the connection is closed, the watch has ended too
+	if quiet := <-c.quiet; !quiet {
+		c.closeHard()
+		return false
+	}
+	c.stale = time.Since(c.idleSince) >= staleAfter
+	return true
+}
+
+// failedForItsAge reports whether the error of a reused session may be the session's own, so that a new one must be asked.
+func (s *SMTPSender) failedForItsAge(c *session, err error) bool {
+	if c.dead || c.forgotten {
+		return true
+	}
+	f, _ := FailureOf(err)
+	if f.Stage != StageMail || f.Code/100 != 4 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !time.Now().Before(s.trustRefusalsUntil)
+}
+
+// noteRepeat takes the outcome on the connection that has replaced a reused one. If that was refused too, the server
+// means it, and a throttled backlog must not log in for each email.
+func (s *SMTPSender) noteRepeat(err error) {
+	f, _ := FailureOf(err)
+	pastMail := err == nil || f.Stage == StageRcpt || f.Stage == StageData || f.Stage == StageBody || f.Stage == StageDot
+	if pastMail {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trustRefusalsUntil = time.Now().Add(trustRefusalsFor)
+}
+
+// commandTimeout is how long the session waits for each reply before the final dot.
+func (c *session) commandTimeout(ctx context.Context) time.Duration {
+	if limit, ok := silence.Limit(ctx); ok {
+		return min(limit, c.cfg.CommandTimeout)
+	}
+	return c.cfg.CommandTimeout
+}
+
+// afterForgotten counts the wait at a forgotten connection against the caller's limit of silence.
+func afterForgotten(ctx context.Context) context.Context {
+	if limit, ok := silence.Limit(ctx); ok {
+		return silence.WithLimit(ctx, limit-staleTimeout)
+	}
+	return ctx
+}
