@@ -54,7 +54,7 @@ func (s *Service) handler(server *httpserver.Server, pagePool *pgxpool.Pool) htt
 	page := support.Handler(server, support.Config{
 		Program: "monolithd", ReadToken: s.cfg.SupportToken, Pool: pagePool, Delivery: s.cfg.delivery(), Operator: Operator{s}.Dead(),
 		Lanes: s.cfg.types(), Pause: func(contract.MailType) string { return s.worker.PauseReason() }, Retention: s.cfg.Retention, Log: s.log,
-		Router: s.accounts.Router,
+		Router: s.accounts.Router, Outages: s.outages,
 	})
 	mux.Handle("GET /support/", page)
 	mux.Handle("POST /support/", page)

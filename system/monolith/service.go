@@ -23,6 +23,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/outage"
 	"mailproof/system/internal/overdue"
 	"mailproof/system/internal/polling"
 	"mailproof/system/internal/smscap"
@@ -54,6 +55,7 @@ type Service struct {
 	worker   *worker.Worker
 	budget   *budget.Budget
 	accounts *accounts.Accounts
+	outages  *outage.Watch
 	sweeper  *sweeper.Sweeper
 	bounces  *bounce.Service
 	broker   *broker // nil: Postgres notifies the workers
@@ -119,7 +121,8 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.metrics.Start(contract.TicketConfirmation.Lane(), nil)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.retry = retry.Retrier{Backoff: retry.Default(), Timeout: cfg.StatementTimeout, Log: log, Count: s.metrics}
-	s.alerts = alerts.New(s.emails, log, s.metrics, cfg.AlertWebhook)
+	s.outages = &outage.Watch{DB: pool, Log: log}
+	s.alerts = alerts.New(s.outages.Filter(s.emails), log, s.metrics, cfg.AlertWebhook)
 	messages := wakeup.Publisher{Broker: noMessages{}, Log: log, Count: s.metrics}
 	dead := dlq.Publisher{Store: s.emails, Messages: messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.budget = budget.New(budget.Config{
@@ -241,6 +244,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
 		background(func() { s.accounts.Run(ctx) })
+		background(func() { s.outages.Run(ctx, s.alerts.Raise) })
 		s.log.Info("ready")
 		s.loop.Run(ctx, attempts, s.worker)
 	})

@@ -39,6 +39,7 @@ import (
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/lanes"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/outage"
 	"mailproof/system/internal/overdue"
 	"mailproof/system/internal/purge"
 	"mailproof/system/internal/unsubscribe"
@@ -163,6 +164,7 @@ type service struct {
 	budget             *budget.Budget
 	account            *worker.Account
 	accounts           *accounts.Accounts
+	outages            *outage.Watch
 	smsOrigins         []smsOrigin
 	memory             *memory.Limit
 	renderer           *mail.Renderer
@@ -256,6 +258,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { s.accounts.Run(ctx); return nil })
+	g.Go(func() error { s.outages.Run(ctx, s.alerts.Raise); return nil })
 	g.Go(func() error { return s.bridgeConsumer.Run(ctx) })
 	g.Go(func() error { s.rounds(ctx, "parked cancellations", holdEvery, s.holdRest); return nil })
 	g.Go(func() error {
@@ -407,8 +410,9 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.messages = wakeup.Publisher{Broker: s.publisher, Backoff: retry.Default(), Log: log, Count: s.metrics}
 	s.marketingMessages = s.messages
 	s.marketingMessages.Broker = s.marketingPublisher
-	s.alerts = alerts.New(s.store, log, s.metrics, cfg.AlertWebhook)
-	s.marketingAlerts = alerts.New(s.marketingStore, log, s.metrics, cfg.AlertWebhook)
+	s.outages = &outage.Watch{DB: pool, SharedWithMarketing: cfg.MarketingSMTPAddr == "", Log: log}
+	s.alerts = alerts.New(s.outages.Filter(s.store), log, s.metrics, cfg.AlertWebhook)
+	s.marketingAlerts = alerts.New(s.outages.Filter(s.marketingStore), log, s.metrics, cfg.AlertWebhook)
 	s.dead = dlq.Publisher{Store: s.store, Messages: s.messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	s.budget = s.newBudget()

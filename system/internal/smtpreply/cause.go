@@ -25,9 +25,7 @@ var causes = []struct {
 	cause Cause
 	match *regexp.Regexp
 }{
-	// A full mailbox.
-	{Other, anyOf(`^\d+ [45]\.2\.2 `, `quota|\b((mail|in)box|folder|disk)?full\b|\bstorage\b|\b(insufficient|enough|out of) (\w+ )?space\b`,
-		`\b(pleine?|voll|llen[oa]|piena|cheia)\b`)},
+	{Other, fullMailbox},
 	// Google Workspace reports a domain that does not exist with the status 4.0.0.
 	{BadAddress, anyOf(`'mx' lookup of \S+ responded with code nxdomain\b`)},
 	{Other, anyOf(`^[234]`, `^\d+ [24]\.\d`)},
@@ -73,6 +71,14 @@ const (
 	noSuchDomain = `(\b(unknown|invalid|no such|unroute?able|non-?existent) (\w+ )?(domain|host)|\bnxdomain\b` +
 		`|\b(domain|host)( name)?( \{domain\})?( is| was)? (unknown|not found|does( not|n't) exist))`
 )
+
+var fullMailbox = anyOf(`^\d+ [45]\.2\.2 `, `quota|\b((mail|in)box|folder|disk)?full\b|\bstorage\b|\b(insufficient|enough|out of) (\w+ )?space\b`,
+	`\b(pleine?|voll|llen[oa]|piena|cheia)\b`)
+
+// IsMailboxFull reports that the recipient has no room for the email.
+func (r Reply) IsMailboxFull(recipient string) bool {
+	return fullMailbox.MatchString(r.Wording("", recipient))
+}
 
 // IsBadAddress reports whether the cause suppresses an address about which no provider has given a verdict.
 func (c Cause) IsBadAddress() bool { return c == BadAddress || c == LikelyBadAddress }

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/outage"
 	"mailproof/system/internal/overdue"
 	"mailproof/system/notify/alerts"
 )
@@ -23,9 +24,10 @@ type overview struct {
 	Piles    []pile
 	Lanes    []lane
 	Alerts   []accountAlert
-	Late     []string // names of lanes
-	Provider string   // why the choice of provider needs attention
-	Calm     bool     // nothing needs a person
+	Outage   *outage.Outage // nil: there is none
+	Late     []string       // names of lanes
+	Provider string         // why the choice of provider needs attention
+	Calm     bool           // nothing needs a person
 }
 
 // pile is what waits for a decision.
@@ -73,6 +75,7 @@ var (
 		alerts.ProviderForced:        "The primary provider was forced",
 		alerts.BackupFailed:          "The backup provider failed",
 		alerts.UrgentWaiting:         "An urgent email waited for a minute",
+		alerts.MailOutage:            "Emails failed, and none was accepted",
 	}
 )
 
@@ -84,12 +87,25 @@ func (p *page) overview(ctx context.Context) (screen, error) {
 		err = p.addLanes(ctx, &o)
 	}
 	if err == nil {
+		err = p.addOutage(ctx, &o)
+	}
+	if err == nil {
 		o.Alerts, err = collect[accountAlert](ctx, p.db, sqlAccountAlerts, slices.Collect(maps.Keys(accountAlerts)), pageSize)
 	}
 	for i, a := range o.Alerts {
 		o.Alerts[i].Text, o.Alerts[i].Details = accountAlerts[alerts.Kind(a.Text)], a.safeDetails()
 	}
 	return screen{Template: "overview", Title: "Did they get it?", Body: o}, err
+}
+
+func (p *page) addOutage(ctx context.Context, o *overview) error {
+	found, err := p.Outages.Current(ctx, p.db)
+	if found != nil {
+		found.LastReply = redact(found.LastReply, nil)
+		o.Outage = found
+		o.Calm = false
+	}
+	return err
 }
 
 func (p *page) addPiles(ctx context.Context, o *overview) error {

@@ -77,7 +77,7 @@ ORDER BY id LIMIT $2`
 	sqlAccountAlerts = `-- account_alerts
 SELECT * FROM (
   SELECT DISTINCT ON (kind, dedupe_key) kind, dedupe_key, details, created_at FROM alerts
-  WHERE kind = ANY($1::text[]) AND resolved_at IS NULL AND created_at > statement_timestamp() - interval '1 day'
+  WHERE kind = ANY($1::text[]) AND created_at > statement_timestamp() - interval '1 day'
   ORDER BY kind, dedupe_key, created_at DESC) newest
 ORDER BY created_at DESC LIMIT $2`
 

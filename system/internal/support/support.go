@@ -27,6 +27,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/failover"
+	"mailproof/system/internal/outage"
 	"mailproof/system/internal/search"
 	"mailproof/system/internal/story"
 	"mailproof/system/notify/dlq"
@@ -54,6 +55,7 @@ type Config struct {
 	// Pause returns why this process holds a lane back, or "".
 	Pause     func(contract.MailType) string
 	Router    *failover.Router // nil: there is no backup
+	Outages   *outage.Watch
 	Retention time.Duration
 	Log       *slog.Logger
 }

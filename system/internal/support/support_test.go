@@ -24,6 +24,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/outage"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/migrations"
@@ -81,7 +82,7 @@ func newSite(t *testing.T, changes ...func(*Config, *httpserver.Config)) site {
 	log := slog.New(slog.DiscardHandler)
 	cfg := Config{
 		Program: "notifyd", ReadToken: readToken, Pool: pool, Delivery: deliveryConfig, Retention: 192 * time.Hour, Log: log,
-		Lanes: contract.MailTypes(), Pause: func(contract.MailType) string { return "" },
+		Lanes: contract.MailTypes(), Pause: func(contract.MailType) string { return "" }, Outages: &outage.Watch{},
 		Operator: dlq.Operator{Attempts: 3, Syncer: dlq.Syncer{
 			Queue: noBroker{}, Messages: wakeup.Publisher{Broker: noBroker{}, Log: log, Count: metrics.New()}, Log: log, Timeout: time.Minute,
 		}},

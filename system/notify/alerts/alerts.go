@@ -56,6 +56,8 @@ const (
 	BackupFailed Kind = "backup-failed"
 	// UrgentWaiting: an urgent email that is due or unanswered has waited for a minute.
 	UrgentWaiting Kind = "urgent-waiting"
+	// MailOutage: tickets or requested emails to several recipients have failed, and none was accepted for a minute.
+	MailOutage Kind = "mail-outage"
 )
 
 func Kinds() []string {
@@ -63,6 +65,7 @@ func Kinds() []string {
 	for _, k := range []Kind{
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
+		MailOutage,
 	} {
 		out = append(out, string(k))
 	}
