@@ -15,6 +15,15 @@ const (
 	alertFailover    = "provider-failover"
 )
 
+// alertOutage says that emails to outageRecipients have failed for outageLasts.
+const (
+	alertOutage      = "outage"
+	outageRecipients = 3
+	outageLasts      = time.Minute
+	// alertDelay is how much later than its statement's time a row may be committed.
+	alertDelay = 10 * time.Second
+)
+
 // outageAfter is how many attempts must fail before the mail server counts as unavailable (ADR 0007).
 const outageAfter = 5
 
@@ -22,7 +31,8 @@ const outageAfter = 5
 var alertsAreTrue = rule{
 	name: "alerts-are-true",
 	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
-		"A rejected sender or a failover is reported only after a failed attempt, and an unavailable mail server only after five failed attempts.",
+		"A rejected sender or a failover is reported only after a failed attempt, and an unavailable mail server only after five failed attempts. " +
+		"An outage is reported only after three emails have failed or are unanswered, the first for a minute.",
 	needs: needsWAL,
 	rare:  true,
 	check: func(e *Evidence, r *report) {
@@ -32,6 +42,8 @@ var alertsAreTrue = rule{
 				switch kind := alertKind(a); kind {
 				case alertUnavailable, alertRejected, alertFailover:
 					ofLanes = append(ofLanes, a)
+				case alertOutage:
+					checkOutageAlert(e, a, r)
 				case alertUnknown, alertExpired:
 					if r.looked(1); !e.everIn(m, strings.ToUpper(kind)) {
 						r.breach(m.Key, "an alert says that it is %s, and it never was", strings.ToUpper(kind))
@@ -53,6 +65,28 @@ func (e *Evidence) everIn(subject *Mail, status string) (had bool) {
 	}
 	e.mails(func(m *Mail) { had = had || campaignName(m.Campaign) == subject.Key && has(m) })
 	return had
+}
+
+// checkOutageAlert counts a failure from its claim on. All times are the database's.
+func checkOutageAlert(e *Evidence, a *evidence.Alert, r *report) {
+	emails, first := 0, a.At
+	e.mails(func(m *Mail) {
+		for _, c := range e.claims(m) {
+			sentInTime := c.next == stSent && c.settled.CommitAt.Before(a.At.Add(-alertDelay))
+			if sentInTime || !c.CommitAt.Before(a.At) {
+				continue
+			}
+			emails++
+			if c.CommitAt.Before(first) {
+				first = c.CommitAt
+			}
+			return
+		}
+	})
+	r.looked(1)
+	if lasted := a.At.Sub(first); emails < outageRecipients || lasted < outageLasts-alertDelay {
+		r.breach("", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
+	}
 }
 
 func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {

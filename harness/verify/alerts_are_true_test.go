@@ -47,3 +47,29 @@ func TestAnAlertOfALaneNeedsEarlierFailures(t *testing.T) {
 		require.Equal(t, c.want, res.Verdict, "%s: %s", name, explain(res))
 	}
 }
+
+func TestAnAlertOfAnOutageNeedsThreeFailedEmailsAndAMinute(t *testing.T) {
+	t.Parallel()
+	const worker = "notifyd-1.w1"
+	for name, c := range map[string]struct {
+		emails []string
+		after  time.Duration
+		want   verify.Verdict
+	}{
+		"an outage":     {[]string{"b1", "b2", "b3"}, time.Minute, verify.Pass},
+		"two emails":    {[]string{"b1", "b2"}, time.Minute, verify.Fail},
+		"half a minute": {[]string{"b1", "b2", "b3"}, 30 * time.Second, verify.Fail},
+	} {
+		w := newWorld("at-least-once", "plain")
+		w.meta.Invariants = []string{"alerts-are-true"}
+		w.mail("first").delivered()
+		for _, booking := range c.emails {
+			w.mail(booking).confirmed().claimed(worker).cannotConnect().spared(0).after(5 * time.Millisecond).claimed(worker).try().sent()
+		}
+		raised := w.wall().Add(c.after)
+		w.rest()
+		w.final.Alerts = append(w.final.Alerts, evidence.Alert{Kind: "mail-outage", Key: "email", At: raised})
+		res := w.evaluate()
+		require.Equal(t, c.want, res.Verdict, "%s: %s", name, explain(res))
+	}
+}
