@@ -67,6 +67,12 @@ groups:
         annotations:
           summary: "The mail server rejects the sender or is unavailable. All {{ $labels.lane }} emails wait, none is lost. The table alerts has the reason."
           runbook: docs/runbooks/README.md#lanepaused
+      - alert: MailOutage
+        expr: sum(increase(notifyd_alerts_total{kind="mail-outage"}[15m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Emails to several recipients have failed, and none was accepted for a minute. They may become DEAD. The table alerts has the last reply."
+          runbook: docs/runbooks/README.md#mailoutage
       - alert: BackupProviderInUse
         expr: max(notifyd_provider_in_use{provider="backup"}) == 1
         for: 5m
