@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -100,6 +100,11 @@ search: build ## look for failures that no scenario describes (FOR=10m, SEED=n)
 simulate: ## look in virtual time for an email that waits although it could be sent (FOR=2m, SEED=n)
 	@$(GO) test -c -vet=off -o $(BIN)/simulate ./system/sim/sending
 	@$(BIN)/simulate -test.run '^TestSimulate$$' -test.cpu 1 -for $(or $(FOR),2m) -seed $(or $(SEED),0) -schedule "$$SCHEDULE" $(ARGS)
+
+simulate-census: ## sum up 5,000 fixed schedules, three runs of each, to compare two versions of the sending side
+	@$(GO) test -c -vet=off -o $(BIN)/simulate ./system/sim/sending
+	@echo "commit $$(git describe --always --exclude '*' --dirty=+modified), $$(date -u +%F)"
+	@$(BIN)/simulate -test.run '^TestCensus$$' -test.cpu 1 -schedules 5000 $(ARGS)
 
 fuzz: build ## send random input to every interface, alongside ordinary customers (FOR=1h, SEED=n)
 	@$(SETUP)

@@ -13,6 +13,7 @@ import (
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/mail"
 )
@@ -52,6 +53,8 @@ type Config struct {
 	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 
 	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
+
+	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s, which always holds for an urgent email"`
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
 	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`
@@ -139,6 +142,7 @@ func (c Config) problems() []error {
 		}
 	}
 	// TRAP-1-3: a lease that a send outlives gives the email to a second worker.
+	bad(c.BackupAfter > 0 && c.BackupAfter < failover.LongWait, "BACKUP_AFTER: is %s, must be at least %s", c.BackupAfter, failover.LongWait)
 	bad(c.SendDeadline*4/3 > c.Lease, "LEASE: is %s, must be longer than SEND_DEADLINE (%s) by a third at least", c.Lease, c.SendDeadline)
 	bad(c.ProviderRate > 0 && c.ProviderRate < 0.01, "PROVIDER_RATE: is %g a second, must be 0.01 at least", c.ProviderRate)
 	limit := max(c.Workers, 1000)

@@ -131,7 +131,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.budget.OnConnectionLimit(sender)
 	s.accounts = accounts.New(accounts.Process{
 		Name: "monolithd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice,
+		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice, BackupAfter: cfg.BackupAfter,
 		LongestWait: overdue.Postgres{DB: pool}.LongestWait, Alerts: s.alerts, Metrics: s.metrics, Log: log,
 	}, cfg.logins()...)
 	providers, err := s.accounts.Add([]worker.Provider{{Sender: sender, Account: worker.NewAccount(s.budget)}}, failover.Backup, cfg.connectionNames())

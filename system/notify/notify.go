@@ -419,7 +419,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.account = worker.NewAccount(s.budget)
 	s.accounts = accounts.New(accounts.Process{
 		Name: "notifyd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice,
+		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice, BackupAfter: cfg.BackupAfter,
 		LongestWait: overdue.Postgres{DB: pool}.LongestWait, Alerts: s.alerts, Metrics: s.metrics, Log: log,
 	}, logins(cfg)...)
 	s.smsOrigins = s.newSMSOrigins()

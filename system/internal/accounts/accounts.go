@@ -35,6 +35,7 @@ type Accounts struct {
 type Process struct {
 	Name, From               string // in the EHLO and MAIL of a probe
 	SendDeadline, DotTimeout time.Duration
+	BackupAfter              time.Duration
 	Budget                   *budget.Budget // of the primary
 	Budgets                  budget.Store
 	Choice                   func(context.Context) (string, error)        // see [failover.Store.Choice]
@@ -60,6 +61,7 @@ func New(p Process, logins ...failover.Login) *Accounts {
 	if a.Has(failover.Backup) {
 		a.Router = failover.New(failover.Config{
 			Probe: a.probe, Choice: p.Choice, Incident: p.Budget.Incident, Raise: p.Alerts.Raise, Gauges: p.Metrics, Log: p.Log,
+			BackupAfter: p.BackupAfter,
 		})
 	}
 	return a

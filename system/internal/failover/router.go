@@ -30,6 +30,8 @@ type Config struct {
 	Raise    func(context.Context, ...alerts.Alert) error
 	Gauges   Gauges
 	Log      *slog.Logger
+	// BackupAfter is [Route.TurnWait].
+	BackupAfter time.Duration
 }
 
 // Gauges are the router's metrics.
@@ -71,6 +73,9 @@ type Route struct {
 	// Overflow lets the worker ask the second one too, when it has waited for the first for HeadStart.
 	Overflow  bool
 	HeadStart time.Duration
+	// TurnWait is how long an email that is not urgent waits for its turn at the primary before it may use the
+	// backup. It is 0 unless the primary is preferred and goes on accepting emails.
+	TurnWait time.Duration
 	// Changed ends when another provider is preferred.
 	Changed context.Context
 }
@@ -87,6 +92,9 @@ func (r *Router) Route() Route {
 	route.Overflow = second != harmful || first == harmful
 	if route.Order[0] == Primary && first == healthy {
 		route.HeadStart = LongWait
+		if time.Since(r.health[Primary].acceptedAt) < LongWait {
+			route.TurnWait = r.cfg.BackupAfter
+		}
 	}
 	return route
 }

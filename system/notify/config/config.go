@@ -91,6 +91,8 @@ type Config struct {
 
 	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
 
+	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s, which always holds for an urgent email"`
+
 	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
 	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
 	MarketingSMTPPassword   string  `env:"MARKETING_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
@@ -400,6 +402,9 @@ func (c Config) checkPromises(bad report) {
 	}
 	if c.SendDeadline+c.DotTimeout > ackWithin {
 		bad("DOT_TIMEOUT", "is %s, with %sSEND_DEADLINE it must be at most %s: RabbitMQ ends a channel that does not ack for 30 minutes", c.DotTimeout, Prefix, ackWithin)
+	}
+	if c.BackupAfter > 0 && c.BackupAfter < failover.LongWait {
+		bad("BACKUP_AFTER", "is %s, must be at least %s", c.BackupAfter, failover.LongWait)
 	}
 	if c.Transport == "resend" && c.KeyLifetime+c.Lease >= 24*time.Hour {
 		// OB-09: Resend forgets a key after 24 h, and sends again.

@@ -115,6 +115,12 @@ func (a *Account) goesFirst(id uuid.UUID) bool {
 	return refused && r.count <= 3
 }
 
+func (a *Account) strikes(id uuid.UUID) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.refused[id].strikes
+}
+
 // suspect notes that the refusal of an email may depend on its recipient.
 func (a *Account) suspect(id uuid.UUID) {
 	a.mu.Lock()

@@ -46,6 +46,7 @@ type providerAlert struct {
 func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
 	c := &claimed{d: d, row: row, held: held, permit: permit}
 	w.lastQueued.Store(int64(queued(row)))
+	w.lastUrgent.Store(row.Type.IsUrgent())
 	res, err := w.sendWithinLimits(ctx, c)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)

@@ -72,6 +72,8 @@ type permit struct {
 	changed context.Context
 	waited  time.Duration // for the place
 	kept    bool          // its email was throttled, and stays with the worker
+	// overflows: it is for the second provider, because the preferred one had no place in time.
+	overflows bool
 	// polled: there is no broker, and any worker claims a row as soon as it is due.
 	polled bool
 }

@@ -37,6 +37,9 @@ var (
 // If both refuse it, the primary's answer decides what that costs, so the email fares as it would without a backup.
 // Example: the primary is down, and the backup replies 451. The attempt is free, as during any outage.
 func (w *Worker) sendToAny(ctx context.Context, c *claimed) (result, error) {
+	if w.jumpsItsTurn(c) {
+		return postponeInTurn(errTurn), nil
+	}
 	backupIsBusy := c.permit.waited >= failover.ShortWait
 	mayTest := c.row.Unresolved <= 1 || backupIsBusy // an email that may have arrived risks one more copy
 	if c.permit.provider().Name == failover.Backup && mayTest && w.router.TakeTrial(backupIsBusy) {
@@ -132,7 +135,7 @@ func (w *Worker) alternative(c *claimed, at *provider, res result, age time.Dura
 		return w.provider(c.row.Provider) // even if the other is forced
 	}
 	waitsFirst := res.kind == throttle && at.Name != failover.Backup && age < failover.LongWait
-	if waitsFirst || !res.triesOther() {
+	if waitsFirst || !res.triesOther() || w.onlyFoundNoRoom(c, at, res, age) {
 		return nil
 	}
 	return w.otherThan(c, at)

@@ -136,8 +136,14 @@ func (w *Worker) awaitEither(ctx context.Context, route failover.Route, first bo
 	headStart := max(failover.ShortWait, route.HeadStart-time.Duration(w.lastQueued.Load()))
 	timer := time.AfterFunc(headStart, func() {
 		defer cancel()
-		permit, _ := w.awaitPlaceAt(ctx, w.provider(route.Order[1]), w.class(), first)
-		overflow <- permit
+		var other *permit
+		if w.awaitEndOfTurn(ctx) == nil {
+			other, _ = w.awaitPlaceAt(ctx, w.provider(route.Order[1]), w.class(), first)
+		}
+		if other != nil {
+			other.overflows = true
+		}
+		overflow <- other
 	})
 	permit, _ := w.awaitPlaceAt(ctx, preferred, w.class(), first)
 	if timer.Stop() {

@@ -178,6 +178,7 @@ type Worker struct {
 	turns           turns
 	stoppedBreakers atomic.Int32
 	lastQueued      atomic.Int64 // how long the email that was claimed last had waited, as a time.Duration
+	lastUrgent      atomic.Bool  // that email was urgent
 
 	began    time.Time
 	reserved reservations

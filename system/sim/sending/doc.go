@@ -17,15 +17,21 @@
 //   - nobody waits unseen: an urgent email that has waited for a minute has raised an alert
 //   - bounded effort: attempts and logins keep to their backoffs, no email is given up early, and one that is always
 //     refused while others pass ends
-//   - safety: none is lost, none is sent twice unless its policy allows that, and none after a cancellation or a
-//     verdict on its address
+//   - safety: none is lost, none is sent twice unless its policy allows that, and none after a cancellation, a
+//     verdict on its address, or any verdict of the primary
+//   - no false alarm: no gauge or alert calls a provider failed that would have accepted new emails throughout
 //
-// The rightful waits are the table exemptions. docs/system/delays.md promises the same list to operators.
+// The rightful waits are the table exemptions. docs/system/delays.md gives operators the same list. What the sending
+// side is known to fail is in gaps_test.go.
+//
+// The properties, the exemptions, the servers and the generator may only get stricter. Otherwise a census could not
+// be compared with testdata/census.txt. process_test.go only wires the system, and follows its code.
 //
 // # Use
 //
 //	make simulate FOR=2m SEED=7     new schedules, from this seed on
 //	make simulate SCHEDULE='{…}'    one schedule, as a failure has printed it
+//	make simulate-census            violations, exemptions and waits of 5,000 fixed schedules, three runs of each
 //
 // A failure is shrunk, and printed as a timeline in which the lines with ">" follow one email. The Go scheduler orders
 // the goroutines of one instant, so the report says how often the failure repeats.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 )
 
@@ -27,6 +28,7 @@ var exemptions = []struct {
 	{"its own retry delay", wait.inRetryDelay},
 	{"a probe's backoff", wait.inBackoff},
 	{"a backlog", wait.behindBacklog},
+	{"its turn at the primary", wait.awaitsItsTurn},
 	{"a slow domain", wait.domainIsSlow},
 	{"a silent provider", wait.atSilentProvider},
 }
@@ -101,16 +103,31 @@ func (w wait) atSilentProvider() bool {
 	return false
 }
 
-// counts reports whether a failure may cost an attempt.
-func (w *world) counts(a *attempt) bool {
+// fails reports an attempt that was neither accepted nor throttled, at a server whose replies count.
+func (w *world) fails(a *attempt) bool {
 	return !a.accepted && !a.cause.isLimit() && (w.decides(a) || a.unanswered())
 }
 
+// counts reports whether a failure may cost an attempt. A rejection of the sender does so only once the server has
+// accepted another email since it first saw this one.
+func (w *world) counts(a *attempt) bool {
+	if !w.fails(a) || !a.means(sender) {
+		return w.fails(a)
+	}
+	return slices.ContainsFunc(w.servers[a.server].attempts, func(other *attempt) bool {
+		return other.accepted && other.to > a.email.attempts[0].from && other.to <= a.to
+	})
+}
+
 // inRetryDelay: a failure makes an email wait for its delay, and the last attempt's failure ends it. That is no reason
-// to wait for another server that would have accepted it at the time.
+// to wait for another server that would have accepted it at the time. A throttle excuses nothing: its delay is a part
+// of maxWait, or else an email that is throttled now and then could wait for ever.
 func (w wait) inRetryDelay() bool {
 	failures := 0
 	return w.anyAttempt(func(a *attempt) bool {
+		if a.cause.isLimit() {
+			return false
+		}
 		if w.counts(a) {
 			failures++
 		}
@@ -167,18 +184,30 @@ func (w wait) inBackoff() bool {
 // The bounds that the manual promises. They are not the system's constants, so that a change there fails here.
 const maxLoginBackoff, maxProbeBackoff = time.Minute, 30 * sec
 
-// behindBacklog: the server is busy with emails that are at least as urgent, or has no connection left. A primary that
-// sends as much as it can also excuses an idle backup, but one whose connections hang does not.
+// behindBacklog: the server is busy with emails that are at least as urgent, or has no connection left.
 //
 // Like the other causes, it need not last for the whole wait: an email may first wait its turn, and then for a failover.
-func (w wait) behindBacklog() bool {
-	earlier := w
-	earlier.span = span{w.from - maxWait/2, w.to - maxWait/2}
-	return w.hasBacklog() || earlier.hasBacklog()
+func (w wait) behindBacklog() bool { return w.hasBacklog() || w.earlier().hasBacklog() }
+
+func (w wait) earlier() wait {
+	w.span = span{w.from - maxWait/2, w.to - maxWait/2}
+	return w
 }
 
-func (w wait) hasBacklog() bool {
-	return w.isBusy(w.server) || w.isCrowded() || w.isBusy(primary) && !w.wasForced(backup, instant(w.from))
+func (w wait) hasBacklog() bool { return w.isBusy(w.server) || w.isCrowded() }
+
+// awaitsItsTurn: the backup is not for a primary that is only busy, until the email is BACKUP_AFTER old. An urgent
+// email has no such wait, and neither has one that the primary refuses.
+func (w wait) awaitsItsTurn() bool {
+	if w.server != backup || w.email.mailType == contract.Urgent || w.from >= w.email.requested+w.backupAfter {
+		return false
+	}
+	return w.hasTurn() || w.earlier().hasTurn()
+}
+
+func (w wait) hasTurn() bool {
+	refused := w.anyAttempt(func(a *attempt) bool { return a.server == primary && w.fails(a) && w.overlaps(a.span) })
+	return !refused && w.isBusy(primary) && !w.wasForced(backup, instant(w.from))
 }
 
 // fewestSessions is how many sessions a backlog must use where the server allows any number.

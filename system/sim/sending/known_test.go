@@ -332,6 +332,7 @@ func TestKnownDefects(t *testing.T) {
 			sim := newSimulation(t)
 			for _, s.Monolith = range []bool{false, true} {
 				j := sim.judge(s)
+				j.dropViolation(notYetMet)
 				for _, v := range j.violations {
 					t.Error(j.describe(v))
 				}

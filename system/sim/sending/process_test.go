@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -68,14 +69,15 @@ type timing struct {
 	lease, sendDeadline, dotTimeout time.Duration
 	retryDelays                     []time.Duration
 	maxAttempts                     int
+	backupAfter                     time.Duration
 }
 
 func (d defaults) timing(s schedule) timing {
 	if c := d.monolithd; s.Monolith {
-		return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts}
+		return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts, cmp.Or(s.BackupAfter, c.BackupAfter)}
 	}
 	c := d.notifyd
-	return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts}
+	return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts, cmp.Or(s.BackupAfter, c.BackupAfter)}
 }
 
 // retryDelay is the wait after so many failed attempts.
@@ -108,17 +110,33 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.budget = budget.New(budget.Config{Limits: budget.Limits{Rate: w.StatedRate[primary]}, Account: "primary", Store: p.store})
 	p.account = worker.NewAccount(p.budget)
 	p.accounts = accounts.New(accounts.Process{
-		Name: fmt.Sprint("process", n), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout,
+		Name: fmt.Sprint("process", n), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
 		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
 	require.NoError(w.t, p.accounts.Router.Load(ctx))
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
 	w.running.Go(func() { p.accounts.Run(ctx) })
+	if w.Backup {
+		w.running.Go(func() { p.readGauges(ctx) })
+	}
 	if w.Monolith {
 		p.startMonolithd(ctx, w.defaults.monolithd)
 	} else {
 		p.startNotifyd(ctx, w.defaults.notifyd)
+	}
+}
+
+// readGauges notes when notifyd_provider_in_use or notifyd_backup_healthy first calls a provider failed.
+func (p *process) readGauges(ctx context.Context) {
+	router := p.accounts.Router
+	for retry.Sleep(ctx, sec) == nil {
+		if slices.Equal(router.Order(), []string{failover.Backup, failover.Primary}) {
+			p.w.noteFailedGauge(primary)
+		}
+		if !router.Healthy(failover.Backup) {
+			p.w.noteFailedGauge(backup)
+		}
 	}
 }
 

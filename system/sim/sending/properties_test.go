@@ -17,9 +17,10 @@ const (
 	seen     = "nobody waits unseen"
 	effort   = "bounded effort"
 	safety   = "safety"
+	truthful = "no false alarm"
 )
 
-var properties = []string{progress, noHarm, seen, effort, safety}
+var properties = []string{progress, noHarm, seen, effort, safety, truthful}
 
 // maxWait is how long an email may wait for a server that would accept it.
 const maxWait = 30 * sec
@@ -71,6 +72,7 @@ func judge(w, alone *world) *judgement {
 		}
 	}
 	j.checkLogins()
+	j.checkAlarms()
 	return j
 }
 
@@ -209,7 +211,7 @@ func (j *judgement) checkEffort(e *email) {
 func (j *judgement) refusedWhileOthersPass(e *email) (n int) {
 	since := forever
 	for _, a := range e.attempts {
-		if a.server != primary || !j.counts(a) {
+		if a.server != primary || !j.fails(a) {
 			continue
 		}
 		passed := func(other *attempt) bool { return other.accepted && other.from > since && other.to < a.from }
@@ -305,8 +307,28 @@ func (j *judgement) checkRoute(e *email) {
 			}
 		case slices.ContainsFunc(e.attempts[:i], func(earlier *attempt) bool { return earlier.means(badAddress) }):
 			j.violated(safety, e, "an attempt begins at %s, after a verdict on its address", a.from)
+		case slices.ContainsFunc(e.attempts[:i], j.endsEmail):
+			j.violated(safety, e, "an attempt begins at %s, after the primary's verdict", a.from)
 		case forcedAway && !bound && !j.wasForced(a.server, span{a.from - j.sendDeadline, a.from}) && len(j.Choices) == 1:
 			j.violated(safety, e, "an attempt goes to the %s at %s, although the other is forced", providerNames[a.server], a.from)
 		}
 	}
+}
+
+// runOfVerdicts is how many equal verdicts in a row the manual takes for a rejection of the account.
+const runOfVerdicts = 20
+
+// endsEmail reports a verdict of the primary, unless it completes such a run. A process does not see the emails that
+// another one has sent, so each may have its run beside emails that are accepted.
+func (j *judgement) endsEmail(a *attempt) bool {
+	if a.server != primary || !a.means(verdict) {
+		return false
+	}
+	equal := 0
+	for _, other := range j.servers[primary].attempts {
+		if other.cause.Reply == a.cause.Reply && other.to <= a.to {
+			equal++
+		}
+	}
+	return equal < runOfVerdicts
 }

@@ -25,6 +25,8 @@ type schedule struct {
 	Policy     delivery.Policy
 	Backup     bool       `json:",omitempty"`
 	StatedRate [2]float64 `json:",omitzero"` // PROVIDER_RATE and BACKUP_SMTP_RATE
+	// BackupAfter is BACKUP_AFTER; 0: the default.
+	BackupAfter time.Duration `json:",omitempty"`
 
 	Customers  []group
 	Behaviours []behaviour `json:",omitempty"`

@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net"
@@ -47,6 +48,7 @@ type world struct {
 	byRecipient map[string]*email
 	servers     [2]*server
 	alerts      map[alert]time.Duration
+	failedGauge [2]time.Duration // when a gauge first called each provider failed; 0: never
 	budgets     map[string]budget.Row
 	end         time.Duration // what happens later belongs to the shutdown
 }
@@ -57,6 +59,10 @@ func (w *world) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
+}
+
+func (w *world) noteFailedGauge(server int) {
+	w.locked(func() { w.failedGauge[server] = cmp.Or(w.failedGauge[server], w.now()) })
 }
 
 // run runs a schedule in virtual time.
@@ -184,6 +190,7 @@ func (w *world) snapshot() *world {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := &world{schedule: w.schedule, timing: w.timing, end: w.now(), alerts: map[alert]time.Duration{}, byRecipient: map[string]*email{}}
+	out.failedGauge = w.failedGauge
 	for a, at := range w.alerts {
 		out.alerts[a] = at
 	}
