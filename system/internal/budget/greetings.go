@@ -33,13 +33,16 @@ func (g *greetings) allowance(ofOthers time.Duration, mayWaitLonger bool) time.D
 }
 
 // greeted notes the greeting that makes so many connections open, and reports that the server has become
-// slow: it is late, and serves as many connections as it seemed to refuse.
-func (g *greetings) greeted(now, took time.Duration, open int, atCeiling bool) (slow bool) {
+// slow: it is late, and no limit explains that. Either the dial was alone, without any other connection, or the server
+// serves as many as it seemed to refuse.
+func (g *greetings) greeted(now, took time.Duration, open int, atCeiling, alone bool) (slow bool) {
 	if open > g.peak {
 		g.peak, g.peakDialled = open, now-took
 	}
 	late := took >= g.usual+connlimit.Silence
-	if slow = late && atCeiling && g.misses >= missesToWait; slow || g.usual == 0 || took < g.usual {
+	disprovesLimit := alone || (atCeiling && g.misses >= missesToWait)
+	slow = late && disprovesLimit
+	if slow || g.usual == 0 || took < g.usual {
 		g.usual = max(took, time.Microsecond)
 	}
 	if slow || !late {

@@ -165,7 +165,8 @@ func (b *Budget) EndDial(greeted bool, took time.Duration) {
 	}
 	others, _ := b.others()
 	atCeiling := s.open+others.Open >= b.view.Connections.Ceiling
-	if greeted && s.greetings.greeted(b.clock(), took, s.open, atCeiling) && b.view.Connections.Limit > 0 {
+	alone := s.open+others.Open == 1 && s.closedAt <= b.clock()-took
+	if greeted && s.greetings.greeted(b.clock(), took, s.open, atCeiling, alone) && b.view.Connections.Limit > 0 {
 		b.events = append(b.events, event{Reply: Reply{Kind: slowToGreet}, at: b.clock()})
 	}
 	if b.view.Connections.Limit > 0 || greeted && s.open == 1 {

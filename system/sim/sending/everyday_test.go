@@ -113,3 +113,22 @@ func TestASlowServerGetsItsEmails(t *testing.T) {
 		}
 	}
 }
+
+// Connections that are open go on working, so a greeting that is late looks like a limit of connections.
+func TestAServerThatBecomesSlowToGreetGetsItsEmails(t *testing.T) {
+	slow := behaviour{From: 10 * sec, Until: forever, Action: delays, Stage: atGreeting, Delay: 12 * sec}
+	for name, load := range map[string]group{
+		"a ticket every 5 s":   {Every: 5 * sec, Emails: 20},
+		"a ticket a second":    {Every: sec, Emails: 100},
+		"ten tickets a second": {Every: 100 * ms, Emails: 1000},
+		"a burst":              {At: 12 * sec, Emails: 400},
+	} {
+		load.Name = "ticket"
+		load.Type = contract.TicketConfirmation
+		load.Domains = 5
+		s := schedule{Customers: []group{load, loginCodes("code", 15*sec, 7*sec, 6)}, Behaviours: []behaviour{slow}}
+		inBothPrograms(t, name, s, func(t *testing.T, w *world) {
+			requireArrivals(t, w, primary, 30*sec)
+		})
+	}
+}
