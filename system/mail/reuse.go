@@ -11,13 +11,15 @@ import (
 
 // A kept connection proves nothing about the server. It may have been closed for being idle, a firewall may have
 // forgotten it, or a filter that was restarted may refuse the rest of its session. So a connection is watched while
-// it is idle, and its failure at the start of an email is repeated on a new one, whatever the reply's words.
+// it is idle, and its failure at the start of an email is repeated on a new one, whatever the reply's words. One that
+// only refuses is replaced after a while: after "postfix reload", an open session keeps the old configuration.
 const (
 	// A connection that has been idle for staleAfter must answer RSET and MAIL within staleTimeout.
 	staleAfter   = time.Second
 	staleTimeout = 2 * time.Second
-	// trustRefusalsFor is how long refusals count at once after a new connection has confirmed one. It is shorter
-	// than the first retry delay, so that a retry never depends on the connection that has refused it.
+	// trustRefusalsFor is how long refusals count at once after a new connection has confirmed one, and how long a
+	// session is used that refuses and accepts nothing. It is shorter than the first retry delay, so that a retry
+	// never depends on the connection that has refused it.
 	trustRefusalsFor = 5 * time.Second
 )
 
@@ -45,6 +47,29 @@ func (s *SMTPSender) keep(place *slot, c *session) {
 	if s.closed.Load() {
 		_ = s.Close() // an earlier Close missed this session
 	}
+}
+
+// reuse returns the idle session of a slot if that may carry another email, or else nil.
+func reuse(place *slot) *session {
+	c := place.idle.Swap(nil)
+	if c == nil || !c.resume() {
+		return nil
+	}
+	if c.mayBeSpoiled() {
+		c.quit()
+		return nil
+	}
+	return c
+}
+
+// mayBeSpoiled reports a session that has accepted nothing since a refusal. If another such refusal would cost an email
+// an attempt, only a backlog takes that risk to save a login.
+func (c *session) mayBeSpoiled() bool {
+	if c.refusingSince.IsZero() {
+		return false
+	}
+	risksAttempt := c.refusedEmail && c.stale
+	return risksAttempt || time.Since(c.refusingSince) >= trustRefusalsFor
 }
 
 // resume ends the watch of an idle session. If the server has spoken or closed meanwhile, it closes the session

@@ -38,6 +38,9 @@ type session struct {
 
 	accepted bool // the server accepted the last email
 
+	refusingSince time.Time // its first refusal after the last accepted email; zero: there is none
+	refusedEmail  bool      // its last refusal was about the email, and not about the rate or the server
+
 	idleSince time.Time
 	quiet     <-chan bool // when the watch of the idle session has ended: whether the server kept silent and connected
 	stale     bool        // it has been idle for long enough that a firewall may have forgotten it
@@ -183,7 +186,11 @@ func (c *session) send(ctx, toDot context.Context, m Message, beforeCommit func(
 		return "", err
 	}
 	defer c.endWith(ctx)()
-	return c.dot(ctx, m, data)
+	id, err := c.dot(ctx, m, data)
+	if err == nil {
+		c.refusingSince = time.Time{}
+	}
+	return id, err
 }
 
 // endWith closes the connection when ctx ends, until release is called.
@@ -336,6 +343,10 @@ func (c *session) dot(ctx context.Context, m Message, data *smtp.DataCommand) (s
 // their replies must not count for the next email.
 func (c *session) refuse(f Failure, r row) error {
 	c.reset = true
+	c.refusedEmail = r.about == AboutEmail && f.Stage != StageMail
+	if c.refusingSince.IsZero() {
+		c.refusingSince = time.Now()
+	}
 	// The reply is no rejection, the server is closing (421, RFC 5321 3.8), or it is in another state (503).
 	if f.Code < 400 || f.Code == 421 || f.Code == 503 {
 		c.broken = true

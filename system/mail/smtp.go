@@ -240,7 +240,7 @@ func (s *SMTPSender) sendInSlot(ctx, toDot context.Context, watch *dialWatch, m 
 		return "", false, err
 	}
 	defer s.putBack(place)
-	if c := place.idle.Swap(nil); c != nil && c.resume() {
+	if c := reuse(place); c != nil {
 		watch.connected()
 		id, err = sendOver(ctx, toDot, c, m, beforeCommit)
 		if !s.failedForItsAge(c, err) {

@@ -237,10 +237,18 @@ func (w *Worker) weighRejection(c *claimed, res *result) refusals {
 	switch {
 	case singledOut || r.struck:
 		res.server = nothing
+	case failedAtTLS(f): // no password was sent, so frequent tests cannot lock the account
+		res.server = rejectsForNow
 	case w.class() == budget.Marketing:
 		res.server = rejectsSender
 	}
 	return r
+}
+
+// failedAtTLS reports a certificate that is not valid, or a server that cannot encrypt.
+func failedAtTLS(f mail.Failure) bool {
+	implicit := f.Stage == mail.StageEHLO && f.Code == 0
+	return implicit || f.Stage == mail.StageSTARTTLS
 }
 
 // report tells the circuit breaker what the attempt says about the mail server. An

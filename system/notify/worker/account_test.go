@@ -118,3 +118,46 @@ func TestATicketMayAlwaysTry(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyARejectedPasswordIsTestedRarely(t *testing.T) {
+	for name, c := range map[string]struct {
+		err     error
+		longest time.Duration
+	}{
+		"a certificate after STARTTLS":    {rejectedAt(mail.StageSTARTTLS, 0), outagePause},
+		"a certificate with implicit TLS": {rejectedAt(mail.StageEHLO, 0), outagePause},
+		"a password":                      {rejectedAt(mail.StageAuth, 535), time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failingFor(t, c.err, func(w *world, _ *Worker, attempt func(...string) time.Duration) {
+				var longest time.Duration
+				for range 12 {
+					longest = max(longest, attempt("bad"))
+				}
+				require.InDelta(w.t, c.longest*3/4, longest, float64(c.longest/4))
+			})
+		})
+	}
+}
+
+// pooled counts how often its idle connections are closed.
+type pooled struct {
+	mail.EmailSender
+	closed *int
+}
+
+func (p pooled) CloseIdle() { *p.closed++ }
+
+func TestEachTestOfAPausedLaneUsesANewConnection(t *testing.T) {
+	down := &mail.TransientError{Failure: mail.Failure{Stage: mail.StageMail, Code: 451, Unavailable: true, Free: true, Err: errors.New("later")}}
+	failingFor(t, down, func(w *world, worker *Worker, attempt func(...string) time.Duration) {
+		closed := 0
+		worker.providers[0].Sender = pooled{worker.providers[0].Sender, &closed}
+		attempt("bad1", "bad2", "bad3", "bad4", "bad5")
+		require.Zero(w.t, closed)
+		attempt("bad6", "good")
+		require.Equal(w.t, 2, closed)
+		attempt("good")
+		require.Equal(w.t, 2, closed, "the lane runs again")
+	})
+}

@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -130,5 +131,23 @@ func TestAServerThatBecomesSlowToGreetGetsItsEmails(t *testing.T) {
 		inBothPrograms(t, name, s, func(t *testing.T, w *world) {
 			requireArrivals(t, w, primary, 30*sec)
 		})
+	}
+}
+
+// After "postfix reload", a session that is open keeps the old configuration.
+func TestASessionThatOnlyRefusesIsReplaced(t *testing.T) {
+	for _, at := range withRecipient {
+		for _, every := range []time.Duration{200 * ms, 4 * sec} {
+			s := schedule{
+				Customers:  []group{loginCodes("a", 0, every, 100)},
+				Behaviours: []behaviour{{From: 2100 * ms, Until: 2100 * ms, Action: spoils, Stage: at, Reply: "451 4.3.5 Server configuration error"}},
+			}
+			inBothPrograms(t, fmt.Sprint(at, "/", every), s, func(t *testing.T, w *world) {
+				requireArrivals(t, w, primary, 12*sec)
+				if every > sec {
+					require.Len(t, w.servers[primary].attempts, len(w.emails)+1, "only one email meets the old session")
+				}
+			})
+		}
 	}
 }
