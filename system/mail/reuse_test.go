@@ -106,8 +106,10 @@ func TestAConnectionOnWhichTheServerHasSpokenIsNotUsedAgain(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, server := senderOfSessions(t)
 			requireSentAfter(t, s, 0)
+			began := time.Now()
 			_, err := server.sessions[0].Write([]byte(words))
 			require.NoError(t, err)
+			require.Zero(t, time.Since(began), "the sender reads while it is idle")
 			synctest.Wait()
 			require.True(t, server.sessions[0].ended, "it is closed without waiting for the next email")
 			requireSentAfter(t, s, 0)
