@@ -113,14 +113,16 @@ type History struct {
 
 	events         []application.Event
 	repeatedOrders []record.Repeat
-	chained        bool // the cases are those of a schedule
+	chained        bool              // the cases are those of a schedule
+	endedBefore    map[int64]Event   // what had ended the sender of an attempt before its reply, by its ID
+	programs       map[int64]program // by session
+	threaded       func() bool       // a program may send several emails at once
 }
 
 func newHistory(rows []Attempt, events []application.Event) *History {
 	h := &History{Attempts: slices.SortedStableFunc(slices.Values(rows), ByTime), AttemptsTo: map[string][]Attempt{}, events: events}
-	for _, e := range events {
-		h.ProcessEvents = append(h.ProcessEvents, Event{e.At, e.Process, EventKind(e.What)})
-	}
+	h.ProcessEvents = eventsOf(events)
+	h.threaded = (&Record{Rows: rows}).hasThreads
 	open := map[int64]int64{} // the end of each session's latest attempt
 	for _, a := range h.Attempts {
 		h.AttemptsTo[RecipientOf(a)] = append(h.AttemptsTo[RecipientOf(a)], a)

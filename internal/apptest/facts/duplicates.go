@@ -37,6 +37,9 @@ func outcomeHidden(a Attempt) bool {
 
 // Interrupted reports whether a kill or a pause kept the sender from recording the first attempt.
 func (h *History) Interrupted(first, second Attempt) bool {
+	if h.endedBefore[first.ID].Kind == Killed {
+		return true
+	}
 	return slices.ContainsFunc(h.ProcessEvents, func(e Event) bool {
 		switch {
 		case e.At < first.From:
@@ -58,18 +61,6 @@ func (h *History) Interrupted(first, second Attempt) bool {
 func (h *History) AllOutcomesKnown() bool {
 	return !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && !h.GotReply(a) }) &&
 		!h.Ever(Killed, Paused) && len(h.Cases) == 0
-}
-
-// MovedOn reports whether the sender began the next email after an attempt, before it was killed:
-// then it had the time to note the reply.
-func (h *History) MovedOn(a Attempt, killed int64) bool {
-	later := map[Transaction]bool{}
-	for _, other := range h.Attempts {
-		if other.From >= a.To && other.From < killed {
-			later[TransactionOf(other)] = true
-		}
-	}
-	return len(later) >= h.Parallel
 }
 
 // excusedByCase reports whether a duplicate is one that a case excuses for an email in progress: see [maxExcused].

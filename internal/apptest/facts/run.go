@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"mailproof/internal/apptest/record"
 )
@@ -27,9 +28,13 @@ type Run struct {
 
 // Read turns a record into facts: it gives each email that arrived to its promise.
 func (m *Model) Read(rec *Record) *Run {
+	rec, endedBefore := rec.withUnreadReplies()
 	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
 	r.Parallel = max(r.Parallel, m.usualParallel)
+	r.endedBefore = endedBefore
+	r.programs = rec.programsBySession()
+	r.threaded = sync.OnceValue(r.isThreaded)
 	r.setAside()
 	recipients := slices.AppendSeq(slices.Collect(maps.Keys(r.Promises)), maps.Keys(r.Emails))
 	// customer2 comes before customer10.

@@ -54,7 +54,11 @@ func (r *Run) SenderOf(a Attempt) Sender {
 	case c.Process == "":
 		return Sender{}
 	}
-	starts := Filter(r.ProcessEvents, func(e Event) bool { return e.Process == c.Process && e.Kind == started && e.At <= a.From })
+	alive := a.From
+	if end, unread := r.endedBefore[a.ID]; unread {
+		alive = min(alive, end.At)
+	}
+	starts := Filter(r.ProcessEvents, func(e Event) bool { return e.Process == c.Process && e.Kind == started && e.At <= alive })
 	return Sender{Process: c.Process, Child: c.Child, Start: max(1, len(starts))}
 }
 

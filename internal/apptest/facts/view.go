@@ -171,7 +171,7 @@ func (r *Run) doubt(d Delivery) Doubt {
 }
 
 // WentOn reports whether the sender of an attempt has used its connection afterwards.
-func (r *Run) WentOn(a Attempt) bool {
+func (r *Record) WentOn(a Attempt) bool {
 	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
 }
 

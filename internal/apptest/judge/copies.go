@@ -91,6 +91,7 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 	rivals := r.Copies > 1 && r.GotReply(first) && !between(facts.Killed)
 	race := rivals && facts.Since(second.From, first.To) < facts.RecordingTime
 	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool { return rejected(a) && facts.SameTransaction(a, first) })
+	end, _ := r.EndOfSender(first)
 	const had = "the sender had the 250"
 	switch {
 	case first.Transport == "resend":
@@ -105,7 +106,7 @@ func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
 		return because(twoSenders, takenTwice, claimFirst+" A cron job needs a lock. If a process never runs twice at once, say so with single: yes.")
 	case between(facts.Terminated) && anyDuplicate(r, endedInBatch):
 		return because(batchRepeated, "its sender got SIGTERM, and the whole batch was sent again", facts.NoteAtOnce)
-	case between(facts.Terminated):
+	case end.Kind == facts.Terminated && end.At <= second.From:
 		return because(noGracefulStop, "its sender got SIGTERM, and did not note it as sent", finishWhenTold)
 	case !r.GotReply(first):
 		return because(shortTimeout, "the sender did not wait for the reply",

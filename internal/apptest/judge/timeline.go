@@ -29,6 +29,11 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	if len(attempts) > 0 {
 		start = attempts[0].From
 	}
+	for _, a := range attempts {
+		if e, ended := r.EndOfSender(a); ended { // the fake may have seen the attempt only afterwards
+			start = min(start, e.At)
+		}
+	}
 	if o, ordered := r.OrderOf(recipient); ordered {
 		if len(attempts) == 0 {
 			start = o.From

@@ -1,0 +1,150 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/ledger"
+	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/facts"
+)
+
+// connect opens a connection of a process, which is "" for a client that has hung up, and returns its session.
+func (s *story) connect(process string, child int) int64 {
+	at := s.pass(time.Millisecond)
+	s.Connections = append(s.Connections, application.Connection{
+		Session: int64(len(s.Connections) + 1), Process: process, Child: child, Lines: []ledger.Line{{At: at, Kind: ledger.LineOpened}},
+	})
+	return int64(len(s.Connections))
+}
+
+func (s *story) disconnect(session int64) {
+	c := &s.Connections[session-1]
+	c.Lines = append(c.Lines, ledger.Line{At: s.pass(1), Kind: ledger.LineClosed, Text: ledger.LineClient})
+}
+
+// on sends the email of a customer on an open connection.
+func (s *story) on(session int64, transport string, n int) *facts.Attempt {
+	a := s.confirm(n)
+	a.Session, a.Transport = session, transport
+	return a
+}
+
+// by sends it on a connection of its own.
+func (s *story) by(process, transport string, n int) *facts.Attempt {
+	session := s.connect(process, 0)
+	a := s.on(session, transport, n)
+	s.disconnect(session)
+	return a
+}
+
+// restart lets a second pass, and starts the worker.
+func (s *story) restart() {
+	s.pass(time.Second)
+	s.event("worker", "started")
+}
+
+// withWorker lets a worker send all emails in turn, but those of customers 3 and 4 in the run with a fault.
+func withWorker(transport string, plot func(*story)) func(*story) {
+	return func(s *story) {
+		s.event("worker", "started")
+		s.orders()
+		s.each(func(n int) { s.by("worker", transport, n) }, 3, 4)
+		if s.broken() {
+			plot(s)
+		}
+	}
+}
+
+func TestAReplyToADeadSenderWasNotRead(t *testing.T) {
+	const api = "sendgrid"
+	again := func(s *story) {
+		s.restart()
+		s.by("worker", api, 3)
+		s.by("worker", api, 4)
+	}
+	afterEnd := func(what string) func(*story) {
+		return withWorker(api, func(s *story) {
+			s.event("worker", what)
+			s.pass(300 * time.Millisecond)
+			s.by("", api, 3)
+			again(s)
+		})
+	}
+	plots{
+		"the fake takes the connection after the kill": {"pass unavoidable=1", afterEnd(application.Killed)},
+		"it reads a kept connection after the kill": {"pass unavoidable=1", withWorker(api, func(s *story) {
+			kept := s.connect("worker", 0)
+			s.event("worker", application.Killed)
+			s.on(kept, api, 3)
+			again(s)
+		})},
+		"it does so only after the restart": {"pass unavoidable=1", withWorker(api, func(s *story) {
+			kept := s.connect("worker", 0)
+			s.event("worker", application.Killed)
+			s.restart()
+			s.on(kept, api, 3)
+			s.by("worker", api, 3)
+			s.by("worker", api, 4)
+		})},
+		"the next process sends twice": {"fail avoidable=1", withWorker(api, func(s *story) {
+			s.event("worker", application.Killed)
+			again(s)
+			s.by("worker", api, 3)
+		})},
+		"another child goes on, and sends twice": {"fail avoidable=1", withWorker(api, func(s *story) {
+			kept := s.connect("worker", 7)
+			s.event("worker", application.Killed)
+			s.on(kept, api, 4)
+			s.on(kept, api, 3)
+			s.by("worker", api, 3)
+		})},
+	}.judge(t, Settings{})
+
+	killed := Judge(tell(1, Settings{}, afterEnd(application.Killed)))
+	require.Regexp(t, `(?s)worker killed.*attempt 1: stored; the sender got no reply`, strings.Join(killed.Emails[0].Timeline, "\n"))
+
+	stopped := Judge(tell(1, Settings{}, afterEnd(application.Terminated)))
+	require.Len(t, stopped.Causes, 1)
+	require.EqualValues(t, noGracefulStop, stopped.Causes[0].ID)
+	require.Regexp(t, `(?s)worker got SIGTERM.*attempt 1: stored; the sender got no reply`, strings.Join(stopped.Emails[0].Timeline, "\n"))
+}
+
+func TestOnlyItsOwnNextEmailShowsThatASenderHadGoneOn(t *testing.T) {
+	killedAfter := func(transport string, send func(*story)) func(*story) {
+		return withWorker(transport, func(s *story) {
+			send(s)
+			s.event("worker", application.Killed)
+			s.restart()
+			s.by("worker", transport, 3)
+		})
+	}
+	twoConnections := func(transport string, then func(s *story, first, second int64)) func(*story) {
+		return killedAfter(transport, func(s *story) {
+			first := s.connect("worker", 0)
+			second := s.connect("worker", 0)
+			s.on(first, transport, 3)
+			then(s, first, second)
+		})
+	}
+	plots{
+		"one thread": {"fail avoidable=1", killedAfter("sendgrid", func(s *story) {
+			s.by("worker", "sendgrid", 3)
+			s.by("worker", "sendgrid", 4)
+		})},
+		"another process": {"pass unavoidable=1", killedAfter("smtp", func(s *story) {
+			s.by("worker", "smtp", 3)
+			s.by("second", "smtp", 4)
+		})},
+		"another thread":           {"pass unavoidable=1", twoConnections("smtp", func(s *story, _, second int64) { s.on(second, "smtp", 4) })},
+		"the same SMTP session":    {"fail avoidable=1", twoConnections("smtp", func(s *story, first, _ int64) { s.on(first, "smtp", 4) })},
+		"a shared HTTP connection": {"pass unavoidable=1", twoConnections("sendgrid", func(s *story, first, _ int64) { s.on(first, "sendgrid", 4) })},
+		"another thread, long before the kill": {"fail avoidable=1", twoConnections("sendgrid", func(s *story, _, second int64) {
+			s.on(second, "sendgrid", 4)
+			s.pass(facts.RecordingTime)
+		})},
+	}.judge(t, Settings{})
+}
