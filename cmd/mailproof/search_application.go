@@ -18,6 +18,7 @@ import (
 	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 	"mailproof/scenarios/search"
@@ -96,7 +97,7 @@ func (f searchFlags) searchApplication(ctx context.Context, binary, path string,
 
 // runApplication returns a whole result also after an error.
 func (f searchFlags) runApplication(ctx context.Context, s *search.Application, given apptest.Schedule) (result reports.Application, err error) {
-	if s.Subject.Conclude().Verdict != verify.Pass { // it would be blamed on each schedule
+	if judge.BlocksFaults(s.Subject.Conclude()) {
 		result = s.Report()
 		result.NotTested = []string{"any fault (first fix what is wrong without one)"}
 		return result, nil

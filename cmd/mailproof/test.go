@@ -182,7 +182,7 @@ func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) 
 			return nil
 		}
 	}
-	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault))
+	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault, facts.SingleOrder))
 	if err != nil {
 		return fileError{err}
 	}

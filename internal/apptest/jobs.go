@@ -115,7 +115,7 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 	for _, finding := range result.Faults {
 		s.Done(finding)
 	}
-	if result.Verdict != verify.Pass { // what is wrong without a fault would be blamed on each fault
+	if judge.BlocksFaults(result) {
 		result.NotTested = append(result.NotTested, "any fault (first fix what is wrong without one)")
 		if s.interim != nil {
 			s.interim(Interim{Result: result, Last: true})

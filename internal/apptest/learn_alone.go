@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	aloneRun   = facts.NoFault + "-alone" // the fault-free run with a single order
-	aloneIsDue = "alone: "                // a progress after the first run, followed by the task of that run as JSON
+	aloneRun   = facts.SingleOrder
+	aloneIsDue = "alone: " // a progress after the first run, followed by the task of that run as JSON
 )
 
 // runAlone lets one customer order on a fresh system. Skipped says why if that shows nothing.
@@ -39,7 +39,8 @@ func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) 
 	return Record(*r)
 }
 
-// orderAlone ends as soon as the customer's usual emails have arrived, or after as long as the first run took.
+// orderAlone ends as soon as the customer's usual emails have arrived. If they take longer than the first run did,
+// they are awaited like those of a fault, unless this run is made beside the second one and will be repeated.
 func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
 	first, m := t.tester.learned.Runs[0], t.tester.model
 	if i := slices.IndexFunc(first.Orders, func(o record.Order) bool { return o.Failed == "" }); i > 0 {
@@ -52,7 +53,12 @@ func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
 		err = t.makeDue(ctx)
 	}
 	t.await(ctx, facts.Since(first.Closed, first.Began)+m.Again, func() bool { return o.Failed != "" || m.Served(t.rows(), o.Email) != 0 })
-	return cmp.Or(context.Cause(ctx), err)
+	err = cmp.Or(context.Cause(ctx), err)
+	if err != nil || len(t.tester.learned.Runs) < 2 || !m.LacksEmails(t.snapshot()) {
+		return err
+	}
+	t.update(func(r *facts.Record) { r.Ordered = o.To })
+	return t.settle(ctx)
 }
 
 // startAlone begins that run beside the second one, if the application can run twice and its services start quickly.
@@ -72,9 +78,12 @@ func (s *schedule) startAlone(ctx context.Context, encoded string, needed cost, 
 	})
 }
 
-// finishAlone makes that run now, unless it has got an email beside the others.
+// finishAlone makes that run now, unless it has got its emails beside the others.
 func (s *schedule) finishAlone(ctx context.Context) (err error) {
-	if s.learned.Alone = s.singleRun; len(facts.ModelOf(s.learned).AloneEmails) == 0 && len(s.learned.Runs) > 1 {
+	s.learned.Alone = s.singleRun
+	m := facts.ModelOf(s.learned)
+	served := len(m.AloneEmails) > 0 && !m.LacksEmails((*facts.Record)(s.singleRun))
+	if !served && len(s.learned.Runs) > 1 {
 		o := s.first.do(ctx, task{Fault: aloneRun, Learned: s.learned, Snapshots: s.copies}, func(text string) { s.report(text, s.Progress) })
 		s.learned.Alone, err = &o.Record, o.err
 	}

@@ -318,7 +318,7 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	s.Learned, err = ReadLearned(dir)
 	require.NoError(t, err)
 	for _, f := range result.Faults {
-		if f.Name != facts.NoFault {
+		if f.Name != facts.NoFault && f.Name != facts.SingleOrder {
 			r, err := ReadRecord(dir, f.Name)
 			require.NoError(t, err)
 			s.Records = append(s.Records, r)

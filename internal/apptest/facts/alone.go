@@ -39,6 +39,15 @@ type Reference struct {
 	fixed   map[string]bool   // the words of the template that both emails have equally often
 }
 
+// LacksEmails reports whether the customer of a single order has got fewer emails than among other customers.
+func (m *Model) LacksEmails(single *Record) bool {
+	if single.Skipped != "" || len(single.Orders) == 0 {
+		return false
+	}
+	o := single.Orders[0]
+	return o.Failed == "" && m.IsCustomer(o.Email) && len(m.EmailsOf(single)[o.Email]) < m.Due(o.Email)
+}
+
 // References is empty unless the single order got an email.
 func (r *Run) References() []Reference {
 	if r.references == nil && len(r.AloneEmails) > 0 {

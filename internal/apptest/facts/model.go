@@ -117,6 +117,9 @@ func ModelOf(l record.Learned) *Model {
 	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
 	m.findOwners()
 	if a := (*Record)(cmp.Or(l.Alone, new(record.Record))); len(l.Runs) > 1 && len(a.Orders) > 0 && a.Skipped == "" {
+		if a.Swept > 0 {
+			a = a.Unswept()
+		}
 		m.AloneEmails = Filter(m.EmailsOf(a)[a.Orders[0].Email], func(e *Email) bool { return e.Content.Parts != nil })
 	}
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])

@@ -144,6 +144,9 @@ func (r *Record) HealthyTime(from, to int64) time.Duration { return Healthy(r.Ev
 // NoFault names what is found without any fault.
 const NoFault = "no-fault"
 
+// SingleOrder names the run without a fault in which only one customer orders.
+const SingleOrder = NoFault + "-alone"
+
 // Advice that the catalogue of faults gives too.
 const (
 	NoteAtOnce        = faults.NoteAtOnce
@@ -203,9 +206,9 @@ func (r *Record) StartedSince(at int64) bool {
 // FaultFree reports whether it is one of the runs without a fault.
 func (r *Record) FaultFree() bool { return strings.HasPrefix(r.Fault, NoFault) }
 
-// FaultName is that of its fault, or [NoFault].
+// FaultName is that of its fault, [SingleOrder] or [NoFault].
 func (r *Record) FaultName() string {
-	if r.FaultFree() {
+	if r.FaultFree() && r.Fault != SingleOrder {
 		return NoFault
 	}
 	return r.Fault

@@ -134,8 +134,12 @@ func textsOf(runs []record.Record) texts {
 	return all
 }
 
-// hasText reports whether such an email was seen without a fault, and never with an empty text.
-func (m *Model) hasText(subject string) bool {
+// needsText reports whether an email with this subject is wrong without a text. It is not if such emails have
+// none without a fault. If the subject is new, it is not if any email has none.
+func (m *Model) needsText(subject string) bool {
+	if subject == "" {
+		return true
+	}
 	seen := m.Texts[subject]
 	if seen == nil { // a name or a random word is in the subject
 		for other, texts := range m.Texts {
@@ -144,13 +148,18 @@ func (m *Model) hasText(subject string) bool {
 			}
 		}
 	}
+	if seen == nil {
+		seen = slices.Concat(slices.Collect(maps.Values(m.Texts))...)
+	}
 	return seen != nil && !slices.Contains(seen, noText)
 }
 
-// Emptied reports whether a customer got a copy of an email without the text that it always has.
+// Emptied reports whether a customer got a copy of an email without the text that it needs.
 func (r *Run) Emptied(e *Email) bool {
-	return len(r.Promises[e.Recipient]) > 0 &&
-		slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText }) && r.hasText(e.Shape)
+	_, ordered := r.Promises[e.Recipient]
+	customer := ordered || r.GetsOwnEmails(e.Recipient)
+	empty := slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText })
+	return customer && empty && r.needsText(e.Shape)
 }
 
 // ExampleOf returns the first subject of a kind that was seen without a fault.

@@ -23,6 +23,9 @@ func Conclude(l Learned, records []Record) reports.Application {
 	if usual.Verdict != verify.Pass || len(usual.Accepted) > 0 {
 		result.Faults = append(result.Faults, usual)
 	}
+	if all.single != nil && len(all.single.findings) > 0 {
+		result.Faults = append(result.Faults, all.single.report())
+	}
 	for _, j := range all.faults {
 		result.Faults = append(result.Faults, j.report())
 	}

@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -170,14 +171,29 @@ func damagedFile(e *content.Essentials, s *content.Message, slot content.Slot, s
 
 // checkTexts finds empty texts. Any other text may be right.
 func checkTexts(r *facts.Run) (all []finding) {
-	empty := because(emptyText, "its text is empty; without a fault, this email always has a text", "", buildAnew...)
-	for _, d := range r.Arrived() {
-		if r.Emptied(d.Email) {
-			all = append(all, findingIn(r, d, unwanted, empty, reports.MailUnexpected))
+	r = withReminders(r)
+	var reported []*facts.Email
+	add := func(e *facts.Email, attempts []facts.Attempt) {
+		if !r.Emptied(e) || among(reported, e.Copies[0]) || among(r.Unexpected, e.Copies[0]) {
+			return
 		}
+		c := because(emptyText, "its text is empty, which it never is without a fault", "", buildAnew...)
+		if e.Subject == "" {
+			c.detail = "it has neither a subject nor a text"
+		}
+		f := newFinding(r, unwanted, c.formerly(emailChanged), reports.MailUnexpected, e.Recipient, e.Subject, attempts)
+		f.about = e
+		all = append(all, f)
+		reported = append(reported, e)
 	}
-	for _, e := range facts.Filter(r.Others, r.Emptied) {
-		all = append(all, newFinding(r, unwanted, empty, reports.MailUnexpected, e.Recipient, e.Subject, e.Copies))
+	for _, d := range r.Arrived() {
+		add(d.Email, r.AttemptsOf(d))
+	}
+	emails := r.EmailsOf(r.Record)
+	for _, recipient := range slices.Sorted(maps.Keys(emails)) {
+		for _, e := range emails[recipient] {
+			add(e, facts.Filter(r.AttemptsTo[recipient], func(a facts.Attempt) bool { return r.Disturbed(a) || hasAttempt(e.Copies, a) }))
+		}
 	}
 	return all
 }

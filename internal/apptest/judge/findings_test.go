@@ -38,13 +38,29 @@ func TestAnEmailThatHasLostItsTextFails(t *testing.T) {
 			s.confirmAll()
 			s.each(func(n int) { s.send(customer(n), "Your code is "+s.code(), "") })
 		}},
-		"a notice of another kind is empty": {"pass others=1", func(s *story) {
+		"a notice of another kind is empty": {"fail unexpected=1", after(func(s *story) { s.send(customer(3), "Something went wrong", "") })},
+		"the same from an application that also says things in subjects": {"pass others=1", func(s *story) {
 			s.orders()
-			if s.confirmAll(); s.broken() {
+			s.each(func(n int) { s.send(customer(n), "Your order is confirmed", "") })
+			if s.broken() {
 				s.send(customer(3), "Something went wrong", "")
 			}
 		}},
+		"a retry has no subject either":  {"fail unexpected=1", after(func(s *story) { s.loseReply(); s.send(customer(3), "", "") })},
+		"the same in place of the email": {"fail unexpected=1", instead(func(s *story) { s.rejectAtDot(3); s.send(customer(3), "", "") })},
+		"the same for a failed order": {"fail unexpected=1 failed=1", func(s *story) {
+			s.orders(3)
+			s.expect(map[bool]int{true: 3}[s.broken()])
+			if s.confirmAll(3); s.broken() {
+				s.send(customer(3), "", "")
+			}
+		}},
+		"the same in a run that was cut short": {"fail unexpected=1", after(func(s *story) { s.send(customer(3), "", ""); s.Skipped = "no child" })},
 	}.judge(t, Settings{})
+	emptyRetry := Judge(tell(1, Settings{}, instead(func(s *story) { s.rejectAtDot(3); s.send(customer(3), "", "") })))
+	require.EqualValues(t, emptyText, emptyRetry.Causes[0].ID)
+	alwaysEmpty, _ := tell(1, Settings{}, func(s *story) { s.orders(); s.each(func(n int) { s.send(customer(n), "", "") }) })
+	require.Equal(t, "fail unexpected=8", fixture.Counts(Conclude(alwaysEmpty, nil).Faults[0]))
 	require.Contains(t, Judge(tell(1, Settings{}, third("Sorry"))).Notes[0], "1 email had a text that was not seen")
 }
 

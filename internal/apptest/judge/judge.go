@@ -33,10 +33,13 @@ type judgement struct {
 func judgeRun(m *facts.Model, r *facts.Record) *judgement {
 	j, active := &judgement{Run: m.Read(r), exempted: map[string]int{}}, checks
 	if r.Skipped != "" { // it was cut short, and shows nothing else
-		active = []check{checkMissing, checkAvoidable}
+		active = []check{checkMissing, checkAvoidable, checkTexts}
 	}
 	if r.Fault == facts.LongOutage {
-		active = []check{checkOutage}
+		active = []check{checkOutage, checkTexts}
+	}
+	if r.Fault == facts.SingleOrder {
+		active = []check{checkSingleOrder, checkTexts}
 	}
 	for _, check := range active {
 		for _, f := range check(j.Run) {

@@ -27,6 +27,10 @@ func samePlace(k record.Known, c cause) bool {
 
 // accepts also compares the fault, unless chance decides: a defect that needs no fault can show in any run.
 func accepts(k record.Known, c cause, r *facts.Record) bool {
+	ofSingleOrder := r.Fault == facts.SingleOrder || slices.Equal(k.Faults, []string{facts.SingleOrder})
+	if ofSingleOrder && c.id == lostWithoutFault { // that is no chance, and says nothing about the other runs
+		return covers(k, c) && slices.Contains(k.Faults, r.FaultName())
+	}
 	anyFault := r.Fault == atRandom || c.id == lostWithoutFault || slices.Contains(k.Faults, facts.NoFault)
 	return covers(k, c) && (anyFault || slices.Contains(k.Faults, r.FaultName()))
 }
@@ -84,6 +88,8 @@ type test struct {
 	Learned
 	model *facts.Model
 	runs  []*judgement
+	// single is the run with a single order, nil if it shows nothing.
+	single *judgement
 	// faults has the first run of each fault.
 	faults []*judgement
 }
@@ -92,6 +98,10 @@ func judgeAll(m *facts.Model, l Learned, records []Record) test {
 	t := test{Learned: l, model: m}
 	for _, r := range l.Runs {
 		t.runs = append(t.runs, judgeRun(m, facts.Record(r).Unswept()))
+	}
+	t.single = judgeSingleOrder(m, l)
+	if t.single != nil {
+		t.runs = append(t.runs, t.single)
 	}
 	for _, r := range facts.RecordsOf(records) {
 		first := judgeFault(m, r)
@@ -139,7 +149,8 @@ func (t test) gone(k record.Known) bool {
 
 // byChance reports whether a test can miss an entry although its defect is still there.
 func byChance(k record.Known) bool {
-	return k.ID == string(lostWithoutFault) || slices.Equal(k.Faults, []string{atRandom})
+	rareLoss := k.ID == string(lostWithoutFault) && !slices.Equal(k.Faults, []string{facts.SingleOrder})
+	return rareLoss || slices.Equal(k.Faults, []string{atRandom})
 }
 
 // goneNotes name the entries that no longer occur.
