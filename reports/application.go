@@ -77,7 +77,9 @@ type ApplicationFault struct {
 	LongerCommand string `json:"longer_command,omitempty"`
 	// NotApplicable is set for a skipped fault that cannot happen to this application.
 	NotApplicable bool `json:"not_applicable,omitempty"`
-	// Findings has a sentence for each, without counts or addresses.
+	// UsualCauses are those of Advice that the symptoms usually have. Nothing in the run shows which it is.
+	UsualCauses []string `json:"usual_causes,omitempty"`
+	// Findings has the title of each: its trigger and its symptom.
 	Findings []string `json:"findings,omitempty"`
 	// Causes are the findings with their ids. Accepted are those that the baseline or allow accepts.
 	Causes   []ApplicationCause `json:"causes,omitempty"`
@@ -269,7 +271,7 @@ func (f ApplicationFault) details() string {
 	for _, c := range f.known() {
 		lines = append(lines, strings.TrimSpace("known: "+c.Finding+" "+c.Reason))
 	}
-	lines = slices.Concat(lines, f.Remarks(), f.Advice)
+	lines = slices.Concat(lines, f.Remarks(), f.AdviceLines())
 	for _, g := range f.Groups() {
 		lines = append(lines, g.Lines()...)
 	}

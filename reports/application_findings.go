@@ -17,7 +17,7 @@ type ApplicationFinding struct {
 	Faults  []ApplicationFault
 	// Example is the fault in which it harms the most emails. It has only the emails and the advice of this finding.
 	Example ApplicationFault
-	// More has a further example for each other advice, with the faults that need it. The largest harm comes first.
+	// More has a further example for each other symptom, with the faults that showed it. The largest harm comes first.
 	More []ApplicationFinding
 	// Pattern is that of the [ApplicationCause] in Example.
 	Pattern []string
@@ -34,7 +34,9 @@ type ApplicationCause struct {
 	Advice  []string          `json:"advice,omitempty"`
 	Emails  []ApplicationMail `json:"-"`                 // the fault has those of all
 	Command string            `json:"command,omitempty"` // that repeats only this finding, "" if that of the fault does
-	// Pattern has sentences that count what the affected emails have in common.
+	// UsualCauses are those of Advice that the symptom usually has, each with its remedy.
+	UsualCauses []string `json:"usual_causes,omitempty"`
+	// Pattern has sentences that count what the affected emails have in common, and compare them with others.
 	Pattern []string `json:"pattern,omitempty"`
 	// Wait replaces the Reason of a fault that went on with fresh copies of the application: it is about one of them.
 	Wait string `json:"wait,omitempty"`
@@ -60,6 +62,7 @@ func (f ApplicationFault) about(c ApplicationCause) ApplicationFault {
 		f.LongerCommand += step
 	}
 	f.Emails, f.Advice, f.Command = c.Emails, c.Advice, cmp.Or(c.Command, f.Command)
+	f.UsualCauses = c.UsualCauses
 	switch {
 	case c.Wait != "":
 		f.Reason = c.Wait
@@ -69,6 +72,25 @@ func (f ApplicationFault) about(c ApplicationCause) ApplicationFault {
 		f.Reason += fmt.Sprintf("; this finding is about %d of the %d", len(c.Emails), f.absent())
 	}
 	return f
+}
+
+// otherAdvice is the Advice that is no usual cause.
+func (f ApplicationFault) otherAdvice() []string {
+	return slices.DeleteFunc(slices.Clone(f.Advice), func(advice string) bool { return slices.Contains(f.UsualCauses, advice) })
+}
+
+// AdviceLines is the advice as text: the usual causes under their heading, and then the rest.
+func (f ApplicationFault) AdviceLines() (lines []string) {
+	if len(f.UsualCauses) > 0 {
+		lines = append(lines, "Usual causes:")
+	}
+	for _, cause := range f.UsualCauses {
+		lines = append(lines, "- "+cause)
+	}
+	for _, advice := range f.otherAdvice() {
+		lines = append(lines, "→ "+advice)
+	}
+	return lines
 }
 
 // absent counts the emails that have not arrived. Late also counts those that arrived after within.
@@ -162,7 +184,7 @@ func (found *ApplicationFinding) addFault(f ApplicationFault) {
 	}
 }
 
-// mainAdvice is the one that follows from the cause. The rest depends on the run.
+// mainAdvice tells the symptoms of one id apart.
 func mainAdvice(advice []string) string {
 	if len(advice) == 0 {
 		return ""

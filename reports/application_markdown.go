@@ -44,7 +44,7 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	for i, finding := range found[:min(len(found), maxFindings)] {
 		fmt.Fprintf(&b, "\n### Finding %d: %s\n\n%s", i+1, shout(finding.Verdict), block(finding.lines()))
 		for _, other := range finding.More[:min(len(finding.More), maxExamples)] {
-			fmt.Fprintf(&b, "\nAnother example, with other advice:\n\n%s", block(other.lines()))
+			fmt.Fprintf(&b, "\nAnother example:\n\n%s", block(other.lines()))
 		}
 	}
 	if more := len(found) - maxFindings; more > 0 {
@@ -82,9 +82,7 @@ func (found ApplicationFinding) lines() []string {
 	f := found.Example
 	lines := []string{sentence(found.Text), found.ShownBy(), f.Circumstances(), f.Reason}
 	lines = append(lines, found.Pattern...)
-	for _, advice := range f.Advice {
-		lines = append(lines, "→ "+advice)
-	}
+	lines = append(lines, f.AdviceLines()...)
 	if f.Command != "" {
 		lines = append(lines, "repeat it: "+f.Command)
 	}

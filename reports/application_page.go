@@ -16,8 +16,8 @@ import (
 
 func applicationPage(a Application) ([]byte, error) {
 	t, err := template.New("application.html.tmpl").Funcs(template.FuncMap{
-		"quantity": quantity,
-		"capital":  capital, "sentence": sentence, "marks": marks, "tone": tone, "diagram": diagramOf,
+		"quantity": quantity, "otherAdvice": ApplicationFault.otherAdvice,
+		"capital": capital, "sentence": sentence, "marks": marks, "tone": tone, "diagram": diagramOf,
 		"link":  func(file string) string { return (&url.URL{Path: "./" + file}).EscapedPath() },
 		"short": func(file string) string { _, name, _ := strings.Cut(file, "/"); return name },
 		"next":  func(n int) int { return n + 1 },

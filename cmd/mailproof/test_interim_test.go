@@ -75,7 +75,7 @@ func TestAFindingIsShownAndSavedBeforeTheTestEnds(t *testing.T) {
 			t.Parallel()
 			dir, out := writeStuckLaterShop(t, "true"), t.TempDir()
 			c := startCommand(t, "test", dir, "--only", stuckLaterFaults, "--network", "host", "--out", out)
-			c.sees(t, "→ ")
+			c.sees(t, "Usual causes:")
 			c.sees(t, "repeat it: ")
 			end(t, c)
 			requireFindingOfAnUnfinishedTest(t, filepath.Join(out, "latest"))

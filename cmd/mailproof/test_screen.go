@@ -228,8 +228,8 @@ func (s *testScreen) explain(found reports.ApplicationFinding) {
 	if rest := found.Rest(); rest != "" {
 		s.indented(3, rest)
 	}
-	for _, advice := range f.Advice {
-		s.indented(3, "→ "+advice)
+	for _, line := range f.AdviceLines() {
+		s.indented(3, line)
 	}
 	if f.Command != "" {
 		s.indented(3, "repeat it: "+f.Command)

@@ -57,11 +57,11 @@ func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
 	}
 }
 
-func TestTheScreenShowsAnExampleOfEachAdviceAndWhatHappenedNext(t *testing.T) {
+func TestTheScreenShowsAnExampleOfEachSymptomAndWhatHappenedNext(t *testing.T) {
 	for name, want := range map[string]string{
-		"example-hides-other-cause": `(?s)7 emails: .*Only 250 after the final dot.*Another example.*In refused, .*6 emails: .*open a new connection`,
+		"example-hides-other-cause": `(?s)7 emails: .*Usual causes:\n   - This reply is not retried.*Another example.*In refused, .*6 emails: .*Open a new connection`,
 		"record-blocks-retry":       `then: INSERT notifications failed.*duplicate key.*INSERT INTO notifications.*\n.*then: .*worker\.log.*duplicate key`,
-		"attempts-spent-at-once":    `(?s)then: .*cron\.log.*little or no delay`,
+		"attempts-spent-at-once":    `(?s)then: .*cron\.log.*attempts are used up`,
 	} {
 		s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/"+name+".json.gz")
 		var out strings.Builder

@@ -32,9 +32,9 @@ type Session struct {
 	alone, beside runners
 	running       map[string]*attempt
 	// crowded are the folders of the runs that lacked emails and were repeated alone. missed counts the
-	// emails that only such a run lacked.
-	crowded []string
-	missed  int
+	// emails that they lacked, and missedAgain those that their repeats did.
+	crowded             []string
+	missed, missedAgain int
 }
 
 // Tried is the run of a [Schedule].
@@ -133,7 +133,10 @@ func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, er
 	}
 	o := s.attempt(ctx, &s.alone, plan, name).outcome
 	s.mu.Lock()
-	s.missed += max(0, missed-s.schedule.missedIn(&attempt{outcome: o}))
+	if missed > 0 {
+		s.missed += missed
+		s.missedAgain += s.schedule.missedIn(&attempt{outcome: o})
+	}
 	s.mu.Unlock()
 	if o.err != nil {
 		return Tried{}, fmt.Errorf("schedule %s (%s): %w", name, plan, o.err)
@@ -198,7 +201,7 @@ func (s *Session) Conclude(kept ...Tried) reports.Application {
 	result.Jobs = s.Parallel
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	result.Summary = strings.TrimSpace(result.Summary + " " + judge.MissedAtFirst(s.missed, s.crowded))
+	result.Summary = strings.TrimSpace(result.Summary + " " + judge.MissedAtFirst(s.missed, s.missedAgain, s.crowded))
 	return result
 }
 

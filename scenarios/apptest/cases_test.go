@@ -68,8 +68,8 @@ var cases = []testCase{
 	{file: "timer-in-memory/twice", verdict: verify.Fail, faults: []string{`rejected-after-dot: fail avoidable=\d delayed=\d`}},
 	{file: "pending-queue-length", verdict: verify.Pass, faults: []string{`rejected-once: pass( delayed=\d+)?`}},
 	{file: "never-tried", verdict: verify.Fail, says: "refused before they named a recipient", faults: []string{"disconnected: fail lost=3", `refused: fail lost=\d+`}},
-	{file: "cancelled-order", verdict: verify.Fail, says: "cancelled", faults: []string{"no-fault: fail unexpected=5"}},
-	{file: "retry-ignores-cancel", verdict: verify.Fail, says: "after their order was cancelled", faults: []string{
+	{file: "cancelled-order", verdict: verify.Fail, says: "that expect does not list", faults: []string{"no-fault: fail unexpected=5"}},
+	{file: "retry-ignores-cancel", verdict: verify.Fail, says: "despite a cancellation", faults: []string{
 		"cancelled-at-once: pass others=2", "cancelled-in-attempt: fail unexpected=2 others=2", "cancelled-in-backoff: fail unexpected=2 others=2",
 		"cancelled-in-outage: fail unexpected=2 others=2", "cancelled-after-email: pass others=2",
 	}},
@@ -86,7 +86,7 @@ var cases = []testCase{
 		"cancelled-at-step: fail unexpected=1", "cancelled-in-attempt: pass",
 	}},
 	{file: "claim-undoes-cancel", fixed: true, verdict: verify.Pass, faults: []string{"cancelled-at-step: pass"}},
-	{file: "one-queue", verdict: verify.Fail, says: "wait behind bulk emails", faults: []string{"flood: fail late=4"}},
+	{file: "one-queue", verdict: verify.Fail, says: "took longer than allow.p95", faults: []string{"flood: fail late=4"}},
 	{file: "one-queue", fixed: true, verdict: verify.Pass, says: "behind the bulk emails; allowed: 3s", faults: []string{"flood: pass"}},
 	{file: "one-queue/small", verdict: verify.Invalid, says: "over too soon", faults: []string{"flood: invalid"}},
 	{file: "code-in-subject", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
@@ -95,12 +95,12 @@ var cases = []testCase{
 	{file: "same-subject", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "same-subject/advised", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "random-recipients/works", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
-	{file: "recipients-not-cleared", verdict: verify.Fail, says: "emails of other customers", faults: []string{
+	{file: "recipients-not-cleared", verdict: verify.Fail, says: "went to the wrong customer", faults: []string{
 		"reply-lost: fail unexpected=1 unavoidable=1", `refused: fail unexpected=\d+`,
 	}},
-	{file: "recipients-not-cleared/expect", verdict: verify.Fail, says: "emails of other customers", faults: []string{`refused: fail unexpected=\d+`}},
+	{file: "recipients-not-cleared/expect", verdict: verify.Fail, says: "went to the wrong customer", faults: []string{`refused: fail unexpected=\d+`}},
 	{file: "recipients-not-cleared", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1", "refused: pass"}},
-	{file: "rollback-after-send", verdict: verify.Fail, says: "the 250 came late", faults: []string{"slow-reply: fail avoidable=1", "paused: fail avoidable=1"}},
+	{file: "rollback-after-send", verdict: verify.Fail, says: "the reply came late", faults: []string{"slow-reply: fail avoidable=1", "paused: fail avoidable=1"}},
 	{file: "rollback-after-send", fixed: true, verdict: verify.Pass, faults: []string{"slow-reply: pass"}},
 	{file: "thread-in-web", verdict: verify.SkippedRun, says: "write order instead of workload", faults: []string{"reply-lost: pass unavoidable=1", "stopped: skipped"}},
 	{file: "thread-in-web/order", racy: true, verdict: verify.Fail, says: "SIGTERM", faults: []string{`stopped: fail lost=\d+( failed=\d+)?`}},
@@ -108,9 +108,9 @@ var cases = []testCase{
 	{file: "sync-500/order", verdict: verify.Pass, says: "3 of 20 orders failed", faults: []string{
 		"rejected-once: pass failed=20", "disconnected: pass failed=3", `killed-after-storing: pass failed=\d+`,
 	}},
-	{file: "sync-500/order-expect", verdict: verify.Fail, says: "rolled back", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
-	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`slow-reply: fail avoidable=\d+`}},
-	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "Two senders had the same email", faults: []string{`overlap: fail avoidable=\d+`}},
+	{file: "sync-500/order-expect", verdict: verify.Fail, says: "arrived although the order had failed", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
+	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "After a slow reply", faults: []string{`slow-reply: fail avoidable=\d+`}},
+	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "With two copies of the sender", faults: []string{`overlap: fail avoidable=\d+`}},
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "content/token-in-path-leaks", verdict: verify.Fail, says: "leaked-content", faults: []string{
 		`rejected-once: fail unexpected=\d+`, `rejected-after-dot: fail unexpected=\d`,
@@ -140,19 +140,19 @@ var cases = []testCase{
 	{file: "content/subject-changes-on-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "rejected-after-dot: pass"}},
 	{file: "job-before-commit", verdict: verify.Fail, says: "runs before its order is committed", faults: []string{"step-slow: fail lost=1"}},
 	{file: "job-before-commit", fixed: true, verdict: verify.Pass, faults: []string{"step-slow: pass"}},
-	{file: "attempts-spent-at-once", verdict: verify.Fail, says: "1 finding: An email is lost because its retries are used up within seconds", faults: []string{
+	{file: "attempts-spent-at-once", verdict: verify.Fail, says: "before it named a recipient", faults: []string{
 		`rate-limited: fail lost=\d+`, `refused: fail lost=\d+`,
 	}},
 	{file: "attempts-spent-at-once", fixed: true, verdict: verify.Pass, faults: []string{"rate-limited: pass", "refused: pass"}},
-	{file: "record-blocks-retry", verdict: verify.Fail, says: "1 finding: An email is lost because its retry fails at INSERT notifications", faults: []string{
+	{file: "record-blocks-retry", verdict: verify.Fail, says: "then INSERT notifications failed for this customer", faults: []string{
 		"rejected-once: fail lost=20", "killed-after-step: fail lost=1" + excused, "silent-connection: fail lost=1",
 	}},
 	{file: "record-blocks-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "killed-before-storing: pass"}},
-	{file: "example-hides-other-cause", verdict: verify.Fail, says: "1 finding: An email is lost after a temporary error", faults: []string{
+	{file: "example-hides-other-cause", verdict: verify.Fail, says: "1 finding: After temporary rejections of whole emails", faults: []string{
 		`rejected-after-dot: fail lost=\d+`, `refused: fail lost=\d+`,
 	}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
-	{file: "one-bad-address", verdict: verify.Fail, says: "refused permanently holds up", faults: []string{`bad-address: fail lost=\d+`}},
+	{file: "one-bad-address", verdict: verify.Fail, says: "bad-address-blocks", faults: []string{`bad-address: fail lost=\d+`}},
 	{file: "failed-rows-fill-batch", verdict: verify.Fail, says: "after 25 dead addresses in a row", faults: []string{"bad-address: fail lost=1"}},
 	{file: "failed-rows-fill-batch", fixed: true, verdict: verify.Pass, says: "25 dead addresses in a row were tried", faults: []string{"bad-address: pass"}},
 	{file: "retry-budget/breaker", verdict: verify.Pass, says: "25 dead addresses in a row were tried", faults: []string{"bad-address: pass"}},
@@ -165,10 +165,10 @@ var cases = []testCase{
 	{file: "reminder-window-missed", fixed: true, verdict: verify.Pass, says: "survives an outage of 4 h", faults: []string{"long-outage: pass"}},
 	{file: "reminder-window-missed/no-outage", verdict: verify.Pass, says: "gives up after", faults: []string{"long-outage: pass"}},
 	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"partly-rejected: fail lost=1"}},
-	{file: "two-recipients/resends", verdict: verify.Fail, says: "sent again to all", faults: []string{"partly-rejected: fail avoidable=2"}},
+	{file: "two-recipients/resends", verdict: verify.Fail, says: "all-recipients-repeated", faults: []string{"partly-rejected: fail avoidable=2"}},
 	{file: "two-recipients/no-rset", verdict: verify.Fail, says: "without RSET", faults: []string{"rejected-once: fail lost=8"}},
 	{file: "two-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "partly-rejected: pass"}},
-	{file: "no-timeout", verdict: verify.Fail, says: "never responds", faults: []string{`silent-connection: fail lost=\d+`}},
+	{file: "no-timeout", verdict: verify.Fail, says: "no-timeout", faults: []string{`silent-connection: fail lost=\d+`}},
 	{file: "no-timeout", fixed: true, verdict: verify.Pass, faults: []string{"silent-connection: pass"}},
 	{file: "dual-write", verdict: verify.Fail, says: "web is killed between COMMIT", faults: []string{
 		"killed-before-step: fail lost=1" + excused, "killed-after-step: fail lost=1" + excused, "step-fails: fail lost=1" + excused, "service-restarted: fail lost=1" + excused,
@@ -179,7 +179,7 @@ var cases = []testCase{
 	}},
 	{file: "dual-write/no-expect", verdict: verify.Undecided, says: "Add expect", faults: []string{"killed-before-step: undecided" + excused}},
 	{file: "dual-write/no-expect", fixed: true, verdict: verify.Pass, faults: []string{"killed-after-step: pass" + excused}},
-	{file: "dual-write/enqueue-first", verdict: verify.Fail, says: "in the queue before its order is committed", faults: []string{"step-fails: fail unexpected=[12]" + excused}},
+	{file: "dual-write/enqueue-first", verdict: verify.Fail, says: "queued before its order is committed", faults: []string{"step-fails: fail unexpected=[12]" + excused}},
 	{file: "dual-write/early-lookup", verdict: verify.Fail, says: "of web is slow: the order exists", faults: []string{"step-slow: fail lost=1"}},
 	{file: "dual-write/send-in-web", verdict: verify.Undecided, says: "Add expect", faults: []string{"disconnected: undecided failed=3", "bad-address: pass failed=1"}},
 	{file: "dual-write/retry-gap", verdict: verify.Pass, faults: []string{"disconnected: pass", "killed-after-step: pass" + excused}},
@@ -193,9 +193,9 @@ var cases = []testCase{
 	}},
 	{file: "providers/smtp-and-sms", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "refused: pass"}},
 	{file: "providers/failover", verdict: verify.Pass, says: "and again over smtp", faults: []string{"reply-lost: pass unavoidable=1"}},
-	{file: "providers/batch", verdict: verify.Fail, says: "inside a batch", faults: []string{"batch-partly-failed: fail lost=1"}},
+	{file: "providers/batch", verdict: verify.Fail, says: "its batch got status 200", faults: []string{"batch-partly-failed: fail lost=1"}},
 	{file: "providers/batch", fixed: true, verdict: verify.Pass, faults: []string{"batch-partly-failed: pass", "bad-address: pass"}},
-	{file: "send-before-commit", verdict: verify.Fail, says: "1 finding: The email is sent before COMMIT", faults: []string{
+	{file: "send-before-commit", verdict: verify.Fail, says: "1 email arrived although the order had failed", faults: []string{
 		"reply-lost: fail unexpected=1" + excused, "killed-before-step: fail unexpected=1" + excused, "step-fails: fail unexpected=[12]" + excused,
 		"service-restarted: fail unexpected=1" + excused, "service-unreachable: fail unexpected=1" + excused,
 	}},
@@ -228,7 +228,7 @@ var cases = []testCase{
 		`killed-before-step: fail lost=\d+` + excused,
 	}},
 	{file: "cron-lock/release", verdict: verify.Fail, says: "after DELETE lock of queue fails", faults: []string{`step-fails: fail lost=\d+` + excused}},
-	{file: "cron-lock/one-finding", verdict: verify.Fail, says: "1 finding: Sending stops", faults: []string{`stopped: fail lost=\d+`}},
+	{file: "cron-lock/one-finding", verdict: verify.Fail, says: "1 finding: After the sender got SIGTERM, sending stopped", faults: []string{`stopped: fail lost=\d+`}},
 	{file: "cron-lock", fixed: true, verdict: verify.Pass, says: "queue: DELETE lock", faults: []string{
 		"killed-before-step: pass" + excused, "step-fails: pass" + excused, "killed-before-storing: pass",
 	}},
@@ -236,7 +236,7 @@ var cases = []testCase{
 	{file: "log-is-no-retry", fixed: true, verdict: verify.Pass, says: "survives an outage", faults: []string{"long-outage: pass"}},
 	{file: "reminder-after-cancel", verdict: verify.Fail, says: "it names the cancelled order", faults: []string{"cancelled-after-email: fail unexpected=2"}},
 	{file: "reminder-after-cancel", fixed: true, verdict: verify.Pass, says: "punctuation touches a link", faults: []string{"cancelled-after-email: pass"}},
-	{file: "unexplained/recipient-kept", verdict: verify.Fail, says: "exactly 3 times. All copies of an email came from one sender (worker)", faults: []string{
+	{file: "unexplained/recipient-kept", verdict: verify.Fail, says: "All copies of an email came from one sender (worker)", faults: []string{
 		"no-fault: fail avoidable=20",
 	}},
 	{file: "unexplained/recipient-kept", fixed: true, verdict: verify.Pass, faults: []string{"disconnected: pass others=20"}},

@@ -186,12 +186,16 @@ type scripts struct {
 	about map[string]string
 }
 
-var firstComment = regexp.MustCompile(`^\s*--(?:\[\[)?[\s-]*([^\r\n\]]*)`)
+var (
+	firstComment = regexp.MustCompile(`^\s*--(?:\[\[)?[\s-]*(.*?)(?:\]\]|[\r\n]|$)`)
+	// scriptArgument begins a comment that describes an argument, and not the script.
+	scriptArgument = regexp.MustCompile(`^(KEYS|ARGV)\[`)
+)
 
 func (s *scripts) load(source string) (sha string) {
 	sum := sha1.Sum([]byte(source))
 	sha = hex.EncodeToString(sum[:])
-	if m := firstComment.FindStringSubmatch(source); m != nil {
+	if m := firstComment.FindStringSubmatch(source); m != nil && !scriptArgument.MatchString(m[1]) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.about == nil {

@@ -20,7 +20,7 @@ type Aftermath struct {
 	Refused int
 	// Failed has one entry for each statement and error, the most frequent first.
 	Failed []Statement
-	// Blocking is the one of them on which the retries fail, nil if none is known to.
+	// Blocking is one of them that has the email's address, and that would fail again. It may be nil.
 	Blocking *Statement
 	Deleted  []Statement
 }
@@ -88,7 +88,7 @@ func (r *Run) AftermathOf(recipient string, attempts []Attempt) (next Aftermath)
 		case s.To < since, !own && r.namesCustomer(s):
 		case s.State != "":
 			next.Failed = addStatement(next.Failed, s)
-			if next.Blocking == nil && r.blocks(s, own) {
+			if next.Blocking == nil && own && r.blocks(s) {
 				next.Blocking = &s
 			}
 		case own || r.mayHaveDeleted(s, attempts):
@@ -131,11 +131,9 @@ func (r *Run) namesCustomer(s Statement) bool {
 // constraint, an error in the SQL, and one that a trigger raises in Postgres or MySQL.
 var permanentStates = []string{"22", "23", "42", "P0", "45"}
 
-// blocks reports whether a failed statement keeps an email from being sent. One without the email's address must
-// have been repeated with the same values: a single duplicate key is how many applications skip what they have sent.
-func (r *Run) blocks(s Statement, own bool) bool {
-	permanent := slices.ContainsFunc(permanentStates, func(class string) bool { return strings.HasPrefix(s.State, class) })
-	if conclusive := own || s.Count > 1; !permanent || !conclusive {
+// blocks reports whether a failed statement with the address of an email keeps it from being sent.
+func (r *Run) blocks(s Statement) bool {
+	if !slices.ContainsFunc(permanentStates, func(class string) bool { return strings.HasPrefix(s.State, class) }) {
 		return false
 	}
 	// One after which its customer's email has arrived does no harm.
@@ -145,14 +143,14 @@ func (r *Run) blocks(s Statement, own bool) bool {
 		})
 	})
 	// One that has failed before any fault belongs to a timer, or to each order.
-	injected := r.firstInjection()
+	injected := r.FirstInjection()
 	routine := slices.ContainsFunc(r.Statements, func(other Statement) bool { return sameKind(s, other) && other.From < injected })
 	return !survived && !routine
 }
 
-// firstInjection is when a fault first met an attempt, a step or a process. A refused connection has no time, so
+// FirstInjection is when a fault first met an attempt, a step or a process. A refused connection has no time, so
 // then it is the beginning of the run.
-func (r *Run) firstInjection() int64 {
+func (r *Run) FirstInjection() int64 {
 	times := Map(r.Cases, func(p Case) int64 { return p.From })
 	if a, ok := Find(r.Attempts, func(a Attempt) bool { return a.Fault != "" }); ok {
 		times = append(times, a.From)
@@ -196,31 +194,3 @@ func (r *Run) refusedConnections() int {
 
 // SilenceEnded reports whether the fault was a silent connection that is closed, so that no email still waits on it.
 func (r *Run) SilenceEnded() bool { return r.Fault == "silent-connection" && r.Silence == nil }
-
-// Retried reports whether a missing email was attempted again, and for how long on the application's clock. Attempts
-// without a recipient show that only by their number. A client may try two addresses for one connection.
-func (r *Run) Retried(attempts []Attempt, next Aftermath) (lasted time.Duration, ok bool) {
-	missing, unnamed := len(r.Missing()), len(r.UnnamedAfter(0))
-	all := slices.Concat(attempts, next.Unnamed)
-	if len(all) > 0 {
-		lasted = r.Elapsed(all[0].From, all[len(all)-1].From)
-	}
-	if next.Refused > 2*missing {
-		return max(lasted, r.Elapsed(r.Began, r.Repaired)), true
-	}
-	return lasted, len(attempts) > 1 || len(next.Unnamed) > 0 && unnamed >= 2*missing
-}
-
-// minRepeats is how often an error must be logged before it is more than the echo of a fault.
-const minRepeats = 6
-
-// RepeatsError reports whether the application has logged a line, which is an error, far more often than the fault gave it one. A
-// broken service causes any number.
-func (r *Run) RepeatsError(line *Quote) bool {
-	brokeService := slices.ContainsFunc(r.Cases, func(p Case) bool { return !p.AtStep() })
-	if line == nil || !line.IsError || brokeService {
-		return false
-	}
-	failures := len(Filter(r.Attempts, r.Disturbed)) + r.Unconnected + r.OrdersFailed() + len(r.Cases)
-	return line.InRun >= max(minRepeats, 3*failures, 3*len(r.Missing()))
-}

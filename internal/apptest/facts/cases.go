@@ -153,23 +153,15 @@ func (p Case) neighbour(direction int) (faults.Step, bool) {
 	return faults.Step{}, false
 }
 
-// String says what happened. A kill after one step and one before the next have the same words.
+// String says what happens. A kill after one step and one before the next have the same words.
 func (p Case) String() string {
 	if !p.AtStep() {
 		return cmp.Or(p.story, p.Label+" "+faults.ServiceIs(p.fault))
 	}
 	s := p.steps[p.at]
-	before, hasBefore := p.neighbour(-1)
-	next, hasNext := p.neighbour(1)
 	switch {
-	case p.fault == faults.KilledBeforeStep && hasBefore:
-		return fmt.Sprintf("%s is killed between %s and %s", s.Process, before.Name, s.Name)
-	case p.fault == faults.KilledBeforeStep:
-		return fmt.Sprintf("%s is killed before %s", s.Process, s.Name)
-	case p.fault == faults.KilledAfterStep && hasNext:
-		return fmt.Sprintf("%s is killed between %s and %s", s.Process, s.Name, next.Name)
-	case p.fault == faults.KilledAfterStep:
-		return fmt.Sprintf("%s is killed after %s", s.Process, s.Name)
+	case p.Kills():
+		return s.Process + " is killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
 		return fmt.Sprintf("%s gets no reply to %s", s.Process, s.Name)
 	case p.Rejected:
@@ -178,6 +170,44 @@ func (p Case) String() string {
 		return fmt.Sprintf("%s of %s fails", s.Name, s.Process)
 	}
 	return fmt.Sprintf("%s of %s is slow", s.Name, s.Process)
+}
+
+// Past is [Case.String] in the past tense, and "" for a chain.
+func (p Case) Past() string {
+	switch {
+	case p.fault == faults.ServiceRestarted:
+		return p.Label + " was restarted"
+	case p.fault == faults.ServiceUnreachable:
+		return p.Label + " was unreachable"
+	case p.fault == faults.ServicePaused:
+		return p.Label + " was paused"
+	case !p.AtStep():
+		return ""
+	}
+	s := p.steps[p.at]
+	switch {
+	case p.Kills():
+		return s.Process + " was killed " + p.momentOfKill()
+	case p.fault == faults.StepReplyLost:
+		return fmt.Sprintf("%s got no reply to %s", s.Process, s.Name)
+	case p.fault == faults.StepFails:
+		return fmt.Sprintf("%s of %s failed", s.Name, s.Process)
+	}
+	return fmt.Sprintf("%s of %s was slow", s.Name, s.Process)
+}
+
+func (p Case) momentOfKill() string {
+	name := p.steps[p.at].Name
+	if p.fault == faults.KilledBeforeStep {
+		if before, ok := p.neighbour(-1); ok {
+			return "between " + before.Name + " and " + name
+		}
+		return "before " + name
+	}
+	if next, ok := p.neighbour(1); ok {
+		return "between " + name + " and " + next.Name
+	}
+	return "after " + name
 }
 
 // BeforeQueue reports whether the case came after the order's write to its database, and before a queue had its job.
@@ -276,9 +306,6 @@ func (s StepRow) SendsEmail() bool { return s.Service == faults.TheMailServer }
 
 // NoCustomerLeft is the reason of a gap that more orders would close.
 const NoCustomerLeft = faults.NoCustomerLeft
-
-// StepReplyLost is the fault in which a service does a step, and its reply is lost.
-const StepReplyLost = faults.StepReplyLost
 
 // StepRows merges the steps of the runs: one that only a later run has seen stands behind the one that it
 // followed there. runs counts the faults that have learned steps.

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 // Quote is a line of a log that may explain a missing email.
 type Quote struct {
 	record.LogLine      // Count is for the email's processes and time
-	InRun          int  // how often it was logged in the whole run
 	Untimed        bool // the record is too old to say when and by whom it was logged
 }
 
@@ -21,7 +21,7 @@ type Quote struct {
 // names this customer at any later time.
 func (r *Run) QuoteFor(recipient string, attempts []Attempt, behindStop bool) *Quote {
 	if r.Logged == nil && r.NewLogLine != nil {
-		return &Quote{LogLine: *r.NewLogLine, InRun: r.NewLogLine.Count, Untimed: true}
+		return &Quote{LogLine: *r.NewLogLine, Untimed: true}
 	}
 	from, until := r.LostAt(recipient, attempts), int64(math.MaxInt64)
 	var processes []string
@@ -59,24 +59,22 @@ func (r *Run) QuoteFor(recipient string, attempts []Attempt, behindStop bool) *Q
 			byShape[l.File+l.Shape] = q
 		}
 		q.Count += l.Count
-		if best == nil || q.weight() >= best.weight() { // among equals the later one: the last exception of a chain
+		if best == nil || cmp.Or(q.rank()-best.rank(), q.Count-best.Count) >= 0 { // among equals the later one: the last exception of a chain
 			best = q
-		}
-	}
-	for _, l := range r.Logged {
-		if best != nil && byShape[l.File+l.Shape] == best {
-			best.InRun += l.Count
 		}
 	}
 	return best
 }
 
-// weight is higher for an error than for any other line.
-func (q *Quote) weight() int {
-	if q.IsError {
-		return math.MaxInt32/2 + q.Count
+// rank is highest for an error. A line that its logger calls information may only have the word, as in the name of a header.
+func (q *Quote) rank() int {
+	switch {
+	case !q.IsError:
+		return 0
+	case q.Informational:
+		return 1
 	}
-	return q.Count
+	return 2
 }
 
 func (r *Run) hasCustomerIn(text string) bool {

@@ -73,7 +73,7 @@ func (r *Run) unpromised(recipient string) {
 		case !r.Expect:
 			r.Strangers = append(r.Strangers, e)
 		default:
-			e.Why = "expect does not list it: its order was cancelled or rolled back"
+			e.Why = "expect does not list it"
 			r.Unexpected = append(r.Unexpected, e)
 		}
 	}

@@ -147,19 +147,6 @@ const NoFault = "no-fault"
 // SingleOrder names the run without a fault in which only one customer orders.
 const SingleOrder = NoFault + "-alone"
 
-// Advice that the catalogue of faults gives too.
-const (
-	NoteAtOnce        = faults.NoteAtOnce
-	NoteEach          = faults.NoteEach
-	KeepUntilAccepted = faults.KeepUntilAccepted
-)
-
-// AdviceIfLost is the catalogue's advice for a fault.
-func AdviceIfLost(fault string) string {
-	k, _ := faults.Find(faults.InApplications, fault)
-	return k.Advice.Lost
-}
-
 // CustomerNumber is the $N of an address, 0 if it has none.
 func CustomerNumber(address string) int { return application.Number(address) }
 
@@ -226,6 +213,11 @@ func (r *Record) OrderFailed(customer string) bool {
 // OrdersBy counts the orders of a customer.
 func (r *Record) OrdersBy(customer string) int {
 	return len(Filter(r.Orders, func(o record.Order) bool { return o.Email == customer }))
+}
+
+// ExpectLists reports whether expect has printed a customer, last or at another time.
+func (r *Record) ExpectLists(customer string) bool {
+	return r.lists(func(l record.Line) bool { return l.Recipient == customer })
 }
 
 // lists reports whether expect has printed such a line, last or at another time.

@@ -156,7 +156,7 @@ func (r *Run) HalfDone() (customers []string) {
 func (r *Run) Forgotten(customer string) bool {
 	p, met := r.CaseOf(customer)
 	broken := met && len(r.Cases) > 0 && len(r.Orders) > 0
-	unlisted := r.Listed != nil && !r.lists(func(l record.Line) bool { return l.Recipient == customer })
+	unlisted := r.Listed != nil && !r.ExpectLists(customer)
 	traceless := !slices.Contains(p.Committed, customer) && len(r.AttemptsTo[customer]) == 0
 	return broken && unlisted && traceless
 }

@@ -74,6 +74,12 @@ func (r *Record) sentSince(a Attempt, since int64) bool {
 	return slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From > since && b.To <= a.From })
 }
 
+// ReadAfterEnd reports whether the fake saw an attempt only after its sender had gone.
+func (h *History) ReadAfterEnd(a Attempt) bool {
+	end, unread := h.endedBefore[a.ID]
+	return unread && end.At < a.From
+}
+
 // Ends reports whether an event ends a process, or tells it to end.
 func (e Event) Ends() bool {
 	return e.Kind == Killed || e.Kind == Terminated || e.Kind == KilledAfterTerm || e.Crashed()

@@ -112,6 +112,14 @@ func beginOf(c Connection, a Attempt) int64 {
 	return begin
 }
 
+// LeftOpen reports whether a sender did nothing on an SMTP connection after the reply to an attempt: no further
+// command, and no close.
+func (r *Run) LeftOpen(a Attempt) bool {
+	c, known := r.ConnectionOf(a)
+	closed := slices.ContainsFunc(c.Lines, func(l ledger.Line) bool { return l.Kind == ledger.LineClosed && Since(l.At, a.To) < RecordingTime })
+	return known && !a.HTTP() && !closed && !r.WentOn(a)
+}
+
 // sideBySideTime is how close two attempts must be to show that their senders work at the same time.
 const sideBySideTime = 2 * time.Second
 
@@ -150,11 +158,6 @@ type Conduct struct {
 	Starts int
 	// Activity is from the time in which the missing emails were awaited. Its Process is "" if that was not watched.
 	Activity
-}
-
-// Idle reports whether the process runs, and was seen to do nothing more at the mail server and the services.
-func (c Conduct) Idle() bool {
-	return c.Running && c.Connections+len(c.Attempts)+len(c.Requests)+c.Starts == 0
 }
 
 // ConductAfter has one for each of some processes. It has none if the sender of a later attempt is not known.

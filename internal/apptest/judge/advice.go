@@ -1,244 +1,87 @@
 package judge
 
-import (
-	"fmt"
-	"slices"
-
-	"mailproof/harness/verify"
-	"mailproof/internal/apptest/facts"
+// The remedies and usual causes that several symptoms share.
+const (
+	useOutbox = "Write the email into a table of the order's database, in the order's transaction, and let a worker send it or pass it to the queue from there " +
+		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
+	attemptsUsedUp = "The attempts are used up too soon. Wait before each retry, with growing delays, and keep trying for hours."
+	retryBreaks    = "The retry fails before it reaches the mail server. Look for what the first attempt has left behind or used up."
+	removedEarly   = "The job is acknowledged or deleted before its email is sent. Do that only after the mail server has accepted it (Celery: task_acks_late, task_reject_on_worker_lost)."
+	neverRequeued  = "A job that a worker has claimed is never given to another one. Give each claim a time limit, and check that something acts on it."
+	onlyInMemory   = "The email waits only in memory. Keep it in a table or a durable queue."
+	failureHidden  = "The order failed, and the command order hid that, as a pipe does. Let it end with a status other than 0."
+	noClaim        = "Two threads or workers take the same job. Claim it before sending, for example with SELECT … FOR UPDATE SKIP LOCKED."
+	errorIgnored   = "An error is caught, and the email is sent anyway. If a part cannot be loaded, fail the attempt."
+	streamUsedUp   = "A retry reads a stream or a file that the first attempt has used up. Build the message anew for each attempt."
 )
 
-// tip is a piece of advice that evidence can refute, with the condition under which it holds. The advice of a
-// [cause] is the part that follows from the cause alone.
-type tip struct {
-	holds func(situation) bool
-	text  func(situation) string
-}
+// AddSender is the advice for emails that stay in their queue.
+const AddSender = "If a worker or a cron job sends them, add it to processes, or read its log. " +
+	"If the application has none, it needs one: a queue that runs only on a visit or by hand sends nothing until then."
 
-func tipIf(holds func(situation) bool, text string) tip {
-	return tip{holds, func(situation) string { return text }}
-}
+// The symptoms of an email that has not arrived.
+var (
+	missingUnexplained = usually(didNotArrive,
+		"An error is logged or ignored, and the job counts as done. Let the job fail, and retry it.", onlyInMemory, neverRequeued)
+	missingWithoutFault = usually(didNotArrive,
+		"The job runs before its order is committed, and finds nothing. Queue it in the order's transaction.",
+		"A statement marks or deletes rows that were not sent. Change only those that were read.",
+		"The order should get no email. Leave it out in expect.", failureHidden)
+	missingAfterRejection = usually(didNotArrive,
+		"This reply is not retried. A temporary error can come at any stage: retry each after a delay.", attemptsUsedUp, retryBreaks)
+	missingAfterConnection = usually(didNotArrive,
+		"An error of the connection is not retried. Open a new connection, and try the email again.", attemptsUsedUp,
+		"The mail client waits for a connection that is gone. Put one time limit around the whole send, connecting included.")
+	missingAfterInterruption = usually(didNotArrive, removedEarly, neverRequeued, onlyInMemory)
+	missingAfterStepError    = usually(didNotArrive,
+		"A job that fails is dropped. Let the queue retry it.",
+		"One step hands out the job, and another notes it as running. Do both in one step.", neverRequeued)
+	missingAfterOutage = usually(didNotArrive,
+		"The worker drops its job or its batch after an error of the service. Connect again, and go on with it.", neverRequeued,
+		"The queue loses its jobs in a restart. Make queues and messages durable; Redis needs appendonly yes.")
+	missingAfterChain = usually(didNotArrive,
+		"The code that handles one fault holds the email only in memory. Store the retry before the job is removed, or do both in one transaction.",
+		attemptsUsedUp, neverRequeued)
+	missingAfterBadAddress = usually(didNotArrive,
+		"The error ends the loop or the batch, and that email is tried first again. Note it as failed, and go on with the next one.",
+		"Rejected addresses count towards a circuit breaker or a limit of errors. Count only errors of the server.")
+	missingAfterLongOutage = usually(didNotArrive, attemptsUsedUp,
+		"Only what fell due recently is selected. Select all that is due and unsent.",
+		"The retry waits on a timer in memory or in a broker, which ignores the fake clock. Wait longer, or set pending.")
+	missingSingleOrder = usually(didNotArrive,
+		"The sender waits for further emails, to fill a batch or a digest. Send after some time at the latest, or accept this in the baseline.",
+		"Only a later order wakes the sender. Let it also look for work when it starts, and at intervals.")
+	sendingStopped = usually("sending stopped, and %s did not arrive",
+		"A lock or a claim was left behind. Let it expire.",
+		"The worker does not connect again after an error, or an error has ended its loop. Let it go on, or end so that it is started again.",
+		"The worker waits for something that does not come. Put one time limit around the whole send, connecting included.")
+	retryQueued = proved("%s had not arrived while a retry was still queued",
+		"Wait longer to see the retry, or shorten its delay for the test. A timer in memory and the clock of a broker ignore the fake clock.")
+	halfDone = proved("%s failed with a write committed, and got no email",
+		`Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide. `+
+			"If a failed order leaves only a token or a counter, and its customer asks again, as with a sign-in link, add this line instead: failed-order-is-void: yes").counting("order")
+)
 
-func not(holds func(situation) bool) func(situation) bool {
-	return func(s situation) bool { return !holds(s) }
-}
+// The symptoms of an email that has arrived more than once.
+var (
+	duplicated = usually(severalCopies,
+		"The email is queued, or its retry scheduled, more than once. Look for a callback, a handler or a loop that runs twice.", noClaim,
+		"A lease, a transaction or another time limit ends while the email is sent. Make it longer than sending can take.",
+		"The email is noted as sent too late, or that note fails. Note each one at once, and retry the note, not the email.")
+	duplicatedByClock = proved("%s arrived again, but only when the clock had been moved",
+		"Wait longer: the duplicate is a defect only if it also comes while the clock stands. A step may end the lease of a job whose retry waits on a timer in memory.")
+)
 
-func both(a, b func(situation) bool) func(situation) bool {
-	return func(s situation) bool { return a(s) && b(s) }
-}
-
-// situation is a finding in its run, and in its test.
-type situation struct {
-	*judgement
-	finding
-}
-
-// adviceOn is that of a finding's cause, and the tips that hold.
-func (j *judgement) adviceOn(f finding) []string {
-	switch {
-	case f.verdict == verify.Invalid && j.WorkloadFailed != "":
-		return []string{useOrder}
-	case f.verdict == verify.Invalid:
-		return nil
+// The symptoms of an email that is wrong.
+var (
+	ofAnotherCustomer = []string{
+		"A message, a list of recipients or a template context is left over from the email before. Make a new one for each email.",
+		"Threads share a mailer, a cache or a file name. Build each email from its own data.",
 	}
-	s, advice, tips := situation{j, f}, []string{f.advice}, f.tips
-	if f.class == absent && f.retry == nil {
-		tips = slices.Concat(tips, ifMissing)
-	}
-	for _, t := range tips {
-		if t.holds(s) {
-			advice = append(advice, t.text(s))
-		}
-	}
-	return advice
-}
-
-// ifMissing is for every email that has not arrived.
-var ifMissing = []tip{
-	tipIf(func(s situation) bool { return s.mayBeLate() && s.mayCome },
-		"pending counts a job, which may be this one. Wait longer to see whether a timer sends it."),
-	tipIf(func(s situation) bool { return s.mayBeLate() && !s.mayCome && !s.Processes },
-		"The file names no processes. If a worker or a cron job would send the missing emails later, add it, or wait longer."),
-	tipIf(func(s situation) bool { return s.Serves && !s.NamesCustomers() }, useOrder),
-}
-
-// ifNotRetried is for an email whose only attempt failed for the time being. retry says what to do instead.
-func ifNotRetried(retry string) []tip {
-	return append([]tip{
-		tipIf(both(not(situation.wasRetried), not(situation.retriesElsewhere)), retry),
-		{both(not(situation.wasRetried), situation.retriesElsewhere), situation.describeRetries},
-	}, ifGivenUp...)
-}
-
-var ifGivenUp = []tip{tipIf(situation.nothingPending, "pending counts no job, so the application has given up.")}
-
-// ifJobLost is for an email whose sender was interrupted. keep says how to keep its job.
-func ifJobLost(keep string) []tip {
-	return []tip{
-		tipIf(both(not(situation.stillPending), not(situation.metError)), keep),
-		tipIf(both(not(situation.stillPending), situation.metError),
-			"The job was not run again after the error. Let the queue retry a job that fails, and remove it only after the mail server has accepted its email."),
-		tipIf(both(not(situation.stillPending), situation.lostReply),
-			"If this step takes the job, no worker has received it. The same step must record it as running, with a time limit after which a worker gets it again."),
-		tipIf(situation.stillPending, "pending still counts a job, and no worker takes it again. Give each job a time limit after which another worker gets it."),
-	}
-}
-
-// ifDamaged is for an email that lacks a part. inRetry holds only for one that was built more than once.
-func ifDamaged(usual, inRetry string) []tip {
-	swallowed := both(situation.metError, not(situation.wasRetried))
-	return []tip{
-		tipIf(swallowed, "The application caught the error, and sent the email anyway. If a part of an email cannot be loaded, fail the attempt and try again."),
-		tipIf(situation.wasRetried, inRetry),
-		tipIf(both(not(situation.metError), not(situation.wasRetried)), usual),
-	}
-}
-
-// ifStopped is for an email behind a sender that sends no more. What that sender still did says more than the fault.
-var ifStopped = []tip{
-	tipIf(situation.senderIdle,
-		"The worker still runs, but it waits for something that does not come, or the loop that sends has ended. "+
-			"Put one time limit around the whole send, connecting included, and let the process end when its loop does."),
-	tipIf(both(not(situation.senderIdle), situation.mayHaveLeftLock),
-		"A lock or a running job that a worker leaves behind when it dies or gets an error must expire."),
-	tipIf(both(not(situation.senderIdle), situation.mayNotReconnect),
-		"After an error of a service, a worker must connect again and go on, or end so that it is started again."),
-	tipIf(situation.logsMayTell, "Look in the logs for a worker that has stopped or hangs."),
-}
-
-// ifUnexplained is for a missing email that no evidence explains.
-var ifUnexplained = []tip{
-	tipIf(situation.logsMayTell, "Look for this recipient in the application's log."),
-	{
-		func(s situation) bool { return s.IfLost != "" && !s.senderIdle() },
-		func(s situation) string { return "What often helps with this fault: " + s.IfLost },
-	},
-	ifStopped[0],
-}
-
-// ifRepeated is for a duplicate that nothing has provoked.
-var ifRepeated = []tip{
-	tipIf(situation.alwaysRepeated,
-		"It happens in the same way for every order, so it is no race and no retry: the code sends the email that often. "+
-			"Look for a loop or a list of recipients that yields this address each time, or for a handler that is registered more than once."),
-	tipIf(not(situation.alwaysRepeated),
-		"Its job was queued twice, taken twice, or not marked as done. Compare the job ids of both attempts in the application's log."),
-}
-
-// alwaysRepeated reports whether each email of the run came equally often, from one sender, with no other between its copies.
-func (s situation) alwaysRepeated() bool {
-	p := copyPatternOf(s.Run, facts.Filter(s.findings, func(f finding) bool { return f.id == repeated }))
-	everyOrder := p.emails >= max(facts.Several, len(s.Orders))
-	inOneGo := p.otherSender == 0 && p.backToBack == p.pairs
-	return everyOrder && p.minCopies == p.maxCopies && inOneGo
-}
-
-// conduct is what the suspects did after the email was last seen, or after the sending stopped: the process whose step
-// was broken, all processes after the outage of a service, and otherwise the senders.
-func (s situation) conduct() []facts.Conduct {
-	suspects := s.SendingProcesses()
-	if p, ok := s.StopCase(); ok && p.AtStep() {
-		suspects = []string{p.Process()}
-	} else if ok {
-		suspects = facts.Map(s.Activities, func(a facts.Activity) string { return a.Process })
-	}
-	return s.ConductAfter(lostAt(s.Run, s.finding), suspects)
-}
-
-func (s situation) senderIdle() bool {
-	all := s.conduct()
-	mayBeBusy := func(c facts.Conduct) bool { return !c.Idle() || !c.Asleep && !c.Proxied }
-	hasWork := len(s.Missing()) > 1 // a single email may have left no job
-	return len(all) > 0 && hasWork && !slices.ContainsFunc(all, mayBeBusy)
-}
-
-// mayHaveLeftLock reports whether a worker was ended, or still gets on with its services.
-func (s situation) mayHaveLeftLock() bool {
-	if p, ok := s.StopCase(); ok && !p.Kills() || !s.Ever(facts.Killed, facts.Terminated) {
-		return s.senderReconnected()
-	}
-	return true
-}
-
-func (s situation) mayNotReconnect() bool {
-	p, ok := s.StopCase()
-	wasKilled := ok && p.Kills()
-	return len(s.Cases) > 0 && !wasKilled && !s.senderReconnected()
-}
-
-// senderReconnected reports whether each suspect was seen to reach its services, or to be started, after the fault.
-func (s situation) senderReconnected() bool {
-	all := s.conduct()
-	return len(all) > 0 && !slices.ContainsFunc(all, func(c facts.Conduct) bool { return len(c.Requests)+c.Starts == 0 })
-}
-
-// logsMayTell is false if the logs were followed, and the email's processes have logged nothing new.
-func (s situation) logsMayTell() bool { return s.quote != nil || len(s.Activities) == 0 }
-
-// mayBeLate reports whether waiting may still bring a missing email.
-func (s situation) mayBeLate() bool { return s.Silence == nil && !s.id.final() && !s.nothingPending() }
-
-func (s situation) nothingPending() bool { return s.PendingJobs() == 0 }
-
-func (s situation) stillPending() bool { return s.PendingJobs() > 0 }
-
-func (s situation) wasRetried() bool { return len(s.attempts) > 1 }
-
-// metError reports whether the email's order met an error of a service, and no kill.
-func (s situation) metError() bool {
-	if s.mail == nil {
-		return false
-	}
-	p, met := s.CaseOf(s.mail.Recipient)
-	return met && p.Fails()
-}
-
-// lostReply reports whether a service did a step of the email's order, and its reply was lost.
-func (s situation) lostReply() bool { return s.metError() && s.Fault == facts.StepReplyLost }
-
-// retriedElsewhere returns an attempt of the test that was rejected at another stage than this email's last one, and then repeated.
-func (s situation) retriedElsewhere() (rejected facts.Attempt, ok bool) {
-	own := s.lastFailure()
-	if own == "" {
-		return rejected, false
-	}
-	for _, run := range append(slices.Clone(s.beside), s.judgement) {
-		for _, d := range run.Arrived() {
-			if first := run.AttemptsOf(d)[0]; run.RejectedForNow(first) && rejection(first) != own {
-				return first, true
-			}
-		}
-	}
-	return rejected, false
-}
-
-func (s situation) retriesElsewhere() bool {
-	_, ok := s.retriedElsewhere()
-	return ok
-}
-
-func (s situation) describeRetries() string {
-	other, _ := s.retriedElsewhere()
-	return fmt.Sprintf("A retry was seen after %s, but not after %s. Both mean \"try again later\": handle them alike.",
-		rejection(other), s.lastFailure())
-}
-
-// lastFailure names the temporary error that the email's sender has read last, "" if there is none.
-func (s situation) lastFailure() string {
-	n := len(s.attempts)
-	switch {
-	case n > 0 && s.RejectedForNow(s.attempts[n-1]):
-		return rejection(s.attempts[n-1])
-	case n == 0 && s.Unconnected > 0 && s.Unconnected <= len(s.Missing()): // further ones may be retries
-		return "a refused connection"
-	}
-	return ""
-}
-
-// rejection is the code and the stage: "451 at RCPT".
-func rejection(a facts.Attempt) string {
-	if a.HTTP() {
-		return fmt.Sprint("status ", a.Code)
-	}
-	return fmt.Sprint(a.Code, either(a.DotAt > 0, " at the final dot", " at RCPT"))
-}
+	sentDespiteCancellation = usually("the application sent %s despite a cancellation",
+		"The order is checked only when its email is queued. Check it just before each attempt, also for a retry and for each email of a batch.",
+		"The email is read before the cancellation, and written back after it. Change its state only if it is still what was read: UPDATE … WHERE state = 'pending'.",
+		"The cancellation needs longer to reach the sender. Raise grace.")
+	remindedDespiteCancellation = proved("the application sent %s despite a cancellation",
+		"Leave cancelled orders out when the reminders are selected, and look again just before each is sent. If this one is meant, let expect list it with its subject.").counting("reminder")
+)

@@ -29,20 +29,31 @@ func whenBroken(plot func(*story)) (Learned, Record) {
 	})
 }
 
-func TestAdviceLeavesOutWhatTheEvidenceRefutes(t *testing.T) {
+func TestUsualCausesDoNotDependOnTheEvidenceAndAComparisonStays(t *testing.T) {
 	l, givenUp := whenBroken(func(s *story) { s.rejectAtDot(3) })
 	f := Judge(l, givenUp)
-	require.Equal(t, []string{retryAfterDot}, f.Advice)
+	require.Equal(t, missingAfterRejection.usual, f.UsualCauses)
+	require.Equal(t, f.UsualCauses, f.Advice)
 	require.NotEmpty(t, f.LongerCommand)
 
-	_, retried := whenBroken(func(s *story) { s.rejectAtDot(3).DotAt = 0; s.confirm(3) })
+	_, atRCPT := whenBroken(func(s *story) { s.rejectAtDot(3).DotAt = 0; s.confirm(3) })
 	givenUp.Pending = new(0)
-	f = Conclude(l, []Record{retried, givenUp}).Faults[1]
-	require.Regexp(t, "451 at RCPT, but not after 451 at the final dot.*given up", strings.Join(f.Advice, " "))
-	require.NotContains(t, f.Advice, retryAfterDot)
+	f = Conclude(l, []Record{atRCPT, givenUp}).Faults[1]
+	require.Equal(t, missingAfterRejection.usual, f.Advice)
+	require.Contains(t, f.Causes[0].Pattern, "In this test, a retry was seen after 451 at RCPT, but not after 451 at the final dot.")
+	require.Contains(t, f.Reason, "pending counts no job")
 	require.Empty(t, f.LongerCommand)
 
-	require.NotContains(t, Judge(whenBroken(func(s *story) { s.rejectAtDot(3); s.rejectAtDot(3) })).Advice, retryAfterDot, "it does try again")
+	_, atDot := whenBroken(func(s *story) { s.rejectAtDot(3); s.confirm(3) })
+	_, twice := whenBroken(func(s *story) { s.rejectAtDot(3); s.rejectAtDot(3) })
+	_, refused := whenBroken(func(s *story) { s.Unconnected = 1 })
+	for name, records := range map[string][]Record{
+		"the same reply was retried elsewhere":   {givenUp, atRCPT, atDot},
+		"the email itself was retried":           {twice, atRCPT},
+		"a refused connection may be of another": {refused, atRCPT},
+	} {
+		require.NotContains(t, strings.Join(Conclude(l, records).Faults[0].Causes[0].Pattern, " "), "a retry was seen", name)
+	}
 }
 
 func TestADelayAfterStepsOfTheClockIsStatedByItsBounds(t *testing.T) {

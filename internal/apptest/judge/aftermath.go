@@ -10,60 +10,22 @@ import (
 	"mailproof/internal/apptest/facts"
 )
 
-const (
-	retryLonger = "The application retries, but not for long enough. An outage can last for hours: allow more attempts, with growing delays."
-	retryLater  = "The application retries with little or no delay, so a short outage uses up all attempts. " +
-		"Wait before each retry, with growing delays, and keep trying for hours."
-	fixStatement = "%s fails after the fault, either when the retry is scheduled or when it runs. Fix the cause of that error."
-	resumeJob    = " If the key is one that an earlier attempt has stored, let the retry continue, for example with an upsert, " +
-		"and skip only an email that is marked as sent."
-	fixLoggedError = "The application logs this error far more often than the fault gave it one. If the line comes from retries, " +
-		"they fail before they reach the mail server: look for what the first attempt has left behind or used up. If it does not, no retry was seen."
-
-	// quickRetries is the time within which retries cannot outlast even a restart of a mail server.
-	quickRetries = time.Minute
-	// maxStatements limits those that are shown, of the failed ones and of the others.
-	maxStatements = 2
-)
+// maxStatements limits those that are shown, of the failed ones and of the others.
+const maxStatements = 2
 
 // explainedByRetries are the defects that only say which fault came before a loss. What followed can say more.
 var explainedByRetries = []defect{notRetried, jobLost, lostInOutage, lostUnexplained}
 
-// duplicateKeyStates are the SQLSTATEs of Postgres and MySQL. MySQL has the same one for other constraints.
-var duplicateKeyStates = []string{"23505", "23000"}
-
-// addAftermath shows what the application did after it lost an email, and corrects the cause by that. It leaves the
-// verdict as it is.
+// addAftermath shows what the application did after it lost an email. A statement with the email's address that
+// fails permanently becomes its cause. The verdict stays as it is.
 func addAftermath(r *facts.Run, f *finding) {
 	next := r.AftermathOf(f.mail.Recipient, f.attempts)
-	f.quote = r.QuoteFor(f.mail.Recipient, f.attempts, f.id == sendingStops)
 	f.mail.Next = slices.Concat(describeWrites(r, *f), describeAftermath(r, f.mail.Recipient, next), describeConduct(r, *f), describeLog(r, *f))
-	lasted, retried := r.Retried(f.attempts, next)
-	switch {
-	case !slices.Contains(explainedByRetries, f.id):
-	case next.Blocking != nil:
-		isDuplicateKey := slices.Contains(duplicateKeyStates, next.Blocking.State)
-		f.cause = f.failsInRetry(fmt.Sprintf(fixStatement, next.Blocking.Name) + either(isDuplicateKey, resumeJob, ""))
-		f.title = either(f.mayCome, "An email has not come", "An email is lost") + " because its retry fails at " + next.Blocking.Name
-		f.mail.Detail = next.Blocking.Name + " failed after the fault"
-	case hasRetry(*f):
-	case r.RepeatsError(f.quote) && !retried:
-		f.cause = f.failsInRetry(fixLoggedError)
-		f.title = "An email is missing, and one error is logged again and again"
-		f.mail.Detail = "it did not reach the mail server after the fault"
-	case f.id != notRetried, f.advice != "", !retried:
-	case f.mayCome: // nothing shows that the retries have ended
-		f.tips = nil
-	case lasted < quickRetries:
-		f.title, f.advice, f.tips = "An email is lost because its retries are used up within seconds", retryLater, ifGivenUp
-	default:
-		f.title, f.advice, f.tips = "An email is lost because its retries end too early", retryLonger, ifGivenUp
+	if next.Blocking != nil && slices.Contains(explainedByRetries, f.id) {
+		// It has no place, because every fault that causes a retry shows the same defect.
+		f.cause = because(retryFails, f.detail+"; then "+next.Blocking.Name+" failed for this customer")
+		f.mail.Detail = f.detail
 	}
-}
-
-// failsInRetry has no place, because every fault that causes a retry shows the same defect.
-func (c cause) failsInRetry(advice string) cause {
-	return because(retryFails, c.detail, advice).formerly(append([]defect{c.id}, c.formerIDs...)...)
 }
 
 func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (lines []string) {
@@ -140,8 +102,11 @@ func describeConduct(r *facts.Run, f finding) []string {
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
 			return fmt.Sprintf("%s went on trying the mail server, and sent nothing (attempts or connections: %d)", c.Process, n)
 		}
-		refused := either(r.Unconnected > 0, " (refused connections are not seen)", "")
-		return c.Process + " did nothing more at the mail server" + refused + describeLastConnection(c.Last) + describeActivity(r, c)
+		text := c.Process + " did nothing more at the mail server"
+		if r.Unconnected > 0 { // nothing shows who has tried those
+			text = c.Process + " did nothing more at the mail server, except perhaps connections that were refused"
+		}
+		return text + describeLastConnection(c.Last) + describeActivity(r, c)
 	})
 }
 
@@ -178,7 +143,7 @@ func describeActivity(r *facts.Run, c facts.Conduct) (text string) {
 }
 
 func describeLog(r *facts.Run, f finding) []string {
-	switch q := f.quote; {
+	switch q := r.QuoteFor(f.mail.Recipient, f.attempts, f.id == sendingStops); {
 	case q != nil && q.Untimed:
 		return []string{fmt.Sprintf("most frequent new line in %s (%d in the whole run): %s", q.File, q.Count, q.Text)}
 	case q != nil:

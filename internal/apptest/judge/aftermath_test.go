@@ -38,33 +38,31 @@ func (s *story) logs(times int, isError bool) {
 	s.NewLogLine = &record.LogLine{File: "worker.log", Text: "no such file", Count: times, IsError: isError}
 }
 
-func TestWhatFollowedALossDecidesItsCause(t *testing.T) {
+func TestWhatFollowedALossIsShownAndOnlyItsOwnStatementIsItsCause(t *testing.T) {
 	const duplicate, shutdown = "23505", "57P01"
 	for name, c := range map[string]struct {
-		plot         func(*story)
-		id           defect
-		advice, next string // a part of the first advice, and a pattern of what happened next
+		plot func(*story)
+		id   defect
+		seen string // a pattern of the detail, and of what happened next
 	}{
-		"nothing":                       {func(s *story) { s.rejectAtDot(3) }, notRetried, retryAfterDot, "^$"},
-		"quick retries":                 {func(s *story) { s.rejectAtDot(3); s.rejectAtDot(3) }, notRetried, retryLater, "^$"},
-		"a retry after an hour":         {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.rejectAtDot(3) }, notRetried, retryLonger, "^$"},
-		"a silent connection is closed": {func(s *story) { s.Fault = "silent-connection" }, notRetried, retryClosed, "^$"},
-		"one unnamed attempt":           {func(s *story) { s.rejectUnnamed(1) }, notRetried, retryClosed, "before it named a recipient: .*451"},
-		"many unnamed attempts":         {func(s *story) { s.rejectUnnamed(10) }, notRetried, retryLater, "10 times within 1 s"},
-		"unnamed after a named one":     {func(s *story) { s.rejectAtDot(3); s.rejectUnnamed(3) }, notRetried, retryLater, "3 times"},
-		"refused over IPv6 and IPv4":    {func(s *story) { s.Unconnected = 2 }, notRetried, retryClosed, "refused in the whole run: 2"},
-		"many refused connections":      {func(s *story) { s.Unconnected = 10 }, notRetried, retryLater, "refused in the whole run: 10"},
-		"a statement with its address":  {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 1, customer(3)) }, retryFails, "INSERT notices", `duplicate key \(INSERT INTO`},
-		"one with another's address":    {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 9, customer(4)) }, notRetried, retryAfterDot, "^$"},
-		"one without an address":        {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 1) }, notRetried, retryAfterDot, "another email, failed:"},
-		"the same again and again":      {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 9) }, retryFails, "INSERT notices", "9 times"},
-		"an error that passes":          {func(s *story) { s.rejectAtDot(3); s.failInsert(shutdown, 9, customer(3)) }, notRetried, retryAfterDot, "9 times"},
+		"nothing":                       {func(s *story) { s.rejectAtDot(3) }, notRetried, "no later attempt was seen$"},
+		"quick retries":                 {func(s *story) { s.rejectAtDot(3); s.rejectAtDot(3) }, notRetried, "last of 2 attempts within 1 s$"},
+		"a retry after an hour":         {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.rejectAtDot(3) }, notRetried, "within 1 h$"},
+		"a silent connection is closed": {func(s *story) { s.Fault = "silent-connection" }, notRetried, "followed$"},
+		"one unnamed attempt":           {func(s *story) { s.rejectUnnamed(1) }, notRetried, "before it named a recipient: .*451"},
+		"many unnamed attempts":         {func(s *story) { s.rejectUnnamed(10) }, notRetried, "10 times within 1 s"},
+		"unnamed after a named one":     {func(s *story) { s.rejectAtDot(3); s.rejectUnnamed(3) }, notRetried, "3 times"},
+		"refused connections":           {func(s *story) { s.Unconnected = 10 }, notRetried, "refused in the whole run: 10"},
+		"a statement with its address":  {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 1, customer(3)) }, retryFails, `duplicate key \(INSERT INTO`},
+		"one with another's address":    {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 9, customer(4)) }, notRetried, "was seen$"},
+		"one without an address":        {func(s *story) { s.rejectAtDot(3); s.failInsert(duplicate, 9) }, notRetried, "another email, failed 9 times"},
+		"an error that passes":          {func(s *story) { s.rejectAtDot(3); s.failInsert(shutdown, 9, customer(3)) }, notRetried, "9 times"},
 		"one that also failed before": {
-			func(s *story) { s.failInsert(duplicate, 2); s.rejectAtDot(3); s.failInsert(duplicate, 9) }, notRetried, retryAfterDot, "9 times",
+			func(s *story) { s.failInsert(duplicate, 2); s.rejectAtDot(3); s.failInsert(duplicate, 9, customer(3)) }, notRetried, "9 times",
 		},
-		"its job is deleted":     {func(s *story) { s.rejectAtDot(3); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs, .* removed 1 row"},
-		"another job is deleted": {func(s *story) { s.rejectAtDot(3); s.send("staff@shop.test", "Report", ""); s.deleteJob() }, notRetried, retryAfterDot, "^$"},
-		"a clean-up":             {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.deleteJob() }, notRetried, retryAfterDot, "DELETE jobs"},
+		"its job is deleted":     {func(s *story) { s.rejectAtDot(3); s.deleteJob() }, notRetried, "DELETE jobs, .* removed 1 row"},
+		"another job is deleted": {func(s *story) { s.rejectAtDot(3); s.send("staff@shop.test", "Report", ""); s.deleteJob() }, notRetried, "was seen$"},
+		"a clean-up":             {func(s *story) { s.rejectAtDot(3); s.step(time.Hour); s.deleteJob() }, notRetried, "DELETE jobs"},
 		"an opened link's token is deleted": {
 			func(s *story) {
 				s.rejectAtDot(3)
@@ -72,35 +70,44 @@ func TestWhatFollowedALossDecidesItsCause(t *testing.T) {
 				from := s.pass(1)
 				s.deleteJob()
 				s.Opens = []record.Open{{Row: 1, From: from, To: s.pass(1)}}
-			}, notRetried, retryAfterDot, "^$",
+			}, notRetried, "was seen$",
 		},
-		"the fault is logged":      {func(s *story) { s.rejectAtDot(3); s.logs(2, true) }, notRetried, retryAfterDot, "worker.log .*no such file"},
-		"an error fills the log":   {func(s *story) { s.rejectAtDot(3); s.logs(24, true) }, retryFails, fixLoggedError, "24 in the whole run"},
-		"another line fills it":    {func(s *story) { s.rejectAtDot(3); s.logs(24, false) }, notRetried, retryAfterDot, "24 in the whole run"},
-		"an outage fills the log ": {func(s *story) { s.outage(customer(3)); s.logs(24, true) }, lostInOutage, "Which step", "24 in the whole run"},
+		"an error fills the log":  {func(s *story) { s.rejectAtDot(3); s.logs(24, true) }, notRetried, "worker.log .24 in the whole run.*no such file"},
+		"an outage fills the log": {func(s *story) { s.outage(customer(3)); s.logs(24, true) }, lostInOutage, "24 in the whole run"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := Judge(whenBroken(c.plot)).Causes[0]
 			require.EqualValues(t, c.id, found.ID)
-			require.Contains(t, found.Advice[0], c.advice)
-			require.Regexp(t, c.next, strings.Join(found.Emails[0].Next, "\n"))
+			require.Regexp(t, c.seen, strings.Join(append([]string{found.Emails[0].Detail}, found.Emails[0].Next...), "\n"))
 		})
 	}
 }
 
-// The statement may be the one that schedules the retry, such as an UPDATE with an error text that is too long.
-func TestAFailedStatementDoesNotProveThatTheJobRanAgain(t *testing.T) {
-	for state, isDuplicateKey := range map[string]bool{"23505": true, "23000": true, "22001": false, "23514": false, "42703": false} {
-		found := Judge(whenBroken(func(s *story) { s.rejectAtDot(3); s.failInsert(state, 1, customer(3)) })).Causes[0]
-		require.EqualValues(t, retryFails, found.ID)
-		require.NotContains(t, found.Emails[0].Detail+found.Advice[0], "run again", state)
-		require.Equal(t, isDuplicateKey, strings.Contains(found.Advice[0], "upsert"), state)
+func TestRefusedConnectionsAreNotCalledUnseen(t *testing.T) {
+	f := Judge(tell(1, Settings{}, withWorker("smtp", func(s *story) {
+		s.by("worker", "smtp", 4)
+		s.Rows = s.Rows[:len(s.Rows)-1]
+		s.Unconnected = 10
+		s.Orders[3].From = s.pass(1)
+	})))
+	next := strings.Join(f.Emails[1].Next, "\n")
+	require.Regexp(t, "refused in the whole run: 10.*\n.*except perhaps connections that were refused", next)
+}
+
+func TestALineThatItsLoggerCallsInformationIsQuotedLast(t *testing.T) {
+	const access = `time=12:00 level=info msg="completed handling request" headers=map[ory-error-id:x]` + "\n"
+	for _, failure := range []string{`time=12:00 level=error msg="Unable to send"`, "OSError: closed"} {
+		f := Judge(whenBroken(func(s *story) {
+			s.rejectAtDot(3)
+			s.Logged = record.NewLines([]record.Output{{File: "a.log", At: s.pass(1), Text: failure + "\n" + strings.Repeat(access, 9)}}, nil)
+		}))
+		require.Equal(t, []string{"new line in a.log: " + failure}, f.Emails[0].Next)
 	}
 }
 
 func TestLossesWithOneFailingStatementAreOneFindingThatFormerIDsAccept(t *testing.T) {
-	l, rejected := whenBroken(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9) })
-	_, killed := whenBroken(func(s *story) { s.event("worker", application.Killed); s.failInsert("23505", 9) })
+	l, rejected := whenBroken(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9, customer(3)) })
+	_, killed := whenBroken(func(s *story) { s.event("worker", application.Killed); s.failInsert("23505", 9, customer(3)) })
 	rejected.Fault, killed.Fault = "rejected", "killed"
 	found := Conclude(l, []Record{rejected, killed}).Distinct()
 	require.Len(t, found, 1)
@@ -111,16 +118,7 @@ func TestLossesWithOneFailingStatementAreOneFindingThatFormerIDsAccept(t *testin
 	require.Equal(t, verify.Pass, Conclude(l, []Record{rejected, killed}).Verdict)
 }
 
-func TestMoreRefusalsThanEmailsMayBeRetries(t *testing.T) {
-	l, retried := whenBroken(func(s *story) { s.rejectAtDot(3); s.confirm(3) })
-	retried.Fault = "at-dot"
-	for refusals, want := range map[int]string{1: "but not after a refused connection", 2: retryClosed} {
-		_, refused := whenBroken(func(s *story) { s.Unconnected = refusals })
-		require.Contains(t, Conclude(l, []Record{retried, refused}).Distinct()[0].Example.Advice[0], want)
-	}
-}
-
-func TestEachAdviceHasAnExampleAndTheLargestLossIsFirst(t *testing.T) {
+func TestEachSymptomHasAnExampleAndTheLargestLossIsFirst(t *testing.T) {
 	l, atDot := whenBroken(func(s *story) { s.rejectAtDot(3) })
 	_, refused := tell(1, Settings{Processes: true}, func(s *story) {
 		s.orders()
@@ -132,8 +130,8 @@ func TestEachAdviceHasAnExampleAndTheLargestLossIsFirst(t *testing.T) {
 	atDot.Fault, again.Fault, refused.Fault = "at-dot", "again", "refused"
 	found := Conclude(l, []Record{atDot, again, refused}).Distinct()
 	require.Len(t, found, 1)
-	require.Equal(t, []string{retryClosed}, found[0].Example.Advice)
+	require.Equal(t, missingAfterConnection.usual, found[0].Example.Advice)
 	require.Len(t, found[0].More, 1)
-	require.Equal(t, []string{retryAfterDot}, found[0].More[0].Example.Advice)
+	require.Equal(t, missingAfterRejection.usual, found[0].More[0].Example.Advice)
 	require.Equal(t, "shown by at-dot, again", found[0].More[0].ShownBy())
 }

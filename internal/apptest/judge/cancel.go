@@ -11,15 +11,7 @@ import (
 	"mailproof/reports"
 )
 
-const writeIfUnchanged = "The application may have read the email before the cancellation, and written it back or put it into a queue afterwards. " +
-	"Change its state only if it is still what was read: UPDATE … WHERE state = 'pending'."
-
-const checkEachAttempt = "Look whether the order still holds just before each attempt: also before a retry, and for each email of a batch. " +
-	"It is not enough to look when the email is put into the queue. If a cancellation needs longer to reach the sender, raise grace."
-
-var remindedAfterCancel = because(afterCancel, "it names the cancelled order, and is the reminder that customers get who have not cancelled",
-	"Leave cancelled orders out when the reminders are selected, and look again just before each is sent. If this one is meant, let expect list it with its subject.",
-).titled("A reminder is sent for an order that was cancelled")
+var remindedAfterCancel = because(afterCancel, "it names the cancelled order, and is the reminder that customers get who have not cancelled").as(remindedDespiteCancellation)
 
 // cancelledAttempt is one to a customer who has run the command cancel.
 type cancelledAttempt struct {
@@ -56,9 +48,9 @@ func tenths(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) 
 // checkCancelled finds the emails that were tried too long after a cancellation.
 func checkCancelled(r *facts.Run) (all []finding) {
 	for _, c := range r.Cancels {
-		late := because(afterCancel, fmt.Sprintf("an attempt began more than the grace of %s after the cancellation was acknowledged", r.Grace), checkEachAttempt)
+		late := because(afterCancel, fmt.Sprintf("an attempt began more than the grace of %s after the cancellation was acknowledged", r.Grace))
 		if c.Step != "" {
-			late.detail, late.advice = "the customer cancelled "+c.Step+"; "+late.detail, writeIfUnchanged+" "+late.advice
+			late.detail = "the customer cancelled " + c.Step + "; " + late.detail
 		}
 		seen := map[string]bool{}
 		for _, a := range r.AttemptsTo[c.Email] {

@@ -80,7 +80,7 @@ func checkDelays(r *facts.Run) (all []finding) {
 	ended := r.FaultEnded()
 	for _, d := range r.Arrived() {
 		if late := delayOf(r, d, ended); late.overdue {
-			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String(), whyLate(r, d)), reports.MailDelayed))
+			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String()), reports.MailDelayed))
 		}
 	}
 	return all
@@ -96,11 +96,9 @@ var changeExemptions = exemptions[facts.Delivery]{{"subject-only-extended", (*fa
 
 // checkChanged finds the emails that arrived with a subject which matches nothing, in place of a promised one.
 func checkChanged(r *facts.Run) []finding {
-	const advice = "Store all that an email is built from with its job, such as the language, and build each attempt from that. " +
-		"If the second is only a notice of the failure, the first must still be sent."
 	return changeExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Changed }), func(d facts.Delivery) finding {
 		original := facts.Delivery{Promise: d.Promise}
-		c := because(emailChanged, fmt.Sprintf("its subject should be %q, and is %q", original.Name(), d.Name()), advice)
+		c := because(emailChanged, fmt.Sprintf("its subject should be %q, and is %q", original.Name(), d.Name()))
 		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), reports.MailUnexpected)
 		f.about, f.mayCome = d.Email, r.PendingJobs() > 0
 		return f
@@ -124,7 +122,7 @@ func checkPending(r *facts.Run) []finding {
 		return nil
 	}
 	return pendingExemptions.findings(r, []int{r.PendingJobs()}, func(n int) finding {
-		return finding{cause: because(stillPending, "", r.IfAvoidable), class: willRepeat, n: n}
+		return finding{cause: cause{id: stillPending}, class: willRepeat, n: n}
 	})
 }
 
@@ -146,32 +144,16 @@ var failedOrderExemptions = exemptions[record.Order]{
 // checkOrders finds those that fail because the mail server does.
 func checkOrders(r *facts.Run) []finding {
 	return failedOrderExemptions.findings(r, facts.Filter(r.Orders, func(o record.Order) bool { return o.Failed != "" }), func(record.Order) finding {
-		return finding{cause: because(ordersFail, "", useQueue), class: failedOrder, n: 1}
+		return finding{cause: cause{id: ordersFail}, class: failedOrder, n: 1}
 	})
-}
-
-const (
-	useQueue   = "Send from a queue instead of the request, so that an order does not depend on the mail server. " + useOutbox
-	sendSooner = "Look at the delays between the retries, and at the time after which the job queue gives the jobs of a dead worker to another one."
-	sendFaster = "Nothing failed: the first attempt began late. If the application is only slow, or the machine is busy, raise within or lower orders."
-)
-
-// whyLate is the advice for an email that has arrived after within.
-func whyLate(r *facts.Run, d facts.Delivery) string {
-	nothingFailed := r.FaultFree() && r.AttemptsOf(d)[0].Stored && r.Unconnected == 0
-	return either(nothingFailed, sendFaster, sendSooner)
 }
 
 func whyUnexpected(r *facts.Run, e *facts.Email) cause {
 	switch {
 	case r.MeantFor(e) != "":
-		return because(wrongRecipient, e.Why, "Make a new message for each email. A mailer object that is used again may keep its recipients or its text after an error.")
+		return because(wrongRecipient, e.Why)
 	case !r.OrderFailed(e.Recipient) || r.Cancelled[e.Recipient] || len(r.Promises[e.Recipient]) > 0:
-		return because(unlisted, e.Why, "Send an email only after its order is committed, and check just before sending that the order still holds.")
+		return because(unlisted, e.Why)
 	}
-	const detail = "the order failed and was rolled back, but its email arrived"
-	if r.InRequest {
-		return inCase(r, e.Recipient, because(beforeCommit, detail, "An email cannot be rolled back. "+useOutbox))
-	}
-	return inCase(r, e.Recipient, cause{id: beforeCommit, title: "The email is queued before COMMIT", detail: detail, advice: enqueueInside})
+	return inCase(r, e.Recipient, because(beforeCommit, "the order failed, and expect does not list it, but its email arrived"))
 }

@@ -238,19 +238,25 @@ func (t test) failedOrders() (text string) {
 
 // missedBefore names the faults whose repeat lacks fewer emails than the run that it replaces.
 func (t test) missedBefore() string {
-	n, where := 0, []string(nil)
+	var first, again int
+	var where []string
 	for _, j := range t.runs {
-		if more := j.MissedBefore - sum(j.findings, of(absent)); more > 0 {
-			n, where = n+more, append(where, j.Fault)
+		if missing := sum(j.findings, of(absent)); j.MissedBefore > missing {
+			first += j.MissedBefore
+			again += missing
+			where = append(where, j.Fault)
 		}
 	}
-	return MissedAtFirst(n, where)
+	return MissedAtFirst(first, again, where)
 }
 
-// MissedAtFirst is the sentence about emails that only the first of two runs has lacked.
-func MissedAtFirst(n int, where []string) string {
-	if n == 0 {
+// MissedAtFirst is the sentence about runs that have lacked more emails than their repeats.
+func MissedAtFirst(first, again int, where []string) string {
+	switch {
+	case first <= again:
 		return ""
+	case again == 0:
+		return fmt.Sprintf("%s had not arrived in a first run (%s). In its repeat, all did.", Emails(first), Some(where))
 	}
-	return fmt.Sprintf("%s had not arrived in a first run (%s). Its repeat did not show that: it was a delay, or a rare loss.", Emails(n), Some(where))
+	return fmt.Sprintf("%s had not arrived in a first run (%s), and %d in its repeat.", Emails(first), Some(where), again)
 }

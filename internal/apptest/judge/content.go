@@ -34,7 +34,7 @@ func checkContent(r *facts.Run) (all []finding) {
 		if r.HasOwnEmails(s.Recipient) {
 			found = slices.Concat(leaksOf(r, s, held, piled[s.Message]), damageOf(r, s, messages))
 		} else if owner, stray := tokens.Stray(s.Message, r.UsualContent().Tokens); stray && r.KnownBySubject(s.Of) {
-			found = []finding{{cause: because(leakedValue, "it has "+owner.Part.Describe()+", which belongs to "+owner.Recipient, buildFromOwnData)}}
+			found = []finding{{cause: because(leakedValue, "it has "+owner.Part.Describe()+", which belongs to "+owner.Recipient)}}
 		}
 		for _, f := range slices.Concat(found, changeOf(r, retries[s]), flawsOf(r, s)) {
 			switch {
@@ -84,10 +84,10 @@ type flaw struct {
 
 func flawsIn(s *content.Message) []flaw {
 	return slices.DeleteFunc([]flaw{
-		{because(htmlAsText, "it shows HTML as text", "Send HTML as text/html, keep that type when the email is queued, and escape it only once."), s.Flaws.Markup, s},
-		{because(unfilledTemplate, "it has template syntax", "Render the subject and each body with their data before the email is sent."), s.Flaws.Template, s},
-		{because(garbledText, "it has garbled characters", "Read, store and send the text as UTF-8, and name that charset in Content-Type."), s.Flaws.Garbled, s},
-		{because(brokenImage, "no part has the Content-ID of an image in its HTML", "Attach the image with that Content-ID, and keep the header when the email is stored and built again."), s.Flaws.Picture, s},
+		{because(htmlAsText, "it shows HTML as text"), s.Flaws.Markup, s},
+		{because(unfilledTemplate, "it has template syntax"), s.Flaws.Template, s},
+		{because(garbledText, "it has garbled characters"), s.Flaws.Garbled, s},
+		{because(brokenImage, "no part has the Content-ID of an image in its HTML"), s.Flaws.Picture, s},
 	}, func(f flaw) bool { return f.excerpt == "" })
 }
 

@@ -62,7 +62,7 @@ func checkAlone(r *facts.Run) (all []finding) {
 		e, alone := s.Current[s.n].Email, either(s.was.Value == "", "does not have it", "has "+s.was.Describe())
 		detail := fmt.Sprintf("its %s has %s, as for customer %d; when %s orders alone, it %s",
 			either(s.is.Type == content.InText, s.is.Field, "body"), s.is.Describe(), s.other, s.Recipient, alone)
-		return findingInMessage(r, &facts.Message{Attempt: e.Copies[0], Of: e}, because(leakedValue, detail, buildFromOwnData))
+		return findingInMessage(r, &facts.Message{Attempt: e.Copies[0], Of: e}, because(leakedValue, detail))
 	}
 	for _, ref := range r.References() {
 		s := swap{Reference: ref, n: ref.N, customers: slices.Sorted(maps.Keys(ref.Usual[0]))}

@@ -10,9 +10,6 @@ import (
 	"mailproof/internal/apptest/facts"
 )
 
-const buildFromOwnData = "Build each email from its own data. Look for a message, list, template context, cache or file name that two emails share: " +
-	"between threads, or left over from the email before."
-
 var (
 	// Where the runs without a fault have the leak too, or no batch, only words can tell.
 	greeting = regexp.MustCompile(`(?i)\b(?:hi|hello|hey|dear|hallo|hola|bonjour)(?: customer| user)?$`)
@@ -94,7 +91,7 @@ func leaksOf(r *facts.Run, s *facts.Message, held content.Holders, piledFile str
 		if slices.ContainsFunc(held[p.Value], func(h content.Holder) bool { return h.Recipient == l.owner.Recipient && h.Stored }) {
 			whose = "which " + l.owner.Recipient + " got too"
 		}
-		all = append(all, finding{cause: because(leakedValue, "it has "+p.Describe()+", "+whose, buildFromOwnData), exemption: exemption})
+		all = append(all, finding{cause: because(leakedValue, "it has "+p.Describe()+", "+whose), exemption: exemption})
 	}
 	return all
 }

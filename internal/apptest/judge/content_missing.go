@@ -12,15 +12,6 @@ import (
 	"mailproof/reports"
 )
 
-var (
-	buildAnew = ifDamaged("Build the whole text before the email is sent. If that fails, fail the attempt.",
-		"Build the whole message anew for each attempt. A stream or a file that the first attempt has read is empty in the second.")
-	keepFiles = ifDamaged("Write a file before its email is queued, and delete it only after the mail server has accepted the email. If it cannot be read, fail the attempt.",
-		"Delete a file only after the mail server has accepted its email, and open it anew for each attempt: a stream can be read once. If the file cannot be read, fail the attempt.")
-	keepValues = ifDamaged("Store what the email needs before it is queued. If a value cannot be loaded, fail the attempt.",
-		"Keep what the email needs until the mail server has accepted it. If a value cannot be loaded, fail the attempt.")
-)
-
 // damage is something that a message lacks, although it always has it without a fault.
 type damage struct {
 	cause
@@ -75,7 +66,7 @@ func lacksOf(s *facts.Message) (all []damage) {
 	}
 	usual := s.Usual()
 	if what := damagedBody(usual, s.Message); what != "" {
-		add(cause{id: emptyText, title: "Emails arrive with an empty or truncated text", detail: what + "; without a fault, it never is", tips: buildAnew}, true)
+		add(because(emptyText, what+"; without a fault, it never is"), true)
 	}
 	for _, slot := range usual.Slots {
 		add(lackIn(usual, s.Message, slot, "without a fault, this email always has"), slot.Type == content.InText)
@@ -83,7 +74,7 @@ func lacksOf(s *facts.Message) (all []damage) {
 	for _, p := range s.Values { // in place of a value that is the same in all samples
 		placeholder := p.Type == content.InText && p.Value != "" && content.Blank(p.Value)
 		if placeholder && !s.Template.Seen[p.Value] && !(content.Slot{Name: p.Label}).Technical() {
-			add(because(missingValue, "it says "+p.Describe()+"; without a fault, this email never does", "", keepValues...), true)
+			add(because(missingValue, "it says "+p.Describe()+"; without a fault, this email never does"), true)
 		}
 	}
 	return all
@@ -98,13 +89,13 @@ func lackIn(e *content.Essentials, s *content.Message, slot content.Slot, sample
 		return damagedFile(e, s, slot, samplesHave)
 	case slot.Type == content.InText:
 		if emptied && s.NewWords() == 0 {
-			return because(missingValue, fmt.Sprintf("it has %s in %q, where this email otherwise has a value", cmp.Or(blank[0].Value, "nothing"), slot.Name), "", keepValues...)
+			return because(missingValue, fmt.Sprintf("it has %s in %q, where this email otherwise has a value", cmp.Or(blank[0].Value, "nothing"), slot.Name))
 		}
 	case emptied:
-		return because(missingValue, blank[0].Describe()+" lacks a value that it otherwise has", "", keepValues...)
+		return because(missingValue, blank[0].Describe()+" lacks a value that it otherwise has")
 	case !s.Fills(slot) && !s.MoreLinks && !slot.Technical():
 		link := strings.TrimSpace("link " + strings.Replace(slot.Name, "/?", "?", 1))
-		return because(missingValue, "it has no "+link+"; "+samplesHave+" one", "", keepValues...)
+		return because(missingValue, "it has no "+link+"; "+samplesHave+" one")
 	}
 	return cause{}
 }
@@ -137,7 +128,7 @@ func damagedFile(e *content.Essentials, s *content.Message, slot content.Slot, s
 	counts := facts.Map(e.Samples, func(o *content.Message) int { return len(o.FilesIn(slot)) })
 	counts = slices.Compact(slices.Sorted(slices.Values(counts)))
 	lacks := func(format string, values ...any) cause {
-		return because(missingFile, fmt.Sprintf(format, values...), "", keepFiles...)
+		return because(missingFile, fmt.Sprintf(format, values...))
 	}
 	if len(own) == 0 {
 		return lacks("it has no %s attachment; %s one", slot.Name, samplesHave)
@@ -163,7 +154,7 @@ func damagedFile(e *content.Essentials, s *content.Message, slot content.Slot, s
 		case cut && i < counts[0] && !more:
 			return lacks("the attachment %s is truncated or damaged: it has %d bytes; %s at least %d", name, f.Size, samplesHave, smallest)
 		case piling && slices.Contains(own[:i], f):
-			return because(repeatedFile, "it has the attachment "+name+" more than once", "Build a new message for each attempt. One that is used again keeps its attachments.")
+			return because(repeatedFile, "it has the attachment "+name+" more than once")
 		}
 	}
 	return cause{}
@@ -177,7 +168,7 @@ func checkTexts(r *facts.Run) (all []finding) {
 		if !r.Emptied(e) || among(reported, e.Copies[0]) || among(r.Unexpected, e.Copies[0]) {
 			return
 		}
-		c := because(emptyText, "its text is empty, which it never is without a fault", "", buildAnew...)
+		c := because(emptyText, "its text is empty; without a fault, such an email always has one")
 		if e.Subject == "" {
 			c.detail = "it has neither a subject nor a text"
 		}

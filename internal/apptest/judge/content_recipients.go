@@ -63,7 +63,7 @@ func checkRecipients(r *facts.Run) []finding {
 		gains = leftoverRecipients(r, all)
 	}
 	return gainExemptions.findings(r, gains, func(g gain) finding {
-		c := because(wrongRecipient, cmp.Or(g.detail, "the email also goes to the recipients of the one before"), buildFromOwnData)
+		c := because(wrongRecipient, cmp.Or(g.detail, "the email also goes to the recipients of the one before"))
 		return newFinding(r, unwanted, c, reports.MailUnexpected, facts.RecipientOf(g.Attempt), g.Subject, []facts.Attempt{g.Attempt})
 	})
 }

@@ -131,8 +131,7 @@ func repeatedReminders(r *facts.Run) []finding {
 		if r.FaultFree() {
 			why = "the clock had moved by an hour at most"
 		}
-		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", b.copies, why),
-			"Schedule a reminder under a unique key, so that a retry or a restart adds no second one. Run one scheduler, or claim each reminder before it is sent."),
+		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", b.copies, why)),
 			reports.MailAvoidable, b.Recipient, b.Subject, b.rows)
 		f.n = b.copies - b.orders
 		return f

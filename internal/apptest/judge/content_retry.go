@@ -8,9 +8,6 @@ import (
 	"mailproof/internal/apptest/facts"
 )
 
-const keepVersion = "Store all that the email depends on with its job, such as the language and the amounts, or store the rendered email. " +
-	"A retry has no request, no session and no locale."
-
 // retry is a message that arrived, and an earlier attempt at it that its sender saw fail.
 type retry struct {
 	*facts.Message
@@ -87,7 +84,7 @@ func changeOf(r *facts.Run, t retry) (all []finding) {
 		Own:   func(w string) bool { return r.UsualContent().Owners[w].Message != nil && !content.IsToken(w) },
 	})
 	if was != "" {
-		all = append(all, finding{cause: because(emailChanged, fmt.Sprintf("%q of its failed attempt has become %q", was, is), keepVersion), exemption: exemption})
+		all = append(all, finding{cause: because(emailChanged, fmt.Sprintf("%q of its failed attempt has become %q", was, is)), exemption: exemption})
 	}
 	return all
 }

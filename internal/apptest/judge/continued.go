@@ -119,6 +119,7 @@ func joinRuns(f, next reports.ApplicationFault) reports.ApplicationFault {
 	f.Emails, f.Others = append(f.Emails, next.Emails...), append(f.Others, next.Others...)
 	f.Causes, f.Accepted = append(f.Causes, next.Causes...), append(f.Accepted, next.Accepted...)
 	f.Findings, f.Advice = union(f.Findings, next.Findings...), union(f.Advice, next.Advice...)
+	f.UsualCauses = union(f.UsualCauses, next.UsualCauses...)
 	f.Notes = union(f.Notes, next.Notes...)
 	for _, c := range next.Cases {
 		f.Cases = withCell(f.Cases, c)

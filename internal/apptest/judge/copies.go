@@ -4,19 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+	"time"
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-)
-
-const (
-	sameKey        = "Send an Idempotency-Key with each email, and the same one in each attempt. Then Resend removes the duplicates."
-	noDuplicates   = "To avoid the unavoidable duplicates too, use a provider that removes them by a key (Resend: Idempotency-Key), with the same key in each attempt."
-	takenTwice     = "its job was taken twice, or queued twice"
-	claimFirst     = "A sender must claim an email before it sends it, for example with SELECT … FOR UPDATE SKIP LOCKED, and for longer than sending can take."
-	finishWhenTold = "After SIGTERM, take no new emails, finish those in progress, and note them as sent. Most job queues have a setting for this (graceful or warm shutdown)."
 )
 
 // checkCopies finds the emails that somebody got more than once, whether a customer or not.
@@ -62,13 +54,16 @@ var copyExemptions = exemptions[*facts.Email]{
 func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 	for i := 1; i < len(d.Copies); i++ {
 		a, b := d.Copies[i-1], d.Copies[i]
-		class, what, c := unavoidable, reports.MailUnavoidable, because(manyUnavoidable, whyUnavoidable(a, b), noDuplicates)
+		class, what, c := unavoidable, reports.MailUnavoidable, because(manyUnavoidable, whyUnavoidable(a, b))
 		if !r.Unavoidable(a, b) {
-			class, what, c = avoidable, reports.MailAvoidable, overHTTP(whyAgain(r, a, b), a, b)
+			class, what, c = avoidable, reports.MailAvoidable, whyAgain(r, d.Copies[:i], b)
+		}
+		if who := whoRepeated(a, b); class == avoidable && who != "" {
+			c.detail += "; " + who
 		}
 		byClock := class == avoidable && r.StepMayHaveRepeated(d, a, b)
 		if byClock {
-			c = clockDuplicate.formerly(c.id)
+			c = because(repeated, "it was sent again after a step of the fake clock").as(duplicatedByClock).formerly(c.id)
 		}
 		if at := slices.IndexFunc(all, func(f finding) bool { return f.id == c.id && f.byClock == byClock }); at >= 0 {
 			all[at].n++
@@ -80,113 +75,107 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 	return all
 }
 
-// whyAgain explains an avoidable duplicate.
-func whyAgain(r *facts.Run, first, second facts.Attempt) cause {
+// whyAgain says what was seen of an avoidable duplicate. It names a cause only if the record proves it.
+func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause {
+	first := earlier[len(earlier)-1]
 	if c, explains := whyOrderedTwice(r, first, second); explains {
 		return c
 	}
-	between := func(what ...facts.EventKind) bool { return r.Happened(first.From, second.From, what...) }
-	rejected := func(a facts.Attempt) bool { return !a.Stored && a.Fault != "" && a.DotAt == 0 }
-	// With several workers and an undisturbed first attempt, another worker may have sent the second.
-	rivals := r.Copies > 1 && r.GotReply(first) && !between(facts.Killed)
-	race := rivals && facts.Since(second.From, first.To) < facts.RecordingTime
-	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool { return rejected(a) && facts.SameTransaction(a, first) })
-	end, _ := r.EndOfSender(first)
-	const had = "the sender had the 250"
+	end, ended := r.EndOfSender(first)
+	ended = ended && end.At <= second.From
+	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool {
+		return !a.Stored && a.Fault != "" && a.DotAt == 0 && facts.SameTransaction(a, first)
+	})
+	otherChannel := facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool {
+		return a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject)
+	})
+	rival, hasRival := facts.Find(earlier, func(a facts.Attempt) bool { return fromRivals(r, a, second) })
+	race := hasRival && facts.Since(second.From, first.To) < facts.RecordingTime
 	switch {
 	case first.Transport == "resend":
-		return because(noKey, "the second attempt did not have the key of the first", sameKey)
-	case endedInBatch(r, first, second):
-		return because(batchRepeated, had+", and had gone on to other emails when it was interrupted", facts.NoteAtOnce)
+		return because(noKey, "the second attempt did not have the Idempotency-Key of the first")
+	case ended && end.Kind == facts.Killed && r.GotReply(first) && r.MovedOn(first, end.At):
+		return because(batchRepeated, "it had been accepted, and its sender had begun a later email when it was killed")
 	case len(r.Cases) > 0 && !race:
 		return inCase(r, facts.RecipientOf(first), because(repeatedInOutage,
-			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another",
-			"Its job was queued or taken again; the evidence does not show which. "+r.IfAvoidable))
-	case overlap(r, first, second), r.GotReply(first) && anyDuplicate(r, overlap), rivals:
-		return because(twoSenders, takenTwice, claimFirst+" A cron job needs a lock. If a process never runs twice at once, say so with single: yes.")
-	case between(facts.Terminated) && anyDuplicate(r, endedInBatch):
-		return because(batchRepeated, "its sender got SIGTERM, and the whole batch was sent again", facts.NoteAtOnce)
-	case end.Kind == facts.Terminated && end.At <= second.From:
-		return because(noGracefulStop, "its sender got SIGTERM, and did not note it as sent", finishWhenTold)
-	case !r.GotReply(first):
-		return because(shortTimeout, "the sender did not wait for the reply",
-			"Wait up to ten minutes after the end of an email (RFC 5321, 4.5.3.2.6); short limits are fine before that.")
-	case between(facts.Killed):
-		return because(batchRepeated, had+" long before it was killed", facts.NoteAtOnce)
+			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another"))
+	case ended && end.Kind == facts.Terminated:
+		return because(noGracefulStop, "its sender got SIGTERM, and it was sent again")
+	case ended:
+		return because(repeated, "its sender ended, and it was sent again")
+	case first.PeerGone:
+		return because(shortTimeout, "the sender closed the connection before the reply, and the email was sent again")
 	case len(rejectedBeside) > 0:
-		return because(recipientsRepeated, "it was sent again to all recipients after one was rejected", "Send again only to the recipients that were rejected.").after(rejectedBeside)
-	case between(facts.Paused):
-		return because(shortTimeout, "its sender was paused before it had noted the 250, and the email was sent again after the pause", whichLimit(r, first, second))
-	case first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
-		return because(shortTimeout, "the 250 came late, and the email was sent again after it", whichLimit(r, first, second))
-	case len(failedBetween(r, first, second)) > 0 && bystanderRepeated(r):
-		c := because(batchRepeated, had+", and sent it again after another email failed", facts.NoteEach)
-		c = c.titled("When one email fails, others that had arrived are sent again").after(failedBefore(r, first, second))
-		return afterOtherChannel(r, first, second, c)
-	case r.SenderOf(first) != r.SenderOf(second) && anyDuplicate(r, (*facts.Run).AtOnce):
-		return because(twoSenders, takenTwice, claimFirst+" Or let only one sender work at a time, under a lock.").formerly(repeated)
+		return because(recipientsRepeated, "it was sent again after another of its recipients was rejected").after(rejectedBeside)
+	case len(otherChannel) > 0:
+		return because(channelRepeated, "it had arrived, and was sent again after this customer's message over "+otherChannel[0].Transport+" failed").after(otherChannel[:1])
+	case hasRival:
+		return because(twoSenders, fmt.Sprintf("two senders had it: %s and %s", r.SenderOf(rival), r.SenderOf(second)))
+	case gaveUpWaiting(r, first, second):
+		return because(shortTimeout, "its sender sent it again before the reply, and did nothing more on the first connection")
+	case repeatedWithFailure(r, first, second):
+		return because(batchRepeated, "it had been accepted, and was sent again after a later email of its sender failed").after(failedAfter(r, first, second))
 	}
-	return because(repeated, had+", and nothing disturbed that attempt", "", ifRepeated...)
+	return because(repeated, describeSecondCopy(r, first, second))
 }
 
-// whichLimit is the advice for a duplicate after a slow attempt. It leaves out the limits that the dialogue rules out.
-func whichLimit(r *facts.Run, first, second facts.Attempt) string {
-	const (
-		look        = "Look for a time limit that is shorter than sending can take. "
-		transaction = "if it is that of a transaction, the record of the 250 is rolled back."
-	)
-	sender := r.SenderOf(first)
+// describeSecondCopy is the detail of a duplicate whose cause is not known.
+func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
 	switch {
-	case sender == facts.Sender{} || sender != r.SenderOf(second):
-		return look + "If it is the job's lease, the job is taken twice; " + transaction
-	case first.HTTP() || r.WentOn(first):
-		return look + "The same sender sent the email again, after it had read the reply. If the limit is that of the job, the job is run again; " + transaction
+	case first.To == 0, second.From < first.To:
+		return "it was sent again before the earlier attempt had its reply"
+	case r.Happened(first.From, second.From, facts.Paused):
+		return "a process was paused, and the email was sent again after that"
+	case first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
+		return "the reply came late, and the email was sent again after it"
 	}
-	return look + "The sender gave up that connection without another command, so it is probably the mail client's timeout: " +
-		"wait up to ten minutes for the reply to an email (RFC 5321, 4.5.3.2.6)."
+	return "it had been accepted, and was sent again"
 }
 
-// overlap reports whether the second attempt began while the sender of the first still waited.
-func overlap(r *facts.Run, first, second facts.Attempt) bool {
-	return second.From < first.To && r.GotReply(first) && second.Session != first.Session
-}
-
-// anyDuplicate reports whether an avoidable duplicate of the run has some evidence.
-func anyDuplicate(r *facts.Run, has func(r *facts.Run, first, second facts.Attempt) bool) bool {
+// fromRivals reports whether two attempts came from two processes that were at work together. Two children, or two starts
+// of one process, may follow each other, so some duplicate of the run must show them side by side.
+func fromRivals(r *facts.Run, first, second facts.Attempt) bool {
+	if !differentSenders(r, first, second) {
+		return false
+	}
+	if r.SenderOf(first).Process != r.SenderOf(second).Process {
+		return true
+	}
 	return slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
-		return len(d.Copies) > 1 && has(r, d.Copies[0], d.Copies[1]) && !r.Unavoidable(d.Copies[0], d.Copies[1])
+		return len(d.Copies) > 1 && differentSenders(r, d.Copies[0], d.Copies[1]) && r.AtOnce(d.Copies[0], d.Copies[1])
 	})
 }
 
-// endedInBatch reports whether the sender had gone on to other emails when a process was ended.
-func endedInBatch(r *facts.Run, first, second facts.Attempt) bool {
-	return r.Copies < 2 && r.GotReply(first) && slices.ContainsFunc(r.ProcessEvents, func(e facts.Event) bool {
-		ended, between := e.Kind == facts.Killed || e.Kind == facts.Terminated, first.To < e.At && e.At <= second.From
-		return ended && between && r.MovedOn(first, e.At)
-	})
+func differentSenders(r *facts.Run, a, b facts.Attempt) bool {
+	one := r.SenderOf(a)
+	other := r.SenderOf(b)
+	return one.Process != "" && other.Process != "" && one != other
+}
+
+// gaveUpWaiting reports whether a sender left a slow attempt without closing its connection, and sent the email again.
+func gaveUpWaiting(r *facts.Run, first, second facts.Attempt) bool {
+	waited := second.From < first.To && facts.Since(second.From, first.From) >= time.Second
+	return waited && r.SenderOf(first) == r.SenderOf(second) && r.LeftOpen(first)
 }
 
 func failedBetween(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
 	return facts.Filter(r.Attempts, func(a facts.Attempt) bool { return r.Disturbed(a) && a.From >= first.From && a.From <= second.From })
 }
 
-// failedBefore is [failedBetween] without the two copies, and only for their recipient if that leaves any.
-func failedBefore(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
-	all := facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool { return a.ID != first.ID && a.ID != second.ID })
-	if own := facts.Filter(all, func(a facts.Attempt) bool { return a.Recipient == first.Recipient }); len(own) > 0 {
-		return own
-	}
-	return all
+// failedAfter returns the attempts between two copies with which the thread of the first one failed.
+func failedAfter(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
+	return facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool {
+		oneRequest := a.Session == first.Session && a.DotAt == first.DotAt
+		return a.ID != first.ID && a.ID != second.ID && (oneRequest || r.SameThread(first, a))
+	})
 }
 
-// bystanderRepeated reports whether the failure of one email can explain the duplicates of others. It cannot if
-// only emails come twice that had failed themselves, and one of them although nothing failed after its first copy:
-// that looks like a retry which is queued twice.
-func bystanderRepeated(r *facts.Run) bool {
-	twice := facts.Filter(r.Arrived(), func(d facts.Delivery) bool { return len(d.Copies) > 1 })
-	bystander := func(d facts.Delivery) bool { return r.AttemptsOf(d)[0].Fault == "" }
-	return slices.ContainsFunc(twice, bystander) || !slices.ContainsFunc(twice, func(d facts.Delivery) bool {
-		return len(failedBetween(r, d.Copies[len(d.Copies)-2], d.Copies[len(d.Copies)-1])) == 0
+// repeatedWithFailure reports whether a duplicate followed the failure of another email. That shows a batch only if the
+// same happened to an email that had never failed itself: the retry of any other may have been queued twice.
+func repeatedWithFailure(r *facts.Run, first, second facts.Attempt) bool {
+	return len(failedAfter(r, first, second)) > 0 && slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
+		bystander := len(d.Copies) > 1 && r.AttemptsOf(d)[0].Fault == ""
+		return bystander && len(failedAfter(r, d.Copies[0], d.Copies[1])) > 0
 	})
 }
 
@@ -215,41 +204,9 @@ func whyUnavoidable(first, second facts.Attempt) string {
 	return who
 }
 
-// overHTTP puts the cause of an avoidable duplicate into the words of an API.
-func overHTTP(c cause, first, second facts.Attempt) cause {
-	if who := whoRepeated(first, second); who != "" {
-		c.detail += "; " + who
-	}
-	if !first.HTTP() {
-		return c
-	}
-	words := strings.NewReplacer("the 250", "the reply")
-	c.detail, c.advice = words.Replace(c.detail), words.Replace(c.advice)
-	if c.id == shortTimeout && first.PeerGone {
-		c.advice = "This API has no idempotency key, so each request sends an email. Wait longer for the reply. Some SDKs repeat a request by themselves after their own time limit: raise it."
-	}
-	return c
-}
-
-// afterOtherChannel replaces the cause of a duplicate if what failed in between was the same customer's
-// message on another channel.
-func afterOtherChannel(r *facts.Run, first, second facts.Attempt, otherwise cause) cause {
-	for _, a := range failedBetween(r, first, second) {
-		if a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject) {
-			return cause{
-				id:      channelRepeated,
-				trigger: &a,
-				detail:  "it had arrived, and was sent again after this customer's message over " + a.Transport + " failed",
-				advice:  "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.",
-			}
-		}
-	}
-	return otherwise
-}
-
 // whyOrderedTwice explains an avoidable duplicate, if a repeat of its order does.
 func whyOrderedTwice(r *facts.Run, first, second facts.Attempt) (cause, bool) {
 	p, repeated := facts.LastRepeat(r.Repeats, facts.RecipientOf(first), second.From)
 	knew := r.GotReply(first) && !facts.Misled(first) && !r.Interrupted(first, second)
-	return because(orderDoubled, describeRepeat(p), uniqueKey), repeated && p.InPlaceOf == "" && knew
+	return because(orderDoubled, describeRepeat(p)), repeated && p.InPlaceOf == "" && knew
 }

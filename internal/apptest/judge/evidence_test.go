@@ -145,7 +145,7 @@ func TestAStopHidesNoStep(t *testing.T) {
 	found := Judge(l, r).Causes
 	require.Len(t, found, 1)
 	require.Equal(t, "sending-stops worker", found[0].ID+" "+found[0].Place)
-	require.NotContains(t, strings.Join(found[0].Advice, " "), "After an error of a service")
+	require.Equal(t, "After worker was killed before UPDATE outbox, sending stopped, and 3 emails did not arrive.", found[0].Finding)
 
 	settled, more := Settle(facts.ModelOf(l), (*facts.Record)(&r), faults.Settled{})
 	require.True(t, more)
@@ -201,7 +201,7 @@ func TestPendingHidesNoFinding(t *testing.T) {
 
 func TestALossWithoutAFaultShowsTheStatementsNearIt(t *testing.T) {
 	lose := func(then func(*story)) (Learned, Record) {
-		l, _ := tell(1, Settings{OnlyDatabases: true}, func(s *story) {
+		l, _ := tell(1, Settings{}, func(s *story) {
 			s.orders()
 			s.confirm(1)
 			then(s)
@@ -219,7 +219,6 @@ func TestALossWithoutAFaultShowsTheStatementsNearIt(t *testing.T) {
 	} {
 		found := Judge(lose(then)).Causes[0]
 		require.Regexp(t, want, strings.Join(found.Emails[0].Next, "\n"))
-		require.NotContains(t, found.Advice[0], "queued before")
 	}
 }
 

@@ -37,7 +37,7 @@ type finding struct {
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
 	retry          *facts.Retry // of an absent email, if one is queued
-	quote          *facts.Quote // of an absent email: a line of the logs
+	evidence       string       // a sentence, for a finding that no email shows
 	byClock        bool         // a duplicate that the fake clock may have caused
 	// exemption is set, and nothing else, for a candidate that is no finding.
 	exemption string

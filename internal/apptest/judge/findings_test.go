@@ -81,19 +81,8 @@ func TestEachFindingHasItsOwnEvidence(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d %s, advice %d, longer %t", len(f.Emails), f.Groups()[0].What, len(f.Advice), f.LongerCommand+f.Reason != ""))
 	}
 	require.Equal(t, []string{
-		"1 not arrived, advice 2, longer true", "2 duplicated, avoidable, advice 1, longer false", "1 arrived late, advice 1, longer false",
+		"1 not arrived, advice 4, longer true", "2 duplicated, avoidable, advice 4, longer false", "1 arrived late, advice 3, longer false",
 	}, got)
-}
-
-func TestASlowFirstAttemptIsNotBlamedOnRetries(t *testing.T) {
-	l, r := tell(1, Settings{WithinWritten: true}, func(s *story) {
-		s.orders()
-		s.pass(2 * time.Minute)
-		s.confirmAll()
-	})
-	result := Conclude(l, []Record{r})
-	require.Equal(t, []string{sendFaster}, result.Faults[0].Advice)
-	require.Equal(t, []string{sendSooner}, result.Faults[1].Advice, "after a fault, the job may have waited for a dead worker")
 }
 
 func TestTheEmailsOfAFindingAddUp(t *testing.T) {
@@ -119,7 +108,8 @@ func TestAFindingWithoutAFaultSpeaksOfWhatTheFileHas(t *testing.T) {
 	f := Conclude(l, nil).Faults[0]
 	require.Empty(t, f.Emails[0].Name)
 	require.Equal(t, "No fault was injected.", f.Circumstances())
-	require.Contains(t, strings.Join(f.Advice, " "), "set expect")
+	require.Equal(t, "Without any fault, 7 emails did not arrive.", f.Causes[0].Finding)
+	require.Contains(t, strings.Join(f.Advice, " "), "The file names no processes")
 }
 
 func TestAnEmailThatArrivedIsNeverCalledLost(t *testing.T) {

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	ownQueue = "Give the emails of orders a queue and workers of their own, or a higher priority than bulk emails. " +
-		"A worker that takes many bulk emails at once (prefetch, batch) must not be the only one that can send them."
 	largerFlood = "Let flood order more emails: the mail server takes %s for each, and they must last until the orders have their emails"
 	// minFreeCPU is the number of unused cores below which a machine is too busy to time emails.
 	minFreeCPU = 0.15
@@ -92,7 +90,7 @@ func checkFlood(r *facts.Run) (all []finding) {
 	}
 	_, behind := r.Timings()
 	for _, o := range facts.Filter(behind, func(o facts.Timing) bool { return o.Took > r.Allow.MostP95() }) {
-		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent", ownQueue), reports.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
+		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent"), reports.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
 		end := reports.ApplicationMoment{Seconds: o.Took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.Ahead)}
 		if !o.Arrived {
 			f.mail.What, f.mail.Detail = reports.MailNotArrived, "it still waited behind the bulk emails when the run ended"

@@ -21,7 +21,7 @@ func TestVerdictOnAFlood(t *testing.T) {
 	}{
 		"orders overtake":                   {ahead: 1, after: 5, flood: record.Flood{FreeCPU: 1}, want: "pass", says: "0.0 s idle, 0.1 s behind"},
 		"they do so on a busy machine":      {ahead: 1, after: 5, want: "pass"},
-		"one queue":                         {ahead: 60, flood: record.Flood{FreeCPU: 1}, want: "fail", says: "wait behind bulk emails"},
+		"one queue":                         {ahead: 60, flood: record.Flood{FreeCPU: 1}, want: "fail", says: "emails took longer than allow.p95"},
 		"one queue on a busy machine":       {ahead: 60, want: "fail"},
 		"slow, with free CPU":               {stall: 6 * time.Second, ahead: 2, after: 5, flood: record.Flood{FreeCPU: 1}, want: "fail"},
 		"slow, and the CPU may be to blame": {stall: 6 * time.Second, ahead: 2, after: 5, want: "invalid", says: "too busy"},

@@ -8,12 +8,6 @@ import (
 	"mailproof/reports"
 )
 
-const (
-	failTheWait = "The order waits for something that can no longer come. Let an error or the end of a connection fail whatever waits for it, " +
-		"and put one time limit around the whole request."
-	findTheWait = "Nothing shows what the orders wait for: none of their connections was seen to end. Look in the logs, and give that wait a time limit."
-)
-
 var hangExemptions = exemptions[facts.Hang]{
 	{"order-waits-for-silent-server", func(r *facts.Run, h facts.Hang) bool { return r.Silence != nil || h.Waiting }},
 	{"order-met-flood-of-emails", func(r *facts.Run, _ facts.Hang) bool { return r.Flood != nil }},
@@ -32,15 +26,16 @@ func checkHangs(r *facts.Run) []finding {
 	}
 	first, certain := facts.Find(hangs, func(h facts.Hang) bool { return ownEnded(h) && hangExemptions.find(r, h) == "" })
 	all := hangExemptions.findings(r, hangs, func(h facts.Hang) finding {
-		class, c := hung, because(ordersHang, "", failTheWait)
+		class := hung
+		c := cause{id: ordersHang}
 		switch {
 		case ownEnded(h):
 			c.detail = "the order had still not ended " + About(h.Lasted()) + " after its last attempt and the fault, and mailproof killed it"
 		case certain:
 			c.detail = "the order made no attempt while that of " + first.Email + " hung, and mailproof killed it"
 		default:
-			c.detail = "the order had still not ended " + About(h.Lasted()) + " after the fault, and mailproof killed it"
-			class, c.advice = inconclusive, findTheWait
+			c.detail = "the order had still not ended " + About(h.Lasted()) + " after the fault, and mailproof killed it; none of its connections was seen to end"
+			class = inconclusive
 		}
 		return newFinding(r, class, inCase(r, h.Email, c).in(""), reports.MailOrderHangs, h.Email, "", h.Attempts)
 	})
@@ -69,7 +64,7 @@ func workloadHangs(r *facts.Run) []finding {
 	if r.CutOff == 0 || mayHaveWaited {
 		return nil
 	}
-	return []finding{{cause: because(ordersHang, "", findTheWait), class: inconclusive, n: 1}}
+	return []finding{{cause: cause{id: ordersHang}, class: inconclusive, n: 1}}
 }
 
 // describeHangs is the reason of a run in which orders hang, "" if none does.

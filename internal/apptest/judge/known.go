@@ -18,7 +18,16 @@ func describes(k record.Known, c cause) bool { return k.ID == string(c.id) && sa
 
 // covers is [describes], but an id that the cause had in an earlier release fits too.
 func covers(k record.Known, c cause) bool {
-	return describes(k, c) || slices.Contains(c.formerIDs, defect(k.ID)) && samePlace(k, c)
+	return describes(k, c) || (slices.Contains(c.formerIDs, defect(k.ID)) && samePlace(k, c))
+}
+
+// hasSymptom reports whether an entry has the symptom of a cause under this very fault, and its place. Only a run
+// that has broken no step or service may leave the place open.
+func hasSymptom(k record.Known, c cause, r *facts.Record) bool {
+	everywhere := slices.Contains(k.Faults, facts.NoFault) && c.id == repeated // a race that needs no fault
+	ownFault := slices.Contains(k.Faults, r.FaultName()) || everywhere
+	ownPlace := k.Place == "" || k.Place == c.place || (c.place == "" && r.Breaks == nil)
+	return c.id.hasSymptomOf(defect(k.ID)) && ownFault && ownPlace
 }
 
 func samePlace(k record.Known, c cause) bool {
@@ -32,7 +41,10 @@ func accepts(k record.Known, c cause, r *facts.Record) bool {
 		return covers(k, c) && slices.Contains(k.Faults, r.FaultName())
 	}
 	anyFault := r.Fault == atRandom || c.id == lostWithoutFault || slices.Contains(k.Faults, facts.NoFault)
-	return covers(k, c) && (anyFault || slices.Contains(k.Faults, r.FaultName()))
+	if covers(k, c) && (anyFault || slices.Contains(k.Faults, r.FaultName())) {
+		return true
+	}
+	return hasSymptom(k, c, r)
 }
 
 func (j *judgement) knownAs(f finding) *record.Known {
@@ -141,10 +153,14 @@ func (j *judgement) shows(k record.Known, fits func(record.Known, cause) bool) b
 	return slices.ContainsFunc(j.findings, func(f finding) bool { return fits(k, f.cause) })
 }
 
+func (j *judgement) showsSymptom(k record.Known) bool {
+	return slices.ContainsFunc(j.findings, func(f finding) bool { return hasSymptom(k, f.cause, j.Record) })
+}
+
 // gone reports whether all faults of an entry have run, and no run has shown it.
 func (t test) gone(k record.Known) bool {
 	return !slices.ContainsFunc(k.Faults, func(fault string) bool { return !t.cleared(k, fault) }) &&
-		!slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.shows(k, covers) })
+		!slices.ContainsFunc(t.runs, func(j *judgement) bool { return j.shows(k, covers) || j.showsSymptom(k) })
 }
 
 // byChance reports whether a test can miss an entry although its defect is still there.
@@ -168,7 +184,8 @@ func (t test) goneNotes() (notes []string) {
 // Baseline returns the entries that accept the findings of a test, the most harmful first. Of l.Baseline it
 // keeps the reasons, and what the test has not tried. It takes nothing from an invalid run.
 func Baseline(l Learned, records []Record) []record.Known {
-	all := slices.Clone(l.Baseline)
+	old := l.Baseline
+	all := slices.Clone(old)
 	l.Baseline = nil
 	t := judgeAll(facts.ModelOf(l), l, records)
 	for i, k := range all {
@@ -176,10 +193,11 @@ func Baseline(l Learned, records []Record) []record.Known {
 	}
 	for _, placed := range []bool{true, false} { // so that a finding without a place joins one that has it
 		for _, j := range t.runs {
-			for _, f := range j.findings {
+			for _, group := range j.groups() {
+				f := group[0]
 				counts := j.rule.verdict != verify.Invalid && (f.verdict == verify.Fail || f.verdict == verify.Undecided)
 				if counts && (f.place != "") == placed {
-					all = enter(all, f.cause, j.FaultName())
+					all = j.enter(all, group, old)
 				}
 			}
 		}
@@ -211,8 +229,11 @@ func (t test) stepsOf(k record.Known) (steps []string) {
 	return steps
 }
 
-// enter adds a fault to the entry of a cause. Of several, that is the one which has the fault, or else the last.
-func enter(all []record.Known, c cause, fault string) []record.Known {
+// enter adds the run's fault to the entry of some findings. Of several, that is the one which has the fault, or else the
+// last. A new entry takes the reason of an old one that it replaces.
+func (j *judgement) enter(all []record.Known, group []finding, old []record.Known) []record.Known {
+	c := group[0].cause
+	fault := j.FaultName()
 	at := -1
 	for i, k := range all {
 		if describes(k, c) && (at < 0 || !slices.Contains(all[at].Faults, fault)) {
@@ -221,13 +242,15 @@ func enter(all []record.Known, c cause, fault string) []record.Known {
 	}
 	if at < 0 {
 		added := record.Known{ID: string(c.id)}
-		if old := slices.IndexFunc(all, func(k record.Known) bool { return covers(k, c) }); old >= 0 {
-			added.Reason = all[old].Reason
+		if replaced, ok := facts.Find(old, func(k record.Known) bool { return covers(k, c) || hasSymptom(k, c, j.Record) }); ok {
+			added.Reason = replaced.Reason
 		}
 		at, all = len(all), append(all, added)
 	}
 	k := &all[at]
-	k.Place, k.Finding, k.Faults = cmp.Or(k.Place, c.place), cmp.Or(k.Finding, c.sentence()), union(k.Faults, fault)
+	k.Place = cmp.Or(k.Place, c.place)
+	k.Finding = cmp.Or(k.Finding, title(j.Run, group))
+	k.Faults = union(k.Faults, fault)
 	slices.Sort(k.Faults)
 	return all
 }

@@ -133,9 +133,37 @@ func TestAnEntryWithAFormerIDStillAcceptsItsDefect(t *testing.T) {
 		now[0].Reason = "planned"
 		require.Contains(t, Baseline(l, records), now[0])
 
-		l.Baseline[0].ID = string(jobLost)
-		require.Equal(t, verify.Fail, Conclude(l, records).Verdict, "another id")
+		l.Baseline[0].ID = string(twoSenders)
+		require.Equal(t, verify.Fail, Conclude(l, records).Verdict, "another symptom")
 	}
+}
+
+func TestAnEntryAcceptsItsSymptomOnlyUnderItsOwnFaultsPlaceAndSteps(t *testing.T) {
+	l, twice := tell(1, Settings{}, after(func(s *story) { s.confirm(3) }))
+	_, lost := tell(1, Settings{}, instead(func(*story) {}))
+	guessed := record.Known{ID: string(twoSenders), Faults: []string{twice.Fault}, Reason: "planned"}
+	l.Baseline = []record.Known{guessed}
+	result := Conclude(l, []Record{twice})
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
+	require.Equal(t, verify.Fail, Judge(l, lost).Verdict, "another symptom")
+	updated := Baseline(l, []Record{twice})
+	require.Len(t, updated, 1)
+	require.Equal(t, []string{string(repeated), guessed.Reason}, []string{updated[0].ID, updated[0].Reason})
+	for _, twice.Fault = range []string{"another", atRandom} {
+		require.Equal(t, verify.Fail, Judge(l, twice).Verdict, twice.Fault)
+	}
+
+	s := fixture.ReadCase(t, "testdata/two-gaps.json.gz")
+	l = s.Learned
+	l.Baseline = Baseline(l, s.Records)
+	entry := &l.Baseline[0]
+	entry.ID = string(jobLost)
+	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
+	entry.Steps = entry.Steps[:1]
+	require.Equal(t, verify.Fail, Conclude(l, s.Records).Verdict, "another step")
+	entry.Steps, entry.Place = nil, "elsewhere"
+	require.Equal(t, verify.Fail, Conclude(l, s.Records).Verdict, "another place")
 }
 
 func TestAReleasedBaselineAcceptsStepsUnderTheirNewNames(t *testing.T) {

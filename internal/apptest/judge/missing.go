@@ -5,19 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
-)
-
-const (
-	useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
-		"which orders succeeded, and may kill the process that takes them."
-	retryRejected = `A 4xx reply means "try again later", and any mail server may send one. Retry such emails after a delay: most job queues have a setting for it.`
-	retryResponse = `This response means "try again later". Retry such emails after a delay: most job queues have a setting for it.`
-	retryAfterDot = "Only 250 after the final dot means that an email was accepted. After a 4xx, try again later."
-	retryClosed   = "Keep each email until a mail server has accepted it. After an error, open a new connection and try again, for hours, not for seconds."
 )
 
 var missingExemptions = exemptions[facts.Delivery]{
@@ -64,9 +56,9 @@ func checkMissing(r *facts.Run) []finding {
 		retry, queued := r.RetryOf(d)
 		switch {
 		case f.id == badAddressBlocks && r.BehindDead(d.Promise.Recipient):
-			f.title, f.mail.Detail = "Addresses that are refused permanently add up, and hold up the emails to others", fmt.Sprintf("it was not sent after %d dead addresses in a row", r.Dead.Count)
+			f.mail.Detail = fmt.Sprintf("it was not sent after %d dead addresses in a row", r.Dead.Count)
 			if _, _, circles := r.DeadProgress(); !circles && (!r.NoTimers || !r.ClockMoved()) {
-				f.mayCome, f.waits, f.title = true, true, "The email behind many dead addresses has not come; a circuit breaker may pause the sender"
+				f.mayCome, f.waits = true, true // a circuit breaker may pause the sender
 			}
 		case queued && !f.id.final() && !neverQueued:
 			jobs--
@@ -74,25 +66,18 @@ func checkMissing(r *facts.Run) []finding {
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
 		case jobs <= 0, len(r.Excused) > 0, f.id.final(), neverQueued:
-		case f.id == jobLost, f.id == sendingStops && r.BrokeApplication():
+		case f.interrupted, f.id == sendingStops && r.BrokeApplication():
 			// A job that has not moved is not late. Unless the clock was moved, a lease may still bring it back in time.
 			jobs--
 			f.mayCome = !r.WithinWritten && !r.ClockMoved()
 		default:
 			jobs--
 			f.mayCome, f.waits = true, !r.ClockMoved()
-			if f.id == notRetried && f.waits {
-				f.title, f.advice, f.tips = "After a temporary error of the mail server, the retry has not come in time", sendSooner, nil
-			}
 		}
 		addAftermath(r, &f)
 		return f
 	})
 }
-
-// AddSender is the advice for emails that stay in their queue.
-const AddSender = "If a worker or a cron job sends them, add it to processes, or read its log. " +
-	"If the application has none, it needs one: a queue that runs only on a visit or by hand sends nothing until then."
 
 // waitsBehindStop are the defects that only say that no further attempt came. None can come once all sending has stopped.
 var waitsBehindStop = []defect{jobLost, notRetried, lostInOutage, lostUnexplained}
@@ -106,11 +91,11 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case len(stopped) == 0, !slices.Contains(waitsBehindStop, own.id):
 		return own
 	case slices.Contains(stopped, d.Promise.Recipient):
-		return whyStopped(r, noLaterAttempt).formerly(own.id, retryFails)
+		return whyStopped(r, noLaterAttempt).formerly(own.id, retryFails, own.formerID())
 	case isGone:
 		return own
 	}
-	return whyStopped(r, "it had not been sent again when all sending stopped").formerly(own.id, retryFails)
+	return whyStopped(r, "it had not been sent again when all sending stopped").formerly(own.id, retryFails, own.formerID())
 }
 
 func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
@@ -121,16 +106,15 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	refused := facts.Filter(r.Attempts, func(a facts.Attempt) bool { return r.Refuses(a.Recipient) })
 	switch {
 	case r.Silence != nil:
-		return because(noTimeout, "it waits behind the silent connection", "Give the mail client a time limit for connecting and for each reply, and try again after it.")
+		return because(noTimeout, "it had not arrived while the silent connection was still open")
 	case len(attempts) > 0 && facts.Permanent(attempts[len(attempts)-1]) && len(r.Excused) == 0:
 		return whyRefused(attempts[len(attempts)-1])
 	case len(attempts) == 0 && r.FaultFree() && r.AllQueued():
-		return because(neverSent, "pending counts it, and no attempt was seen", AddSender).formerly(lostWithoutFault)
+		return because(neverSent, "pending counts it, and no attempt was seen").formerly(lostWithoutFault)
 	case beforeAnyFault(r, customer):
-		return whyMissingWithoutFault(r)
+		return because(lostWithoutFault, "no fault had been injected")
 	case r.Forgotten(customer):
-		return inCase(r, customer, because(orderForgotten, "its order succeeded, but expect does not list it",
-			"Let the order fail when its write fails. If the customer does see an error, let the command order end with a status other than 0."))
+		return inCase(r, customer, because(orderForgotten, succeededUnlisted))
 	case slices.Contains(stopped, customer) && r.BrokeApplication():
 		return whyStopped(r, noLaterAttempt)
 	case len(r.Chains()) > 0:
@@ -138,27 +122,21 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case len(r.Cases) > 0:
 		return whyMissingInCase(r, customer)
 	case r.OrderFailed(customer) && (r.InRequest || len(attempts) == 0):
-		return because(dualWrite, "the order failed, but it exists, and its email does not come", useOutbox)
+		return because(dualWrite, "the order failed, but expect lists it, and its email does not come")
 	case r.Ever(facts.Killed, facts.Terminated):
 		return whyMissingAfterEnd(r, attempts)
 	case r.LackedReset(attempts):
-		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open",
-			"A rejected RCPT or DATA does not end the SMTP transaction. Send RSET before the next email, or open a new connection.").after(r.Abandoned(503)[:1])
+		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open").after(r.Abandoned(503)[:1])
 	case len(refused) > 0:
-		return because(badAddressBlocks, "it was not sent after another address was refused",
-			"A permanent error is final for that recipient only. Note the email as failed, and go on with the next one.").after(refused[:1])
+		return because(badAddressBlocks, "it was not sent after another address was refused").after(refused[:1])
 	case len(attempts) > 0:
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
-		return because(notRetried, "attempts were refused before they named a recipient, and none named this one", "", ifNotRetried(retryClosed)...)
+		return because(notRetried, "attempts were refused before they named a recipient, and none named this one").as(missingAfterConnection)
 	case r.SilenceEnded():
-		return because(notRetried, "a connection got no response, and no attempt for this email followed", "", ifNotRetried(retryClosed)...).formerly(lostUnexplained)
+		return because(notRetried, "a connection got no response, and no attempt for this email followed").as(missingAfterConnection)
 	}
-	return unexplained(r, "no attempt for it reached the mail server")
-}
-
-func unexplained(r *facts.Run, detail string) cause {
-	return because(lostUnexplained, detail, "", ifUnexplained...)
+	return because(lostUnexplained, "no attempt for it reached the mail server")
 }
 
 // beforeAnyFault reports whether a customer's email was missing before a fault had taken effect.
@@ -181,87 +159,83 @@ func beforeAnyFault(r *facts.Run, customer string) bool {
 	return len(overtakers) >= r.Parallel
 }
 
-func whyMissingWithoutFault(r *facts.Run) cause {
-	advice := "The cause is not known. Follow the order's row or job, from where it should be written to where it is removed."
-	if !r.OnlyDatabases {
-		advice += " A job that is queued before its order's COMMIT is lost when the worker is quicker."
-	}
-	switch {
-	case r.FaultFree() && r.Expect:
-		advice += " If it should get no email, leave it out in expect."
-	case r.FaultFree():
-		advice += " If it should get no email, set expect to a command that prints those who should."
-	}
-	return because(lostWithoutFault, "no fault had been injected", advice)
-}
-
-const noLaterAttempt = "no attempt was seen for this order, nor for any later one"
+const (
+	noLaterAttempt    = "no attempt was seen for this order, nor for any later one"
+	succeededUnlisted = "its order succeeded, but expect does not list it"
+)
 
 func whyStopped(r *facts.Run, detail string) cause {
 	p, atCase := r.StopCase()
 	if !atCase {
-		return because(sendingStops, detail, "", ifStopped...).formerly(jobLost) // if no order followed the kill
+		return because(sendingStops, detail).formerly(jobLost) // if no order followed the kill
 	}
-	return because(sendingStops, "after "+p.String()+", "+detail, "", ifStopped...).in(p.Process())
+	return because(sendingStops, "after "+p.String()+", "+detail).in(p.Process())
 }
 
 func whyRefused(last facts.Attempt) cause {
 	detail := fmt.Sprintf("refused with %d, which is permanent", last.Code)
 	if last.Transport == "resend" && last.Code == 409 {
-		return because(keyReused, detail, "Store a batch or an email with its key before the first attempt, and repeat it unchanged. New emails need a new batch with a new key.")
+		return because(keyReused, detail)
 	}
-	return because(refusedForGood, detail, "Repeating this request cannot help. The reply in the timeline says what is wrong with it.")
+	return because(refusedForGood, detail)
 }
 
+// whyMissingAfterEnd names a job that was not recovered only if the run shows one: a missing email whose sender was
+// ended. The other losses of that run join its finding.
 func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
-	how, title, keep := "was killed", lostInKill, facts.KeepUntilAccepted
-	if !r.Ever(facts.Killed) {
-		how, title = "got SIGTERM", "An email is lost when its sender is stopped"
-	} else if r.Kills {
-		keep = cmp.Or(r.IfLost, keep)
+	c := because(lostUnexplained, "no attempt for it reached the mail server").as(missingAfterInterruption)
+	c.interrupted = true
+	if slices.ContainsFunc(r.Missing(), func(d facts.Delivery) bool { return describeEnd(r, r.AttemptsOf(d)) != "" }) {
+		c.id = jobLost
 	}
-	detail := either(len(attempts) > 0, "its sender "+how+"; no later attempt was seen", "no attempt was seen; a process "+how)
-	return because(jobLost, detail, "", ifJobLost(keep)...).titled(title)
+	if len(attempts) > 0 {
+		c.detail = cmp.Or(describeEnd(r, attempts), "its last attempt did not store it") + "; no later attempt was seen"
+	}
+	return c
+}
+
+// describeEnd says how mailproof ended the sender of the last of some attempts, "" if it did not.
+func describeEnd(r *facts.Run, attempts []facts.Attempt) string {
+	if len(attempts) == 0 {
+		return ""
+	}
+	switch end, _ := r.EndOfSender(attempts[len(attempts)-1]); end.Kind {
+	case facts.Killed:
+		return "its sender was killed"
+	case facts.Terminated:
+		return "its sender got SIGTERM"
+	}
+	return ""
 }
 
 func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 	last := attempts[len(attempts)-1]
-	then := either(len(attempts) > 1, fmt.Sprintf("that was the last of %d attempts", len(attempts)), "no later attempt was seen")
-	if len(attempts) == 1 && len(r.UnnamedAfter(last.From)) > 0 {
+	then := "no later attempt was seen"
+	if len(attempts) > 1 {
+		then = fmt.Sprintf("that was the last of %d attempts within %s", len(attempts), About(max(time.Second, r.Elapsed(attempts[0].From, last.From))))
+	} else if len(r.UnnamedAfter(last.From)) > 0 {
 		then = "no later attempt named this recipient"
 	}
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
 	emptyRetry := func(a facts.Attempt) bool { return a.From > last.From && a.Sender != "" && a.To != 0 }
 	switch {
 	case last.Code/100 != 2 && slices.ContainsFunc(r.Abandoned(0), emptyRetry):
-		return because(notRetried, "the attempt failed, and later ones ended after MAIL FROM, without a recipient",
-			"A retry may have run with an empty list of recipients. Build the recipients and the body again for each attempt.")
+		return because(notRetried, "the attempt failed, and later ones ended after MAIL FROM, without a recipient")
 	case !r.GotReply(last):
-		return because(notRetried, "the connection ended without a reply; "+then, "", ifNotRetried(retryClosed)...)
+		return because(notRetried, "the connection ended without a reply; "+then).as(missingAfterConnection)
 	case facts.FailedInBatch(last):
-		return because(batchErrorIgnored, "its batch got status 200, with an error for this email; "+then,
-			"The reply to a batch has a result for each email, and most SDKs raise no error. Read each result, and send again only the emails that failed.")
+		return because(batchErrorIgnored, "its batch got status 200, with an error for this email; "+then)
 	case last.Code/100 == 2:
-		return unexplained(r, "an attempt was accepted, but for another email")
+		return because(lostUnexplained, "an attempt was accepted, but for another email")
 	case last.HTTP():
-		return because(notRetried, rejected(""), "", ifNotRetried(retryResponse)...)
+		return because(notRetried, rejected(""))
 	case last.DotAt > 0:
-		return because(notRetried, rejected(" after the final dot"), "", ifNotRetried(retryAfterDot)...)
+		return because(notRetried, rejected(" after the final dot"))
 	case slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return facts.SameTransaction(last, a) }):
-		return because(recipientIgnored, rejected(", while another recipient of the email was accepted"),
-			"Many mail clients raise no error if at least one recipient, such as a Bcc, was accepted: they only return the rejected ones (smtplib: the result of sendmail; Nodemailer: info.rejected). "+
-				"Read that result, and try again later for those recipients.")
+		return because(recipientIgnored, rejected(", while another recipient of the email was accepted"))
 	}
-	return because(notRetried, rejected(""), "", ifNotRetried(retryRejected)...)
+	return because(notRetried, rejected(""))
 }
-
-const (
-	uniqueKey = "Store the id of the order or event under a unique constraint, in the transaction that stores its email, and queue the email only if that insert added a row. " +
-		"A SELECT before the INSERT lets two requests pass; a set in memory ends with its process, and a unique job id with its job."
-	markWithEmail = "Mark an order as seen only in the transaction that stores its email. Or let a repeat finish what the first request left undone."
-	keyByOrder    = "Build each key that removes duplicates from the order's id and the kind of email, not from the customer or the text: " +
-		"unique constraints, \"already sent\" flags, job ids, and the provider's Idempotency-Key."
-)
 
 var occasionTexts = map[record.Occasion]string{
 	record.AtOnce:       "at the same time",
@@ -284,7 +258,7 @@ func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attem
 		if slices.ContainsFunc(r.AttemptsTo[customer], func(a facts.Attempt) bool { return a.Deduplicated || a.Transport == "resend" && a.Code == 409 }) {
 			detail += "; the provider had already seen its Idempotency-Key"
 		}
-		return because(returnIgnored, detail, keyByOrder), len(r.Emails[customer]) > 0
+		return because(returnIgnored, detail), len(r.Emails[customer]) > 0
 	case p.When != record.AfterFailure, p.Failed != "":
 		return cause{}, false
 	case len(attempts) > 0 && (!r.InRequest || attempts[len(attempts)-1].From >= p.From): // its sender has lost it
@@ -292,5 +266,5 @@ func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attem
 	case len(stopped) > 0:
 		return whyStopped(r, noLaterAttempt), true
 	}
-	return inCase(r, customer, because(retryIgnored, "the order failed and its retry succeeded, but no attempt followed", markWithEmail)), true
+	return inCase(r, customer, because(retryIgnored, "the order failed and its retry succeeded, but no attempt followed")), true
 }

@@ -92,17 +92,11 @@ func spentByFailure(r *facts.Run, u facts.Use) bool {
 	return firstDiffers && r.LastBreak(tries[0].From) > 0 && !r.OrderFailed(u.Promise.Recipient)
 }
 
-const (
-	keepToken = "Commit the token before its email can be sent, and keep it, or the key that signs it, where a restart does not lose it. " +
-		"A retry must not replace a token that may have been sent: use the same one, or keep both valid."
-	renewToken = "Start the token's lifetime when its email is sent: renew it in each attempt, or make it outlast all retries."
-)
-
 func checkOpens(r *facts.Run) []finding {
 	return openExemptions.findings(r, failures(r), func(f failure) finding {
-		c := because(doesNotWork, lastTry(f.Use), keepToken)
+		c := because(doesNotWork, lastTry(f.Use))
 		if !f.young() {
-			c = because(arrivesExpired, fmt.Sprintf("it waited at least %s to be sent, and without a fault it no longer works at that age; %s", About(f.MinAge), lastTry(f.Use)), renewToken)
+			c = because(arrivesExpired, fmt.Sprintf("it waited at least %s to be sent, and without a fault it no longer works at that age; %s", About(f.MinAge), lastTry(f.Use)))
 		} else if r.OrderFailed(f.Promise.Recipient) {
 			c.detail = "the order failed, but its email arrived; " + c.detail
 		}

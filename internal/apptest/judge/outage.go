@@ -28,11 +28,10 @@ func lostInLongOutage(r *facts.Run) []finding {
 	gaveUp := r.FeltOutage() || r.ClockMoved() && retriesEnded
 	for i := range all {
 		f := &all[i]
-		f.cause = because(givesUp, "it was due during the outage", "Allow enough attempts for the whole outage, and select what is due and unsent, not what fell due recently.")
-		if f.mail.Detail, f.mayCome = f.detail, f.mayCome || !gaveUp; f.mayCome {
-			f.waits, f.title = true, "An email has not come after a long outage, and may still wait for its retry"
-			f.advice = "A timer in memory or in a broker ignores the fake clock. Wait longer, or set pending to count the emails that will be retried."
-		}
+		f.cause = because(givesUp, "it was due during the outage")
+		f.mail.Detail = f.detail
+		f.mayCome = f.mayCome || !gaveUp
+		f.waits = f.waits || f.mayCome
 	}
 	return all
 }

@@ -3,18 +3,17 @@ package judge
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
 )
 
-// patternOf counts what the emails of one finding have in common. It names no cause.
-func patternOf(r *facts.Run, found []finding) []string {
-	if len(found) == 0 {
-		return nil
-	}
-	return union(nil, whichOrders(r, found), copyPatternOf(r, found).String())
+// patternOf counts what the emails of one finding have in common, and compares them with others. It names no cause.
+func (j *judgement) patternOf(found []finding) []string {
+	emails := facts.Filter(found, func(f finding) bool { return f.mail != nil })
+	return union(nil, whichOrders(j.Run, emails), copyPatternOf(j.Run, emails).String(), j.compareRetries(found[0]), found[0].evidence)
 }
 
 // whichOrders says whether every order is affected, the last ones, or some. It is "" without orders.
@@ -28,7 +27,7 @@ func whichOrders(r *facts.Run, found []finding) string {
 	}
 	n := len(affected)
 	switch {
-	case n == 0:
+	case n == 0, r.Fault == facts.SingleOrder:
 		return ""
 	case n == len(orders):
 		return fmt.Sprintf("Every order is affected: %d of %d.", n, n)
@@ -44,8 +43,7 @@ func whichOrders(r *facts.Run, found []finding) string {
 
 // copyPattern counts, over the emails that came more than once, how each copy followed the one before.
 type copyPattern struct {
-	emails, minCopies, maxCopies int
-	senders                      []string // that made any of the copies
+	senders []string // that made any of the copies
 
 	pairs         int
 	otherSender   int // the second came from another process or child; known counts the pairs whose senders are known
@@ -60,12 +58,7 @@ type copyPattern struct {
 
 func copyPatternOf(r *facts.Run, found []finding) (p copyPattern) {
 	for _, f := range facts.Filter(found, of(avoidable, unavoidable)) {
-		copies := facts.Filter(f.attempts, func(a facts.Attempt) bool { return a.Stored })
-		if p.emails == 0 || len(copies) < p.minCopies {
-			p.minCopies = len(copies)
-		}
-		p.emails++
-		p.maxCopies = max(p.maxCopies, len(copies))
+		copies := storedOf(f.attempts)
 		for i := 1; i < len(copies); i++ {
 			p.add(r, copies[i-1], copies[i])
 		}
@@ -101,18 +94,13 @@ func (p copyPattern) String() string {
 	if p.pairs == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("Each of these emails came exactly %d times.", p.maxCopies)
-	if p.emails == 1 {
-		text = fmt.Sprintf("The email came %d times.", p.maxCopies)
-	} else if p.minCopies < p.maxCopies {
-		text = fmt.Sprintf("These emails came %d to %d times.", p.minCopies, p.maxCopies)
-	}
+	text := ""
 	share := func(n, of int) string { return either(n == of, "", fmt.Sprintf(" in %d of %d cases", n, of)) }
 	switch {
 	case p.otherSender > 0:
 		text += fmt.Sprintf(" The next copy came from another sender%s (%s).", share(p.otherSender, p.known), someOf(p.senders, "; "))
 	case p.known > 0:
-		text += fmt.Sprintf(" All copies of an email came from one sender (%s)%s.", someOf(p.senders, "; "), either(p.oneConnection == p.pairs, ", on one connection", ""))
+		text += fmt.Sprintf(" All copies of an email came from one sender%s (%s)%s.", share(p.known, p.pairs), someOf(p.senders, "; "), either(p.oneConnection == p.pairs, ", on one connection", ""))
 	}
 	gap := fmt.Sprintf("typically %.2f s apart", p.gaps[len(p.gaps)/2].Seconds())
 	switch {
@@ -126,5 +114,40 @@ func (p copyPattern) String() string {
 	if p.withID > 0 {
 		text += either(p.sameID > 0, " They have the same Message-ID"+share(p.sameID, p.withID)+".", " Each has a Message-ID of its own.")
 	}
-	return text
+	return strings.TrimSpace(text)
+}
+
+// compareRetries says that the application retried one temporary error in this test, and not the one that an email got.
+// It is "" unless both were seen.
+func (j *judgement) compareRetries(f finding) string {
+	if f.id != notRetried || hasRetry(f) || len(f.attempts) != 1 {
+		return ""
+	}
+	own := f.attempts[0]
+	if !j.RejectedForNow(own) || len(j.UnnamedAfter(own.From)) > 0 { // such an attempt may be its retry
+		return ""
+	}
+	var retried []string
+	for _, run := range append(slices.Clone(j.beside), j) {
+		for _, d := range run.Arrived() {
+			if first := run.AttemptsOf(d)[0]; run.RejectedForNow(first) {
+				retried = union(retried, rejection(first))
+			}
+		}
+	}
+	if len(retried) == 0 || slices.Contains(retried, rejection(own)) {
+		return ""
+	}
+	return fmt.Sprintf("In this test, a retry was seen after %s, but not after %s.", retried[0], rejection(own))
+}
+
+// rejection is the code and the stage: "451 at RCPT".
+func rejection(a facts.Attempt) string {
+	switch {
+	case a.HTTP():
+		return fmt.Sprint("status ", a.Code)
+	case a.DotAt > 0:
+		return fmt.Sprint(a.Code, " at the final dot")
+	}
+	return fmt.Sprint(a.Code, " at RCPT")
 }

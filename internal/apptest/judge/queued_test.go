@@ -94,7 +94,7 @@ func TestAQueuedRetryIsNoExampleOfALoss(t *testing.T) {
 			}
 		})
 		worst := Conclude(l, []Record{r}).Distinct()[0]
-		require.Contains(t, worst.Text, "is lost")
+		require.Contains(t, worst.Text, "1 email did not arrive")
 		require.Equal(t, customer(lost), worst.Example.Emails[0].Recipient)
 	}
 }

@@ -15,9 +15,8 @@ func checkRecovery(r *facts.Run) []finding {
 		return nil
 	}
 	last := facts.FirstLine(failing[len(failing)-1].Failed)
-	advice := fmt.Sprintf("Each order failed for %s after the fault; the last one with: %s. Look in the logs for a connection that is not "+
-		"opened again, or a lock that a killed process has left behind.", About(lasted), last)
-	return []finding{{cause: because(ordersKeepFailing, "", advice), class: inconclusive, n: len(failing)}}
+	evidence := fmt.Sprintf("Each order failed for %s after the fault; the last one with: %s.", About(lasted), last)
+	return []finding{{cause: cause{id: ordersKeepFailing}, evidence: evidence, class: inconclusive, n: len(failing)}}
 }
 
 // unshownRecovery completes "Not tested: …" for the faults that have passed, although no new order got its email afterwards.

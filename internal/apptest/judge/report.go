@@ -80,48 +80,86 @@ func (j *judgement) addEmails(f *reports.ApplicationFault) {
 	f.Emails, f.Others = f.Emails[:min(len(f.Emails), maxEmails)], f.Others[:min(len(f.Others), maxEmails)]
 }
 
-// addCauses puts together the findings that have one id, one place and the same first advice.
-func (j *judgement) addCauses(f *reports.ApplicationFault) {
-	for _, found := range j.findings {
-		advice := j.adviceOn(found)
-		f.Advice = union(f.Advice, advice...)
-		switch {
-		case f.Verdict == verify.Invalid, found.verdict == verify.Invalid:
-		case found.verdict != verify.Pass:
-			f.Causes, f.Findings = j.merge(f.Causes, found, advice), union(f.Findings, found.sentence())
-		case found.class != unavoidable || found.known != nil:
-			f.Accepted = j.merge(f.Accepted, found, advice)
+// groups puts together the findings that have one id, one place and one symptom, and that are all accepted or all not.
+func (j *judgement) groups() (all [][]finding) {
+	for _, f := range j.findings {
+		i := slices.IndexFunc(all, func(group []finding) bool {
+			first := group[0]
+			sameOutcome := (first.verdict == verify.Pass) == (f.verdict == verify.Pass) && (first.known == nil) == (f.known == nil)
+			return first.id == f.id && first.place == f.place && first.shown() == f.shown() && sameOutcome
+		})
+		if i < 0 {
+			all = append(all, []finding{f})
+		} else {
+			all[i] = append(all[i], f)
 		}
 	}
-	for i, c := range f.Causes {
-		f.Causes[i].Pattern = patternOf(j.Run, facts.Filter(j.findings, func(found finding) bool {
-			return string(found.id) == c.ID && found.mail != nil && slices.ContainsFunc(c.Emails, func(m reports.ApplicationMail) bool {
-				return m.Recipient == found.mail.Recipient && m.Name == found.mail.Name
-			})
-		}))
+	return all
+}
+
+func (j *judgement) addCauses(f *reports.ApplicationFault) {
+	for _, group := range j.groups() {
+		first := group[0]
+		if first.verdict == verify.Invalid {
+			if j.WorkloadFailed != "" {
+				f.Advice = union(f.Advice, useOrder)
+			}
+			continue
+		}
+		c := j.causeOf(group)
+		f.Advice = union(f.Advice, c.Advice...)
+		f.UsualCauses = union(f.UsualCauses, c.UsualCauses...)
+		switch {
+		case f.Verdict == verify.Invalid:
+		case first.verdict != verify.Pass:
+			f.Causes = append(f.Causes, c)
+			f.Findings = union(f.Findings, c.Finding)
+		case first.class != unavoidable || first.known != nil:
+			f.Accepted = append(f.Accepted, c)
+		}
 	}
 }
 
-func (j *judgement) merge(all []reports.ApplicationCause, f finding, advice []string) []reports.ApplicationCause {
-	advice = union(nil, advice...)
-	i := slices.IndexFunc(all, func(c reports.ApplicationCause) bool {
-		sameAdvice := slices.Equal(c.Advice[:min(1, len(c.Advice))], advice[:min(1, len(advice))])
-		return c.ID == string(f.id) && c.Place == f.place && sameAdvice
-	})
-	if i < 0 {
-		i, all = len(all), append(all, reports.ApplicationCause{
-			ID: string(f.id), Place: f.place, Finding: f.sentence(), Harm: len(defects) - f.id.rank(), Verdict: f.verdict, Command: commandFor(j.Run, f),
-		})
+// causeOf reports one of the [judgement.groups].
+func (j *judgement) causeOf(group []finding) reports.ApplicationCause {
+	first := group[0]
+	s := first.shown()
+	c := reports.ApplicationCause{
+		ID: string(first.id), Place: first.place, Finding: title(j.Run, group), Harm: len(defects) - first.id.rank(), Verdict: first.verdict,
+		Advice: union(slices.Clone(s.usual), s.advice, j.adviceOnFile(first)), UsualCauses: slices.Clone(s.usual),
+		Command: commandFor(j.Run, first), Pattern: j.patternOf(group),
 	}
-	c := &all[i]
-	c.Verdict, c.Advice = verify.Worse(c.Verdict, f.verdict), union(c.Advice, advice...)
-	if f.known != nil {
-		c.Known, c.Reason = true, f.known.Reason
+	if first.known != nil {
+		c.Known = true
+		c.Reason = first.known.Reason
 	}
-	if f.mail != nil {
-		c.Emails = append(c.Emails, *f.mail)
+	for _, f := range group {
+		c.Verdict = verify.Worse(c.Verdict, f.verdict)
+		if f.mail != nil {
+			c.Emails = append(c.Emails, *f.mail)
+		}
 	}
-	return all
+	return c
+}
+
+const useOrder = "If orders failed during the fault, their emails count as missing. Write order instead of workload: then mailproof knows " +
+	"which orders succeeded, and may kill the process that takes them."
+
+// adviceOnFile says what mailproof.yaml lacks to judge a missing email, "" if nothing.
+func (j *judgement) adviceOnFile(f finding) string {
+	switch {
+	case f.class != absent, hasRetry(f):
+	case j.Serves && !j.NamesCustomers():
+		return useOrder
+	case !j.Processes:
+		return "The file names no processes. If a worker or a cron job would send the missing emails later, add it."
+	}
+	return ""
+}
+
+// mayBeLate reports whether waiting may still bring a missing email.
+func (j *judgement) mayBeLate(f finding) bool {
+	return f.class == absent && j.Silence == nil && !f.id.final() && j.PendingJobs() != 0
 }
 
 // union appends the texts that are neither empty nor there.
@@ -151,8 +189,8 @@ func (j *judgement) addWait(f *reports.ApplicationFault) {
 		waited, text := j.waited()
 		say(text)
 		f.WaitedSeconds, f.ClockMoved = waited.Seconds(), r.ClockMoved()
-		mayBeLate := func(f finding) bool { return f.class == absent && situation{j, f}.mayBeLate() }
-		longer = longer || slices.ContainsFunc(j.findings, mayBeLate) || r.Silence != nil && r.Silence.Lasted < r.Silence.Allowed
+		silenceCutShort := r.Silence != nil && r.Silence.Lasted < r.Silence.Allowed
+		longer = longer || slices.ContainsFunc(j.findings, j.mayBeLate) || silenceCutShort
 	}
 	if r.CutOff > 0 {
 		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
@@ -179,6 +217,8 @@ func (j *judgement) waited() (time.Duration, string) {
 	}
 	if n := j.PendingJobs(); n > 0 {
 		text += fmt.Sprintf("; pending still counts %d, of any customer", n)
+	} else if r.Record.Pending != nil && *r.Record.Pending == 0 {
+		text += "; pending counts no job"
 	}
 	return waited, text
 }
@@ -230,4 +270,4 @@ func mailOf(r *facts.Run, what, recipient, name string, c cause, attempts []fact
 }
 
 // Emails is a count with its noun.
-func Emails(n int) string { return either(n == 1, "1 email", fmt.Sprintf("%d emails", n)) }
+func Emails(n int) string { return quantity(n, "email") }

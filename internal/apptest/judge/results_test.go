@@ -42,7 +42,7 @@ func requireGolden(t *testing.T, path, got string) {
 	require.Equal(t, string(want), got, "if the change is intended, run this test with -update")
 }
 
-// pin writes a result with the reason of each run, and the details and the advice of each finding.
+// pin writes a result with the reason of each run, and the details and the first advice of each finding.
 func pin(name string, result reports.Application) string {
 	text := fmt.Sprintln(name, result.Verdict)
 	for _, f := range result.Faults {
@@ -59,7 +59,7 @@ func pin(name string, result reports.Application) string {
 			for _, m := range c.Emails {
 				details = append(details, m.Detail)
 			}
-			text += pinLines("    "+c.ID+": ", c.Finding) + pinLines("      detail: ", details...) + pinLines("      advice: ", c.Advice...)
+			text += pinLines("    "+c.ID+": ", c.Finding) + pinLines("      detail: ", details...) + pinLines("      advice: ", c.Advice[:min(1, len(c.Advice))]...)
 		}
 	}
 	return text

@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +30,12 @@ func instead(plot func(*story)) func(*story) {
 func (s *story) refuse(transport string, code int, fault string) {
 	a := s.over(transport, 3)
 	a.Stored, a.Code, a.Reply, a.Fault = false, code, fmt.Sprint(code), fault
+}
+
+func (s *story) killInAttempt(n int) {
+	a := s.confirm(n)
+	a.Stored, a.PeerGone = false, true
+	s.event("worker", application.Killed)
 }
 
 // outage breaks a service while these customers order.
@@ -59,12 +66,14 @@ var stories = plots{
 	}},
 	"a half-done order without a witness": {"no-witness", instead(func(s *story) { s.Witness, s.Orders[2].Failed, s.Committed = "", "500", []string{customer(3)} })},
 	"no evidence":                         {"loss lost-unexplained", instead(func(*story) {})},
-	"a retry that fails":                  {"loss retry-fails", instead(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9) })},
+	"a retry that fails":                  {"loss retry-fails", instead(func(s *story) { s.rejectAtDot(3); s.failInsert("23505", 9, customer(3)) })},
 	"a loss in an outage":                 {"loss lost-in-outage", instead(func(s *story) { s.outage(customer(3)) })},
 	"an order that was not stored":        {"loss order-forgotten", instead(func(s *story) { s.outage(customer(3)); s.expect(3) })},
 	"a permanent error is not awaited":    {"loss request-refused", instead(func(s *story) { s.refuse("ses", 422, ""); s.Pending = new(1) })},
-	"a job that never moves":              {"loss job-not-recovered", instead(func(s *story) { s.event("worker", application.Killed); s.Pending = new(1); s.nextDay() })},
-	"the same without a moved clock":      {"open-finding job-not-recovered", instead(func(s *story) { s.event("worker", application.Killed); s.Pending = new(1) })},
+	"a job that never moves":              {"loss job-not-recovered", instead(func(s *story) { s.killInAttempt(3); s.Pending = new(1); s.nextDay() })},
+	"the same without a moved clock":      {"open-finding job-not-recovered", instead(func(s *story) { s.killInAttempt(3); s.Pending = new(1) })},
+	"a kill that met no attempt":          {"loss lost-unexplained", instead(func(s *story) { s.event("worker", application.Killed); s.Pending = new(1); s.nextDay() })},
+	"the sender hangs up":                 {"finding timeout-too-short", instead(func(s *story) { s.confirm(3).PeerGone = true; s.confirm(3) })},
 	"a repeat sends again":                {"finding order-not-idempotent", instead(func(s *story) { s.confirm(3); s.resend(record.AtOnce, ""); s.confirm(1) })},
 	"a retry sends nothing": {"loss seen-but-not-sent", func(s *story) {
 		s.orders(1)
@@ -91,7 +100,7 @@ var stories = plots{
 	})},
 	"a retry that is queued twice": {"finding duplicate-unexplained", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(3); s.confirm(3) })},
 	"a whole batch again":          {"finding batch-repeated", instead(func(s *story) { s.refuse("smtp", 451, "451"); s.confirm(2); s.confirm(3) })},
-	"a batch again after SIGTERM": {"finding batch-repeated", instead(func(s *story) {
+	"a batch again after SIGTERM": {"finding no-graceful-shutdown", instead(func(s *story) {
 		s.confirm(3)
 		s.event("worker", application.Terminated)
 		s.confirmAll()
@@ -183,5 +192,5 @@ func TestTheWorstFindingIsFirstAndInTheLastLine(t *testing.T) {
 	result := Conclude(l, []Record{twice, stops})
 	worst := result.Distinct()[0]
 	require.EqualValues(t, sendingStops, worst.ID)
-	require.Regexp(t, "^2 .*"+worst.Text, result.Headline())
+	require.Regexp(t, "^2 .*"+regexp.QuoteMeta(worst.Text), result.Headline())
 }

@@ -29,13 +29,12 @@ func checkSingleOrder(r *facts.Run) (all []finding) {
 	}
 	customer := r.Orders[0].Email
 	nothingWaits := r.Record.Pending != nil && *r.Record.Pending == 0
-	c := because(lostWithoutFault, "its order succeeded, and nobody else ordered",
-		"Send an email that waits for others after some time at the latest. Set pending to tell a waiting email from a lost one.")
+	c := because(lostWithoutFault, "its order succeeded, and nobody else ordered").as(missingSingleOrder)
 	for _, d := range r.Missing() {
 		if d.Promise.Recipient != customer {
 			continue
 		}
-		f := findingIn(r, d, absent, c.titled("The email of a single order has not come"), reports.MailNotArrived)
+		f := findingIn(r, d, absent, c, reports.MailNotArrived)
 		f.mayCome = !nothingWaits || len(r.Emails[customer]) > 0
 		f.waits = f.mayCome
 		all = append(all, f)

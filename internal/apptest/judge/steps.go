@@ -8,49 +8,31 @@ import (
 	"mailproof/reports"
 )
 
-// Remedies for what a broken step shows.
-const (
-	useOutbox = "Write the email into a table of the order's database, in the order's transaction, and let a worker send it or pass it to the queue from there " +
-		"(the outbox pattern). A job queue in that database does the same only if the job is written in that transaction."
-	enqueueInside = "The job is in the queue before its order is committed. " + useOutbox
-	orSkippedRow  = "Or let a job that finds no order try again. A worker that polls for rows newer than its last one loses a late COMMIT in the same way."
-	keepUntilSent = "Keep the job in the queue, or in its list of running jobs, until the mail server has accepted the email. " +
-		"Give it a time limit after which a worker gets it again."
-	failTheOrder = "Let the order fail when one of its statements does. Postgres turns the COMMIT after an error into a ROLLBACK, " +
-		"so the order itself may be gone: expect shows that."
-	addExpect = `Add expect to the file: a command that prints the recipient of each order that exists, such as expect: psql -Atc "select email from orders". Then mailproof can decide. ` +
-		"If a failed order leaves only a token or a counter, and its customer asks again, as with a sign-in link, add this line instead: failed-order-is-void: yes"
-)
-
-const lostInKill = "An email is lost when its sender is killed"
-
 // NoOrder is why the steps of an order cannot be broken.
 const NoOrder = "it needs order instead of workload"
 
 // whyMissingAt explains the loss of an email that met a case; false if the case does not explain it.
-func whyMissingAt(p facts.Case, orderFailed, jobAlive bool, usual string) (cause, bool) {
-	detail := p.String() + ": the order exists, and its email does not come"
+func whyMissingAt(p facts.Case, orderFailed, jobAlive bool) (cause, bool) {
 	notQueued := orderFailed || !p.Sends || p.BeforeQueue()
 	switch {
 	case !p.AtStep() && orderFailed:
-		return because(dualWrite, detail, useOutbox), true
+		return cause{id: dualWrite}, true
 	case !p.AtStep():
-		return because(lostInOutage, detail, "Which step lost it is not known. "+usual).in(p.Label), true
+		return cause{id: lostInOutage, place: p.Label}, true
 	case p.Idle(): // its customer ordered afterwards
 		return cause{}, false
 	case p.Slow() && p.FirstStep(): // the queue was not seen, so only a finished job shows that it was too early
-		c := because(jobTooEarly, detail, enqueueInside+" "+orSkippedRow).formerly(lostUnexplained)
-		return c.in(p.Process()), p.DelaysCommit() && !orderFailed && !jobAlive
+		return cause{id: jobTooEarly, place: p.Process()}, p.DelaysCommit() && !orderFailed && !jobAlive
 	case p.Slow(): // nothing failed, so something was too early
-		return because(jobTooEarly, detail, enqueueInside).formerly(beforeCommit).in(p.Process()), p.DelaysCommit()
+		return cause{id: jobTooEarly, place: p.Process()}.formerly(beforeCommit), p.DelaysCommit()
 	case p.InOrder() && notQueued && !orderFailed && p.FailsBeforeCommit():
-		detail = p.String() + ": the order succeeded, and its email does not come"
-		return because(errorSwallowed, detail, failTheOrder).formerly(dualWrite).in(p.Process()), true
+		return cause{id: errorSwallowed, place: p.Process()}, true
 	case p.InOrder() && notQueued:
-		return because(dualWrite, detail, useOutbox).in(p.Process()), p.CutShort()
+		return cause{id: dualWrite, place: p.Process()}, p.CutShort()
+	case p.Fails():
+		return cause{id: jobLost, place: p.Process(), interrupted: true, symptom: missingAfterStepError}, true
 	}
-	title := either(p.Fails(), "An email is lost when its job gets an error", lostInKill)
-	return because(jobLost, detail, "", ifJobLost(keepUntilSent)...).titled(title).in(p.Process()), true
+	return cause{id: jobLost, place: p.Process(), interrupted: true}, true
 }
 
 // whyMissingInCase names the case that met the order, or else the last one before it.
@@ -59,17 +41,35 @@ func whyMissingInCase(r *facts.Run, recipient string) cause {
 	switch {
 	case ok:
 	case len(r.Orders) > 0:
-		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String(), "", ifStopped...)
+		return because(lostUnexplained, "it was not ordered during a fault; the last one before was: "+r.LastCaseBefore(recipient).String())
 	case len(r.Cases) > 1:
-		return because(lostUnexplained, "nothing shows which of the broken steps or services had it",
-			"Break one at a time with --step, or write order instead of workload: then each has a customer of its own.")
+		return because(lostUnexplained, "nothing shows which of the broken steps or services had it; break one at a time with --step, or write order instead of workload")
 	default:
 		p = r.Cases[0]
 	}
-	if c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.PendingJobs() > 0 || len(r.AttemptsTo[recipient]) > 0, r.IfLost); explains {
-		return c
+	c, explains := whyMissingAt(p, r.OrderFailed(recipient), r.PendingJobs() > 0 || len(r.AttemptsTo[recipient]) > 0)
+	if !explains {
+		return because(lostUnexplained, p.String()+", but nothing shows that this lost the email")
 	}
-	return unexplained(r, p.String()+", but nothing shows that this lost the email")
+	c.detail = p.String() + ": " + describeOrder(r, recipient)
+	if c.id == dualWrite && r.Listed != nil && !r.ExpectLists(recipient) { // nothing shows that it was committed
+		return because(orderForgotten, c.detail).in(c.place).formerly(dualWrite)
+	}
+	return c
+}
+
+// describeOrder says what is known about the order of a missing email. Only expect can show that it exists.
+func describeOrder(r *facts.Run, customer string) string {
+	_, ordered := r.OrderOf(customer)
+	switch {
+	case r.ExpectLists(customer):
+		return "the order exists, and its email does not come"
+	case !ordered, r.OrderFailed(customer):
+		return "its email does not come"
+	case r.Listed != nil:
+		return succeededUnlisted
+	}
+	return "the order succeeded, and its email does not come"
 }
 
 // inCase adds to a cause the case that met its order.
@@ -81,8 +81,7 @@ func inCase(r *facts.Run, recipient string, c cause) cause {
 }
 
 func checkHalfDone(r *facts.Run) (all []finding) {
-	c := because(dualWrite, "the order failed after a write was committed, and no email came. If the order exists, its email is lost", addExpect)
-	c.title = "The order may be committed before its email is stored"
+	c := because(dualWrite, "the order failed after a write was committed, and no email came. If the order exists, its email is lost").as(halfDone)
 	for _, customer := range r.HalfDone() {
 		all = append(all, newFinding(r, inconclusive, inCase(r, customer, c), reports.MailNotArrived, customer, "", r.AttemptsTo[customer]))
 	}
@@ -177,17 +176,10 @@ func cellOfStop(r *facts.Run, c facts.Case, f finding) string {
 	return reports.CaseSafe
 }
 
-const surviveTwice = "If the application survives each of these faults alone, look at the code that handles the first: " +
-	"it must never hold an email only in memory. Store the retry before the job is removed, or do both in one transaction."
-
 func whyMissingInChain(r *facts.Run, recipient string) cause {
 	m, ok := r.ChainOf(recipient)
 	if !ok {
-		return because(lostUnexplained, "it was not ordered during a fault", "", ifStopped...)
+		return because(lostUnexplained, "it was not ordered during a fault")
 	}
-	c := cause{id: lostUnexplained, title: m.Story() + ": the email does not come", detail: m.Story(), advice: facts.AdviceIfLost(m.Faults[len(m.Faults)-1].Name)}
-	if len(m.Faults) > 1 {
-		c.advice = surviveTwice
-	}
-	return c
+	return because(lostUnexplained, m.Story()).as(missingAfterChain)
 }

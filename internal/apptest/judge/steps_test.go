@@ -26,7 +26,9 @@ func TestTheCrashTableMarksTheGap(t *testing.T) {
 	require.Len(t, found.Faults, 4, "all faults that show one gap are one finding")
 	require.Contains(t, found.Example.Command, "--only killed-before-step --step 'web: Redis LPUSH'")
 	require.Regexp(t, `--within \d+m --step 'web: Redis LPUSH'$`, found.Example.LongerCommand)
-	require.Contains(t, found.Example.Advice, useOutbox)
+	require.Equal(t, "After web was killed between COMMIT and Redis LPUSH, 1 email did not arrive.", found.Text)
+	require.Contains(t, found.Example.Advice[0], useOutbox)
+	require.Empty(t, found.Example.UsualCauses, "the step proves the cause")
 
 	dir := t.TempDir()
 	result.Steps[0].Detail = "<script>"
@@ -82,7 +84,7 @@ func TestTheRemedyWhenOneProcessTakesOrdersAndSends(t *testing.T) {
 	steps := []faults.Step{{Service: "mysql"}, {Service: "redis", Name: "RPUSH"}, {Service: "redis", Name: "LPOP"}, {Service: faults.TheMailServer, Name: "final dot"}}
 	at := func(fault string, i int) defect {
 		r := facts.Record{Fault: fault, Breaks: &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: steps[i].Label(), Sends: true}}}}
-		c, _ := whyMissingAt(r.AllCases()[0], false, false, "")
+		c, _ := whyMissingAt(r.AllCases()[0], false, false)
 		return c.id
 	}
 	require.Equal(t, dualWrite, at(faults.KilledAfterStep, 0))
@@ -107,7 +109,7 @@ func TestSwallowedErrorIsNoDualWriteUnlessSomethingWasCommitted(t *testing.T) {
 		r := facts.Record{Fault: faults.StepFails, Breaks: &record.Breaks{
 			Steps: []faults.Step{commit}, Statements: []faults.Step{insert}, Cases: []faults.Case{{Label: s.Label(), Committed: committed}},
 		}}
-		c, _ := whyMissingAt(r.AllCases()[0], false, false, "")
+		c, _ := whyMissingAt(r.AllCases()[0], false, false)
 		return string(c.id)
 	}
 	require.Equal(t, "error-swallowed", at(insert))
@@ -115,16 +117,23 @@ func TestSwallowedErrorIsNoDualWriteUnlessSomethingWasCommitted(t *testing.T) {
 	require.Equal(t, "dual-write", at(insert, "ann@example.test"))
 }
 
-// A job that was handed out in a lost reply never ran, so retrying failed jobs does not bring it back.
-func TestAJobWhoseReplyIsLostNeedsATimeLimit(t *testing.T) {
-	claim := faults.Step{Process: "worker", Service: "postgres", Name: "UPDATE jobs"}
-	steps := []faults.Step{{Process: "web", Service: "postgres", Name: "COMMIT"}, claim}
-	for fault, wantTimeLimit := range map[string]bool{faults.StepReplyLost: true, faults.StepFails: false} {
-		found := Judge(whenBroken(func(s *story) {
-			s.Fault = fault
-			s.Breaks = &record.Breaks{Steps: steps, Cases: []faults.Case{{Label: claim.Label(), Customers: []string{customer(3)}, Sends: true}}}
+func TestOnlyExpectShowsThatAnOrderExists(t *testing.T) {
+	insert := faults.Step{Process: "web", Service: "postgres", Name: "INSERT orders"}
+	push := faults.Step{Process: "web", Service: "redis", Name: "LPUSH"}
+	for want, expect := range map[string]func(*story){
+		"dual-write: the order exists":                                      func(s *story) { s.expect() },
+		"dual-write: the order succeeded":                                   func(*story) {},
+		"order-forgotten: its order succeeded, but expect does not list it": func(s *story) { s.expect(map[bool]int{true: 3}[s.broken()]) },
+	} {
+		found := Judge(tell(1, Settings{}, func(s *story) {
+			expect(s)
+			instead(func(s *story) {
+				third := []string{customer(3)}
+				s.Fault = faults.KilledBeforeStep
+				s.Breaks = &record.Breaks{Steps: []faults.Step{insert, push}, Cases: []faults.Case{{Label: push.Label(), Customers: third, Committed: third}}}
+			})(s)
 		})).Causes[0]
-		require.EqualValues(t, jobLost, found.ID)
-		require.Equal(t, wantTimeLimit, strings.Contains(strings.Join(found.Advice, " "), "time limit"), fault)
+		_, order, _ := strings.Cut(found.Emails[0].Detail, ": ")
+		require.Contains(t, found.ID+": "+order, want)
 	}
 }

@@ -15,6 +15,8 @@ type LogLine struct {
 	Count int    `json:"count"`
 	// IsError is true if it has a word such as "error" or "failed".
 	IsError bool `json:"is_error,omitempty"`
+	// Informational is true if its level is info or lower. Older records lack it.
+	Informational bool `json:"informational,omitempty"`
 }
 
 // Limits of the shapes of a run, and of the characters of a line.
@@ -27,7 +29,18 @@ var (
 	stackTrace = regexp.MustCompile(`^(\s|Traceback |During handling |The above exception |Stack trace:|\[stacktrace\]|#\d+ |goroutine \d|\S+:\d+:in )`)
 	anyWord    = regexp.MustCompile(`\pL{3}`)
 	errorWord  = regexp.MustCompile(`(?i)error|exception|fatal|panic|fail|violat|duplicate|cannot|can't|could not|no such|not found`)
+	// logLevel matches the level of a line in logfmt, in JSON, or as a word in capitals.
+	logLevel = regexp.MustCompile(`(?i:\b(?:level|lvl|severity|levelname)"?\s*[=:]\s*"?([a-z]+))|\b(TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|CRITICAL|FATAL)\b`)
 )
+
+// newLogLine has the count 0.
+func newLogLine(file, line string) LogLine {
+	l := LogLine{File: file, Text: shortLine(line), IsError: errorWord.MatchString(line)}
+	if m := logLevel.FindStringSubmatch(line); m != nil {
+		l.Informational = slices.Contains([]string{"trace", "debug", "info"}, strings.ToLower(m[1]+m[2]))
+	}
+	return l
+}
 
 // shapedLine is a line with the hash of its shape, and with its position among the lines of all logs.
 type shapedLine struct {
@@ -48,7 +61,7 @@ func countLines(logs map[string]string) (all []shapedLine) {
 			}
 			if _, seen := index[shape]; !seen {
 				index[shape] = len(all)
-				all = append(all, shapedLine{LogLine{File: file, Text: shortLine(line), IsError: errorWord.MatchString(line)}, shape, len(all)})
+				all = append(all, shapedLine{newLogLine(file, line), shape, len(all)})
 			}
 			all[index[shape]].Count++
 		}
@@ -146,7 +159,8 @@ func NewLines(outputs []Output, faultFree []Record) (all []Logged) {
 			}
 			if !full {
 				entries[key] = append(own, len(all))
-				text := LogLine{File: out.File, Text: shortLine(line), Count: 1, IsError: errorWord.MatchString(line)}
+				text := newLogLine(out.File, line)
+				text.Count = 1
 				all = append(all, Logged{LogLine: text, Process: out.Process, At: out.At, Shape: shape})
 			}
 		}

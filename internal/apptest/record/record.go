@@ -39,7 +39,7 @@ type Settings struct {
 	SameEmail bool `json:"same_email,omitempty"`
 	Processes bool `json:"processes,omitempty"` // or compose
 	Serves    bool `json:"serves,omitempty"`    // a process has ready
-	// OnlyDatabases is true if the file names services, and none is a broker.
+	// OnlyDatabases is true if the file names services, and none is a broker. No finding uses it.
 	OnlyDatabases bool `json:"only_databases,omitempty"`
 	// FailedOrderIsVoid says that what a failed order has stored is owed no email.
 	FailedOrderIsVoid bool `json:"failed_order_is_void,omitempty"`
@@ -113,7 +113,7 @@ type Record struct {
 	Breaks  *Breaks  `json:"breaks,omitempty"`
 	// Schedule is set for a run of a search.
 	Schedule *Schedule `json:"schedule,omitempty"`
-	// The fault's own advice, for what the evidence does not explain.
+	// The fault's own advice. No finding uses it.
 	IfLost      string `json:"if_lost,omitempty"`
 	IfAvoidable string `json:"if_avoidable,omitempty"`
 

@@ -1,0 +1,185 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+
+	"mailproof/internal/apptest/facts"
+)
+
+// symptom is what the customers saw. Its texts are fixed, so no evidence of a run can contradict them.
+type symptom struct {
+	// text ends a title. %s stands for a count with its noun, which is "email" unless noun says otherwise.
+	text, noun string
+	// advice is for a cause that the record proves, or says how to get a verdict.
+	advice string
+	// usual are the causes that the symptom usually has, each with its remedy.
+	usual []string
+}
+
+// The texts that several symptoms share.
+const (
+	didNotArrive = "%s did not arrive"
+	// severalCopies is replaced by [describeCopies].
+	severalCopies = "%s arrived more than once"
+)
+
+func proved(text, advice string) *symptom { return &symptom{text: text, advice: advice} }
+
+func usually(text string, causes ...string) *symptom { return &symptom{text: text, usual: causes} }
+
+// counting sets the noun of a symptom that counts something else than emails.
+func (s *symptom) counting(noun string) *symptom {
+	s.noun = noun
+	return s
+}
+
+// title is the trigger and the symptom of some findings that have both in common.
+func title(r *facts.Run, found []finding) string {
+	s := found[0].shown()
+	what := fmt.Sprintf(s.text, Emails(sum(found, anyFinding)))
+	switch {
+	case s.text == severalCopies:
+		what = describeCopies(r, found)
+	case s.noun != "":
+		what = fmt.Sprintf(s.text, quantity(sum(found, anyFinding), s.noun))
+	}
+	return triggerOf(r, found) + ", " + what + "."
+}
+
+func anyFinding(finding) bool { return true }
+
+func quantity(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// describeCopies counts customers if each email has one of its own, and otherwise emails.
+func describeCopies(r *facts.Run, found []finding) string {
+	var copies []int
+	var customers []string
+	for _, f := range found {
+		copies = append(copies, len(storedOf(f.attempts)))
+		if r.HasOwnEmails(f.mail.Recipient) {
+			customers = union(customers, f.mail.Recipient)
+		}
+	}
+	number := fmt.Sprint(slices.Min(copies))
+	if slices.Max(copies) > slices.Min(copies) {
+		number += fmt.Sprintf(" to %d", slices.Max(copies))
+	}
+	text := fmt.Sprintf("%s arrived %s times", Emails(len(found)), number)
+	if len(customers) == len(found) {
+		text = fmt.Sprintf("%s got %s copies", quantity(len(found), "customer"), number)
+	}
+	if len(found) > 1 {
+		text += " each"
+	}
+	return text
+}
+
+func storedOf(attempts []facts.Attempt) []facts.Attempt {
+	return facts.Filter(attempts, func(a facts.Attempt) bool { return a.Stored })
+}
+
+// triggerOf says what had happened before some findings: the step or service that each has met, or else the fault.
+func triggerOf(r *facts.Run, found []finding) string {
+	switch {
+	case r.Fault == facts.SingleOrder:
+		return "When one customer ordered alone"
+	case r.FaultFree():
+		return "Without any fault"
+	case r.Copies > 1 && found[0].id == twoSenders:
+		return triggers["overlap"]
+	case r.Skipped != "", r.Witness == "", precedeFault(r, found):
+		return "Before any fault took effect"
+	case r.Schedule != nil:
+		return "After the faults of a schedule"
+	}
+	var cases []string
+	for _, f := range found {
+		cases = append(cases, caseBefore(r, f))
+	}
+	cases = slices.Compact(cases)
+	if len(cases) == 1 && cases[0] != "" {
+		return "After " + cases[0]
+	}
+	if trigger, known := triggers[r.Fault]; known {
+		return trigger
+	}
+	return "Under the fault " + r.Fault
+}
+
+// caseBefore is "" for a finding that no step or service has met.
+func caseBefore(r *facts.Run, f finding) string {
+	if f.mail == nil {
+		return ""
+	}
+	p, met := r.CaseOf(f.mail.Recipient)
+	if f.id == sendingStops {
+		p, met = r.StopCase()
+	}
+	if !met {
+		return ""
+	}
+	return p.Past()
+}
+
+// precedeFault reports whether the findings were there before the fault met anything.
+func precedeFault(r *facts.Run, found []finding) bool {
+	injected := r.FirstInjection()
+	for _, f := range found {
+		early := (f.id == repeated || f.id == twoSenders) && f.attempts[len(f.attempts)-1].From < injected
+		if f.id != lostWithoutFault && !early {
+			return false
+		}
+	}
+	return true
+}
+
+// triggers begin the titles of each fault.
+var triggers = map[string]string{
+	"reply-lost":            "After a reply was lost",
+	"replies-lost":          "After replies were lost",
+	"error-after-storing":   "After a 500 for a stored email",
+	"batch-partly-failed":   "After a batch partly failed",
+	"rejected-once":         "After temporary rejections",
+	"partly-rejected":       "After one of several recipients was rejected",
+	"rejected-after-dot":    "After temporary rejections of whole emails",
+	"bad-address":           "After an address was rejected permanently",
+	"rate-limited":          "After a rate limit",
+	"disconnected":          "After the mail server hung up",
+	"idle-closed":           "After the mail server closed idle connections",
+	"slow-reply":            "After a slow reply",
+	"silent-connection":     "After a connection got no response",
+	"refused":               "After the mail server refused connections",
+	"long-outage":           "After a long outage of the mail server",
+	"killed-after-storing":  "After the sender was killed",
+	"killed-before-storing": "After the sender was killed",
+	"killed-child":          "After the sending child process was killed",
+	"killed-at-random":      "After kills at random moments",
+	"worker-lost":           "After a worker was killed permanently",
+	"overlap":               "With two copies of the sender",
+	"paused":                "After the sender was paused",
+	"stopped":               "After the sender got SIGTERM",
+	"cancelled-at-once":     "After cancellations right after the order",
+	"cancelled-in-attempt":  "After cancellations during an attempt",
+	"cancelled-in-backoff":  "After cancellations before a retry",
+	"cancelled-in-outage":   "After cancellations during an outage",
+	"cancelled-after-email": "After cancellations that followed the email",
+	"cancelled-at-step":     "After cancellations at the steps of an order",
+	"flood":                 "During a flood of bulk emails",
+	"order-repeated":        "After orders were sent again",
+	"order-concurrent":      "After orders were sent twice at once",
+	"customer-returns":      "After customers ordered again",
+	"killed-before-step":    "After kills before the steps of an order",
+	"killed-after-step":     "After kills that followed the steps of an order",
+	"step-reply-lost":       "After replies of the database or queue were lost",
+	"step-fails":            "After errors of the database or queue",
+	"step-slow":             "After the steps of an order were slow",
+	"service-restarted":     "After the services were restarted",
+	"service-unreachable":   "After the services were unreachable",
+	"service-paused":        "After the services were paused",
+}
