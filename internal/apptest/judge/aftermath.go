@@ -23,7 +23,7 @@ func addAftermath(r *facts.Run, f *finding) {
 	f.mail.Next = slices.Concat(describeWrites(r, *f), describeAftermath(r, f.mail.Recipient, next), describeConduct(r, *f), describeLog(r, *f))
 	if next.Blocking != nil && slices.Contains(explainedByRetries, f.id) {
 		// It has no place, because every fault that causes a retry shows the same defect.
-		f.cause = because(retryFails, f.detail+"; then "+next.Blocking.Name+" failed for this customer")
+		f.cause = because(retryFails, f.detail+"; then "+next.Blocking.Name+" failed for this customer").formerly(append([]defect{f.id}, f.formerIDs...)...)
 		f.mail.Detail = f.detail
 	}
 }

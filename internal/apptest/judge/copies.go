@@ -102,7 +102,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	case ended && end.Kind == facts.Terminated:
 		return because(noGracefulStop, "its sender got SIGTERM, and it was sent again")
 	case ended:
-		return because(repeated, "its sender ended, and it was sent again")
+		return because(repeated, "its sender ended, and it was sent again").formerly(batchRepeated)
 	case first.PeerGone:
 		return because(shortTimeout, "the sender closed the connection before the reply, and the email was sent again")
 	case len(rejectedBeside) > 0:
@@ -110,7 +110,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	case len(otherChannel) > 0:
 		return because(channelRepeated, "it had arrived, and was sent again after this customer's message over "+otherChannel[0].Transport+" failed").after(otherChannel[:1])
 	case hasRival:
-		return because(twoSenders, fmt.Sprintf("two senders had it: %s and %s", r.SenderOf(rival), r.SenderOf(second)))
+		return because(twoSenders, fmt.Sprintf("two senders had it: [%s] and [%s]", r.SenderOf(rival), r.SenderOf(second))).formerly(repeated)
 	case gaveUpWaiting(r, first, second):
 		return because(shortTimeout, "its sender sent it again before the reply, and did nothing more on the first connection")
 	case repeatedWithFailure(r, first, second):

@@ -213,7 +213,7 @@ type cause struct {
 	interrupted bool
 	// trigger is the failed attempt of another email that led to it, if the ledger shows one.
 	trigger *facts.Attempt
-	// formerIDs are those of another symptom that earlier releases gave to the same evidence. Their baselines still accept it.
+	// formerIDs are those that earlier releases gave to the same evidence. Their baselines still accept it.
 	formerIDs []defect
 }
 
@@ -222,14 +222,6 @@ func because(id defect, detail string) cause { return cause{id: id, detail: deta
 func (c cause) as(s *symptom) cause {
 	c.symptom = s
 	return c
-}
-
-// formerID is the id that earlier releases gave without a proof.
-func (c cause) formerID() defect {
-	if c.interrupted {
-		return jobLost
-	}
-	return c.id
 }
 
 func (c cause) shown() *symptom { return cmp.Or(c.symptom, defects[c.id.rank()].symptom) }

@@ -46,6 +46,10 @@ func TestAKnownFindingMayComeAtRandom(t *testing.T) {
 	l.Baseline = Baseline(l, []Record{r})
 	r.Fault = atRandom
 	require.Equal(t, verify.Pass, Judge(l, r).Verdict)
+
+	_, r = tell(1, Settings{}, stories["a kill that met no attempt"].plot)
+	r.Fault = atRandom
+	require.Equal(t, verify.Pass, Judge(l, r).Verdict, "earlier releases gave it the entry's id")
 }
 
 func TestABaselineNeverAcceptsAnInvalidRun(t *testing.T) {

@@ -87,15 +87,16 @@ var waitsBehindStop = []defect{jobLost, notRetried, lostInOutage, lostUnexplaine
 func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	own := whyMissingAlone(r, d, stopped)
 	isGone := r.PendingJobs() >= 0 && r.PendingJobs() <= len(stopped) // pending counts only the later ones
+	former := append([]defect{own.id, retryFails}, own.formerIDs...)
 	switch {
 	case len(stopped) == 0, !slices.Contains(waitsBehindStop, own.id):
 		return own
 	case slices.Contains(stopped, d.Promise.Recipient):
-		return whyStopped(r, noLaterAttempt).formerly(own.id, retryFails, own.formerID())
+		return whyStopped(r, noLaterAttempt).formerly(former...)
 	case isGone:
 		return own
 	}
-	return whyStopped(r, "it had not been sent again when all sending stopped").formerly(own.id, retryFails, own.formerID())
+	return whyStopped(r, "it had not been sent again when all sending stopped").formerly(former...)
 }
 
 func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
@@ -183,7 +184,7 @@ func whyRefused(last facts.Attempt) cause {
 // whyMissingAfterEnd names a job that was not recovered only if the run shows one: a missing email whose sender was
 // ended. The other losses of that run join its finding.
 func whyMissingAfterEnd(r *facts.Run, attempts []facts.Attempt) cause {
-	c := because(lostUnexplained, "no attempt for it reached the mail server").as(missingAfterInterruption)
+	c := because(lostUnexplained, "no attempt for it reached the mail server").as(missingAfterInterruption).formerly(jobLost)
 	c.interrupted = true
 	if slices.ContainsFunc(r.Missing(), func(d facts.Delivery) bool { return describeEnd(r, r.AttemptsOf(d)) != "" }) {
 		c.id = jobLost

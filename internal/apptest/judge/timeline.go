@@ -59,7 +59,7 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 			if interrupted {
 				all = append(all, moment{at: a.From, kind: reports.MomentEvent, text: fmt.Sprintf("attempt %d begins", i+1)})
 			}
-			all = append(all, moment{at: at, kind: kind, text: fmt.Sprintf("attempt %d: %s", i+1, describe(a)+howLong(r, a)), sender: describeSender(r, a)})
+			all = append(all, moment{at: at, kind: kind, text: fmt.Sprintf("attempt %d: %s", i+1, describe(a)+howLong(r, a, attempts[i+1:])), sender: describeSender(r, a)})
 		}
 		if !missing {
 			end = cmp.Or(a.To, r.Closed)
@@ -121,13 +121,17 @@ func outcomeAt(r *facts.Run, a facts.Attempt) (at int64, interrupted bool) {
 	return at, false
 }
 
-// howLong ends the text of an attempt that was slow, which a timeline shows at its beginning, or that the fake read late.
-func howLong(r *facts.Run, a facts.Attempt) string {
+// howLong ends the text of an attempt whose place in a timeline does not say when its reply came: it was slow, the fake
+// read it late, or a later one began meanwhile.
+func howLong(r *facts.Run, a facts.Attempt, later []facts.Attempt) string {
 	if r.ReadAfterEnd(a) {
 		return " (it had gone when the fake read the request)"
 	}
 	if took := facts.Since(a.To, a.From); took >= facts.RecordingTime {
 		return " (the attempt took " + About(took) + ")"
+	}
+	if len(later) > 0 && later[0].From < a.To {
+		return fmt.Sprintf(" (the attempt took %.2f s)", facts.Since(a.To, a.From).Seconds())
 	}
 	return ""
 }
