@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"slices"
 
 	"mailproof/fakes/ledger"
@@ -17,6 +18,9 @@ func (h *History) MovedOn(a Attempt, killed int64) bool {
 			later[TransactionOf(other)] = true
 			ownNext = ownNext || h.SameThread(a, other)
 		}
+	}
+	if a.HTTP() { // two threads look like one that uses two connections in turn
+		return ownNext && len(later) > h.Parallel
 	}
 	return ownNext && len(later) >= h.Parallel
 }
@@ -44,31 +48,42 @@ func (r *Record) programsBySession() map[int64]program {
 	return programs
 }
 
-// hasThreads reports whether a program made an attempt while it had another one in progress, or while it kept another
-// connection to the same server. The fakes take new connections one by one, so attempts alone often do not show it.
+// hasThreads reports whether a program made an attempt while it waited for the reply to another, or while it kept other
+// connections to the same server. The fakes take new connections one by one, so attempts alone often do not show it.
 func (r *Record) hasThreads() bool {
 	programs := r.programsBySession()
-	busyUntil := map[program]Attempt{} // the attempt that ends last
+	waiting := map[program]Attempt{} // the attempt that is answered last
 	for _, a := range slices.SortedStableFunc(slices.Values(r.Rows), ByTime) {
-		if a.To == 0 {
-			a.To = r.Closed
-		}
+		a.To = cmp.Or(a.To, r.Closed)
 		own := programs[a.Session]
-		last := busyUntil[own]
-		if last.To > a.From && last.Session != a.Session {
+		last := waiting[own]
+		if unansweredUntil(last) > a.From && last.Session != a.Session {
 			return true
 		}
-		if a.To > last.To {
-			busyUntil[own] = a
+		if unansweredUntil(a) > unansweredUntil(last) {
+			waiting[own] = a
 		}
+		others := 0
 		for _, c := range r.Connections {
 			sameServer := c.Session/application.APISessions == a.Session/application.APISessions
 			if c.Session != a.Session && sameServer && programs[c.Session] == own && r.keptDuring(c, a) {
-				return true
+				others++
 			}
+		}
+		// The fetch of Node.js uses two connections in turn for one request after the other.
+		if others > 1 || (others == 1 && !a.HTTP()) {
+			return true
 		}
 	}
 	return false
+}
+
+// unansweredUntil is not always the end of an attempt: a client may begin its next one before the fake has noted that.
+func unansweredUntil(a Attempt) int64 {
+	if a.Fault == "" && a.StoredAt > 0 {
+		return a.StoredAt
+	}
+	return a.To
 }
 
 // keptDuring reports whether a client kept a connection from before an attempt until after it.

@@ -114,37 +114,45 @@ func TestAReplyToADeadSenderWasNotRead(t *testing.T) {
 }
 
 func TestOnlyItsOwnNextEmailShowsThatASenderHadGoneOn(t *testing.T) {
-	killedAfter := func(transport string, send func(*story)) func(*story) {
-		return withWorker(transport, func(s *story) {
-			send(s)
+	const api = "sendgrid"
+	// killedAfter opens connections, and sends the emails from that of customer 3 on these. Then that one comes again.
+	killedAfter := func(transport string, wait time.Duration, connections int, used ...int64) func(*story) {
+		return func(s *story) {
+			s.orders()
+			s.each(func(n int) { s.by("worker", transport, n) }, []int{3, 4, 5}[:len(used)]...)
+			if !s.broken() {
+				return
+			}
+			before := int64(len(s.Connections))
+			for range connections {
+				s.connect("worker", 0)
+			}
+			for i, connection := range used {
+				s.on(before+connection, transport, 3+i)
+			}
+			s.pass(wait)
 			s.event("worker", application.Killed)
+			for i := range int64(connections) {
+				s.disconnect(before + i + 1)
+			}
 			s.restart()
 			s.by("worker", transport, 3)
-		})
+		}
 	}
-	twoConnections := func(transport string, then func(s *story, first, second int64)) func(*story) {
-		return killedAfter(transport, func(s *story) {
-			first := s.connect("worker", 0)
-			second := s.connect("worker", 0)
-			s.on(first, transport, 3)
-			then(s, first, second)
-		})
-	}
+	const goneOn, excused = "fail avoidable=1", "pass unavoidable=1"
 	plots{
-		"one thread": {"fail avoidable=1", killedAfter("sendgrid", func(s *story) {
-			s.by("worker", "sendgrid", 3)
-			s.by("worker", "sendgrid", 4)
-		})},
-		"another process": {"pass unavoidable=1", killedAfter("smtp", func(s *story) {
+		"one HTTP connection":           {goneOn, killedAfter(api, 0, 1, 1, 1, 1)},
+		"two in turn":                   {goneOn, killedAfter(api, 0, 2, 1, 2, 1)},
+		"two threads":                   {excused, killedAfter(api, 0, 2, 1, 2)},
+		"threads that share a pool":     {excused, killedAfter(api, 0, 3, 1, 1, 1)},
+		"threads, long after it":        {goneOn, killedAfter(api, facts.RecordingTime, 3, 1, 2)},
+		"the same SMTP session":         {goneOn, killedAfter("smtp", 0, 2, 1, 1)},
+		"the session of another thread": {excused, killedAfter("smtp", 0, 2, 1, 2, 2)},
+		"another process": {excused, withWorker("smtp", func(s *story) {
 			s.by("worker", "smtp", 3)
 			s.by("second", "smtp", 4)
-		})},
-		"another thread":           {"pass unavoidable=1", twoConnections("smtp", func(s *story, _, second int64) { s.on(second, "smtp", 4) })},
-		"the same SMTP session":    {"fail avoidable=1", twoConnections("smtp", func(s *story, first, _ int64) { s.on(first, "smtp", 4) })},
-		"a shared HTTP connection": {"pass unavoidable=1", twoConnections("sendgrid", func(s *story, first, _ int64) { s.on(first, "sendgrid", 4) })},
-		"another thread, long before the kill": {"fail avoidable=1", twoConnections("sendgrid", func(s *story, _, second int64) {
-			s.on(second, "sendgrid", 4)
-			s.pass(facts.RecordingTime)
+			s.event("worker", application.Killed)
+			s.by("second", "smtp", 3)
 		})},
 	}.judge(t, Settings{})
 }
