@@ -55,7 +55,8 @@ const maxWrites = 5
 // describeWrites shows what happened around the order of an email whose loss no fault explains.
 func describeWrites(r *facts.Run, f finding) (lines []string) {
 	o, ordered := r.OrderOf(f.mail.Recipient)
-	if !ordered || f.id != lostWithoutFault && f.id != lostUnexplained {
+	unexplained := f.id == lostUnexplained && !f.interrupted && f.shown() != missingAfterConnection
+	if !ordered || (f.id != lostWithoutFault && !unexplained) {
 		return nil
 	}
 	if a, ok := facts.Find(r.Attempts, func(a facts.Attempt) bool { return a.From < o.To && a.To > o.From && facts.RecipientOf(a) != o.Email }); ok {

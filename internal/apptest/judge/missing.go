@@ -133,7 +133,7 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	case len(attempts) > 0:
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
-		return because(notRetried, "attempts were refused before they named a recipient, and none named this one").as(missingAfterConnection)
+		return whyMissingUnnamed(r)
 	case r.SilenceEnded():
 		return because(notRetried, "a connection got no response, and no attempt for this email followed").as(missingAfterConnection)
 	}
@@ -171,6 +171,17 @@ func whyStopped(r *facts.Run, detail string) cause {
 		return because(sendingStops, detail).formerly(jobLost) // if no order followed the kill
 	}
 	return because(sendingStops, "after "+p.String()+", "+detail).in(p.Process())
+}
+
+// whyMissingUnnamed is for failures that may have been those of any email. Only their number can show that some
+// were not retried.
+func whyMissingUnnamed(r *facts.Run) cause {
+	c := because(notRetried, "attempts were refused before they named a recipient, and none named this one").as(missingAfterConnection)
+	if r.Unconnected+len(r.UnnamedAfter(0)) > len(r.Missing()) {
+		c.id = lostUnexplained
+		return c.formerly(notRetried)
+	}
+	return c
 }
 
 func whyRefused(last facts.Attempt) cause {
