@@ -2,6 +2,7 @@ package facts
 
 import (
 	"slices"
+	"strings"
 
 	"mailproof/harness/targets/application"
 )
@@ -82,7 +83,8 @@ func (h *History) ReadAfterEnd(a Attempt) bool {
 
 // Ends reports whether an event ends a process, or tells it to end.
 func (e Event) Ends() bool {
-	return e.Kind == Killed || e.Kind == Terminated || e.Kind == KilledAfterTerm || e.Crashed()
+	exited := strings.HasPrefix(string(e.Kind), "ended ") // by itself, or after SIGTERM
+	return exited || slices.Contains([]EventKind{Killed, Terminated, KilledAfterTerm}, e.Kind)
 }
 
 func eventsOf(events []application.Event) []Event {

@@ -54,9 +54,13 @@ var copyExemptions = exemptions[*facts.Email]{
 func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 	for i := 1; i < len(d.Copies); i++ {
 		a, b := d.Copies[i-1], d.Copies[i]
-		class, what, c := unavoidable, reports.MailUnavoidable, because(manyUnavoidable, whyUnavoidable(a, b))
+		class := unavoidable
+		what := reports.MailUnavoidable
+		c := because(manyUnavoidable, whyUnavoidable(a, b))
 		if !r.Unavoidable(a, b) {
-			class, what, c = avoidable, reports.MailAvoidable, whyAgain(r, d.Copies[:i], b)
+			class = avoidable
+			what = reports.MailAvoidable
+			c = whyAgain(r, d.Copies[:i], b)
 		}
 		if who := whoRepeated(a, b); class == avoidable && who != "" {
 			c.detail += "; " + who

@@ -111,6 +111,16 @@ func TestAReplyToADeadSenderWasNotRead(t *testing.T) {
 	require.Len(t, stopped.Causes, 1)
 	require.EqualValues(t, noGracefulStop, stopped.Causes[0].ID)
 	require.Regexp(t, `(?s)worker got SIGTERM.*attempt 1: stored; the sender got no reply`, strings.Join(stopped.Emails[0].Timeline, "\n"))
+
+	onKeptConnection := Judge(tell(1, Settings{}, withWorker(api, func(s *story) {
+		kept := s.connect("worker", 0)
+		s.event("worker", application.Terminated)
+		s.event("worker", "ended after SIGTERM: signal: terminated")
+		s.on(kept, api, 3)
+		again(s)
+	})))
+	require.EqualValues(t, noGracefulStop, onKeptConnection.Causes[0].ID)
+	require.Contains(t, strings.Join(onKeptConnection.Emails[0].Timeline, "\n"), "attempt 1: stored; the sender got no reply")
 }
 
 func TestOnlyItsOwnNextEmailShowsThatASenderHadGoneOn(t *testing.T) {
