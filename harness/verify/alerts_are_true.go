@@ -69,7 +69,8 @@ func (e *Evidence) everIn(subject *Mail, status string) (had bool) {
 
 // checkOutageAlert counts a failure from its claim on. All times are the database's.
 func checkOutageAlert(e *Evidence, a *evidence.Alert, r *report) {
-	emails, first := 0, a.At
+	emails := 0
+	first := a.At
 	e.mails(func(m *Mail) {
 		for _, c := range e.claims(m) {
 			sentInTime := c.next == stSent && c.settled.CommitAt.Before(a.At.Add(-alertDelay))
