@@ -90,7 +90,7 @@ var magicWords = strings.Fields(`
 	connect ehlo starttls auth mail rcpt data body dot stored replied rset noop quit
 	headers request entry reserved other lifecycle webhook
 	accept reply drop reset hang hold delay swallow drip cut garbage rate duplicate reorder greylist quota parallel
-	alter tls deliver bounce complain suppress fail defer`)
+	alter tls refuse deliver bounce complain suppress fail defer`)
 
 // namesFault reports whether one of the first two words is a stage, a kind or the code of an error.
 func namesFault(spec string) bool {

@@ -69,6 +69,8 @@ type conn struct {
 	lastChunk  bool
 	chunks     chunking
 
+	lasting lastingFaults
+
 	verb       string // the command that is being answered; "" is the greeting
 	greeted    bool
 	client     string // EHLO name
@@ -154,6 +156,10 @@ func (c *conn) nextCommand() ([]byte, error) {
 		}
 		line, err := c.readLine()
 		c.tcp.Waiting(time.Time{})
+		if c.lasting.idle != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+			c.closeIdle()
+			return nil, net.ErrClosed
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -191,7 +197,7 @@ func (c *conn) readLine() ([]byte, error) {
 			return nil, err
 		}
 	}
-	c.extendDeadline()
+	c.awaitCommand()
 	if c.verb == "" && !c.secured && c.beginsWithTLS() {
 		return nil, net.ErrClosed
 	}
@@ -634,11 +640,16 @@ type outcome struct {
 
 // at asks the rules and does what can be done at once. What changes the answer
 // is kept for it.
-func (c *conn) at(ev script.Event) outcome { return c.injectAll(ev, c.srv.engine.Decide(ev)) }
+func (c *conn) at(ev script.Event) outcome {
+	if refusal := c.lasting.refusal; refusal != nil && slices.Contains(refusable, ev.Stage) {
+		return c.injectAll(ev, []script.Fault{*refusal})
+	}
+	return c.injectAll(ev, c.srv.engine.Decide(ev))
+}
 
 // atTx is at for a stage of an email. It builds the event only if there are rules.
 func (c *conn) atTx(t *tx, stage Stage) outcome {
-	if c.srv.engine.QuietFor(t.rcpts...) {
+	if c.quietFor(t.rcpts...) {
 		return outcome{}
 	}
 	return c.at(c.txEvent(t, stage))
@@ -668,10 +679,15 @@ func (c *conn) injectAll(ev script.Event, faults []script.Fault) outcome {
 		case script.Hang:
 			c.hang(a.For.Or(c.srv.opt.HangTimeout))
 			return outcome{gone: true}
+		case RefuseSession:
+			c.lasting.refusal = &script.Fault{Rule: s.Rule, Action: a}
+			fallthrough
 		case script.Reply, script.Rate, script.Quota, script.Parallel, script.Greylist:
 			r := scripted(a)
 			out.answer = &r
 			c.closeAfter = c.closeAfter || r.code == 421
+		case CloseIdle:
+			c.lasting.idle = new(a)
 		case BreakTLS:
 			out.breakTLS = true
 		case Tarpit:

@@ -64,6 +64,9 @@ var usual = map[int]reply{
 
 // scripted is the answer that an action asks for.
 func scripted(a script.Action) reply {
+	if a.Kind == CloseIdle || a.Kind == RefuseSession {
+		a = withLastingDefaults(a)
+	}
 	code := a.Code
 	switch {
 	case code != 0:

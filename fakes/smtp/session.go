@@ -231,7 +231,7 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 	c.mu.Lock()
 	s.tx = t
 	c.mu.Unlock()
-	if c.srv.engine.Quiet() {
+	if c.quietFor() {
 		return nil
 	}
 	ev := c.event(StageMail)
@@ -285,7 +285,7 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	if t.nth == 0 {
 		t.subject, t.nth = to, nth
 	}
-	if c.srv.engine.QuietFor(to) {
+	if c.quietFor(to) {
 		t.rcpts = append(t.rcpts, to)
 		return nil
 	}

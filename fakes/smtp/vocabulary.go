@@ -42,6 +42,12 @@ const (
 	Disagree script.Kind = "alter-disagree"
 	// Tarpit reads the body slowly: For between two chunks of 128 bytes.
 	Tarpit script.Kind = "alter-tarpit"
+	// CloseIdle gives the connection an idle timeout from this stage on. After For without a command,
+	// the server sends the action's reply (default 421) unasked, and closes.
+	CloseIdle script.Kind = "alter-idle"
+	// RefuseSession sends the action's reply (default 451), and repeats it for each later MAIL, RCPT and DATA
+	// of the connection, as Postfix does when it has lost its milter. Other connections are not affected.
+	RefuseSession script.Kind = "refuse-session"
 )
 
 var vocabulary = script.Vocabulary{
@@ -68,6 +74,8 @@ var vocabulary = script.Vocabulary{
 		Disagree:                 answered,
 		script.Greylist:          {StageRcpt},
 		Tarpit:                   {StageBody},
+		CloseIdle:                everywhere,
+		RefuseSession:            refusable,
 		StripCaps:                {StageEHLO},
 		BreakTLS:                 {StageSTARTTLS},
 		Bounce:                   {StageLifecycle},
@@ -99,6 +107,9 @@ var everywhere = append([]script.Stage{StageBody, StageReplied}, answered...)
 func checkAction(a script.Action) error {
 	if a.Kind == script.Reply || a.Code != 0 && (a.Kind == script.Quota || a.Kind == script.Parallel) {
 		return checkCode(a)
+	}
+	if a.Kind == CloseIdle || a.Kind == RefuseSession {
+		return checkLasting(a)
 	}
 	if a.Kind == Bounce {
 		return checkBounce(a)
