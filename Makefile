@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces mailpit sdks pictures clean
+.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -167,6 +167,10 @@ postfix: ## compare the SMTP fake's replies with those of Postfix (Debian, as ro
 
 postfix-bounces: ## let Postfix bounce emails of notifyd through an alias (Debian, as root)
 	@bash system/cmd/notifyd/postfix.sh
+
+postfix-maintenance: build ## restart, reconfigure and break Postfix under both services, 8 minutes (Debian, as root; ARGS="-test.run /milter")
+	@$(BIN)/mailproof setup
+	@bash system/internal/maintenance/postfix.sh $(ARGS)
 
 bench-inbox: ## measure "mailproof inbox" beside Mailpit (MAILPIT=path, ARGS='-emails 5000')
 	@$(GO) build -o $(BIN)/ ./cmd/mailproof
