@@ -57,7 +57,8 @@ func (h *History) Disturbed(a Attempt) bool {
 // RejectedForNow reports whether the sender has read a fault's "try again later" for a recipient.
 func (h *History) RejectedForNow(a Attempt) bool {
 	temporary := a.Code/100 == 4 || a.HTTP() && a.Code/100 == 5
-	return a.Fault != "" && !a.Stored && a.Recipient != "" && h.GotReply(a) && temporary
+	rejected := a.Fault != "" && !a.Stored && a.Recipient != ""
+	return rejected && temporary && h.GotReply(a)
 }
 
 // SameTransaction reports whether a rejected recipient belongs to the email of one that was accepted.

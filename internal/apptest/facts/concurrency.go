@@ -66,7 +66,8 @@ func (r *Record) hasThreads() bool {
 		others := 0
 		for _, c := range r.Connections {
 			sameServer := c.Session/application.APISessions == a.Session/application.APISessions
-			if c.Session != a.Session && sameServer && programs[c.Session] == own && r.keptDuring(c, a) {
+			sibling := c.Session != a.Session && programs[c.Session] == own
+			if sibling && sameServer && r.keptDuring(c, a) {
 				others++
 			}
 		}

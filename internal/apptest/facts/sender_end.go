@@ -32,7 +32,8 @@ func (r *Record) withUnreadReplies() (*Record, map[int64]Event) {
 // endBeforeReply returns the event that had ended the sender of an attempt when its reply was written.
 func (r *Record) endBeforeReply(a Attempt, events []Event) (Event, bool) {
 	c, known := r.ConnectionOf(a)
-	if !known || a.To == 0 || c.Command || r.WentOn(a) {
+	overConnection := known && !c.Command
+	if !overConnection || a.To == 0 || r.WentOn(a) {
 		return Event{}, false
 	}
 	opened := c.Lines[0].At

@@ -117,7 +117,8 @@ func beginOf(c Connection, a Attempt) int64 {
 func (r *Run) LeftOpen(a Attempt) bool {
 	c, known := r.ConnectionOf(a)
 	closed := slices.ContainsFunc(c.Lines, func(l ledger.Line) bool { return l.Kind == ledger.LineClosed && Since(l.At, a.To) < RecordingTime })
-	return known && !a.HTTP() && !closed && !r.WentOn(a)
+	overSMTP := known && !a.HTTP()
+	return overSMTP && !closed && !r.WentOn(a)
 }
 
 // sideBySideTime is how close two attempts must be to show that their senders work at the same time.

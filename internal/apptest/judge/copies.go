@@ -170,7 +170,8 @@ func failedBetween(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
 func failedAfter(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
 	return facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool {
 		oneRequest := a.Session == first.Session && a.DotAt == first.DotAt
-		return a.ID != first.ID && a.ID != second.ID && (oneRequest || r.SameThread(first, a))
+		isCopy := a.ID == first.ID || a.ID == second.ID
+		return !isCopy && (oneRequest || r.SameThread(first, a))
 	})
 }
 

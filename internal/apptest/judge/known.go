@@ -26,7 +26,8 @@ func covers(k record.Known, c cause) bool {
 func hasSymptom(k record.Known, c cause, r *facts.Record) bool {
 	everywhere := slices.Contains(k.Faults, facts.NoFault) && c.id == repeated // a race that needs no fault
 	ownFault := slices.Contains(k.Faults, r.FaultName()) || everywhere
-	ownPlace := k.Place == "" || k.Place == c.place || (c.place == "" && r.Breaks == nil)
+	openPlace := c.place == "" && r.Breaks == nil
+	ownPlace := k.Place == "" || k.Place == c.place || openPlace
 	return c.id.hasSymptomOf(defect(k.ID)) && ownFault && ownPlace
 }
 

@@ -86,7 +86,8 @@ func (j *judgement) groups() (all [][]finding) {
 		i := slices.IndexFunc(all, func(group []finding) bool {
 			first := group[0]
 			sameOutcome := (first.verdict == verify.Pass) == (f.verdict == verify.Pass) && (first.known == nil) == (f.known == nil)
-			return first.id == f.id && first.place == f.place && first.shown() == f.shown() && sameOutcome
+			sameCause := first.id == f.id && first.place == f.place
+			return sameCause && sameOutcome && first.shown() == f.shown()
 		})
 		if i < 0 {
 			all = append(all, []finding{f})

@@ -10,7 +10,8 @@ import (
 
 // judgeSingleOrder returns nil if the test has no such run, or if that run cannot show whether the email comes.
 func judgeSingleOrder(m *facts.Model, l Learned) *judgement {
-	if l.Alone == nil || l.Alone.Fault != facts.SingleOrder || l.Alone.Skipped != "" || len(l.Alone.Orders) == 0 {
+	hasRun := l.Alone != nil && l.Alone.Fault == facts.SingleOrder
+	if !hasRun || l.Alone.Skipped != "" || len(l.Alone.Orders) == 0 {
 		return nil
 	}
 	r := facts.Record(*l.Alone)
