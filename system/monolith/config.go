@@ -54,7 +54,7 @@ type Config struct {
 
 	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
 
-	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s, which always holds for an urgent email"`
+	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s; an urgent email always waits 5s"`
 
 	Workers      int             `env:"WORKERS" envDefault:"8" doc:"emails sent in parallel; if it is set, the number grows only with MAX_WORKERS"`
 	MaxWorkers   int             `env:"MAX_WORKERS" envDefault:"0" zero:"allowed" doc:"emails sent in parallel in a burst: 32 of them at once, more while the mail server is the bottleneck; 0 means 128, or WORKERS if that is set"`

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"mailproof/system/internal/budget"
 	"mailproof/system/mail"
@@ -47,7 +48,7 @@ func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender
 // Check returns the mistakes of a further account. Each begins with the name of a variable, without its prefix.
 func (l Login) Check(transport string) []error {
 	variable := strings.ToUpper(l.Name) + "_SMTP_"
-	if _, err := mail.ParseAddress(l.ProbeRecipient); l.ProbeRecipient != "" && err != nil {
+	if err := l.checkProbeRecipient(); err != nil {
 		return []error{fmt.Errorf("%s_PROBE_RECIPIENT: %w", strings.ToUpper(l.Name), err)}
 	}
 	switch {
@@ -66,6 +67,18 @@ func (l Login) Check(transport string) []error {
 	return nil
 }
 
+func (l Login) checkProbeRecipient() error {
+	if l.ProbeRecipient == "" {
+		return nil
+	}
+	name, _, _ := strings.Cut(l.ProbeRecipient, "@")
+	if utf8.RuneCountInString(name) < len(name) {
+		return errors.New("must be ASCII before the @, because a server without SMTPUTF8 would fail every probe")
+	}
+	_, err := mail.ParseAddress(l.ProbeRecipient)
+	return err
+}
+
 // CheckLogins logs in at each configured account, if there are several, and prints the results. An account that
 // is unavailable is no error, so that a service can start during an outage.
 func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Login) (rejected error) {
@@ -81,6 +94,9 @@ func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Logi
 		sender, err := l.Sender([]string{"config-check"}, 0, 0)
 		if err == nil {
 			err = sender.Probe(ctx, from)
+		}
+		if f, _ := mail.FailureOf(err); f.Stage == mail.StageRcpt && l.ProbeRecipient != "" {
+			err = fmt.Errorf("%s_PROBE_RECIPIENT: %w", strings.ToUpper(l.Name), err)
 		}
 		result := "login accepted"
 		_, wrongTLS := errors.AsType[tls.RecordHeaderError](err)

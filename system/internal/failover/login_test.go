@@ -15,6 +15,7 @@ func TestCheckNamesTheVariable(t *testing.T) {
 	for want, l := range map[string]Login{
 		"BACKUP_SMTP_ADDR: must be set": {User: "u", TLS: "off"},
 		"BACKUP_PROBE_RECIPIENT":        {Addr: "mail.test:25", TLS: "off", ProbeRecipient: "a@b.test\r\nDATA"},
+		"must be ASCII":                 {Addr: "mail.test:25", TLS: "off", ProbeRecipient: "jörg@b.test"},
 		"BACKUP_SMTP_TLS":               {Addr: "mail.test:25", TLS: "yes"},
 		"missing port":                  {Addr: "mail.test", TLS: "off"},
 		"in the clear":                  {Addr: "mail.test:25", TLS: "off", User: "u", Password: "p"},
@@ -84,6 +85,9 @@ func TestCheckLoginsShowsWhatTheBackupSaysToARecipient(t *testing.T) {
 			err := CheckLogins(t.Context(), &out, sender, Login{Addr: smtp.New(t).Addr()}, Login{Name: Backup, Addr: backup.Addr(), ProbeRecipient: c.recipient})
 			require.Equal(t, c.want == "REJECTED", err != nil, "%v", err)
 			require.Contains(t, out.String(), "backup provider "+backup.Addr()+": "+c.want)
+			if err != nil {
+				require.ErrorContains(t, err, "BACKUP_PROBE_RECIPIENT")
+			}
 			require.Zero(t, backup.Totals().Stored)
 		})
 	}

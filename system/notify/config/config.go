@@ -91,7 +91,7 @@ type Config struct {
 
 	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
 
-	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s, which always holds for an urgent email"`
+	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s; an urgent email always waits 5s"`
 
 	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
 	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
