@@ -28,8 +28,9 @@ type Process struct {
 	halted     context.Context
 	supervised chan struct{} // closed when it is not started any more
 
-	mu   sync.Mutex
-	life life // the latest
+	mu         sync.Mutex
+	life       life // the latest
+	terminated life // the latest that got SIGTERM
 }
 
 // life of a process is a [guardian.Process] or a [container].
@@ -150,7 +151,7 @@ func (p *Process) supervise() {
 	for {
 		life := p.current()
 		if exit := life.Exit(); !life.Killed() && exit.Status != 0 {
-			p.system.Note(p.name, Ended+exit.String())
+			p.system.Note(p.name, p.endOf(life)+exit.String())
 		} else if !life.Killed() && p.once {
 			return
 		}
@@ -163,6 +164,16 @@ func (p *Process) supervise() {
 			return // halted, or the run is over
 		}
 	}
+}
+
+// endOf begins the event of a life that has ended with an error.
+func (p *Process) endOf(l life) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l == p.terminated {
+		return endedAfterTerm
+	}
+	return Ended
 }
 
 // Said returns the state of the process and the end of its log.
@@ -181,6 +192,8 @@ const (
 	KilledAfterTerm = "had not ended 10 s after SIGTERM, and was killed"
 	// Ended is the prefix of the event of a process that failed by itself.
 	Ended = "ended by itself: "
+	// endedAfterTerm replaces it for a process that mailproof has asked to end.
+	endedAfterTerm = "ended after SIGTERM: "
 )
 
 // Kill ends the process and all its children at once, and returns [os.ErrProcessDone] if it does
@@ -238,6 +251,9 @@ func (p *Process) Terminate(ctx context.Context) error { return p.TerminateAnd(c
 func (p *Process) TerminateAnd(ctx context.Context, now func()) error {
 	life := p.current()
 	left := relatives(life)
+	p.mu.Lock()
+	p.terminated = life
+	p.mu.Unlock()
 	p.system.Note(p.name, Terminated)
 	now()
 	began := time.Now()

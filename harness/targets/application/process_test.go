@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,6 +38,24 @@ func TestProcessGetsSIGTERMItself(t *testing.T) {
 		require.NoError(t, s.Close(t.Context()))
 		require.NoError(t, m.Close(t.Context()))
 	}
+}
+
+func TestOnlyAProcessWithoutSIGTERMEndsByItself(t *testing.T) {
+	file := File{Dir: t.TempDir(), Processes: map[string]Program{"worker": {Run: "sleep 600", Again: time.Millisecond}}}
+	m, err := Open(t.Context(), file, t.TempDir(), func(string, string) {})
+	require.NoError(t, err)
+	s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
+	require.NoError(t, err)
+	worker := s.Processes()[0]
+	require.NoError(t, worker.Terminate(t.Context()))
+	testwait.Until(t, func() bool { return len(s.Events()) == 4 }, "the worker is started again")
+	require.Equal(t, endedAfterTerm+"signal: terminated", s.Events()[2].What)
+
+	require.NoError(t, syscall.Kill(worker.current().PID(), syscall.SIGTERM))
+	testwait.Until(t, func() bool { return len(s.Events()) > 4 }, "the worker ends")
+	require.Equal(t, Ended+"signal: terminated", s.Events()[4].What)
+	require.NoError(t, s.Close(t.Context()))
+	require.NoError(t, m.Close(t.Context()))
 }
 
 func TestProcessThatMayNotBeKilledHasNoCopies(t *testing.T) {
