@@ -7,22 +7,37 @@ import (
 	"strings"
 )
 
-// providerSigns are what shows a provider in a list of libraries, in code, or in a setting.
-var providerSigns = []struct {
+// providerSign is what shows a provider. Each pattern matches only whole words of a text in lower case.
+type providerSign struct {
 	name string
-	sign *regexp.Regexp
-}{
-	{"SES", regexp.MustCompile(`client-ses|aws-sdk-(rails-)?ses|aws-actionmailer-ses|service/ses|services\.ses|<artifactid>ses|django[-_]ses|amazon[-_]ses|amazon-mailer|sesv?2?client|client\(\s*(service_name\s*=\s*)?["']ses(v2)?["']|mail_mailer=ses`)},
-	{"SendGrid", sdkOf("sendgrid")},
-	{"Twilio", sdkOf("twilio")},
-	{"Mailgun", sdkOf("mailgun")},
-	{"Postmark", sdkOf("postmark")},
+	// inCode is also looked for in settings and in lists of libraries.
+	inCode *regexp.Regexp
+	// inLibraries is nil if the name alone says nothing there.
+	inLibraries *regexp.Regexp
 }
 
-// sdkOf matches a name where it is imported, chosen, or called by its host. Frameworks list each
-// provider in their settings, so the name alone says nothing.
-func sdkOf(name string) *regexp.Regexp {
-	return regexp.MustCompile(fmt.Sprintf(`(import|from|require|use)[ ("'@]+(com\.)?%[1]s|github\.com/[\w/-]*%[1]s|backends\.%[1]s|mail_mailer=%[1]s|https://api\.(eu\.)?%[1]s`, name))
+var providerSigns = []providerSign{
+	{name: "SES", inCode: wholeWords(
+		`(client-|aws-sdk-(rails-)?|aws-actionmailer-|service/|services\.|<artifactid>|django[-_]|amazon[-_]|mail_mailer=)ses(v2)?`,
+		`amazon-mailer`, `ses(v2)?client`, `client\(\s*(service_name\s*=\s*)?["']ses(v2)?["']`,
+	)},
+	sdkOf("SendGrid", `sendgrid`),
+	sdkOf("Twilio", `(go)?twilio`),
+	sdkOf("Mailgun", `mailgun`),
+	sdkOf("Postmark", `postmark(app|er)?`),
+}
+
+// sdkOf matches the word of a provider where it is imported, chosen, or called by its host. Frameworks list each
+// provider in their settings, so in code the word alone says nothing.
+func sdkOf(name, word string) providerSign {
+	const before = `(?m:^|;|<\?php)[ \t]*(import|from|use) +(static +)?\\?(com\.)?` + // a statement, and no sentence of a comment
+		`|(import|from|require)[ (]*["']@?|github\.com/([\w/-]*[/_-])?|backends\.|mail_mailer=|https://api\.(eu\.)?`
+	return providerSign{name: name, inCode: wholeWords("(" + before + ")" + word), inLibraries: wholeWords(word)}
+}
+
+// wholeWords matches any of the patterns, unless a letter touches it: "service/ses" is not in "selfservice/session".
+func wholeWords(patterns ...string) *regexp.Regexp {
+	return regexp.MustCompile(`(^|[^a-z])(` + strings.Join(patterns, "|") + `)($|[^a-z])`)
 }
 
 // noteProviders looks for them in a file.
@@ -33,9 +48,12 @@ func (d *draft) noteProviders(file, text string) {
 	}
 	text = strings.ToLower(text)
 	for _, p := range providerSigns {
-		name := strings.ToLower(p.name)
-		named := strings.Contains(text, name) || isPackages // far quicker than the pattern
-		if named && !slices.Contains(d.providers, p.name) && (p.sign.MatchString(text) || isPackages && name != "ses" && strings.Contains(text, name)) {
+		named := strings.Contains(text, strings.ToLower(p.name)) || isPackages // far quicker than the pattern
+		if !named || slices.Contains(d.providers, p.name) {
+			continue
+		}
+		isLibrary := isPackages && p.inLibraries != nil && p.inLibraries.MatchString(text)
+		if isLibrary || p.inCode.MatchString(text) {
 			d.providers = append(d.providers, p.name)
 		}
 	}
