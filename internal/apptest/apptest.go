@@ -236,6 +236,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 		return nil, t.unlessPlainer(system, how, err)
 	}
 	defer func() { err = errors.Join(err, ofHarness(system.Close(context.WithoutCancel(ctx)))) }()
+	t.Progress("the application runs") // or the line would go on saying what the start has waited for
 	live := &trial{System: system, tester: t, dir: dir, how: how, jobs: jobs, record: facts.Record{
 		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
 		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},

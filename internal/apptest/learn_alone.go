@@ -48,6 +48,7 @@ func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, t.tester.withinOrStart())
 	defer cancel()
+	t.tester.Progress("waits for the email of a single order")
 	o := t.placeOrder(limited, n)
 	if m.Delay > 0 {
 		err = t.makeDue(ctx)

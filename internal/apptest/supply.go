@@ -64,6 +64,7 @@ func (t *trial) tryNewcomer(ctx context.Context, m *facts.Model) (whyNot string)
 	if m.Delay > 0 {
 		return "the application sends only when its clock is moved; set orders to more than 20"
 	}
+	t.tester.Progress("waits for the email of a further customer")
 	o := t.placeOrder(ctx, file.Orders+1)
 	t.await(ctx, file.Within, func() bool { return o.Failed != "" || m.Served(t.rows(), o.Email) != 0 })
 	return whyNoCustomer(m, t.rows(), o)
