@@ -129,7 +129,10 @@ func (s *System) mount(source, target, kind string, flags uintptr, options strin
 // forgetFolders takes back all mounts, and removes the temporary files.
 func (s *System) forgetFolders() (err error) {
 	for _, target := range slices.Backward(s.mounts) {
-		if failed := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); failed != nil {
+		failed := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+		// The kernel takes a mount back when the machine replaces or removes its target, as the installation of a package does.
+		gone := errors.Is(failed, unix.EINVAL) || errors.Is(failed, unix.ENOENT)
+		if failed != nil && !gone {
 			err = errors.Join(err, &os.PathError{Op: "unmount", Path: target, Err: failed})
 		}
 	}

@@ -3,11 +3,14 @@
 package application
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"mailproof/harness/infra/guardian"
 )
@@ -45,4 +48,28 @@ func TestWhatARunChangesInTheFolderIsThrownAway(t *testing.T) {
 	left, err := os.ReadFile(orders)
 	require.NoError(t, err)
 	require.Equal(t, "real\n", string(left))
+}
+
+func TestTheMachineMayReplaceOrRemoveACoveredFile(t *testing.T) {
+	if !isolate(t) {
+		return
+	}
+	dir := folderWith(t, t.TempDir(), texts{"replaced": "old", "removed": "old", "next": "new", "cover": "of the test"})
+	replaced := filepath.Join(dir, "replaced")
+	removed := filepath.Join(dir, "removed")
+	var s System
+	require.NoError(t, s.cover(replaced, filepath.Join(dir, "cover")))
+	require.NoError(t, s.cover(removed, filepath.Join(dir, "cover")))
+
+	machine := make(chan error)
+	go func() {
+		runtime.LockOSThread() // it gets mounts of its own, and ends with the goroutine
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			machine <- err
+			return
+		}
+		machine <- errors.Join(unix.Unmount(replaced, 0), unix.Unmount(removed, 0), os.Rename(filepath.Join(dir, "next"), replaced), os.Remove(removed))
+	}()
+	require.NoError(t, <-machine)
+	require.NoError(t, s.forgetFolders())
 }
