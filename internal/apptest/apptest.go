@@ -259,6 +259,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	missing := live.view().Missing
 	if missing {
 		r.Activities = system.Activities()
+		r.Slept = r.Slept || live.schedulerSlept(r)
 	}
 	if missing || t.keepsWrites {
 		r.Writes = system.Writes()

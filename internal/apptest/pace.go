@@ -38,6 +38,8 @@ const (
 	noteWithin = 15 * time.Second
 	// timerDelays is how many of the longest delay between its retries a timer in memory gets after an outage.
 	timerDelays = 10
+	// schedulerPeriod is how long a scheduler may sleep before it looks at the clock: cron and its like wake once a minute.
+	schedulerPeriod = time.Minute
 )
 
 // history is what a run has been through when its [pace] takes over.
@@ -56,8 +58,9 @@ type history struct {
 // pace decides when the clock is moved, and when a run is over.
 //
 // It acts only when the application is calm. While an email is awaited, it climbs the [ladder], and gives the
-// application a dwell to act on each step; the run ends with within. When nothing is awaited, it sweeps the clock over
-// a day, to show what would be sent again later, and ends the run. [outagePace] and [deadPace] come before it.
+// application a dwell to act on each step; the run ends with within, or when a scheduler has seen the last step. When
+// nothing is awaited, it sweeps the clock over a day, to show what would be sent again later, and ends the run.
+// [outagePace] and [deadPace] come before it.
 type pace struct {
 	record.Settings
 	history
@@ -66,6 +69,8 @@ type pace struct {
 	first bool          // the first run of all
 	dwell time.Duration // after a step
 	began int64
+	// awaitsScheduler is false where an email that a scheduler brings would not change the verdict.
+	awaitsScheduler bool
 
 	stepped  int64           // when the clock was last moved
 	step     int             // index of the next step in ladder
@@ -95,9 +100,11 @@ func newPace(m *facts.Model, how manner, clock bool, now int64, h history) *pace
 	if h.outage != nil || h.behindDead {
 		p.WithinWritten = false // no email is late then
 	}
+	p.awaitsScheduler = how != learning && !p.WithinWritten
 	switch {
 	case h.outage == nil:
 	case m.Outage == 0: // only a note depends on it
+		p.awaitsScheduler = false
 		p.Within = min(p.Within, noteWithin)
 		p.step = slices.Index(ladder, time.Hour) + stepsBack
 	case !h.outage.FollowsClock: // a timer in memory may be running
@@ -140,6 +147,16 @@ func (p *pace) deadline(v facts.View) int64 {
 	return end
 }
 
+// end is the deadline, or the later instant by which a scheduler has seen the last step, and its work has begun. A step
+// ends no sleep, and nothing outside a process shows which timers it has.
+func (p *pace) end(v facts.View) int64 {
+	mayBeScheduled := v.Missing && v.Pending != 0
+	if !p.awaitsScheduler || !mayBeScheduled || p.stepped == 0 {
+		return p.deadline(v)
+	}
+	return max(p.deadline(v), p.stepped+(schedulerPeriod+p.dwell+p.Quiet).Nanoseconds())
+}
+
 // maxAhead keeps a step from ending the lease of a retry that a worker holds on a timer: both would send it. The
 // limit ends with the wait if another email is missing, which may need the clock.
 func (p *pace) maxAhead(v facts.View, over bool) (limit time.Duration, limited bool) {
@@ -178,7 +195,7 @@ func (p *pace) status(v facts.View, now int64) string {
 	case v.Doubt != facts.Sure:
 		text = "waits for a possible duplicate"
 	}
-	if left := time.Duration(p.deadline(v) - now); v.Missing && left >= time.Second {
+	if left := time.Duration(p.end(v) - now); v.Missing && left >= time.Second {
 		text += ", " + judge.About(left) + " left"
 	}
 	if v.Ahead > 0 {
@@ -191,7 +208,7 @@ func (p *pace) next(v facts.View, now int64) move {
 	over := now >= p.deadline(v)
 	if !p.calm(v, now) || !v.Asked {
 		// An application that never comes to rest has no moment for a step.
-		late := facts.Since(now, max(p.deadline(v), p.stepped))
+		late := facts.Since(now, max(p.end(v), p.stepped))
 		return move{end: late > 2*p.Quiet+p.dwell && !v.Busy || late > facts.LongestAttempt}
 	}
 	if v.Silence {
@@ -210,7 +227,7 @@ func (p *pace) next(v facts.View, now int64) move {
 			p.stepped = now
 			return move{ahead: ahead}
 		}
-		if !over {
+		if now < p.end(v) {
 			return move{}
 		}
 	}

@@ -22,6 +22,8 @@ type paced struct {
 	missing  int
 	due      time.Duration
 	inMemory bool
+	// The application looks at its clock after wakes, and then once a minute. With 0 it always does.
+	wakes time.Duration
 }
 
 // run returns how long it took in real time, how far the clock was moved, and how many emails are still missing.
@@ -39,7 +41,8 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 		if !c.inMemory {
 			own += v.Ahead
 		}
-		if c.missing > 0 && c.due > 0 && own-last >= c.due {
+		awake := c.wakes == 0 || took%time.Minute == c.wakes
+		if awake && c.missing > 0 && c.due > 0 && own-last >= c.due {
 			c.missing, last, v.Active, v.Progress = c.missing-1, own, now, now
 		}
 		v.Missing = c.missing > 0
@@ -103,6 +106,22 @@ func TestWhenARunEnds(t *testing.T) {
 			require.GreaterOrEqual(t, ahead, min(facts.Horizon, 5*time.Minute), name)
 		}
 	}
+}
+
+func TestASchedulerThatWakesOnceAMinuteSeesTheLastStep(t *testing.T) {
+	for wakes := time.Second; wakes < time.Minute; wakes += time.Second {
+		for _, pending := range []int{1, -1} {
+			_, _, left := paced{view: facts.View{Pending: pending}, missing: 1, due: 24 * time.Hour, wakes: wakes}.run()
+			require.Zero(t, left, "it first wakes after %s, and pending is %d", wakes, pending)
+		}
+	}
+	lost := paced{view: facts.View{Pending: -1}, missing: 1}
+	took, _, _ := lost.run()
+	require.Less(t, took, 90*time.Second)
+
+	lost.settings = record.Settings{Within: 10 * time.Second, WithinWritten: true}
+	took, _, _ = lost.run()
+	require.Less(t, took, 30*time.Second, "an email that came then would be late")
 }
 
 func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {

@@ -74,9 +74,29 @@ func (t *trial) settle(ctx context.Context) error {
 			if err := t.step(next.ahead); err != nil {
 				return err
 			}
+			if seen.Missing && p.awaitsScheduler {
+				t.WatchActivity() // to see who sleeps through this step
+			}
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// schedulerSlept reports whether a process that may bring back what pending counts has not woken up since the last
+// step. That is any which neither serves a port nor sends: those two may just be waiting for work.
+func (t *trial) schedulerSlept(r *facts.Record) bool {
+	if len(r.Steps) == 0 || t.tester.model.WithinWritten || t.tester.model.Read(r).PendingJobs() <= 0 {
+		return false
+	}
+	programs := map[string]application.Program{}
+	for _, p := range t.Processes() {
+		programs[p.Name()] = p.Program
+	}
+	return slices.ContainsFunc(r.Activities, func(a application.Activity) bool {
+		own := programs[a.Process]
+		sends := slices.ContainsFunc(r.Connections, func(c application.Connection) bool { return programs[c.Process].Run == own.Run })
+		return a.Asleep && own.Ready == "" && !sends
+	})
 }
 
 // history is what the run has been through.

@@ -38,6 +38,8 @@ var smokeCases = []testCase{
 // unsavedCases have no saved records either.
 var unsavedCases = []testCase{
 	{prefix: "live.", file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
+	{prefix: "live.", file: "scheduler-sleeps-through-jump", verdict: verify.Pass, faults: []string{"killed-before-storing: pass delayed=1"}},
+	{prefix: "live.", file: "scheduler-sleeps-through-jump/rarely", verdict: verify.Undecided, faults: []string{"killed-before-storing: undecided lost=1"}},
 }
 
 // variedCases are correct applications, model-written without knowledge of the judge. Their emails differ in

@@ -180,7 +180,7 @@ type Record struct {
 	DuplicatesUnconfirmed bool `json:"duplicates_unconfirmed,omitempty"`
 	// Followers says for each program of the application whether its clock follows the steps.
 	Followers map[string]bool `json:"followers,omitempty"`
-	// Slept is true if no program has woken up after the last step.
+	// Slept is true if no program has woken up after the last step, or if one that may be a scheduler has not.
 	Slept bool `json:"slept,omitempty"`
 
 	// Began is when the first order was placed, Ordered when the last one had ended. Repaired is when
