@@ -76,6 +76,11 @@ test-long: build ## run the tests that "make test" skips: exhaustive searches, w
 cases: build ## run the sample applications live against their expected verdicts (CASES="smoke dual-write", SEED=n)
 	@GO="$(GO)" bash .ci/cases.sh "$(CASES)" $(if $(SEED),-seed $(SEED)) $(ARGS)
 
+.PHONY: generated
+generated: build ## test "mailproof test" with generated applications (FOR=10m, SEED=n, ARGS=-busy=no)
+	@$(BIN)/mailproof setup --tests
+	@$(GO) run ./internal/apptest/generated -for $(or $(FOR),10m) -seed $(or $(SEED),0) $(ARGS)
+
 fresh: ## run the README's commands in a minimal Debian 12, as root (WORKFLOW=1: the steps of ci.yml)
 	@GO="$(GO)" bash .ci/fresh.sh
 

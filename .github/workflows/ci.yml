@@ -116,3 +116,33 @@ jobs:
           go-version-file: go.mod
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make cases SEED="$RUN_SEED"
+
+  generated:
+    name: generated applications
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12.11
+      options: --shm-size=1g --privileged
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: tools
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make python3
+      - uses: actions/checkout@v6.0.2
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version-file: go.mod
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make generated FOR=60m SEED="$RUN_SEED"
+      - name: evidence
+        if: failure()
+        uses: actions/upload-artifact@v7.0.1
+        with:
+          name: generated-${{ github.run_id }}-${{ github.run_attempt }}
+          path: |
+            runs/generated/
+            !runs/generated/*/latest
+          retention-days: 14
