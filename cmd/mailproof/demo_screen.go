@@ -54,7 +54,7 @@ func (b demoBug) found(result reports.Application) bool {
 type demoScreen struct{ *testScreen }
 
 func (s demoScreen) introduce(orders int) {
-	s.say(fmt.Sprintf(`A small shop sends a receipt and a ticket for each order (orders: %d).
+	s.say(fmt.Sprintf(`A small shop sends a receipt and a ticket for each order (orders: up to %d).
 mailproof runs it with a fake mail server, breaks something at the worst
 moment, and counts what the customers receive. No email leaves this machine.
 

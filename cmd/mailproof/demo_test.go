@@ -41,8 +41,8 @@ func TestTheDemoFindsBothBugsAndPassesTheFixedShop(t *testing.T) {
 	dir, tmp := t.TempDir(), t.TempDir()
 	var out strings.Builder
 	require.NoError(t, demoIn(t, dir, tmp, &out, "--mails", "6", "--seed", "1").Run(), &out)
-	// arrived, lost and avoidable in each fault, from the saved records
-	for shop, want := range map[string][][3]int{buggyShop: {{12, 0, 2}, {10, 2, 0}}, fixedShop: {{12, 0, 0}, {12, 0, 0}}} {
+	// arrived, lost and avoidable in each fault, from the saved records. After a loss, the last customer does not order.
+	for shop, want := range map[string][][3]int{buggyShop: {{12, 0, 2}, {8, 2, 0}}, fixedShop: {{12, 0, 0}, {12, 0, 0}}} {
 		folder := filepath.Join("runs", "demo", "latest", shop)
 		require.Contains(t, out.String(), filepath.Join(folder, "index.html"))
 		require.FileExists(t, filepath.Join(dir, folder, "index.html"))

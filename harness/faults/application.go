@@ -39,7 +39,12 @@ type Application struct {
 	// Missing counts the emails that have not arrived, also those that are not ordered yet.
 	Missing func() int
 
-	// For the faults that break steps and services. NextCustomer is the address for which Order orders
+	// NoBacklog is true if orders cannot make emails wait behind the one that a kill or an outage hits.
+	NoBacklog bool
+	// LastEmail is true if such a fault hits for the second time: no order may follow.
+	LastEmail bool
+
+	// For the faults that place orders themselves. NextCustomer is the address for which Order orders
 	// next, "" if none is left; Served reports whether a customer has all emails. These three are nil with a workload.
 	NextCustomer func() string
 	Order        func(context.Context) Placed

@@ -204,7 +204,7 @@ func watching(s Site, p Params, rules []script.Rule, act func(*stepWatch, contex
 		case len(tried) == 0:
 			return Witness{}, Inapplicable("no such step in a service was seen")
 		}
-		return Witness{Text: "it met " + strings.Join(tried, ", "), Count: len(tried)}, nil
+		return Witness{Text: "it met " + strings.Join(tried, ", "), Count: len(tried), Note: strings.Join(w.notes, " ")}, nil
 	})
 }
 
@@ -460,13 +460,8 @@ func (w *stepWatch) drained(ctx context.Context, c Case, step Step, left int, be
 	if done && !beforeIdle {
 		return true
 	}
-	next, learned := w.NextCustomer(), w.Customers.Addresses()
-	spare := w.MaxOrders - max(w.Orders, application.Number(next)-1)
-	if at := slices.Index(learned, next); at >= 0 {
-		spare += len(learned) - at
-	}
-	if next != "" && spare > left {
-		return w.stillSends(ctx, next)
+	if w.customersLeft() > left {
+		return w.stillSends(ctx, w.NextCustomer())
 	}
 	if done || !slices.ContainsFunc(w.Processes(), func(p *application.Process) bool { return p.Name() == step.Process && (c.Sends || p.Ready == "") }) {
 		return true

@@ -21,6 +21,8 @@ const (
 	// terminated is how long the reply takes after the SIGTERM that comes while it is awaited.
 	terminated  = 500 * time.Millisecond
 	randomKills = 3
+	// notingTime lets a sender that acknowledges in the background note the emails before the one that is held.
+	notingTime = 500 * time.Millisecond
 
 	notAProcess = Skipped("the email was not sent by one of the processes, but by the workload or by a program that was started elsewhere")
 )
@@ -61,22 +63,77 @@ func whileHeld(m moment, do func(context.Context, sender) error) maker {
 			if err != nil {
 				return Witness{}, err
 			}
-			from := sender{release: func() { r.server().Release(hold.ID) }}
-			defer from.release()
-			switch from.Process, from.child = r.Owner(hold.Peer); {
-			case from.Process == nil && r.HungUp(hold.Peer): // on a machine that is slower than the sender's time limit
-				return Witness{}, ErrNoMoment
-			case from.Process == nil:
-				return Witness{}, notAProcess
-			case !from.Program.Kill && !r.Compose:
-				return Witness{}, Skipped("the email was sent by " + from.Name() + ", which has kill: no")
-			}
-			if err := do(ctx, from); err != nil && !errors.Is(err, os.ErrProcessDone) {
-				return Witness{}, err
-			}
-			return Witness{Text: fmt.Sprintf("%s sent the email to %s at that moment", from.Name(), hold.Recipient), Count: 1}, nil
+			return r.doToSender(ctx, hold, func() {}, do)
 		})
 	}
+}
+
+// inLine is [whileHeld] for a fault that may place the orders: the email has a backlog behind it, or is the last one.
+func inLine(m moment, do func(context.Context, sender) error) maker {
+	return func(s Site, p Params) Outage {
+		if s.Application.Order == nil {
+			return whileHeld(m, do)(s, p)
+		}
+		return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) { return r.hitInLine(ctx, m, do) })
+	}
+}
+
+func (r *armed) hitInLine(ctx context.Context, m moment, do func(context.Context, sender) error) (Witness, error) {
+	var (
+		before int
+		plan   lineUp
+	)
+	if !r.LastEmail {
+		before, plan = aroundKill(len(r.Customers.Addresses()))
+	}
+	for range before {
+		order := r.Order(ctx)
+		if err := r.until(ctx, r.Wait, func() bool { return closed(order.Done) }); err != nil {
+			return Witness{}, err
+		}
+	}
+	l, err := r.orderInLine(ctx, m, plan)
+	defer l.release()
+	if err != nil {
+		return Witness{}, err
+	}
+	hold, err := r.nextHold(ctx, r.Wait, map[int64]bool{})
+	if err != nil {
+		return Witness{}, err
+	}
+	sleep(ctx, notingTime)
+	hasBacklog := r.hasBacklog(l)
+	w, err := r.doToSender(ctx, hold, l.release, do)
+	switch {
+	case err != nil, r.LastEmail:
+	case hasBacklog:
+		w.Text += ", with a backlog behind it"
+	default:
+		w.Note = "No backlog was made (" + backlogNotWaiting + ")."
+	}
+	return w, err
+}
+
+// doToSender does something to the process whose session is held. Then it releases that session, and the others.
+func (r *armed) doToSender(ctx context.Context, hold script.Hold, releaseOthers func(), do func(context.Context, sender) error) (Witness, error) {
+	from := sender{release: func() {
+		r.server().Release(hold.ID)
+		releaseOthers()
+	}}
+	defer from.release()
+	from.Process, from.child = r.Owner(hold.Peer)
+	switch {
+	case from.Process == nil && r.HungUp(hold.Peer): // on a machine that is slower than the sender's time limit
+		return Witness{}, ErrNoMoment
+	case from.Process == nil:
+		return Witness{}, notAProcess
+	case !from.Program.Kill && !r.Compose:
+		return Witness{}, Skipped("the email was sent by " + from.Name() + ", which has kill: no")
+	}
+	if err := do(ctx, from); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return Witness{}, err
+	}
+	return Witness{Text: fmt.Sprintf("%s sent the email to %s at that moment", from.Name(), hold.Recipient), Count: 1}, nil
 }
 
 func killSender(ctx context.Context, s sender) error { return s.Kill(ctx) }

@@ -15,7 +15,8 @@ import (
 const serviceAway = 5 * time.Second
 
 // eachService takes one service after the other away, at a moment when the mail server has stored an
-// email and its sender has not noted that yet. One more customer orders meanwhile.
+// email and its sender has not noted that yet. Further emails wait behind that one, and one more customer orders
+// meanwhile. With [Application.LastEmail] only one email waits, and nobody orders until it has arrived.
 func eachService(way string) maker {
 	return func(s Site, p Params) Outage {
 		a := s.Application
@@ -25,11 +26,15 @@ func eachService(way string) maker {
 		}
 		return watching(s, p, rules, func(w *stepWatch, ctx context.Context) error {
 			held := map[int64]bool{}
-			for _, service := range a.Services() {
-				if !a.chosen(service.Name) || a.Settled.has(service.Name, false) {
-					continue
+			services := slices.DeleteFunc(a.Services(), func(s application.Service) bool { return !a.chosen(s.Name) || a.Settled.has(s.Name, false) })
+			for i, service := range services {
+				if why := w.whyNoLastEmail(ctx); why != "" && i == 0 {
+					return Skipped(why)
+				} else if why != "" {
+					w.notes = append(w.notes, "From "+service.Name+" on, the last email was not hit ("+why+").")
+					break
 				}
-				c, err := w.takeAway(ctx, service, way, held)
+				c, err := w.takeAway(ctx, service, way, a.lineUpFor(len(services)-i-1), held)
 				if err != nil {
 					return err
 				}
@@ -43,52 +48,83 @@ func eachService(way string) maker {
 	}
 }
 
-// holdOne returns a session that the mail server holds, or why there is none.
-func (w *stepWatch) holdOne(ctx context.Context, held map[int64]bool) (h script.Hold, untried string, err error) {
-	if w.Order != nil {
-		email := w.NextCustomer()
-		if email == "" {
-			return h, NoCustomerLeft, nil
-		}
-		if err := w.add(w.hold(afterStoring).To(literal(email)).Times(1).Rule()); err != nil {
-			return h, "", err
-		}
-		w.Order(ctx)
-	}
-	found := false
-	w.within(ctx, w.Wait, func() bool {
-		h, found = w.heldBut(held)
-		return found || w.Order == nil && w.Ordered() && w.Missing() == 0
-	})
+// lineUpFor is that of a service which so many others follow.
+func (a *Application) lineUpFor(furtherServices int) lineUp {
 	switch {
-	case !found && w.Order != nil && len(w.breaks.tried()) > 0:
-		return h, StoppedSending, nil
-	case !found:
-		return h, "no email was being sent", nil
-	case w.Order == nil && !w.within(ctx, w.Workload+serviceAway, w.Ordered): // nobody would know which of its orders failed
-		w.server().Release(h.ID)
-		return h, "the workload does not end before the emails are sent; write order instead of workload", nil
+	case a.Order == nil, a.NoBacklog:
+		return lineUp{}
+	case a.LastEmail:
+		return lineUp{behind: 1}
 	}
-	return h, "", nil
+	return aroundOutage(a.customersLeft(), furtherServices)
 }
 
-func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way string, held map[int64]bool) (c Case, err error) {
+// whyNoLastEmail waits for the emails that the service before has held up: an order might be what brings them.
+func (w *stepWatch) whyNoLastEmail(ctx context.Context) string {
+	switch {
+	case !w.LastEmail:
+		return ""
+	case w.customersLeft() < 2:
+		return backlogNoCustomer
+	case !w.within(ctx, min(w.Wait, serviceAway), func() bool { return w.Missing() == 0 }):
+		return "an earlier email had not arrived yet"
+	}
+	return ""
+}
+
+// holdOne returns a session that the mail server holds, or why there is none. The line must be released in any case.
+func (w *stepWatch) holdOne(ctx context.Context, plan lineUp, held map[int64]bool) (h script.Hold, l line, untried string, err error) {
+	l.release = func() {}
+	if w.Order != nil {
+		if w.NextCustomer() == "" {
+			return h, l, NoCustomerLeft, nil
+		}
+		l, err = w.orderInLine(ctx, afterStoring, plan)
+		if err != nil && !errors.Is(err, ErrNoMoment) {
+			return h, l, "", err
+		}
+	}
+	found := false
+	if err == nil {
+		w.within(ctx, w.Wait, func() bool {
+			h, found = w.heldBut(held)
+			return found || (w.Order == nil && w.Ordered() && w.Missing() == 0)
+		})
+	}
+	switch {
+	case !found && w.Order != nil && len(w.breaks.tried()) > 0:
+		return h, l, StoppedSending, nil
+	case !found:
+		return h, l, "no email was being sent", nil
+	case w.Order == nil && !w.within(ctx, w.Workload+serviceAway, w.Ordered): // nobody would know which of its orders failed
+		w.server().Release(h.ID)
+		return h, l, "the workload does not end before the emails are sent; write order instead of workload", nil
+	}
+	return h, l, "", nil
+}
+
+func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way string, plan lineUp, held map[int64]bool) (c Case, err error) {
 	c = Case{Label: s.Name, OfService: true, Sends: true}
-	var h script.Hold
-	if h, c.Untried, err = w.holdOne(ctx, held); err != nil || c.Untried != "" {
+	h, l, untried, err := w.holdOne(ctx, plan, held)
+	defer l.release()
+	if err != nil || untried != "" {
+		c.Untried = untried
 		return c, err
 	}
 	if c.Untried = whyNotAway(s, way); c.Untried != "" { // asked late: a client may connect at its first order
 		w.server().Release(h.ID)
 		return c, nil
 	}
-	c.Customers, c.From = []string{w.Customer(h.Recipient)}, evidence.Now()
+	w.noteBacklog(s.Name, plan, l)
+	c.Customers = append([]string{w.Customer(h.Recipient)}, l.behind...)
+	c.From = evidence.Now()
 	back, err := w.sendAway(ctx, s, way)
 	for ok := true; ok; h, ok = w.heldBut(held) {
 		w.server().Release(h.ID)
 	}
+	l.release()
 	var order Placed
-	if w.Order != nil && w.NextCustomer() != "" {
+	if w.Order != nil && !w.LastEmail && w.NextCustomer() != "" {
 		w.turn(w.NextCustomer(), nil)
 		order = w.Order(ctx)
 		c.Customers = append(c.Customers, order.Email)
@@ -106,6 +142,18 @@ func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way str
 	sleep(ctx, afterwards)
 	w.recovered(ctx)
 	return c, err
+}
+
+// noteBacklog says so if there is none, although the application could have one.
+func (w *stepWatch) noteBacklog(service string, plan lineUp, l line) {
+	if w.Order == nil || w.NoBacklog || w.hasBacklog(l) {
+		return
+	}
+	why := backlogNotWaiting
+	if plan.behind == 0 {
+		why = backlogNoCustomer
+	}
+	w.notes = append(w.notes, "No backlog was made for "+service+" ("+why+").")
 }
 
 // whyNotAway says why the application would not notice the fault, "" if it would.

@@ -97,6 +97,10 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 	case len(t.tester.usual) > 0:
 		site := t.site()
 		site.Application.Settled = f.settled
+		site.Application.NoBacklog = t.whyNoBacklog(f) != ""
+		if f.wantsBacklog() && !site.Application.NoBacklog {
+			t.openDesk(site.Application, 0)
+		}
 		if t.tester.looksForCommits(f) {
 			site.Application.OnChange(t.noteCommit)
 		}

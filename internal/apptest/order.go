@@ -44,6 +44,9 @@ func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error, lift fu
 	if err := t.retryFailed(ctx); err != nil {
 		return err
 	}
+	if err := t.hitLastEmail(ctx, f); err != nil {
+		return err
+	}
 	if err := t.addDeadAddresses(ctx, f); err != nil {
 		return err
 	}
@@ -140,8 +143,8 @@ func (t *trial) placeOrders(ctx context.Context) error {
 	}
 	placed, ended := t.desk.takeOver(ctx)
 	defer ended()
-	t.recovery.next = max(placed, t.tester.File.Orders) + 1
-	for n, failed := placed+1, false; n <= t.tester.File.Orders; n++ {
+	t.recovery.next = max(placed, t.recovery.usual) + 1
+	for n, failed := placed+1, false; n <= t.recovery.usual; n++ {
 		if t.tester.File.Address(n) == t.recovery.heldBack {
 			t.awaitFault(ctx)
 			if failed && n == t.tester.supply.max && closed(t.recovery.repaired) {

@@ -25,7 +25,9 @@ const (
 
 // recovery is the state of the rule for every fault: afterwards a new order must succeed, and its email must arrive.
 type recovery struct {
-	// heldBack is the address of the last usual customer, who orders after the fault; "" if the fault needs all.
+	// usual is the number of orders that are placed in any case. The others are kept for [trial.hitLastEmail].
+	usual int
+	// heldBack is the address of the last of their customers, who orders after the fault; "" if the fault needs all.
 	heldBack string
 	repaired chan struct{} // closed when the fault has ended, and the record says so
 	// Only the goroutine that places orders uses these.
@@ -35,8 +37,13 @@ type recovery struct {
 }
 
 func (t *trial) newRecovery(f *Fault) recovery {
-	r := recovery{repaired: make(chan struct{}), next: t.tester.File.Orders + 1}
+	r := recovery{repaired: make(chan struct{}), usual: t.tester.File.Orders}
 	customers, needed := shoppers{t}.Addresses(), minToHoldBack
+	if kept := t.customersForLastEmail(f); kept > 0 {
+		r.usual = application.Number(customers[len(customers)-kept]) - 1
+		customers = customers[:len(customers)-kept]
+	}
+	r.next = r.usual + 1
 	if f.kind.Needs&faults.NeedsCancel != 0 {
 		needed = minToHoldBackFromCancel
 	}
@@ -106,7 +113,7 @@ func (t *trial) recover(ctx context.Context, lift func()) {
 	for n, pause := t.recovery.next, breather; ctx.Err() == nil; n++ {
 		r := t.snapshot()
 		r.Excused = t.run.excused
-		if n > file.Orders && m.TakesOrdersAgain(r) || t.outOfOrders(n) {
+		if (n > t.recovery.usual && m.TakesOrdersAgain(r)) || t.outOfOrders(n) {
 			return
 		}
 		failing, lasted := m.StillFailing(r)
@@ -131,6 +138,7 @@ func (t *trial) recover(ctx context.Context, lift func()) {
 		limited, cancel := context.WithTimeout(ctx, file.Within+t.turn())
 		t.placeOrder(limited, n)
 		cancel()
+		t.recovery.next = n + 1
 		t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
 	}
 }

@@ -88,14 +88,19 @@ var errOrderKilled = errors.New("killed by mailproof")
 
 // lendOrders lets a fault place orders, and note what it has broken.
 func (t *trial) lendOrders(a *faults.Application) {
-	m := t.tester.model
 	a.OnlyStep, a.Workload = t.tester.Step, t.tester.workload
 	a.Broken = func(b record.Breaks) { t.update(func(r *facts.Record) { r.Breaks = &b }) }
 	a.Ordered = func() (ended bool) { t.update(func(r *facts.Record) { ended = r.Ordered > 0 }); return ended }
 	if !facts.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
 		return
 	}
-	t.desk = new(desk)
+	t.openDesk(a, 0)
+}
+
+// openDesk lets a fault place the orders that follow so many.
+func (t *trial) openDesk(a *faults.Application, placed int) {
+	m := t.tester.model
+	t.desk = &desk{placed: placed}
 	// A customer who gets no email without a fault shows nothing.
 	next := func() int {
 		n := t.desk.placed + 1

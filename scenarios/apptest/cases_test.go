@@ -189,7 +189,8 @@ var cases = []testCase{
 	{file: "reads-placed-before-commit", verdict: verify.Undecided, says: "SELECT accounts", faults: []string{"step-fails: undecided" + excused}},
 	{file: "providers", verdict: verify.Fail, says: "twilio: attempts affected", faults: []string{`error-after-storing: fail avoidable=1 unavoidable=2`}},
 	{file: "providers", fixed: true, verdict: verify.Pass, faults: []string{
-		"reply-lost: pass unavoidable=2", "batch-partly-failed: skipped", "bad-address: pass", "killed-after-storing: pass unavoidable=2",
+		"reply-lost: pass unavoidable=2", "batch-partly-failed: skipped", "bad-address: pass",
+		"killed-after-storing: pass unavoidable=[23]", // one for each channel, and one for the last email, which the saved run has not hit
 	}},
 	{file: "providers/smtp-and-sms", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "refused: pass"}},
 	{file: "providers/failover", verdict: verify.Pass, says: "and again over smtp", faults: []string{"reply-lost: pass unavoidable=1"}},

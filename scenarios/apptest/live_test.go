@@ -40,6 +40,8 @@ var unsavedCases = []testCase{
 	{prefix: "live.", file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
 	{prefix: "live.", file: "scheduler-sleeps-through-jump", verdict: verify.Pass, faults: []string{"killed-before-storing: pass delayed=1"}},
 	{prefix: "live.", file: "scheduler-sleeps-through-jump/rarely", verdict: verify.Undecided, faults: []string{"killed-before-storing: undecided lost=1"}},
+	{prefix: "live.", file: "outage-meets-empty-queue", verdict: verify.Fail, faults: []string{"service-restarted: fail lost=2" + excused}},
+	{prefix: "live.", file: "woken-by-orders", verdict: verify.Fail, faults: []string{"killed-before-storing: fail lost=1", "refused: fail lost=1"}},
 }
 
 // variedCases are correct applications, model-written without knowledge of the judge. Their emails differ in
