@@ -86,7 +86,7 @@ func (c SMTPConfig) validate() error {
 		}
 	}
 	if _, err := ParseAddress(c.ProbeRecipient); c.ProbeRecipient != "" && err != nil {
-		return fmt.Errorf("SMTP probe's recipient: %w", err)
+		return fmt.Errorf("SMTP recipient of the probe: %w", err)
 	}
 	oauth := c.OAuth != OAuthConfig{}
 	if err := c.OAuth.validate(); oauth && err != nil {
