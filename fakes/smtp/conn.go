@@ -777,6 +777,8 @@ func (c *conn) kill(reset bool) {
 	c.tellClosed(gone)
 	if reset {
 		_ = c.tcp.SetLinger(0)
+	} else {
+		_ = c.tcp.CloseWrite() // with unread commands, Close alone would send a reset
 	}
 	_ = c.tcp.Close()
 }

@@ -68,6 +68,9 @@ func (c *conn) close(orderly bool) error {
 	if c.tls != nil && orderly && !was {
 		return c.tls.Close()
 	}
+	if orderly {
+		_ = c.CloseWrite() // with an unread body, Close alone would send a reset
+	}
 	return c.Conn.Close()
 }
 

@@ -1,0 +1,22 @@
+package smtp_test
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
+)
+
+// Whether a client's next command is there before the close is chance. It must not turn the close into a reset.
+func TestCloseIsOrderlyDespiteUnreadCommands(t *testing.T) {
+	moreThanOneRead := strings.Repeat("RSET\r\n", 2000)
+	srv := smtp.New(t, smtp.On(smtp.StageMail, smtp.Reply).Code(421))
+	c := raw(t, srv.Addr())
+	c.write("MAIL FROM:<a@example.com>\r\n" + moreThanOneRead)
+	c.expect("421")
+	_, err := c.br.ReadByte()
+	require.ErrorIs(t, err, io.EOF)
+}
