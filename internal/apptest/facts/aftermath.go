@@ -30,10 +30,7 @@ func (r *Run) LostAt(recipient string, attempts []Attempt) int64 {
 	if len(attempts) > 0 {
 		return attempts[len(attempts)-1].From
 	}
-	since := r.Began
-	if o, ordered := r.OrderOf(recipient); ordered {
-		since = o.From
-	}
+	since := r.waitsSince(recipient)
 	if p, met := r.CaseOf(recipient); met {
 		since = max(since, p.From)
 	}
@@ -181,6 +178,32 @@ func (r *Run) mayHaveDeleted(s Statement, attempts []Attempt) bool {
 // UnnamedAfter lists the attempts after an instant that a fault has ended before they named a recipient.
 func (r *Run) UnnamedAfter(at int64) []Attempt {
 	return Filter(r.AttemptsTo[""], func(a Attempt) bool { return a.Fault != "" && a.From > at })
+}
+
+// UnnamedBefore returns the latest of them between the order of an email and its last attempt.
+func (r *Run) UnnamedBefore(recipient string, attempts []Attempt) (Attempt, bool) {
+	for _, a := range slices.Backward(r.UnnamedAfter(r.waitsSince(recipient))) {
+		if len(attempts) > 0 && a.From < attempts[len(attempts)-1].From {
+			return a, true
+		}
+	}
+	return Attempt{}, false
+}
+
+// WaitedWhileRefused reports whether an email was ordered before the mail server stopped refusing connections, and
+// had not had its last attempt by then.
+func (r *Run) WaitedWhileRefused(recipient string, attempts []Attempt) bool {
+	injected := r.Fault == "refused" && r.Witness != ""
+	doneBefore := len(attempts) > 0 && attempts[len(attempts)-1].From < r.Repaired
+	return injected && r.waitsSince(recipient) < r.Repaired && !doneBefore
+}
+
+// waitsSince is when the order of a recipient began, or else the workload.
+func (r *Run) waitsSince(recipient string) int64 {
+	if o, ordered := r.OrderOf(recipient); ordered {
+		return o.From
+	}
+	return r.Began
 }
 
 // refusedConnections is 0 if the kernel's count may be of other servers than the mail server.

@@ -34,8 +34,7 @@ func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (li
 	}
 	if n := len(next.Unnamed); n > 0 {
 		first, last := next.Unnamed[0], next.Unnamed[n-1]
-		lines = append(lines, fmt.Sprintf("an attempt, for this or another email, failed before it named a recipient%s: %s",
-			howOften(r, n, first.From, last.From), describe(last)))
+		lines = append(lines, unnamedFailed+howOften(r, n, first.From, last.From)+": "+describe(last))
 	}
 	if next.Refused > 0 {
 		lines = append(lines, fmt.Sprintf("connections refused in the whole run: %d, for %s that did not arrive", next.Refused, Emails(len(r.Missing()))))

@@ -16,6 +16,8 @@ import (
 // maxAttempts limits those of a timeline.
 const maxAttempts = 12
 
+const unnamedFailed = "an attempt, for this or another email, failed before it named a recipient"
+
 // timeline lists the attempts of one email, and what happened meanwhile. For one that is missing, it
 // goes on to the end of the run.
 func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger *facts.Attempt, missing bool) []reports.ApplicationMoment {
@@ -70,6 +72,12 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	}
 	if trigger != nil && !hasAttempt(attempts, *trigger) {
 		all = append(all, moment{at: trigger.From, kind: reports.MomentNotStored, text: describeOther(*trigger, recipient), sender: describeSender(r, *trigger)})
+	}
+	if a, ok := r.UnnamedBefore(recipient, attempts); ok && trigger == nil && !missing { // for a missing one, they follow the timeline
+		all = append(all, moment{at: a.From, kind: reports.MomentEvent, text: unnamedFailed + ": " + describe(a), sender: describeSender(r, a)})
+	}
+	if r.WaitedWhileRefused(recipient, attempts) {
+		all = append(all, moment{at: r.Repaired, kind: reports.MomentEvent, text: "the mail server stopped refusing connections"})
 	}
 	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers
 		start, end = min(start, p.From), min(end, p.To+facts.RecordingTime.Nanoseconds())

@@ -1,0 +1,59 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/apptest/facts"
+)
+
+// hangUp ends an attempt at MAIL, so before it has a recipient.
+func (s *story) hangUp() {
+	from := s.pass(time.Millisecond)
+	s.Rows = append(s.Rows, facts.Attempt{
+		ID: int64(len(s.Rows) + 1), Session: from, Transport: "smtp", From: from, To: s.pass(time.Millisecond),
+		Fault: "mail:421", Code: 421, Reply: "421 closing", ReplyWritten: true,
+	})
+}
+
+func TestATimelineShowsAFaultThatNamedNoRecipient(t *testing.T) {
+	const (
+		hungUp  = `an attempt, for this or another email, failed before it named a recipient: not stored, reply "421 closing"`
+		resumed = "the mail server stopped refusing connections"
+	)
+	refuse := func(s *story) {
+		s.Fault = "refused"
+		s.Repaired = s.pass(8 * time.Second)
+	}
+	nothing := func(*story) {}
+	for name, c := range map[string]struct {
+		beforeOrders, beforeEmails, afterEmails func(*story)
+		first                                   string
+	}{
+		"a hang-up while the email waited": {nothing, (*story).hangUp, nothing, hungUp},
+		"a hang-up before its order":       {(*story).hangUp, nothing, nothing, "attempt 1"},
+		"a hang-up after its last copy":    {nothing, nothing, (*story).hangUp, "attempt 1"},
+		"an outage while the email waited": {nothing, refuse, nothing, resumed},
+		"an outage before its order":       {refuse, nothing, nothing, "attempt 1"},
+	} {
+		l, r := tell(1, Settings{}, func(s *story) {
+			if !s.broken() {
+				s.orders()
+				s.confirmAll()
+				return
+			}
+			c.beforeOrders(s)
+			s.orders()
+			c.beforeEmails(s)
+			s.confirmAll()
+			s.confirm(3)
+			c.afterEmails(s)
+		})
+		moments := Judge(l, r).Causes[0].Emails[0].Moments
+		require.True(t, strings.HasPrefix(moments[0].Text, c.first), "%s: %v", name, moments)
+		require.Contains(t, moments[len(moments)-1].Text, "attempt 2", name)
+	}
+}
