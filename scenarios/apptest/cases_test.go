@@ -241,7 +241,7 @@ var cases = []testCase{
 		"no-fault: fail avoidable=20",
 	}},
 	{file: "unexplained/recipient-kept", fixed: true, verdict: verify.Pass, faults: []string{"disconnected: pass others=20"}},
-	{file: "unexplained/no-claim", verdict: verify.Fail, says: "sent at once, side by side", faults: []string{`no-fault: fail avoidable=\d+`}},
+	{file: "unexplained/no-claim", verdict: verify.Fail, says: "sent side by side", faults: []string{`no-fault: fail avoidable=\d+`}},
 	{file: "unexplained/no-claim", fixed: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "unexplained/deletes-all", verdict: verify.Fail, says: "DELETE outbox changed", faults: []string{`no-fault: fail lost=\d+`}},
 	{file: "unexplained/deletes-all", fixed: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},

@@ -102,10 +102,10 @@ func (p copyPattern) String() string {
 	case p.known > 0:
 		text += fmt.Sprintf(" All copies of an email came from one sender%s (%s)%s.", share(p.known, p.pairs), someOf(p.senders, "; "), either(p.oneConnection == p.pairs, ", on one connection", ""))
 	}
-	gap := fmt.Sprintf("typically %.2f s apart", p.gaps[len(p.gaps)/2].Seconds())
+	gap := fmt.Sprintf("and %s %.2f s apart", either(p.pairs == 1, "began", "typically began"), p.gaps[len(p.gaps)/2].Seconds())
 	switch {
 	case p.atOnce > 0:
-		text += fmt.Sprintf(" The copies were sent at once, side by side%s, %s.", share(p.atOnce, p.pairs), gap)
+		text += fmt.Sprintf(" The copies were sent side by side%s, %s.", share(p.atOnce, p.pairs), gap)
 	case p.backToBack == p.pairs:
 		text += " They were sent in turn, with no other email between them, " + gap + "."
 	default:

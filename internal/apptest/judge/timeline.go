@@ -101,10 +101,16 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 			all = append(all, moment{at: e.At, kind: reports.MomentEvent, text: strings.TrimSpace(e.Process + " " + string(e.Kind))})
 		}
 	}
+	if missing { // it was awaited beyond its own case
+		end = r.Closed
+	}
 	steps := slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return s.At < start || s.At > end })
 	if len(steps) > 0 && (!missing || r.ClockMoved()) {
 		last := steps[len(steps)-1]
 		all = append(all, moment{at: last.At, kind: reports.MomentEvent, text: "the application's clock had been moved forward by " + About(last.Ahead-r.ClockAhead(start))})
+		if missing { // the last step is not the end of the wait
+			all = append(all, moment{at: r.Closed, kind: reports.MomentEvent, text: "the run ended"})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
 	moments := make([]reports.ApplicationMoment, len(all))

@@ -57,3 +57,31 @@ func TestATimelineShowsAFaultThatNamedNoRecipient(t *testing.T) {
 		require.Contains(t, moments[len(moments)-1].Text, "attempt 2", name)
 	}
 }
+
+func TestTheTimelineOfAMissingEmailCoversItsWait(t *testing.T) {
+	l, r := tell(1, Settings{}, func(s *story) {
+		if !s.broken() {
+			s.orders()
+			s.confirmAll()
+			return
+		}
+		s.breakSteps("web: INSERT orders", "web: INSERT outbox", "worker: DELETE outbox")
+		s.confirm(1)
+		s.confirm(3)
+		s.step(facts.Horizon)
+		s.pass(time.Minute)
+	})
+	moments := Judge(l, r).Causes[0].Emails[0].Moments
+	clock := moments[len(moments)-2]
+	end := moments[len(moments)-1]
+	require.Equal(t, "the application's clock had been moved forward by 25 h", clock.Text)
+	require.Equal(t, "the run ended", end.Text)
+	require.InDelta(t, 60, end.Seconds-clock.Seconds, 0.01)
+}
+
+func TestOneGapBetweenCopiesIsNotCalledTypical(t *testing.T) {
+	one := copyPattern{pairs: 1, atOnce: 1, gaps: []time.Duration{3 * time.Second}}
+	require.Equal(t, "The copies were sent side by side, and began 3.00 s apart.", one.String())
+	several := copyPattern{pairs: 3, atOnce: 2, gaps: []time.Duration{0, time.Second, time.Minute}}
+	require.Equal(t, "The copies were sent side by side in 2 of 3 cases, and typically began 1.00 s apart.", several.String())
+}
