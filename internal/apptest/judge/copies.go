@@ -97,7 +97,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	race := hasRival && facts.Since(second.From, first.To) < facts.RecordingTime
 	switch {
 	case first.Transport == "resend":
-		return because(noKey, "the second attempt did not have the Idempotency-Key of the first")
+		return because(noKey, "the two attempts did not share an Idempotency-Key")
 	case ended && end.Kind == facts.Killed && r.GotReply(first) && r.MovedOn(first, end.At):
 		return because(batchRepeated, "it had been accepted, and its sender had begun a later email when it was killed")
 	case len(r.Cases) > 0 && !race:

@@ -85,3 +85,13 @@ func TestOneGapBetweenCopiesIsNotCalledTypical(t *testing.T) {
 	several := copyPattern{pairs: 3, atOnce: 2, gaps: []time.Duration{0, time.Second, time.Minute}}
 	require.Equal(t, "The copies were sent side by side in 2 of 3 cases, and typically began 1.00 s apart.", several.String())
 }
+
+func TestADuplicateAtResendDoesNotClaimThatTheFirstAttemptHadAKey(t *testing.T) {
+	l, r := tell(1, Settings{}, withWorker("resend", func(s *story) {
+		s.by("worker", "resend", 3)
+		s.loseReply()
+		s.by("worker", "resend", 3)
+		s.by("worker", "resend", 4)
+	}))
+	require.Equal(t, "the two attempts did not share an Idempotency-Key", Judge(l, r).Causes[0].Emails[0].Detail)
+}
