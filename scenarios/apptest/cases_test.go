@@ -110,7 +110,7 @@ var cases = []testCase{
 	}},
 	{file: "sync-500/order-expect", verdict: verify.Fail, says: "arrived although the order had failed", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
 	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "After a slow reply", faults: []string{`slow-reply: fail avoidable=\d+`}},
-	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "With two copies of the sender", faults: []string{`overlap: fail avoidable=\d+`}},
+	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "With several copies of the sender", faults: []string{`overlap: fail avoidable=\d+`}},
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "content/token-in-path-leaks", verdict: verify.Fail, says: "leaked-content", faults: []string{
 		`rejected-once: fail unexpected=\d+`, `rejected-after-dot: fail unexpected=\d`,

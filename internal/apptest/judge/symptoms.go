@@ -161,7 +161,7 @@ var triggers = map[string]string{
 	"killed-child":          "After the sending child process was killed",
 	"killed-at-random":      "After kills at random moments",
 	"worker-lost":           "After a worker was killed permanently",
-	"overlap":               "With two copies of the sender",
+	"overlap":               "With several copies of the sender",
 	"paused":                "After the sender was paused",
 	"stopped":               "After the sender got SIGTERM",
 	"cancelled-at-once":     "After cancellations right after the order",
