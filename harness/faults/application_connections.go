@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"mailproof/fakes/ledger"
@@ -16,13 +17,18 @@ const refusedFor = 8 * time.Second
 
 // idleClosed closes a connection after a reply. Only a second email shows that a connection is kept;
 // after the first, the close would meet the QUIT of a client that keeps none. It is done three times,
-// because the email may have been the last of its batch.
+// because the email may have been the last of its batch: over SMTP, once in each of [idleCloses].
 func idleClosed(s Site, p Params) Outage {
-	rule := s.Application.over(script.On(smtp.StageReplied, script.Drop), script.On(resendapi.StageReplied, script.Drop)).Times(3).Rule()
-	rule.Match.Message = script.From(2)
+	rules := []script.Rule{script.On(resendapi.StageReplied, script.Drop).Times(len(idleCloses)).Rule()}
+	if !s.Application.HTTP {
+		rules = idleCloseRules()
+	}
+	for i := range rules {
+		rules[i].Match.Message = script.From(2)
+	}
 	var later func() Witness
-	o := arm(s, p, []script.Rule{rule}, func(ctx context.Context, r *armed) (Witness, error) {
-		later = r.witness
+	o := arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+		later = r.idleCloseWitness
 		err := r.until(ctx, r.Wait, func() bool { return r.applied() || r.stored() >= len(r.Usual) && r.Missing() == 0 })
 		if err == nil && !r.applied() {
 			err = Inapplicable("the application keeps no connection: each email had one of its own")
@@ -31,6 +37,67 @@ func idleClosed(s Site, p Params) Outage {
 	})
 	o.Later = func() Witness { return later() }
 	return o
+}
+
+// idleCloses are the ways in which SMTP servers end an idle connection: silently, with the 421 of Postfix, and
+// with the 451 that SES is reported to send.
+var idleCloses = []struct {
+	name string
+	code int // of the last reply, 0 for none
+	text string
+}{
+	{name: "silently"},
+	{name: "with a 421", code: 421, text: "Error: timeout exceeded"},
+	{name: "with a 451", code: 451, text: "Timeout waiting for data from client."},
+}
+
+// beforeIdleReply separates that reply from the one to the email, so that a client does not read both at once.
+const beforeIdleReply = 100 * time.Millisecond
+
+// idleCloseRules apply each of [idleCloses] to one email. The timeout is over at once, because a sender with a
+// backlog is never idle. It finds the reply when it sends its next command, as it would after a real pause.
+func idleCloseRules() (rules []script.Rule) {
+	once := func(kind script.Kind) script.Builder {
+		return script.On(smtp.StageReplied, kind).Times(1)
+	}
+	for _, way := range idleCloses {
+		if way.code == 0 {
+			rules = append(rules, once(script.Drop).Rule())
+			continue
+		}
+		rules = append(rules,
+			once(script.Delay).For(beforeIdleReply).Rule(),
+			once(smtp.CloseIdle).For(time.Nanosecond).Code(way.code).Text(way.text).Rule(),
+			once(script.Accept).Rule(), // keeps the next rules for the next email
+		)
+	}
+	return rules
+}
+
+// idleCloseWitness names the ways that were used, and those for which the application kept too few connections.
+func (r *armed) idleCloseWitness() Witness {
+	if r.HTTP {
+		return r.witness()
+	}
+	closed := 0
+	for _, s := range r.server().Rules() {
+		closes := s.Action.Kind == script.Drop || s.Action.Kind == smtp.CloseIdle
+		if r.ids[s.ID] && closes {
+			closed += s.Injected
+		}
+	}
+	if closed == 0 {
+		return Witness{}
+	}
+	var ways []string
+	for _, way := range idleCloses {
+		ways = append(ways, way.name)
+	}
+	text := fmt.Sprintf("kept connections closed: %d (%s)", closed, strings.Join(ways[:closed], ", "))
+	if closed < len(ways) {
+		text += "; too few were kept to close one " + strings.Join(ways[closed:], " or ")
+	}
+	return Witness{Text: text, Count: closed}
 }
 
 // refused lets connections in again, some time after the first one was refused. Connections that the

@@ -85,7 +85,7 @@ var catalogue = []Kind{
 		Once: answered("the mail server closes the connection", 0, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
 	},
 	{
-		Name: "idle-closed", Text: "the mail server closes connections that the application keeps, between two emails",
+		Name: "idle-closed", Text: "the mail server closes connections that the application keeps, between two emails: silently, with a 421, and with a 451",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnectKept, onlyTheUnanswered}, Make: onEachChannel(idleClosed),
 	},
 	{

@@ -55,6 +55,7 @@ func TestLongNightlyEachEverydayFaultFindsItsDefect(t *testing.T) {
 		{"rate-limited", "drops-450", verify.Fail, 6},
 		{"rate-limited", "http drops-429", verify.Fail, 6},
 		{"idle-closed", "keeps never-reconnects", verify.Fail, 10},
+		{"idle-closed", "keeps drops-421", verify.Fail, 1},
 		{"silent-connection", "no-timeout", verify.Undecided, 12},
 		{"silent-connection", "no-timeout keeps connects-early", verify.Undecided, 12},
 		{"silent-connection", "http no-timeout", verify.Undecided, 12},
@@ -77,12 +78,12 @@ func TestLongNightlyMendedTwinsPassTheEverydayFaults(t *testing.T) {
 	long(t)
 	everyday := []string{"rejected-after-dot", "bad-address", "rate-limited", "idle-closed", "silent-connection", "overlap"}
 	for traits, faults := range map[string][]string{
-		"keeps":                   everyday,
-		"http":                    everyday,
-		"keeps connects-early":    {"refused"},
-		"keeps asks-noop drops-0": {"idle-closed"},
-		"http new-keys":           {"rejected-once"},
-		"cron":                    {"overlap"},
+		"keeps":                everyday,
+		"http":                 everyday,
+		"keeps connects-early": {"refused"},
+		"keeps asks-noop drops-0 drops-421 drops-451": {"idle-closed"},
+		"http new-keys": {"rejected-once"},
+		"cron":          {"overlap"},
 	} {
 		t.Run(traits, func(t *testing.T) {
 			t.Parallel()
@@ -91,6 +92,14 @@ func TestLongNightlyMendedTwinsPassTheEverydayFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLongASenderThatHandlesOnlyASilentCloseLosesEmails(t *testing.T) {
+	long(t)
+	f := tryTwin(t, "keeps drops-421 drops-451", nil, "idle-closed")[0]
+	require.Equal(t, verify.Fail, f.Verdict, "%+v", f)
+	require.Equal(t, 2, f.Lost, "%+v", f)
+	require.Equal(t, "kept connections closed: 3 (silently, with a 421, with a 451)", f.Witness)
 }
 
 func TestLongAnAddressIsRejectedForGoodThatDiffersFromRunToRun(t *testing.T) {
