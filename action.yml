@@ -6,7 +6,7 @@ inputs:
     description: The application's mailproof.yaml, or its folder. A mailproof-baseline.yaml next to it names the findings that do not fail
     default: mailproof.yaml
   quick:
-    description: true injects only the faults that find most for their time, which suits pull requests
+    description: true injects the faults that find most for their time, and as many others as fit into two minutes, which suits pull requests
     default: "false"
   only:
     description: The faults to inject, with commas between them. Empty means all

@@ -21,6 +21,8 @@ type Application struct {
 	Faults   []ApplicationFault `json:"faults"`
 	// NotTested completes "Not tested: …", such as "a kill of the sending process (web has kill: no)".
 	NotTested []string `json:"not_tested,omitempty"`
+	// Unfinished names the faults that have no result, because the test ended early or is still running.
+	Unfinished []string `json:"unfinished,omitempty"`
 	// Notes are sentences about the whole test, such as how its emails were told apart.
 	Notes []string `json:"notes,omitempty"`
 	// Summary is the headline, worded from the evidence.
@@ -90,6 +92,9 @@ type ApplicationFault struct {
 	Logs []string `json:"logs,omitempty"`
 	// Alone says why the fault was run again with no other beside it.
 	Alone string `json:"alone,omitempty"`
+	// Unconfirmed says why a busy machine may have caused the result. The fault was not run again, because another
+	// finding fails the test anyway.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 	// Cases are the steps or services that the fault has broken.
 	Cases []ApplicationCase `json:"cases,omitempty"`
 	// OfSearch is true for the run of a schedule. Name is then its folder.
@@ -229,6 +234,9 @@ func applicationJUnit(a Application) ([]byte, error) {
 		suite.add(junitCase{Name: f.Name, Class: "mailproof.test", Time: junitTime(f.Seconds)}, verdict, &junitFault{
 			Message: visible.Text(fmt.Sprintf("%s: %s", f.Outcome(), f.Said())), Text: visible.Text(f.details()),
 		})
+	}
+	for _, name := range a.Unfinished {
+		suite.add(junitCase{Name: name, Class: "mailproof.test", Time: junitTime(0)}, verify.SkippedRun, &junitFault{Message: "not tested: the test ended early"})
 	}
 	if a.Search != nil && len(a.Faults) == 0 {
 		suite.add(junitCase{Name: "search", Class: "mailproof.test", Time: junitTime(a.Seconds)}, a.Verdict, &junitFault{Message: visible.Text(a.Search.Line())})

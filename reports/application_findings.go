@@ -161,7 +161,7 @@ func (a Application) group(causes func(ApplicationFault) []ApplicationCause) (al
 	return all
 }
 
-// add keeps in More the best example of each advice: one that is certain, harms many emails, shows the place, and
+// add keeps in More the best example of each advice: one that is certain and confirmed, harms many emails, shows the place, and
 // has few other causes in its run.
 func (found *ApplicationFinding) add(f ApplicationFault, c ApplicationCause, causes int) {
 	found.addFault(f)
@@ -172,7 +172,11 @@ func (found *ApplicationFinding) add(f ApplicationFault, c ApplicationCause, cau
 	}
 	best := &found.More[i]
 	best.addFault(f)
-	if merit := []int{gravity(c.Verdict), len(c.Emails), min(1, len(c.Place)), -causes}; slices.Compare(merit, best.merit) > 0 {
+	confirmed := 0
+	if f.Unconfirmed == "" {
+		confirmed = 1
+	}
+	if merit := []int{gravity(c.Verdict), confirmed, len(c.Emails), min(1, len(c.Place)), -causes}; slices.Compare(merit, best.merit) > 0 {
 		best.merit, best.Text, best.Verdict, best.Example = merit, c.Finding, c.Verdict, f.about(c)
 		best.Pattern = c.Pattern
 	}
@@ -235,6 +239,9 @@ func (f ApplicationFault) Outcome() string {
 func (found ApplicationFinding) ShownBy() string {
 	var names []string
 	for _, f := range found.Faults {
+		if f.Unconfirmed != "" {
+			f.Name += " (not confirmed)"
+		}
 		names = append(names, f.Name)
 	}
 	name := found.ID
@@ -275,6 +282,9 @@ func (f ApplicationFault) Remarks() []string {
 	}
 	if f.Alone != "" {
 		remarks = append(remarks, "was run again, alone: "+f.Alone)
+	}
+	if f.Unconfirmed != "" {
+		remarks = append(remarks, "not confirmed: "+f.Unconfirmed+". It was not run again, because another finding already fails the test.")
 	}
 	return remarks
 }

@@ -120,6 +120,7 @@ func checkTest(out io.Writer, dir string) error {
 func withSavedDetails(again, saved reports.Application) (reports.Application, error) {
 	again.File, again.Command, again.Seconds, again.Jobs = saved.File, saved.Command, saved.Seconds, saved.Jobs
 	again.Version, again.Error = saved.Version, saved.Error
+	again.Unfinished = saved.Unfinished
 	ofFaults := verify.SkippedRun
 	for _, then := range saved.Faults {
 		ofFaults = verify.Worse(ofFaults, then.Verdict)

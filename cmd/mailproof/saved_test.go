@@ -160,12 +160,12 @@ func TestSavedRunsOfTestKeepTheirVerdictsWhenEvaluatedAgain(t *testing.T) {
 func TestBaselineOfAReleaseHasTheEntriesThatItsRunAccepted(t *testing.T) {
 	t.Parallel()
 	dir := savedRun(t, "c6dccd07-test")
-	entries, err := baseline.Read(filepath.Join(dir, "mailproof-baseline.yaml"), judge.IDs(), faultNames(apptest.Faults()))
+	file, err := baseline.Read(filepath.Join(dir, "mailproof-baseline.yaml"), judge.IDs(), faultNames(apptest.Faults()))
 	require.NoError(t, err)
 	learned, err := record.ReadLearned(dir)
 	require.NoError(t, err)
-	require.Len(t, entries, 1)
-	require.Equal(t, learned.Baseline, entries)
+	require.Len(t, file.Findings, 1)
+	require.Equal(t, learned.Baseline, file.Findings)
 }
 
 func TestSavedRunsThatCannotBeReadStayAsTheyAre(t *testing.T) {

@@ -33,17 +33,20 @@ import (
 )
 
 type testFlags struct {
-	only    []string
-	skip    []string
-	quick   bool
-	update  bool
-	step    string
-	seed    uint64
-	network string
-	out     string
-	within  time.Duration
-	jobs    int
-	discard bool
+	only      []string
+	skip      []string
+	quick     bool
+	quickTime time.Duration
+	update    bool
+	step      string
+	seed      uint64
+	network   string
+	out       string
+	within    time.Duration
+	jobs      int
+	discard   bool
+	// formerQuick limits --quick to the faults that it had in earlier releases: see [mayBePartial].
+	formerQuick bool
 }
 
 func testCommand(binary string) *cobra.Command {
@@ -93,6 +96,9 @@ error, 64 an invalid command line or file.`,
 				f.serve(cmd.Context(), binary, path)
 				return nil
 			}
+			if cmd.Flags().Changed("quick-time") && !f.quick {
+				return usage(errors.New("--quick-time needs --quick"))
+			}
 			if !cmd.Flags().Changed("seed") {
 				f.seed = uint64(rand.Uint32())
 			}
@@ -102,7 +108,9 @@ error, 64 an invalid command line or file.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "faults to inject (default: all)")
 	flags.StringSliceVar(&f.skip, "skip", nil, "faults to leave out")
-	flags.BoolVar(&f.quick, "quick", false, "only the faults that find most for their time: about a quarter of the test")
+	flags.BoolVar(&f.quick, "quick", false, "the faults that find most for their time, and as many others as fit into --quick-time")
+	f.quickTime = defaultQuickTime
+	flags.Var((*duration.Flag)(&f.quickTime), "quick-time", "--quick starts a further fault only if it can be expected to end this long after the test began")
 	flags.BoolVar(&f.update, "update-baseline", false, "accept the findings of this test: write them to "+baseline.Name+" next to the file")
 	flags.StringVar(&f.step, "step", "", `the only step or service to break, as the table of steps names it, such as "web: COMMIT"`)
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed (default: a new one)")
@@ -125,6 +133,8 @@ func (f testFlags) check(file application.File) error {
 	switch {
 	case f.within < 0:
 		return fmt.Errorf("--within %s is negative", f.within)
+	case f.quickTime < 0:
+		return fmt.Errorf("--quick-time %s is negative", f.quickTime)
 	case f.jobs < 0:
 		return fmt.Errorf("--jobs %d is negative", f.jobs)
 	case f.quick && len(f.only) > 0:
@@ -137,17 +147,17 @@ func (f testFlags) check(file application.File) error {
 	known := faultNames(apptest.Faults())
 	for flag, names := range map[string][]string{"--only": f.only, "--skip": f.skip} {
 		if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
-			return fmt.Errorf("%s: fault %q is none of %s", flag, names[i], strings.Join(known, ", "))
+			return fmt.Errorf("%s: %s", flag, baseline.UnknownFault(names[i], known))
 		}
 	}
 	if err := apptest.CheckFields(file, f.only); err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
-	switch none := len(f.chosen(file)) == 0; {
-	case none && f.quick:
-		return errors.New("--skip leaves no fault of --quick to inject")
-	case none:
+	if len(f.chosen(file)) == 0 {
 		return errors.New("--skip leaves no fault to inject")
+	}
+	if f.timed() && !slices.ContainsFunc(f.chosen(file), apptest.WasQuick) {
+		return errors.New("--skip leaves no fault of --quick to inject")
 	}
 	return nil
 }
@@ -159,32 +169,44 @@ func faultNames(faults []apptest.Fault) (names []string) {
 	return names
 }
 
-// chosen lists the faults that --quick, --only and --skip leave.
+// chosen lists the faults that may run.
 func (f testFlags) chosen(file application.File) []string {
 	return slices.DeleteFunc(faultNames(apptest.FaultsOf(file)), func(name string) bool {
 		notNamed := len(f.only) > 0 && !slices.Contains(f.only, name)
-		return notNamed || slices.Contains(f.skip, name) || f.quick && !apptest.IsQuick(name)
+		notInBaseline := f.formerQuick && !apptest.WasQuick(name)
+		return notNamed || notInBaseline || slices.Contains(f.skip, name)
 	})
 }
 
 // useBaseline reads the one beside the application's file.
-func (f testFlags) useBaseline(c *apptest.Config, say func(string)) (err error) {
+func (f *testFlags) useBaseline(c *apptest.Config, say func(string)) error {
 	path := filepath.Join(c.File.Dir, baseline.Name)
-	if f.update {
-		c.UpdateBaseline = func(entries []record.Known) error {
-			if err := baseline.Write(path, entries); err != nil {
-				return err
-			}
-			say(fmt.Sprintf("\nwrote %s (entries: %d)", path, len(entries)))
-			if f.quick {
-				say("--quick adds nothing for the faults that it left out. Write the baseline with the whole test to accept their findings too.")
-			}
-			return nil
-		}
-	}
-	c.Baseline, err = baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault, facts.SingleOrder))
+	file, err := baseline.Read(path, judge.IDs(), append(faultNames(apptest.Faults()), facts.NoFault, facts.SingleOrder))
 	if err != nil {
 		return fileError{err}
+	}
+	complete := len(f.only) == 0 && f.step == ""
+	if file != nil {
+		c.Baseline = file.Findings
+		complete = complete || file.Complete
+		f.formerQuick = f.timed() && mayBePartial(*file)
+	}
+	if f.formerQuick {
+		c.Only = f.chosen(c.File)
+		say(partialBaseline)
+	}
+	if !f.update {
+		return nil
+	}
+	if f.quick {
+		say("--update-baseline runs every fault, also with --quick: a faster machine must find nothing that the baseline lacks")
+	}
+	c.UpdateBaseline = func(entries []record.Known) error {
+		if err := baseline.Write(path, baseline.File{Complete: complete, Findings: entries}); err != nil {
+			return err
+		}
+		say(fmt.Sprintf("\nwrote %s (entries: %d)", path, len(entries)))
+		return nil
 	}
 	return nil
 }
@@ -202,7 +224,10 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 	again := func(fault string) string {
 		words := typed("--seed", f.seed, "--only", cmp.Or(fault, strings.Join(f.only, ",")), "--network", strings.TrimPrefix(f.network, "none"))
 		if fault == "" {
-			words = append(words, typed("--quick", f.quick, "--skip", strings.Join(f.skip, ","))...)
+			words = append(words, typed("--quick", f.timed(), "--skip", strings.Join(f.skip, ","))...)
+		}
+		if fault == "" && f.timed() && f.quickTime != defaultQuickTime {
+			words = append(words, "--quick-time", f.quickTime.String())
 		}
 		if f.step != "" {
 			words = append(words, "--step", shellWord(f.step))
@@ -213,6 +238,9 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 	}
 	c := apptest.Config{File: file, Seed: f.seed, Only: f.chosen(file), Step: f.step, Within: f.within, Again: again}
+	if f.timed() {
+		c = apptest.WithQuickTime(c, f.quickTime)
+	}
 	return apptest.WithCache(c, f.cache(file, path)), err
 }
 
@@ -334,9 +362,8 @@ func (f testFlags) complete(result reports.Application, c apptest.Config, path s
 	} else if len(f.skip) > 0 {
 		result.NotTested = append(result.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
 	}
-	if f.quick && result.Jobs > 0 {
-		left := slices.DeleteFunc(faultNames(apptest.FaultsOf(c.File)), apptest.IsQuick)
-		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--quick): %s", len(left), all, strings.Join(left, ", ")))
+	if f.timed() && result.Jobs > 0 {
+		result = f.completeQuick(result, c)
 	}
 	if f.step != "" {
 		result.NotTested = append(result.NotTested, "other steps and services (--step)")

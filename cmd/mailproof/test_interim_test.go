@@ -21,10 +21,10 @@ import (
 	"mailproof/reports"
 )
 
-// stuckLaterShop has a finding under rejected-after-dot. Under the fault refused, it runs a command and never ends.
+// stuckLaterShop has a finding under rejected-after-dot. Under the fault rate-limited, it runs a command and never ends.
 const stuckLaterShop = `processes: {worker: '%q demo shop %s'}
 order: |
-  case $(readlink /proc/$$/fd/1) in */refused/*) %s; exec sleep 3600;; esac
+  case $(readlink /proc/$$/fd/1) in */rate-limited/*) %s; exec sleep 3600;; esac
   echo "$N $EMAIL" >> "$RUN_DIR/orders"
 orders: 1
 expect: cut -d ' ' -f 2 "$RUN_DIR/orders" "$RUN_DIR/orders"
@@ -32,7 +32,7 @@ quiet: 100ms
 within: 1h
 `
 
-const stuckLaterFaults = "rejected-after-dot,refused"
+const stuckLaterFaults = "rejected-after-dot,rate-limited"
 
 func writeStuckLaterShop(t *testing.T, whenStuck string) (dir string) {
 	t.Helper()
@@ -49,8 +49,11 @@ func requireFindingOfAnUnfinishedTest(t *testing.T, dir string) {
 	require.NoError(t, readSummary(dir, &result))
 	require.Equal(t, verify.Fail, result.Verdict)
 	require.Len(t, result.Distinct(), 1)
-	require.Contains(t, result.NotTested, "1 of 2 faults (the test ended early): refused")
+	require.Contains(t, result.NotTested, "1 of 2 faults (the test ended early): rate-limited")
 	require.FileExists(t, filepath.Join(dir, "index.html"))
+	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
+	require.NoError(t, err)
+	require.Regexp(t, `<testcase name="rate-limited"[^>]*>\s*<skipped `, string(junit))
 }
 
 func TestAFindingIsShownAndSavedBeforeTheTestEnds(t *testing.T) {

@@ -81,6 +81,9 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 	if f.Unusable > 0 {
 		failed += fmt.Sprintf("  unusable: %d", f.Unusable)
 	}
+	if f.Unconfirmed != "" {
+		failed += "  not confirmed"
+	}
 	s.line(fmt.Sprintf(testLine, f.Name, verdict, fmt.Sprintf("%d of %d", f.Arrived, f.Expected), fmt.Sprint(f.Lost), fmt.Sprint(f.Late),
 		fmt.Sprint(f.Unexpected), fmt.Sprint(f.Avoidable), fmt.Sprint(f.Unavoidable), fmt.Sprintf("%.0f s", f.Seconds)) + failed)
 	for _, remark := range f.Remarks() {

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"mailproof/internal/apptest"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/judge"
-	"mailproof/reports"
 )
 
 func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
@@ -78,24 +76,7 @@ func TestSkipIsTheOppositeOfOnly(t *testing.T) {
 	f.only = []string{"paused"}
 	require.ErrorContains(t, f.check(file), "no fault")
 	f.skip = []string{"pause"}
-	require.ErrorContains(t, f.check(file), `--skip: fault "pause"`)
-}
-
-func TestAQuickTestNamesEachFaultThatItLeavesOut(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "mailproof.yaml")
-	require.NoError(t, os.WriteFile(path, []byte("order: x\n"), 0o600))
-	f := testFlags{network: "none", quick: true, skip: []string{"reply-lost"}}
-	c, err := f.config("mailproof", path)
-	require.NoError(t, err)
-	require.Contains(t, c.Only, "step-fails")
-	require.NotContains(t, c.Only, "paused")
-	result := f.complete(reports.Application{Jobs: 1}, c, path)
-	named := strings.FieldsFunc(result.Untested(), func(r rune) bool { return strings.ContainsRune(" ,;.", r) })
-	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
-		require.NotEqual(t, slices.Contains(c.Only, name), slices.Contains(named, name), name)
-	}
-	require.Contains(t, result.Command, " --quick")
-	require.NotContains(t, c.Again("step-fails"), "--quick", "it would be refused beside --only")
+	require.ErrorContains(t, f.check(file), `--skip: fault "pause" does not exist; did you mean "paused"?`)
 }
 
 func TestAQuickTestKeepsTheBaselineOfTheOtherFaults(t *testing.T) {
@@ -125,15 +106,4 @@ func TestALogSaysOnceThatTheFaultsBegin(t *testing.T) {
 		show.begin(name, "learning")
 	}
 	require.Equal(t, "learning\nfaults\n", out.String())
-}
-
-func TestAQuickTestSaysThatItsBaselineIsPartial(t *testing.T) {
-	for _, quick := range []bool{false, true} {
-		var c apptest.Config
-		c.File.Dir = t.TempDir()
-		var said strings.Builder
-		require.NoError(t, testFlags{update: true, quick: quick}.useBaseline(&c, func(line string) { said.WriteString(line) }))
-		require.NoError(t, c.UpdateBaseline(nil))
-		require.Equal(t, quick, strings.Contains(said.String(), "faults that it left out"))
-	}
 }

@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	// maxSilence is the longest time without a line in a log.
-	maxSilence = 10 * time.Second
+	// A log gets the status after minSilence without a line if it has changed, and otherwise after maxSilence.
+	minSilence = 10 * time.Second
+	maxSilence = time.Minute
 	// maxStatusLines fits any terminal: lines that have scrolled out cannot be replaced.
 	maxStatusLines = 7
 )
 
 // testStatus prints lines, and what the test is waiting for: on a terminal below the last line, in a log after
-// each maxSilence. Calls may overlap.
+// a silence. Calls may overlap.
 type testStatus struct {
 	out    io.Writer
 	screen screen
@@ -30,6 +31,7 @@ type testStatus struct {
 	awaited []string
 	shown   int       // lines on the terminal that are to be replaced
 	printed time.Time // the last line
+	logged  string    // the gist of the last status in a log
 	timer   *time.Timer
 }
 
@@ -63,7 +65,6 @@ func (s *testStatus) refresh() {
 		return
 	}
 	lines := append([]string{fmt.Sprintf("after %.0f s, %s", time.Since(s.began).Seconds(), s.awaited[0])}, s.awaited[1:]...)
-	next := time.Second
 	if s.screen.live {
 		s.erase()
 		for i, line := range lines {
@@ -72,19 +73,32 @@ func (s *testStatus) refresh() {
 		_, _ = fmt.Fprint(s.out, strings.Join(lines, "\n  "))
 		s.shown = len(lines)
 	} else {
-		if time.Since(s.printed) >= maxSilence {
+		silence := time.Since(s.printed)
+		changed := gist(s.awaited) != s.logged
+		if silence >= maxSilence || (changed && silence >= minSilence) {
 			s.print("  (" + strings.Join(lines, "; ") + ")")
+			s.logged = gist(s.awaited)
 		}
-		next = maxSilence - time.Since(s.printed)
 	}
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	s.timer = time.AfterFunc(next, func() {
+	s.timer = time.AfterFunc(time.Second, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.refresh()
 	})
+}
+
+// gist is a status without what changes all the time: counts, the times after a comma, and the stage of each parallel run.
+func gist(status []string) string {
+	head, _, _ := strings.Cut(status[0], ",")
+	parts := []string{noteNumbers.ReplaceAllString(head, "#")}
+	for _, line := range status[1:] {
+		run, _, _ := strings.Cut(line, ":")
+		parts = append(parts, run)
+	}
+	return strings.Join(parts, "\n")
 }
 
 func (s *testStatus) print(text string) {

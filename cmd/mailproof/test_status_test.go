@@ -11,22 +11,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestALogSaysEveryTenSecondsWhatIsAwaited(t *testing.T) {
+func TestALogSaysWhatIsAwaitedAfterAChangeOrAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		show := newTestScreen(&out)
 		show.begin("faults", "")
 		show.progress("0 of 2 done\nrefused: order 1 of 20")
 		time.Sleep(25 * time.Second)
+		show.progress("0 of 2 done\nrefused: waits for missing emails, 50 s left")
+		time.Sleep(50 * time.Second)
 		show.say("a result")
 		show.progress("1 of 2 done")
 		time.Sleep(11 * time.Second)
 		show.clear()
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute)
 		require.Equal(t, `  (after 10 s, faults: 0 of 2 done; refused: order 1 of 20)
-  (after 20 s, faults: 0 of 2 done; refused: order 1 of 20)
+  (after 70 s, faults: 0 of 2 done; refused: waits for missing emails, 50 s left)
 a result
-  (after 35 s, faults: 1 of 2 done)
+  (after 85 s, faults: 1 of 2 done)
 `, out.String())
 	})
 }

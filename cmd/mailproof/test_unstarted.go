@@ -31,6 +31,8 @@ func reportUnstarted(dir string, result reports.Application, err error) error {
 		result.Verdict, result.Summary = verify.Undecided, "The test was interrupted before its first result."
 	case errors.Is(err, apptest.ErrNotTestable):
 		result.Verdict, result.Summary = verify.Invalid, "The application does not work without a fault, so nothing was tested."
+	case errors.As(err, new(usageError)):
+		result.Verdict, result.Summary = verify.Invalid, "The command line or a file has a mistake, so nothing was tested."
 	default:
 		result.Verdict, result.Summary = verify.HarnessError, "The test could not start."
 	}

@@ -39,6 +39,7 @@ func TestLatestIsTheTestThatCouldNotStart(t *testing.T) {
 		{file: "ordre: x", flag: "--jobs=1", code: 64, want: "no field ordre"},
 		{file: "order: x", flag: "nothing.yaml", code: 64, want: "nothing.yaml"},
 		{file: "order: x", flag: "--only=nothing", code: 64, want: `fault "nothing"`},
+		{file: "order: x", flag: "--quick-time=1m", code: 64, want: "needs --quick"},
 		{file: "order: x", flag: "--sead=1", code: 64, want: "unknown flag"},
 		{file: "order: x", baseline: "[", flag: "--jobs=1", code: 64, want: "mailproof-baseline.yaml"},
 		{file: "order: x\nprepare: no-such-program", flag: "--network=host", code: 3, want: "no-such-program"},
@@ -53,6 +54,7 @@ func TestLatestIsTheTestThatCouldNotStart(t *testing.T) {
 			body, err := os.ReadFile(filepath.Join(dir, "reports", "latest", name))
 			require.NoError(t, err)
 			require.Contains(t, string(body), strings.Fields(c.want)[0])
+			require.NotContains(t, strings.ToLower(string(body)), "harness-error")
 		}
 		said, code = runIn(t, dir, env, self, "check", "reports/latest")
 		require.Greater(t, code, 2, said)

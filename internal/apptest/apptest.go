@@ -80,6 +80,7 @@ type Config struct {
 	cache         snapshot.Cache // see [WithCache]
 	keepsWrites   bool           // also in a run that loses no email
 	afterFirstRun func(Learned)  // if it is set, [Learn] leaves the single order to its caller
+	quickTime     *time.Duration // see [WithQuickTime]; nil for the whole test
 	interim       func(Interim)  // see [WithInterim]
 }
 

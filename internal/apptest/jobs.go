@@ -33,7 +33,7 @@ type Jobs struct {
 func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
 
 func inProcess(c Config) *schedule {
-	t := &schedule{Config: c, missed: map[string]int{}, Jobs: Jobs{Most: 1, Say: c.Progress}}
+	t := &schedule{Config: c, Jobs: Jobs{Most: 1, Say: c.Progress}}
 	t.newRunner = func(services string, _ bool) (runner, error) {
 		return &localRunner{config: c, services: services}, nil
 	}
@@ -47,7 +47,7 @@ func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, err
 }
 
 func inJobs(c Config, jobs Jobs) *schedule {
-	t := &schedule{Config: c, missed: map[string]int{}, Jobs: jobs, load: new(meter).read}
+	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
 	t.newRunner = func(services string, beside bool) (runner, error) {
 		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Copies: t.copies.Dir, Beside: beside})
 	}
@@ -67,11 +67,13 @@ type schedule struct {
 	learned   Learned
 	copies    snapshot.Store // first has them
 	records   map[string]Record
-	alone     map[string]string // why a fault was repeated
-	missed    map[string]int    // emails that had not arrived in its first run
-	most      int               // runs at the same time
-	said      sync.Map          // the notices
-	single    sync.WaitGroup    // the run with a single order, if it runs beside the second
+	repeats   map[string]*repeat
+	failed    bool           // a confirmed finding that the baseline does not accept
+	budget    *budget        // nil unless the test is a quick one
+	leftOut   []string       // faults for which it lacks the time
+	most      int            // runs at the same time
+	said      sync.Map       // the notices
+	single    sync.WaitGroup // the run with a single order, if it runs beside the second
 	singleRun *Record
 }
 
@@ -123,12 +125,21 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		return result, nil
 	}
 	s.chosen = chosen
-	s.records, s.alone, s.most = map[string]Record{}, map[string]string{}, 1
+	s.records, s.repeats, s.most = map[string]Record{}, map[string]*repeat{}, 1
+	s.failed = result.Verdict == verify.Fail
+	if s.quickTime != nil {
+		faultFree := time.Duration(needed.seconds * float64(time.Second))
+		s.budget = &budget{end: began.Add(*s.quickTime), faultFree: faultFree, within: s.File.Within, baseline: s.Baseline}
+	}
 	s.admission.cpu = time.Duration(needed.cpu * float64(time.Second))
 	s.reportInterim()
 	err = s.runFaults(ctx, chosen, s.jobsFor(len(chosen), needed))
 	if err == nil && ctx.Err() == nil && s.UpdateBaseline != nil {
 		err = s.update(chosen)
+	}
+	if err == nil && ctx.Err() == nil && s.budget != nil {
+		s.learned.Notes = append(s.learned.Notes, s.quickNote())
+		err = record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
 	}
 	result = s.conclude(chosen)
 	if ctx.Err() != nil {
@@ -238,26 +249,39 @@ func (s *schedule) jobsFor(faults int, needed cost) int {
 		return min(faults, max(1, s.Most))
 	}
 	n, why := needed.jobs(faults, runtime.GOMAXPROCS(0), freeMemory())
+	planned := fmt.Sprintf("%d faults", faults)
+	if s.budget != nil {
+		planned = "up to " + planned
+	}
 	switch n {
 	case faults:
-		s.Say(fmt.Sprintf("%d faults, in parallel as far as the CPU allows", faults))
+		s.Say(planned + ", in parallel as far as the CPU allows")
 	case 1:
-		s.Say(fmt.Sprintf("%d faults, one at a time: %s (--jobs changes it)", faults, why))
+		s.Say(fmt.Sprintf("%s, one at a time: %s (--jobs changes it)", planned, why))
 	default:
-		s.Say(fmt.Sprintf("%d faults, at most %d in parallel: %s (--jobs changes it)", faults, n, why))
+		s.Say(fmt.Sprintf("%s, at most %d in parallel: %s (--jobs changes it)", planned, n, why))
 	}
 	return n
 }
 
-// runFaults runs them side by side, and then one at a time those that are left.
+// runFaults runs them side by side, then the repeats in the same way, and then one at a time those that are left.
 func (s *schedule) runFaults(ctx context.Context, faults []Fault, jobs int) error {
 	faults = byPriority(faults)
 	var ended error
 	if jobs > 1 {
-		ended = s.sideBySide(ctx, faults, jobs)
+		pool := runners{start: s.newRunner}
+		s.sideBySide(ctx, faults, jobs, &pool)
+		if again := s.repeatsBeside(faults); len(again) > 1 {
+			s.sideBySide(ctx, again, jobs, &pool)
+		}
+		ended = pool.close()
 	}
 	for _, f := range faults {
-		if _, done := s.records[f.Name]; done || ctx.Err() != nil {
+		if ctx.Err() != nil {
+			break
+		}
+		ended = errors.Join(ended, s.skipRepeats(faults, nil))
+		if s.settled(f) || s.lacksTime(f, false) {
 			continue
 		}
 		if err := s.runAlone(ctx, f); err != nil {
@@ -267,25 +291,34 @@ func (s *schedule) runFaults(ctx context.Context, faults []Fault, jobs int) erro
 	return ended
 }
 
+// settled reports whether a fault needs no further run.
+func (s *schedule) settled(f Fault) bool {
+	_, done := s.records[f.Name]
+	return done || slices.Contains(s.leftOut, f.Name)
+}
+
 func (s *schedule) runAlone(ctx context.Context, f Fault) error {
-	if why := s.alone[f.Name]; why != "" {
-		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, why))
+	if planned := s.repeats[f.Name]; planned != nil {
+		planned.alone = true
+		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, planned.why))
 	}
 	s.Begin(f.Name, f.Text)
+	noteEnd := s.budget.begin(f)
 	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned, Snapshots: s.copies}, func(text string) { s.report(text, s.Progress) })
-	if n := s.missed[f.Name]; o.err == nil && n > o.Record.MissedBefore {
-		o.Record.MissedBefore = n
-		o.err = record.Save(filepath.Join(s.Dir, f.Name, record.RecordFile), o.Record)
+	noteEnd(o)
+	if o.err != nil || ctx.Err() != nil {
+		return o.err
 	}
-	if o.err == nil && ctx.Err() == nil {
-		s.keep(f, o.Record)
-	}
-	return o.err
+	return s.keepRun(f, o.Record)
 }
 
 func (s *schedule) keep(f Fault, record Record) {
 	s.records[f.Name] = record
-	s.Done(judge.Judge(s.learned, record))
+	result := judge.Judge(s.learned, record)
+	if result.Verdict == verify.Fail {
+		s.failed = true
+	}
+	s.Done(result)
 	s.reportInterim()
 }
 
@@ -294,7 +327,7 @@ func (s *schedule) reportInterim() {
 	if s.interim == nil {
 		return
 	}
-	now := Interim{Result: s.conclude(s.chosen), Last: len(s.records) == len(s.chosen)}
+	now := Interim{Result: s.conclude(s.chosen), Last: len(s.records)+len(s.leftOut) == len(s.chosen)}
 	if !now.Last {
 		now.Result.Verdict = verify.Worse(now.Result.Verdict, verify.Undecided)
 	}
@@ -308,14 +341,17 @@ func (s *schedule) conclude(faults []Fault) reports.Application {
 	for _, f := range faults {
 		if record, ok := s.records[f.Name]; ok {
 			records = append(records, record)
-		} else {
+		} else if !slices.Contains(s.leftOut, f.Name) {
 			left = append(left, f.Name)
 		}
 	}
 	result := judge.Conclude(s.learned, records)
 	for i, f := range result.Faults {
-		result.Faults[i].Alone = s.alone[f.Name]
+		if planned := s.repeats[f.Name]; planned != nil && planned.alone {
+			result.Faults[i].Alone = planned.why
+		}
 	}
+	result.Unfinished = left
 	if len(left) > 0 {
 		unfinished := fmt.Sprintf("%d of %d faults (the test ended early): %s", len(left), len(faults), strings.Join(left, ", "))
 		result.NotTested = append(result.NotTested, unfinished)

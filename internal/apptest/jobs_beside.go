@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,10 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
-	"mailproof/internal/apptest/judge"
-	"mailproof/reports"
 )
 
 // attempt is the run of a fault beside others.
@@ -26,15 +21,16 @@ type attempt struct {
 	fault   Fault
 	runner  runner
 	outcome outcome
-	crowded []bool       // at each tick of the run
+	ticks   []pressure
 	status  atomic.Value // its last progress
+	cutOff  bool         // the time of a quick test was over
+	// noteEnd tells the budget.
+	noteEnd func(outcome)
 }
 
 // sideBySide begins the next fault whenever the CPU has room, with at most so many at a time. A
-// fault whose result cannot be believed gets no record, and a reason in s.alone. The error is that
-// of ending the jobs.
-func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) error {
-	pool := runners{start: s.newRunner}
+// fault whose result cannot be believed gets no record, and an entry in s.repeats. The pool gets each error.
+func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int, pool *runners) {
 	waiting, running := slices.Clone(faults), map[string]*attempt{}
 	ended := make(chan *attempt)
 	ticks := time.Tick(tick)
@@ -47,6 +43,7 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) err
 			now := s.load()
 			count(running, now)
 			admitted := s.admission.admits(now, ages(running))
+			waiting = slices.DeleteFunc(waiting, func(f Fault) bool { return s.settled(f) || s.lacksTime(f, true) })
 			switch {
 			case len(waiting) == 0 || len(running) >= jobs || ctx.Err() != nil:
 				heldBack = 0
@@ -55,22 +52,31 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int) err
 				s.explainWait(heldBack)
 			default:
 				heldBack = 0
-				i := nextOf(waiting, running)
+				i := 0 // a quick test keeps to the order of priority
+				if s.budget == nil {
+					i = nextOf(waiting, running)
+				}
 				a := &attempt{fault: waiting[i]}
 				waiting, running[a.fault.Name] = slices.Delete(waiting, i, i+1), a
 				s.most = max(s.most, len(running))
-				s.begin(ctx, a, &pool, ended)
+				s.begin(ctx, a, pool, ended)
 			}
-			s.Progress(fmt.Sprintf("%d of %d done%s", len(s.records), len(faults), statusOf(running)))
+			s.Progress(fmt.Sprintf("%d of %d done%s", len(s.records), len(s.chosen)-len(s.leftOut), statusOf(running)))
 		case a := <-ended:
 			delete(running, a.fault.Name)
-			pool.giveBack(a.runner, a.outcome.err == nil && len(waiting) > 0)
-			if ctx.Err() == nil {
+			a.noteEnd(a.outcome)
+			pool.giveBack(a.runner, a.outcome.err == nil && !a.cutOff && len(waiting) > 0)
+			switch {
+			case ctx.Err() != nil:
+			case a.cutOff:
+				s.leftOut = append(s.leftOut, a.fault.Name)
+				pool.note(putAside(filepath.Join(s.Dir, a.fault.Name)))
+			default:
 				pool.note(s.settle(a))
+				pool.note(s.skipRepeats(faults, running))
 			}
 		}
 	}
-	return pool.close()
 }
 
 // noticeableWait is how long a free job may stay unused before the user is told why.
@@ -83,15 +89,23 @@ func (s *schedule) explainWait(heldBack time.Duration) {
 	}
 }
 
+// count notes a tick of each run.
 func count(running map[string]*attempt, now load) {
 	for _, a := range running {
-		a.crowded = append(a.crowded, len(running) > 1 && now.crowded())
+		p := uncrowded
+		if len(running) > 1 && now.crowded() {
+			p = crowded
+			if j, visible := a.runner.(*job); !visible || j.needsCPU(now) {
+				p = starved
+			}
+		}
+		a.ticks = append(a.ticks, p)
 	}
 }
 
 func ages(running map[string]*attempt) (all []time.Duration) {
 	for _, a := range running {
-		all = append(all, time.Duration(len(a.crowded))*tick)
+		all = append(all, time.Duration(len(a.ticks))*tick)
 	}
 	return all
 }
@@ -112,8 +126,8 @@ var slowFaults = []string{ // the slowest last
 	"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
 	"service-unreachable", "service-restarted", "paused",
 	"step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // both
-	facts.LongOutage,    // many steps of the clock, and often a whole within
-	"silent-connection", // up to five minutes
+	facts.LongOutage, // many steps of the clock, and often a whole within
+	openEndedFault,   // up to five minutes
 }
 
 // nextOf chooses among faults that are sorted by priority. After [quickFaults] it takes the slowest, so that the others
@@ -134,66 +148,26 @@ func nextOf(waiting []Fault, running map[string]*attempt) int {
 }
 
 func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended chan<- *attempt) {
+	if planned := s.repeats[a.fault.Name]; planned != nil {
+		s.Say(fmt.Sprintf("%s runs again: %s", a.fault.Name, planned.why))
+	}
 	a.status.Store(runBegins)
 	a.runner, a.outcome.err = pool.take()
+	a.noteEnd = s.budget.begin(a.fault)
+	cancel := func() {}
+	if s.budget.cutsOff(a.fault) && !s.isRepeat(a.fault) {
+		ctx, cancel = context.WithDeadline(ctx, s.budget.end)
+	}
 	go func() {
+		defer cancel()
 		if a.outcome.err == nil {
 			a.outcome = a.runner.do(ctx, task{Fault: a.fault.Name, Learned: s.learned, Snapshots: s.copies}, func(text string) {
 				s.report(text, func(text string) { a.status.Store(text) })
 			})
 		}
+		a.cutOff = ctx.Err() != nil
 		ended <- a
 	}()
-}
-
-// settle keeps the record of an attempt, or makes room for a run alone.
-func (s *schedule) settle(a *attempt) error {
-	why := s.doubted(a)
-	if why == "" {
-		s.keep(a.fault, a.outcome.Record)
-		return nil
-	}
-	s.alone[a.fault.Name] = why
-	s.missed[a.fault.Name] = s.missedIn(a)
-	dir := filepath.Join(s.Dir, a.fault.Name)
-	if err := os.Rename(dir, dir+".beside"); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// missedIn counts the emails that had not arrived at the end of an attempt.
-func (s *schedule) missedIn(a *attempt) int {
-	if a.outcome.err != nil {
-		return 0
-	}
-	r := facts.Record(a.outcome.Record)
-	return max(r.MissedBefore, judge.Awaited(facts.ModelOf(s.learned), &r))
-}
-
-// doubt says why the other runs may have caused a result, "" if they cannot have. By leaving no CPU
-// they can make a fault miss its moment, and emails miss the end of the wait. A duplicate, an
-// unexpected email and one that did not come with the clock moved forward are facts, which a second
-// run could hide.
-func doubt(f reports.ApplicationFault, crowded []bool, within time.Duration) string {
-	part, least := "the run", 0.2
-	switch {
-	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
-		return ""
-	case f.Avoidable+f.Again+f.Unexpected+f.Unusable > 0, f.Lost > 0 && f.ClockMoved, slices.ContainsFunc(f.Causes, judge.Certain):
-		return ""
-	case f.Verdict == verify.Invalid:
-	case f.Verdict == verify.Fail && f.Lost+f.Late+f.Delayed+f.OrdersHung == 0: // more unavoidable duplicates than allowed
-		return ""
-	default:
-		part, least, crowded = "the wait", 0.5, crowded[max(0, len(crowded)-int(within/tick)):]
-	}
-	busy := slices.DeleteFunc(slices.Clone(crowded), func(is bool) bool { return !is })
-	share := float64(len(busy)) / float64(max(1, len(crowded)))
-	if share < least {
-		return ""
-	}
-	return fmt.Sprintf("in parallel with the others, it ended with %s, while the CPU was fully used for %.0f %% of %s", strings.ToUpper(string(f.Verdict)), 100*share, part)
 }
 
 // runners keeps those that have finished a fault for the next one, because services are slow to start.

@@ -21,6 +21,8 @@ import (
 type load struct {
 	own  float64 // by the descendants of this process
 	free float64 // what they could have had besides
+	// processes are those descendants at the second reading.
+	processes []member
 }
 
 // hasRoom reports whether another run may begin. Runs that only wait never hold one back, however
@@ -40,7 +42,7 @@ type admission struct {
 // admits must be called at each tick, with the ages of the runs. Each reserves a core for its first a.cpu.
 func (a *admission) admits(now load, ages []time.Duration) bool {
 	weight := min(1, float64(4*tick)/float64(max(a.cpu, tick)))
-	if a.recent == (load{}) {
+	if a.recent.own+a.recent.free == 0 {
 		weight = 1
 	}
 	a.recent.own += weight * (now.own - a.recent.own)
@@ -66,7 +68,8 @@ type meter struct {
 func (m *meter) read() load {
 	before := *m
 	*m = meter{root: m.root, at: time.Now(), idle: idleSeconds()}
-	for _, p := range family(cmp.Or(m.root, os.Getpid())) {
+	processes := descendants(allProcesses(), cmp.Or(m.root, os.Getpid()))
+	for _, p := range processes {
 		const ticks = 100                                     // per second, in /proc
 		m.cpu += float64(p.stat.CUTime+p.stat.CSTime) / ticks // of children that have ended
 		if p.PID != os.Getpid() {
@@ -77,7 +80,7 @@ func (m *meter) read() load {
 	seconds := m.at.Sub(before.at).Seconds()
 	own := max(0, m.cpu-before.cpu) / seconds
 	// GOMAXPROCS follows the CPU limit of a container, which /proc/stat does not show.
-	return load{own: own, free: max(0, min((m.idle-before.idle)/seconds, float64(runtime.GOMAXPROCS(0))-own))}
+	return load{processes: processes, own: own, free: max(0, min((m.idle-before.idle)/seconds, float64(runtime.GOMAXPROCS(0))-own))}
 }
 
 // memory is how many bytes another such family needs. It would share the pages of programs and libraries.
@@ -104,17 +107,37 @@ type member struct {
 	stat procfs.ProcStat
 }
 
-// family is a process and its descendants.
-func family(root int) (members []member) {
+// runnable reports whether one of its threads is running, or is waiting for a core.
+func (p member) runnable() bool {
+	const running = "R"
+	if p.stat.NumThreads == 1 {
+		return p.stat.State == running
+	}
+	threads, _ := procfs.AllThreads(p.PID) // none, if it has ended
+	return slices.ContainsFunc(threads, func(thread procfs.Proc) bool {
+		stat, err := thread.Stat()
+		return err == nil && stat.State == running
+	})
+}
+
+func allProcesses() (members []member) {
 	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		if stat, err := p.Stat(); err == nil { // else it has ended
+			members = append(members, member{p, stat})
+		}
+	}
+	return members
+}
+
+// descendants begins with the process root itself.
+func descendants(all []member, root int) (members []member) {
 	children := map[int][]member{}
 	for _, p := range all {
-		switch stat, err := p.Stat(); {
-		case err != nil: // it has ended
-		case p.PID == root:
-			members = append(members, member{p, stat})
-		default:
-			children[stat.PPID] = append(children[stat.PPID], member{p, stat})
+		if p.PID == root {
+			members = append(members, p)
+		} else {
+			children[p.stat.PPID] = append(children[p.stat.PPID], p)
 		}
 	}
 	for i := 0; i < len(members); i++ {

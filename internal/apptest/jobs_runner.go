@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -200,6 +201,11 @@ func (j *job) do(ctx context.Context, t task, progress func(string)) outcome {
 		}
 		progress(o.Progress)
 	}
+}
+
+// needsCPU reports whether a thread of the job, its application or its services is running, or is waiting for a core.
+func (j *job) needsCPU(now load) bool {
+	return slices.ContainsFunc(descendants(now.processes, j.cmd.Process.Pid), member.runnable)
 }
 
 // close returns when the job and all that it started have ended.

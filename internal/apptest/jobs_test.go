@@ -24,6 +24,7 @@ import (
 type pretended struct {
 	started, closed, running atomic.Int32
 	failing                  string // a fault that has an error beside others
+	takesEffect              bool   // or each fault is skipped
 }
 
 type pretendedRunner struct {
@@ -41,6 +42,9 @@ func (r pretendedRunner) do(ctx context.Context, t task, progress func(string)) 
 	if r.beside && t.Fault == r.failing {
 		return outcome{err: errors.New("address already in use")}
 	}
+	if r.takesEffect {
+		return outcome{Record: Record{Format: 1, Fault: t.Fault, Witness: "pretended"}}
+	}
 	return outcome{Record: Record{Format: 1, Fault: t.Fault, Skipped: "pretended"}}
 }
 
@@ -53,7 +57,7 @@ func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
 	return &schedule{
 		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}},
 		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
-		records: map[string]Record{}, alone: map[string]string{}, missed: map[string]int{},
+		records: map[string]Record{}, repeats: map[string]*repeat{},
 		newRunner: func(_ string, beside bool) (runner, error) {
 			p.started.Add(1)
 			return pretendedRunner{p, beside}, nil
@@ -180,6 +184,7 @@ func TestAnInterruptionBeginsNothingAndEndsEachJob(t *testing.T) {
 		require.Len(t, s.records, 2)
 		require.EqualValues(t, 2, p.closed.Load())
 		require.NotEmpty(t, s.conclude(Faults()).NotTested)
+		require.Len(t, s.conclude(Faults()).Unfinished, len(Faults())-2)
 	})
 }
 
@@ -199,7 +204,7 @@ func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
 		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
 		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
 	} {
-		busy, calm := slices.Repeat([]bool{true}, 10), make([]bool, 10)
+		busy, calm := slices.Repeat([]pressure{crowded}, 10), make([]pressure, 10)
 		require.Equal(t, c.doubted, doubt(c.result, slices.Concat(calm, busy), 10*tick) != "", name)
 		require.Empty(t, doubt(c.result, calm, 10*tick), name)
 		require.Equal(t, c.result.Verdict == verify.Invalid, doubt(c.result, slices.Concat(busy, calm), 10*tick) != "", "%s, after a calm wait", name)
@@ -252,7 +257,7 @@ func TestTheLastLineNamesWhatACrowdedRunMissed(t *testing.T) {
 		s.learned, s.File.Within, first.Steps = saved.Learned, time.Second, nil
 		f := Fault{Name: first.Fault}
 		require.NoError(t, s.judgeWith(nil))
-		require.NoError(t, s.settle(&attempt{fault: f, outcome: outcome{Record: first}, crowded: []bool{true}}))
+		require.NoError(t, s.settle(&attempt{fault: f, outcome: outcome{Record: first}, ticks: []pressure{crowded}}))
 		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, f.Name), 0o755))
 		require.NoError(t, s.runAlone(t.Context(), f))
 		checked, err := Check(s.Dir)

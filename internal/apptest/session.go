@@ -213,5 +213,5 @@ func (s *schedule) doubted(a *attempt) string {
 	if r := a.outcome.Record; r.Schedule != nil && r.Witness == "" {
 		return "" // a drawn fault often has no moment
 	}
-	return doubt(judge.Judge(s.learned, a.outcome.Record), a.crowded, s.File.Within)
+	return doubt(judge.Judge(s.learned, a.outcome.Record), a.ticks, s.File.Within)
 }

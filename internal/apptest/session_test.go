@@ -24,7 +24,7 @@ func TestASearchKeepsACrowdedRunThatLostEmails(t *testing.T) {
 	lossy, dir := saved.Records[0], filepath.Join(s.schedule.Dir, "0001")
 	s.schedule.learned, s.schedule.File.Within, lossy.Steps = saved.Learned, time.Second, nil
 	s.beside.idle = []runner{runnerFunc(func(run task) outcome {
-		s.running[run.Fault].crowded = []bool{true}
+		s.running[run.Fault].ticks = []pressure{crowded}
 		return outcome{Record: lossy, err: os.MkdirAll(filepath.Join(dir, "logs"), 0o755)}
 	})}
 	s.alone.idle = []runner{runnerFunc(func(task) outcome { return outcome{Record: saved.Learned.Runs[0]} })}

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/spelling"
 )
 
 // Name is that of the file, which lies beside the application's.
@@ -29,12 +30,19 @@ const (
 `
 )
 
+// File is a baseline.
+type File struct {
+	// Complete is true if a test has written it whose faults neither --quick nor --only had limited. Earlier releases did not note that.
+	Complete bool           `yaml:"complete,omitempty"`
+	Findings []record.Known `yaml:"findings"`
+}
+
 // Write replaces the file in one step.
-func Write(path string, entries []record.Known) error {
+func Write(path string, file File) error {
 	text := bytes.NewBufferString(header)
 	out := yaml.NewEncoder(text)
 	out.SetIndent(2)
-	if err := errors.Join(out.Encode(map[string][]record.Known{"findings": entries}), out.Close()); err != nil {
+	if err := errors.Join(out.Encode(file), out.Close()); err != nil {
 		return err
 	}
 	if target, err := filepath.EvalSymlinks(path); err == nil {
@@ -46,8 +54,8 @@ func Write(path string, entries []record.Known) error {
 	return os.Rename(path+".next", path)
 }
 
-// Read returns no entries if the file does not exist. ids and faults are those that an entry may have.
-func Read(path string, ids, faults []string) ([]record.Known, error) {
+// Read returns nil if the file does not exist. ids and faults are those that an entry may have.
+func Read(path string, ids, faults []string) (*File, error) {
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, nil
@@ -60,39 +68,45 @@ func Read(path string, ids, faults []string) ([]record.Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := reader{ids, faults}.entries(data)
+	file, err := reader{ids, faults}.file(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return entries, nil
+	return &file, nil
 }
 
 type reader struct{ ids, faults []string }
 
-func (r reader) entries(data []byte) (all []record.Known, err error) {
+func (r reader) file(data []byte) (file File, err error) {
 	root, err := parse(data)
 	if err != nil {
-		return nil, syntaxError(data, err)
+		return file, syntaxError(data, err)
 	}
 	if empty(root) {
-		return nil, nil
+		return file, nil
 	}
-	top, err := fields(root, "findings")
+	top, err := fields(root, "findings", "complete")
+	if err != nil {
+		return file, err
+	}
+	if v := top["complete"]; !empty(v) && v.Decode(&file.Complete) != nil {
+		return file, at(v, "complete takes true or false")
+	}
 	list := top["findings"]
-	if err != nil || empty(list) {
-		return nil, err
+	if empty(list) {
+		return file, nil
 	}
 	if list.Kind != yaml.SequenceNode {
-		return nil, at(list, `findings takes a list: begin each entry with "- id:"`)
+		return file, at(list, `findings takes a list: begin each entry with "- id:"`)
 	}
 	for _, n := range list.Content {
 		k, err := r.entry(n)
 		if err != nil {
-			return nil, err
+			return file, err
 		}
-		all = append(all, k)
+		file.Findings = append(file.Findings, k)
 	}
-	return all, nil
+	return file, nil
 }
 
 func (r reader) entry(n *yaml.Node) (k record.Known, err error) {
@@ -118,11 +132,19 @@ func (r reader) entry(n *yaml.Node) (k record.Known, err error) {
 	for _, item := range list.Content {
 		fault := cmp.Or(item.Alias, item).Value
 		if !slices.Contains(r.faults, fault) {
-			return k, at(item, "fault %.80q is none of %s", fault, strings.Join(r.faults, ", "))
+			return k, at(item, "%s", UnknownFault(fault, r.faults))
 		}
 		k.Faults = append(k.Faults, fault)
 	}
 	return k, nil
+}
+
+// UnknownFault is the message about a name that is none of the known ones.
+func UnknownFault(name string, known []string) string {
+	if meant := spelling.Nearest(name, slices.Values(known)); meant != "" {
+		return fmt.Sprintf("fault %.80q does not exist; did you mean %q?", name, meant)
+	}
+	return fmt.Sprintf("fault %.80q is none of %s", name, strings.Join(known, ", "))
 }
 
 // fields returns the values of a mapping that may have these names.

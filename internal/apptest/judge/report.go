@@ -18,7 +18,7 @@ func (j *judgement) reportRun() reports.ApplicationFault {
 	required := r.Fault == facts.LongOutage && r.Outage != 0 // by the file
 	f := reports.ApplicationFault{
 		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
-		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil,
+		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil, Unconfirmed: r.DoubtedBecause,
 		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && !required,
 	}
 	if r.Skipped != "" {

@@ -92,6 +92,8 @@ type Record struct {
 	Seconds float64 `json:"seconds"`
 	// MissedBefore counts the emails that had not arrived in a run which this one replaces.
 	MissedBefore int `json:"missed_before,omitempty"`
+	// DoubtedBecause says why the other runs may have caused the result of one that was not repeated.
+	DoubtedBecause string `json:"doubted_because,omitempty"`
 	// Notes say what mailproof had to repeat or to leave out, as far as no other field shows it.
 	Notes []string `json:"notes,omitempty"`
 	// Continued are the runs of the same fault on fresh copies of the application, each after the one before had

@@ -1,0 +1,61 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/baseline"
+	"mailproof/internal/apptest/facts"
+	"mailproof/reports"
+)
+
+const defaultQuickTime = 2 * time.Minute
+
+// timed reports whether --quick limits the faults.
+func (f testFlags) timed() bool { return f.quick && !f.update }
+
+const partialBaseline = "--quick keeps to the faults that it had in earlier releases: " + baseline.Name + " may have been written with only those, " +
+	`so further faults could fail on old defects. Run "mailproof test --update-baseline" once to change that.`
+
+// mayBePartial reports whether the quick test of an earlier release may have written a baseline.
+func mayBePartial(file baseline.File) bool {
+	for _, entry := range file.Findings {
+		for _, fault := range entry.Faults {
+			if !apptest.WasQuick(fault) && fault != facts.NoFault && fault != facts.SingleOrder {
+				return false
+			}
+		}
+	}
+	return !file.Complete
+}
+
+// completeQuick names the faults that a quick test has left out. Its command gets the others, because
+// which ones fit differs from test to test.
+func (f testFlags) completeQuick(result reports.Application, c apptest.Config) reports.Application {
+	all := faultNames(apptest.FaultsOf(c.File))
+	var ran, left []string
+	for _, name := range all {
+		hasResult := slices.ContainsFunc(result.Faults, func(fault reports.ApplicationFault) bool { return fault.Name == name })
+		switch {
+		case hasResult:
+			ran = append(ran, name)
+		case !slices.Contains(result.Unfinished, name) && !slices.Contains(f.skip, name):
+			left = append(left, name)
+		}
+	}
+	if len(ran) > 0 && len(result.Unfinished) == 0 {
+		result.Command = c.Again(strings.Join(ran, ","))
+	}
+	if len(left) > 0 {
+		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--quick): %s", len(left), len(all), strings.Join(left, ", ")))
+	}
+	if f.formerQuick {
+		result.Notes = append(slices.Clone(result.Notes), partialBaseline)
+	}
+	return result
+}

@@ -1,0 +1,79 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/apptest"
+	"mailproof/internal/apptest/baseline"
+	"mailproof/reports"
+)
+
+// configIn writes a file into dir, and returns what a test with these flags would use and say.
+func configIn(t *testing.T, dir string, f *testFlags) (c apptest.Config, said string) {
+	t.Helper()
+	path := filepath.Join(dir, "mailproof.yaml")
+	require.NoError(t, os.WriteFile(path, []byte("order: x\n"), 0o600))
+	f.network = "none"
+	c, err := f.config("mailproof", path)
+	require.NoError(t, err)
+	require.NoError(t, f.useBaseline(&c, func(line string) { said += line }))
+	return c, said
+}
+
+func TestAQuickTestNamesWhatItLeftOutAndRepeatsWhatItRan(t *testing.T) {
+	f := testFlags{quick: true, skip: []string{"reply-lost"}}
+	c, _ := configIn(t, t.TempDir(), &f)
+	ran := []string{"refused", "paused"}
+	result := f.complete(reports.Application{Jobs: 1, Faults: []reports.ApplicationFault{{Name: ran[0]}, {Name: ran[1]}}}, c, "mailproof.yaml")
+	named := strings.FieldsFunc(result.Untested(), func(r rune) bool { return strings.ContainsRune(" ,;.", r) })
+	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
+		require.NotEqual(t, slices.Contains(ran, name), slices.Contains(named, name), name)
+	}
+	require.Regexp(t, `--only (refused,paused|paused,refused)$`, result.Command)
+	require.NotContains(t, result.Command, "--quick", "it would be refused beside --only")
+
+	result.Unfinished = []string{"stopped"}
+	require.Contains(t, f.complete(result, c, "mailproof.yaml").Command, " --quick", "after an interruption")
+}
+
+func TestAQuickTestKeepsToTheFaultsOfAPartialBaseline(t *testing.T) {
+	const entry = "findings:\n  - id: not-retried\n    faults: "
+	for text, partial := range map[string]bool{
+		entry + "[rejected-once, no-fault]":            true,
+		"findings: []":                                 true,
+		entry + "[rejected-once, refused]":             false,
+		"complete: true\n" + entry + "[rejected-once]": false,
+	} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, baseline.Name), []byte(text), 0o600))
+		c, said := configIn(t, dir, &testFlags{quick: true})
+		require.Contains(t, c.Only, "rejected-once")
+		require.Equal(t, partial, !slices.Contains(c.Only, "refused"), text)
+		require.Equal(t, partial, strings.Contains(said, "--update-baseline"), text)
+		whole, _ := configIn(t, dir, &testFlags{})
+		require.Contains(t, whole.Only, "refused")
+	}
+}
+
+func TestOnlyAnUpdateWithEveryFaultCompletesABaseline(t *testing.T) {
+	dir := t.TempDir()
+	only := testFlags{update: true, only: []string{"reply-lost"}}
+	for i, step := range []struct {
+		update   testFlags
+		complete bool
+	}{{only, false}, {testFlags{update: true, quick: true}, true}, {only, true}} {
+		c, _ := configIn(t, dir, &step.update)
+		require.False(t, step.update.timed())
+		require.NoError(t, c.UpdateBaseline(nil))
+		c, _ = configIn(t, dir, &testFlags{quick: true})
+		require.Equal(t, step.complete, slices.Contains(c.Only, "paused"), i)
+	}
+}
