@@ -221,27 +221,30 @@ func (f testFlags) config(binary, path string) (apptest.Config, error) {
 	if f.within > 0 {
 		file.Within, file.WithinWritten = f.within, true
 	}
-	again := func(fault string) string {
-		words := typed("--seed", f.seed, "--only", cmp.Or(fault, strings.Join(f.only, ",")), "--network", strings.TrimPrefix(f.network, "none"))
-		if fault == "" {
-			words = append(words, typed("--quick", f.timed(), "--skip", strings.Join(f.skip, ","))...)
-		}
-		if fault == "" && f.timed() && f.quickTime != defaultQuickTime {
-			words = append(words, "--quick-time", f.quickTime.String())
-		}
-		if f.step != "" {
-			words = append(words, "--step", shellWord(f.step))
-		}
-		if f.within > 0 {
-			words = append(words, "--within", f.within.String())
-		}
-		return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
-	}
+	again := func(fault string) string { return f.command(binary, path, fault) }
 	c := apptest.Config{File: file, Seed: f.seed, Only: f.chosen(file), Step: f.step, Within: f.within, Again: again}
 	if f.timed() {
 		c = apptest.WithQuickTime(c, f.quickTime)
 	}
 	return apptest.WithCache(c, f.cache(file, path)), err
+}
+
+// command repeats the test, or only the faults that are named, with commas between them.
+func (f testFlags) command(binary, path, fault string) string {
+	words := typed("--seed", f.seed, "--only", cmp.Or(fault, strings.Join(f.only, ",")), "--network", strings.TrimPrefix(f.network, "none"))
+	if fault == "" {
+		words = append(words, typed("--quick", f.timed(), "--skip", strings.Join(f.skip, ","))...)
+	}
+	if fault == "" && f.timed() && f.quickTime != defaultQuickTime {
+		words = append(words, "--quick-time", f.quickTime.String())
+	}
+	if f.step != "" {
+		words = append(words, "--step", shellWord(f.step))
+	}
+	if f.within > 0 {
+		words = append(words, "--within", f.within.String())
+	}
+	return strings.Join(append([]string{binary, "test", shellWord(path)}, words...), " ")
 }
 
 // snapshotsVariable names the folder that keeps snapshots between tests, or is "off".
@@ -321,7 +324,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	c = apptest.WithInterim(c, func(now apptest.Interim) {
 		now.Result.Seconds = time.Since(show.began).Seconds()
 		// After a second signal or a kill, this is the report. An error recurs at the end, and is returned there.
-		_ = errors.Join(reports.WriteApplication(dir, f.complete(now.Result, c, path)), link())
+		_ = errors.Join(reports.WriteApplication(dir, f.complete(now.Result, c, binary, path)), link())
 		if !now.Last { // or the last screen follows at once
 			show.news(now.Result)
 		}
@@ -342,7 +345,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	if err != nil && ctx.Err() == nil {
 		result.Error = err.Error()
 	}
-	result = f.complete(result, c, path)
+	result = f.complete(result, c, binary, path)
 	err = errors.Join(err, saveReport(dir, result))
 	show.end(result, reportLine(filepath.Join(f.out, "latest")))
 	if err != nil {
@@ -352,7 +355,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 }
 
 // complete adds to a result what only the command line and the file say.
-func (f testFlags) complete(result reports.Application, c apptest.Config, path string) reports.Application {
+func (f testFlags) complete(result reports.Application, c apptest.Config, binary, path string) reports.Application {
 	result.File, result.Command = path, c.Again("")
 	result.Version = version()
 	result.NotTested = slices.Clone(result.NotTested)
@@ -363,7 +366,7 @@ func (f testFlags) complete(result reports.Application, c apptest.Config, path s
 		result.NotTested = append(result.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
 	}
 	if f.timed() && result.Jobs > 0 {
-		result = f.completeQuick(result, c)
+		result = f.completeQuick(result, c, binary)
 	}
 	if f.step != "" {
 		result.NotTested = append(result.NotTested, "other steps and services (--step)")

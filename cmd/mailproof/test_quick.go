@@ -36,7 +36,7 @@ func mayBePartial(file baseline.File) bool {
 
 // completeQuick names the faults that a quick test has left out. Its command gets the others, because
 // which ones fit differs from test to test.
-func (f testFlags) completeQuick(result reports.Application, c apptest.Config) reports.Application {
+func (f testFlags) completeQuick(result reports.Application, c apptest.Config, binary string) reports.Application {
 	all := faultNames(apptest.FaultsOf(c.File))
 	var ran, left []string
 	for _, name := range all {
@@ -48,8 +48,12 @@ func (f testFlags) completeQuick(result reports.Application, c apptest.Config) r
 			left = append(left, name)
 		}
 	}
-	if len(ran) > 0 && len(result.Unfinished) == 0 {
-		result.Command = c.Again(strings.Join(ran, ","))
+	switch {
+	case len(ran) == len(all):
+		f.quick = false
+		result.Command = f.command(binary, result.File, "")
+	case len(ran) > 0 && len(result.Unfinished) == 0:
+		result.Command = f.command(binary, result.File, strings.Join(ran, ","))
 	}
 	if len(left) > 0 {
 		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--quick): %s", len(left), len(all), strings.Join(left, ", ")))

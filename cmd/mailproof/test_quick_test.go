@@ -32,7 +32,7 @@ func TestAQuickTestNamesWhatItLeftOutAndRepeatsWhatItRan(t *testing.T) {
 	f := testFlags{quick: true, skip: []string{"reply-lost"}}
 	c, _ := configIn(t, t.TempDir(), &f)
 	ran := []string{"refused", "paused"}
-	result := f.complete(reports.Application{Jobs: 1, Faults: []reports.ApplicationFault{{Name: ran[0]}, {Name: ran[1]}}}, c, "mailproof.yaml")
+	result := f.complete(reports.Application{Jobs: 1, Faults: []reports.ApplicationFault{{Name: ran[0]}, {Name: ran[1]}}}, c, "mailproof", "mailproof.yaml")
 	named := strings.FieldsFunc(result.Untested(), func(r rune) bool { return strings.ContainsRune(" ,;.", r) })
 	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
 		require.NotEqual(t, slices.Contains(ran, name), slices.Contains(named, name), name)
@@ -41,7 +41,13 @@ func TestAQuickTestNamesWhatItLeftOutAndRepeatsWhatItRan(t *testing.T) {
 	require.NotContains(t, result.Command, "--quick", "it would be refused beside --only")
 
 	result.Unfinished = []string{"stopped"}
-	require.Contains(t, f.complete(result, c, "mailproof.yaml").Command, " --quick", "after an interruption")
+	require.Contains(t, f.complete(result, c, "mailproof", "mailproof.yaml").Command, " --quick", "after an interruption")
+
+	whole := reports.Application{Jobs: 1}
+	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
+		whole.Faults = append(whole.Faults, reports.ApplicationFault{Name: name})
+	}
+	require.Equal(t, "mailproof test x.yaml --seed 0", testFlags{quick: true, network: "none"}.complete(whole, c, "mailproof", "x.yaml").Command)
 }
 
 func TestAQuickTestKeepsToTheFaultsOfAPartialBaseline(t *testing.T) {

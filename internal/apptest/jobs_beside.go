@@ -130,21 +130,22 @@ var slowFaults = []string{ // the slowest last
 	openEndedFault,   // up to five minutes
 }
 
-// nextOf chooses among faults that are sorted by priority. After [quickFaults] it takes the slowest, so that the others
-// run during its wait. But one job takes the short ones, so that findings come early also where few runs fit.
+// nextOf chooses among faults that are sorted by priority. It takes the slowest, so that the others run during its
+// wait, and the short ones fill the end. But [quickFaults] get half of the jobs, so that findings come early.
 func nextOf(waiting []Fault, running map[string]*attempt) int {
-	slowness := func(f Fault) int { return slices.Index(slowFaults, f.Name) }
-	short := func(f Fault) bool { return slowness(f) < 0 }
-	if IsQuick(waiting[0].Name) {
-		return 0
-	}
-	for _, a := range running {
-		if short(a.fault) {
-			slowest := slices.MaxFunc(waiting, func(a, b Fault) int { return cmp.Compare(slowness(a), slowness(b)) })
-			return slices.IndexFunc(waiting, func(f Fault) bool { return f.Name == slowest.Name })
+	quick := 0
+	for name := range running {
+		if IsQuick(name) {
+			quick++
 		}
 	}
-	return max(0, slices.IndexFunc(waiting, short))
+	if IsQuick(waiting[0].Name) && 2*quick <= len(running) {
+		return 0
+	}
+	slowest := slices.MaxFunc(waiting, func(a, b Fault) int {
+		return cmp.Compare(slices.Index(slowFaults, a.Name), slices.Index(slowFaults, b.Name))
+	})
+	return slices.IndexFunc(waiting, func(f Fault) bool { return f.Name == slowest.Name })
 }
 
 func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended chan<- *attempt) {

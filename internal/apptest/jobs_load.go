@@ -25,9 +25,9 @@ type load struct {
 	processes []member
 }
 
-// hasRoom reports whether another run may begin. Runs that only wait never hold one back, however
-// busy other programs keep the machine.
-func (l load) hasRoom() bool { return l.own <= 1.5*l.free+0.15 }
+// hasRoom reports whether another run may begin: the test uses at most four fifths of the CPU that it can have. Runs
+// that only wait never hold one back, however busy other programs keep the machine.
+func (l load) hasRoom() bool { return l.own <= 4*l.free+0.15 }
 
 // crowded reports whether the test itself has left its runs no CPU.
 func (l load) crowded() bool { return l.free < 0.15 && l.own >= 0.5 }
@@ -41,7 +41,7 @@ type admission struct {
 
 // admits must be called at each tick, with the ages of the runs. Each reserves a core for its first a.cpu.
 func (a *admission) admits(now load, ages []time.Duration) bool {
-	weight := min(1, float64(4*tick)/float64(max(a.cpu, tick)))
+	weight := min(1, float64(2*tick)/float64(max(a.cpu, tick)))
 	if a.recent.own+a.recent.free == 0 {
 		weight = 1
 	}

@@ -80,6 +80,7 @@ func TestRunsBeginWhenThereIsRoom(t *testing.T) {
 		"heavy runs that then wait":          {jobs: 6, most: 4, cpu: 40 * time.Second},
 		"no more than jobs":                  {jobs: 3, most: 3},
 		"busy runs, one for each core":       {jobs: 6, most: 2, each: 1},
+		"runs that never rest":               {jobs: 6, most: 5, each: 0.4},
 		"waiting runs on a busy machine":     {jobs: 6, most: 6, others: 2},
 		"busy runs on a busy machine, alone": {jobs: 6, most: 1, each: 1, others: 2},
 	} {
@@ -110,11 +111,11 @@ func TestAPauseOfHeavyRunsIsNoRoom(t *testing.T) {
 	require.InDelta(t, 7, idle.Seconds(), 3)
 }
 
-func TestFaultsRunByPriorityAndThenAShortOneBesideTheSlowest(t *testing.T) {
+func TestFaultsRunByPriorityOrWithTheSlowestBesideTheQuickOnes(t *testing.T) {
 	names := []string{"replies-lost", "rejected-after-dot", "stopped", "silent-connection", "step-fails", "reply-lost"}
 	for jobs, want := range map[int][]string{
 		1: {"reply-lost", "step-fails", "rejected-after-dot", "stopped", "replies-lost", "silent-connection"},
-		2: {"reply-lost", "step-fails", "rejected-after-dot", "silent-connection", "replies-lost", "stopped"},
+		2: {"reply-lost", "silent-connection", "step-fails", "stopped", "rejected-after-dot", "replies-lost"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := new(pretended).schedule(t, quietMachine)
