@@ -125,7 +125,9 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		return result, nil
 	}
 	s.chosen = chosen
-	s.records, s.repeats, s.most = map[string]Record{}, map[string]*repeat{}, 1
+	s.records = map[string]Record{}
+	s.repeats = map[string]*repeat{}
+	s.most = 1
 	s.failed = result.Verdict == verify.Fail
 	if s.quickTime != nil {
 		faultFree := time.Duration(needed.seconds * float64(time.Second))

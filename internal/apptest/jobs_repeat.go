@@ -134,7 +134,8 @@ const longWait = 30 * time.Second
 // unexpected email and one that did not come with the clock moved forward are facts, which a second
 // run could hide. So is an email that never came in a long wait, for most of which its sender was not short of CPU.
 func doubt(f reports.ApplicationFault, ticks []pressure, within time.Duration) string {
-	part, minShare, counts := "the run", 0.2, crowded
+	part, minShare := "the run", 0.2
+	counts := crowded
 	switch {
 	case f.Verdict == verify.Pass, f.Verdict == verify.SkippedRun:
 		return ""
