@@ -53,6 +53,8 @@ func markdown(r *Result, page, name string) (string, error) {
 		"burstName": burstCase.name, "burstRate": burstRuns.rate, "burstCPU": burstRuns.cpu, "backlogOfBurst": burstCase.backlog,
 		"mainGoals": r.mainGoals, "tableGoals": r.tableGoals, "backlogGoal": r.backlogGoal, "missedGoals": r.missedGoals,
 		"requiredRows": r.requiredRows, "requiredOrigins": r.requiredOrigins,
+		"shippedExperiment": r.shippedExperiment, "splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
+		"unlimitedFigures": r.unlimitedFigures, "backlogNoise": r.backlogNoise, "planningRates": r.planningRates,
 		"verdict": verdict, "origin": r.origin, "grouped": grouped,
 		"firstPage": func() string { return url.PathEscape(name) },
 		"file": func(ending string) string {

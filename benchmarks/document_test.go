@@ -32,7 +32,7 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 			"run: mailproof bench --render docs/benchmarks/m06-notification.json")
 		require.NotRegexp(t, "Not measured|is incomplete|NaN|%!|<no value>", text)
 	}
-	for _, row := range r.requiredRows() {
+	for _, row := range slices.Concat(r.requiredRows(), r.splitExperiment().Rows, r.scarceExperiment().Rows) {
 		ran := slices.ContainsFunc(r.Sections, func(s SectionOutcome) bool { return s.Name == row.Section })
 		require.Equal(t, ran, row.Measured != "", row.What)
 	}
@@ -66,7 +66,7 @@ func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	require.Equal(t, 4, strings.Count(details, "| not measured |"))
 	require.Contains(t, details, "`burst` is incomplete:** no peer.")
 	require.Contains(t, first, "`burst` is incomplete:** no peer.")
-	require.Equal(t, 7, strings.Count(first, "| not measured |"))
+	require.Equal(t, 9, strings.Count(first, "| not measured |"))
 	require.NotContains(t, first, ": met")
 }
 

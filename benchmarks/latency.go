@@ -9,10 +9,11 @@ import (
 
 // Layouts that goals and the first page are about.
 const (
-	idleLayout     = "idle"
-	shippedLayout  = "as it ships"
-	onePoolLayout  = "one pool"
-	oneQueueLayout = "one queue"
+	idleLayout        = "idle"
+	shippedLayout     = "as it ships"
+	noRateLimitLayout = "no rate limit"
+	onePoolLayout     = "one pool"
+	oneQueueLayout    = "one queue"
 )
 
 // layout is one way to run the system.
@@ -39,7 +40,7 @@ func (r *runner) latencySection(ctx context.Context) error {
 	n := r.size.longRepeats
 	quick, err1 := r.compare(ctx, 0, r.size.flood, []layout{
 		{name: shippedLayout, repeats: n},
-		{name: "no rate limit", env: noRateLimit(), repeats: n},
+		{name: noRateLimitLayout, env: noRateLimit(), repeats: n},
 		{name: onePoolLayout, mutant: "one-pool", repeats: n},
 		{name: oneQueueLayout, mutant: "one-queue", env: noRateLimit(), repeats: 1},
 	})

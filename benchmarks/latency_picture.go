@@ -12,11 +12,11 @@ import (
 func latencyPicture(r *Result) []byte {
 	const (
 		left, width = 12.0, 396.0
-		top, row    = 30, 62
+		top, row    = 48, 62
 		decades     = 6 // from 1 ms to 1000 s
 	)
 	x := func(ms float64) float64 { return left + width*min(1, math.Log10(max(ms, 1))/decades) }
-	latencies := r.ticketLatencies()
+	latencies := r.splitLatencies()
 	axis := top + row*len(latencies) + 14
 	height := axis + 28
 	var lines []string
@@ -25,17 +25,13 @@ func latencyPicture(r *Result) []byte {
 		`font-family="Helvetica,Arial,sans-serif" font-size="14" fill="#1f2328">`, height, height*5/4)
 	add(`<title>Latency of tickets beside the limit</title><rect width="420" height="%d" rx="6" fill="#fff"/>`, height)
 	add(`<text x="12" y="22" font-size="15" font-weight="bold">CONFIRMED to SENT, no process killed</text>`)
-	footnote := ""
+	add(`<text x="12" y="41" fill="#59636e">One experiment, %s</text>`, behind(r.comparison(false)))
 	for i, l := range latencies {
-		what, colour := l.what, "#b42318"
+		colour := "#b42318"
 		if l.withinLimit() {
 			colour = "#116329"
 		}
-		if r.origin(l.section) != nil {
-			what += " *"
-			footnote = " * From another run."
-		}
-		add(`<g transform="translate(0 %d)"><text x="12" y="20">%s</text>`, top+i*row, html.EscapeString(what))
+		add(`<g transform="translate(0 %d)"><text x="12" y="20">%s</text>`, top+i*row, html.EscapeString(l.what))
 		add(`<path d="M12 50h396" stroke="#eaeef2" stroke-width="14"/>`)
 		if l.figures() == "" {
 			add(`<text x="12" y="37" fill="#59636e">not measured</text>`)
@@ -52,6 +48,6 @@ func latencyPicture(r *Result) []byte {
 	}
 	add(`<text x="%.1f" y="%d" text-anchor="middle" font-weight="bold" fill="#1f2328">limit: %s</text>`,
 		x(ticketLimitMillis), axis, millis(ticketLimitMillis))
-	add(`<text x="12" y="%d">Dark: p50. Light: p95. Logarithmic scale.%s</text></g></svg>`, height-10, footnote)
+	add(`<text x="12" y="%d">Dark: p50. Light: p95. Logarithmic scale.</text></g></svg>`, height-10)
 	return []byte(strings.Join(lines, "\n") + "\n")
 }

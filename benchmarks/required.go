@@ -72,36 +72,84 @@ func behind(c *Comparison) string {
 	return "behind " + grouped(c.Flood) + " marketing emails"
 }
 
-// ticketLatencies are the rows of the first picture: idle, behind the backlog, and the same before the split.
-func (r *Result) ticketLatencies() []ticketLatency {
-	backlog, split := r.backlog(), r.comparison(false)
-	same := "The same"
-	if split.Flood != 0 && split.Flood != backlog.Flood { // merged from a run of another size
-		same = "Ticket " + behind(split) + ","
-	}
+// splitLatencies are the layouts before and after the split, all from one experiment. The first picture
+// shows them.
+func (r *Result) splitLatencies() []ticketLatency {
+	split := r.comparison(false)
 	return []ticketLatency{
-		newTicketLatency("Ticket, idle", "backlog", backlog, idleLayout),
-		newTicketLatency("Ticket "+behind(backlog)+", as shipped", "backlog", backlog, shippedLayout),
-		newTicketLatency(same+" before the split: one pool", "latency", split, onePoolLayout),
-		newTicketLatency(same+" before the split: one queue", "latency", split, oneQueueLayout),
+		newTicketLatency("Idle", "latency", split, idleLayout),
+		newTicketLatency("As shipped", "latency", split, shippedLayout),
+		newTicketLatency("Before the split: one pool", "latency", split, onePoolLayout),
+		newTicketLatency("Before the split: one queue", "latency", split, oneQueueLayout),
 	}
+}
+
+// experiment is latencies that were measured together, and may therefore be compared.
+type experiment struct {
+	Backlog     string // "behind 50,000 marketing emails"
+	EmailMillis int64
+	Tickets     string // of each layout, "1 × 100"; "" if it was not measured
+	Rows        []requiredRow
+}
+
+func newExperiment(c *Comparison, latencies []ticketLatency) experiment {
+	e := experiment{Backlog: behind(c), EmailMillis: c.EmailMillis, Rows: latencyRows(latencies)}
+	if tickets := c.tickets(shippedLayout); len(tickets) > 0 {
+		e.Tickets = tickets.Count()
+	}
+	return e
+}
+
+func latencyRows(latencies []ticketLatency) (rows []requiredRow) {
+	for _, l := range latencies {
+		rows = append(rows, l.row())
+	}
+	return rows
+}
+
+// shippedExperiment is the system as it ships, idle and behind the backlog, with the most repeats.
+func (r *Result) shippedExperiment() experiment {
+	backlog := r.backlog()
+	return newExperiment(backlog, []ticketLatency{
+		newTicketLatency("Ticket, idle", "backlog", backlog, idleLayout),
+		newTicketLatency("Ticket "+behind(backlog), "backlog", backlog, shippedLayout),
+	})
+}
+
+func (r *Result) splitExperiment() experiment {
+	return newExperiment(r.comparison(false), r.splitLatencies())
+}
+
+// scarceExperiment compares the pools where tickets have to wait for a connection.
+func (r *Result) scarceExperiment() experiment {
+	slow := r.comparison(true)
+	return newExperiment(slow, []ticketLatency{
+		newTicketLatency("Separate pools", "latency", slow, shippedLayout),
+		newTicketLatency("Before the split: one pool", "latency", slow, onePoolLayout),
+	})
+}
+
+// unlimitedFigures is the latency with separate pools and, like the layouts before the split, no rate limit.
+func (r *Result) unlimitedFigures() string {
+	return newTicketLatency("", "latency", r.comparison(false), noRateLimitLayout).figures()
+}
+
+// backlogNoise is the range of the p95 over the repeats of the shipped layout; "" without repeats.
+func (r *Result) backlogNoise() string {
+	tickets := r.backlog().tickets(shippedLayout)
+	if len(tickets) < 2 {
+		return ""
+	}
+	p95 := tickets.P95()
+	return fmt.Sprintf("from %s to %s", millis(p95.Min), millis(p95.Max))
 }
 
 // shippedMarketingConsumers is the default of NOTIFYD_MARKETING_CONSUMERS.
 const shippedMarketingConsumers = 2
 
-func (r *Result) requiredRows() (rows []requiredRow) {
-	latencies := r.ticketLatencies()
-	if slow := r.comparison(true); slow.EmailMillis > 0 {
-		what := fmt.Sprintf("Ticket %s, with few connections and %d ms per email: ", behind(slow), slow.EmailMillis)
-		latencies = append(latencies,
-			newTicketLatency(what+"separate pools", "latency", slow, shippedLayout),
-			newTicketLatency(what+"one pool", "latency", slow, onePoolLayout))
-	}
-	for _, l := range latencies {
-		rows = append(rows, l.row())
-	}
-	return append(rows,
+// requiredRows are the first table: the system as it ships.
+func (r *Result) requiredRows() []requiredRow {
+	return append(r.shippedExperiment().Rows,
 		throughputRow("Ticket", r.TicketQueue, ticketConsumers),
 		throughputRow("Marketing", r.Queues, shippedMarketingConsumers),
 		r.deadLetterRow())
