@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/runid"
 	"mailproof/reports"
 )
 
@@ -249,8 +250,8 @@ func (t *CrashTable) writeSummary(b *strings.Builder, cells []CrashCell) {
 	fmt.Fprintf(b, "**%d of %d cells passed**, at %d crash points. Processes were killed or paused %d times, while %d emails were on their way. There were %d duplicates; in every passed cell, their cause is known.\n\n",
 		green, planned, len(CrashPoints()), hits, mails, extra)
 	for _, r := range t.Runs {
-		fmt.Fprintf(b, "- run of %.0f s by %s, seed %d: Postgres %s, RabbitMQ %s ×3, Kafka %s; `%s`\n",
-			r.Seconds, cmp.Or(r.Program, "an earlier release"), r.Seed, r.Versions.Postgres, r.Versions.RabbitMQ, r.Versions.Kafka, plainCommand(r.Command))
+		fmt.Fprintf(b, "- run of %.0f s on %s by %s, seed %d: Postgres %s, RabbitMQ %s ×3, Kafka %s; `%s`\n",
+			r.Seconds, runid.Date(r.RunID), cmp.Or(r.Program, "an earlier release"), r.Seed, r.Versions.Postgres, r.Versions.RabbitMQ, r.Versions.Kafka, plainCommand(r.Command))
 	}
 	b.WriteString("\n")
 }

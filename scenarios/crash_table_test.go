@@ -119,3 +119,9 @@ func TestPointsAreChosenByTheBeginningOfTheirNames(t *testing.T) {
 	require.Equal(t, []string{"worker.after-settle"}, chosen("worker.after-settle"), "the name of one is not the beginning of others")
 	require.Equal(t, []string{"worker.after-settle+later"}, chosen("worker.after-settle+later"))
 }
+
+func TestCrashTableNamesTheDateOfEachRun(t *testing.T) {
+	t.Parallel()
+	table := CrashTable{Runs: []reports.Summary{{RunID: "20261229-180102-1", Seconds: 982, Program: "mailproof 3af59985"}}}
+	require.Contains(t, table.Markdown(), "- run of 982 s on 2026-12-29 by mailproof 3af59985")
+}

@@ -19,6 +19,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
+	"mailproof/internal/runid"
 	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/system/duration"
@@ -356,7 +357,7 @@ func newRunDir(out string, seed uint64) (string, error) {
 		return "", fmt.Errorf("the folder of all runs: %w", err)
 	}
 	for at := time.Now().UTC(); ; at = at.Add(time.Second) { // a run with this seed may have begun in the same second
-		dir := filepath.Join(out, at.Format("20060102-150405")+fmt.Sprintf("-%d", seed))
+		dir := filepath.Join(out, runid.New(at, seed))
 		switch err := os.Mkdir(dir, 0o755); {
 		case err == nil:
 			return dir, nil
