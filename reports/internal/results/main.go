@@ -3,7 +3,7 @@
 //
 //	go run ./reports/internal/results PAGE RUN...
 //
-// Runs on the same versions of the servers share a section. Every result of every run is shown, so a
+// Runs on the same versions of the servers share a column. Every result of every run is shown, so a
 // later pass hides no failure. If something has not passed, the page is written, and the exit code is 1.
 package main
 

@@ -17,6 +17,51 @@ import (
 //go:embed page.md.tmpl
 var pageText string
 
+// page is what the template shows. The sets of servers share its tables, with a column for each.
+type page struct {
+	Sections []section
+}
+
+// line is one criterion or variant. It has a cell for each set of servers, with a row for each run.
+type line struct {
+	ID, What string
+	Cells    [][]row
+}
+
+func (p page) Criteria() []line  { return p.lines(section.Criteria) }
+func (p page) Specified() []line { return p.lines(section.Specified) }
+func (p page) Others() []line    { return p.lines(section.Others) }
+
+func (p page) lines(rowsOf func(section) []row) (lines []line) {
+	for column, s := range p.Sections {
+		for _, r := range rowsOf(s) {
+			i := slices.IndexFunc(lines, func(l line) bool { return l.ID == r.ID && l.What == r.What })
+			if i < 0 {
+				i = len(lines)
+				lines = append(lines, line{ID: r.ID, What: r.What, Cells: make([][]row, len(p.Sections))})
+			}
+			lines[i].Cells[column] = append(lines[i].Cells[column], r)
+		}
+	}
+	return lines
+}
+
+// Noted are the results of variants that have a note.
+func (p page) Noted() (rows []row) {
+	for _, s := range p.Sections {
+		rows = append(rows, s.variants()...)
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return r.Note == "" })
+}
+
+// Runs are in the order of their numbers.
+func (p page) Runs() (runs []*run) {
+	for _, s := range p.Sections {
+		runs = append(runs, s.Runs...)
+	}
+	return runs
+}
+
 func render(sections []section) (string, error) {
 	t, err := template.New("page").Funcs(template.FuncMap{
 		"text": reports.Markdown, "tally": tally, "scenarioID": scenarioID, "specified": specifiedScenarios,
@@ -24,9 +69,13 @@ func render(sections []section) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var page strings.Builder
-	err = t.Execute(&page, sections)
-	return visible.Text(strings.TrimSpace(page.String())) + "\n", err
+	p := page{sections}
+	for i, r := range p.Runs() {
+		r.Number = i + 1
+	}
+	var text strings.Builder
+	err = t.Execute(&text, p)
+	return visible.Text(strings.TrimSpace(text.String())) + "\n", err
 }
 
 // tally counts the criteria or scenarios whose rows have all passed, and names the others.
@@ -54,7 +103,7 @@ func appendNew(list []string, s string) []string {
 	return append(list, s)
 }
 
-// figure says what became of a variant's emails, and why it did not pass.
+// figure says what became of a variant's emails.
 func figure(sc reports.Scenario) string {
 	parts := []string{sc.Line()}
 	if sc.Outcomes.Confirmed > 0 && sc.Outcomes.Lost == 0 {
@@ -70,12 +119,20 @@ func figure(sc reports.Scenario) string {
 		}
 		parts = append(parts, latency)
 	}
+	return strings.Join(parts, "; ")
+}
+
+// note says why a variant did not pass, and why it was repeated. mark stands for the note in a table's cell.
+func note(sc reports.Scenario) (mark, text string) {
+	var marks, parts []string
 	if len(sc.Findings) > 0 {
+		marks = append(marks, "finding")
 		first := sc.Findings[0]
 		parts = append(parts, plainwords.Check(first.Invariant)+": "+first.Text)
 	}
 	if sc.First != nil {
-		parts = append(parts, "ran again alone: "+sc.FirstRun())
+		marks = append(marks, "repeated alone")
+		parts = append(parts, sc.FirstRun())
 	}
-	return strings.Join(parts, "; ")
+	return strings.Join(marks, ", "), strings.Join(parts, "; ")
 }

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -50,15 +53,90 @@ func pageOf(t *testing.T, runs ...reports.Summary) (string, error) {
 	return string(page), writeErr
 }
 
-func TestEachSetOfServersHasItsOwnResults(t *testing.T) {
+func TestTheSetsOfServersShareTheTables(t *testing.T) {
 	t.Parallel()
-	debian := complete("a", "15.18 (Debian 15.18-0+deb12u1)")
-	page, err := pageOf(t, complete("b", "16.4"), debian, debian)
+	debian := complete("20261231-075059-41", "15.18 (Debian 15.18-0+deb12u1)")
+	debian.Scenarios = append(debian.Scenarios, reports.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Pass})
+	page, err := pageOf(t, complete("20261230-235959-41", "16.4"), debian, debian)
 	require.NoError(t, err)
-	require.Regexp(t, `(?s)## Postgres 16\.4, RabbitMQ 4\.0\.5, Kafka 4\.3\.1\n.*## Postgres 15\.18, `, page)
+	require.Contains(t, page, "| variant | Postgres 16.4, RabbitMQ 4.0.5, Kafka 4.3.1 | Postgres 15.18, RabbitMQ 4.0.5, Kafka 4.3.1 |")
 	require.Contains(t, page, "| 9 of 9 passed | 8 of 8 passed | – |")
-	require.Equal(t, 2, strings.Count(page, "| **pass** | figure of AC6 | 41 | 0123abcd |"), "a run that is named twice is shown once")
-	require.Contains(t, page, "| T6.7 | lost-reply/at-most-once | **pass** | 330 delivered; UNKNOWN: 78; none lost | 41 | 0123abcd |")
+	require.Equal(t, 2, strings.Count(page, "**pass:** figure of AC6"), "a run that is named twice is shown once")
+	require.Contains(t, page, "| **T6.7** lost-reply/at-most-once | **pass** in run 1: 330 delivered; UNKNOWN: 78; none lost | **pass** in run 2: 330 ")
+	require.Contains(t, page, "| shutdown/at-most-once | – | **pass** in run 2: ")
+	require.Contains(t, page, "on 2026-12-30 and 2026-12-31, at commit 0123abcd.")
+	require.Contains(t, page, "| 2026-12-31 | 0123abcd |")
+}
+
+// withMeasurement lets one variant, which has only this measurement, decide a criterion.
+func withMeasurement(sum reports.Summary, criterion int, name string, value float64) reports.Summary {
+	sum.Gate.Criteria[criterion].Variants = append(sum.Gate.Criteria[criterion].Variants, name+"/policy")
+	sum.Scenarios = append(sum.Scenarios, reports.Scenario{
+		Name: name, Policy: "policy", Verdict: verify.Pass, MaxAttempts: 4, Measured: []reports.Measurement{{Name: name, Value: value}},
+	})
+	return sum
+}
+
+func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
+	t.Parallel()
+	const p95 = "tickets in the flood, to SENT, p95"
+	first := withMeasurement(complete("a", "16.4"), 5, p95, 193)
+	first = withMeasurement(first, 3, "attempts per email", 3.5)
+	first = withMeasurement(first, 4, "attempts per email with a permanent error", 1)
+	first = withMeasurement(first, 7, "notifyd CPU, server down", 4.2)
+	first = withMeasurement(first, 7, "notifyd CPU, connections refused", 4.6)
+	first.Scenarios = append(first.Scenarios, reports.Scenario{
+		Name: "counted", Policy: "policy", Verdict: verify.Pass, Kills: 26, Counts: reports.Counts{Delivered: 595, Duplicates: 2, Lost: 1},
+		Queues: []evidence.QueueState{{Type: "quorum"}, {Type: "classic"}},
+	})
+	for i := range 3 {
+		first.Gate.Criteria[i].Variants = []string{"counted/policy"}
+	}
+	second := withMeasurement(complete("b", "18.6"), 5, p95, 211)
+	second = withMeasurement(second, 3, "attempts per email", 4)
+
+	page, err := pageOf(t, first, second)
+	require.NoError(t, err)
+	table := strings.Split(strings.Split(page, "\n\n")[2], "\n")[2:]
+	want := []string{
+		"duplicates: 2 in 595 emails | 0", "1 of 2 queues | all", "lost: 1 in 26 kills | 0", "attempts per email: 3.5 | exactly 4",
+		"attempts per email: 1 | exactly 1", "p95: 211 ms | below 5 s", "– | –", "CPU: 4.6 % of a core | below 30 %",
+	}
+	require.Len(t, table, len(want))
+	for i, cells := range want {
+		require.Contains(t, table[i], "**"+scenarios.Criteria()[i].ID+"**")
+		require.Contains(t, table[i], "| **pass** | "+cells+" |")
+	}
+
+	page, err = pageOf(t, withMeasurement(complete("c", "16.4"), 5, p95, -1), second)
+	require.NoError(t, err)
+	require.Contains(t, page, "| p95: ∞ |")
+}
+
+func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
+	t.Parallel()
+	sum := complete("a", "16.4")
+	sum.Scenarios[0].First = &reports.Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Text: "claimed late"}}}
+	page, err := pageOf(t, sum)
+	require.NoError(t, err)
+	require.Contains(t, page, "none lost; [repeated alone](#notes) |")
+	require.Regexp(t, `(?m)^- duplicate-events/at-least-once, run 1: .*invalid \(on-time: claimed late\)$`, page)
+	require.NotRegexp(t, `(?m)^\|.*claimed late`, page)
+}
+
+func TestTheLeasesThatThePageStatesAreTheGates(t *testing.T) {
+	t.Parallel()
+	var leases, deadlines []float64
+	for _, s := range scenarios.GateScenarios(scenarios.All(scenarios.Draw{RealDelays: true}), scenarios.Criteria()) {
+		leases = append(leases, s.System.Lease.Seconds())
+		deadlines = append(deadlines, s.System.SendDeadline.Seconds())
+	}
+	guide, err := os.ReadFile("../../../docs/contributing/gate.md")
+	require.NoError(t, err)
+	for _, text := range []string{pageText, string(guide)} {
+		require.Contains(t, text, fmt.Sprintf("%g to %g s", slices.Min(leases), slices.Max(leases)))
+		require.Contains(t, text, fmt.Sprintf("%g to %g s", slices.Min(deadlines), slices.Max(deadlines)))
+	}
 }
 
 func TestALaterPassHidesNoFailure(t *testing.T) {
@@ -71,6 +149,8 @@ func TestALaterPassHidesNoFailure(t *testing.T) {
 	page, err := pageOf(t, failed, complete("b", "16.4"))
 	require.ErrorIs(t, err, errNotAllPassed)
 	require.Contains(t, page, "| 8 of 9 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
+	require.Contains(t, page, "makes one email. | **invalid** |")
+	require.Regexp(t, `\*\*fail\*\* in run 1: [^|]*\[finding\]\(#notes\)<br>\*\*pass\*\* in run 2`, page)
 	require.Contains(t, page, `nothing-lost: a \| \<b\>`)
 }
 
@@ -82,6 +162,10 @@ func TestWhatWasNotRunIsNoPass(t *testing.T) {
 	page, err := pageOf(t, sum)
 	require.ErrorIs(t, err, errNotAllPassed)
 	require.Contains(t, page, "| 8 of 9 passed; **AC1 not run** | 7 of 8 passed; **T6.2 not run** |")
+
+	page, err = pageOf(t, complete("b", "18.6"), sum)
+	require.ErrorIs(t, err, errNotAllPassed)
+	require.Contains(t, page, "makes one email. | **not run** |", "a pass on other servers does not stand in for it")
 }
 
 func TestARunWithoutItsOriginLeavesThePageAsItIs(t *testing.T) {

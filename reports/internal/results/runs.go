@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/runid"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -24,7 +25,11 @@ const notRun verify.Verdict = "not run"
 type run struct {
 	reports.Summary
 	Commit string
+	Number int // by which the page's tables refer to it
 }
+
+// Date is the day on which the run began.
+func (r *run) Date() string { return runid.Date(r.RunID) }
 
 // row is one result of a criterion or of a variant.
 type row struct {
@@ -33,6 +38,9 @@ type row struct {
 	Verdict verify.Verdict
 	Figure  string
 	Run     *run // nil if Verdict is notRun
+	// Note holds a variant's diagnostics, which would not fit a cell. Mark refers to it there.
+	Mark, Note string
+	variants   []reports.Scenario // that decided a criterion
 }
 
 // section is all runs on one set of servers.
@@ -49,7 +57,7 @@ func readSections(dirs []string) ([]section, error) {
 		if err != nil {
 			return nil, err
 		}
-		servers := r.servers()
+		servers := r.Servers()
 		i := slices.IndexFunc(sections, func(s section) bool { return s.Servers == servers })
 		if i < 0 {
 			i = len(sections)
@@ -83,11 +91,11 @@ func readRun(dir string) (*run, error) {
 	case program == nil || program[1] == "(devel)":
 		return nil, fmt.Errorf("%s does not name its commit: run again after \"make build\" in a clone", dir)
 	}
-	return &run{sum, program[1]}, nil
+	return &run{Summary: sum, Commit: program[1]}, nil
 }
 
-// servers leaves out the name of Postgres' package, as in "15.18 (Debian 15.18-0+deb12u1)".
-func (r *run) servers() string {
+// Servers leaves out the name of Postgres' package, as in "15.18 (Debian 15.18-0+deb12u1)".
+func (r *run) Servers() string {
 	versions := r.Versions
 	versions.Postgres, _, _ = strings.Cut(versions.Postgres, " (")
 	return reports.Infrastructure(versions)
@@ -103,7 +111,7 @@ func (s section) Criteria() (rows []row) {
 			}
 			for _, c := range r.Gate.Criteria {
 				if c.ID == want.ID {
-					rows = append(rows, row{c.ID, c.Text, c.Verdict, c.Said(), r})
+					rows = append(rows, row{ID: c.ID, What: want.Text, Verdict: c.Verdict, Figure: c.Said(), Run: r, variants: r.decidedBy(c)})
 				}
 			}
 		}
@@ -160,7 +168,9 @@ func (s section) Others() []row {
 func (s section) variants() (rows []row) {
 	for _, r := range s.Runs {
 		for _, sc := range r.Scenarios {
-			rows = append(rows, row{What: sc.Name + "/" + sc.Policy, Verdict: sc.Verdict, Figure: figure(sc), Run: r})
+			result := row{What: sc.Name + "/" + sc.Policy, Verdict: sc.Verdict, Figure: figure(sc), Run: r}
+			result.Mark, result.Note = note(sc)
+			rows = append(rows, result)
 		}
 	}
 	return rows
