@@ -62,7 +62,7 @@ func Criteria() []Criterion {
 			ID: "AC1", Text: "an event that arrives several times makes one row and one email",
 			Scenario: "duplicate-events", By: []string{"duplicates-explained", "one-row-per-key", "nothing-lost", "content-and-recipient"},
 			Figure: andSMS(func(r results) string {
-				return fmt.Sprintf("five records per event and one of another producer (%d records more): %s", r.injections("duplicate-records")+r.injections("foreign-duplicate"), r.once())
+				return fmt.Sprintf("each event arrived five times, and once more under a new id (%d extra records): %s", r.injections("duplicate-records")+r.injections("foreign-duplicate"), r.once())
 			}),
 		},
 		{
@@ -114,7 +114,7 @@ func Criteria() []Criterion {
 			RealDelays: true, Figure: results.idling,
 		},
 		{
-			ID: combinedID, Text: "kills, lost replies and cancellations that overtake, behind 50k marketing emails: nothing lost, nothing twice",
+			ID: combinedID, Text: "kills, lost replies and cancellations that arrive before their confirmation, behind 50k marketing emails: nothing lost, nothing twice",
 			Scenario: floodName, variants: policies(Scenario{Variants: floodFaultVariants()}),
 			By: []string{
 				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst,

@@ -62,7 +62,7 @@ const (
 func marketingFlood() Scenario {
 	s := Scenario{
 		Name:       floodName,
-		Title:      "tickets alongside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that overtake",
+		Title:      "tickets alongside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that arrive before their confirmation",
 		Proves:     []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
 		Variants:   append([]Variant{atLeastOnce()}, floodFaultVariants()...),
 		Drawn:      drawFloodSchedule,
