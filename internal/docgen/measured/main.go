@@ -1,5 +1,5 @@
 // Command measured puts the tables on its standard input into the block "measured" of a page,
-// and names the commit that was measured:
+// and names the commit that was measured, with its date:
 //
 //	go run ./internal/docgen/measured docs/engines.md < table.md
 package main
@@ -46,11 +46,11 @@ func write(path string) error {
 }
 
 func commit() string {
-	id, err := exec.Command("git", "rev-parse", "--short=8", "HEAD").Output()
+	head, err := exec.Command("git", "log", "-1", "--no-show-signature", "--abbrev=8", "--format=commit `%h` of %cs").Output()
 	if err != nil {
 		return "an unknown commit"
 	}
-	name := fmt.Sprintf("commit `%s`", bytes.TrimSpace(id))
+	name := string(bytes.TrimSpace(head))
 	// Another measurement may have just changed docs/.
 	if exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!docs").Run() != nil {
 		name += ", with local changes"
