@@ -142,11 +142,12 @@ engines: build ## test the examples on popular job queues; rewrites the table in
 	@examples/install.sh
 	@examples/run.sh 1 2
 
-plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes docs/statement-plans.md
+plans: ## run each SQL statement against 1,000,000 rows (ROWS=n); writes runs/plans.md and docs/statement-plans.md
 	@mkdir -p runs && rm -f runs/plans.jsonl
 	PLANS_ROWS=$(or $(ROWS),1000000) PLANS_OUT=$(CURDIR)/runs/plans.jsonl $(GO) test -count=1 -p 1 -timeout 30m \
 		-run TestNoStatementScansTheTable ./system/delivery ./system/outbox ./system/booking ./system/internal/bounce ./system/internal/outage ./system/internal/support
-	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl | $(GO) run ./internal/docgen/measured docs/statement-plans.md
+	$(GO) run ./system/explaintest/explaintable runs/plans.jsonl >runs/plans.md
+	$(GO) run ./reports/internal/plansummary <runs/plans.jsonl | $(GO) run ./internal/docgen/measured docs/statement-plans.md
 
 growth: ## dead rows and sizes of the tables under a steady load, 8 minutes (ARGS="-rate 200 -for 8m")
 	$(GO) test -run '^$$' -bench Growth -benchtime 1x -timeout 0 ./system/delivery/internal/growth -args $(or $(ARGS),-rate 200 -for 8m -every 30s)

@@ -146,3 +146,30 @@ jobs:
             runs/generated/
             !runs/generated/*/latest
           retention-days: 14
+
+  plans:
+    name: statement plans
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: debian:12.11
+      options: --shm-size=1g
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: tools
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
+      - uses: actions/checkout@v6.0.2
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version-file: go.mod
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make deps plans
+      - name: plans
+        uses: actions/upload-artifact@v7.0.1
+        with:
+          name: plans-${{ github.run_id }}-${{ github.run_attempt }}
+          path: runs/plans.md
+          retention-days: 14
