@@ -1,6 +1,6 @@
-# mailproof: the two commands are "make chaos" and "make test".
+# mailproof: start with "make demo". The main commands are "make chaos", "make bench", "make gate" and "make test".
 #
-# Both first look at what this machine has. What is missing they name, with the
+# These four first look at what this machine has. What is missing they name, with the
 # size, and ask before they install it; YES=1 or CI=true answer yes.
 
 SHELL := /bin/bash
@@ -27,7 +27,7 @@ SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof s
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
+.PHONY: docs help demo deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -37,6 +37,9 @@ help: ## show this text
 	@echo "  make chaos SCENARIO=lost-reply SEED=42      one scenario, the same run again"
 	@echo "  make chaos ARGS=--list                what there is"
 	@echo "  YES=1 make chaos                      install what is missing without asking"
+
+demo: build ## see a finding in 20 s, without servers: a buggy shop fails, and the fixed one passes
+	@$(BIN)/mailproof demo
 
 deps: build ## look for Postgres, RabbitMQ, Java and Kafka's jars; offer to install what is missing
 	@$(BIN)/mailproof setup

@@ -56,7 +56,7 @@ packages=ca-certificates,git,make agreement=YES=1
 if [ -n "${WORKFLOW:-}" ]; then
   packages=ca-certificates agreement=CI=true STEPS=$(workflow_steps)
 fi
-STEPS=${STEPS:-$'make chaos\nmake test'}
+STEPS=${STEPS:-$'make demo\nmake chaos\nmake test'}
 commit=$(git rev-parse --short HEAD)
 
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/mailproof-fresh-XXXXXX")

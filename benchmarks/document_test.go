@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,14 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	again, err := Read(filepath.Join(dir, "again.json"))
 	require.NoError(t, err)
 	require.Equal(t, r, again)
+}
+
+func TestTheReadmeQuotesThePublishedLatency(t *testing.T) {
+	t.Parallel()
+	r, err := Read("../docs/benchmarks/m06-notification.json")
+	require.NoError(t, err)
+	want := fmt.Sprintf("p95 latency is **%.0f ms**", r.backlog().tickets(shippedLayout).Pooled().P95().Median)
+	require.Contains(t, readFile(t, "../README.md"), want, "copy the figure into README.md")
 }
 
 func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
