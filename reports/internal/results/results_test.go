@@ -99,8 +99,8 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 	require.NoError(t, err)
 	table := strings.Split(strings.Split(page, "\n\n")[2], "\n")[2:]
 	want := []string{
-		"duplicates: 2 in 595 emails | 0", "1 of 2 queues | all", "lost: 1 in 26 kills | 0", "attempts per email: 3.5 | exactly 4",
-		"attempts per email: 1 | exactly 1", "p95: 211 ms | below 5 s", "– | –", "CPU: 4.6 % of a core | below 30 %",
+		"duplicates: 2 in 595 emails (none)", "1 of 2 queues (all)", "1 lost after 26 kills (none)", "attempts per email: 3.5 (exactly 4)",
+		"attempts per email: 1 (exactly 1)", "p95: 211 ms (below 5 s)", "–", "CPU: 4.6 % of a core (below 30 %)",
 	}
 	require.Len(t, table, len(want))
 	for i, cells := range want {
@@ -110,7 +110,7 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 
 	page, err = pageOf(t, withMeasurement(complete("c", "16.4"), 5, p95, -1), second)
 	require.NoError(t, err)
-	require.Contains(t, page, "| p95: ∞ |")
+	require.Contains(t, page, "| p95: ∞ (below 5 s) |")
 }
 
 func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
