@@ -95,7 +95,7 @@ func duplicates(variants []reports.Scenario) reading {
 	if delivered == 0 {
 		return reading{}
 	}
-	return reading{fmt.Sprintf("duplicates: %d in %d emails", copies, delivered), "none", float64(copies)}
+	return reading{fmt.Sprintf("duplicates: %d in %d emails", copies, delivered), "none allowed", float64(copies)}
 }
 
 func quorumQueues(variants []reports.Scenario) reading {
@@ -123,7 +123,7 @@ func lostAfterKills(variants []reports.Scenario) reading {
 	if kills == 0 {
 		return reading{}
 	}
-	return reading{fmt.Sprintf("%d lost after %d kills", lost, kills), "none", float64(lost)}
+	return reading{fmt.Sprintf("%d lost after %d kills", lost, kills), "none allowed", float64(lost)}
 }
 
 func attemptsWhenRejected(variants []reports.Scenario) reading {

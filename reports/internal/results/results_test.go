@@ -99,7 +99,7 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 	require.NoError(t, err)
 	table := strings.Split(strings.Split(page, "\n\n")[2], "\n")[2:]
 	want := []string{
-		"duplicates: 2 in 595 emails (none)", "1 of 2 queues (all)", "1 lost after 26 kills (none)", "attempts per email: 3.5 (exactly 4)",
+		"duplicates: 2 in 595 emails (none allowed)", "1 of 2 queues (all)", "1 lost after 26 kills (none allowed)", "attempts per email: 3.5 (exactly 4)",
 		"attempts per email: 1 (exactly 1)", "p95: 211 ms (below 5 s)", "–", "CPU: 4.6 % of a core (below 30 %)",
 	}
 	require.Len(t, table, len(want))
