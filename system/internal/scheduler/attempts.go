@@ -1,0 +1,227 @@
+package scheduler
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+)
+
+const (
+	// slowAfter is when an attempt makes room for another. A server may need 10 minutes to answer the final dot
+	// (RFC 5321 4.5.3.2.6).
+	slowAfter = time.Second
+	// maxSilence is when a dial, or an attempt before or after its final dot, counts as unanswered.
+	maxSilence = 10 * time.Second
+)
+
+var (
+	ErrSilent   = errors.New("no reply within 10 s")
+	errSwitched = errors.New("no reply until the other provider took over")
+	errOverdue  = errors.New("no reply to the final dot in time")
+)
+
+// attempt is an entry from its [Turn] until its claim has ended.
+type attempt struct {
+	entry      *Entry
+	link       *Link       // nil: it is postponed
+	connection *Connection // nil: nothing is sent
+
+	began, claimedAt, dotAt time.Duration // 0: not yet
+	reply                   *Reply
+
+	tests   bool // a shut gate
+	patient bool // when it began, every other provider had just refused it
+	aside   bool // it is slow, or expected to be, and makes room for another
+
+	slow, overdue, aborted bool
+}
+
+// load sums up the attempts of a link.
+type load struct {
+	active, aside int // without those whose reply is overdue
+	stuck         int // slow or overdue
+	startsTest    bool
+	slowSince     map[string]time.Duration // of each slow domain
+}
+
+// room is how many more attempts the link may begin.
+func (k *Link) room() int { return int(k.size) + min(k.load.aside, k.Lane.SlowSends) - k.load.active }
+
+// hasItsShare reports that an entry's domain is slow, and that the rest of the room is for other domains.
+func (k *Link) hasItsShare(e *Entry) bool {
+	return k.load.active >= int(k.size)+k.Lane.SlowSends/2 && k.load.slowSince[e.Domain] > 0
+}
+
+// holdsForSlowDomain is hasItsShare, unless the provider is slow for all and goes on accepting: that is a plain backlog.
+func (k *Link) holdsForSlowDomain(e *Entry) bool {
+	if !k.hasItsShare(e) {
+		return false
+	}
+	isQuickForOthers := k.health.quickAt > k.load.slowSince[e.Domain]
+	return isQuickForOthers || k.s.passed(k.health.domainGate(e.Domain).answeredAt+longWait)
+}
+
+// Granted answers [AskToken]. It returns the entry whose [Turn] uses the token, or nil if the token must be given back.
+func (k *Link) Granted(urgent bool) *Entry {
+	k.asked--
+	if urgent {
+		k.askedUrgent--
+	}
+	e, _ := k.ready(1)
+	if e == nil || len(k.idle) == 0 || k.room() <= 0 || k.Lane.stopped {
+		return nil
+	}
+	// The connection that was used last, so that light traffic lets the others expire.
+	a := e.begin(Turn{Link: k, Connection: k.idle[len(k.idle)-1]})
+	k.idle = remove(k.idle, a.connection)
+	k.attempts = append(k.attempts, a)
+	a.tests = k.health.isShutFor(e)
+	a.patient = e.findLink(func(other *Link) bool { return other != k && !e.wasJustRefused(other) }) == nil
+	return e
+}
+
+func (e *Entry) begin(turn Turn) *attempt {
+	e.lane.waiting = remove(e.lane.waiting, e)
+	e.attempt = &attempt{entry: e, link: turn.Link, connection: turn.Connection, began: e.lane.s.now}
+	turn.Entry = e
+	e.lane.s.do(turn)
+	return e.attempt
+}
+
+// Claimed says that the email is about to be sent. If these facts forbid that, it returns why: then the claim must end.
+func (e *Entry) Claimed(facts Facts) Reason {
+	a, k := e.attempt, e.attempt.link
+	isOtherDomain := e.Domain != facts.Domain
+	facts.BoundTo = cmp.Or(facts.BoundTo, e.BoundTo) // only the attempt to change its provider may show that
+	e.Facts = facts
+	e.requestedAt = k.s.now - facts.Age
+	isHeld := isOtherDomain && !a.tests && (k.health.isShutForDomain(e) || k.hasItsShare(e))
+	if isHeld || !k.permits(e) {
+		a.claimedAt = 0
+		return k.reason(e)
+	}
+	a.claimedAt = k.s.now
+	a.aside = k.load.slowSince[e.Domain] > 0
+	for _, g := range k.health.shutGates(e) {
+		if a.tests {
+			g.testedAt = k.s.now
+		}
+		if a.tests && g.result == Lost { // no further email is risked until this one has its result
+			g.testedAt += maxSilence
+		}
+	}
+	return ""
+}
+
+// Committed says that the final dot is sent.
+func (e *Entry) Committed() { e.attempt.dotAt = e.lane.s.now }
+
+func (a *attempt) awaitsProvider() bool { return a.claimedAt > 0 && a.reply == nil }
+
+func (k *Link) watchAttempts() {
+	k.load = load{}
+	for _, a := range k.attempts {
+		if a.awaitsProvider() {
+			a.watch()
+		}
+		k.load.add(a)
+	}
+	k.peak = max(k.peak, k.load.active)
+	if k.load.active >= int(k.size) {
+		k.fullAt = k.s.now
+	}
+}
+
+func (a *attempt) watch() {
+	s, h := a.link.s, a.link.health
+	if !a.slow && s.passed(a.claimedAt+slowAfter) {
+		a.slow = true
+		a.aside = true
+		a.connection.confirm()
+		s.do(Slow{a.entry})
+	}
+	if a.dotAt > 0 && !a.overdue && s.passed(a.dotAt+maxSilence) {
+		a.overdue = true
+		h.fail(a.entry, failure{Lost, errOverdue, a.began, h.remember(a.entry, false)})
+		s.do(Overdue{a.entry})
+	}
+}
+
+func (l *load) add(a *attempt) {
+	l.startsTest = l.startsTest || (a.tests && a.claimedAt == 0)
+	if a.slow {
+		l.stuck++
+	}
+	if a.overdue {
+		return
+	}
+	l.active++
+	if a.aside {
+		l.aside++
+	}
+	domain := a.entry.Domain
+	if a.slow && a.began >= a.link.health.domainGate(domain).provenAt {
+		if l.slowSince == nil {
+			l.slowSince = map[string]time.Duration{}
+		}
+		l.slowSince[domain] = cmp.Or(l.slowSince[domain], a.claimedAt+slowAfter)
+	}
+}
+
+// abortAttempts ends those that wait before their final dot, if another provider has a connection for the email.
+func (k *Link) abortAttempts() {
+	for _, a := range k.attempts {
+		if !a.slow || !a.awaitsProvider() || a.dotAt > 0 || a.aborted {
+			continue
+		}
+		e, other := a.entry, a.entry.otherOpenLink(k)
+		hasFailed := slices.ContainsFunc(k.health.shutGates(e), func(g *gate) bool { return g.shutAt > a.began })
+		cause := errSwitched
+		if k.s.passed(a.claimedAt + maxSilence) {
+			cause = ErrSilent
+		}
+		mayLeave := other != nil && !a.patient && (hasFailed || cause == ErrSilent)
+		if mayLeave && other.open == 0 {
+			other.dial(1)
+		} else if mayLeave || !k.permits(e) {
+			a.aborted = true
+			k.s.do(Abort{e, cause})
+		}
+	}
+}
+
+// Recorded says that the claim has ended, and that the entry waits again. Its row is due after wait.
+func (e *Entry) Recorded(wait time.Duration) {
+	e.endAttempt()
+	e.dueAt = e.lane.s.now + wait
+	e.lane.enqueue(e)
+}
+
+// Gone removes an entry, whatever it is doing.
+func (e *Entry) Gone() {
+	if e.attempt == nil {
+		e.lane.waiting = remove(e.lane.waiting, e)
+	} else {
+		e.endAttempt()
+	}
+	e.lane.entries--
+}
+
+// endAttempt frees the room and the connection. They are held until the outcome is stored, so that a kill leaves no
+// more unknown outcomes than the lane has room.
+func (e *Entry) endAttempt() {
+	a, k := e.attempt, e.attempt.link
+	e.attempt = nil
+	if k == nil {
+		e.lane.postponing--
+	}
+	if a.connection == nil {
+		return
+	}
+	if a.reply != nil && a.reply.Result == Accepted {
+		k.grow(a)
+	}
+	k.attempts = remove(k.attempts, a)
+	a.connection.becomeIdle()
+}

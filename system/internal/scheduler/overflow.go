@@ -1,0 +1,94 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// inTheWayFor is how long an entry may wait for another provider or for its own delay, and keep others out.
+	inTheWayFor = time.Second
+	// maxPostponing limits the claims that are made only to postpone, because a kill leaves their outcome unknown.
+	maxPostponing = 8
+)
+
+// Reason is why an entry waits. It becomes the last error of its row, where trace and the support page find it.
+type Reason string
+
+const (
+	NoRoom          Reason = "the provider has no room for it now"
+	ProviderPaused  Reason = "the provider is paused"
+	DomainFailing   Reason = "other messages to this country or domain keep failing"
+	DomainSlow      Reason = "the mail server is slow for other emails to this domain"
+	OtherProvider   Reason = "one provider has refused it, and the other has no room for it now"
+	BoundToProvider Reason = "an earlier attempt is unresolved, and it waits for that provider"
+	BackupRejected  Reason = "the backup has rejected it, so it waits for the primary"
+)
+
+// postponeOverflow makes room in a lane whose entries all have a reason of their own not to use the provider that the
+// emails behind them would use. In an outage nothing moves before MaxWait, and the backlog stays in its queue.
+func (l *Lane) postponeOverflow() {
+	l.postpone(l.links[0], l.waiting, func(e *Entry) bool { return l.s.now >= e.offeredAt+l.MaxWait })
+	for _, k := range l.links {
+		g := &k.health.gate
+		isDown := g.shut && g.result.concernsEverybody()
+		// A campaign is too large to go round the retry queues.
+		waitsWhole := l.Campaigns && g.news >= witnessesToShut
+		if l.entries-l.postponing <= l.Window || len(l.waiting) <= l.Keep || !k.listed || isDown || waitsWhole {
+			continue
+		}
+		if !slices.ContainsFunc(l.waiting, func(e *Entry) bool { return !e.isInTheWay(k) }) {
+			l.postponeMost(k)
+		}
+		if !g.shut {
+			return
+		}
+	}
+}
+
+func (e *Entry) isInTheWay(k *Link) bool {
+	if k.health.isShutForDomain(e) {
+		return k.s.passed(k.health.domains[e.Domain].since + longWait)
+	}
+	st := e.standings[k.index]
+	return !k.permits(e) || st.notBefore > max(k.s.now, st.refusedAt+inTheWayFor) || k.holdsForSlowDomain(e)
+}
+
+// postponeMost keeps the first entries, and the newest for the next test.
+func (l *Lane) postponeMost(k *Link) {
+	newest := slices.MaxFunc(l.waiting, func(a, b *Entry) int { return cmp.Compare(a.requestedAt, b.requestedAt) })
+	l.postpone(k, l.waiting[l.Keep:], func(e *Entry) bool {
+		isKept := e == newest && l.Keep > 0
+		return !isKept && (e.otherOpenLink(k) == nil || l.s.passed(e.dueAt+inTheWayFor))
+	})
+}
+
+// postpone begins with the last of the entries, which may be a part of l.waiting.
+func (l *Lane) postpone(k *Link, entries []*Entry, mustGo func(*Entry) bool) {
+	for _, e := range slices.Backward(entries) {
+		isTester := func(at *Link) bool { return slices.Contains(at.testers, e) }
+		if l.postponing < maxPostponing && !l.stopped && mustGo(e) && !slices.ContainsFunc(l.links, isTester) {
+			l.postponing++
+			e.begin(Turn{Reason: k.reason(e)})
+		}
+	}
+}
+
+func (k *Link) reason(e *Entry) Reason {
+	switch {
+	case !k.permits(e) && e.BoundTo != nil:
+		return BoundToProvider
+	case !k.permits(e) && e.BackupRejected:
+		return BackupRejected
+	case k.health.gate.shut:
+		return ProviderPaused
+	case k.health.isShutForDomain(e):
+		return DomainFailing
+	case k.hasItsShare(e):
+		return DomainSlow
+	case e.standings[k.index].refused:
+		return OtherProvider
+	}
+	return NoRoom
+}

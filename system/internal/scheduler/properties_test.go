@@ -1,0 +1,143 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+// TestAnyOrderOfEvents replays exactly with the seed that a failure prints.
+func TestAnyOrderOfEvents(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newWorld(t)
+		names := []string{primary, backup}[:rapid.IntRange(1, 2).Draw(t, "providers")]
+		mixed, campaigns := laneConfig(names...), laneConfig(primary)
+		campaigns.Campaigns = true
+		mixed.Probes = rapid.Bool().Draw(t, "probes")
+		campaigns.Probes = mixed.Probes
+		lanes := []*Lane{w.addLane(mixed), w.addLane(mixed), w.addLane(campaigns)}
+		for range rapid.IntRange(1, 400).Draw(t, "events") {
+			w.happen(t, lanes)
+			w.requireNoEntryCouldStart()
+			w.requireTimers(t)
+		}
+
+		w.step(func() { w.s.Provider(primary).PeersChanged(0, 0) })
+		w.run(time.Minute, allWork)
+		require.Empty(t, w.entries, "all providers have worked for a minute")
+		w.run(verdictLasts+tidyEvery, allWork)
+		require.False(t, w.failed[primary] || w.failed[backup], "a verdict has not aged")
+	})
+}
+
+var (
+	dialResults  = []Result{Accepted, Accepted, Accepted, NoConnection, Crowded, Unavailable, LoginRejected, Throttled}
+	emailResults = []Result{Accepted, Verdict, Deferred, Throttled, Rejected, Silent, Lost, Crowded, Unavailable, LoginRejected, Nothing}
+)
+
+// happen draws one of the events that are possible now.
+func (w *world) happen(t *rapid.T, lanes []*Lane) {
+	possible := []func(){
+		func() { w.sleep(rapid.SampledFrom([]time.Duration{ms, 100 * ms, sec, 6 * sec}).Draw(t, "sleep")) },
+		func() { w.offerAny(t, rapid.SampledFrom(lanes).Draw(t, "lane")) },
+		func() { w.changeSurroundings(t) },
+	}
+	for i := range w.asks {
+		possible = append(possible, func() { w.grant(i) })
+	}
+	for _, c := range w.dials {
+		possible = append(possible, func() { w.endDial(c, rapid.SampledFrom(dialResults).Draw(t, "dial")) })
+	}
+	for _, turn := range w.turns {
+		possible = append(possible, func() { w.advanceAnyhow(t, turn) })
+	}
+	possible[len(possible)-1-rapid.IntRange(0, len(possible)-1).Draw(t, "event")]()
+}
+
+func (w *world) offerAny(t *rapid.T, l *Lane) {
+	for range rapid.IntRange(1, 6).Draw(t, "emails") {
+		facts := Facts{
+			Recipient: fmt.Sprint(rapid.IntRange(0, 9).Draw(t, "name"), "@", rapid.IntRange(0, 3).Draw(t, "domain")),
+			Rank:      rapid.SampledFrom([]Rank{Ticket, Urgent}).Draw(t, "rank"),
+			Age:       rapid.SampledFrom([]time.Duration{0, time.Hour}).Draw(t, "age"),
+		}
+		if l.Campaigns {
+			facts.Rank = Marketing
+		}
+		w.offer(l, facts)
+	}
+}
+
+func (w *world) changeSurroundings(t *rapid.T) {
+	switch rapid.IntRange(0, 2).Draw(t, "change") {
+	case 0:
+		if len(w.open) > 0 {
+			w.step(rapid.SampledFrom(w.open).Draw(t, "connection").Ended)
+		}
+	case 1:
+		order := rapid.SampledFrom([][]string{{primary, backup}, {primary}, {backup}, {backup, primary}}).Draw(t, "order")
+		w.step(func() { w.s.Order(order, 5*time.Minute) })
+	default:
+		open, need := rapid.IntRange(0, 2).Draw(t, "open"), rapid.IntRange(0, 6).Draw(t, "need")
+		w.step(func() { w.s.Provider(primary).PeersChanged(open, need) })
+	}
+}
+
+func (w *world) advanceAnyhow(t *rapid.T, turn *turn) {
+	switch {
+	case turn.Connection == nil, turn.record != nil:
+		w.advance(turn, allWork)
+	case !turn.claimed:
+		facts := turn.Facts
+		switch rapid.IntRange(0, 9).Draw(t, "row") {
+		case 7:
+			facts.BoundTo = new(rapid.SampledFrom(turn.lane.Providers).Draw(t, "bound"))
+		case 8:
+			facts.BackupRejected = true
+		case 9: // the claim is refused
+			w.endTurn(turn)
+			return
+		}
+		w.claim(turn, facts)
+	case !turn.committed && !turn.aborted && rapid.Bool().Draw(t, "commits"):
+		turn.committed = true
+		w.step(turn.Committed)
+	default:
+		w.reply(turn, rapid.SampledFrom(emailResults).Draw(t, "reply"))
+	}
+}
+
+// requireNoEntryCouldStart: an entry that may use a link with room waits only for a token or a connection, and those are
+// asked for, unless the link is at its limit of connections.
+func (w *world) requireNoEntryCouldStart() {
+	for _, l := range w.s.lanes {
+		for _, k := range l.links {
+			mayStart := func(e *Entry) bool {
+				return slices.Contains(k.testers, e) || (!k.health.isShutFor(e) && e.isDue(k))
+			}
+			if k.room() <= 0 || !slices.ContainsFunc(l.waiting, mayStart) {
+				continue
+			}
+			asked := slices.ContainsFunc(w.asks, func(a AskToken) bool { return a.Link == k })
+			dialled := slices.ContainsFunc(w.dials, func(c *Connection) bool { return c.Link == k })
+			redials := (k.limited && w.wakeAt <= k.redialAt) || (k.yields && k.open > 0)
+			require.True(w.t, asked || (len(k.idle) == 0 && (dialled || redials || k.isFull())), "an entry could start")
+		}
+	}
+}
+
+// requireTimers: a shut gate ages, and nothing is overslept, because a step before the timer has nothing to do.
+func (w *world) requireTimers(t *rapid.T) {
+	require.LessOrEqual(t, w.wakeAt, w.now+tidyEvery)
+	if rapid.IntRange(0, 9).Draw(t, "sleeps") == 9 {
+		w.now = w.wakeAt - 1
+		for _, c := range w.step(func() {}) {
+			_, isReport := c.(UsageChanged)
+			require.True(t, isReport, "%T was due before the timer", c)
+		}
+	}
+}

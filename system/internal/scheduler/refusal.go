@@ -1,0 +1,191 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// firstRepeat is the wait after a refusal that was not the email's fault. It doubles with each further one.
+	firstRepeat = 50 * time.Millisecond
+	// throttlesToRefuse is how often a backup may throttle an entry before that counts as its refusal.
+	throttlesToRefuse = 7
+)
+
+// Reply is the end of the dialogue with a provider.
+type Reply struct {
+	Result         Result
+	Cause          error
+	ServerTime     time.Duration
+	Refused        bool          // the provider certainly does not have the email, and it may be tried again
+	Costs          bool          // without another provider, the refusal would cost an attempt
+	MayPassSome    bool          // a rejection, such as that for a quota, which need not hit every email
+	BackupRejected bool          // for good
+	RetryAfter     time.Duration // as the provider asked
+}
+
+// Record says how to store a refusal, and whether it calls for an alert.
+type Record struct {
+	Blamed bool          // the email is taken for the cause of a reply about the rate or the account
+	Costs  bool          // an attempt, and its retry delay
+	Wait   time.Duration // otherwise, until the row is due
+	Stays  bool          // [Entry.Recorded] must follow, and otherwise [Entry.Gone]
+
+	Refusals, Strikes int  // of its recipient: see [history]. After a success, those before it
+	Recipients        int  // that have failed in a row at this provider
+	HasPausedLong     bool // the lane, for longer than a server needs to restart
+}
+
+// standing is what one provider has done with an entry.
+type standing struct {
+	refusals             int
+	refusedAt, notBefore time.Duration
+	refused              bool     // its last answer was more than "not yet"
+	aborted              bool     // it was not given the time to answer
+	deferral             *failure // counts against the provider if another one accepts the email
+}
+
+// Replied takes the result of a [Turn] that has a link.
+func (e *Entry) Replied(reply Reply) (record Record) {
+	a, k, h := e.attempt, e.attempt.link, e.attempt.link.health
+	a.reply = &reply
+	past, blamed := h.recipients[e.Recipient], false
+	if a.connection != nil && !reply.Result.concernsEverybody() && reply.Result != Nothing {
+		a.connection.confirm()
+	}
+	switch {
+	case a.connection == nil, reply.Result == Nothing: // a failed dial was counted already
+	case reply.Result == Accepted, reply.Result == Verdict:
+		k.weighSuccess(a)
+	default:
+		blamed = k.weighFailure(a)
+		past = h.recipients[e.Recipient]
+	}
+	if reply.Refused {
+		e.noteRefusal(a, past.strikes)
+		record = e.afterRefusal()
+	}
+	record.Blamed = blamed
+	record.Refusals = past.refusals
+	record.Strikes = past.strikes
+	record.Recipients = h.gate.news
+	record.HasPausedLong = e.lane.isPaused() && k.s.now >= h.gate.since+longWait
+	return record
+}
+
+// weighSuccess also takes an accepted email as proof against the providers that have deferred it.
+func (k *Link) weighSuccess(a *attempt) {
+	k.health.succeed(a)
+	for _, other := range k.Lane.links {
+		if f := a.entry.standings[other.index].deferral; f != nil && other != k && a.reply.Result == Accepted {
+			other.health.fail(a.entry, *f)
+		}
+	}
+}
+
+func (k *Link) weighFailure(a *attempt) (blamed bool) {
+	e, h, reply := a.entry, k.health, a.reply
+	f := failure{reply.Result, reply.Cause, a.began, h.remember(e, reply.Result.isRefusal())}
+	past := h.recipients[e.Recipient]
+	if f.result == LoginRejected && past.struck { // it does not concern everybody after all
+		f.result = Rejected
+	}
+	switch {
+	case past.isToBlame(reply):
+		reply.Costs = true
+		return true
+	case f.result == Deferred:
+		k.weighDeferral(e, f)
+	case f.result == Crowded && k.Provider.open()+k.Provider.peersOpen > 1: // it refuses the email instead of the connection
+		k.refuseConnection(k.open-1, true)
+	default:
+		h.fail(e, f)
+	}
+	return false
+}
+
+func (k *Link) weighDeferral(e *Entry, f failure) {
+	for _, g := range k.health.gatesOf(e) {
+		if g.result != Deferred { // the provider does handle emails
+			g.run = run{}
+		}
+	}
+	if first := e.firstLink(); first != nil && first != k && first.health.hasFailed() {
+		k.health.fail(e, f)
+	} else if st := &e.standings[k.index]; st.deferral == nil {
+		st.deferral = &f
+	}
+}
+
+func (e *Entry) noteRefusal(a *attempt, strikes int) {
+	k, reply, now := a.link, a.reply, a.link.s.now
+	isFirst := k == e.firstLink()
+	if isFirst {
+		e.owes = reply.Costs
+	}
+	e.BackupRejected = e.BackupRejected || reply.BackupRejected
+	st := &e.standings[k.index]
+	if a.connection != nil {
+		st.refusals++
+	}
+	isBusy := reply.Result.isLimit() || reply.Result == Nothing
+	wait := e.lane.RetryDelay
+	if !reply.Costs && !a.aborted && (isBusy || reply.Result.concernsEverybody()) {
+		wait = min(wait, firstRepeat/2<<min(st.refusals, 20))
+	}
+	throttledOften := strikes >= strikesToLeave || (!isFirst && st.refusals >= throttlesToRefuse)
+	st.refused = !isBusy || reply.Costs || a.aborted || throttledOften
+	st.aborted = a.aborted
+	st.refusedAt = now
+	st.notBefore = now + max(wait, reply.RetryAfter)
+	for i := range e.standings {
+		if other := &e.standings[i]; other != st && other.aborted && st.refused {
+			other.notBefore = now // it was left only for this one
+		}
+	}
+}
+
+// afterRefusal decides what a refusal costs, and where the email waits.
+func (e *Entry) afterRefusal() Record {
+	first := e.firstLink()
+	if e.owes && e.findLink(func(k *Link) bool { return k != first && e.mayPassSoon(k) }) == nil {
+		return Record{Costs: true}
+	}
+	wait := Never
+	for _, k := range e.lane.links {
+		if k.permits(e) || first == nil {
+			wait = min(wait, max(e.standings[k.index].notBefore-k.s.now, 0))
+		}
+	}
+	return Record{Wait: wait, Stays: wait < e.lane.RetryDelay}
+}
+
+// mayPassSoon is false only on fresh evidence. An email must not lose an attempt because a backup was down a while ago.
+func (e *Entry) mayPassSoon(k *Link) bool {
+	return !e.wasJustRefused(k) && !slices.ContainsFunc(k.health.shutGates(e), func(g *gate) bool {
+		return k.s.now < g.failedAt+pause(g.result, g.failedAt-g.since) && g.result != Lost
+	})
+}
+
+func (e *Entry) wasJustRefused(k *Link) bool {
+	st := e.standings[k.index]
+	return st.refused && k.s.now < st.refusedAt+maxShortPause
+}
+
+// refuseOne stores a failed dial with the entry whose row has shown no failure for longest.
+func (h *health) refuseOne(cause error) {
+	var chosen *Entry
+	var at *Link
+	for _, k := range h.links {
+		for _, e := range k.Lane.waiting {
+			isBetter := chosen == nil || h.recipients[e.Recipient].failedAt < h.recipients[chosen.Recipient].failedAt
+			if isBetter && e.isDue(k) {
+				chosen, at = e, k
+			}
+		}
+	}
+	if chosen != nil {
+		h.remember(chosen, false)
+		chosen.begin(Turn{Link: at, DialError: cause})
+	}
+}

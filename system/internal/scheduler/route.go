@@ -1,0 +1,168 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// headStart is how long a provider has to start an entry that is old when it is offered.
+	headStart = 100 * time.Millisecond
+	// testerWaits is how long an entry that tests a shut gate leaves another provider unused.
+	testerWaits = time.Second
+)
+
+// Rank orders the entries. A lower one goes first.
+type Rank int
+
+const (
+	Urgent Rank = iota
+	Ticket
+	Transactional
+	Marketing
+)
+
+// Facts are what is known about an email. A message may tell less than the claim.
+type Facts struct {
+	Recipient, Domain string // "": not known yet
+	Rank              Rank
+	Age               time.Duration // since it was first due
+	BoundTo           *string       // the provider of an unresolved attempt, if it may use no other
+	BackupRejected    bool          // it uses a backup again only if the primary is not listed
+}
+
+// Entry is one email, from [Lane.Offer] to [Entry.Gone].
+type Entry struct {
+	Owner any
+	Facts
+	lane                          *Lane
+	requestedAt, offeredAt, dueAt time.Duration
+	standings                     []standing // by Link.index
+	// owes: the first provider has refused it in a way that costs an attempt, which is not stored yet.
+	owes    bool
+	attempt *attempt // nil: it waits
+}
+
+// Offer adds an entry, whose message has been in this process for a time.
+func (l *Lane) Offer(facts Facts, held time.Duration, owner any) *Entry {
+	now := l.s.now
+	if l.entries == 0 {
+		l.busySince = now
+	}
+	l.entries++
+	e := &Entry{Owner: owner, Facts: facts, lane: l, offeredAt: now - held, dueAt: now, requestedAt: now - facts.Age}
+	e.standings = make([]standing, len(l.links))
+	l.enqueue(e)
+	return e
+}
+
+func (l *Lane) enqueue(e *Entry) {
+	i := len(l.waiting)
+	for i > 0 && cmp.Or(cmp.Compare(e.Rank, l.waiting[i-1].Rank), cmp.Compare(e.offeredAt, l.waiting[i-1].offeredAt)) < 0 {
+		i--
+	}
+	l.waiting = slices.Insert(l.waiting, i, e)
+}
+
+// Order lists the providers that may be used, the preferred one first. A lane that has none of them uses all of its own.
+func (s *Scheduler) Order(providers []string, backupAfter time.Duration) {
+	s.order = providers
+	s.backupAfter = backupAfter
+	for _, l := range s.lanes {
+		l.sortLinks()
+	}
+}
+
+func (l *Lane) sortLinks() {
+	order := l.s.order
+	if !slices.ContainsFunc(order, func(name string) bool { return slices.Contains(l.Providers, name) }) {
+		order = l.Providers
+	}
+	for _, k := range l.links {
+		k.listed = slices.Contains(order, k.Provider.Name)
+	}
+	order = slices.Concat(order, l.Providers)
+	slices.SortFunc(l.links, func(a, b *Link) int {
+		return slices.Index(order, a.Provider.Name) - slices.Index(order, b.Provider.Name)
+	})
+}
+
+// permits reports whether the operator and the email's row allow the provider.
+func (k *Link) permits(e *Entry) bool {
+	switch {
+	case e.BoundTo != nil:
+		return *e.BoundTo == k.Provider.Name
+	case e.BackupRejected && k.index > 0:
+		return k.listed && !slices.ContainsFunc(k.Lane.links, func(other *Link) bool { return other.index == 0 && other.listed })
+	}
+	return k.listed
+}
+
+// firstLink returns the provider whose refusal decides about an entry's attempts, or nil.
+func (e *Entry) firstLink() *Link {
+	return e.findLink(func(*Link) bool { return true })
+}
+
+// otherOpenLink returns a provider beside k whose gates are open to an entry, or nil.
+func (e *Entry) otherOpenLink(k *Link) *Link {
+	return e.findLink(func(other *Link) bool { return other != k && !other.health.isShutFor(e) })
+}
+
+// reaches reports that an entry may use a provider, because it need not wait for any before it.
+func (e *Entry) reaches(k *Link) bool {
+	return e.findLink(func(before *Link) bool { return before == k || !e.skips(before) }) == k
+}
+
+// findLink looks at the permitted providers in their order.
+func (e *Entry) findLink(matches func(*Link) bool) *Link {
+	for _, k := range e.lane.links {
+		if k.permits(e) && matches(k) {
+			return k
+		}
+	}
+	return nil
+}
+
+// skips reports that an entry need not wait for a provider. It still prefers that one.
+func (e *Entry) skips(k *Link) bool {
+	switch {
+	case slices.Contains(k.testers, e):
+		return k.s.passed(e.offeredAt + testerWaits)
+	case e.standings[k.index].refused, k.health.isShutFor(e), k.holdsForSlowDomain(e):
+		return true
+	}
+	turnWait := k.s.backupAfter
+	if e.Rank == Urgent {
+		turnWait = min(turnWait, longWait)
+	}
+	stalledAt := max(k.health.gate.answeredAt, k.Lane.busySince) + longWait
+	return k.s.passed(max(e.offeredAt+headStart, min(e.requestedAt+turnWait, stalledAt)))
+}
+
+// isDue reports that only a gate or a lack of room can keep an entry from a provider.
+func (e *Entry) isDue(k *Link) bool {
+	return !k.Lane.stopped && !k.hasItsShare(e) && e.reaches(k) && k.s.passed(max(e.dueAt, e.standings[k.index].notBefore))
+}
+
+// ready returns the entry that gets the link's next connection, and how many may use it. It stops counting at enough.
+func (k *Link) ready(enough int) (first *Entry, n int) {
+	// A test goes first in its rank. Otherwise a backlog would keep its gate shut.
+	if n = len(k.testers); n > 0 {
+		first = k.testers[0]
+	}
+	for _, e := range k.Lane.waiting {
+		goesFirst := first == nil || e.Rank < first.Rank
+		if k.health.gate.shut || (n >= enough && !goesFirst) {
+			break
+		}
+		if k.health.isShutFor(e) || !e.isDue(k) {
+			continue
+		}
+		if goesFirst {
+			first = e
+		}
+		n++
+	}
+	return first, n
+}

@@ -1,0 +1,246 @@
+package scheduler
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// failing lets some providers give one result to the recipients that begin with "bad".
+func failing(result Result, at ...string) providers {
+	return func(provider, recipient string) Result {
+		if strings.HasPrefix(recipient, "bad") && strings.Contains(strings.Join(at, " "), provider) {
+			return result
+		}
+		return Accepted
+	}
+}
+
+func TestWithoutABackupADeferralShutsNoGateAndMovesNobody(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	w.offerMany(l, "bad#@#.test", 20)
+	w.offerMany(l, "bad#@one.test", 20)
+	w.run(sec, failing(Deferred, primary))
+	require.Len(t, w.log, 40)
+	require.Equal(t, 40, w.lostAttempts())
+	require.False(t, w.failed[primary])
+}
+
+func TestWhatBothProvidersDeferSaysNothingAboutEither(t *testing.T) {
+	for _, typos := range []string{"bad#@mial.test", "bad@#.test"} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary, backup))
+		w.offerMany(l, typos, 10)
+		w.run(time.Minute, failing(Deferred, primary, backup))
+		require.Equal(t, 10, w.lostAttempts(), "one for each, although both were asked")
+		require.Len(t, w.log, 20)
+		require.Empty(t, w.failed)
+	}
+}
+
+func TestDeferralsThatTheBackupAcceptsFailThePrimaryUntilItAcceptsOrTheVerdictAges(t *testing.T) {
+	for name, recovers := range map[string]func(*world, *Lane){
+		"an email": func(w *world, l *Lane) {
+			w.offerMany(l, "good@example.test", 1)
+			w.run(sec, allWork)
+			require.Equal(t, 1, w.acceptedBy(primary))
+		},
+		"time": func(w *world, _ *Lane) { w.run(verdictLasts, allWork) },
+	} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary, backup))
+		w.offerMany(l, "bad@#.test", 20)
+		w.run(10*sec, failing(Deferred, primary))
+		require.Equal(t, 20, w.acceptedBy(backup))
+		require.Zero(t, w.lostAttempts())
+		require.True(t, w.failed[primary])
+		recovers(w, l)
+		require.False(t, w.failed[primary], name)
+	}
+}
+
+func TestAnOutageCostsNoAttemptAndKeepsNoEntryForTenMinutes(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	w.offerMany(l, "c#@example.test", 30)
+	down := func(string, string) Result { return NoConnection }
+	w.run(8*time.Minute, down)
+	require.True(t, w.paused[l])
+	require.Len(t, w.entries, 30)
+	require.Less(t, len(w.log), 8*60/3, "about one dial in 4 s")
+	w.run(2*time.Minute, down)
+	require.Empty(t, w.entries)
+	require.Zero(t, w.lostAttempts())
+	w.run(maxShortPause+sec, allWork)
+	require.False(t, w.paused[l], "a login has ended the pause, without any email")
+}
+
+func TestOnlyARejectedLoginIsTestedRarely(t *testing.T) {
+	for result, most := range map[Result]int{LoginRejected: 10, Unavailable: 60} {
+		w := newWorld(t)
+		w.offerMany(w.addLane(laneConfig(primary)), "c#@example.test", 1)
+		logins := 0
+		w.run(2*time.Minute, func(string, string) Result {
+			logins++
+			return result
+		})
+		require.InDelta(t, most*3/4, logins, float64(most/4+1))
+	}
+}
+
+func TestAHangingDialHoldsNoEmail(t *testing.T) {
+	w := newWorld(t)
+	w.offerMany(w.addLane(laneConfig(primary, backup)), "c#@example.test", 5)
+	silent := func(provider, _ string) Result {
+		if provider == primary {
+			return Nothing
+		}
+		return Accepted
+	}
+	w.run(longWait-10*ms, silent)
+	require.Empty(t, w.turns)
+	require.Empty(t, w.log)
+	w.run(sec, silent)
+	require.Equal(t, 5, w.acceptedBy(backup))
+}
+
+func TestATroubledDomainHoldsUpNoOther(t *testing.T) {
+	for _, result := range []Result{Throttled, Rejected, Silent, Lost, Nothing} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		w.offerMany(l, "bad#@one.test", 40)
+		w.run(7*sec, failing(result, primary))
+		require.LessOrEqual(t, len(l.waiting), l.Keep+1, "result %d: the rest is postponed", result)
+		w.offerMany(l, "good@other.test", 1)
+		w.run(100*ms, failing(result, primary))
+		require.Equal(t, 1, w.acceptedBy(primary), "result %d", result)
+	}
+}
+
+func TestAShutDomainIsTestedWithItsNewestEmail(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	w.offerMany(l, "bad#@one.test", 40)
+	w.run(time.Minute, failing(Rejected, primary))
+	w.offerMany(l, "good@one.test", 1)
+	w.run(maxShortPause+100*ms, failing(Rejected, primary))
+	require.Equal(t, 1, w.acceptedBy(primary))
+}
+
+func TestABriefTroublePostponesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.offerMany(w.addLane(laneConfig(primary)), "bad#@one.test", 40)
+	w.run(2*sec, failing(Throttled, primary))
+	w.run(4*sec, allWork)
+	require.Equal(t, 40, w.acceptedBy(primary))
+	require.Zero(t, w.postponed())
+}
+
+func TestOnlyAnEmailThatIsRefusedWhileOthersPassLosesAttempts(t *testing.T) {
+	for name, c := range map[string]struct {
+		result     Result
+		othersPass bool
+		refusals   int // until it costs an attempt; 0: it never does
+	}{
+		"throttled while others pass": {Throttled, true, strikesToBlame + 1},
+		"rejected while others pass":  {Rejected, true, 2},
+		"throttled while none passes": {Throttled, false, 0},
+		"rejected while none passes":  {Rejected, false, 0},
+	} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		refusals := 0
+		for w.lostAttempts() == 0 && refusals < 20 {
+			if len(w.entries) == 0 {
+				w.offerMany(l, "bad@example.test", 1)
+			}
+			for refusals == w.count(func(o outcome) bool { return o.result == c.result }) {
+				w.run(10*ms, failing(c.result, primary))
+			}
+			refusals++
+			if c.othersPass {
+				w.offerMany(l, "good@example.test", 1)
+			}
+			w.run(40*ms, failing(c.result, primary))
+		}
+		require.Equal(t, c.refusals, refusals%20, name)
+	}
+}
+
+func TestACampaignsFailuresDoNotHoldTickets(t *testing.T) {
+	w := newWorld(t)
+	campaigns := laneConfig(primary)
+	campaigns.Campaigns = true
+	offers, tickets := w.addLane(campaigns), w.addLane(laneConfig(primary))
+	w.offerMany(offers, "bad@#.test", 40)
+	w.run(time.Minute, failing(Rejected, primary))
+	require.True(t, w.paused[offers])
+	require.Less(t, len(w.log), 12, "it is tested rarely, and not postponed")
+	w.offerMany(tickets, "good@example.test", 1)
+	w.run(100*ms, failing(Rejected, primary))
+	require.Equal(t, 1, w.acceptedBy(primary))
+}
+
+func TestEntriesStartByRankAndThenByArrival(t *testing.T) {
+	w := newWorld(t)
+	cfg := laneConfig(primary)
+	cfg.MinSize = 1
+	cfg.MaxSize = 1
+	l := w.addLane(cfg)
+	for _, facts := range []Facts{{Recipient: "4@x", Rank: Transactional}, {Recipient: "2@x", Rank: Ticket}, {Recipient: "3@x", Rank: Ticket}, {Recipient: "1@x"}} {
+		w.offer(l, facts)
+	}
+	w.run(sec, allWork)
+	var order []string
+	for _, o := range w.log {
+		order = append(order, o.recipient)
+	}
+	require.Equal(t, []string{"1@x", "2@x", "3@x", "4@x"}, order)
+}
+
+func TestAMessageThatIsOfferedAgainKeepsItsTimeLimit(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	w.step(func() { w.entries = append(w.entries, l.Offer(Facts{}, l.MaxWait-time.Minute, nil)) })
+	w.run(time.Minute+tidyEvery, func(string, string) Result { return Nothing })
+	require.Equal(t, 1, w.postponed())
+}
+
+func TestAnIdleConnectionIsUsedBeforeADial(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	for range 5 {
+		w.offerMany(l, "c#@example.test", 1)
+		w.run(100*ms, allWork)
+	}
+	require.Equal(t, 5, w.acceptedBy(primary))
+	require.Len(t, w.open, 1)
+}
+
+func TestACampaignStartsSlowly(t *testing.T) {
+	w := newWorld(t)
+	cfg := laneConfig(primary)
+	cfg.Campaigns = true
+	l := w.addLane(cfg)
+	w.offerMany(l, "c#@example.test", 100)
+	for w.acceptedBy(primary) < 50 {
+		w.run(10*ms, allWork)
+		require.LessOrEqual(t, len(w.turns), cfg.MinSize+w.acceptedBy(primary)/4)
+	}
+	require.Len(t, w.open, cfg.MaxSize)
+}
+
+func TestOnlyWhatExceedsTheWindowIsPostponed(t *testing.T) {
+	for offered, postponed := range map[int]int{30: 0, 30 + 2*maxPostponing: 2 * maxPostponing} {
+		w := newWorld(t)
+		cfg := laneConfig(primary)
+		cfg.Window = 30
+		l := w.addLane(cfg)
+		w.offerMany(l, "bad#@one.test", offered)
+		w.run(8*sec, failing(Throttled, primary))
+		require.InDelta(t, postponed, w.postponed(), float64(postponed/4))
+	}
+}

@@ -1,0 +1,253 @@
+package scheduler
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	// Never is the time of the next step if only an event can change anything.
+	Never = time.Duration(math.MaxInt64)
+	// longWait is how long trouble must last before it is more than a moment's.
+	longWait = 5 * time.Second
+	// tidyEvery is how often lanes shrink, verdicts age, and MaxWait is checked.
+	tidyEvery = 5 * time.Second
+)
+
+// Scheduler holds the waiting emails of the lanes that share a primary account. The zero value has no lane.
+type Scheduler struct {
+	lanes       []*Lane
+	providers   []*Provider
+	order       []string
+	backupAfter time.Duration
+	tidyAt      time.Duration
+
+	// These belong to the present step.
+	now, wakeAt time.Duration
+	commands    []Command
+}
+
+// LaneConfig describes one lane.
+type LaneConfig struct {
+	Providers []string // the primary first
+	Probes    bool     // a dial can test the login and the sender
+	Campaigns bool     // they have gates of their own, and start slowly
+	// The lane has room for MinSize to MaxSize attempts at each provider, and for up to SlowSends slow ones more.
+	MinSize, MaxSize, SlowSends int
+
+	Window     int           // so many entries, waiting or not, keep no further email out of the lane
+	Keep       int           // how many waiting ones stay when the others are postponed
+	RetryDelay time.Duration // the shortest one
+	MaxWait    time.Duration // when an entry is postponed, whatever it waits for
+	MaxPause   time.Duration // of a gate; 0: as in [pause]
+}
+
+// Lane is the emails of one queue. Like that of the other types, its Owner is the caller's.
+type Lane struct {
+	Owner any
+	LaneConfig
+	s          *Scheduler
+	links      []*Link // the listed ones first, in their order
+	waiting    []*Entry
+	entries    int           // those that wait, and those that are claimed
+	busySince  time.Duration // since when it has had entries
+	postponing int
+	stopped    bool
+	reported   LaneChanged
+}
+
+// Provider is one account.
+type Provider struct {
+	Owner             any
+	Name              string
+	s                 *Scheduler
+	links             []*Link
+	health, campaigns health
+
+	peersOpen   int
+	peersNeed   Need
+	lastOpenAt  time.Duration // when any process last had a connection
+	fastestDial time.Duration
+
+	reportedFailed bool
+	reportedUsage  UsageChanged
+}
+
+// Link is one lane at one provider.
+type Link struct {
+	Lane     *Lane
+	Provider *Provider
+	s        *Scheduler
+	health   *health
+	index    int  // in LaneConfig.Providers
+	listed   bool // see [Scheduler.Order]
+
+	attempts []*attempt
+	load     load
+	size     float64
+	peak     int           // of the attempts since the last tidy
+	fullAt   time.Duration // when they last used all of size
+
+	asked, askedUrgent int // tokens
+	testers            []*Entry
+	next               *Entry // the first entry that may use the link
+	pool
+}
+
+// Step applies an event, and returns what must be done now. Unless another event comes first, an empty one must come at
+// wakeAt. now is positive, and never falls.
+func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, wakeAt time.Duration) {
+	s.now = now
+	s.wakeAt = Never
+	s.commands = nil
+	event()
+	for _, p := range s.providers {
+		for _, k := range p.links {
+			k.watchAttempts()
+			k.watchDials()
+		}
+	}
+	s.tidy()
+	for _, p := range s.providers {
+		p.health.planTests()
+		p.campaigns.planTests()
+	}
+	for _, l := range s.lanes {
+		l.postponeOverflow()
+		for _, k := range l.links {
+			k.abortAttempts()
+			k.serve()
+		}
+		l.report()
+	}
+	for _, p := range s.providers {
+		p.makeRoom()
+		p.report()
+	}
+	return s.commands, s.wakeAt
+}
+
+func (s *Scheduler) do(c Command) { s.commands = append(s.commands, c) }
+
+// passed reports whether a time has come, and otherwise sets the timer for it. Every wait goes through it, so none can
+// be overslept.
+func (s *Scheduler) passed(t time.Duration) bool {
+	if t > s.now {
+		s.wakeAt = min(s.wakeAt, t)
+	}
+	return t <= s.now
+}
+
+// AddLane adds a lane without entries.
+func (s *Scheduler) AddLane(cfg LaneConfig, owner any) *Lane {
+	l := &Lane{Owner: owner, LaneConfig: cfg, s: s}
+	l.reported = LaneChanged{Lane: l, Size: cfg.MinSize}
+	for i, name := range cfg.Providers {
+		p := s.Provider(name)
+		k := &Link{Lane: l, Provider: p, s: s, health: &p.health, index: i, size: float64(cfg.MinSize)}
+		if cfg.Campaigns {
+			k.health = &p.campaigns
+		}
+		l.links = append(l.links, k)
+		p.links = append(p.links, k)
+		k.health.links = append(k.health.links, k)
+	}
+	s.lanes = append(s.lanes, l)
+	l.sortLinks()
+	return l
+}
+
+// Provider returns the provider of a name, which it adds if that is new.
+func (s *Scheduler) Provider(name string) *Provider {
+	for _, p := range s.providers {
+		if p.Name == name {
+			return p
+		}
+	}
+	p := &Provider{Name: name, s: s}
+	for _, h := range []*health{&p.health, &p.campaigns} {
+		*h = health{s: s, domains: map[string]*gate{}, recipients: map[string]history{}}
+	}
+	s.providers = append(s.providers, p)
+	return p
+}
+
+// Stop lets a lane begin nothing more.
+func (l *Lane) Stop() { l.stopped = true }
+
+// serve asks for what the link's entries lack: first a connection, and then a token for each idle one.
+func (k *Link) serve() {
+	var ready int
+	k.next, ready = k.ready(k.room())
+	usable := min(ready, k.room())
+	k.needsConnection = usable > 0 && len(k.idle) == 0 && k.asked == 0
+	if k.needsConnection {
+		k.dial(usable)
+	}
+	usable = min(usable, len(k.idle))
+	urgent := usable > 0 && k.next.Rank == Urgent
+	// In a lane with several ranks, an urgent entry must not wait for a token that was asked for a ticket.
+	for k.asked < usable || (urgent && k.askedUrgent == 0) {
+		k.asked++
+		if urgent {
+			k.askedUrgent++
+		}
+		k.s.do(AskToken{Link: k, Urgent: urgent, Waited: k.s.now - k.next.offeredAt})
+	}
+}
+
+func (s *Scheduler) tidy() {
+	if s.now >= s.tidyAt {
+		s.tidyAt = s.now + tidyEvery
+		for _, l := range s.lanes {
+			for _, k := range l.links {
+				k.health.age()
+				k.shrink()
+			}
+		}
+	}
+	if slices.ContainsFunc(s.lanes, func(l *Lane) bool { return !l.stopped }) {
+		s.passed(s.tidyAt)
+	}
+}
+
+func (l *Lane) report() {
+	g := &l.links[0].health.gate
+	state := LaneChanged{Lane: l, Paused: l.isPaused(), Rejected: g.result == Rejected && g.news > 1}
+	for _, k := range l.links {
+		state.Size = max(state.Size, int(k.size))
+	}
+	if state != l.reported {
+		l.reported = state
+		l.s.do(state)
+	}
+}
+
+// isPaused reports that all providers have failed. Throttles only slow a lane down.
+func (l *Lane) isPaused() bool {
+	return !slices.ContainsFunc(l.links, func(k *Link) bool {
+		return k.listed && (!k.health.hasFailed() || k.health.gate.result.isLimit())
+	})
+}
+
+func (p *Provider) report() {
+	failed := p.health.hasFailed()
+	switch {
+	case failed && !p.reportedFailed:
+		p.s.do(HealthChanged{p, p.health.gate.cause})
+	case !failed && p.reportedFailed:
+		p.s.do(HealthChanged{p, nil})
+	}
+	p.reportedFailed = failed
+	usage := UsageChanged{Provider: p, Open: p.open(), Need: p.need(nil)}
+	usage.Limited = slices.ContainsFunc(p.links, func(k *Link) bool { return k.limited && k.limit > 0 })
+	if usage != p.reportedUsage {
+		p.reportedUsage = usage
+		p.s.do(usage)
+	}
+}
+
+func remove[T comparable](list []T, item T) []T {
+	return slices.DeleteFunc(list, func(other T) bool { return other == item })
+}

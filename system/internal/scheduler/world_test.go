@@ -1,0 +1,245 @@
+package scheduler
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	primary, backup = "primary", "backup"
+	ms, sec         = time.Millisecond, time.Second
+	retryDelay      = 10 * sec
+)
+
+var errFailed = errors.New("it has failed")
+
+// world carries out a scheduler's commands one at a time, and checks them.
+type world struct {
+	t           require.TestingT
+	s           Scheduler
+	now, wakeAt time.Duration
+
+	asks        []AskToken
+	dials, open []*Connection
+	turns       []*turn
+	entries     []*Entry
+	log         []outcome
+	failed      map[string]bool // as HealthChanged has reported
+	paused      map[*Lane]bool
+}
+
+// turn is a [Turn] that has not ended.
+type turn struct {
+	Turn
+	claimed, committed, aborted bool
+	record                      *Record
+}
+
+// outcome is the end of a turn.
+type outcome struct {
+	at        time.Duration
+	recipient string
+	provider  string // "": it was postponed
+	result    Result
+	costs     bool
+}
+
+func newWorld(t require.TestingT) *world {
+	w := &world{t: t, now: time.Hour, failed: map[string]bool{}, paused: map[*Lane]bool{}}
+	w.step(func() { w.s.Order([]string{primary, backup}, 5*time.Minute) })
+	return w
+}
+
+func laneConfig(providers ...string) LaneConfig {
+	return LaneConfig{
+		Providers: providers, Probes: true, MinSize: 2, MaxSize: 8, SlowSends: 4, Keep: 2, RetryDelay: retryDelay, MaxWait: 9 * time.Minute,
+	}
+}
+
+func (w *world) addLane(cfg LaneConfig) (l *Lane) {
+	w.step(func() { l = w.s.AddLane(cfg, nil) })
+	return l
+}
+
+func (w *world) step(event func()) []Command {
+	commands, wakeAt := w.s.Step(w.now, event)
+	require.Greater(w.t, wakeAt, w.now)
+	w.wakeAt = wakeAt
+	for _, c := range commands {
+		w.carryOut(c)
+	}
+	return commands
+}
+
+func (w *world) carryOut(command Command) {
+	switch c := command.(type) {
+	case Dial:
+		w.dials = append(w.dials, c.Connection)
+		own := slices.DeleteFunc(slices.Concat(w.dials, w.open), func(other *Connection) bool { return other.Link != c.Link })
+		require.LessOrEqual(w.t, len(own), c.Link.Lane.MaxSize+c.Link.Lane.SlowSends, "the sender has no more connections")
+	case Close:
+		require.True(w.t, slices.Contains(slices.Concat(w.dials, w.open), c.Connection), "it is closed twice")
+		require.False(w.t, w.isInUse(c.Connection), "it carries an email")
+		w.dials = remove(w.dials, c.Connection)
+		w.open = remove(w.open, c.Connection)
+	case AskToken:
+		w.asks = append(w.asks, c)
+	case Turn:
+		require.Nil(w.t, w.turnOf(c.Entry), "an entry has one turn at a time")
+		if c.Connection != nil {
+			require.GreaterOrEqual(w.t, w.now, c.dueAt, "its row is not due")
+			require.True(w.t, slices.Contains(w.open, c.Connection) && !w.isInUse(c.Connection), "it needs an idle connection")
+			require.True(w.t, c.Link.permits(c.Entry))
+		}
+		w.turns = append(w.turns, &turn{Turn: c})
+	case Abort:
+		require.False(w.t, w.turnOf(c.Entry).committed, "the provider may have it")
+		w.turnOf(c.Entry).aborted = true
+	case HealthChanged:
+		w.failed[c.Name] = c.Failure != nil
+	case LaneChanged:
+		w.paused[c.Lane] = c.Paused
+	}
+}
+
+func (w *world) isInUse(c *Connection) bool {
+	return slices.ContainsFunc(w.turns, func(t *turn) bool { return t.Connection == c })
+}
+
+func (w *world) turnOf(e *Entry) *turn {
+	if i := slices.IndexFunc(w.turns, func(t *turn) bool { return t.Entry == e }); i >= 0 {
+		return w.turns[i]
+	}
+	return nil
+}
+
+func (w *world) offer(l *Lane, facts Facts) {
+	_, facts.Domain, _ = strings.Cut(facts.Recipient, "@")
+	w.step(func() { w.entries = append(w.entries, l.Offer(facts, 0, nil)) })
+}
+
+// offerMany replaces each # of the pattern by a number.
+func (w *world) offerMany(l *Lane, pattern string, n int) {
+	for i := range n {
+		w.offer(l, Facts{Recipient: strings.ReplaceAll(pattern, "#", fmt.Sprint(i)), Rank: Ticket})
+	}
+}
+
+func (w *world) grant(i int) {
+	ask := w.asks[i]
+	w.asks = slices.Delete(w.asks, i, i+1)
+	w.step(func() { ask.Granted(ask.Urgent) })
+}
+
+// endDial connects if the result is Accepted.
+func (w *world) endDial(c *Connection, result Result) {
+	w.dials = remove(w.dials, c)
+	if result != Accepted {
+		w.step(func() { c.DialFailed(result, errFailed) })
+		return
+	}
+	w.open = append(w.open, c)
+	w.step(c.Connected)
+}
+
+func (w *world) claim(t *turn, facts Facts) {
+	t.claimed = true
+	var reason Reason
+	w.step(func() { reason = t.Claimed(facts) })
+	if reason != "" {
+		t.record = &Record{Stays: true}
+	}
+}
+
+func (w *world) reply(t *turn, result Result) {
+	reply := Reply{
+		Result: result, Cause: errFailed, ServerTime: w.now - t.attempt.began,
+		Refused: !slices.Contains([]Result{Accepted, Verdict, Lost}, result), Costs: result == Deferred || (result == Silent && !t.aborted),
+	}
+	w.step(func() { t.record = new(t.Replied(reply)) })
+	w.log = append(w.log, outcome{w.now, t.Recipient, t.Link.Provider.Name, result, t.record.Costs})
+}
+
+func (w *world) endTurn(t *turn) {
+	w.turns = remove(w.turns, t)
+	if t.Link == nil {
+		w.log = append(w.log, outcome{at: w.now, recipient: t.Recipient})
+	}
+	if t.record != nil && t.record.Stays {
+		w.step(func() { t.Recorded(t.record.Wait) })
+		return
+	}
+	w.entries = remove(w.entries, t.Entry)
+	w.step(t.Gone)
+}
+
+// sleep keeps the timer.
+func (w *world) sleep(d time.Duration) {
+	for until := w.now + d; w.now < until; {
+		w.now = min(until, w.wakeAt)
+		if w.now == w.wakeAt {
+			w.step(func() {})
+		}
+	}
+}
+
+// providers says what becomes of a dial, whose recipient is "", or of an email. Nothing leaves it without an answer.
+type providers func(provider, recipient string) Result
+
+func allWork(string, string) Result { return Accepted }
+
+// run answers everything within 10 ms.
+func (w *world) run(d time.Duration, answer providers) {
+	for until := w.now + d; w.now < until; w.sleep(10 * ms) {
+		for len(w.asks) > 0 {
+			w.grant(0)
+		}
+		for _, c := range slices.Clone(w.dials) {
+			if result := answer(c.Link.Provider.Name, ""); result != Nothing && slices.Contains(w.dials, c) {
+				w.endDial(c, result)
+			}
+		}
+		for _, t := range slices.Clone(w.turns) {
+			w.advance(t, answer)
+		}
+	}
+}
+
+func (w *world) advance(t *turn, answer providers) {
+	switch {
+	case t.Link == nil, t.record != nil:
+		w.endTurn(t)
+	case t.Connection == nil:
+		w.reply(t, NoConnection)
+	case !t.claimed:
+		w.claim(t, t.Facts)
+	case t.aborted:
+		w.reply(t, Silent)
+	default:
+		if result := answer(t.Link.Provider.Name, t.Recipient); result != Nothing {
+			w.reply(t, result)
+		}
+	}
+}
+
+func (w *world) count(matches func(outcome) bool) (n int) {
+	for _, o := range w.log {
+		if matches(o) {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) acceptedBy(provider string) int {
+	return w.count(func(o outcome) bool { return o.provider == provider && o.result == Accepted })
+}
+
+func (w *world) lostAttempts() int { return w.count(func(o outcome) bool { return o.costs }) }
+
+func (w *world) postponed() int { return w.count(func(o outcome) bool { return o.provider == "" }) }
