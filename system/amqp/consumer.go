@@ -76,7 +76,7 @@ func (d *Delivery) LeavePlace() {
 
 // Handler processes one delivery. It must call Ack before it returns, once the message is settled.
 // It cannot requeue: a delivery without an ack is delivered again after
-// [ConsumerConfig.UnackedGrace]. The end of the session does not cancel ctx, so that an email in
+// [ConsumerConfig.UnackedGrace], or at once if the consumer is stopping. The end of the session does not cancel ctx, so that an email in
 // progress is finished.
 type Handler func(ctx context.Context, d *Delivery)
 
@@ -364,12 +364,7 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 	if stopping { // running handlers still ack over this channel
 		return cause
 	}
-	if errors.Is(cause, errRemoved) {
-		cc.c.handlers.Go(func() { s.closeAfterHandlers(conn) })
-		return cause
-	}
-	cc.idle(sess)
-	s.close(conn)
+	cc.c.handlers.Go(func() { s.closeAfterHandlers(conn) })
 	return cause
 }
 
@@ -422,7 +417,7 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 				continue
 			}
 			held = false
-			cc.start(s, d)
+			cc.start(sess, s, d)
 		case <-sess.Done():
 			return context.Cause(sess)
 		case err := <-s.closed:
@@ -448,7 +443,7 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 }
 
 // start runs the handler in the place that pump has taken.
-func (cc *channelConsumer) start(s *channelSession, in amqp091.Delivery) {
+func (cc *channelConsumer) start(sess context.Context, s *channelSession, in amqp091.Delivery) {
 	d := NewDelivery(Delivery{
 		Body:          in.Body,
 		Headers:       in.Headers,
@@ -465,6 +460,10 @@ func (cc *channelConsumer) start(s *channelSession, in amqp091.Delivery) {
 		defer s.working.Add(-1)
 		cc.c.cfg.Handle(cc.work, d)
 		if d.acker.done.Load() || s.ended.Load() {
+			return
+		}
+		if sess.Err() != nil { // other processes must not wait for the end of the drain
+			_ = s.ch.Nack(in.DeliveryTag, false, true) // without the channel, the broker requeues by itself
 			return
 		}
 		cc.c.cfg.Log.Warn("handler returned without an ack", "queue", d.Queue, "message_id", d.MessageID)
@@ -504,24 +503,6 @@ func (s *channelSession) close(conn *Connection) {
 		return
 	}
 	_ = conn.Within(context.Background(), closeTimeout, func(context.Context) error { return errors.Join(s.acks.flush(), s.ch.Close()) })
-}
-
-// idle waits until none of its handlers runs, or sess ends.
-func (cc *channelConsumer) idle(sess context.Context) {
-	taken := 0
-	defer func() {
-		for range taken {
-			<-cc.places
-		}
-	}()
-	for range cap(cc.places) {
-		select {
-		case cc.places <- struct{}{}:
-			taken++
-		case <-sess.Done():
-			return
-		}
-	}
 }
 
 // deliveryCount reads the quorum queue's own count. RabbitMQ sends 0 on a first

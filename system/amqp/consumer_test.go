@@ -248,6 +248,60 @@ func TestStopGivesUnseenDeliveriesBackAtOnce(t *testing.T) {
 	}
 }
 
+func TestStopGivesAnUnackedDeliveryBackWhileAnotherHandlerRuns(t *testing.T) {
+	t.Parallel()
+	b := connect(t)
+	q := b.queue(nil)
+	b.put(q, "waits", "sends")
+	col := newCollector()
+	stopped, sent := make(chan struct{}), make(chan struct{})
+	r := startConsumer(t, ConsumerConfig{
+		Config: Config{URLs: []string{b.url}}, Queue: q, Consumers: 1, Prefetch: 2, Parallel: 2,
+		Handle: func(_ context.Context, d *Delivery) {
+			col.c <- d
+			<-stopped
+			if d.MessageID == "sends" {
+				<-sent
+				assert.NoError(t, d.Ack())
+			}
+		},
+	}, patience)
+	col.next(t)
+	col.next(t)
+	r.stop()
+	close(stopped)
+	testwait.Until(t, func() bool { return b.ready(q) == 1 }, "it is back before the drain ends")
+	close(sent)
+	require.NoError(t, <-r.done)
+}
+
+func TestAChannelThatIsReplacedWaitsForHandlersThatHaveLeftTheirPlace(t *testing.T) {
+	t.Parallel()
+	b := connect(t)
+	q := b.queue(nil)
+	b.put(q, "slow", "unacked", "on the new channel")
+	replaced, acked := make(chan struct{}), make(chan error, 2)
+	r := startConsumer(t, ConsumerConfig{
+		Config: Config{URLs: []string{b.url}}, Queue: q, Consumers: 1, Prefetch: 2, UnackedGrace: 200 * time.Millisecond,
+		Handle: func(_ context.Context, d *Delivery) {
+			switch {
+			case d.Redelivered:
+				assert.NoError(t, d.Ack())
+			case d.MessageID == "slow":
+				d.LeavePlace()
+				<-replaced
+				acked <- d.Ack()
+			case d.MessageID == "on the new channel":
+				assert.NoError(t, d.Ack())
+				close(replaced)
+			}
+		},
+	}, patience)
+	require.NoError(t, <-acked)
+	r.stop()
+	require.NoError(t, <-r.done)
+}
+
 func TestDrainEndsWithACancelledContext(t *testing.T) {
 	t.Parallel()
 	b := connect(t)

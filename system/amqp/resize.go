@@ -53,7 +53,7 @@ func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connec
 }
 
 // closeAfterHandlers closes the channel when all its handlers have returned, also those that have left their place.
-// That can take minutes, in which the consumer may be added again, with a new channel.
+// That can take minutes, in which the consumer may go on with a new channel.
 func (s *channelSession) closeAfterHandlers(conn *Connection) {
 	for s.working.Load() > 0 {
 		time.Sleep(50 * time.Millisecond)
