@@ -304,6 +304,10 @@ const (
 	HeaderEventID = "x-event-id"
 )
 
+// HeaderDueSince tells a worker how long an email has waited before it claims the row, in milliseconds since 1970.
+// A message may lack it.
+const HeaderDueSince = "x-due-since"
+
 // Headers of an email. The values stay the same over every attempt (OB-03,
 // OB-05): a mail server that knows one of them can drop the duplicate.
 const (

@@ -104,6 +104,43 @@ func (s *Store) ClaimBatch(ctx context.Context, t contract.MailType, limit int, 
 	return claims, nil
 }
 
+// ClaimEach is ClaimBatch for the rows with these ids. It leaves out those that cannot be claimed now.
+func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUID) ([]Claim, error) {
+	asked := make([]claiming, len(ids))
+	for i, id := range ids {
+		asked[i] = claiming{id: id, claimID: claimID}
+	}
+	rows, err := s.group(ctx, scanWithMail, sqlClaimGroup, s.claimArgs(asked)...)
+	if err != nil {
+		return nil, fmt.Errorf("claim %d rows: %w", len(ids), err)
+	}
+	claims := make([]Claim, len(rows))
+	for i, r := range rows {
+		claims[i] = s.won(r)
+	}
+	return claims, nil
+}
+
+// Claimable reads up to limits[t] rows of each type t that ClaimBatch would take, without a lock and without those
+// in except. The rows have only their ID, Type, Recipient, CreatedAt and SendAfter.
+func (s *Store) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
+	var types []string
+	var most []int
+	for t, limit := range limits {
+		types = append(types, string(t))
+		most = append(most, limit)
+	}
+	res, _ := s.db.Query(ctx, sqlClaimable, most, s.cfg.Lease, s.resendable, types, binary(except)) // CollectRows returns its error
+	rows, err := pgx.CollectRows(res, func(found pgx.CollectableRow) (r Row, err error) {
+		err = found.Scan(&r.ID, &r.Type, &r.Recipient, &r.CreatedAt, &r.SendAfter)
+		return r, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the claimable rows: %w", err)
+	}
+	return rows, nil
+}
+
 // Due returns the rows that ClaimBatch would take. If it fails because of one of them, the others can
 // be claimed alone.
 func (s *Store) Due(ctx context.Context, t contract.MailType, limit int) ([]uuid.UUID, error) {

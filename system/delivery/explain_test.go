@@ -69,7 +69,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 			// Those that another policy or a grace leaves alone; and the planner may
 			// find a single row by the index of all leases, which is as short.
 			return 2*leases + 2*batch
-		case "claim_batch", "due":
+		case "claim_batch", "due", "claimable":
 			if rows < 500_000 { // the due rows of a small table are sorted
 				return waiting + leases
 			}
@@ -133,6 +133,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	_, err = s.SwitchProvider(ctx, r.sending, 77, "backup")
 	require.ErrorIs(t, err, ErrNotHeld)
 	must(s.ExistingKeys(ctx, []string{"ticket:1", "absent"}))(t)
+	must(s.Claimable(ctx, map[contract.MailType]int{contract.TicketConfirmation: batch}, []uuid.UUID{uuid.New()}))(t)
 	must(s.Due(ctx, contract.TicketConfirmation, batch))(t)
 	must(s.ClaimBatch(ctx, contract.TicketConfirmation, batch, uuid.New()))(t)
 	require.NoError(t, s.GiveBack(ctx, uuid.New()))

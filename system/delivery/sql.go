@@ -240,6 +240,20 @@ const picked = `WITH due AS (
   SELECT id FROM over UNION ALL SELECT id FROM due LIMIT $1
 )`
 
+// sqlClaimable reads what claim_batch would claim, for each type in $4 up to its limit in $1, without the ids in $5.
+const sqlClaimable = `-- claimable
+SELECT found.* FROM unnest($4::text[], $1::int[]) asked(type, most), LATERAL (
+  (SELECT ` + claimable + ` AND ` + takeover + `
+  ORDER BY n.locked_until LIMIT asked.most)
+  UNION ALL
+  (SELECT ` + claimable + ` AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND ` + due + `
+  ORDER BY ` + dueSince + ` LIMIT asked.most)
+  LIMIT asked.most
+) found`
+
+const claimable = `n.id, n.type, n.recipient, n.created_at, n.send_after FROM notifications n
+  WHERE n.type = asked.type AND n.id NOT IN (SELECT unnest($5::uuid[])) AND ` + sendable
+
 // sqlClaimed finds the rows that a batch holds.
 const sqlClaimed = `-- claimed
 SELECT n.id, n.token FROM notifications n WHERE n.status = 'SENDING' AND n.claim_id = $1`

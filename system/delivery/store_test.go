@@ -289,6 +289,35 @@ func TestBatchTakesEndedLeasesFirst(t *testing.T) {
 	require.Equal(t, first, claims[0].Row.ID)
 }
 
+func TestClaimableReadsWhatClaimEachWins(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	first, known, held, abandoned, last := b.ticket("1"), b.ticket("2"), b.ticket("3"), b.ticket("4"), b.ticket("5")
+	b.claim(held)
+	b.claim(abandoned)
+	b.leaseRunsOut(abandoned)
+	read := func(limit int) (ids []uuid.UUID) {
+		limits := map[contract.MailType]int{contract.TicketConfirmation: limit, contract.Urgent: 10}
+		for _, r := range must(b.Claimable(t.Context(), limits, []uuid.UUID{known}))(t) {
+			require.Equal(t, b.get(r.ID).Recipient, r.Recipient)
+			ids = append(ids, r.ID)
+		}
+		return ids
+	}
+	require.Equal(t, []uuid.UUID{abandoned, first}, read(2))
+	require.Equal(t, []uuid.UUID{abandoned, first, last}, read(10))
+
+	claimID := uuid.New()
+	var won []uuid.UUID
+	for _, c := range must(b.ClaimEach(t.Context(), []uuid.UUID{first, held, abandoned, uuid.New()}, claimID))(t) {
+		won = append(won, c.Row.ID)
+	}
+	require.ElementsMatch(t, []uuid.UUID{first, abandoned}, won)
+	require.Equal(t, []uuid.UUID{last}, read(10))
+	require.NoError(t, b.GiveBack(t.Context(), claimID))
+	require.Contains(t, read(10), first)
+}
+
 // A takeover needs the database to have been up for longer than a lease: what
 // was sent while it was down could not be marked.
 func TestTakeoverWaitsAfterTheDatabaseStarted(t *testing.T) {

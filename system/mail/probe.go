@@ -16,7 +16,7 @@ import (
 func (s *SMTPSender) Probe(ctx context.Context, from string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
 	defer cancel()
-	c, err := s.connect(ctx, &dialWatch{}, &slot{name: s.cfg.Names[0]})
+	c, err := s.connect(ctx, &slot{name: s.cfg.Names[0]})
 	if err != nil {
 		return err
 	}
@@ -24,9 +24,8 @@ func (s *SMTPSender) Probe(ctx context.Context, from string) error {
 	defer c.endWith(ctx)()
 	defer c.quit()
 	to := cmp.Or(address.Punycode(s.cfg.ProbeRecipient), from)
-	if err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from + to))}); err != nil {
-		f := failure(ctx, StageMail, err)
-		return rowOf(f, from, "").refusal(f)
+	if err := c.probeSender(ctx, from, to); err != nil {
+		return err
 	}
 	err = c.client.Rcpt(to, nil)
 	if err == nil {
@@ -39,4 +38,16 @@ func (s *SMTPSender) Probe(ctx context.Context, from string) error {
 		return nil
 	}
 	return r.refusal(f)
+}
+
+// probeSender begins a transaction that the session's next email resets.
+func (c *session) probeSender(ctx context.Context, from, to string) error {
+	defer c.endWith(ctx)()
+	c.reset = true
+	err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from + to))})
+	if err == nil {
+		return nil
+	}
+	f := failure(ctx, StageMail, err)
+	return c.refuse(f, rowOf(f, from, ""))
 }

@@ -1,12 +1,9 @@
 package mail
 
 import (
-	"context"
 	"errors"
 	"os"
 	"time"
-
-	"mailproof/system/internal/silence"
 )
 
 // A kept connection proves nothing about the server. It may have been closed for being idle, a firewall may have
@@ -41,6 +38,7 @@ func (s *SMTPSender) keep(place *slot, c *session) {
 		interrupted := errors.Is(err, os.ErrDeadlineExceeded)
 		if !interrupted && place.idle.CompareAndSwap(c, nil) {
 			c.closeHard()
+			c.endedIdle()
 		}
 		quiet <- interrupted
 	}()
@@ -114,18 +112,8 @@ func (s *SMTPSender) noteRepeat(err error) {
 	s.trustRefusalsUntil = time.Now().Add(trustRefusalsFor)
 }
 
-// commandTimeout is how long the session waits for each reply before the final dot.
-func (c *session) commandTimeout(ctx context.Context) time.Duration {
-	if limit, ok := silence.Limit(ctx); ok {
-		return min(limit, c.cfg.CommandTimeout)
+func (c *session) endedIdle() {
+	if c.ended != nil {
+		c.ended()
 	}
-	return c.cfg.CommandTimeout
-}
-
-// afterForgotten counts the wait at a forgotten connection against the caller's limit of silence.
-func afterForgotten(ctx context.Context) context.Context {
-	if limit, ok := silence.Limit(ctx); ok {
-		return silence.WithLimit(ctx, limit-staleTimeout)
-	}
-	return ctx
 }

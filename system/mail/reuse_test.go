@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/silence"
 	"mailproof/system/mail"
 	"mailproof/system/mail/mailtest"
 )
@@ -175,7 +174,7 @@ func TestAConnectionThatAFirewallHasForgottenIsReplaced(t *testing.T) {
 	})
 }
 
-func TestASilentServerIsLeftAtTheCallersLimit(t *testing.T) {
+func TestASilentServerIsAwaitedUntilTheSendTimeout(t *testing.T) {
 	t.Parallel()
 	for _, idle := range []time.Duration{0, 12 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
@@ -184,12 +183,9 @@ func TestASilentServerIsLeftAtTheCallersLimit(t *testing.T) {
 			server.sessions[0].atMail = noReply
 			server.atNew = noReply
 			time.Sleep(idle)
-			got, took := sendOne(silence.WithLimit(t.Context(), 10*time.Second), s)
+			got, took := sendOne(t.Context(), s)
 			require.Equal(t, "transient", got)
-			require.Equal(t, 10*time.Second, took, "after %s without an email", idle)
-
-			_, took = sendOne(t.Context(), s)
-			require.Equal(t, 30*time.Second, took, "without a limit")
+			require.Equal(t, 30*time.Second, took, "after %s without an email", idle)
 		})
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/emersion/go-sasl"
@@ -36,6 +35,7 @@ type session struct {
 	broken bool // the connection is gone, or its state is not known
 	dead   bool // it broke before DATA was accepted, and not by a timeout
 
+	used     bool // for an email
 	accepted bool // the server accepted the last email
 
 	refusingSince time.Time // its first refusal after the last accepted email; zero: there is none
@@ -46,8 +46,7 @@ type session struct {
 	stale     bool        // it has been idle for long enough that a firewall may have forgotten it
 	forgotten bool        // it was stale, and did not answer in time
 
-	// onClose is set while an account counts the connection.
-	onClose atomic.Pointer[func()]
+	ended func() // see [SMTPSender.Connect]; may be nil
 }
 
 // greet reads the greeting and sends EHLO. If that fails, it closes the connection.
@@ -57,7 +56,7 @@ func (c *session) greet(ctx context.Context) error {
 	if c.cfg.TLS {
 		over = tls.Client(c.sock, c.cfg.tls()) // shakes hands when the greeting is read
 	}
-	err := c.hello(ctx, newConn(over, ""))
+	err := c.hello(newConn(over, ""))
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -84,9 +83,9 @@ func (c *session) login(ctx context.Context) error {
 	return nil
 }
 
-func (c *session) hello(ctx context.Context, over *conn) error {
+func (c *session) hello(over *conn) error {
 	c.conn, c.client = over, smtp.NewClient(over)
-	c.client.CommandTimeout = c.commandTimeout(ctx)
+	c.client.CommandTimeout = c.cfg.CommandTimeout
 	c.client.SubmissionTimeout = c.cfg.DotTimeout
 	return c.client.Hello(c.name)
 }
@@ -107,7 +106,7 @@ func (c *session) startTLS(ctx context.Context) error {
 	if err := over.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	return c.hello(ctx, newConn(over, "220 \r\n")) // go-smtp waits for a greeting, but none follows STARTTLS
+	return c.hello(newConn(over, "220 \r\n")) // go-smtp waits for a greeting, but none follows STARTTLS
 }
 
 // command sends a command after which go-smtp would do more than is wanted.
@@ -220,7 +219,7 @@ func (c *session) upToDot(ctx context.Context, m Message, beforeCommit func() er
 
 // begin names sender and recipient and waits for the 354 of DATA.
 func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand, err error) {
-	timeout := c.commandTimeout(ctx)
+	timeout := c.cfg.CommandTimeout
 	c.client.CommandTimeout = timeout
 	mayBeForgotten := c.stale && timeout > staleTimeout
 	if mayBeForgotten {
@@ -366,12 +365,7 @@ func (c *session) closeHard() {
 	c.close()
 }
 
-func (c *session) close() {
-	_ = c.sock.Close()
-	if onClose := c.onClose.Swap(nil); onClose != nil {
-		(*onClose)()
-	}
-}
+func (c *session) close() { _ = c.sock.Close() }
 
 // discard ends a session that must carry no further email.
 func (c *session) discard() {

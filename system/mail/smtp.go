@@ -144,9 +144,9 @@ type SMTPSender struct {
 
 // slot is one place in the pool.
 type slot struct {
-	name   string
-	idle   atomic.Pointer[session] // nil if there is none
-	usedAt time.Time               // when it was put back; the sender's mu guards it
+	name  string
+	idle  atomic.Pointer[session] // nil if there is none
+	ended func()                  // see [SMTPSender.Connect]; may be nil
 }
 
 var _ EmailSender = (*SMTPSender)(nil)
@@ -173,6 +173,9 @@ func NewSMTPSender(cfg SMTPConfig) (*SMTPSender, error) {
 }
 
 func (s *SMTPSender) takeSlot(ctx context.Context) (*slot, error) {
+	if s.closed.Load() {
+		return nil, notTried(errClosed)
+	}
 	if _, err := take(ctx, s.free); err != nil {
 		return nil, err
 	}
@@ -190,21 +193,8 @@ func (s *SMTPSender) takeSlot(ctx context.Context) (*slot, error) {
 	return place, nil
 }
 
-// spareAfter is longer than a session is idle between two emails of a backlog.
-const spareAfter = 200 * time.Millisecond
-
-// hasSpare reports that a request which waits for a dial would be better off with an idle session.
-func (s *SMTPSender) hasSpare() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.unused, func(place *slot) bool {
-		return place.idle.Load() != nil && time.Since(place.usedAt) >= spareAfter
-	})
-}
-
 func (s *SMTPSender) putBack(place *slot) {
 	s.mu.Lock()
-	place.usedAt = time.Now()
 	s.unused = append(s.unused, place)
 	s.mu.Unlock()
 	s.free <- struct{}{}
@@ -213,6 +203,11 @@ func (s *SMTPSender) putBack(place *slot) {
 // Send implements [EmailSender]. If a reused connection gets a temporary error at MAIL, or turns out to be dead
 // before the server accepted DATA, Send uses a new one, once. Only the second answer counts.
 func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() error) (string, error) {
+	return s.send(ctx, nil, m, beforeCommit)
+}
+
+// send takes a free place, unless it is given one.
+func (s *SMTPSender) send(ctx context.Context, place *slot, m Message, beforeCommit func() error) (id string, err error) {
 	if err := checkMessage(m); err != nil {
 		return "", err
 	}
@@ -221,46 +216,32 @@ func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() er
 	}
 	toDot, cancel := context.WithTimeout(ctx, s.cfg.SendTimeout)
 	defer cancel()
-	watch := newDialWatch(ctx, s)
-	for {
-		id, dialFailed, err := s.sendInSlot(ctx, toDot, watch, m, beforeCommit)
-		if !dialFailed {
+	connect := s.reconnect
+	if place == nil {
+		place, err = s.takeSlot(toDot)
+		if err != nil {
+			return "", err
+		}
+		defer s.putBack(place)
+		connect = s.connect
+	}
+	if c := reuse(place); c != nil {
+		isFresh := !c.used && !c.stale
+		id, err = sendOver(ctx, toDot, c, m, beforeCommit)
+		if isFresh || !s.failedForItsAge(c, err) {
+			s.keep(place, c)
 			return id, err
 		}
-		if !watch.retries(toDot, err) {
-			return "", watch.failure(err)
-		}
-	}
-}
-
-// sendInSlot sends over an idle session, or else over a new one.
-func (s *SMTPSender) sendInSlot(ctx, toDot context.Context, watch *dialWatch, m Message, beforeCommit func() error) (id string, dialFailed bool, err error) {
-	place, err := s.takeSlot(toDot)
-	if err != nil {
-		return "", false, err
-	}
-	defer s.putBack(place)
-	if c := reuse(place); c != nil {
-		watch.connected()
-		id, err = sendOver(ctx, toDot, c, m, beforeCommit)
-		if !s.failedForItsAge(c, err) {
-			s.keep(place, c)
-			return id, false, err
-		}
 		c.discard()
-		if c.forgotten {
-			toDot = afterForgotten(toDot)
-		}
 		defer func() { s.noteRepeat(err) }()
 	}
-	c, err := s.connect(toDot, watch, place)
+	c, err := connect(toDot, place)
 	if err != nil {
-		return "", true, err
+		return "", err
 	}
-	watch.connected()
 	id, err = sendOver(ctx, toDot, c, m, beforeCommit)
 	s.keep(place, c)
-	return id, false, err
+	return id, err
 }
 
 // sendOver sends over one session. toDot ends it before the final dot, ctx after it.
@@ -271,20 +252,21 @@ func sendOver(ctx, toDot context.Context, c *session, m Message, beforeCommit fu
 			m.To = to
 		}
 	}
+	c.used = true
 	return c.send(ctx, toDot, m, beforeCommit)
 }
 
 // connect opens a session that is ready for MAIL.
 // If the server rejects a token, it is renewed and tried once more.
-func (s *SMTPSender) connect(ctx context.Context, watch *dialWatch, place *slot) (*session, error) {
+func (s *SMTPSender) connect(ctx context.Context, place *slot) (*session, error) {
 	if s.tokens == nil {
-		return s.dial(ctx, watch, place, "")
+		return s.dial(ctx, place, "")
 	}
 	token, err := s.tokens.get(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.dial(ctx, watch, place, token)
+	c, err := s.dial(ctx, place, token)
 	if f, _ := FailureOf(err); f.Stage != StageAuth || f.Code/100 != 5 {
 		return c, err
 	}
@@ -292,18 +274,16 @@ func (s *SMTPSender) connect(ctx context.Context, watch *dialWatch, place *slot)
 	if renewal != nil || fresh == token {
 		return nil, cmp.Or(renewal, err)
 	}
-	return s.dial(ctx, watch, place, fresh)
+	return s.dial(ctx, place, fresh)
 }
 
-func (s *SMTPSender) dial(ctx context.Context, watch *dialWatch, place *slot, token string) (*session, error) {
-	c := &session{cfg: &s.cfg, name: place.name, token: token}
-	err := watch.dial(ctx, c, func(ctx context.Context) (err error) {
-		if c.sock, err = s.dialContext(ctx, "tcp", s.cfg.Addr); err != nil {
-			return refusal(Failure{Stage: StageConnect, Err: err})
-		}
-		return c.greet(ctx)
-	})
+func (s *SMTPSender) dial(ctx context.Context, place *slot, token string) (*session, error) {
+	sock, err := s.dialContext(ctx, "tcp", s.cfg.Addr)
 	if err != nil {
+		return nil, refusal(Failure{Stage: StageConnect, Err: err})
+	}
+	c := &session{cfg: &s.cfg, name: place.name, token: token, sock: sock, ended: place.ended}
+	if err := c.greet(ctx); err != nil {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, c.closeHard)()
@@ -312,9 +292,13 @@ func (s *SMTPSender) dial(ctx context.Context, watch *dialWatch, place *slot, to
 		return nil, err
 	}
 	c.expiry = time.AfterFunc(s.cfg.IdleLimit, func() {
-		if place.idle.CompareAndSwap(c, nil) && c.resume() { // else it is in use or closed
+		if !place.idle.CompareAndSwap(c, nil) { // it is in use or closed
+			return
+		}
+		if c.resume() {
 			c.quit()
 		}
+		c.endedIdle()
 	})
 	return c, nil
 }
@@ -331,11 +315,16 @@ func (s *SMTPSender) Close() error {
 func (s *SMTPSender) CloseIdle() {
 	var quits sync.WaitGroup
 	for _, place := range s.slots {
-		if c := place.idle.Swap(nil); c != nil && c.resume() {
-			quits.Go(c.quit)
-		}
+		quits.Go(place.quit)
 	}
 	quits.Wait()
+}
+
+// quit ends the idle session of a place, if it has one.
+func (p *slot) quit() {
+	if c := p.idle.Swap(nil); c != nil && c.resume() {
+		c.quit()
+	}
 }
 
 // checkMessage rejects an email that no server could accept.

@@ -142,7 +142,7 @@ func (c Config) problems() []error {
 		}
 	}
 	// TRAP-1-3: a lease that a send outlives gives the email to a second worker.
-	bad(c.BackupAfter > 0 && c.BackupAfter < failover.LongWait, "BACKUP_AFTER: is %s, must be at least %s", c.BackupAfter, failover.LongWait)
+	bad(c.BackupAfter > 0 && c.BackupAfter < failover.MinBackupAfter, "BACKUP_AFTER: is %s, must be at least %s", c.BackupAfter, failover.MinBackupAfter)
 	bad(c.SendDeadline*4/3 > c.Lease, "LEASE: is %s, must be longer than SEND_DEADLINE (%s) by a third at least", c.Lease, c.SendDeadline)
 	bad(c.ProviderRate > 0 && c.ProviderRate < 0.01, "PROVIDER_RATE: is %g a second, must be 0.01 at least", c.ProviderRate)
 	limit := max(c.Workers, 1000)

@@ -3,7 +3,7 @@
 //
 //	POST /orders ─▶ one transaction: the order, its email's row, NOTIFY
 //	                        │
-//	                workers claim due rows (SKIP LOCKED) ─▶ mail server
+//	                the worker claims due rows (SKIP LOCKED) ─▶ mail server
 //	                        │
 //	POST /orders/{id}/cancel: one transaction: the order, all of its emails
 //

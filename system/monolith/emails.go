@@ -2,7 +2,6 @@ package monolith
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -15,8 +14,7 @@ import (
 	"mailproof/system/pgsession"
 )
 
-// claimingStore is the workers' store. A worker claims by id only an email that was throttled, and
-// its order may be gone by then.
+// claimingStore is the worker's store. Its claims also look at the order.
 type claimingStore struct {
 	*delivery.BatchingStore
 	s *Service
@@ -31,24 +29,7 @@ func (c claimingStore) StoreRendered(ctx context.Context, id uuid.UUID, token in
 }
 
 func (c claimingStore) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Claim, error) {
-	c.s.claiming.Lock()
-	defer c.s.claiming.Unlock()
-	refused := delivery.Claim{Status: delivery.Cancelled} // unless the row says otherwise
-	won, err := c.s.commitClaims(ctx, func(emails *delivery.Store) ([]delivery.Claim, error) {
-		claim, err := emails.Claim(ctx, id, c.s.unsure)
-		if err == nil && claim.Row != nil {
-			return []delivery.Claim{claim}, nil
-		}
-		if errors.Is(err, delivery.ErrNoRow) {
-			return nil, nil
-		}
-		refused = claim
-		return nil, err
-	})
-	if err != nil || len(won) == 0 {
-		return refused, err
-	}
-	return won[0], nil
+	return c.s.loop.Claim(ctx, id)
 }
 
 // A damaged index or a trigger can make a row reject every UPDATE, and so each batch with it.
@@ -60,55 +41,20 @@ const (
 	rejectsLongest = 10 * time.Minute
 )
 
-// claimBatch claims a batch, or one email after the other if that fails.
-func (s *Service) claimBatch(ctx context.Context, limit int) (won []delivery.Claim, err error) {
-	s.claiming.Lock()
-	defer s.claiming.Unlock()
-	if time.Now().After(s.batchesFrom) {
-		clear(s.rejecting)
-		batch, err := s.commitClaims(ctx, func(emails *delivery.Store) ([]delivery.Claim, error) {
-			return inOrder(s.cfg.types(), limit, func(t contract.MailType, most int) ([]delivery.Claim, error) {
-				return emails.ClaimBatch(ctx, t, most, s.unsure)
-			})
-		})
-		if err == nil {
-			s.leftOut = 0
-			return batch, nil
+// claimEach claims a batch, or one email after the other if that fails. After an error it still returns what it has won.
+func (s *Service) claimEach(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error) {
+	won, err := s.commitClaims(ctx, ids)
+	if err == nil {
+		for _, id := range ids {
+			delete(s.leftOut, id)
 		}
+		return won, nil
 	}
-	if err := s.giveBack(ctx); err != nil {
-		return nil, err
-	}
-	for found := -1; len(won) == 0 && found < len(s.rejecting); {
-		found = len(s.rejecting) // more rows may be due behind those that reject the claim
-		if won, err = s.claimEach(ctx, limit); err != nil {
-			return nil, err
-		}
-	}
-	return won, nil
-}
-
-// claimEach claims one email after the other, and leaves out the rows that are known to reject it.
-func (s *Service) claimEach(ctx context.Context, limit int) (won []delivery.Claim, err error) {
-	ids, err := inOrder(s.cfg.types(), limit+len(s.rejecting), func(t contract.MailType, most int) ([]uuid.UUID, error) {
-		return s.emails.Due(ctx, t, most)
-	})
-	if err != nil {
-		return nil, err
-	}
+	won = nil
 	for _, id := range ids {
-		if len(won) == limit {
-			break
-		}
-		if s.rejecting[id] {
-			continue
-		}
 		claim, err := s.claimOne(ctx, id)
-		if err != nil && len(won) == 0 {
-			return nil, err
-		}
 		if err != nil {
-			break // the next call sees whether the database is back
+			return won, err
 		}
 		won = append(won, claim...)
 	}
@@ -120,13 +66,7 @@ func (s *Service) claimEach(ctx context.Context, limit int) (won []delivery.Clai
 func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim, error) {
 	var cause error
 	for range proofs {
-		won, err := s.commitClaims(ctx, func(emails *delivery.Store) ([]delivery.Claim, error) {
-			c, err := emails.Claim(ctx, id, s.unsure)
-			if err != nil || c.Row == nil {
-				return nil, err
-			}
-			return []delivery.Claim{c}, nil
-		})
+		won, err := s.commitClaims(ctx, []uuid.UUID{id})
 		if err == nil {
 			return won, nil
 		}
@@ -135,24 +75,22 @@ func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim,
 		}
 		cause = err
 	}
-	if len(s.rejecting) == 0 { // once for each batch that fails by its rows, and not in an outage
-		s.leftOut = min(max(2*s.leftOut, rejectsFor), rejectsLongest)
-	}
-	s.rejecting[id], s.batchesFrom = true, time.Now().Add(s.leftOut)
+	s.leftOut[id] = min(max(2*s.leftOut[id], rejectsFor), rejectsLongest)
+	s.loop.LeaveOut(id, s.leftOut[id])
 	return nil, s.alerts.Raise(ctx, alerts.Alert{Kind: alerts.MessageFailed, Subject: "notification/" + id.String(), Detail: cause.Error()})
 }
 
-// commitClaims claims emails that are due, and keeps requests and those whose order is still PLACED (A1-05, C-03).
+// commitClaims claims emails, and keeps requests and those whose order is still PLACED (A1-05, C-03).
 // It commits before anything is sent. If the reply to the commit was lost, the next call gives the
 // emails back first.
-func (s *Service) commitClaims(ctx context.Context, claim func(*delivery.Store) ([]delivery.Claim, error)) (won []delivery.Claim, err error) {
+func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []delivery.Claim, err error) {
 	if err := s.giveBack(ctx); err != nil {
 		return nil, err
 	}
 	s.unsure = uuid.New()
 	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		emails := s.emails.On(tx)
-		claims, err := claim(emails)
+		claims, err := emails.ClaimEach(ctx, ids, s.unsure)
 		if err != nil || len(claims) == 0 {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
@@ -30,7 +31,6 @@ type outcome struct{ Orders, Emails, WakeUps int }
 // listening returns a function that counts the notifications since the call.
 func (s *shop) listening() func() int {
 	s.t.Helper()
-	s.loop.Idle.Store(1) // as if a worker waited
 	conn, err := pgx.Connect(s.t.Context(), s.db)
 	require.NoError(s.t, err)
 	s.t.Cleanup(func() { _ = conn.Close(context.Background()) })
@@ -193,7 +193,7 @@ func TestLabOrderChangedBehindTheApplication(t *testing.T) {
 				require.NoError(t, err)
 			}
 			s.exec(sql)
-			claims, err := s.claimBatch(t.Context(), 10)
+			claims, err := s.claimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
 			require.NoError(t, err)
 			t.Logf("%d of 2 emails claimed", len(claims))
 			require.Len(t, claims, 1)

@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// wake lets idle workers look for emails.
+// wake lets the loop look for emails.
 func (s *Service) wake() { s.loop.Wake() }
 
 // listen wakes the workers at each notification, until ctx ends.

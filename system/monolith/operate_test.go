@@ -11,7 +11,6 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/polling"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 )
@@ -36,7 +35,7 @@ func TestDeadEmailsAreReplayed(t *testing.T) {
 	t.Parallel()
 	s := startShop(t, map[string]string{"POLL": "1h"}, smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).First(1))
 	for _, id := range []string{"wanted", "cancelled", "discarded"} {
-		s.eventually("the workers wait", func() bool { return s.loop.Idle.Load() == polling.BacklogWorkers })
+		s.awaitListening()
 		s.order(id, id)
 		s.awaitEmail(id, "failed")
 	}

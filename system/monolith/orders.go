@@ -110,7 +110,7 @@ func (s *Service) place(ctx context.Context, tx pgx.Tx, id string, details contr
 	if err == nil && !rows[0].New { // the row belongs to a deleted order with this id, so this order would get no email
 		err = ErrConflict
 	}
-	if err == nil && s.broker == nil && s.loop.Idle.Load() > 0 { // busy workers look anyway
+	if err == nil && s.broker == nil && !s.loop.HasBacklog(contract.TicketConfirmation) {
 		_, err = tx.Exec(ctx, wakeSQL, key(id))
 	}
 	return true, err

@@ -24,18 +24,3 @@ func (c Config) types() []contract.MailType {
 	}
 	return []contract.MailType{contract.Urgent, contract.TicketConfirmation, contract.Transactional}
 }
-
-// inOrder takes from one type after the other, until it has limit.
-func inOrder[T any](types []contract.MailType, limit int, take func(t contract.MailType, most int) ([]T, error)) (all []T, err error) {
-	for _, t := range types {
-		if len(all) == limit {
-			break
-		}
-		some, err := take(t, limit-len(all))
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, some...)
-	}
-	return all, nil
-}

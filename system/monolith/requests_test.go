@@ -57,14 +57,17 @@ func TestRequestsAreSentWithTheOrders(t *testing.T) {
 
 func TestUrgentRequestGoesFirst(t *testing.T) {
 	t.Parallel()
-	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t), "WORKERS": "1", "POLL": "1h"})
-	s.claiming.Lock() // no worker can claim
+	vars := map[string]string{"TEMPLATES": resetTemplate(t), "WORKERS": "1", "POLL": "1h"}
+	s := startShop(t, vars)
+	require.NoError(t, s.mail.Refuse())
 	s.request("invoice", "", http.StatusCreated)
 	s.order("o1", "ann")
 	s.request("code", `,"urgent":true`, http.StatusCreated)
-	s.claiming.Unlock()
+	s.stop()
+	vars["DATABASE_URL"] = s.db
+	startShop(t, vars)
 	s.awaitState("request:invoice", "SENT")
-	order := one[[]string](s, `SELECT array_agg(dedupe_key ORDER BY first_claimed_at) FROM notifications`)
+	order := one[[]string](s, `SELECT array_agg(dedupe_key ORDER BY sent_at) FROM notifications`)
 	require.Equal(t, "request:code ticket:o1 request:invoice", strings.Join(order, " "))
 }
 

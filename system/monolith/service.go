@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -67,14 +66,9 @@ type Service struct {
 	provider      reconciler.Log // nil: the provider cannot be asked
 	closeProvider func()
 	messages      wakeup.Publisher
-	// claiming is held during a claim, and guards the fields below.
-	claiming sync.Mutex
-	unsure   uuid.UUID // of a claim whose reply was lost
-	// rejecting are the emails whose rows cannot be claimed. Until batchesFrom the others are
-	// claimed one by one.
-	rejecting   map[uuid.UUID]bool
-	batchesFrom time.Time
-	leftOut     time.Duration // 0: the last batch was claimed
+	// These belong to the loop's claims, which come one at a time.
+	unsure  uuid.UUID                   // of a claim whose reply was lost
+	leftOut map[uuid.UUID]time.Duration // the rows that cannot be claimed, and for how long each was left out last
 }
 
 //go:embed migrations/*.sql
@@ -115,12 +109,15 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, log: log, pool: pool, emails: delivery.New(pool, cfg.delivery()), metrics: metrics.New(),
-		rejecting: map[uuid.UUID]bool{},
+		leftOut: map[uuid.UUID]time.Duration{},
 	}
-	s.loop = polling.New(polling.Config{Workers: cfg.Workers, MaxWorkers: cfg.maxWorkers(), ClaimBatch: s.claimBatch})
 	s.metrics.Start(contract.TicketConfirmation.Lane(), nil)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.retry = retry.Retrier{Backoff: retry.Default(), Timeout: cfg.StatementTimeout, Log: log, Count: s.metrics}
+	s.loop = polling.New(polling.Config{
+		Workers: cfg.Workers, MaxWorkers: cfg.maxWorkers(), SlowSends: cfg.SlowSends, Types: cfg.types(),
+		Claimable: s.emails.Claimable, ClaimEach: s.claimEach, Retry: s.retry,
+	})
 	s.outages = &outage.Watch{DB: pool, Log: log}
 	s.alerts = alerts.New(s.outages.Filter(s.emails), log, s.metrics, cfg.AlertWebhook)
 	messages := wakeup.Publisher{Broker: noMessages{}, Log: log, Count: s.metrics}
@@ -128,7 +125,6 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.budget = budget.New(budget.Config{
 		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.account(), Store: budget.Postgres{Pool: pool}, Log: log,
 	})
-	s.budget.OnConnectionLimit(sender)
 	s.accounts = accounts.New(accounts.Process{
 		Name: "monolithd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
 		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice, BackupAfter: cfg.BackupAfter,

@@ -23,7 +23,6 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/internal/polling"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -169,10 +168,18 @@ func (s *shop) exec(sql string, args ...any) {
 	require.NoError(s.t, err)
 }
 
+// awaitListening returns when the service waits for notifications.
+func (s *shop) awaitListening() {
+	s.t.Helper()
+	s.eventually("it listens", func() bool {
+		return one[bool](s, `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN %' AND state = 'idle')`)
+	})
+}
+
 func TestOrderGetsOneEmail(t *testing.T) {
 	t.Parallel()
 	s := startShop(t, map[string]string{"POLL": "1h"}) // only the notification can wake a worker
-	s.eventually("the workers wait", func() bool { return s.loop.Idle.Load() == polling.BacklogWorkers })
+	s.awaitListening()
 	s.order("o1", "ann")
 	s.awaitEmail("o1", "sent")
 	status, answer := s.call("POST", "/orders", `{"id":"o1","recipient":"ann@example.test","event":"Final"}`)
@@ -295,7 +302,8 @@ func TestEmailOfADeadWorkerIsSent(t *testing.T) {
 	s := newShop(t, map[string]string{"SEND_DEADLINE": "500ms", "LEASE": "1s"})
 	_, err := s.Place(t.Context(), "o1", details("ann"))
 	require.NoError(t, err)
-	claim, asked, err := s.loop.Claim(t.Context())
+	asked := time.Now()
+	claim, err := s.loop.Claim(t.Context(), one[uuid.UUID](s, `SELECT id FROM notifications`))
 	require.NoError(t, err)
 	require.NotNil(t, claim.Row)
 	require.False(t, asked.Add(claim.LeaseLeft).After(*claim.Row.LockedUntil), "the worker must stop before its lease is over")
@@ -305,7 +313,7 @@ func TestEmailOfADeadWorkerIsSent(t *testing.T) {
 }
 
 // Only the process that claimed the email can know that it has sent nothing.
-func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
+func TestEmailIsClaimedAgainAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, map[string]string{"POLICY": "at-most-once"})
 	_, err := s.Place(t.Context(), "o1", details("ann"))
@@ -314,8 +322,10 @@ func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	claims, err := s.emails.ClaimBatch(t.Context(), contract.TicketConfirmation, 1, s.unsure)
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
-	s.run()
-	s.awaitEmail("o1", "sent")
+	again, err := s.loop.Claim(t.Context(), claims[0].Row.ID) // as the worker does after the error
+	require.NoError(t, err)
+	require.Equal(t, 1, again.Row.Unresolved, "the first claim was given back")
+	require.Equal(t, 1, again.Row.Attempts)
 }
 
 // A damaged index or a trigger rejects each UPDATE of a row. Whatever the error says, it repeats for one

@@ -55,9 +55,6 @@ func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSend
 		return s.smsSender(t, connections)
 	}
 	sender, err := newSender(s.cfg, t, connections)
-	if err == nil {
-		s.budget.OnConnectionLimit(sender)
-	}
 	return sender, s.account, err
 }
 

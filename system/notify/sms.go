@@ -54,9 +54,6 @@ func (s *service) smsOriginOf(t contract.MailType) smsOrigin {
 func (s *service) smsSender(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
 	o := s.smsOriginOf(t)
 	sender, err := mail.NewTwilioSender(o.settings, connectionNames(s.cfg, t.Lane(), connections), s.cfg.SendDeadline)
-	if err == nil {
-		o.budget.OnConnectionLimit(sender)
-	}
 	return sender, o.account, err
 }
 

@@ -22,12 +22,12 @@ func TestAServerThatDefersEveryRecipientRaisesOneAlert(t *testing.T) {
 	}
 	n.kill()
 	p.exec(`UPDATE failed_attempts SET ended_at = ended_at - interval '1 min'`)
+	require.NoError(t, p.mail.Refuse()) // before a redelivered message can open a connection
 	n = p.start(nil)
 	require.Contains(t, n.await("alert")["detail"], "451 4.3.0: Server configuration problem")
 	_, page := n.get("/support/")
 	require.Contains(t, page, "Emails are not being sent")
 
-	require.NoError(t, p.mail.Refuse())
 	for i := range 6 { // the last attempts begin after the lane has reported its pause
 		p.produce(p.confirmed(fmt.Sprint("c", i)))
 		p.awaitState(fmt.Sprint("ticket:c", i), "FAILED")

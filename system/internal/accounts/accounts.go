@@ -11,7 +11,6 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/overdue"
-	"mailproof/system/internal/silence"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/worker"
@@ -79,7 +78,6 @@ func (a *Accounts) Add(providers []worker.Provider, name string, connections []s
 	if err != nil {
 		return nil, err
 	}
-	a.budgets[name].OnConnectionLimit(sender)
 	return append(providers, worker.Provider{Name: name, Sender: sender, Account: a.accounts[name]}), nil
 }
 
@@ -95,13 +93,10 @@ func (a *Accounts) Run(ctx context.Context) {
 	running.Wait()
 }
 
-func (a *Accounts) probe(ctx context.Context, provider string) error {
-	sender, err := a.logins[provider].Sender([]string{a.process.Name + ".probe"}, a.process.SendDeadline, 0)
+func (a *Accounts) probe(ctx context.Context) error {
+	sender, err := a.logins[failover.Backup].Sender([]string{a.process.Name + ".probe"}, a.process.SendDeadline, 0)
 	if err != nil {
 		return err
-	}
-	if provider == failover.Primary { // emails would leave a slower primary again, whereas a slow backup is better than none
-		ctx = silence.WithLimit(ctx, silence.BeforeFailover)
 	}
 	return sender.Probe(ctx, a.process.From)
 }

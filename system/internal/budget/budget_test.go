@@ -155,27 +155,45 @@ func TestWithoutTheDatabaseAProcessKeepsTheRateAlone(t *testing.T) {
 	})
 }
 
-func TestAProcessThatDiedHoldsNoConnection(t *testing.T) {
+func TestProcessesHearOfEachOthersConnections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg := Config{Store: newMemory()}
-		dead, alive := New(cfg), New(cfg)
-		for _, b := range []*Budget{dead, alive} {
-			request(b, Ticket, time.Second, Reply{Kind: TooManyConnections})
+		dying, other, listening := New(cfg), New(cfg), New(cfg)
+		var heard atomic.Pointer[Connections]
+		listening.OnPeers(func(c Connections) { heard.Store(&c) })
+		for _, b := range []*Budget{other, listening} {
+			go b.Run(t.Context(), &observer{}, metrics.New())
 		}
-		for range 2 {
-			_, err := dead.Take(t.Context(), Ticket)
-			require.NoError(t, err)
-		}
-		require.False(t, request(alive, Ticket, time.Second, ok))
-		require.True(t, request(alive, Ticket, peerLife, ok))
+		listening.SetConnections(Connections{Open: 1})
+		dying.SetConnections(Connections{Open: 2})
+		other.SetConnections(Connections{Open: 4, Need: 3})
+		time.Sleep(refreshEvery + ticketPoll)
+		require.Equal(t, &Connections{Open: 6, Need: 3}, heard.Load())
+		other.SetConnections(Connections{Open: 5})
+		time.Sleep(peerLife + refreshEvery)
+		require.Equal(t, &Connections{Open: 5}, heard.Load(), "a process that died holds no connection")
 	})
 }
 
-// observer is the table of alerts, and a sender.
+// An earlier release keeps the limit of connections that it has learned in the same row.
+func TestTheStateOfAnEarlierReleaseIsKept(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const limit = `"Connections":{"Limit":7,"Ceiling":8}`
+		store := newMemory()
+		_, _, err := store.Swap(t.Context(), "", 0, []byte(`{`+limit+`,"Peers":{"old":{"Busy":[1,0,0],"Dialing":1}}}`))
+		require.NoError(t, err)
+		require.True(t, request(New(Config{Store: store, Limits: Limits{Rate: 10}}), Ticket, time.Second, ok))
+		row, _, err := store.Swap(t.Context(), "", 0, nil)
+		require.NoError(t, err)
+		require.Greater(t, row.Version, int64(1))
+		require.Contains(t, string(row.Data), limit)
+	})
+}
+
+// observer is the table of alerts.
 type observer struct {
 	mu     sync.Mutex
 	alerts map[alerts.Alert]bool
-	closed atomic.Bool
 }
 
 func (o *observer) Raise(_ context.Context, a ...alerts.Alert) error {
@@ -185,32 +203,28 @@ func (o *observer) Raise(_ context.Context, a ...alerts.Alert) error {
 	return nil
 }
 
-func (o *observer) CloseIdle() { o.closed.Store(true) }
-
 func (o *observer) count() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.alerts)
 }
 
-func TestProcessesRaiseOneAlertAndCloseIdleConnections(t *testing.T) {
+func TestProcessesRaiseOneAlert(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg, seen := Config{Store: newMemory()}, &observer{alerts: map[alerts.Alert]bool{}}
 		all := []*Budget{New(cfg), New(cfg), New(cfg)}
-		all[1].OnConnectionLimit(seen)
 		for _, b := range all {
 			go b.Run(t.Context(), seen, metrics.New())
 		}
 		refuse := func() {
 			for range 10 {
-				request(all[0], Ticket, time.Minute, Reply{Kind: TooManyConnections, Text: "432 too many"})
+				all[0].ConnectionRefused(true, "432 too many")
 				time.Sleep(3 * time.Second)
-				request(all[1], Ticket, time.Minute, Reply{Kind: TooManyConnections, Text: "432 too many"})
+				request(all[1], Ticket, time.Minute, Reply{Kind: Throttled, Text: "432 too many"})
 			}
 		}
 		refuse()
 		require.Equal(t, 1, seen.count())
-		require.True(t, seen.closed.Load())
 		time.Sleep(incidentGap + time.Minute)
 		refuse()
 		require.Equal(t, 2, seen.count())

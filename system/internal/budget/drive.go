@@ -11,11 +11,8 @@ import (
 const (
 	// refreshEvery is how often a process that sends or waits reads the state at least.
 	refreshEvery = time.Second
-	// ticketPoll is the same while a ticket waits.
+	// ticketPoll is the same while a ticket waits, or a lane gets no connection.
 	ticketPoll = 100 * time.Millisecond
-	// backlogAfter is how long a line must last to show a backlog. A lane with few workers has a short line however
-	// many emails wait in its queue.
-	backlogAfter = 5 * time.Second
 	// storeTimeout is the longest that a ticket waits for the budget's statement. After a failure the
 	// process decides alone for aloneFor.
 	storeTimeout, aloneFor = time.Second, 5 * time.Second
@@ -47,8 +44,9 @@ func (b *Budget) kick() {
 func (b *Budget) drive() {
 	for {
 		wait := b.step()
+		b.tellPeers()
 		b.mu.Lock()
-		idle := len(b.events) == 0 && len(b.kicks) == 0 && len(slices.Concat(b.lines[:]...)) == 0
+		idle := len(b.events) == 0 && len(b.kicks) == 0 && len(slices.Concat(b.lines[:]...)) == 0 && b.connections.Need == 0
 		b.driving = !idle
 		b.mu.Unlock()
 		if idle {
@@ -67,9 +65,8 @@ func (b *Budget) drive() {
 type plan struct {
 	state   state
 	changed bool
-	limited bool          // the process's own history is in it
-	began   time.Duration // by this process's clock
-	events  int           // so many of the process's events are in it
+	limited bool // the process's own history is in it
+	events  int  // so many of the process's events are in it
 	given   []grant
 	wait    time.Duration // until the next place may be free
 }
@@ -102,7 +99,7 @@ func (b *Budget) plan() plan {
 	defer b.mu.Unlock()
 	offset := b.shared.offset
 	now := b.clock() + offset
-	p := plan{state: b.view.clone(), limited: b.limited, began: b.clock(), events: len(b.events), wait: refreshEvery}
+	p := plan{state: b.view.clone(), limited: b.limited, events: len(b.events), wait: refreshEvery}
 	s := &p.state
 	if b.limited {
 		for _, c := range b.own {
@@ -115,18 +112,14 @@ func (b *Budget) plan() plan {
 		s.apply(e, b.cfg.Limits)
 	}
 	s.Hold = max(s.Hold, b.hold+offset)
-	own := b.ownEntry()
-	// Without this, attempts that hang on all connections would keep a limit that is gone.
-	stuck := len(b.lines[Ticket]) > 0 && s.Connections.Limit > 0 && now > max(s.Connections.ChangedAt, s.Last)+maxPatience/2
-	if stuck {
-		_, used := b.others()
-		s.Connections.Limit = max(s.Connections.Limit, used+total(b.busy)) // so that the rise lets one more dial
-		s.Connections.raise(now)
+	own := peer{Open: b.connections.Open, Need: b.connections.Need, Blocked: b.connections.Need > 0}
+	if own.Blocked {
+		p.wait = ticketPoll
 	}
 	for class := range classes {
 		b.serve(&p, class, &own)
 	}
-	p.changed = p.events > 0 || len(p.given) > 0 || stuck
+	p.changed = p.events > 0 || len(p.given) > 0
 	_, announced := s.Peers[b.name]
 	needsEntry := s.limited(b.cfg.Limits) || own.Open > 0 || own.Blocked || announced
 	if needsEntry && s.announce(b.name, own) {
@@ -140,7 +133,7 @@ func (b *Budget) serve(p *plan, class Class, own *peer) {
 	s, now := &p.state, p.state.At
 	for _, place := range b.lines[class] {
 		own.Waiting[class] = (place.rank + b.shared.offset).Truncate(time.Millisecond)
-		at := max(s.earliest(now, class, b.cfg.Limits, b.name, *own), b.window.turn(s, b.cfg.Limits, class, own.Busy[class]))
+		at := s.earliest(now, class, b.cfg.Limits, b.name, *own)
 		if at > now {
 			if p.wait = min(p.wait, at-now); class == Ticket {
 				p.wait = min(p.wait, ticketPoll)
@@ -149,7 +142,6 @@ func (b *Budget) serve(p *plan, class Class, own *peer) {
 		}
 		p.given = append(p.given, grant{place, now - s.Last})
 		s.take(now, class, b.cfg.Limits)
-		own.Busy[class]++
 	}
 	own.Waiting[class] = 0
 }
@@ -176,27 +168,23 @@ func (b *Budget) carryOut(p plan) {
 	if b.events = b.events[p.events:]; p.changed && p.limited {
 		b.own = nil
 	}
-	if c := p.state.Connections; p.events > 0 && c.RefusedAt > b.view.Connections.RefusedAt {
-		b.cfg.Log.Info("the provider limits connections", "limit", c.Limit)
-	}
-	b.view, b.offset, b.readAt = p.state, b.shared.offset, p.began
+	b.view = p.state
+	b.offset = b.shared.offset
 	b.limited = len(b.events) > 0 || b.view.limited(b.cfg.Limits) || now < b.hold
 	for _, g := range p.given {
 		class := g.place.event.class
-		waited := now-g.place.asked > b.patienceOf(class) || now-b.linedUp[class] > backlogAfter
+		waited := now-g.place.asked > b.patienceOf(class)
 		e := event{class: class, began: now, gap: g.gap, counted: true, waited: waited}
 		i := slices.Index(b.lines[class], g.place)
-		if i < 0 { // it has left the line
+		if i < 0 || now < b.hold { // it has left the line, or a Retry-After has come meanwhile
 			e.at = now
 			b.events = append(b.events, e)
 			continue
 		}
 		b.lines[class] = slices.Delete(b.lines[class], i, i+1)
-		b.busy[class]++
 		g.place.event = e
 		close(g.place.given)
 	}
-	b.releaseSurplus()
 }
 
 // patienceOf is how long a request waits before the limits count as too tight for it: longer than

@@ -10,8 +10,6 @@ import (
 // failingProbeGap is the time between two SMS while accepted ones fail. Each of them may be lost.
 const failingProbeGap = 15 * time.Second
 
-var countryProbeGaps = pause.Gaps{Fresh: failingProbeGap, Retry: 2 * failingProbeGap}
-
 // failures are the runs of SMS that the provider accepted, and that then failed because of their sender.
 type failures struct {
 	Failing   pause.Run     `json:",omitzero"` // with an error that holds for every country
@@ -34,12 +32,8 @@ func (f *failures) record(e event) {
 	case countryFailed:
 		f.Countries.Fail(e.at, e.to)
 	case probed:
-		f.admit(e.at, e.to)
+		f.Countries.Admit(e.at, e.to, failingProbeGap)
 	}
-}
-
-func (f *failures) admit(now instant, to pause.Destination) (wait time.Duration) {
-	return f.Countries.Admit(now, to.Region, countryProbeGaps, f.Countries[to.Region].Has(to.Hash))
 }
 
 // SenderFailed notes that an accepted SMS failed because its sender can reach nobody. A run of these pauses
@@ -52,9 +46,6 @@ func (b *Budget) CountryFailed(recipient string) { b.note(countryFailed, recipie
 
 // DeliveredTo notes that an SMS has arrived, which ends the runs of the account and of its country.
 func (b *Budget) DeliveredTo(recipient string) { b.note(delivered, recipient) }
-
-// Delivered is [Budget.DeliveredTo] without a recipient, so it ends only the run of the account.
-func (b *Budget) Delivered() { b.DeliveredTo("") }
 
 func (b *Budget) note(kind Kind, recipient string) {
 	b.mu.Lock()
@@ -77,7 +68,8 @@ func (b *Budget) Admit(recipient string) (wait time.Duration) {
 		e.at += b.offset
 		known.record(e)
 	}
-	if wait = known.admit(now+b.offset, to); wait == 0 && known.Countries[to.Region].Paused() {
+	wait = known.Countries.Admit(now+b.offset, to, failingProbeGap)
+	if wait == 0 && known.Countries[to.Region].Paused() {
 		b.events = append(b.events, event{Reply: Reply{Kind: probed}, at: now, to: to})
 		b.kick()
 	}

@@ -37,17 +37,11 @@ func TestLongLimitsAreFound(t *testing.T) {
 		"a bucket with a burst": func() (*trial, goal) {
 			return &trial{limiter: bucket(5, 500), from: 90 * s, until: 5 * m}, goal{allowed: 5}
 		},
-		"30 in any minute, 3 connections": func() (*trial, goal) {
-			return &trial{limiter: sliding(30, m), connections: 3, takes: 500 * time.Millisecond, from: 3 * m, until: 40 * m}, goal{allowed: 0.5, p95: 5 * s}
+		"30 in any minute": func() (*trial, goal) {
+			return &trial{limiter: sliding(30, m), takes: 500 * time.Millisecond, from: 3 * m, until: 40 * m}, goal{allowed: 0.5, p95: 5 * s}
 		},
 		"100 in each minute": func() (*trial, goal) {
 			return &trial{limiter: fixed(100, m), from: 3 * m, until: 20 * m}, goal{allowed: 100.0 / 60}
-		},
-		"3 connections": func() (*trial, goal) {
-			return &trial{limiter: always(true), connections: 3, takes: 300 * time.Millisecond}, goal{allowed: 10}
-		},
-		"10 connections": func() (*trial, goal) {
-			return &trial{limiter: always(true), connections: 10, takes: s}, goal{allowed: 10}
 		},
 		"a limit that falls": func() (*trial, goal) {
 			return &trial{limiter: changing(sliding(20, s), m, sliding(4, s)), from: 2 * m, until: 5 * m}, goal{allowed: 4}

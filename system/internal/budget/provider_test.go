@@ -94,7 +94,6 @@ func randomly(throttled float64) limiter {
 type trial struct {
 	limiter     limiter
 	retryAfter  time.Duration
-	connections int           // 0: any number
 	takes       time.Duration // one request, on average
 	stores      time.Duration // an accepted one, in addition
 	limits      Limits
@@ -105,7 +104,6 @@ type trial struct {
 	mu                  sync.Mutex
 	began               time.Time
 	random              *rand.Rand
-	busy                int
 	accepted, throttled int
 	waits               []time.Duration // of the tickets
 }
@@ -117,22 +115,12 @@ func (t *trial) draw(f func(*rand.Rand) float64) float64 {
 }
 
 func (t *trial) request() Reply {
-	t.mu.Lock()
-	t.busy++
-	tooMany := t.connections > 0 && t.busy > t.connections
-	if tooMany {
-		t.busy--
-	}
-	t.mu.Unlock()
 	time.Sleep(time.Duration(float64(t.takes) * (0.6 + 0.8*t.draw((*rand.Rand).Float64))))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now, reply := time.Since(t.began), Reply{Kind: TooManyConnections}
-	if !tooMany {
-		t.busy--
-		if reply.Kind = Accepted; !t.limiter(now) {
-			reply = Reply{Kind: Throttled, RetryAfter: t.retryAfter}
-		}
+	now, reply := time.Since(t.began), Reply{Kind: Accepted}
+	if !t.limiter(now) {
+		reply = Reply{Kind: Throttled, RetryAfter: t.retryAfter}
 	}
 	if now >= t.from && reply.Kind == Accepted {
 		t.accepted++
@@ -143,13 +131,12 @@ func (t *trial) request() Reply {
 }
 
 // send repeats an email as a worker does.
-func (t *trial) send(ctx context.Context, b *Budget, class Class) {
+func (t *trial) send(ctx context.Context, b *Budget, class Class, since time.Time) {
 	for n := 0; ; n++ {
-		take := b.Take
-		if n > 0 && n <= 3 {
-			take = b.TakeFirst
+		if n > 3 {
+			since = time.Now()
 		}
-		place, err := take(ctx, class)
+		place, err := b.TakeAfter(ctx, class, time.Since(since))
 		if err != nil {
 			return
 		}
@@ -181,7 +168,7 @@ func (t *trial) run(ctx context.Context, processes int) {
 		for range 32 {
 			all.Go(func() {
 				for ctx.Err() == nil && !t.noMarketing {
-					t.send(ctx, b, Marketing)
+					t.send(ctx, b, Marketing, time.Now())
 				}
 			})
 		}
@@ -198,10 +185,10 @@ func (t *trial) run(ctx context.Context, processes int) {
 
 func (t *trial) sendTickets(ctx context.Context, b *Budget, tickets <-chan time.Time) {
 	for ctx.Err() == nil && t.tickets < 0 {
-		t.send(ctx, b, Ticket)
+		t.send(ctx, b, Ticket, time.Now())
 	}
 	for came := range tickets {
-		t.send(ctx, b, Ticket)
+		t.send(ctx, b, Ticket, came)
 		if t.mu.Lock(); came.Sub(t.began) >= t.from {
 			t.waits = append(t.waits, time.Since(came))
 		}

@@ -49,9 +49,9 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		}
 	}
 	for ctx.Err() == nil {
-		s, fresh, waiting := b.refresh()
+		s, fresh, connectionLimit, waiting := b.refresh()
 		if !b.cfg.SMS && b.cfg.Name == "" {
-			m.Budget(s.rate(b.cfg.Limits), s.Connections.Limit, s.Day.sum())
+			m.Budget(s.rate(b.cfg.Limits), connectionLimit, s.Day.sum())
 		}
 		if fresh > 0 {
 			if time.Since(last) > time.Minute {
@@ -100,17 +100,20 @@ func (b *Budget) quote() string {
 }
 
 // refresh makes an active process read the state. It returns the view, the throttles since its last
-// call, and whether marketing waits.
-func (b *Budget) refresh() (s state, throttles int, waiting bool) {
+// call, the provider's limit of connections or 0, and whether marketing waits.
+func (b *Budget) refresh() (s state, throttles, connectionLimit int, waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	active := b.clock() < b.used+activeFor || b.busy != [classes]int{}
+	active := b.clock() < b.used+activeFor || b.connections.Open > 0
 	failing := b.view.Failing.Paused() || len(b.view.Countries) > 0
 	if active || failing || b.cfg.DailyQuota > 0 {
 		b.kick()
 	}
 	throttles, b.throttles = b.throttles, 0
-	return b.view.clone(), throttles, len(b.lines[Marketing]) > 0
+	if b.connections.Limited {
+		connectionLimit = b.connections.Open + b.peers.Open
+	}
+	return b.view.clone(), throttles, connectionLimit, len(b.lines[Marketing]) > 0
 }
 
 // incident is a problem of the account.

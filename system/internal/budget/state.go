@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -26,16 +27,13 @@ const (
 	slowestTickets = 2500 * time.Millisecond
 	// maxTicketProbeGap is the longest time between two tickets while the provider throttles. It is shorter than that
 	// between two probes of a paused domain, which could otherwise take every turn.
-	maxTicketProbeGap = pause.MinProbeGap / 2
+	maxTicketProbeGap = time.Second
 	// leastProbeGap and mostProbeGap bound the time between two requests while the provider throttles.
 	leastProbeGap, mostProbeGap = 100 * time.Millisecond, 30 * time.Second
 	// peerLife is how long the entry of a process counts after it was written.
 	peerLife = 3 * time.Second
 	// peerPoll is how often a request that waits for another process looks again.
 	peerPoll = 25 * time.Millisecond
-	// overtakeFor is how much longer than this process's first request that of another may have waited
-	// before it gets the next free connection. An urgent one counts as having waited for days.
-	overtakeFor = time.Second
 
 	day, dayCell = 24 * time.Hour, 15 * time.Minute
 )
@@ -45,7 +43,7 @@ const (
 type state struct {
 	At          instant // of the last change
 	Pace        pace
-	Connections connections
+	Connections json.RawMessage `json:",omitempty"` // a limit that only earlier releases learn and use
 	Accepted    history
 	Day         history // the emails of the last 24 hours, with a daily quota only
 	Next, Last  instant // the next request's turn, and when the last one began
@@ -67,15 +65,12 @@ type state struct {
 // peer is what one process does.
 type peer struct {
 	Seen    instant
-	Busy    [classes]int     // requests in progress
 	Waiting [classes]instant // since when the first in line waits; 0: none does
 
-	// Its SMTP connections: see [sessions].
-	Open       int           `json:",omitempty"`
-	Dialing    int           `json:",omitempty"`
-	Blocked    bool          `json:",omitempty"`
-	Greeting   time.Duration `json:",omitempty"`
-	AcceptedAt instant       `json:",omitempty"`
+	// Its SMTP connections: see [Connections]. Earlier releases close idle ones for a peer that is Blocked.
+	Open    int  `json:",omitempty"`
+	Need    int  `json:",omitempty"`
+	Blocked bool `json:",omitempty"`
 }
 
 func (s state) clone() state {
@@ -86,8 +81,7 @@ func (s state) clone() state {
 
 // limited reports whether requests must take turns.
 func (s *state) limited(l Limits) bool {
-	return l.Rate > 0 || l.DailyQuota > 0 || s.Pace.Limit > 0 || s.Connections.Limit > 0 || s.ClosedAt > 0 || s.Closure.Highest > 0 ||
-		s.Failing.Paused()
+	return l.Rate > 0 || l.DailyQuota > 0 || s.Pace.Limit > 0 || s.ClosedAt > 0 || s.Closure.Highest > 0 || s.Failing.Paused()
 }
 
 // age forgets what is too old to be true.
@@ -98,9 +92,6 @@ func (s *state) age(now instant) {
 	s.At = now
 	if s.Pace.Limit > 0 && expired(now, s.Pace.CutAt, s.Pace.Patience) {
 		s.Pace = pace{}
-	}
-	if c := s.Connections; c.Limit > 0 && expired(now, c.RefusedAt, c.Patience) {
-		s.Connections = connections{}
 	}
 	if now > max(s.ThrottledAt, s.Hold)+3*mostProbeGap {
 		s.ClosedAt, s.Closure = 0, closure{}
@@ -166,17 +157,11 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 	if s.Failing.Paused() && class != Lookup {
 		at = max(at, s.Last+failingProbeGap)
 	}
-	busy, yields, second := own.Busy, class != Ticket && own.Waiting[Ticket] > 0, false
+	yields := class != Ticket && own.Waiting[Ticket] > 0
+	second := false
 	for name, p := range s.Peers {
 		if name == me {
 			continue
-		}
-		for c, n := range p.Busy {
-			busy[c] += n
-		}
-		busy[Ticket] += max(0, p.Open-total(p.Busy)) // its idle connections
-		if p.Waiting[class] > 0 && p.Waiting[class] < own.Waiting[class]-overtakeFor {
-			busy[class]++
 		}
 		yields = yields || class != Ticket && p.Waiting[Ticket] > 0
 		second = second || p.Waiting[class] > 0 && p.Waiting[class] < own.Waiting[class]
@@ -187,17 +172,10 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 	switch {
 	case class == Marketing && s.quotaUsed(l):
 		return max(at, now+refreshEvery)
-	case yields && (s.interval(l) > 0 || s.ClosedAt > 0 || s.Connections.Limit > 0), s.full(class, busy):
+	case yields && (s.interval(l) > 0 || s.ClosedAt > 0):
 		return max(at, now+peerPoll)
 	}
 	return at
-}
-
-// full reports that a class has no free connection. The last one is kept for tickets, because a
-// marketing email may hold its connection for minutes.
-func (s *state) full(class Class, busy [classes]int) bool {
-	most, others := s.Connections.Limit, busy[Lookup]+busy[Marketing]
-	return most > 0 && (busy[Ticket]+others >= most || class != Ticket && others >= max(1, most-1))
 }
 
 // take records that a request begins.
@@ -238,7 +216,6 @@ type event struct {
 	waited    bool              // a limit held it back
 	counted   bool              // by [state.take]
 	to        pause.Destination // of a later report
-	working   int               // the connections that were open when one more was refused; 0: not counted
 }
 
 func (s *state) apply(e event, l Limits) {
@@ -258,10 +235,6 @@ func (s *state) apply(e event, l Limits) {
 		s.ProbeAt[e.class] = min(s.ProbeAt[e.class], e.at)
 		// It may also have used up the limit. The next throttle corrects a rate that is too high, but none that is too low.
 		s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
-	case TooManyConnections:
-		s.Connections.refused(e.at, e.began, e.working)
-	case slowToGreet:
-		s.Connections = connections{}
 	case Unused:
 		if e.counted {
 			s.Next -= s.interval(l)
@@ -294,7 +267,6 @@ func (s *state) accepted(e event, l Limits) {
 	s.Throttles = 0
 	if e.waited || e.class == Marketing {
 		s.Pace.grow(e.at, e.class, e.gap)
-		s.Connections.grow(e.at, e.began)
 	}
 	if e.Again && s.Closure.Highest > 0 {
 		s.cut(e, l)

@@ -36,7 +36,7 @@ type Login struct {
 }
 
 // Sender makes a sender with one connection for each name. A zero timeout is the default. A slow greeting or
-// command may use all of send, unless the caller sets a limit with package silence.
+// command may use all of send.
 func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender, error) {
 	return mail.NewSMTPSender(l.Settings.ApplyTo(mail.SMTPConfig{
 		Addr: l.Addr, Names: names, StartTLS: l.TLS == "starttls", TLS: l.TLS == "implicit",

@@ -13,90 +13,46 @@ import (
 // logins can lock an account.
 const idleEvery, rejectedEvery = 15 * time.Minute, time.Hour
 
-// The waits between the failed probes of a provider that emails need.
-var (
-	afterOutage    = retry.Backoff{First: 2 * time.Second, Max: 10 * time.Second}
-	afterRejection = retry.Backoff{First: 2 * time.Second, Max: 30 * time.Second}
-)
+// againAfter is when a probe is repeated that found the backup unavailable. Processes that start together may have
+// taken each other's connection.
+var againAfter = retry.Backoff{First: 2 * time.Second, Max: 2 * time.Second}
 
-// prober logs in at one provider.
-type prober struct {
-	*Router
-	provider string
-
-	last     time.Time // the end of the last probe
-	failures int       // in a row
-	rejected bool      // the last probe's login
-}
-
-func (p *prober) run(ctx context.Context) {
-	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, syncEvery) {
-		if p.isDue() {
-			p.probe(ctx)
-		}
+func (r *Router) probeBackup(ctx context.Context) {
+	for ctx.Err() == nil {
+		_ = retry.Sleep(ctx, r.probe(ctx)) // the loop sees the end of ctx
 	}
 }
 
-func (p *prober) isDue() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	needed := p.provider == Primary || p.choice == Backup || p.health[Primary].state() != healthy || p.backupAskedAt.After(p.last)
-	since := time.Since(p.last)
-	switch inDoubt := needed && p.health[p.provider].failedLogins > 0; {
-	case inDoubt && p.failures == 0:
-		return true
-	case inDoubt && p.rejected:
-		return since >= afterRejection.Step(p.failures)
-	case inDoubt:
-		return since >= afterOutage.Step(p.failures)
-	case p.rejected:
-		return p.provider == Backup && since >= rejectedEvery
-	}
-	return p.provider == Backup && since >= idleEvery
-}
-
-func (p *prober) probe(ctx context.Context) {
+// probe returns the time until the next one.
+func (r *Router) probe(ctx context.Context) time.Duration {
 	began := time.Now()
-	err := p.cfg.Probe(ctx, p.provider)
-	if ctx.Err() != nil {
-		return
-	}
+	err := r.cfg.Probe(ctx)
 	f, _ := mail.FailureOf(err)
-	if f.About == mail.AboutRate && f.Stage != mail.StageRcpt { // it proves nothing: attempts that hang may hold all connections
-		p.last = time.Now()
-		p.failures++
-		return
+	if f.Unavailable && retry.Sleep(ctx, againAfter.After(1)) == nil {
+		err = r.cfg.Probe(ctx)
+		f, _ = mail.FailureOf(err)
 	}
-	// A probe's recipient is no customer, so customers' emails may pass where it is rejected.
-	loggedIn := err == nil || f.Stage == mail.StageRcpt
-	_, rejected := errors.AsType[*mail.SenderRejectedError](err)
-	p.last = time.Now()
-	p.rejected = rejected && !loggedIn
-	p.failures++
-	if loggedIn {
-		p.failures = 0
+	// A throttle proves nothing: attempts that hang may hold all connections.
+	if ctx.Err() != nil || (f.About == mail.AboutRate && f.Stage != mail.StageRcpt) {
+		return idleEvery
 	}
 	if err != nil {
-		p.cfg.Log.Warn("probe of the provider failed", "provider", Label(p.provider), "error", err)
+		r.cfg.Log.Warn("probe of the provider failed", "provider", Backup, "error", err)
 	}
-	p.update(func() {
-		h := p.health[p.provider]
-		if h.acceptedAt.After(began) { // perhaps over the last connection that the provider allows
-			return
-		}
-		if p.provider == Backup {
-			p.noteBackupProbe(err)
-		}
-		h.failedLogins = 0
-		if !loggedIn {
-			h.add(NoLogin, "", err)
-			h.failedLogins = failuresToAvoid
-		}
-	})
+	r.noteProbe(began, err)
+	if _, rejected := errors.AsType[*mail.SenderRejectedError](err); rejected && f.Stage != mail.StageRcpt {
+		return rejectedEvery
+	}
+	return idleEvery
 }
 
-// noteBackupProbe needs r.mu. A first deferral changes nothing, because it may be greylisting.
-func (r *Router) noteBackupProbe(err error) {
+// noteProbe lets a first deferral change nothing, because it may be greylisting.
+func (r *Router) noteProbe(began time.Time, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.backupAcceptedAt.After(began) { // perhaps over the last connection that the provider allows
+		return
+	}
 	deferredBefore := r.probeDeferred
 	r.probeDeferred = isDeferral(err)
 	if !r.probeDeferred || deferredBefore {

@@ -11,7 +11,6 @@ import (
 )
 
 const (
-	// syncEvery is also the shortest time between two probes.
 	syncEvery   = time.Second
 	syncTimeout = 5 * time.Second
 	// incidentGap is how long a problem must be absent before it raises another alert.
@@ -26,10 +25,14 @@ func (r *Router) Load(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	choice, err := r.cfg.Choice(ctx)
-	if err == nil {
-		r.update(func() { r.choice = choice })
+	if err != nil {
+		return err
 	}
-	return err
+	r.Follow(permitted(choice), r.cfg.BackupAfter)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.choice = choice
+	return nil
 }
 
 // Run probes, follows the operator's choice and reports, until ctx ends. Without the database, it goes on with
@@ -40,9 +43,7 @@ func (r *Router) Run(ctx context.Context) {
 	}
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	for _, provider := range []string{Primary, Backup} {
-		probes.Go(func() { (&prober{Router: r, provider: provider}).run(ctx) })
-	}
+	probes.Go(func() { r.probeBackup(ctx) })
 	inUse := Primary
 	raised := map[alerts.Kind]string{}
 	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, syncEvery) {
@@ -85,10 +86,10 @@ func (r *Router) problems() (found []problem) {
 		add(alerts.ProviderForced, Primary, status+`, so the backup cannot take over until "provider use auto"`, nil)
 	case r.choice == Backup:
 		add(alerts.ProviderFailover, Backup, status, nil)
-	case r.preferred == Backup:
-		add(alerts.ProviderFailover, Backup, status, r.health[Primary].cause)
+	case r.order()[0] == Backup:
+		add(alerts.ProviderFailover, Backup, status, r.failures[Primary])
 	}
-	failure := r.backupFailure()
+	failure := r.backupProblem
 	r.cfg.Gauges.BackupHealthy(failure == nil)
 	switch {
 	case failure != nil:

@@ -72,9 +72,7 @@ func (s Size) Connect(
 	}
 	if s.Type != contract.Marketing {
 		c := amqp.NewConsumer(single)
-		if s.MaxConsumers > s.Consumers {
-			w.Grow(s.Consumers, s.MaxConsumers, c.Resize)
-		}
+		w.Grow(s.Consumers, s.Workers(), c.Resize)
 		return []*amqp.Consumer{c}
 	}
 	chunks := worker.NewChunks(w, s.Workers(), rows)

@@ -1,8 +1,8 @@
-// Package pause decides whom a run of failures holds back: no more than it gives evidence about.
+// Package pause decides whom a run of undelivered SMS holds back: no more than it gives evidence about.
 //
-// Failures of one recipient pause nothing. Those of [Threshold] recipients in a row pause their region: a country,
-// or the domain of an email address. Only a success in the region, or time, ends that pause. A paused region sends
-// probes, and a message that has failed never takes the turn of one that has not.
+// Failures of one recipient pause nothing. Those of [Threshold] recipients in a row pause their country. Only a success
+// there, or time, ends that pause. A paused country gets probes, and a message that has failed never takes the turn of
+// one that has not.
 //
 // The types have no clock and no lock, and are stored as JSON. All times are those of the caller's clock.
 package pause
@@ -24,15 +24,6 @@ const (
 	maxRemembered = 256
 )
 
-// MinProbeGap and MaxProbeGap bound [ProbeGap].
-const MinProbeGap, MaxProbeGap = 2 * time.Second, 30 * time.Second
-
-// ProbeGap is the time between two messages that test a provider whose trouble has lasted so long. It grows, because
-// such a message may be lost or hold a connection for minutes.
-func ProbeGap(lasted time.Duration) time.Duration {
-	return min(max(lasted/4, MinProbeGap), MaxProbeGap)
-}
-
 // Destination is what is kept of a recipient.
 type Destination struct {
 	Region string // "+49", "+1 CA" or "example.com"
@@ -42,19 +33,11 @@ type Destination struct {
 // To returns the destination of an email address or a phone number.
 func To(recipient string) Destination {
 	recipient = strings.ToLower(recipient)
+	hash := uint16(crc32.ChecksumIEEE([]byte(recipient)))
 	if at := strings.LastIndexByte(recipient, '@'); at >= 0 {
-		return Destination{Region: recipient[at+1:], Hash: Hash(recipient)}
+		return Destination{Region: recipient[at+1:], Hash: hash}
 	}
-	return Destination{Region: countryOf(recipient), Hash: Hash(recipient)}
-}
-
-// Hash is what a [Run] keeps of a name.
-func Hash(name string) uint16 { return uint16(crc32.ChecksumIEEE([]byte(name))) }
-
-// Gaps are the minimum times before a probe.
-type Gaps struct {
-	Fresh time.Duration // of a message that has not failed, since the last such probe
-	Retry time.Duration // of one that has, since the last probe of either kind
+	return Destination{Region: countryOf(recipient), Hash: hash}
 }
 
 // Run is a series of failures without a success between them. Earlier releases read and write its first
@@ -90,21 +73,6 @@ func (r *Run) Fail(now time.Duration, recipient uint16) {
 	}
 }
 
-// Probe takes the turn of a probe and returns 0, or returns the time until that turn.
-func (r *Run) Probe(now time.Duration, gaps Gaps, hasFailed bool) (wait time.Duration) {
-	turn := r.ProbedFresh + gaps.Fresh
-	if hasFailed {
-		turn = r.Probed + gaps.Retry
-	}
-	if turn > now {
-		return turn - now
-	}
-	if r.Probed = now; !hasFailed {
-		r.ProbedFresh = now
-	}
-	return 0
-}
-
 // Regions holds the run of each region that has one. The zero value has none.
 type Regions map[string]Run
 
@@ -123,11 +91,24 @@ func (rs Regions) Expire(now time.Duration) {
 	maps.DeleteFunc(rs, func(_ string, r Run) bool { return r.Over(now) })
 }
 
-// Admit returns 0 if a message to the region may be sent now, be it as a probe, and else how long it must wait.
-func (rs Regions) Admit(now time.Duration, region string, gaps Gaps, hasFailed bool) (wait time.Duration) {
-	if run := rs[region]; run.Paused() && !run.Over(now) {
-		wait = run.Probe(now, gaps, hasFailed)
-		rs[region] = run
+// Admit returns 0 if a message may be sent now, be it as a probe, and else how long it must wait. A recipient that has not
+// failed waits for gap since the last such probe, and one that has for twice as long since the last probe of either kind.
+func (rs Regions) Admit(now time.Duration, to Destination, gap time.Duration) (wait time.Duration) {
+	run := rs[to.Region]
+	if !run.Paused() || run.Over(now) {
+		return 0
 	}
-	return wait
+	turn := run.ProbedFresh + gap
+	if run.Has(to.Hash) {
+		turn = run.Probed + 2*gap
+	}
+	if turn > now {
+		return turn - now
+	}
+	run.Probed = now
+	if !run.Has(to.Hash) {
+		run.ProbedFresh = now
+	}
+	rs[to.Region] = run
+	return 0
 }

@@ -30,26 +30,26 @@ func TestLabelNamesTheCountryOfASharedCallingCode(t *testing.T) {
 func TestPauseOfAnEarlierReleaseHoldsOnlyTheMainCountry(t *testing.T) {
 	var regions Regions
 	require.NoError(t, json.Unmarshal([]byte(`{"+1":{"Recipients":[1,2,3,4,5],"Count":5,"At":0}}`), &regions))
-	gaps := Gaps{Fresh: time.Minute}
-	require.Positive(t, regions.Admit(0, To("+12025550100").Region, gaps, false))
-	require.Zero(t, regions.Admit(0, To("+14165550100").Region, gaps, false))
+	require.Positive(t, regions.Admit(0, To("+12025550100"), time.Minute))
+	require.Zero(t, regions.Admit(0, To("+14165550100"), time.Minute))
 }
 
 func TestRetryNeverTakesTheTurnOfAFreshMessage(t *testing.T) {
-	gaps := Gaps{Fresh: 10 * time.Second, Retry: 20 * time.Second}
+	const gap = 10 * time.Second
+	failed, fresh := To("+12025550100"), To("+12025550199")
 	var regions Regions
 	for i := range Threshold {
-		require.Zero(t, regions.Admit(0, "+1", gaps, true))
+		require.Zero(t, regions.Admit(0, failed, gap))
 		regions.Fail(0, To(fmt.Sprint("+1202555010", i)))
 	}
-	require.Zero(t, regions.Admit(0, "+49", gaps, true))
-	require.Equal(t, gaps.Fresh, regions.Admit(0, "+1", gaps, false))
-	require.Positive(t, regions.Admit(gaps.Fresh, "+1", gaps, true))
-	require.Zero(t, regions.Admit(gaps.Retry, "+1", gaps, true))
-	require.Zero(t, regions.Admit(gaps.Retry, "+1", gaps, false))
-	require.Positive(t, regions.Admit(gaps.Retry, "+1", gaps, false), "one probe at a time")
+	require.Zero(t, regions.Admit(0, To("+4915112345678"), gap))
+	require.Equal(t, gap, regions.Admit(0, fresh, gap))
+	require.Positive(t, regions.Admit(gap, failed, gap))
+	require.Zero(t, regions.Admit(2*gap, failed, gap))
+	require.Zero(t, regions.Admit(2*gap, fresh, gap))
+	require.Positive(t, regions.Admit(2*gap, fresh, gap), "one probe at a time")
 	for range 2 {
-		require.Zero(t, regions.Admit(Lifetime+1, "+1", gaps, true))
+		require.Zero(t, regions.Admit(Lifetime+1, failed, gap))
 	}
 }
 

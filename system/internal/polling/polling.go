@@ -1,155 +1,191 @@
-// Package polling runs monolithd's workers. There is no broker: they claim the rows that are due, in batches, and
-// sleep until they are woken.
+// Package polling stands in for the broker in monolithd: it hands the worker the rows that are due, up to a window for
+// each type, and claims those that the scheduler starts in batches.
 //
 // It must not import the database driver, so that the simulation can run it.
 package polling
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
+
+	"mailproof/system/amqp"
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/notify/wakeup"
 	"mailproof/system/notify/worker"
+	"mailproof/system/retry"
 )
 
-// BacklogWorkers is how many emails may be in progress where the workers can grow, however fast the
-// mail server is. Fewer would share too few statements.
-const BacklogWorkers = 32
-
-// claimEvery is the usual time between two batches in a burst. Each statement has a fixed cost of
-// several emails, and the emails of one batch also share their later statements.
-const claimEvery = 8 * time.Millisecond
+const (
+	// backlogWorkers is how many emails may be in progress where the workers can grow, however fast the
+	// mail server is. Fewer would share too few statements.
+	backlogWorkers = 32
+	// batchEvery is the usual time between two batches in a burst. Each statement has a fixed cost of
+	// several emails, and the emails of one batch also share their later statements.
+	batchEvery = 8 * time.Millisecond
+	// minRead is the fewest rows of a backlog that are read at a time.
+	minRead = 32
+)
 
 // Config of a loop.
 type Config struct {
-	Workers, MaxWorkers int
-	// ClaimBatch claims up to limit emails. Calls come one at a time.
-	ClaimBatch func(ctx context.Context, limit int) ([]delivery.Claim, error)
+	Workers, MaxWorkers, SlowSends int
+	Types                          []contract.MailType
+	// Claimable is [delivery.Store.Claimable].
+	Claimable func(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]delivery.Row, error)
+	// ClaimEach returns the claims that it has won. Calls come one at a time.
+	ClaimEach func(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error)
+	Retry     retry.Retrier
 }
 
-// Loop is the workers of one process.
+// Loop feeds the worker of one process.
 type Loop struct {
 	cfg     Config
-	Idle    atomic.Int32  // workers that wait for a wake-up
-	wakeUps chan struct{} // each lets one of them look for emails
+	wakeUps chan struct{}
 
-	asking atomic.Int32 // workers in Claim that have no answer
-	// claiming guards the fields below. It is a channel, because its holder sleeps, and virtual time
+	mu      sync.Mutex
+	offered map[uuid.UUID]bool
+	inUse   map[contract.MailType]int  // of each window
+	backlog map[contract.MailType]bool // more rows may be due than the window had room for
+	leftOut map[uuid.UUID]time.Time    // until when
+	asking  []*request
+
+	// claiming is held during a claim. It is a channel, because its holder sleeps, and virtual time
 	// stands still while a goroutine waits for a mutex.
-	claiming  chan struct{}
-	asked     time.Time
-	answers   []delivery.Claim
-	lastBatch int
-	backlog   bool // the last batch had an email for each worker, so more may be due
+	claiming chan struct{}
 }
 
-// New makes a loop. [Loop.Run] starts its workers.
+// New makes a loop. [Loop.Run] starts it.
 func New(cfg Config) *Loop {
-	return &Loop{cfg: cfg, wakeUps: make(chan struct{}, cfg.Workers), claiming: make(chan struct{}, 1)}
+	return &Loop{
+		cfg: cfg, wakeUps: make(chan struct{}, 1), claiming: make(chan struct{}, 1), offered: map[uuid.UUID]bool{},
+		inUse: map[contract.MailType]int{}, backlog: map[contract.MailType]bool{}, leftOut: map[uuid.UUID]time.Time{},
+	}
+}
+
+// Wake lets the loop look for emails.
+func (l *Loop) Wake() {
+	select {
+	case l.wakeUps <- struct{}{}:
+	default: // it will look anyway
+	}
 }
 
 // Run sends emails until ctx ends, and returns when the attempts in progress are finished.
-// The context attempts ends them.
+// The context attempts ends them. The worker's store must claim with [Loop.Claim].
 func (l *Loop) Run(ctx, attempts context.Context, w *worker.Worker) {
 	defer context.AfterFunc(ctx, w.Stop)()
-	var workers sync.WaitGroup
-	var mu sync.Mutex
-	running, size := 0, 0
-	// running includes workers whose attempt hangs, so the last free worker does not retire for having nothing to do.
-	needed := func(found bool) bool {
-		mu.Lock()
-		defer mu.Unlock()
-		if running > size && (found || l.Idle.Load() > 0) {
-			running--
-			l.Wake() // it may have taken the wake-up of another
-			return false
+	w.Grow(max(l.cfg.Workers, min(backlogWorkers, l.cfg.MaxWorkers)), l.cfg.MaxWorkers, nil)
+	var handlers sync.WaitGroup
+	defer handlers.Wait()
+	for ctx.Err() == nil {
+		readAt := time.Now()
+		rows := l.read(ctx)
+		l.claiming <- struct{}{} // so that these rows are claimed together
+		for _, row := range rows {
+			l.offer(attempts, w, row, &handlers)
 		}
-		return ctx.Err() == nil
-	}
-	var one func()
-	one = func() {
-		for found := false; needed(found); {
-			replaced := false
-			found = w.Next(attempts, l.Claim, func() {
-				replaced = true // the mail server is slow: another worker handles the next email
-				workers.Go(one)
-			})
-			if replaced {
-				return
-			}
-			if !found {
-				l.awaitWakeUp(ctx)
-			}
-		}
-	}
-	resize := func(n int) {
-		mu.Lock()
-		defer mu.Unlock()
-		for size = max(n, min(BacklogWorkers, l.cfg.MaxWorkers)); running < size && ctx.Err() == nil; running++ {
-			workers.Go(one)
-		}
-	}
-	if l.cfg.MaxWorkers > l.cfg.Workers {
-		w.Grow(l.cfg.Workers, l.cfg.MaxWorkers, resize)
-	}
-	resize(l.cfg.Workers)
-	workers.Wait()
-}
-
-func (l *Loop) awaitWakeUp(ctx context.Context) {
-	l.Idle.Add(1)
-	defer l.Idle.Add(-1)
-	select {
-	case <-l.wakeUps:
-	case <-ctx.Done():
-	}
-}
-
-// Wake lets idle workers look for emails. If each of them finds one, they wake more.
-func (l *Loop) Wake() {
-	for range l.cfg.Workers {
+		<-l.claiming
 		select {
-		case l.wakeUps <- struct{}{}:
-		default: // enough are requested already
+		case <-l.wakeUps:
+		case <-ctx.Done():
 		}
+		time.Sleep(time.Until(readAt.Add(batchEvery)))
 	}
 }
 
-// Claim claims an email for one worker. Workers that ask at the same moment share one
-// transaction: the first one claims for all, and each takes one of the answers.
-func (l *Loop) Claim(ctx context.Context) (delivery.Claim, time.Time, error) {
-	l.asking.Add(1)
-	l.claiming <- struct{}{}
-	defer func() { <-l.claiming }()
-	defer l.asking.Add(-1) // before the unlock, so that it counts only those without an answer
-	if len(l.answers) == 0 {
-		l.gather()
-		l.asked = time.Now()
-		workers := int(l.asking.Load())
-		won, err := l.cfg.ClaimBatch(ctx, workers)
-		if err != nil {
-			return delivery.Claim{}, l.asked, err
-		}
-		l.lastBatch = len(won)
-		l.backlog = len(won) == workers
-		if l.backlog {
-			l.Wake()
-		}
-		l.answers = append(won, make([]delivery.Claim, workers-len(won))...)
+// room is the free part of a type's window. It needs l.mu.
+func (l *Loop) room(t contract.MailType) int {
+	room := l.cfg.MaxWorkers + l.cfg.SlowSends + minRead - l.inUse[t]
+	if l.backlog[t] && room < minRead {
+		return 0
 	}
-	answer := l.answers[0]
-	l.answers = l.answers[1:]
-	return answer, l.asked, nil
+	return room
 }
 
-// gather lets the next batch grow if the last one had several emails. With a backlog, it waits only for workers.
-func (l *Loop) gather() {
-	for l.lastBatch > 1 && time.Since(l.asked) < claimEvery {
-		if l.backlog && int(l.asking.Load()) >= l.cfg.Workers {
-			return
-		}
-		time.Sleep(claimEvery / 8)
+func (l *Loop) read(ctx context.Context) (rows []delivery.Row) {
+	limits, except := l.wanted()
+	if len(limits) == 0 {
+		return nil
 	}
+	err := l.cfg.Retry.Do(ctx, "read the due emails", nil, func(ctx context.Context) (err error) {
+		rows, err = l.cfg.Claimable(ctx, limits, except)
+		return err
+	})
+	if err != nil { // ctx has ended
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, row := range rows {
+		l.offered[row.ID] = true
+		l.inUse[row.Type]++
+		limits[row.Type]--
+	}
+	for t, unused := range limits {
+		l.backlog[t] = unused == 0
+	}
+	return rows
+}
+
+func (l *Loop) wanted() (limits map[contract.MailType]int, except []uuid.UUID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	limits = map[contract.MailType]int{}
+	for _, t := range l.cfg.Types {
+		if room := l.room(t); room > 0 {
+			limits[t] = room
+		}
+	}
+	maps.DeleteFunc(l.leftOut, func(_ uuid.UUID, until time.Time) bool { return time.Now().After(until) })
+	except = slices.Collect(maps.Keys(l.offered))
+	return limits, slices.AppendSeq(except, maps.Keys(l.leftOut))
+}
+
+// offer returns when the row waits in the lane, so that the rows keep their order.
+func (l *Loop) offer(ctx context.Context, w *worker.Worker, row delivery.Row, handlers *sync.WaitGroup) {
+	m := wakeup.Message(row)
+	done := sync.OnceFunc(func() { l.done(row) })
+	d := amqp.NewDelivery(amqp.Delivery{Body: m.Body, Headers: m.Headers, MessageID: m.ID}, func() error {
+		done()
+		return nil
+	})
+	waits := make(chan struct{})
+	leave := sync.OnceFunc(func() { close(waits) })
+	d.OnLeavePlace(leave)
+	handlers.Go(func() {
+		defer done()
+		defer leave()
+		w.Handle(ctx, d)
+	})
+	<-waits
+}
+
+func (l *Loop) done(row delivery.Row) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.offered, row.ID)
+	l.inUse[row.Type]--
+	if l.backlog[row.Type] && l.room(row.Type) > 0 {
+		l.Wake()
+	}
+}
+
+// HasBacklog reports that a new row of a type needs no wake-up, because the loop reads on as its window empties.
+func (l *Loop) HasBacklog(t contract.MailType) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.backlog[t]
+}
+
+// LeaveOut keeps a row out of the window for a while.
+func (l *Loop) LeaveOut(id uuid.UUID, d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leftOut[id] = time.Now().Add(max(d, time.Until(l.leftOut[id])))
 }

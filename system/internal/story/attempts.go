@@ -28,7 +28,7 @@ const (
 type Attempt struct {
 	Position int       `json:"position"` // from 1; a gap is the attempts that were left out
 	Number   int       `json:"number"`   // among those that count, had it counted
-	Token    int64     `json:"token"`    // the same for both providers of one claim
+	Token    int64     `json:"token"`    // of its claim
 	EndedAt  time.Time `json:"ended_at"` // of an interrupted one: when that was noticed
 	Provider string    `json:"provider"`
 	Stage    string    `json:"stage,omitempty"`
@@ -88,7 +88,7 @@ func (m Facts) Steps() []Step {
 		} else if a.Number-1 > told {
 			steps = append(steps, notRecorded(a.EndedAt, a.Number-1-told))
 		}
-		steps = append(steps, Step{a.EndedAt, follow(previous, a.Token, a.EndedAt, a.describe()), a.Reply})
+		steps = append(steps, Step{a.EndedAt, follow(previous, a.Provider, a.EndedAt, a.describe()), a.Reply})
 		told = max(told, a.Number-1)
 		if a.Counted {
 			told = a.Number
@@ -114,12 +114,12 @@ func notRecorded(before time.Time, n int) Step {
 }
 
 // follow puts before a sentence how it follows the previous attempt.
-func follow(previous Attempt, token int64, at time.Time, sentence string) string {
+func follow(previous Attempt, provider string, at time.Time, sentence string) string {
 	wait := at.Sub(previous.EndedAt).Round(time.Second)
 	switch {
 	case previous.Position == 0:
 		return sentence
-	case previous.Token == token:
+	case previous.Provider != provider && !previous.Counted && wait < time.Second:
 		return "So it went to the other provider at once. " + sentence
 	case wait < time.Second:
 		return sentence
@@ -210,9 +210,10 @@ func (m Facts) accepted(previous Attempt) Step {
 	r := m.Row
 	provider := failover.Label(r.Provider)
 	step := Step{At: *r.SentAt}
-	step.Text = follow(previous, r.Token, step.At, fmt.Sprintf("Attempt %d was accepted by the %s provider.", r.Attempts, provider))
-	if r.Provider == failover.Backup && previous.Token != r.Token {
-		step.Text += " The primary was not asked: it had been failing or was busy, or an operator chose the backup."
+	step.Text = follow(previous, provider, step.At, fmt.Sprintf("Attempt %d was accepted by the %s provider.", r.Attempts, provider))
+	followsPrimary := previous.Provider == failover.Label(failover.Primary) && !previous.Counted
+	if r.Provider == failover.Backup && !followsPrimary {
+		step.Text += " The primary was not asked: it had been failing, gave no connection or was busy, or an operator chose the backup."
 	}
 	if len(m.Attempts) == 0 && m.LastError() != "" {
 		step.Text += " Before that:"

@@ -39,6 +39,11 @@ func TestStepsTellEachAttempt(t *testing.T) {
 			[]Attempt{failed(1, 1, 70, refused, false)},
 			`^The primary .*does not count.*\n.*other provider at once. Attempt 1 was accepted by the backup provider.$`,
 		},
+		"a failover with a claim of its own": {
+			sent(1, 2, "backup"),
+			[]Attempt{failed(1, 1, 70, refused, false)},
+			`other provider at once. Attempt 1 was accepted by the backup provider.$`,
+		},
 		"the primary is avoided":     {sent(1, 1, "backup"), nil, `The primary was not asked`},
 		"a row of an older release":  {sent(3, 3, ""), nil, `^Not recorded: 2 attempts.*\nAttempt 3 was accepted.*$`},
 		"an older process took part": {sent(3, 3, ""), []Attempt{failed(1, 2, 0, interrupted, true)}, `^Not recorded: 1 attempt .*\nAttempt 2 .*killed.*\n.*attempt 3.*$`},

@@ -15,12 +15,13 @@ import (
 // The errors of these files can become a reply. Add to words.txt what a new one needs.
 func TestTheWordingOfOwnErrorsIsShownWhole(t *testing.T) {
 	t.Parallel()
-	format := regexp.MustCompile(`(?:errors\.New|fmt\.Errorf)\(("(?:[^"\\]|\\.)*")`)
+	format := regexp.MustCompile(`(?:errors\.New\(|fmt\.Errorf\(|Reason = )("(?:[^"\\]|\\.)*")`)
 	valueOrExample := regexp.MustCompile(`[%\d]|shop\.test|://|xn--`)
 	var missing []string
 	for _, pattern := range []string{
 		"mail/address.go", "mail/api.go", "mail/conn.go", "mail/mail.go", "mail/render.go", "mail/resend.go", "mail/session.go",
-		"mail/sms.go", "mail/smtp.go", "mail/twilio.go", "mail/compose.go", "mail/mailbox.go", "notify/worker/*.go",
+		"mail/sms.go", "mail/smtp.go", "mail/twilio.go", "mail/compose.go", "mail/mailbox.go", "mail/connect.go",
+		"notify/worker/*.go", "internal/scheduler/*.go",
 	} {
 		files, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)

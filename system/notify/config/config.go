@@ -132,7 +132,7 @@ type Config struct {
 
 	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
-	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; once half are in use, one domain gets a quarter at most; each has an SMTP connection of its own"`
+	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; domains that are slow may use half of them; each has an SMTP connection of its own"`
 	Lease        time.Duration `env:"LEASE" envDefault:"45s" doc:"how long a claim holds a row"`
 	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and recording the outcome"`
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
@@ -403,8 +403,8 @@ func (c Config) checkPromises(bad report) {
 	if c.SendDeadline+c.DotTimeout > ackWithin {
 		bad("DOT_TIMEOUT", "is %s, with %sSEND_DEADLINE it must be at most %s: RabbitMQ ends a channel that does not ack for 30 minutes", c.DotTimeout, Prefix, ackWithin)
 	}
-	if c.BackupAfter > 0 && c.BackupAfter < failover.LongWait {
-		bad("BACKUP_AFTER", "is %s, must be at least %s", c.BackupAfter, failover.LongWait)
+	if c.BackupAfter > 0 && c.BackupAfter < failover.MinBackupAfter {
+		bad("BACKUP_AFTER", "is %s, must be at least %s", c.BackupAfter, failover.MinBackupAfter)
 	}
 	if c.Transport == "resend" && c.KeyLifetime+c.Lease >= 24*time.Hour {
 		// OB-09: Resend forgets a key after 24 h, and sends again.

@@ -96,7 +96,7 @@ func New() *Set {
 	s.held = s.counter("rate_limit_wait_seconds_total", "time that workers waited for the lane's own token bucket", "lane")
 	s.amqp = s.counter("amqp_state_changes_total", "changes of a link's state: waiting, connected, lost, blocked, unblocked; connected beyond the first is a reconnect", "link", "state")
 	s.failures = s.counter("sample_failures_total", "failed readings of sampled gauges, which are absent meanwhile: database, rabbitmq, kafka", "source")
-	s.postponed = s.counter("postponed_total", "emails postponed, at no cost in attempts, because the mail server was slow for their domain or attachments had to wait for memory", "lane")
+	s.postponed = s.counter("postponed_total", "emails postponed, at no cost in attempts, so that other emails can pass them, or because attachments had to wait for memory", "lane")
 	s.lanePaused = s.gauge("lane_paused", "1 while the mail server rejects the sender or is unavailable", "lane")
 	s.slow = s.gauge("slow_sends", "attempts in progress for over 1 s; their workers handle other emails meanwhile, up to NOTIFYD_SLOW_SENDS", "lane")
 	s.inFlight = s.gauge("sends_in_flight", "attempts in progress", "lane")

@@ -26,7 +26,16 @@ import (
 
 // Message returns the wake-up message of a row, addressed to the main queue.
 func Message(r delivery.Row) amqp.Message {
-	return WithBody(r.Type, body(r), r.EventIDText(), r.Attempts)
+	m := WithBody(r.Type, body(r), r.EventIDText(), r.Attempts)
+	since := r.CreatedAt
+	if r.SendAfter != nil && r.SendAfter.After(since) {
+		since = *r.SendAfter
+	}
+	if since.IsZero() { // it has just been inserted
+		since = time.Now()
+	}
+	m.Headers[contract.HeaderDueSince] = since.UnixMilli()
+	return m
 }
 
 // WithBody returns a message to the main queue with the body of an earlier message.

@@ -6,71 +6,53 @@ import (
 	"fmt"
 	"time"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
-	"mailproof/system/internal/memory"
-	"mailproof/system/internal/silence"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/scheduler"
 	"mailproof/system/mail"
-	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/wakeup"
 )
 
-// claimed is a row that a worker holds for one attempt.
+// claimed is a row that a worker holds for one turn.
 type claimed struct {
-	d      *amqp.Delivery
-	row    delivery.Row
-	held   held
-	permit *permit
-	room   *memory.Reservation
+	*job
+	row  delivery.Row
+	held held
 
-	bytes      []byte     // once they are rendered
-	place      *slowSends // where it has a place for slow attempts, or nil
-	handedOver bool       // d is acked, and a successor is confirmed
-	alerts     []providerAlert
-	// leavesSilence: another provider works, so the email does not wait long for a silent one.
-	leavesSilence bool
+	provider   *provider
+	sender     mail.EmailSender // nil: a dial has failed, which was not the email's own
+	bytes      []byte           // once they are rendered
+	handedOver bool             // d is acked, and a successor is confirmed
 }
 
-// providerAlert is raised after the ack.
-type providerAlert struct {
-	provider *provider
-	kind     alerts.Kind
-	cause    error
-}
-
-// attempt makes one attempt for a claimed row, records the outcome and acks. again
-// means that the row was no longer this worker's, or that it was throttled and is due again.
-func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row, held held, permit *permit) (again bool, err error) {
-	c := &claimed{d: d, row: row, held: held, permit: permit}
-	w.lastQueued.Store(int64(queued(row)))
-	w.lastUrgent.Store(row.Type.IsUrgent())
-	res, err := w.sendWithinLimits(ctx, c)
+// attempt takes one turn with a claimed row, records the outcome and acks. again means that the row was no longer
+// this worker's, or that the email goes on waiting in the lane.
+func (w *Worker) attempt(ctx context.Context, c *claimed, turn scheduler.Turn) (again bool, err error) {
+	row := c.row
+	res, err := w.takeTurn(ctx, c, turn)
 	if errors.Is(err, delivery.ErrNotHeld) {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		w.cfg.Log.Warn("claim lost before sending, reading the row again", attrsOf(row)...)
+		w.offer(ctx, c.job)
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
+	running := ctx
 	ctx, cancel := outlive(ctx)
 	defer cancel()
-	permit.giveBack()
-	if res.err != nil && !res.keep {
-		w.release(row.ID)
-	}
-	if res.inTurn {
-		res.refusal.RetryAfter = w.nextTurn(c)
-	}
 	if res.outcome == postponed {
 		w.cfg.Metrics.Postponed(w.lane)
-		w.returnToken()
 	}
 	if res.err != nil && w.cfg.StoreLate && len(row.Rendered) == 0 && c.bytes != nil {
 		_, _ = w.store(ctx, row, c.bytes) // if this fails, the next attempt renders the email again
+	}
+	if c.overlaps {
+		ctx = delivery.WithRoom(ctx, func() { w.leave(c.job) })
 	}
 	out, err := w.recordOutcome(ctx, row, res)
 	if err != nil {
@@ -84,6 +66,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 	if !out.Applied {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		w.cfg.Log.Warn("claim lost while sending, reading the row again", append(attrs, "error", res.err)...)
+		w.offer(ctx, c.job)
 		return true, nil
 	}
 	switch {
@@ -95,13 +78,39 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 		w.cfg.Log.Info("sent", attrs...)
 	}
 	failpoint.At(fpAfterSettle)
-	if permit.kept = res.keep && !out.Row.Status.Settled(); permit.kept {
-		return true, w.awaitDue(ctx, out.Wait)
+	if res.stays && !out.Row.Status.Settled() && !c.handedOver {
+		w.dispatcher.step(func() {
+			w.spend(&c.place, budget.Reply{})
+			c.entry.Recorded(out.Wait)
+		})
+		return true, w.alertOfProvider(ctx, c, res)
 	}
-	if res.awaits.Files > 0 && !out.Row.Status.Settled() && w.awaitMemory(ctx, c, res.awaits) {
+	w.leave(c.job)
+	if res.awaits.Files > 0 && !out.Row.Status.Settled() && w.awaitMemory(running, c, res.awaits) {
+		w.offer(ctx, c.job)
 		return true, nil
 	}
-	return false, w.finish(ctx, c, out)
+	if err := w.finish(ctx, c, out); err != nil {
+		return false, err
+	}
+	return false, w.alertOfProvider(ctx, c, res)
+}
+
+// takeTurn does what the scheduler has commanded. An error means that no provider has the email.
+func (w *Worker) takeTurn(ctx context.Context, c *claimed, turn scheduler.Turn) (result, error) {
+	if turn.Link == nil {
+		return w.postponeInTurn(c.row, turn.Reason), nil
+	}
+	c.provider = w.provider(turn.Link.Provider.Name)
+	if turn.Connection != nil {
+		c.sender = turn.Connection.Owner.(*connection).sender
+		return w.sendWithinLimits(ctx, c)
+	}
+	res := classify("", turn.DialError)
+	w.cfg.Metrics.Send(w.lane, res.outcome, 0)
+	failpoint.At(fpAfterFailure)
+	w.weigh(c, &res)
+	return res, nil
 }
 
 // measure records how long the claim lasted and how old a sent email is. The age is
@@ -109,11 +118,7 @@ func (w *Worker) attempt(ctx context.Context, d *amqp.Delivery, row delivery.Row
 func (w *Worker) measure(out delivery.Outcome, asked time.Time) {
 	w.cfg.Metrics.Held(w.lane, w.cfg.Now().Sub(asked).Seconds())
 	if out.Applied && out.Row.Status == delivery.Sent && out.Row.SentAt != nil {
-		since := out.Row.CreatedAt
-		if after := out.Row.SendAfter; after != nil && after.After(since) && after.Before(*out.Row.SentAt) {
-			since = *after
-		}
-		w.cfg.Metrics.Sent(w.lane, out.Row.SentAt.Sub(since).Seconds())
+		w.cfg.Metrics.Sent(w.lane, ageAt(out.Row, *out.Row.SentAt).Seconds())
 	}
 }
 
@@ -126,19 +131,10 @@ func (w *Worker) finish(ctx context.Context, c *claimed, out delivery.Outcome) e
 	} else if err := w.publishFollowUp(ctx, out.Row); err != nil {
 		return err
 	}
-	if !c.handedOver {
-		if err := w.ack(c.d); err != nil {
-			return err
-		}
+	if c.handedOver {
+		return nil
 	}
-	for _, a := range c.alerts {
-		alert := w.pauseAlert(ctx, a.provider, a.kind)
-		alert.EventID, alert.Detail = header(c.d, contract.HeaderEventID), a.cause.Error()
-		if err := w.raise(ctx, alert); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.ack(c.d)
 }
 
 // send hands the email to a provider. An error means that no provider has it: the claim was lost, or ctx ended.
@@ -152,88 +148,87 @@ func (w *Worker) send(ctx context.Context, c *claimed) (result, error) {
 	if c.row.Channel != w.cfg.Type.Channel() {
 		return otherChannel(c.row), nil
 	}
-	return w.sendToAny(ctx, c)
-}
-
-// sendTo sends the email to the provider of the permit, unless something holds it back there. It renders the email
-// at the first claim. cause is why the other provider has not accepted it.
-func (w *Worker) sendTo(ctx context.Context, c *claimed, cause string) (result, error) {
-	p := c.permit.provider()
-	if res, held := w.holdBack(ctx, c, p); held {
-		return res, nil
+	if c.provider.Account.budget.Admit(c.row.Recipient) > 0 {
+		return w.postponeInTurn(c.row, scheduler.DomainFailing), nil
 	}
-	switch ok, err := w.recordProvider(ctx, c, cause); {
+	bytes, err := w.rendered(ctx, c.row)
+	switch {
+	case errors.Is(err, errTemplate):
+		return resultOf(invalid, err), nil
 	case err != nil:
 		return result{}, err
-	case !ok:
-		return postpone(errBound, w.cfg.RetryDelays[0]), nil
 	}
-	if c.bytes == nil {
-		bytes, err := w.rendered(ctx, c.row)
-		switch {
-		case errors.Is(err, errTemplate):
-			return resultOf(invalid, err), nil
-		case err != nil:
-			return result{}, err
-		}
-		c.bytes = bytes
-		c.room.Shrink(cap(bytes))
-		failpoint.At(fpAfterRender)
+	c.bytes = bytes
+	c.room.Shrink(cap(bytes))
+	failpoint.At(fpAfterRender)
+	return w.sendRendered(ctx, c)
+}
+
+// sendRendered sends the email, unless its row forbids the provider.
+func (w *Worker) sendRendered(ctx context.Context, c *claimed) (result, error) {
+	facts := w.factsOfRow(c.row)
+	switch provider, err := w.recordProvider(ctx, c, facts); {
+	case err != nil:
+		return result{}, err
+	case provider == c.provider.Name:
+	case c.row.Unresolved <= 1: // it was cancelled meanwhile, or has expired
+		return w.postponeInTurn(c.row, scheduler.NoRoom), nil
+	case w.provider(provider) == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
+		return resultOf(invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", provider)), nil
+	default:
+		facts.BoundTo = &provider
 	}
-	began := w.clock()
-	res := w.transmit(ctx, c, p)
-	w.weigh(c, began, &res)
+	// The watch changes the lease in the background, so the check before the dot reads a copy.
+	leaseEnd := c.held.until
+	c.watch = w.newWatch(ctx, c)
+	defer c.watch.stop()
+	var reason scheduler.Reason
+	w.dispatcher.step(func() { reason = c.entry.Claimed(facts) })
+	if reason != "" { // the claim has shown it to be the wrong email
+		res := postpone(because(reason), atOnce)
+		res.stays = true
+		return res, nil
+	}
+	res := w.transmit(c, leaseEnd)
+	w.weigh(c, &res)
 	return res, nil
 }
 
-// holdBack returns the result for an email that p must not get now.
-func (w *Worker) holdBack(ctx context.Context, c *claimed, p *provider) (res result, held bool) {
-	switch {
-	case w.isClosedTo(c, p):
-		return postponeInTurn(errNoBackup), true
-	case w.regionIsPaused(p, c.row):
-		return postponeInTurn(errPaused), true
-	case !w.awaitRoom(ctx, p.slow, domainOf(c.row.Recipient)):
-		return postponeInTurn(errSlowDomain), true
+// recordProvider makes the row name the turn's provider before anything is sent, if it may. It returns the row's provider.
+func (w *Worker) recordProvider(ctx context.Context, c *claimed, facts scheduler.Facts) (provider string, err error) {
+	if c.row.Provider == c.provider.Name || w.cfg.FailOver == nil || facts.BoundTo != nil {
+		return c.row.Provider, nil
 	}
-	return result{}, false
+	err = w.cfg.Retry.Do(ctx, "switch provider", notHeld, func(ctx context.Context) (err error) {
+		provider, err = w.cfg.FailOver(ctx, c.row.ID, c.row.Token, c.provider.Name, "")
+		return err
+	})
+	return provider, err
 }
 
 // transmit is the dialogue with a provider.
-func (w *Worker) transmit(ctx context.Context, c *claimed, p *provider) (res result) {
-	row := c.row
-	if pool, ok := p.Sender.(interface{ CloseIdle() }); ok && c.permit.logsIn {
-		pool.CloseIdle()
-	}
-	// The watch changes the lease in the background, so the check below reads a copy.
-	began, leaseEnd := w.cfg.Now(), c.held.until
-	watch := w.watch(ctx, c)
-	defer watch.stop()
-	defer w.growth.send(queued(row), w.router.Route().Overflow)(&res)
-	sending := c.permit.place.Context(watch.sending)
-	if c.leavesSilence {
-		sending = silence.WithLimit(sending, silence.BeforeFailover)
-	}
-	id, err := p.Sender.Send(sending, mail.Message{
+func (w *Worker) transmit(c *claimed, leaseEnd time.Time) result {
+	row, watch := c.row, c.watch
+	began := w.cfg.Now()
+	id, err := c.sender.Send(watch.sending, mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: c.bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)
+		w.dispatcher.step(c.entry.Committed) // no abort follows it
 		if !w.cfg.Now().Before(leaseEnd) {
 			return ErrLeaseOver
 		}
-		return watch.commit()
+		return watch.sending.Err()
 	})
-	res = classify(id, p.Account.run.Observe(row.Recipient, err))
+	res := classify(id, c.provider.Account.run.Observe(row.Recipient, err))
 	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}
-	switch interrupted := err != nil && watch.sending.Err() != nil; {
-	case interrupted && res.outcome == ambiguous: // by the end of the drain time
-		res = resultOf(undecided, err)
-	case interrupted && res.outcome == transient: // by that, or by a change of provider
-		res = resultOf(noSession, fmt.Errorf("%w: %w", context.Cause(watch.sending), err))
+	if err != nil && watch.sending.Err() != nil {
+		res = interrupted(res, context.Cause(watch.sending))
 	}
-	w.cfg.Metrics.Send(w.lane, res.outcome, w.cfg.Now().Sub(began).Seconds())
+	res.took = w.cfg.Now().Sub(began)
+	w.cfg.Metrics.Send(w.lane, res.outcome, res.took.Seconds())
 	if err == nil {
 		failpoint.At(fpAfterSend)
 	} else {
@@ -243,20 +238,6 @@ func (w *Worker) transmit(ctx context.Context, c *claimed, p *provider) (res res
 		res.segments, _ = mail.Segments(string(c.bytes))
 	}
 	return res
-}
-
-// postpone is the result for an email that must wait, and loses no attempt.
-func postpone(why error, wait time.Duration) result {
-	r := resultOf(notSent, why)
-	r.refusal.RetryAfter = wait
-	return r
-}
-
-// postponeInTurn is postpone for a reason that may end at any time.
-func postponeInTurn(why error) result {
-	r := resultOf(notSent, why)
-	r.inTurn = true
-	return r
 }
 
 // otherChannel is the result for a row that this lane cannot send. An earlier release publishes every
@@ -275,8 +256,6 @@ func (w *Worker) keyOver(row delivery.Row) bool {
 	return w.cfg.KeyLifetime > 0 && row.Unresolved > 1 && row.FirstClaimedAt != nil &&
 		row.ChangedAt.Sub(*row.FirstClaimedAt) >= w.cfg.KeyLifetime
 }
-
-var errSlowDomain = errors.New("postponed: the mail server is slow for other emails to this domain")
 
 var errTemplate = errors.New("the email cannot be rendered")
 

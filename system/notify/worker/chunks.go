@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -19,6 +20,9 @@ import (
 // sweeper's grace, however slowly the emails go.
 const keepChunk = 30 * time.Second
 
+// firstWorkers is how many emails of a campaign are in progress at its start.
+const firstWorkers = 2
+
 // Chunks sends marketing emails, of which one message can name many ([contract.Chunk]).
 //
 // A chunk claims nothing: its rows are claimed one by one, each when a worker is free. It is acked
@@ -31,16 +35,17 @@ const keepChunk = 30 * time.Second
 type Chunks struct {
 	w    *Worker
 	rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)
-	// places has one token for each email in progress, of chunks and single messages together.
+	// places has one token for each email of a chunk that waits in the lane or is in progress.
 	places chan struct{}
 	// turn is held by the chunk whose rows are being started, so that chunks end one after the other.
 	turn chan struct{}
-	idle chan func() // gives a job to a goroutine that waits for one
 }
 
 // NewChunks lets so many workers send at a time. rows reads those of the ids that exist.
 func NewChunks(w *Worker, workers int, rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)) *Chunks {
-	return &Chunks{w: w, rows: rows, places: make(chan struct{}, workers), turn: make(chan struct{}, 1), idle: make(chan func())}
+	w.Grow(min(firstWorkers, workers), workers, nil)
+	places := make(chan struct{}, workers+max(workers, w.cfg.SlowSends))
+	return &Chunks{w: w, rows: rows, places: places, turn: make(chan struct{}, 1)}
 }
 
 // ChunkPrefetch is how many chunks keep so many workers busy while the oldest waits for its last emails.
@@ -48,14 +53,7 @@ func ChunkPrefetch(workers int) int { return 3 + 2*workers/contract.MaxChunk }
 
 // HandleOne is [Worker.Handle] for a message that names one row.
 func (c *Chunks) HandleOne(ctx context.Context, d *amqp.Delivery) {
-	if !take(c.w.stopping, c.places) {
-		return
-	}
-	free := sync.OnceFunc(func() { <-c.places })
-	defer free()
-	shared := *d
-	shared.OnLeavePlace(func() { free(); d.LeavePlace() })
-	c.w.Handle(delivery.WithRoom(ctx, free), &shared)
+	c.w.handle(ctx, &job{d: d, leavesAtOnce: true, overlaps: true})
 }
 
 // Handle handles a chunk. It returns without an ack only if the lane stops.
@@ -76,7 +74,7 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 	}
 	keep, cancel := context.WithTimeout(c.w.stopping, keepChunk)
 	defer cancel()
-	p := &progress{ids: ids, acked: make([]bool, len(ids)), left: make(chan struct{}, len(ids))}
+	p := &progress{ids: ids, acked: make([]atomic.Bool, len(ids)), left: make(chan struct{}, len(ids))}
 	defer p.running.Wait()
 	defer d.LeavePlace() // the next chunk need not wait for slow emails
 	c.start(ctx, keep, p)
@@ -105,7 +103,7 @@ func chunkIDs(body []byte) ([]uuid.UUID, error) {
 	return ids, nil
 }
 
-// start gives each row to the next free worker, until keep ends.
+// start offers each row when the lane has a place for it, until keep ends.
 func (c *Chunks) start(ctx, keep context.Context, p *progress) {
 	if !take(keep, c.turn) {
 		return
@@ -115,37 +113,20 @@ func (c *Chunks) start(ctx, keep context.Context, p *progress) {
 		if !take(keep, c.places) {
 			return
 		}
-		free := sync.OnceFunc(func() { <-c.places })
-		leave := sync.OnceFunc(func() { free(); p.left <- struct{}{} })
-		d := amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id), MessageID: id.String(), Queue: contract.QueueChunks}, func() error { return p.ack(i) })
+		leave := sync.OnceFunc(func() {
+			<-c.places
+			p.left <- struct{}{}
+		})
+		d := amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id), MessageID: id.String(), Queue: contract.QueueChunks}, func() error {
+			p.acked[i].Store(true)
+			return nil
+		})
 		d.OnLeavePlace(leave)
-		p.running.Add(1)
-		c.run(func() {
-			defer p.running.Done()
+		p.running.Go(func() {
 			defer leave()
-			c.w.Handle(delivery.WithRoom(ctx, free), d)
+			c.w.handle(ctx, &job{d: d, overlaps: true})
 		})
 	}
-}
-
-// run gives job to a goroutine that has had one before, if one waits. A new one must first grow its
-// stack for the templates, which takes a twentieth of the time of an email.
-func (c *Chunks) run(job func()) {
-	select {
-	case c.idle <- job:
-		return
-	default:
-	}
-	go func() {
-		for {
-			job()
-			select {
-			case job = <-c.idle:
-			case <-time.After(time.Second):
-				return
-			}
-		}
-	}()
 }
 
 // split publishes a message for each of the rows that may need one, and acks the chunk.
@@ -191,16 +172,7 @@ type progress struct {
 	ids     []uuid.UUID
 	running sync.WaitGroup
 	left    chan struct{} // a token for each row that has left its place
-
-	mu    sync.Mutex
-	acked []bool
-}
-
-func (p *progress) ack(row int) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.acked[row] = true
-	return nil
+	acked   []atomic.Bool
 }
 
 // await returns when every row has left its place, or ctx has ended.
@@ -215,10 +187,8 @@ func (p *progress) await(ctx context.Context) {
 }
 
 func (p *progress) unfinished() (ids []uuid.UUID) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	for i, id := range p.ids {
-		if !p.acked[i] {
+		if !p.acked[i].Load() {
 			ids = append(ids, id)
 		}
 	}

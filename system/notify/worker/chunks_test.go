@@ -133,7 +133,7 @@ func (c *campaign) woken(t *testing.T) (ids []uuid.UUID) {
 	defer c.mu.Unlock()
 	for _, m := range c.published {
 		require.Equal(t, contract.RoutingKey(contract.Marketing), m.RoutingKey)
-		id, err := notificationID(m.Body)
+		_, id, err := decode(m.Body)
 		require.NoError(t, err)
 		ids = append(ids, id)
 	}
@@ -152,14 +152,6 @@ func (c *campaign) unsent() (ids []uuid.UUID) {
 	return ids
 }
 
-// inBubble lets the idle goroutines end before the test does.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	synctest.Test(t, func(t *testing.T) {
-		defer time.Sleep(2 * time.Second)
-		test(t)
-	})
-}
-
 func chunkOf(t *testing.T, ids []uuid.UUID, ack func()) *amqp.Delivery {
 	body, err := json.Marshal(map[string]any{"notificationIds": ids})
 	require.NoError(t, err)
@@ -167,7 +159,7 @@ func chunkOf(t *testing.T, ids []uuid.UUID, ack func()) *amqp.Delivery {
 }
 
 func TestChunksAndSingleMessagesShareTheWorkers(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCampaign(220, always(10*time.Millisecond))
 		var handlers sync.WaitGroup
 		var acks atomic.Int32
@@ -193,7 +185,7 @@ func TestChunksAndSingleMessagesShareTheWorkers(t *testing.T) {
 }
 
 func TestChunkThatComesAgainIsSplit(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCampaign(7, always(0))
 		for i, s := range []delivery.Status{delivery.Sent, delivery.Cancelled, delivery.Sending, delivery.Dead, delivery.Unknown, delivery.Pending} {
 			c.rows[c.ids[i]].Status = s
@@ -209,7 +201,7 @@ func TestChunkThatComesAgainIsSplit(t *testing.T) {
 }
 
 func TestChunkStaysWhileItsMessagesAreNotConfirmed(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCampaign(20, always(0))
 		c.brokerDown = true
 		d := chunkOf(t, c.ids, func() { t.Error("acked") })
@@ -225,11 +217,11 @@ func TestSlowEmailsDoNotKeepTheirChunk(t *testing.T) {
 		takes   func(int) time.Duration
 		ackedIn time.Duration
 	}{
-		"one is slow": {func(reader int) time.Duration { return time.Duration(max(0, 1-reader)) * 9 * time.Minute }, slowAfter},
+		"one is slow": {func(reader int) time.Duration { return time.Duration(max(0, 1-reader)) * 9 * time.Minute }, time.Second},
 		"all are":     {always(time.Minute), keepChunk},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newCampaign(100, test.takes)
 				began, acked, left := time.Now(), time.Duration(0), time.Duration(0)
 				d := chunkOf(t, c.ids, func() {
@@ -248,17 +240,13 @@ func TestSlowEmailsDoNotKeepTheirChunk(t *testing.T) {
 }
 
 func TestStopFinishesWhatHasBegunAndKeepsTheChunk(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCampaign(100, always(100*time.Millisecond))
-		for range 100 { // past the slow start
-			permit, err := c.chunks.w.awaitPlace(t.Context(), false)
-			require.NoError(t, err)
-			permit.giveBack()
-		}
 		time.AfterFunc(250*time.Millisecond, c.chunks.w.Stop)
 		c.chunks.Handle(t.Context(), chunkOf(t, c.ids, func() { t.Error("acked") }))
-		require.Len(t, c.copies, 3*campaignWorkers)
-		require.Equal(t, c.ids[3*campaignWorkers:], c.unsent())
+		require.Zero(t, c.sending)
+		require.Len(t, c.copies, 2+2+3, "three rounds of a campaign that starts slowly")
+		require.Len(t, c.unsent(), 100-len(c.copies))
 	})
 }
 

@@ -3,12 +3,14 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"time"
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/budget"
-	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/scheduler"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
@@ -20,12 +22,12 @@ type kind int
 
 const (
 	notSent        kind = iota // it is postponed, and no server was asked
-	noSession                  // no connection was free in time
+	noSession                  // no connection was free in time, or this process has ended the dialogue
 	invalid                    // no server could accept it
 	isAccepted                 // 250
 	verdict                    // a permanent rejection of its recipient or its content
-	deferred                   // a temporary error about the email
-	brokenOff                  // no reply, after its recipient was named and before its dot
+	deferred                   // a temporary error about the email, or a lost connection before its dot
+	timedOut                   // no reply in time, after its recipient was named and before its dot
 	throttle                   // the account sends too fast
 	outage                     // a temporary error or no reply, before its recipient was named
 	loginRejected              // the account is rejected, whoever the recipient is
@@ -38,38 +40,50 @@ const (
 type meaning struct {
 	outcome string // the row's transition
 	// free: it costs no attempt, unless the email is refused again and again while others pass.
-	free bool
-	// triesOther: the email goes to the other provider at once. A throttled one waits first.
-	triesOther bool
-	// server is the evidence for the lane's circuit breaker. If byRegion is set, it counts only when the failures
-	// cover many regions, and until then holds back the recipient's region: see [suspects].
-	server   evidence
-	byRegion bool
-	router   failover.Result
-	budget   budget.Kind
+	free   bool
+	result scheduler.Result
+	budget budget.Kind
 }
 
-const (
-	free, costs     = true, false
-	moves, stays    = true, false
-	region, account = true, false
-)
+const free, costs = true, false
 
 // meanings is the one table of what a result means. docs/system/provider-replies.md shows it for operators.
 var meanings = map[kind]meaning{
-	notSent:        {postponed, free, moves, nothing, account, failover.Nothing, budget.Unused},
-	noSession:      {transient, free, moves, nothing, account, failover.Throttled, budget.Refused},
-	invalid:        {permanent, costs, stays, nothing, account, failover.Nothing, budget.Refused},
-	isAccepted:     {accepted, costs, stays, answers, account, failover.Accepted, budget.Accepted},
-	verdict:        {permanent, costs, stays, answers, account, failover.Nothing, budget.Refused},
-	deferred:       {transient, costs, moves, answers, account, failover.Refused, budget.Refused},
-	brokenOff:      {transient, costs, moves, acceptsLogin, account, failover.Refused, budget.Refused},
-	throttle:       {transient, free, moves, answers, region, failover.Throttled, budget.Throttled},
-	outage:         {transient, free, moves, isUnavailable, account, failover.NoLogin, budget.Refused},
-	loginRejected:  {senderRejected, free, moves, rejectsSender, account, failover.NoLogin, budget.Refused},
-	senderUnwanted: {senderRejected, free, moves, rejectsForNow, region, failover.Refused, budget.Refused},
-	lostReply:      {ambiguous, costs, stays, losesReplies, region, failover.Lost, budget.Unknown},
-	undecided:      {ambiguous, costs, stays, nothing, account, failover.Nothing, budget.Unknown},
+	notSent:        {postponed, free, scheduler.Nothing, budget.Unused},
+	noSession:      {transient, free, scheduler.Nothing, budget.Refused},
+	invalid:        {permanent, costs, scheduler.Nothing, budget.Refused},
+	isAccepted:     {accepted, costs, scheduler.Accepted, budget.Accepted},
+	verdict:        {permanent, costs, scheduler.Verdict, budget.Refused},
+	deferred:       {transient, costs, scheduler.Deferred, budget.Refused},
+	timedOut:       {transient, costs, scheduler.Silent, budget.Refused},
+	throttle:       {transient, free, scheduler.Throttled, budget.Throttled},
+	outage:         {transient, free, scheduler.Unavailable, budget.Refused},
+	loginRejected:  {senderRejected, free, scheduler.LoginRejected, budget.Refused},
+	senderUnwanted: {senderRejected, free, scheduler.Rejected, budget.Refused},
+	lostReply:      {ambiguous, costs, scheduler.Lost, budget.Unknown},
+	undecided:      {ambiguous, costs, scheduler.Nothing, budget.Unknown},
+}
+
+// resultFor refines the table for the failures that concern a connection.
+func resultFor(k kind, f mail.Failure) scheduler.Result {
+	implicitTLS := f.Stage == mail.StageEHLO && f.Code == 0
+	switch {
+	case k == throttle && f.Limit == mail.LimitConnections:
+		return scheduler.Crowded
+	case k == loginRejected && (implicitTLS || f.Stage == mail.StageSTARTTLS): // no password was sent, so tests cannot lock the account
+		return scheduler.Unavailable
+	}
+	return meanings[k].result
+}
+
+func resultOfDial(err error) scheduler.Result {
+	f, _ := mail.FailureOf(err)
+	k := kindOf(err, f)
+	beforeGreeting := f.Stage == mail.StageConnect || f.Stage == mail.StageEHLO
+	if k == noSession || (k == outage && beforeGreeting) {
+		return scheduler.NoConnection
+	}
+	return resultFor(k, f)
 }
 
 // The outcomes are labels of a metric, and words of the log.
@@ -86,13 +100,11 @@ const (
 type result struct {
 	kind       kind
 	outcome    string
-	server     evidence
-	provider   string // the one that it was meant for
 	providerID string
 	refusal    delivery.Refusal
 	err        error
-	keep       bool // the worker claims the email again, without a retry queue
-	inTurn     bool // it waits for [Worker.nextTurn] instead of a time of its own
+	stays      bool // the email goes on waiting in the lane, and not in a retry queue
+	took       time.Duration
 	alert      alerts.Kind
 	segments   int         // of an SMS
 	awaits     memory.Need // the worker waits for this memory, and claims the email again
@@ -100,7 +112,7 @@ type result struct {
 
 func resultOf(k kind, err error) result {
 	m := meanings[k]
-	r := result{kind: k, outcome: m.outcome, server: m.server, err: err}
+	r := result{kind: k, outcome: m.outcome, err: err}
 	if err != nil {
 		r.refusal = delivery.Refusal{Err: logging.Plain(err.Error(), 1000), Free: m.free}
 	}
@@ -128,6 +140,7 @@ func kindOf(err error, f mail.Failure) kind {
 	_, isAmbiguous := errors.AsType[*mail.AmbiguousError](err)
 	_, isRejection := errors.AsType[*mail.SenderRejectedError](err)
 	_, isPermanent := errors.AsType[*mail.PermanentError](err)
+	netError, isNetError := errors.AsType[net.Error](err)
 	replied := f.Code != 0
 	switch {
 	case isAmbiguous && (!replied || f.Code >= 500):
@@ -148,10 +161,32 @@ func kindOf(err error, f mail.Failure) kind {
 		return throttle
 	case f.Free:
 		return noSession
-	case replied:
-		return deferred
+	case !replied && isNetError && netError.Timeout():
+		return timedOut
 	}
-	return brokenOff
+	return deferred
+}
+
+// interrupted is the result of a dialogue that this process has ended: for silence, for another provider, or at the
+// end of the drain time. That is not the email's fault.
+func interrupted(res result, cause error) result {
+	f, _ := mail.FailureOf(res.err)
+	switch {
+	case res.outcome == ambiguous:
+		return resultOf(undecided, res.err)
+	case res.outcome != transient || f.Code != 0:
+		return res
+	}
+	k := noSession
+	if errors.Is(cause, scheduler.ErrSilent) {
+		k = timedOut
+	}
+	if k == timedOut && !mayBeOfRecipient(f) && f.Stage != mail.StageBody {
+		k = outage
+	}
+	res = resultOf(k, &mail.TransientError{Failure: mail.Failure{Stage: f.Stage, Err: cause}})
+	res.refusal.Free = true
+	return res
 }
 
 // mayBeOfRecipient reports that the provider knew the recipient when it refused.

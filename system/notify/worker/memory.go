@@ -3,10 +3,8 @@ package worker
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/smscap"
@@ -14,14 +12,8 @@ import (
 
 var errNoMemory = errors.New("postponed: other emails with large attachments are being sent")
 
-// reservations holds the memory that deliveries have waited for, until their next claim.
-type reservations struct{ byDelivery sync.Map }
-
-func (r *reservations) take(d *amqp.Delivery) *memory.Reservation {
-	value, _ := r.byDelivery.LoadAndDelete(d)
-	room, _ := value.(*memory.Reservation)
-	return room
-}
+// maxMemoryWait is how long an email waits for memory in the process.
+const maxMemoryWait = 15 * time.Second
 
 // SetLimits sets the memory that the lanes of a process share, and the caps of SMS. Call it before the first delivery.
 func (w *Worker) SetLimits(m *memory.Limit, caps smscap.Caps) { w.memory, w.caps = m, caps }
@@ -29,8 +21,10 @@ func (w *Worker) SetLimits(m *memory.Limit, caps smscap.Caps) { w.memory, w.caps
 // sendWithinLimits is [Worker.send] within the caps of an SMS, or the memory of an email.
 func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, error) {
 	row := c.row
-	c.room = w.reserved.take(c.d)
-	defer func() { c.room.Release() }()
+	defer func() {
+		c.room.Release()
+		c.room = nil
+	}()
 	send := func() (result, error) { return w.send(ctx, c) }
 	if row.Channel == contract.SMS {
 		return w.withinCaps(ctx, row, send)
@@ -50,7 +44,7 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 		c.room = w.memory.Try(need)
 	}
 	if c.room == nil {
-		return w.withoutMemory(need, c.permit), nil
+		return w.withoutMemory(need), nil
 	}
 	if rendered && len(row.Rendered) == 0 { // too large to come with the claim
 		err = w.cfg.Retry.Do(ctx, "read row", nil, func(ctx context.Context) error {
@@ -66,28 +60,24 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 }
 
 // withoutMemory gives the claim back. A retry queue takes seconds, in which the memory would lie idle, so
-// some emails wait in the process, in up to half of the places for slow attempts.
-func (w *Worker) withoutMemory(need memory.Need, permit *permit) result {
-	if places := permit.provider().slow.places; permit.polled || 2*len(places) >= cap(places) {
+// some emails wait in the process, up to half as many as there may be slow attempts.
+func (w *Worker) withoutMemory(need memory.Need) result {
+	if 2*int(w.awaitingMemory.Load()) >= w.cfg.SlowSends {
 		return postpone(errNoMemory, w.memory.Turn(need, w.cfg.Now()))
 	}
-	res := postpone(errNoMemory, time.Microsecond)
+	res := postpone(errNoMemory, atOnce)
 	res.awaits = need
 	return res
 }
 
-// awaitMemory reserves memory for the next claim of an email, while its worker handles other emails.
+// awaitMemory reserves memory for the next claim of an email, while the lane sends other emails.
 func (w *Worker) awaitMemory(ctx context.Context, c *claimed, need memory.Need) (reserved bool) {
-	if !c.leavePlace(c.permit.provider().slow) {
-		return false
-	}
-	defer c.freePlace()
-	ctx, cancel := context.WithTimeout(ctx, keepFor)
+	w.awaitingMemory.Add(1)
+	defer w.awaitingMemory.Add(-1)
+	c.d.LeavePlace()
+	ctx, cancel := context.WithTimeout(ctx, maxMemoryWait)
 	defer cancel()
 	defer context.AfterFunc(w.stopping, cancel)()
-	room := w.memory.Wait(ctx, need)
-	if room != nil {
-		w.reserved.byDelivery.Store(c.d, room)
-	}
-	return room != nil
+	c.room = w.memory.Wait(ctx, need)
+	return c.room != nil
 }

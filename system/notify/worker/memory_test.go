@@ -45,7 +45,7 @@ func TestLargeEmailWaitsForMemoryWithoutAClaim(t *testing.T) {
 				require.Equal(t, append(c.want, retry10s, "ack"), w.steps)
 				time.Sleep(2 * time.Hour)
 				require.NotNil(t, limit.Try(all), "all memory is given back")
-				require.Empty(t, worker.providers[0].slow.places)
+				require.Zero(t, worker.awaitingMemory.Load())
 			})
 		})
 	}

@@ -49,3 +49,19 @@ func TestNextMakesOneAttempt(t *testing.T) {
 		})
 	}
 }
+
+func TestNextKeepsAWaitingEmailOnlyForAFewSeconds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.sendErr = rejectedAt(mail.StageAuth, 535)
+		w.settled = settledAs(delivery.Failed, 0)
+		claim := func(ctx context.Context) (delivery.Claim, time.Time, error) {
+			c, err := w.Claim(ctx, rowID, rowID)
+			return c, w.now, err
+		}
+		began := time.Now()
+		require.True(t, w.worker().Next(t.Context(), claim, func() {}))
+		require.Equal(t, 5*time.Second, time.Since(began))
+	})
+}

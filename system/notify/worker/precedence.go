@@ -60,8 +60,13 @@ func (p *Precedence) yield(ctx context.Context) {
 	p.mu.Lock()
 	clear := p.clear
 	p.mu.Unlock()
-	if clear != nil {
-		await(ctx, longestYield, clear)
+	if clear == nil {
+		return
+	}
+	select {
+	case <-clear:
+	case <-time.After(longestYield):
+	case <-ctx.Done():
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/internal/failover"
 	"mailproof/system/mail"
+	"mailproof/system/retry"
 )
 
 // senderFunc is a provider.
@@ -32,16 +33,16 @@ type pair struct {
 	*world
 	router *failover.Router
 	choice string
-	asked  []string // the providers, in order
-	bound  bool     // the row may not change its provider
+	lasts  time.Duration // until the worker stops
+	asked  []string      // the providers, in order
+	bound  bool          // the row may not change its provider
 
-	onFailOver func() // may be nil
+	refusals []delivery.Refusal
 }
 
 func newPair(t *testing.T) *pair {
-	p := &pair{world: newWorld(t), choice: "auto"}
-	p.settled = settledAs(delivery.Failed, time.Second)
-	p.claims = append(p.claims, delivery.Claim{Status: delivery.Sent}) // ends the repetition of a throttled email
+	p := &pair{world: newWorld(t), choice: "auto", lasts: 10 * time.Millisecond}
+	p.settled = settledAs(delivery.Failed, 0)
 	p.claims[0].Row.Unresolved = 1
 	p.router = failover.New(failover.Config{Choice: func(context.Context) (string, error) { return p.choice, nil }})
 	return p
@@ -50,12 +51,6 @@ func newPair(t *testing.T) *pair {
 func (p *pair) force(provider string) {
 	p.choice = provider
 	require.NoError(p.t, p.router.Load(p.t.Context()))
-}
-
-func (p *pair) avoidPrimary() {
-	for _, recipient := range []string{"a", "b", "c"} {
-		p.router.Observe(failover.Primary, recipient, failover.Refused, io.EOF)
-	}
 }
 
 // send handles one delivery.
@@ -69,22 +64,32 @@ func (p *pair) send(primary, backup senderFunc) {
 		})})
 	}
 	cfg.FailOver = func(_ context.Context, _ uuid.UUID, _ int64, provider, _ string) (string, error) {
-		if p.onFailOver != nil {
-			p.onFailOver()
-		}
 		if p.bound {
 			return p.row.Provider, nil
 		}
 		return provider, nil
 	}
-	p.deliver(p.t.Context(), New(cfg), body(p.t))
+	slices.SortFunc(cfg.Providers, func(a, b Provider) int { return strings.Compare(a.Name, b.Name) })
+	cfg.Store = p
+	worker := New(cfg)
+	p.force(p.choice)
+	time.AfterFunc(p.lasts, worker.Stop)
+	p.deliver(p.t.Context(), worker, body(p.t))
 }
 
-// recorded returns the attempt's transition.
+func (p *pair) Transient(ctx context.Context, id uuid.UUID, token int64, r delivery.Refusal) (delivery.Outcome, error) {
+	p.refusals = append(p.refusals, r)
+	p.claims[0].Row.BackupRejected = p.claims[0].Row.BackupRejected || r.BackupRejected
+	out, err := p.world.Transient(ctx, id, token, r)
+	out.Wait = r.RetryAfter
+	return out, err
+}
+
+// recorded returns the transitions of the claims.
 func (p *pair) recorded() string {
-	return p.steps[slices.IndexFunc(p.steps, func(step string) bool {
-		return slices.Contains([]string{"accepted", "transient", "transient, free", "permanent", "ambiguous"}, step)
-	})]
+	return strings.Join(slices.DeleteFunc(slices.Clone(p.steps), func(step string) bool {
+		return !slices.Contains([]string{"accepted", "transient", "transient, free", "permanent", "ambiguous"}, step)
+	}), "; ")
 }
 
 func answering(err error) senderFunc {
@@ -95,7 +100,7 @@ func rejection(code int, enhanced, text string) error {
 	return &mail.PermanentError{Failure: mail.Failure{Stage: mail.StageRcpt, Code: code, Enhanced: enhanced, Err: errors.New(text)}}
 }
 
-func TestWhatTwoProvidersMakeOfOneAttempt(t *testing.T) {
+func TestWhatTwoProvidersMakeOfOneEmail(t *testing.T) {
 	t.Parallel()
 	var (
 		later      = &mail.TransientError{Failure: failure(mail.StageRcpt)}
@@ -105,13 +110,12 @@ func TestWhatTwoProvidersMakeOfOneAttempt(t *testing.T) {
 		noSuchUser = rejection(550, "5.1.1", "User unknown")
 		suppressed = rejection(554, "", "Message rejected: Address blacklisted.")
 
-		primary, backup = []string{"primary"}, []string{"backup"}
-		both, reversed  = []string{"primary", "backup"}, []string{"backup", "primary"}
+		primary, backup, both = []string{"primary"}, []string{"backup"}, []string{"primary", "backup"}
 
-		waitedLong  = func(p *pair) { p.claims[0].Row.ChangedAt = p.claims[0].Row.CreatedAt.Add(failover.LongWait) }
 		wasAtBackup = func(p *pair) { p.claims[0].Row.BackupRejected = true }
-		forced      = func(provider string) func(*pair) { return func(p *pair) { p.force(provider) } }
+		forced      = func(provider string) func(*pair) { return func(p *pair) { p.choice = provider } }
 	)
+	const free = "transient, free"
 	for name, c := range map[string]struct {
 		prepare         func(*pair)
 		primary, backup error
@@ -119,35 +123,29 @@ func TestWhatTwoProvidersMakeOfOneAttempt(t *testing.T) {
 		recorded        string
 		backupRejected  bool
 	}{
-		"a temporary error": {primary: later, asked: both, recorded: "accepted"},
-		"a rejected sender": {primary: rejectedAt(mail.StageDot, 554), asked: both, recorded: "accepted"},
-		"both refuse":       {primary: later, backup: later, asked: both, recorded: "transient"},
+		"a temporary error": {primary: later, asked: both, recorded: free + "; accepted"},
+		"a rejected sender": {primary: rejectedAt(mail.StageDot, 554), asked: both, recorded: free + "; accepted"},
+		"both refuse":       {primary: later, backup: later, asked: both, recorded: free + "; transient"},
 
-		"the primary refuses, the backup is down": {primary: later, backup: down, asked: both, recorded: "transient"},
-		"the primary is down, the backup refuses": {primary: down, backup: later, asked: both, recorded: "transient, free"},
-		"the primary refuses, the backup is busy": {primary: later, backup: tooFast, asked: both, recorded: "transient, free"},
+		"the primary refuses, the backup is down": {primary: later, backup: down, asked: both, recorded: free + "; transient"},
+		"the primary is down, the backup refuses": {primary: down, backup: later, asked: both, recorded: free + "; " + free},
+		"the primary refuses, the backup is busy": {primary: later, backup: tooFast, asked: both, recorded: free + "; " + free},
 
-		"a throttle":                        {primary: tooFast, asked: primary, recorded: "transient, free"},
-		"a throttle after a long wait":      {prepare: waitedLong, primary: tooFast, asked: both, recorded: "accepted"},
+		"a throttle":                        {primary: tooFast, asked: primary, recorded: free},
 		"a lost reply":                      {primary: lost, asked: primary, recorded: "ambiguous"},
 		"the primary's verdict":             {primary: sandbox, asked: primary, recorded: "permanent"},
-		"the backup's verdict":              {primary: down, backup: sandbox, asked: both, recorded: "transient, free", backupRejected: true},
-		"the backup names a bad address":    {primary: down, backup: noSuchUser, asked: both, recorded: "permanent"},
-		"the backup has it suppressed":      {primary: down, backup: suppressed, asked: both, recorded: "permanent"},
-		"the preferred backup's verdict":    {prepare: (*pair).avoidPrimary, backup: sandbox, asked: reversed, recorded: "accepted"},
-		"the preferred backup's throttle":   {prepare: (*pair).avoidPrimary, backup: tooFast, asked: reversed, recorded: "accepted"},
-		"the backup has rejected it before": {prepare: wasAtBackup, primary: down, asked: primary, recorded: "transient, free"},
-		"the same, and it is preferred": {
-			prepare: func(p *pair) { wasAtBackup(p); p.avoidPrimary() }, primary: later, asked: primary, recorded: "transient",
-		},
-		"the same, and it is forced": {prepare: func(p *pair) { wasAtBackup(p); p.force("backup") }, asked: backup, recorded: "accepted"},
-		"a forced primary refuses":   {prepare: forced("primary"), primary: later, asked: primary, recorded: "transient"},
-		"a forced backup's verdict":  {prepare: forced("backup"), backup: sandbox, asked: backup, recorded: "transient", backupRejected: true},
+		"the backup's verdict":              {primary: down, backup: sandbox, asked: both, recorded: free + "; " + free, backupRejected: true},
+		"the backup names a bad address":    {primary: down, backup: noSuchUser, asked: both, recorded: free + "; permanent"},
+		"the backup has it suppressed":      {primary: down, backup: suppressed, asked: both, recorded: free + "; permanent"},
+		"the backup has rejected it before": {prepare: wasAtBackup, primary: later, asked: primary, recorded: "transient"},
+		"the same, and it is forced":        {prepare: func(p *pair) { wasAtBackup(p); p.choice = "backup" }, asked: backup, recorded: "accepted"},
+		"a forced primary refuses":          {prepare: forced("primary"), primary: later, asked: primary, recorded: "transient"},
+		"a forced backup's verdict":         {prepare: forced("backup"), backup: sandbox, asked: backup, recorded: "transient", backupRejected: true},
 		"an attempt at the primary is unresolved, and the backup is forced": {
-			prepare: func(p *pair) { p.bound, p.claims[0].Row.Unresolved = true, 2; p.force("backup") },
-			primary: later, asked: primary, recorded: "transient",
+			prepare: func(p *pair) { p.bound, p.claims[0].Row.Unresolved, p.choice = true, 2, "backup" },
+			primary: later, asked: primary, recorded: free + "; transient",
 		},
-		"it was cancelled while the primary had it": {prepare: func(p *pair) { p.bound = true }, primary: later, asked: primary, recorded: "transient"},
+		"it is cancelled before the backup gets it": {prepare: func(p *pair) { p.bound = true }, primary: later, asked: primary, recorded: free + "; " + free},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -155,91 +153,58 @@ func TestWhatTwoProvidersMakeOfOneAttempt(t *testing.T) {
 				if c.prepare != nil {
 					c.prepare(p)
 				}
-				began := time.Now()
 				p.send(answering(c.primary), answering(c.backup))
 				require.Equal(t, c.asked, p.asked)
 				require.Equal(t, c.recorded, p.recorded())
 				require.Equal(t, c.backupRejected, p.refusal.BackupRejected)
-				if slices.Equal(c.asked, both) && strings.HasPrefix(c.recorded, "transient") {
-					require.Equal(t, [2]delivery.Reply{{Text: c.primary.Error()}, {Provider: "backup", Text: c.backup.Error()}}, p.refusal.Replies)
+				if len(p.refusals) == 2 && len(p.asked) == 2 {
+					require.Equal(t, delivery.Reply{Text: c.primary.Error()}, p.refusals[0].Replies[0])
+					require.Equal(t, delivery.Reply{Provider: "backup", Text: c.backup.Error()}, p.refusals[1].Replies[0])
+					require.Equal(t, c.primary.Error()+"; at the backup: "+c.backup.Error(), p.refusals[1].Err)
 				}
-				require.LessOrEqual(t, time.Since(began), time.Second)
 			})
 		})
 	}
 }
 
-func TestAnEmailThatMayHaveArrivedDoesNotTestThePrimary(t *testing.T) {
-	t.Parallel()
-	for unresolved, asked := range map[int]string{1: "primary", 2: "backup"} { // the present attempt counts too
-		synctest.Test(t, func(t *testing.T) {
-			p := newPair(t)
-			p.claims[0].Row.Unresolved = unresolved
-			p.avoidPrimary()
-			time.Sleep(time.Minute) // in virtual time, until a test of the primary is due
-			p.send(answering(nil), answering(nil))
-			require.Equal(t, []string{asked}, p.asked)
-		})
-	}
-}
-
-func TestAnEmailThatTheBackupHasRejectedSaysWhyItWaits(t *testing.T) {
-	t.Parallel()
-	res := newWorld(t).worker().afterBoth(&claimed{}, postponeInTurn(errStopped), postponeInTurn(errNoBackup))
-	require.Equal(t, errNoBackup.Error(), res.refusal.Err)
-}
-
-func TestAChangeOfProviderEndsAWaitOnlyBeforeTheDot(t *testing.T) {
+func TestAnAttemptIsAbortedOnlyBeforeTheDotAndItsRowSaysWhy(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		afterDot bool
-		change   func(*pair)
-		asked    []string
+		afterDot, forced bool
+		takes            time.Duration
+		stored           string // "": the primary accepts it
 	}{
-		"the primary is avoided": {false, (*pair).avoidPrimary, []string{"primary", "backup"}},
-		"the backup is forced":   {false, func(p *pair) { p.force("backup") }, []string{"primary", "backup"}},
-		"it is only slow":        {false, func(*pair) {}, []string{"primary"}},
-		"the dot is sent":        {true, (*pair).avoidPrimary, []string{"primary"}},
+		"the backup is forced":  {false, true, 9 * time.Second, "transient at rcpt: no reply until the other provider took over"},
+		"the primary is silent": {false, false, 11 * time.Second, "transient at rcpt: no reply within 10 s"},
+		"it is only slow":       {false, false, 9 * time.Second, ""},
+		"the dot is sent":       {true, true, 9 * time.Second, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(t)
-				time.AfterFunc(5*time.Second, func() { c.change(p) })
+				p.lasts = time.Minute
+				if c.forced {
+					time.AfterFunc(5*time.Second, func() { p.force("backup") })
+				}
 				p.send(func(ctx context.Context, beforeCommit func() error) error {
 					if c.afterDot {
 						require.NoError(t, beforeCommit())
 					}
-					select {
-					case <-time.After(9 * time.Second):
-						return nil
-					case <-ctx.Done():
+					if retry.Sleep(ctx, c.takes) != nil {
 						return &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Err: ctx.Err()}}
 					}
+					return nil
 				}, answering(nil))
-				require.Equal(t, c.asked, p.asked)
-				require.Equal(t, "accepted", p.recorded())
+				require.Equal(t, c.stored, p.refusal.Err)
+				if c.stored == "" {
+					require.Equal(t, []string{"primary"}, p.asked)
+					return
+				}
+				require.Equal(t, []string{"primary", "backup"}, p.asked)
+				require.Equal(t, "transient, free; accepted", p.recorded())
 			})
 		})
 	}
-}
-
-func TestAChangeOfProviderDuringTheClaimEndsTheWaitToo(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
-		p.onFailOver = p.avoidPrimary
-		p.claims[0].Row.Provider = failover.Backup
-		began := time.Now()
-		p.send(func(ctx context.Context, _ func() error) error {
-			select {
-			case <-time.After(time.Minute):
-			case <-ctx.Done():
-			}
-			return &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Err: io.EOF}}
-		}, answering(nil))
-		require.Equal(t, []string{"primary", "backup"}, p.asked)
-		require.LessOrEqual(t, time.Since(began), 2*slowAfter)
-	})
 }
 
 // fixedOrder is a router of a program that was written for the interface [Router].
@@ -252,11 +217,35 @@ func (r *fixedOrder) Failed(name string, _ error) bool {
 	return true
 }
 
+// recovering is a router whose first provider comes back at a time.
+type recovering struct {
+	fixedOrder
+	at time.Time
+}
+
+func (r *recovering) Reachable(name string) bool { return name != "first" || time.Now().After(r.at) }
+
+func TestAnotherRouterIsAskedAgainWhileAnEmailWaits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.settled = settledAs(delivery.Failed, 0)
+		cfg := w.worker().cfg
+		cfg.Router = &recovering{at: time.Now().Add(3 * time.Second)}
+		cfg.Providers = []Provider{{Name: "first", Sender: w}, {Name: "second", Sender: answering(rejectedAt(mail.StageAuth, 535))}}
+		cfg.SwitchProvider = func(_ context.Context, _ uuid.UUID, _ int64, provider string) (string, error) { return provider, nil }
+		worker := New(cfg)
+		time.AfterFunc(5*time.Second, worker.Stop)
+		w.deliver(t.Context(), worker, body(t))
+		require.Contains(t, w.steps, "accepted")
+	})
+}
+
 func TestAnotherRouterAndSwitchProviderStillFailOver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, router := newWorld(t), &fixedOrder{}
-		w.settled = settledAs(delivery.Sent, 0)
+		w.settled = settledAs(delivery.Failed, 0)
 		cfg := w.worker().cfg
 		cfg.Router = router
 		cfg.Providers = []Provider{{Name: "first", Sender: answering(rejectedAt(mail.StageAuth, 535))}, {Name: "second", Sender: w}}
@@ -264,7 +253,10 @@ func TestAnotherRouterAndSwitchProviderStillFailOver(t *testing.T) {
 			return provider, w.step("switch to " + provider)
 		}
 		w.deliver(t.Context(), New(cfg), body(t))
-		require.Equal(t, []string{"claim", "switch to first", "store mail", "switch to second", sending, "accepted", "ack", "alert sender-rejected"}, w.steps)
+		require.Equal(t, []string{
+			"claim", "store mail", "switch to first", "transient, free", "alert sender-rejected",
+			"claim", "store mail", "switch to second", sending, "accepted",
+		}, w.steps[:10])
 		require.Equal(t, []string{"first"}, router.failed)
 	})
 }

@@ -1,5 +1,5 @@
-// Package worker sends emails: each message from RabbitMQ leads to at most one
-// attempt.
+// Package worker sends emails: each message from RabbitMQ costs at most one
+// attempt. Package scheduler decides when, and to which provider.
 //
 // A delivery is a message that RabbitMQ handed over; package delivery stores the rows.
 //
@@ -15,15 +15,13 @@
 //   - The final dot is not sent once the lease is over, checked by the monotonic
 //     clock right before it (a process that was stopped and continued sent in
 //     13 of 20 attempts without this).
-//   - An email is claimed only when the account's budget has a place for it. A throttled
+//   - An email is claimed only when a connection and a place in the account's budget are ready for it. A throttled
 //     email loses no attempt, and waits for the next place without a lease (OB-10).
-//   - While the mail server is unavailable or rejects the sender, the lane pauses, and
-//     no email loses an attempt. An error that may depend on the recipient holds back only what the
-//     failures cover: that message, its country or domain, or the lane.
-//   - With two providers, an email that one of them has certainly not accepted tries the other in the same
-//     attempt. One with an unresolved attempt keeps its provider, unless its policy is at-least-once. The
+//   - While the mail server is unavailable or rejects the sender, no email loses an attempt.
+//   - With two providers, an email that one of them has certainly not accepted may try the other at no cost.
+//     One with an unresolved attempt keeps its provider, unless its policy is at-least-once. The
 //     primary's permanent verdict is final, the backup's only if it names a bad address.
-//   - A limit of connections is no outage: while others work, an email waits for a session.
+//   - A delivery that waits for a provider is replaced by a new message within ten minutes.
 //   - Emails with large attachments stay within the memory limit, and wait for it without a
 //     lease or a worker.
 //   - An email that is throttled or rejected again and again while others pass does lose its
@@ -47,7 +45,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -58,7 +55,9 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
+	"mailproof/system/internal/scheduler"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
@@ -168,22 +167,22 @@ type Config struct {
 
 // Worker handles the deliveries of one lane. Handle may be called in parallel.
 type Worker struct {
-	cfg    Config
-	lane   string
-	growth *growth // nil: the number of workers is fixed
+	cfg       Config
+	lane      string
+	providers []*provider
+	router    *failover.Router // nil without a backup
 
-	providers       []*provider
-	router          router
-	detached        atomic.Int32 // attempts whose reply is overdue
-	turns           turns
-	stoppedBreakers atomic.Int32
-	lastQueued      atomic.Int64 // how long the email that was claimed last had waited, as a time.Duration
-	lastUrgent      atomic.Bool  // that email was urgent
+	minSize, maxSize int       // 0: see [unlimited]
+	resize           func(int) // may be nil
+	dispatcher       *dispatcher
+	waiting          *scheduler.Lane // nil until the first delivery
+	dialling         context.Context // has the values for its dials
+	state            scheduler.LaneChanged
+	postponed        spacing
 
-	began    time.Time
-	reserved reservations
-	memory   *memory.Limit // nil: no limit
-	caps     smscap.Caps
+	memory         *memory.Limit // nil: no limit
+	awaitingMemory atomic.Int32
+	caps           smscap.Caps
 
 	stopping context.Context
 	// Stop ends the waits for a token and for the mail server: their deliveries have claimed
@@ -195,24 +194,17 @@ func New(cfg Config) *Worker {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	if cfg.Providers == nil {
-		cfg.Providers = []Provider{{Sender: cfg.Sender, Account: cfg.Account}}
-	}
+	cfg = cfg.withOldFields()
 	cfg.Retry.Works = cfg.Works
-	if cfg.FailOver == nil && cfg.SwitchProvider != nil {
-		cfg.FailOver = func(ctx context.Context, id uuid.UUID, token int64, provider, _ string) (string, error) {
-			return cfg.SwitchProvider(ctx, id, token, provider)
-		}
-	}
-	w := &Worker{cfg: cfg, lane: cfg.Type.Lane(), began: cfg.Now(), router: routerOf(cfg)}
+	w := &Worker{cfg: cfg, lane: cfg.Type.Lane()}
 	for _, configured := range cfg.Providers {
-		p := &provider{Provider: configured, breaker: newBreaker(cfg.Pause, cfg.Now, w.onBreakerEdge), slow: newSlowSends(cfg.SlowSends)}
-		p.breaker.provider = p
-		p.suspects.regions = map[string]*trouble{}
-		if p.Account == nil {
-			p.Account = NewAccount(budget.New(budget.Config{}))
-		}
-		w.providers = append(w.providers, p)
+		w.providers = append(w.providers, newProvider(configured))
+	}
+	w.dispatcher = w.providers[0].Account.dispatcher
+	if router, ok := cfg.Router.(*failover.Router); ok && len(w.providers) > 1 {
+		w.router = router
+		w.dispatcher.router = router
+		router.Follow = w.order
 	}
 	w.stopping, w.Stop = context.WithCancel(context.Background())
 	return w
@@ -221,13 +213,36 @@ func New(cfg Config) *Worker {
 // Handle handles one delivery. It returns without an ack only when ctx ends: then
 // the broker delivers it again.
 func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
-	if w.class() != budget.Marketing {
-		defer w.cfg.Precedence.Step()()
-	}
+	w.handle(ctx, &job{d: d, leavesAtOnce: w.maxSize > 0})
+}
+
+// job is one delivery in this process.
+type job struct {
+	d     *amqp.Delivery
+	id    uuid.UUID
+	facts scheduler.Facts
+	claim func(context.Context) (delivery.Claim, held, error)
+	began time.Time
+	// leavesAtOnce lets the consumer hand over its next delivery as soon as this one waits in the lane.
+	leavesAtOnce bool
+	// overlaps lets the next email begin once this one's 250 is in line to be stored: see [delivery.WithRoom].
+	overlaps bool
+
+	entry          *scheduler.Entry // nil: it is not in the lane
+	turns          chan scheduler.Turn
+	place          *budget.Place // of its turn
+	watch          *watch        // of its attempt
+	room           *memory.Reservation
+	primaryRefusal string
+}
+
+func (w *Worker) handle(ctx context.Context, j *job) {
+	d := j.d
 	w.cfg.Metrics.Delivery(w.lane, d.Redelivered || d.DeliveryCount > 0)
 	failpoint.At(fpAfterDelivery)
-	err := retry.Safely(func() error { return w.handle(ctx, ctx, d) })
-	if err = w.orPutAside(ctx, d, err); err != nil {
+	err := retry.Safely(func() error { return w.decodeAndRun(ctx, j) })
+	err = w.orPutAside(ctx, d, err)
+	if err != nil && w.stopping.Err() == nil {
 		w.cfg.Log.Warn("delivery not acked, RabbitMQ will deliver it again", "message_id", d.MessageID, "error", err)
 	}
 }
@@ -240,89 +255,85 @@ func (w *Worker) orPutAside(ctx context.Context, d *amqp.Delivery, err error) er
 	return retry.Safely(func() error { return w.putAside(ctx, d, err) })
 }
 
-// handle makes attempts until the worker is done with the email. When the context waiting ends, it no longer waits
-// for a turn, but an attempt in progress goes on until ctx ends.
-func (w *Worker) handle(ctx, waiting context.Context, d *amqp.Delivery) error {
-	id, err := notificationID(d.Body)
+func (w *Worker) decodeAndRun(ctx context.Context, j *job) error {
+	msg, id, err := decode(j.d.Body)
 	if err != nil {
-		return w.unreadable(ctx, d, err)
+		return w.unreadable(ctx, j.d, err)
 	}
-	defer func() { w.reserved.take(d).Release() }()
+	j.id = id
+	j.facts = w.factsOf(msg.Type, msg.To, 0)
+	if millis, ok := j.d.Headers[contract.HeaderDueSince].(int64); ok {
+		j.facts.Age = time.Since(time.UnixMilli(millis))
+	}
+	j.claim = func(ctx context.Context) (delivery.Claim, held, error) { return w.claim(ctx, id) }
+	return w.run(ctx, w.stopping, j)
+}
+
+// decode also returns the id of the row. The rest of a message only decides when that is claimed.
+func decode(body []byte) (contract.Message, uuid.UUID, error) {
+	msg, err := contract.DecodeMessage(body)
+	if err != nil {
+		return msg, uuid.Nil, err
+	}
+	id, err := uuid.Parse(msg.NotificationID)
+	if err != nil {
+		return msg, uuid.Nil, fmt.Errorf("message body: notificationId: %w", err)
+	}
+	return msg, id, nil
+}
+
+// run takes the turns that the scheduler gives an email, until its delivery is acked. The end of waiting ends only a wait.
+func (w *Worker) run(ctx, waiting context.Context, j *job) error {
+	j.began = time.Now()
+	askAgain := w.askRouter()
+	w.offer(ctx, j)
+	defer func() {
+		w.leave(j)
+		j.room.Release()
+	}()
+	if j.leavesAtOnce {
+		j.d.LeavePlace()
+	}
 	for {
-		again, err := w.claimAndSend(ctx, waiting, d, id)
-		if err != nil || !again {
-			return err
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-waiting.Done():
+			return waiting.Err()
+		case <-askAgain:
+			askAgain = w.askRouter()
+		case turn := <-j.turns:
+			again, err := w.claimAndSend(ctx, j, turn)
+			if err != nil || !again {
+				return err
+			}
 		}
 	}
 }
 
-// notificationID returns the only part of a message that a worker uses.
-func notificationID(body []byte) (uuid.UUID, error) {
-	msg, err := contract.DecodeMessage(body)
-	if err != nil {
-		return uuid.Nil, err
+// claimAndSend claims the row and sends the email. again means that the email waits for another turn.
+func (w *Worker) claimAndSend(ctx context.Context, j *job, turn scheduler.Turn) (again bool, err error) {
+	if w.cfg.Type != contract.Marketing {
+		defer w.cfg.Precedence.Step()()
 	}
-	id, err := uuid.Parse(msg.NotificationID)
-	if err != nil {
-		return uuid.Nil, fmt.Errorf("message body: notificationId: %w", err)
-	}
-	return id, nil
-}
-
-// claimAndSend claims the row and sends the email. again means that another worker took
-// the row meanwhile or that the email was throttled, so it must be read once more.
-func (w *Worker) claimAndSend(ctx, waiting context.Context, d *amqp.Delivery, id uuid.UUID) (again bool, err error) {
-	permit, err := w.awaitTurn(waiting, slices.ContainsFunc(w.providers, func(p *provider) bool { return p.Account.goesFirst(id) }))
-	if err != nil {
-		return false, err
-	}
-	defer permit.giveBack()
-	claim, held, err := w.claim(ctx, id)
+	w.yield(ctx)
+	claim, held, err := j.claim(ctx)
 	if err != nil || claim.Row == nil {
-		w.unused(permit)
+		w.leave(j)
 	}
 	if errors.Is(err, delivery.ErrNoRow) {
-		return false, w.orphan(ctx, d, id)
+		return false, w.orphan(ctx, j.d, j.id)
 	}
 	if err != nil {
 		return false, err
 	}
 	if claim.Row == nil {
-		return false, w.handleRefusedClaim(ctx, d, id, claim)
+		return false, w.handleRefusedClaim(ctx, j.d, j.id, claim)
 	}
 	w.cfg.Metrics.Claim(w.lane, "won")
 	failpoint.At(fpAfterClaim)
 	w.yield(ctx)
-	return w.attempt(ctx, d, *claim.Row, held, permit)
-}
-
-// awaitTurn waits until the lane may send one more email, or stops.
-func (w *Worker) awaitTurn(ctx context.Context, first bool) (*permit, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(w.stopping, cancel)()
-	if w.cfg.Limit != nil {
-		began := w.cfg.Now()
-		if err := w.cfg.Limit.Wait(ctx); err != nil {
-			return nil, err
-		}
-		w.cfg.Metrics.RateLimited(w.lane, w.cfg.Now().Sub(began).Seconds())
-	}
-	w.yield(ctx)
-	// After the wait for a token, because the lane may have been paused meanwhile.
-	return w.awaitPlace(ctx, first)
-}
-
-// unused gives back what awaitTurn took, because there is no email to send.
-func (w *Worker) unused(permit *permit) {
-	permit.giveBack()
-	w.returnToken()
-}
-
-func (w *Worker) returnToken() {
-	if w.cfg.Limit != nil {
-		w.cfg.Limit.Return()
-	}
+	return w.attempt(ctx, &claimed{job: j, row: *claim.Row, held: held}, turn)
 }
 
 // claim claims the row. The lease is counted from before the statement, so it
@@ -350,7 +361,8 @@ func noRow(err error) bool { return errors.Is(err, delivery.ErrNoRow) }
 func (w *Worker) handleRefusedClaim(ctx context.Context, d *amqp.Delivery, id uuid.UUID, c delivery.Claim) error {
 	if !c.Status.Settled() {
 		w.cfg.Metrics.Claim(w.lane, "later")
-		message := wakeup.WithBody(w.cfg.Type, d.Body, header(d, contract.HeaderEventID), c.Attempts)
+		eventID, _ := d.Headers[contract.HeaderEventID].(string)
+		message := wakeup.WithBody(w.cfg.Type, d.Body, eventID, c.Attempts)
 		if c.Wait > 0 { // 0: scheduled for later, and its message is published then
 			if err := w.scheduleRetry(ctx, message, c.Wait); err != nil {
 				return err
@@ -454,7 +466,7 @@ func (w *Worker) putAside(ctx context.Context, d *amqp.Delivery, cause error) er
 	}
 	w.cfg.Log.Error("message cannot be handled, moved to the dead-letter queue", "message_id", d.MessageID, "error", cause)
 	subject := "message/" + d.MessageID
-	if id, err := notificationID(d.Body); err == nil {
+	if _, id, err := decode(d.Body); err == nil {
 		subject = "notification/" + id.String()
 	}
 	return w.deadLetter(ctx, d, alerts.MessageFailed, subject, cause.Error())
@@ -478,11 +490,6 @@ func (w *Worker) deadLetter(ctx context.Context, d *amqp.Delivery, kind alerts.K
 		return err
 	}
 	return w.ack(d)
-}
-
-func header(d *amqp.Delivery, name string) string {
-	s, _ := d.Headers[name].(string)
-	return s
 }
 
 // attrsOf returns the attributes of a log line about a row.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"sync"
 	"testing"
@@ -358,9 +357,10 @@ func TestOutcomes(t *testing.T) {
 		"a refusal of the lane costs no attempt and is alerted": {
 			func(w *world) {
 				w.sendErr = &mail.SenderRejectedError{Failure: failure(mail.StageAuth)}
-				w.settled = settledAs(delivery.Failed, 10*time.Second)
+				w.settled = settledAs(delivery.Failed, time.Millisecond)
+				w.claims = append(w.claims, delivery.Claim{Status: delivery.Cancelled})
 			},
-			[]string{"claim", "store mail", sending, "transient, free", retry10s, "ack", "alert sender-rejected"},
+			[]string{"claim", "store mail", sending, "transient, free", "alert sender-rejected", "claim", "ack"},
 		},
 
 		"the lease was over before the email was rendered": {
@@ -508,7 +508,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 				w.settled = settledAs(delivery.Cancelled, 0)
 				worker := w.worker()
 				worker.cfg.Pause = retry.Backoff{First: time.Second, Max: time.Minute}
-				worker.cfg.Now, worker.providers[0].breaker.now, worker.providers[0].breaker.pause = time.Now, time.Now, worker.cfg.Pause
+				worker.cfg.Now = time.Now
 				w.deliver(t.Context(), worker, body(t))
 				w.sendErr, w.settled = nil, settledAs(delivery.Sent, 0)
 				began := time.Now()
@@ -539,60 +539,12 @@ func TestAThrottleDuringTheWaitForATokenCounts(t *testing.T) {
 		w.settled = settledAs(delivery.Sent, 0)
 		worker := w.worker()
 		worker.cfg.Limit = &closing{worker}
-		worker.cfg.Now, worker.providers[0].breaker.now, worker.providers[0].breaker.pause = time.Now, time.Now, retry.Backoff{First: time.Second, Max: time.Minute}
+		worker.cfg.Now = time.Now
 		began := time.Now()
 		w.deliver(t.Context(), worker, body(t))
 		require.Equal(t, 2*time.Second, time.Since(began).Round(time.Millisecond))
 		require.Equal(t, "ack", w.steps[len(w.steps)-1])
 	})
-}
-
-func TestOnlyAnAnswerOpensAPausedLane(t *testing.T) {
-	t.Parallel()
-	down := mail.Failure{Stage: mail.StageConnect, Unavailable: true, Free: true, Err: errors.New("connection refused")}
-	for name, c := range map[string]struct {
-		set   func(*world, *Worker)
-		steps []string
-		opens bool
-	}{
-		"accepted": {func(w *world, _ *Worker) { w.settled = settledAs(delivery.Sent, 0) }, []string{"claim", "store mail", sending, "accepted", "ack"}, true},
-		"rejected": {func(w *world, _ *Worker) {
-			w.sendErr = &mail.PermanentError{Failure: failure(mail.StageRcpt)}
-			w.settled = settledAs(delivery.Cancelled, 0)
-		}, []string{"claim", "store mail", sending, "permanent", "ack"}, true},
-		"connection refused": {func(w *world, _ *Worker) {
-			w.sendErr = &mail.TransientError{Failure: down}
-			w.settled = settledAs(delivery.Failed, time.Second)
-		}, []string{"claim", "store mail", sending, "transient, free", retry10s, "ack", "alert mail-server-unavailable"}, false},
-		"reply lost": {func(w *world, _ *Worker) {
-			w.sendErr = &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: io.EOF}}
-			w.settled = settledAs(delivery.Failed, time.Second)
-		}, []string{"claim", "store mail", sending, "ambiguous", retry10s, "ack"}, false},
-		"not rendered": {func(w *world, worker *Worker) {
-			worker.cfg.Render = func(delivery.Row) ([]byte, error) { return nil, errors.New("no template") }
-			w.settled = settledAs(delivery.Cancelled, 0)
-		}, []string{"claim", "permanent", "ack"}, false},
-		"no address": {func(w *world, _ *Worker) {
-			w.sendErr = &mail.PermanentError{Failure: mail.Failure{Stage: mail.StageRcpt, Err: mail.ErrAddress}}
-			w.settled = settledAs(delivery.Cancelled, 0)
-		}, []string{"claim", "store mail", sending, "permanent", "ack"}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				worker := w.worker()
-				worker.cfg.Now, worker.providers[0].breaker.now = time.Now, time.Now
-				p, err := worker.providers[0].breaker.enter(t.Context())
-				require.NoError(t, err)
-				require.True(t, p.report(rejectsSender))
-				c.set(w, worker)
-				w.deliver(t.Context(), worker, body(t))
-				require.Equal(t, c.steps, w.steps)
-				require.Equal(t, c.opens, worker.providers[0].breaker.pauses == 0)
-			})
-		})
-	}
 }
 
 // A mail server may answer the final dot after minutes. The lease is extended meanwhile, and a
@@ -620,56 +572,6 @@ func TestWaitForASlowServer(t *testing.T) {
 	}
 }
 
-// Where half of the places are taken, a domain has at most a quarter. Further emails to it are
-// postponed, and other domains do not wait.
-func TestSlowDomainIsPostponed(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		worker := w.worker()
-		full := func(domain string) bool {
-			full, _ := worker.providers[0].slow.full(domain, w.now)
-			return full
-		}
-		for range 4 {
-			require.False(t, full("example.test"))
-			worker.providers[0].slow.add("example.test", w.now)
-			require.True(t, takeSlowPlace(worker))
-		}
-		w.now = w.now.Add(30 * time.Second)
-		w.settled = settledAs(delivery.Failed, 30*time.Second)
-		w.deliver(t.Context(), worker, body(t))
-		require.Equal(t, []string{"claim", "transient, free", retry1m, "ack"}, w.steps)
-		require.False(t, full("other.test"))
-		for range 3 {
-			worker.providers[0].slow.remove("example.test")
-		}
-		require.False(t, full(domainOf("anna@Example.Test")))
-	})
-}
-
-// A mail server that takes 2 s for each email works: nobody is postponed, which would take at
-// least as long as the shortest retry queue.
-func TestEmailWaitsForASlowServerThatWorks(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		worker := w.worker()
-		worker.cfg.Now = time.Now
-		for range 4 {
-			worker.providers[0].slow.add("example.test", time.Now())
-			require.True(t, takeSlowPlace(worker))
-		}
-		time.AfterFunc(time.Second, func() {
-			worker.providers[0].slow.remove("example.test")
-			<-worker.providers[0].slow.places
-		})
-		w.settled = settledAs(delivery.Sent, 0)
-		w.deliver(t.Context(), worker, body(t))
-		require.Equal(t, []string{"claim", "store mail", sending, "accepted", "ack"}, w.steps)
-	})
-}
-
 // Postgres may not answer at all, and the lease must not end because of one such call.
 func TestLeaseIsExtendedAfterACallWithoutAnswer(t *testing.T) {
 	t.Parallel()
@@ -688,13 +590,12 @@ func TestStopEndsTheWaitOfAPausedLane(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
+		w.sendErr = &mail.SenderRejectedError{Failure: failure(mail.StageAuth)}
+		w.settled = settledAs(delivery.Failed, time.Millisecond)
 		worker := w.worker()
-		p, err := worker.providers[0].breaker.enter(t.Context())
-		require.NoError(t, err)
-		p.report(rejectsSender) // the clock of w stands still
-		time.AfterFunc(time.Second, worker.Stop)
+		time.AfterFunc(time.Second/2, worker.Stop)
 		w.deliver(t.Context(), worker, body(t))
-		require.Empty(t, w.steps)
+		require.Equal(t, []string{"claim", "store mail", sending, "transient, free", "alert sender-rejected"}, w.steps)
 	})
 }
 

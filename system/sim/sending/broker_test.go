@@ -18,13 +18,15 @@ import (
 type broker struct {
 	delays []time.Duration // of the retry queues
 
-	mu        sync.Mutex
-	queues    map[string][]message
-	consumers []*channel // in the order of their turns
+	mu             sync.Mutex
+	queues         map[string][]message
+	consumers      []*channel // in the order of their turns
+	longestUnacked time.Duration
 }
 
 type message struct {
 	body        []byte
+	dueSince    int64 // the only header that a worker needs; 0: there is none
 	redelivered bool
 }
 
@@ -40,7 +42,8 @@ type channel struct {
 
 type unacked struct {
 	message
-	tag uint64
+	tag   uint64
+	since time.Time
 }
 
 // Publish implements [wakeup.Broker].
@@ -51,11 +54,11 @@ func (b *broker) Publish(_ context.Context, messages []amqp.Message) []error {
 				continue
 			}
 			if m.Exchange == contract.Exchange {
-				b.enqueue(t.Queue(), m.Body)
+				b.enqueue(t.Queue(), m)
 			}
 			for _, delay := range b.delays {
 				if m.Exchange == contract.RetryExchange(t, delay) {
-					time.AfterFunc(delay, func() { b.enqueue(t.Queue(), m.Body) })
+					time.AfterFunc(delay, func() { b.enqueue(t.Queue(), m) })
 				}
 			}
 		}
@@ -63,10 +66,11 @@ func (b *broker) Publish(_ context.Context, messages []amqp.Message) []error {
 	return make([]error, len(messages))
 }
 
-func (b *broker) enqueue(queue string, body []byte) {
+func (b *broker) enqueue(queue string, m amqp.Message) {
+	dueSince, _ := m.Headers[contract.HeaderDueSince].(int64)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queues[queue] = append(b.queues[queue], message{body: body})
+	b.queues[queue] = append(b.queues[queue], message{body: m.Body, dueSince: dueSince})
 	b.deliver(queue)
 }
 
@@ -81,11 +85,20 @@ func (b *broker) deliver(queue string) {
 		b.consumers = append(slices.Delete(b.consumers, i, i+1), c)
 		b.queues[queue] = b.queues[queue][1:]
 		c.lastTag++
-		c.unacked = append(c.unacked, unacked{m, c.lastTag})
+		c.unacked = append(c.unacked, unacked{m, c.lastTag, time.Now()})
 		c.send(methodFrame, basicDeliver, c.tag, c.lastTag, m.redelivered, "", "")
-		c.send(headerFrame, uint16(basicClass), uint16(0), uint64(len(m.body)), uint16(0))
+		c.sendHeader(m)
 		c.send(bodyFrame, m.body)
 	}
+}
+
+func (c *channel) sendHeader(m message) {
+	if m.dueSince == 0 {
+		c.send(headerFrame, uint16(basicClass), uint16(0), uint64(len(m.body)), uint16(0))
+		return
+	}
+	const hasTable, tableSize = uint16(0x2000), uint32(len(contract.HeaderDueSince) + 10)
+	c.send(headerFrame, uint16(basicClass), uint16(0), uint64(len(m.body)), hasTable, tableSize, contract.HeaderDueSince, byte('l'), m.dueSince)
 }
 
 const (
@@ -182,6 +195,9 @@ func (b *broker) handle(c *channel, method uint32, args []byte) {
 		b.requeue(c, c.settle(c.lastTag, true))
 		c.send(methodFrame, ok)
 	case basicAck:
+		if len(c.unacked) > 0 {
+			b.longestUnacked = max(b.longestUnacked, time.Since(c.unacked[0].since))
+		}
 		c.settle(binary.BigEndian.Uint64(args), args[8]&1 == 1)
 	case basicNack:
 		b.requeue(c, c.settle(binary.BigEndian.Uint64(args), args[8]&1 == 1))
@@ -203,7 +219,7 @@ func (c *channel) settle(tag uint64, multiple bool) (settled []message) {
 	c.unacked = slices.DeleteFunc(c.unacked, func(u unacked) bool {
 		named := u.tag == tag || multiple && u.tag < tag
 		if named {
-			settled = append(settled, message{body: u.body, redelivered: true})
+			settled = append(settled, message{body: u.body, dueSince: u.dueSince, redelivered: true})
 		}
 		return named
 	})

@@ -21,8 +21,7 @@
 //     verdict on its address, or any verdict of the primary
 //   - no false alarm: no gauge or alert calls a provider failed that would have accepted new emails throughout
 //
-// The rightful waits are the table exemptions. docs/system/delays.md gives operators the same list. What the sending
-// side is known to fail is in gaps_test.go.
+// The rightful waits are the table exemptions. docs/system/delays.md gives operators the same list.
 //
 // The properties, the exemptions, the servers and the generator may only get stricter. Otherwise a census could not
 // be compared with testdata/census.txt. process_test.go only wires the system, and follows its code.

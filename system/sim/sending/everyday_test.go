@@ -9,23 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/delivery"
 )
 
 // inBothPrograms runs a schedule with one process of each program, and gives check what the properties have passed.
 func inBothPrograms(t *testing.T, name string, s schedule, check func(*testing.T, *world)) {
 	s.Processes = 1
-	s.Policy = delivery.AtLeastOnce
-	for program, monolith := range map[string]bool{"notifyd": false, "monolithd": true} {
-		t.Run(name+"/"+program, func(t *testing.T) {
-			s.Monolith = monolith
-			j := newSimulation(t).judge(s)
-			for _, v := range j.violations {
-				t.Error(j.describe(v))
-			}
-			check(t, j.world)
-		})
-	}
+	runBoth(t, name, s, check)
 }
 
 func loginCodes(name string, at, every time.Duration, emails int) group {
@@ -89,6 +78,11 @@ func TestASlowServerGetsItsEmails(t *testing.T) {
 			return behaviour{Server: server, Until: forever, Action: resets, Stage: atGreeting}
 		}
 		defers := behaviour{Server: backup, Until: forever, Action: replies, Stage: atData, Reply: milterIsGone}
+		// A dial holds no email, so it need not be given up for the backup.
+		firstOfTwo, firstWithin := backup, 23*sec
+		if at == atGreeting || at == atAuth {
+			firstOfTwo, firstWithin = primary, 13*sec
+		}
 		for name, c := range map[string]struct {
 			schedule
 			server int
@@ -98,7 +92,7 @@ func TestASlowServerGetsItsEmails(t *testing.T) {
 			"the backup works":    {schedule{Backup: true, Behaviours: []behaviour{slow(primary)}}, backup, 11 * sec},
 			"the backup is down":  {schedule{Backup: true, Behaviours: []behaviour{slow(primary), down(backup)}}, primary, 13 * sec},
 			"the backup refuses":  {schedule{Backup: true, Behaviours: []behaviour{slow(primary), defers}}, primary, 35 * sec},
-			"both are slow":       {schedule{Backup: true, Behaviours: []behaviour{slow(primary), slow(backup)}}, backup, 23 * sec},
+			"both are slow":       {schedule{Backup: true, Behaviours: []behaviour{slow(primary), slow(backup)}}, firstOfTwo, firstWithin},
 			"the primary is down": {schedule{Backup: true, Behaviours: []behaviour{down(primary), slow(backup)}}, backup, 14 * sec},
 			"the primary is forced": {
 				schedule{Backup: true, Choices: []choice{{0, "primary"}}, Behaviours: []behaviour{slow(primary)}}, primary, 13 * sec,

@@ -1,7 +1,6 @@
 package sending
 
 import (
-	"cmp"
 	"testing"
 	"time"
 
@@ -326,17 +325,6 @@ func TestKnownDefects(t *testing.T) {
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
 	} {
-		s.Processes = max(s.Processes, 1)
-		s.Policy = cmp.Or(s.Policy, delivery.AtLeastOnce)
-		t.Run(name, func(t *testing.T) {
-			sim := newSimulation(t)
-			for _, s.Monolith = range []bool{false, true} {
-				j := sim.judge(s)
-				j.dropViolation(notYetMet)
-				for _, v := range j.violations {
-					t.Error(j.describe(v))
-				}
-			}
-		})
+		t.Run(name, s.inBothPrograms)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/amqp"
@@ -114,9 +115,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
-	require.NoError(w.t, p.accounts.Router.Load(ctx))
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
-	w.running.Go(func() { p.accounts.Run(ctx) })
 	if w.Backup {
 		w.running.Go(func() { p.readGauges(ctx) })
 	}
@@ -125,6 +124,8 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	} else {
 		p.startNotifyd(ctx, w.defaults.notifyd)
 	}
+	require.NoError(w.t, p.accounts.Router.Load(ctx))
+	w.running.Go(func() { p.accounts.Run(ctx) })
 }
 
 // readGauges notes when notifyd_provider_in_use or notifyd_backup_healthy first calls a provider failed.
@@ -134,7 +135,7 @@ func (p *process) readGauges(ctx context.Context) {
 		if slices.Equal(router.Order(), []string{failover.Backup, failover.Primary}) {
 			p.w.noteFailedGauge(primary)
 		}
-		if !router.Healthy(failover.Backup) {
+		if !router.Reachable(failover.Backup) {
 			p.w.noteFailedGauge(backup)
 		}
 	}
@@ -167,9 +168,23 @@ type noBroker struct{}
 
 func (noBroker) Publish(_ context.Context, m []amqp.Message) []error { return make([]error, len(m)) }
 
+type batchClaims struct {
+	store
+	loop *polling.Loop
+}
+
+func (s batchClaims) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Claim, error) {
+	return s.loop.Claim(ctx, id)
+}
+
 func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
-	wk := worker.New(p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{}))
-	loop := polling.New(polling.Config{Workers: cfg.Workers, MaxWorkers: cfg.MaxWorkers, ClaimBatch: p.store.claimBatch})
+	loop := polling.New(polling.Config{
+		Workers: cfg.Workers, MaxWorkers: cfg.MaxWorkers, SlowSends: cfg.SlowSends, Types: laneTypes,
+		Claimable: p.store.claimable, ClaimEach: p.store.claimEach, Retry: retry.Retrier{Backoff: retry.Default(), Log: quiet},
+	})
+	wc := p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{})
+	wc.Store = batchClaims{p.store, loop}
+	wk := worker.New(wc)
 	p.w.loops = append(p.w.loops, loop)
 	p.w.running.Go(func() { loop.Run(ctx, ctx, wk) })
 	p.w.running.Go(func() {
@@ -183,7 +198,6 @@ func (p *process) workerConfig(t contract.MailType, workers, slowSends int, brok
 	names := slices.Repeat([]string{"shop.test"}, workers+slowSends)
 	sender, err := p.login.Sender(names, p.w.sendDeadline, p.w.dotTimeout)
 	require.NoError(p.w.t, err)
-	p.budget.OnConnectionLimit(sender)
 	providers := []worker.Provider{{Sender: sender, Account: p.account}}
 	if t != contract.Marketing {
 		providers, err = p.accounts.Add(providers, failover.Backup, names)
@@ -191,8 +205,12 @@ func (p *process) workerConfig(t contract.MailType, workers, slowSends int, brok
 	}
 	again := retry.Retrier{Backoff: retry.Default(), Log: quiet}
 	messages := wakeup.Publisher{Broker: broker, Backoff: retry.Default(), Log: quiet}
+	var keyLifetime time.Duration
+	if p.w.Policy == delivery.Idempotent {
+		keyLifetime = 24 * time.Hour
+	}
 	return worker.Config{
-		Type: t, RetryDelays: p.w.retryDelays, SlowSends: slowSends, From: from,
+		KeyLifetime: keyLifetime, Type: t, RetryDelays: p.w.retryDelays, SlowSends: slowSends, From: from,
 		Providers: providers, Router: p.accounts.Router, FailOver: p.store.failOver, Pause: accounts.Pause,
 		Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Metrics: count, Log: quiet,
 		Dead:   dlq.Publisher{Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Count: count},

@@ -113,12 +113,8 @@ func TestSimulate(t *testing.T) {
 		more = func() bool { return time.Since(began) < *searchFor }
 		fmt.Printf("simulating for %s from seed %d\n", *searchFor, seed)
 	}
-	expected := 0
 	for failures := 0; more() && failures < *maxFailures; seed++ {
 		j := sim.try(seed)
-		if j.dropViolation(notYetMet) {
-			expected++
-		}
 		if len(j.violations) > 0 {
 			failures++
 			fmt.Println(sim.report(seed, j))
@@ -126,7 +122,6 @@ func TestSimulate(t *testing.T) {
 		}
 	}
 	fmt.Print(sim.statistics(time.Since(began)))
-	fmt.Printf("%9d schedules violated %q, which is a known gap\n", expected, notYetMet)
 	if *searchFor == 0 && !t.Failed() {
 		for _, p := range properties {
 			require.Positive(t, sim.applied[p], "%q had nothing to decide", p)

@@ -98,20 +98,38 @@ func (s store) Claim(_ context.Context, id, _ uuid.UUID) (c delivery.Claim, _ er
 	return c, nil
 }
 
-// claimBatch is monolithd's claim: urgent emails first, and then those that have been due for longest.
-func (s store) claimBatch(_ context.Context, limit int) (won []delivery.Claim, _ error) {
+// claimable is monolithd's read: of each type, the rows that have been due for longest.
+func (s store) claimable(_ context.Context, limits map[contract.MailType]int, except []uuid.UUID) (rows []delivery.Row, _ error) {
 	s.statement(func() {
+		excepted := map[uuid.UUID]bool{}
+		for _, id := range except {
+			excepted[id] = true
+		}
 		var due []*email
+		now := s.w.now()
 		for _, e := range s.w.emails {
-			if e.row.Status.Waiting() && e.due <= s.w.now() {
+			if e.row.Status.Waiting() && e.due <= now && !excepted[e.id] {
 				due = append(due, e)
 			}
 		}
-		slices.SortStableFunc(due, func(a, b *email) int {
-			return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.due, b.due))
-		})
-		for _, e := range due[:min(limit, len(due))] {
-			won = append(won, s.w.claim(e))
+		slices.SortStableFunc(due, func(a, b *email) int { return cmp.Compare(a.due, b.due) })
+		taken := map[contract.MailType]int{}
+		for _, e := range due {
+			if taken[e.mailType] < limits[e.mailType] {
+				taken[e.mailType]++
+				rows = append(rows, s.w.rowOf(e))
+			}
+		}
+	})
+	return rows, nil
+}
+
+func (s store) claimEach(_ context.Context, ids []uuid.UUID) (won []delivery.Claim, _ error) {
+	s.statement(func() {
+		for _, id := range ids {
+			if c := s.w.claim(s.w.byID[id]); c.Row != nil {
+				won = append(won, c)
+			}
 		}
 	})
 	return won, nil

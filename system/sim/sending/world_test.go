@@ -42,15 +42,16 @@ type world struct {
 	loops    []*polling.Loop
 	running  sync.WaitGroup
 
-	mu          sync.Mutex // nobody sleeps while holding it
-	emails      []*email
-	byID        map[uuid.UUID]*email
-	byRecipient map[string]*email
-	servers     [2]*server
-	alerts      map[alert]time.Duration
-	failedGauge [2]time.Duration // when a gauge first called each provider failed; 0: never
-	budgets     map[string]budget.Row
-	end         time.Duration // what happens later belongs to the shutdown
+	mu             sync.Mutex // nobody sleeps while holding it
+	emails         []*email
+	byID           map[uuid.UUID]*email
+	byRecipient    map[string]*email
+	servers        [2]*server
+	alerts         map[alert]time.Duration
+	failedGauge    [2]time.Duration // when a gauge first called each provider failed; 0: never
+	budgets        map[string]budget.Row
+	longestUnacked time.Duration // only in a snapshot
+	end            time.Duration // what happens later belongs to the shutdown
 }
 
 func (w *world) now() time.Duration { return time.Since(w.began) }
@@ -139,12 +140,14 @@ func (w *world) request(g group) {
 		case g.Type == contract.Marketing && g.Every == 0:
 			chunk.NotificationIDs = append(chunk.NotificationIDs, e.id.String())
 		default:
-			w.broker.Publish(context.Background(), []amqp.Message{wakeup.WithBody(g.Type, wakeup.OnlyID(e.id), "", 0)})
+			var m amqp.Message
+			w.locked(func() { m = wakeup.Message(w.rowOf(e)) })
+			w.broker.Publish(context.Background(), []amqp.Message{m})
 		}
 	}
 	for ids := range slices.Chunk(chunk.NotificationIDs, contract.MaxChunk) {
 		body, _ := json.Marshal(contract.Chunk{NotificationIDs: ids})
-		w.broker.enqueue(contract.QueueChunks, body)
+		w.broker.enqueue(contract.QueueChunks, amqp.Message{Body: body})
 	}
 }
 
@@ -191,6 +194,9 @@ func (w *world) snapshot() *world {
 	defer w.mu.Unlock()
 	out := &world{schedule: w.schedule, timing: w.timing, end: w.now(), alerts: map[alert]time.Duration{}, byRecipient: map[string]*email{}}
 	out.failedGauge = w.failedGauge
+	w.broker.mu.Lock()
+	out.longestUnacked = w.broker.longestUnacked
+	w.broker.mu.Unlock()
 	for a, at := range w.alerts {
 		out.alerts[a] = at
 	}

@@ -1,7 +1,7 @@
 package sending
 
 import (
-	"slices"
+	"cmp"
 	"testing"
 	"time"
 
@@ -9,44 +9,20 @@ import (
 	"mailproof/system/delivery"
 )
 
-// This file has what the sending side is known to fail. docs/system/delays.md names each gap. TestCensus counts them all.
-
-// notYetMet is the property that about one schedule in a hundred violates.
-const notYetMet = truthful
-
-// dropViolation reports whether there was one.
-func (j *judgement) dropViolation(property string) bool {
-	before := len(j.violations)
-	j.violations = slices.DeleteFunc(j.violations, func(v violation) bool { return v.property == property })
-	return len(j.violations) < before
-}
-
-// gap is a schedule that may violate one property, and no other.
-type gap struct {
-	schedule
-	property string
-}
-
-// none is for a schedule that passes, but has failed in a release.
-const none = ""
-
-func (g gap) run(t *testing.T) {
-	g.Processes = 1
-	g.Policy = delivery.AtLeastOnce
+// inBothPrograms requires every property of a written schedule.
+func (s schedule) inBothPrograms(t *testing.T) {
+	s.Processes = max(s.Processes, 1)
+	s.Policy = cmp.Or(s.Policy, delivery.AtLeastOnce)
 	sim := newSimulation(t)
-	for _, g.Monolith = range []bool{false, true} {
-		j := sim.judge(g.schedule)
-		if v := j.violationOf(g.property); v != nil {
-			t.Logf("as expected: %s", j.describe(*v))
-		}
-		j.dropViolation(g.property)
+	for _, s.Monolith = range []bool{false, true} {
+		j := sim.judge(s)
 		for _, v := range j.violations {
 			t.Error(j.describe(v))
 		}
 	}
 }
 
-func TestKnownGaps(t *testing.T) {
+func TestNoEmailWaitsForTheTroubleOfOthers(t *testing.T) {
 	trickle := func(at time.Duration, emails, domains int) group {
 		return group{Name: "a", Type: contract.TicketConfirmation, At: at, Every: 100 * ms, Emails: emails, Domains: domains}
 	}
@@ -57,20 +33,20 @@ func TestKnownGaps(t *testing.T) {
 			typos = append(typos, behaviour{Server: server, Until: forever, Action: replies, Stage: atRcpt, Only: recipient, Reply: reply})
 		}
 	}
-	for name, g := range map[string]gap{
-		"the primary loses the replies of one domain, and the backup recovers from silence": {schedule{
+	for name, s := range map[string]schedule{
+		"the primary loses the replies of one domain, and the backup recovers from silence": {
 			Backup: true, Customers: []group{trickle(53*sec, 15, 1)},
 			Behaviours: []behaviour{
 				{From: 53500 * ms, Until: forever, Action: resets, Stage: atDot, Only: "@d0.test", Stores: true},
 				{Server: backup, From: 39 * sec, Until: 59 * sec, Action: hangs, Stage: atMail},
 				{Server: backup, From: 54 * sec, Until: forever, Action: delays, Stage: atAuth, Delay: 3 * sec},
 			},
-		}, none},
-		"a backlog of codes at a stated rate, after a minute of lost replies": {schedule{
+		},
+		"a backlog of codes at a stated rate, after a minute of lost replies": {
 			StatedRate: [2]float64{14}, Customers: []group{loginCodes("a", 55*sec, 10*ms, 400)},
 			Behaviours: []behaviour{{From: 57 * sec, Until: 117 * sec, Action: resets, Stage: atDot}},
-		}, progress},
-		"the real rate is far below the stated one, and the backup never greets": {schedule{
+		},
+		"the real rate is far below the stated one, and the backup never greets": {
 			Backup: true, StatedRate: [2]float64{14}, Customers: []group{trickle(156*sec, 30, 5)},
 			Behaviours: []behaviour{
 				{Server: backup, From: 33 * sec, Until: forever, Action: hangs, Stage: atGreeting},
@@ -79,12 +55,12 @@ func TestKnownGaps(t *testing.T) {
 					Reply: "450 4.7.1 Error: too much mail from 192.0.2.1",
 				},
 			},
-		}, none},
+		},
 		"both providers defer three mistyped domains": {
-			schedule{Backup: true, Customers: []group{trickle(0, 30, 1000)}, Behaviours: typos}, truthful,
+			Backup: true, Customers: []group{trickle(0, 30, 1000)}, Behaviours: typos,
 		},
 	} {
-		t.Run(name, g.run)
+		t.Run(name, s.inBothPrograms)
 	}
 }
 
@@ -103,6 +79,6 @@ func TestLongBlockedBacklog(t *testing.T) {
 		b := behaviour{Until: forever, Action: how, Stage: atRcpt, Only: "@d0.test", Reply: reply}
 		return schedule{Customers: customers, Behaviours: []behaviour{b}}
 	}
-	t.Run("its domain is throttled", gap{blocked(replies, throttled), none}.run)
-	t.Run("its domain hangs", gap{blocked(hangs, ""), progress}.run)
+	t.Run("its domain is throttled", blocked(replies, throttled).inBothPrograms)
+	t.Run("its domain hangs", blocked(hangs, "").inBothPrograms)
 }

@@ -1,0 +1,54 @@
+package worker
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"mailproof/system/delivery"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/scheduler"
+	"mailproof/system/notify/wakeup"
+)
+
+const (
+	// postponedSpacing is the mean time between two postponed messages that come back, so that a large backlog
+	// of them does not occupy the lane.
+	postponedSpacing = 20 * time.Millisecond
+	// spacedAfter is the age from which postponedSpacing applies to a message. A younger one comes back after the
+	// shortest retry delay, so that a few seconds of trouble do not delay a large burst by minutes.
+	spacedAfter = time.Minute
+	// atOnce is the wait of a row that is due again at once. 0 would mean its retry delay.
+	atOnce = time.Microsecond
+)
+
+func because(reason scheduler.Reason) error { return errors.New("postponed: " + string(reason)) }
+
+// postpone is the result for an email that must wait in a retry queue, and loses no attempt.
+func postpone(why error, wait time.Duration) result {
+	r := resultOf(notSent, why)
+	r.refusal.RetryAfter = wait
+	return r
+}
+
+// spacing is when the last postponed message of a lane comes back.
+type spacing struct {
+	mu   sync.Mutex
+	last time.Time
+}
+
+// postponeInTurn is postpone for a reason that may end at any time. The wait is the shortest retry delay, unless
+// very many have waited for long.
+func (w *Worker) postponeInTurn(row delivery.Row, reason scheduler.Reason) result {
+	delays := w.cfg.RetryDelays
+	amongTickets := row.Type.IsUrgent() && w.class() != budget.Urgent // in monolithd's one lane
+	if ageAt(row, row.ChangedAt) < spacedAfter || amongTickets {
+		return postpone(because(reason), delays[0])
+	}
+	now := w.cfg.Now()
+	w.postponed.mu.Lock()
+	defer w.postponed.mu.Unlock()
+	wait := min(max(w.postponed.last.Sub(now), 0)+postponedSpacing, delays[len(delays)-1])
+	w.postponed.last = now.Add(wait)
+	return postpone(because(reason), wakeup.RetryDelay(delays, wait))
+}
