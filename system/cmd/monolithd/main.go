@@ -62,6 +62,8 @@ func command(out io.Writer) *cobra.Command {
 	}
 	root.AddCommand(&cobra.Command{
 		Use: "config", Short: "Print every environment variable with its value, default and meaning; secrets are masked", Args: cobra.NoArgs,
+		Long: "Print every environment variable with its value, default and meaning; secrets are masked.\n\n" +
+			"If there are several SMTP accounts, it also logs in at each, and sends no email.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := load()
 			if err := errors.Join(envconfig.Describe(out, monolith.Prefix, cfg), err); err != nil {
