@@ -653,7 +653,7 @@ var catalogue = []Kind{
 	{
 		Name: "answer-lost-order", Text: "Postgres commits an order of monolithd, and its response is lost",
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: InScenarios,
-		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO orders", Count: 10}),
+		Make: loses(ev.Postgres, proxy.Order{Statement: "INSERT INTO orders", Count: 10}),
 	},
 	{
 		Name: "answer-lost-relay-mark", Text: "Postgres marks an event as published, and its response is lost",

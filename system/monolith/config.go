@@ -26,7 +26,7 @@ type Config struct {
 	DatabaseURL string `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the orders and their emails, not through a transaction pooler; the tables are made at the start"`
 	Pool        int32  `env:"POOL" envDefault:"16" doc:"database connections at most, half of them for requests; one more listens for notifications"`
 	// StatementTimeout also ends a transaction that waits for anything but the database (A1-08).
-	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one request, one statement and one idle transaction"`
+	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one request, one statement and one idle transaction; an order waits 1 s longer, to learn whether it was stored"`
 
 	AMQPURLs []string `env:"AMQP_URLS" secret:"url" doc:"RabbitMQ nodes, separated by commas: wake-ups go there after the commit; empty: Postgres notifies the workers at the commit"`
 

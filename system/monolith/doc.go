@@ -1,7 +1,7 @@
 // Package monolith takes orders and sends their emails, with one Postgres and no message
 // broker. Copy it if your team runs one application on one database.
 //
-//	POST /orders ─▶ one transaction: the order, its email's row, NOTIFY
+//	POST /orders ─▶ one statement: the order, its email's row, NOTIFY
 //	                        │
 //	                the worker claims due rows (SKIP LOCKED) ─▶ mail server
 //	                        │

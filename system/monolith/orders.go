@@ -2,12 +2,14 @@ package monolith
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
+	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -36,15 +38,36 @@ type Order struct {
 
 const (
 	channel     = "order_emails" // of the notifications
-	placeSQL    = `INSERT INTO orders (id, details) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`
 	sameSQL     = `SELECT details = $2 FROM orders WHERE id = $1`
 	standingSQL = `SELECT id FROM orders WHERE id = ANY($1) AND status = 'PLACED'`
 	cancelSQL   = `UPDATE orders SET status = 'CANCELLED', changed_at = now() WHERE id = $1`
+	wakeSQL     = `SELECT pg_notify('` + channel + `', $1)`
 
-	// wakeSQL is part of the order's transaction: Postgres notifies the workers at the
-	// commit, and never after a rollback. All commits with a NOTIFY wait for one lock.
-	wakeSQL = `SELECT pg_notify('` + channel + `', $1)`
+	uniqueViolation = "23505"
+
+	// timeoutGrace is how much longer than the statement timeout an order waits for Postgres. Only
+	// the error of Postgres's own timeout proves that the order will not be committed later.
+	timeoutGrace = time.Second
 )
+
+// placeSQL is the whole transaction of an order, and returns a row if the order is new. It commits
+// before Go can look, so it decides by itself:
+//
+//   - A known order gets no email, also if its first one was purged.
+//   - If the email's key exists, it belongs to a deleted order with this id, and the new order would
+//     get no email. So that insert has no ON CONFLICT: its error undoes the order.
+//   - Postgres notifies the workers at the commit, and never after a rollback. All commits with a
+//     NOTIFY wait for one lock, so $10 says whether it is needed.
+const placeSQL = `
+WITH placed AS (
+  INSERT INTO orders (id, details) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING
+  RETURNING id, details
+), email AS (
+  INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit)
+  SELECT $3, $4, placed.id, $5, $6, $7, $8, placed.details, 'PENDING', 1, $9 FROM placed
+  RETURNING dedupe_key
+)
+SELECT CASE WHEN $10 THEN pg_notify('` + channel + `', dedupe_key) END FROM email`
 
 // readSQL has the sendings of the order's email, the oldest first. A row without an event id is a
 // tombstone: the email's own row was deleted before.
@@ -71,49 +94,67 @@ func (s *Service) Place(ctx context.Context, id string, details contract.EventDa
 	if !idPattern.MatchString(id) || details.Recipient == "" {
 		return Order{}, invalid("id must match " + idPattern.String() + ", and recipient must not be empty")
 	}
-	isNew := false
-	err = s.transaction(ctx, "place order "+id, func(ctx context.Context, tx pgx.Tx) error {
-		if isNew, err = s.place(ctx, tx, id, details); err != nil || isNew {
-			o = Order{ID: id, Status: "PLACED", Email: "pending", EventData: details}
-			return err
-		}
-		o, err = read(ctx, tx, id)
-		return err
-	})
-	if err == nil && isNew && s.broker != nil {
+	// It does not end when the client disconnects, because the client could then not know whether the order was stored.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.StatementTimeout+timeoutGrace)
+	defer cancel()
+	isNew, err := s.commitOrder(ctx, id, details)
+	if err != nil {
+		return Order{}, fmt.Errorf("place order %s: %w", id, err)
+	}
+	if !isNew {
+		return s.repeated(ctx, id, details)
+	}
+	if s.broker != nil {
 		s.broker.wake() // after the commit: another server must not decide about the order (A1-03)
 	}
-	return o, err
+	return Order{ID: id, Status: "PLACED", Email: "pending", EventData: details}, nil
 }
 
-// place is the part inside the transaction.
-func (s *Service) place(ctx context.Context, tx pgx.Tx, id string, details contract.EventData) (isNew bool, err error) {
-	tag, err := tx.Exec(ctx, placeSQL, id, details)
+// commitOrder needs one round trip.
+func (s *Service) commitOrder(ctx context.Context, id string, details contract.EventData) (isNew bool, err error) {
+	acquiring, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	conn, err := s.pool.Acquire(acquiring) // after an error here, nothing was sent to Postgres
 	if err != nil {
 		return false, err
 	}
-	if tag.RowsAffected() == 0 {
-		var same bool
-		if err = tx.QueryRow(ctx, sameSQL, id, details).Scan(&same); err == nil && !same {
-			err = ErrConflict
-		}
-		return false, err
+	defer conn.Release()
+	isNew, err = s.place(ctx, conn, id, details)
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == uniqueViolation && pgErr.TableName == "notifications" {
+		return false, ErrConflict
 	}
-	payload, err := json.Marshal(details)
+	// A text that Postgres refuses is invalid, also if the server translates the severity that MayBeCommitted reads.
+	if pgsession.MayBeCommitted(err) && !delivery.IsDataError(err) {
+		return false, fmt.Errorf("%w: %w", ErrUnknown, err)
+	}
+	return isNew, err
+}
+
+// place runs the statement of an order. Outside a transaction, that commits it.
+func (s *Service) place(ctx context.Context, db delivery.DB, id string, details contract.EventData) (isNew bool, err error) {
+	emailID, err := uuid.NewV7() // ordered by time, so that new keys land on the same index pages
 	if err != nil {
 		return false, err
 	}
-	rows, err := s.emails.On(tx).Insert(ctx, []delivery.NewRow{{
-		DedupeKey: key(id), BookingID: id, EventID: "order:" + id, Generation: 1,
-		Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: details.Recipient, Payload: payload,
-	}})
-	if err == nil && !rows[0].New { // the row belongs to a deleted order with this id, so this order would get no email
-		err = ErrConflict
+	notify := s.broker == nil && !s.loop.HasBacklog(contract.TicketConfirmation)
+	tag, err := db.Exec(ctx, placeSQL, id, details,
+		emailID, key(id), "order:"+id, contract.TicketConfirmation, contract.Email, details.Recipient, s.cfg.MaxAttempts, notify)
+	if err != nil {
+		return false, err
 	}
-	if err == nil && s.broker == nil && !s.loop.HasBacklog(contract.TicketConfirmation) {
-		_, err = tx.Exec(ctx, wakeSQL, key(id))
+	return tag.RowsAffected() == 1, nil
+}
+
+// repeated answers a request whose id is that of a stored order.
+func (s *Service) repeated(ctx context.Context, id string, details contract.EventData) (Order, error) {
+	var same bool
+	if err := s.pool.QueryRow(ctx, sameSQL, id, details).Scan(&same); err != nil {
+		return Order{}, fmt.Errorf("place order %s: %w", id, err)
 	}
-	return true, err
+	if !same {
+		return Order{}, fmt.Errorf("place order %s: %w", id, ErrConflict)
+	}
+	return read(ctx, s.pool, id)
 }
 
 func cancellation(id string) delivery.CancelRequest {
