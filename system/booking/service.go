@@ -1,6 +1,7 @@
 package booking
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -168,14 +169,19 @@ func (s *Service) Transition(ctx context.Context, op Op, id string, seen int) (b
 	}
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
-	tx, err := s.pool.Begin(ctx)
-	if err != nil {
-		return Booking{}, false, fmt.Errorf("%s %s: %w", op, id, err)
-	}
+	var batch pgx.Batch // one round trip for both
+	batch.BeginTx(pgx.TxOptions{})
+	batch.Queue(lockSQL, id)
+	results := s.pool.SendBatch(ctx, &batch)
+	tx := results.Tx()
 	// Nothing was committed on any path that gets here without Commit.
 	defer func() { _ = tx.Rollback(ctx) }()
 
-	b, event, err := s.transitionIn(ctx, tx, op, id, seen)
+	b, now, err := scanLocked(results)
+	if err := readError(id, err); err != nil {
+		return Booking{}, false, err
+	}
+	b, event, err := s.transitionIn(ctx, tx, b, now, op, seen)
 	if err != nil || event == uuid.Nil {
 		return b, false, err
 	}
@@ -194,13 +200,16 @@ func (s *Service) Transition(ctx context.Context, op Op, id string, seen int) (b
 	return b, true, nil
 }
 
-// transitionIn returns the id of the event that it wrote, or the nil id if nothing changed.
-func (s *Service) transitionIn(ctx context.Context, tx pgx.Tx, op Op, id string, seen int) (Booking, uuid.UUID, error) {
-	var now time.Time
-	b, err := scan(tx.QueryRow(ctx, lockSQL, id), &now)
-	if err := readError(id, err); err != nil {
-		return Booking{}, uuid.Nil, err
+// scanLocked reads the results of BEGIN and lockSQL, and closes them.
+func scanLocked(results pgx.BatchResults) (b Booking, now time.Time, err error) {
+	if _, err = results.Exec(); err == nil {
+		b, err = scan(results.QueryRow(), &now)
 	}
+	return b, now, cmp.Or(results.Close(), err)
+}
+
+// transitionIn returns the id of the event that it wrote, or the nil id if nothing changed.
+func (s *Service) transitionIn(ctx context.Context, tx pgx.Tx, b Booking, now time.Time, op Op, seen int) (Booking, uuid.UUID, error) {
 	step, err := decide(b, op, seen)
 	if err != nil || step == nil {
 		return b, uuid.Nil, err
@@ -213,7 +222,7 @@ func (s *Service) transitionIn(ctx context.Context, tx pgx.Tx, op Op, id string,
 		return Booking{}, uuid.Nil, err
 	}
 	if err := tx.SendBatch(ctx, &batch).Close(); err != nil {
-		return Booking{}, uuid.Nil, fmt.Errorf("%s %s: %w", op, id, err)
+		return Booking{}, uuid.Nil, fmt.Errorf("%s %s: %w", op, b.ID, err)
 	}
 	return b, event, nil
 }
