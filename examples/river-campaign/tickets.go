@@ -31,20 +31,8 @@ func (ticket) Kind() string { return "ticket" }
 // confirm is bookingd's transaction, with a job in place of the outbox row.
 func confirm(pool *pgxpool.Pool, client *river.Client[pgx.Tx]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, t := r.Context(), ticket{BookingID: r.PathValue("id")}
-		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-			var status string
-			err := tx.QueryRow(ctx, `SELECT status, recipient, name, locale, event, amount || ' ' || currency, seats
-				FROM bookings WHERE id = $1 FOR UPDATE`, t.BookingID).Scan(&status, &t.To, &t.Name, &t.Locale, &t.Event, &t.Price, &t.Seats)
-			if err != nil || status != "NEW" {
-				return err
-			}
-			if _, err := tx.Exec(ctx, `UPDATE bookings SET status = 'CONFIRMED', updated_at = now() WHERE id = $1`, t.BookingID); err != nil {
-				return err
-			}
-			_, err = client.InsertTx(ctx, tx, t, nil)
-			return err
-		})
+		t := ticket{BookingID: r.PathValue("id")}
+		err := commitTicket(r.Context(), pool, client, &t)
 		switch {
 		case errors.Is(err, pgx.ErrNoRows):
 			http.NotFound(w, r)
@@ -54,6 +42,28 @@ func confirm(pool *pgxpool.Pool, client *river.Client[pgx.Tx]) http.HandlerFunc 
 			_ = json.NewEncoder(w).Encode(t) // fails only if the client is gone
 		}
 	}
+}
+
+// commitTicket needs three round trips, as bookingd does. River cannot queue its insert in a batch.
+func commitTicket(ctx context.Context, pool *pgxpool.Pool, client *river.Client[pgx.Tx], t *ticket) error {
+	var status string
+	var batch pgx.Batch
+	batch.BeginTx(pgx.TxOptions{})
+	batch.Queue(`SELECT status, recipient, name, locale, event, amount || ' ' || currency, seats
+		FROM bookings WHERE id = $1 FOR UPDATE`, t.BookingID).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&status, &t.To, &t.Name, &t.Locale, &t.Event, &t.Price, &t.Seats)
+	})
+	batch.Queue(`UPDATE bookings SET status = 'CONFIRMED', updated_at = now() WHERE id = $1 AND status = 'NEW'`, t.BookingID)
+	results := pool.SendBatch(ctx, &batch)
+	tx := results.Tx()
+	defer func() { _ = tx.Rollback(ctx) }() // does nothing after a commit
+	if err := results.Close(); err != nil || status != "NEW" {
+		return err
+	}
+	if _, err := client.InsertTx(ctx, tx, *t, nil); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
 }
 
 func (s *Sender) sendTicket(ctx context.Context, job *river.Job[ticket]) error {
