@@ -91,7 +91,8 @@ func (e *Entry) begin(turn Turn) *attempt {
 
 // Claimed says that the email is about to be sent. If these facts forbid that, it returns why: then the claim must end.
 func (e *Entry) Claimed(facts Facts) Reason {
-	a, k := e.attempt, e.attempt.link
+	a := e.attempt
+	k := a.link
 	isOtherDomain := e.Domain != facts.Domain
 	facts.BoundTo = cmp.Or(facts.BoundTo, e.BoundTo) // only the attempt to change its provider may show that
 	e.Facts = facts
@@ -123,7 +124,7 @@ func (k *Link) watchAttempts() {
 	k.load = load{}
 	for _, a := range k.attempts {
 		if a.awaitsProvider() {
-			a.watch()
+			k.watch(a)
 		}
 		k.load.add(a)
 	}
@@ -133,18 +134,17 @@ func (k *Link) watchAttempts() {
 	}
 }
 
-func (a *attempt) watch() {
-	s, h := a.link.s, a.link.health
-	if !a.slow && s.passed(a.claimedAt+slowAfter) {
+func (k *Link) watch(a *attempt) {
+	if !a.slow && k.s.passed(a.claimedAt+slowAfter) {
 		a.slow = true
 		a.aside = true
 		a.connection.confirm()
-		s.do(Slow{a.entry})
+		k.s.do(Slow{a.entry})
 	}
-	if a.dotAt > 0 && !a.overdue && s.passed(a.dotAt+maxSilence) {
+	if a.dotAt > 0 && !a.overdue && k.s.passed(a.dotAt+maxSilence) {
 		a.overdue = true
-		h.fail(a.entry, failure{Lost, errOverdue, a.began, h.remember(a.entry, false)})
-		s.do(Overdue{a.entry})
+		k.health.fail(a.entry, failure{Lost, errOverdue, a.began, k.health.remember(a.entry, false)})
+		k.s.do(Overdue{a.entry})
 	}
 }
 
@@ -175,8 +175,8 @@ func (k *Link) abortAttempts() {
 		if !a.slow || !a.awaitsProvider() || a.dotAt > 0 || a.aborted {
 			continue
 		}
-		e, other := a.entry, a.entry.otherOpenLink(k)
-		hasFailed := slices.ContainsFunc(k.health.shutGates(e), func(g *gate) bool { return g.shutAt > a.began })
+		other := a.entry.otherOpenLink(k)
+		hasFailed := slices.ContainsFunc(k.health.shutGates(a.entry), func(g *gate) bool { return g.shutAt > a.began })
 		cause := errSwitched
 		if k.s.passed(a.claimedAt + maxSilence) {
 			cause = ErrSilent
@@ -184,9 +184,9 @@ func (k *Link) abortAttempts() {
 		mayLeave := other != nil && !a.patient && (hasFailed || cause == ErrSilent)
 		if mayLeave && other.open == 0 {
 			other.dial(1)
-		} else if mayLeave || !k.permits(e) {
+		} else if mayLeave || !k.permits(a.entry) {
 			a.aborted = true
-			k.s.do(Abort{e, cause})
+			k.s.do(Abort{a.entry, cause})
 		}
 	}
 }
@@ -211,17 +211,17 @@ func (e *Entry) Gone() {
 // endAttempt frees the room and the connection. They are held until the outcome is stored, so that a kill leaves no
 // more unknown outcomes than the lane has room.
 func (e *Entry) endAttempt() {
-	a, k := e.attempt, e.attempt.link
+	a := e.attempt
 	e.attempt = nil
-	if k == nil {
+	if a.link == nil {
 		e.lane.postponing--
 	}
 	if a.connection == nil {
 		return
 	}
 	if a.reply != nil && a.reply.Result == Accepted {
-		k.grow(a)
+		a.link.grow(a)
 	}
-	k.attempts = remove(k.attempts, a)
+	a.link.attempts = remove(a.link.attempts, a)
 	a.connection.becomeIdle()
 }

@@ -98,25 +98,24 @@ func (c *Connection) lateAt() time.Duration {
 
 // watchDials lets a late dial go on, because the server may only be slow.
 func (k *Link) watchDials() {
-	s, p := k.s, k.Provider
-	if k.open+p.peersOpen > 0 {
-		p.lastOpenAt = s.now
+	if k.open+k.Provider.peersOpen > 0 {
+		k.Provider.lastOpenAt = k.s.now
 	}
 	for _, c := range k.dials {
-		if !c.late && s.passed(c.lateAt()) {
+		if !c.late && k.s.passed(c.lateAt()) {
 			c.late = true
 			k.refuseConnection(k.open, true)
 		}
-		if !c.silent && p.lastOpenAt < c.dialledAt && s.passed(c.dialledAt+maxSilence) {
+		if !c.silent && k.Provider.lastOpenAt < c.dialledAt && k.s.passed(c.dialledAt+maxSilence) {
 			c.silent = true
-			k.health.gate.fail(s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt}, "")
+			k.health.gate.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt}, "")
 		}
 	}
 }
 
 // Connected answers [Dial].
 func (c *Connection) Connected() {
-	k, g := c.Link, &c.Link.health.gate
+	k := c.Link
 	took := k.s.now - c.dialledAt
 	k.Provider.fastestDial = min(cmp.Or(k.Provider.fastestDial, took), max(took, 1))
 	k.dials = remove(k.dials, c)
@@ -124,7 +123,7 @@ func (c *Connection) Connected() {
 	k.crowdedUntil = 0
 	c.number = k.open
 	c.keptUntil = k.s.now + min(took, maxSilence)
-	if g.result == NoConnection || (c.probe && g.result.concernsEverybody()) {
+	if g := &k.health.gate; g.result == NoConnection || (c.probe && g.result.concernsEverybody()) {
 		g.run = run{}
 		g.provenAt = max(g.provenAt, c.dialledAt)
 		for _, other := range k.health.links { // it was an outage, and no limit
@@ -137,14 +136,14 @@ func (c *Connection) Connected() {
 
 // DialFailed answers [Dial].
 func (c *Connection) DialFailed(result Result, cause error) {
-	k, p := c.Link, c.Link.Provider
+	k := c.Link
 	k.dials = remove(k.dials, c)
 	mayBeLimit := result == NoConnection || result == Crowded
 	if !c.late {
 		k.refuseConnection(k.open, mayBeLimit)
 	}
-	othersMayConnect := slices.ContainsFunc(p.links, func(other *Link) bool { return other.timelyDials(c.dialledAt) > 0 })
-	if mayBeLimit && (p.lastOpenAt >= c.dialledAt || othersMayConnect) {
+	othersMayConnect := slices.ContainsFunc(k.Provider.links, func(other *Link) bool { return other.timelyDials(c.dialledAt) > 0 })
+	if mayBeLimit && (k.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
 		return
 	}
 	k.health.gate.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt}, "")
@@ -214,7 +213,8 @@ func (k *Link) closeIdle(keep int) {
 
 // grow adds room after an accepted email, if that has waited and the link has been full.
 func (k *Link) grow(a *attempt) {
-	took, growth := a.reply.ServerTime, 0.0
+	took := a.reply.ServerTime
+	growth := 0.0
 	if k.Lane.Campaigns {
 		growth = campaignGrowth
 	}

@@ -47,9 +47,10 @@ type standing struct {
 
 // Replied takes the result of a [Turn] that has a link.
 func (e *Entry) Replied(reply Reply) (record Record) {
-	a, k, h := e.attempt, e.attempt.link, e.attempt.link.health
+	a := e.attempt
+	k := a.link
 	a.reply = &reply
-	past, blamed := h.recipients[e.Recipient], false
+	past := k.health.recipients[e.Recipient]
 	if a.connection != nil && !reply.Result.concernsEverybody() && reply.Result != Nothing {
 		a.connection.confirm()
 	}
@@ -58,18 +59,17 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	case reply.Result == Accepted, reply.Result == Verdict:
 		k.weighSuccess(a)
 	default:
-		blamed = k.weighFailure(a)
-		past = h.recipients[e.Recipient]
+		record.Blamed = k.weighFailure(a)
+		past = k.health.recipients[e.Recipient]
 	}
 	if reply.Refused {
 		e.noteRefusal(a, past.strikes)
-		record = e.afterRefusal()
+		e.decideRefusal(&record)
 	}
-	record.Blamed = blamed
 	record.Refusals = past.refusals
 	record.Strikes = past.strikes
-	record.Recipients = h.gate.news
-	record.HasPausedLong = e.lane.isPaused() && k.s.now >= h.gate.since+longWait
+	record.Recipients = k.health.gate.news
+	record.HasPausedLong = e.lane.isPaused() && k.s.now >= k.health.gate.since+longWait
 	return record
 }
 
@@ -84,22 +84,22 @@ func (k *Link) weighSuccess(a *attempt) {
 }
 
 func (k *Link) weighFailure(a *attempt) (blamed bool) {
-	e, h, reply := a.entry, k.health, a.reply
-	f := failure{reply.Result, reply.Cause, a.began, h.remember(e, reply.Result.isRefusal())}
-	past := h.recipients[e.Recipient]
+	e := a.entry
+	f := failure{a.reply.Result, a.reply.Cause, a.began, k.health.remember(e, a.reply.Result.isRefusal())}
+	past := k.health.recipients[e.Recipient]
 	if f.result == LoginRejected && past.struck { // it does not concern everybody after all
 		f.result = Rejected
 	}
 	switch {
-	case past.isToBlame(reply):
-		reply.Costs = true
+	case past.isToBlame(a.reply):
+		a.reply.Costs = true
 		return true
 	case f.result == Deferred:
 		k.weighDeferral(e, f)
 	case f.result == Crowded && k.Provider.open()+k.Provider.peersOpen > 1: // it refuses the email instead of the connection
 		k.refuseConnection(k.open-1, true)
 	default:
-		h.fail(e, f)
+		k.health.fail(e, f)
 	}
 	return false
 }
@@ -118,46 +118,47 @@ func (k *Link) weighDeferral(e *Entry, f failure) {
 }
 
 func (e *Entry) noteRefusal(a *attempt, strikes int) {
-	k, reply, now := a.link, a.reply, a.link.s.now
+	k := a.link
 	isFirst := k == e.firstLink()
 	if isFirst {
-		e.owes = reply.Costs
+		e.owes = a.reply.Costs
 	}
-	e.BackupRejected = e.BackupRejected || reply.BackupRejected
+	e.BackupRejected = e.BackupRejected || a.reply.BackupRejected
 	st := &e.standings[k.index]
 	if a.connection != nil {
 		st.refusals++
 	}
-	isBusy := reply.Result.isLimit() || reply.Result == Nothing
+	isBusy := a.reply.Result.isLimit() || a.reply.Result == Nothing
 	wait := e.lane.RetryDelay
-	if !reply.Costs && !a.aborted && (isBusy || reply.Result.concernsEverybody()) {
+	if !a.reply.Costs && !a.aborted && (isBusy || a.reply.Result.concernsEverybody()) {
 		wait = min(wait, firstRepeat/2<<min(st.refusals, 20))
 	}
 	throttledOften := strikes >= strikesToLeave || (!isFirst && st.refusals >= throttlesToRefuse)
-	st.refused = !isBusy || reply.Costs || a.aborted || throttledOften
+	st.refused = !isBusy || a.reply.Costs || a.aborted || throttledOften
 	st.aborted = a.aborted
-	st.refusedAt = now
-	st.notBefore = now + max(wait, reply.RetryAfter)
+	st.refusedAt = k.s.now
+	st.notBefore = k.s.now + max(wait, a.reply.RetryAfter)
 	for i := range e.standings {
 		if other := &e.standings[i]; other != st && other.aborted && st.refused {
-			other.notBefore = now // it was left only for this one
+			other.notBefore = k.s.now // it was left only for this one
 		}
 	}
 }
 
-// afterRefusal decides what a refusal costs, and where the email waits.
-func (e *Entry) afterRefusal() Record {
+// decideRefusal notes what a refusal costs, and where the email waits.
+func (e *Entry) decideRefusal(record *Record) {
 	first := e.firstLink()
 	if e.owes && e.findLink(func(k *Link) bool { return k != first && e.mayPassSoon(k) }) == nil {
-		return Record{Costs: true}
+		record.Costs = true
+		return
 	}
-	wait := Never
+	record.Wait = Never
 	for _, k := range e.lane.links {
 		if k.permits(e) || first == nil {
-			wait = min(wait, max(e.standings[k.index].notBefore-k.s.now, 0))
+			record.Wait = min(record.Wait, max(e.standings[k.index].notBefore-k.s.now, 0))
 		}
 	}
-	return Record{Wait: wait, Stays: wait < e.lane.RetryDelay}
+	record.Stays = record.Wait < e.lane.RetryDelay
 }
 
 // mayPassSoon is false only on fresh evidence. An email must not lose an attempt because a backup was down a while ago.

@@ -95,18 +95,18 @@ func (h *health) chooseTesters() (chosen []tester) {
 
 // mayTest spares an entry a test that may hang or be lost, as far as another provider has room for it.
 func (k *Link) mayTest(e *Entry, g *gate) bool {
-	s, other := k.s, e.otherOpenLink(k)
+	other := e.otherOpenLink(k)
 	mayHang := g.result == Lost || g.result == Silent
 	switch {
-	case !s.passed(g.testAt(k.Lane)):
+	case !k.s.passed(g.testAt(k.Lane)):
 		return false
-	case !mayHang || other == nil || s.passed(e.offeredAt+longWait):
+	case !mayHang || other == nil || k.s.passed(e.offeredAt+longWait):
 		return true
-	case other.open > 0 && s.passed(e.offeredAt+inTheWayFor):
+	case other.open > 0 && k.s.passed(e.offeredAt+inTheWayFor):
 		return true
 	}
 	hangsStill := slices.ContainsFunc(k.health.links, func(k *Link) bool { return k.load.stuck > 0 })
-	return !hangsStill && k.health.recipients[e.Recipient].failedAt == 0 && s.passed(g.testedAt+pause(Lost, g.testedAt-g.since))
+	return !hangsStill && k.health.recipients[e.Recipient].failedAt == 0 && k.s.passed(g.testedAt+pause(Lost, g.testedAt-g.since))
 }
 
 // compareTesters rotates the tests over domains and recipients. Of equal entries, the newest goes first: it is the

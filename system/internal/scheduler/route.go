@@ -148,7 +148,8 @@ func (e *Entry) isDue(k *Link) bool {
 // ready returns the entry that gets the link's next connection, and how many may use it. It stops counting at enough.
 func (k *Link) ready(enough int) (first *Entry, n int) {
 	// A test goes first in its rank. Otherwise a backlog would keep its gate shut.
-	if n = len(k.testers); n > 0 {
+	n = len(k.testers)
+	if n > 0 {
 		first = k.testers[0]
 	}
 	for _, e := range k.Lane.waiting {

@@ -63,7 +63,8 @@ func (p *Provider) noteRoom() {
 // makeRoom closes connections for the lanes and processes that need them more.
 func (p *Provider) makeRoom() {
 	for _, k := range p.links {
-		need, yielded := first(p.peersNeed, p.need(k)), k.yields
+		need := first(p.peersNeed, p.need(k))
+		yielded := k.yields
 		k.yields = need > 0 && k.next != nil && need < needs[k.next.Rank]+min(k.open-1, 1)
 		if yielded && !k.yields {
 			k.serve() // it may dial again

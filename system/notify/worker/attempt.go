@@ -208,9 +208,9 @@ func (w *Worker) recordProvider(ctx context.Context, c *claimed, facts scheduler
 
 // transmit is the dialogue with a provider.
 func (w *Worker) transmit(c *claimed, leaseEnd time.Time) result {
-	row, watch := c.row, c.watch
+	row := c.row
 	began := w.cfg.Now()
-	id, err := c.sender.Send(watch.sending, mail.Message{
+	id, err := c.sender.Send(c.watch.sending, mail.Message{
 		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: c.bytes, Expires: expiry(row, leaseEnd),
 	}, func() error {
 		failpoint.At(fpBeforeDot)
@@ -218,14 +218,14 @@ func (w *Worker) transmit(c *claimed, leaseEnd time.Time) result {
 		if !w.cfg.Now().Before(leaseEnd) {
 			return ErrLeaseOver
 		}
-		return watch.sending.Err()
+		return c.watch.sending.Err()
 	})
 	res := classify(id, c.provider.Account.run.Observe(row.Recipient, err))
 	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}
-	if err != nil && watch.sending.Err() != nil {
-		res = interrupted(res, context.Cause(watch.sending))
+	if err != nil && c.watch.sending.Err() != nil {
+		res = interrupted(res, context.Cause(c.watch.sending))
 	}
 	res.took = w.cfg.Now().Sub(began)
 	w.cfg.Metrics.Send(w.lane, res.outcome, res.took.Seconds())

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -67,9 +66,13 @@ func (w *Worker) provider(name string) *provider {
 //
 // The lane then limits its attempts itself, so each delivery leaves its consumer's place at once.
 func (w *Worker) Grow(minWorkers, maxWorkers int, resize func(workers int)) {
-	w.minSize = minWorkers
-	w.maxSize = maxWorkers
+	w.laneConfig.MinSize = minWorkers
+	w.laneConfig.MaxSize = maxWorkers
+	w.laneConfig.Keep = w.cfg.SlowSends / 2 // the prefetch has room for SlowSends, and slow domains may use the other half
 	w.resize = resize
+	if resize == nil { // the window does not grow with the lane, so it has room for its largest size
+		w.laneConfig.Window = maxWorkers + w.cfg.SlowSends
+	}
 }
 
 // offer adds an email to the lane's waiting ones, as a new entry.
@@ -88,25 +91,13 @@ func (w *Worker) offer(ctx context.Context, j *job) {
 // register adds the lane to its scheduler. Its dials get the values of ctx.
 func (w *Worker) register(ctx context.Context) {
 	d := w.dispatcher
-	cfg := scheduler.LaneConfig{
-		Probes: w.providers[0].smtp != nil, Campaigns: w.class() == budget.Marketing,
-		MinSize: cmp.Or(w.minSize, unlimited), MaxSize: cmp.Or(w.maxSize, unlimited), SlowSends: w.cfg.SlowSends,
-		RetryDelay: w.cfg.RetryDelays[0], MaxWait: maxUnacked, MaxPause: w.cfg.Pause.Max,
-	}
-	if w.maxSize > 0 {
-		cfg.Keep = w.cfg.SlowSends / 2 // the prefetch has room for SlowSends, and slow domains may use the other half
-	}
-	if w.maxSize > 0 && w.resize == nil { // the window does not grow with the lane, so it has room for its largest size
-		cfg.Window = w.maxSize + w.cfg.SlowSends
-	}
 	for _, p := range w.providers {
-		cfg.Providers = append(cfg.Providers, p.Name)
 		if shared := d.scheduler.Provider(p.Name); p.smtp != nil && shared.Owner == nil { // the processes must know of each other's connections
 			shared.Owner = p.Account.budget
 			p.Account.budget.OnPeers(func(c budget.Connections) { d.step(func() { shared.PeersChanged(c.Open, c.Need) }) })
 		}
 	}
-	w.waiting = d.scheduler.AddLane(cfg, w)
+	w.waiting = d.scheduler.AddLane(w.laneConfig, w)
 	w.dialling = context.WithoutCancel(ctx)
 	context.AfterFunc(w.stopping, func() { d.step(w.waiting.Stop) })
 }

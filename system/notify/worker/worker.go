@@ -172,13 +172,13 @@ type Worker struct {
 	providers []*provider
 	router    *failover.Router // nil without a backup
 
-	minSize, maxSize int       // 0: see [unlimited]
-	resize           func(int) // may be nil
-	dispatcher       *dispatcher
-	waiting          *scheduler.Lane // nil until the first delivery
-	dialling         context.Context // has the values for its dials
-	state            scheduler.LaneChanged
-	postponed        spacing
+	laneConfig scheduler.LaneConfig
+	resize     func(int) // may be nil
+	dispatcher *dispatcher
+	waiting    *scheduler.Lane // nil until the first delivery
+	dialling   context.Context // has the values for its dials
+	state      scheduler.LaneChanged
+	postponed  spacing
 
 	memory         *memory.Limit // nil: no limit
 	awaitingMemory atomic.Int32
@@ -197,9 +197,15 @@ func New(cfg Config) *Worker {
 	cfg = cfg.withOldFields()
 	cfg.Retry.Works = cfg.Works
 	w := &Worker{cfg: cfg, lane: cfg.Type.Lane()}
+	w.laneConfig = scheduler.LaneConfig{
+		Campaigns: cfg.Type == contract.Marketing, MinSize: unlimited, MaxSize: unlimited, SlowSends: cfg.SlowSends,
+		RetryDelay: cfg.RetryDelays[0], MaxWait: maxUnacked, MaxPause: cfg.Pause.Max,
+	}
 	for _, configured := range cfg.Providers {
 		w.providers = append(w.providers, newProvider(configured))
+		w.laneConfig.Providers = append(w.laneConfig.Providers, configured.Name)
 	}
+	w.laneConfig.Probes = w.providers[0].smtp != nil
 	w.dispatcher = w.providers[0].Account.dispatcher
 	if router, ok := cfg.Router.(*failover.Router); ok && len(w.providers) > 1 {
 		w.router = router
@@ -213,7 +219,7 @@ func New(cfg Config) *Worker {
 // Handle handles one delivery. It returns without an ack only when ctx ends: then
 // the broker delivers it again.
 func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
-	w.handle(ctx, &job{d: d, leavesAtOnce: w.maxSize > 0})
+	w.handle(ctx, &job{d: d, leavesAtOnce: w.laneConfig.MaxSize < unlimited})
 }
 
 // job is one delivery in this process.
