@@ -241,8 +241,9 @@ const picked = `WITH due AS (
 )`
 
 // sqlClaimable reads what claim_batch would claim, for each type in $4 up to its limit in $1, without the ids in $5.
+// The subqueries hide the lengths of the arrays. Otherwise Postgres plans each call anew, which costs more than the read.
 const sqlClaimable = `-- claimable
-SELECT found.* FROM unnest($4::text[], $1::int[]) asked(type, most), LATERAL (
+SELECT found.* FROM unnest((SELECT $4::text[]), (SELECT $1::int[])) asked(type, most), LATERAL (
   (SELECT ` + claimable + ` AND ` + takeover + `
   ORDER BY n.locked_until LIMIT asked.most)
   UNION ALL
@@ -252,7 +253,7 @@ SELECT found.* FROM unnest($4::text[], $1::int[]) asked(type, most), LATERAL (
 ) found`
 
 const claimable = `n.id, n.type, n.recipient, n.created_at, n.send_after FROM notifications n
-  WHERE n.type = asked.type AND n.id NOT IN (SELECT unnest($5::uuid[])) AND ` + sendable
+  WHERE n.type = asked.type AND n.id NOT IN (SELECT unnest((SELECT $5::uuid[]))) AND ` + sendable
 
 // sqlClaimed finds the rows that a batch holds.
 const sqlClaimed = `-- claimed

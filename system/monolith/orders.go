@@ -106,6 +106,8 @@ func (s *Service) Place(ctx context.Context, id string, details contract.EventDa
 	}
 	if s.broker != nil {
 		s.broker.wake() // after the commit: another server must not decide about the order (A1-03)
+	} else {
+		s.wake()
 	}
 	return Order{ID: id, Status: "PLACED", Email: "pending", EventData: details}, nil
 }
@@ -136,7 +138,7 @@ func (s *Service) place(ctx context.Context, db delivery.DB, id string, details 
 	if err != nil {
 		return false, err
 	}
-	notify := s.broker == nil && !s.loop.HasBacklog(contract.TicketConfirmation)
+	notify := s.broker == nil && s.loop.Emails() == 0 // a busy process wakes only itself
 	tag, err := db.Exec(ctx, placeSQL, id, details,
 		emailID, key(id), "order:"+id, contract.TicketConfirmation, contract.Email, details.Recipient, s.cfg.MaxAttempts, notify)
 	if err != nil {

@@ -82,7 +82,7 @@ func TestOrderNotifiesNobodyDuringABacklog(t *testing.T) {
 	s.run()
 	defer s.mail.ReleaseAll()
 	defer s.mail.ClearRules()
-	s.eventually("there is a backlog", func() bool { return s.loop.HasBacklog(contract.TicketConfirmation) })
+	s.eventually("there is a backlog", func() bool { return s.loop.Emails() > 0 })
 	wakeUps := s.listening()
 	s.order("late", "ann")
 	require.Equal(t, outcome{1, 1, 0}, s.left("late", wakeUps()))

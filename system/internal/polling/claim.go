@@ -38,6 +38,9 @@ func (l *Loop) Claim(ctx context.Context, id uuid.UUID) (delivery.Claim, error) 
 }
 
 func (l *Loop) answer(ctx context.Context) {
+	if l.Emails() > 1 { // those that start at about the same time join the batch
+		time.Sleep(time.Millisecond)
+	}
 	l.mu.Lock()
 	batch := l.asking
 	l.asking = nil

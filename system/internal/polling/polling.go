@@ -25,11 +25,11 @@ const (
 	// backlogWorkers is how many emails may be in progress where the workers can grow, however fast the
 	// mail server is. Fewer would share too few statements.
 	backlogWorkers = 32
-	// batchEvery is the usual time between two batches in a burst. Each statement has a fixed cost of
-	// several emails, and the emails of one batch also share their later statements.
-	batchEvery = 8 * time.Millisecond
-	// minRead is the fewest rows of a backlog that are read at a time.
-	minRead = 32
+	// batchEvery is the pause after each read. Each statement has a fixed cost of several emails,
+	// and the emails of one batch also share their later statements.
+	batchEvery = 10 * time.Millisecond
+	// spareRows is the part of a window that the lane keeps free of emails which wait for reasons of their own.
+	spareRows = 32
 )
 
 // Config of a loop.
@@ -84,28 +84,15 @@ func (l *Loop) Run(ctx, attempts context.Context, w *worker.Worker) {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	for ctx.Err() == nil {
-		readAt := time.Now()
-		rows := l.read(ctx)
-		l.claiming <- struct{}{} // so that these rows are claimed together
-		for _, row := range rows {
+		for _, row := range l.read(ctx) {
 			l.offer(attempts, w, row, &handlers)
 		}
-		<-l.claiming
+		time.Sleep(batchEvery)
 		select {
 		case <-l.wakeUps:
 		case <-ctx.Done():
 		}
-		time.Sleep(time.Until(readAt.Add(batchEvery)))
 	}
-}
-
-// room is the free part of a type's window. It needs l.mu.
-func (l *Loop) room(t contract.MailType) int {
-	room := l.cfg.MaxWorkers + l.cfg.SlowSends + minRead - l.inUse[t]
-	if l.backlog[t] && room < minRead {
-		return 0
-	}
-	return room
 }
 
 func (l *Loop) read(ctx context.Context) (rows []delivery.Row) {
@@ -138,7 +125,7 @@ func (l *Loop) wanted() (limits map[contract.MailType]int, except []uuid.UUID) {
 	defer l.mu.Unlock()
 	limits = map[contract.MailType]int{}
 	for _, t := range l.cfg.Types {
-		if room := l.room(t); room > 0 {
+		if room := l.cfg.MaxWorkers + l.cfg.SlowSends + spareRows - l.inUse[t]; room > 0 {
 			limits[t] = room
 		}
 	}
@@ -171,16 +158,16 @@ func (l *Loop) done(row delivery.Row) {
 	defer l.mu.Unlock()
 	delete(l.offered, row.ID)
 	l.inUse[row.Type]--
-	if l.backlog[row.Type] && l.room(row.Type) > 0 {
+	if l.backlog[row.Type] {
 		l.Wake()
 	}
 }
 
-// HasBacklog reports that a new row of a type needs no wake-up, because the loop reads on as its window empties.
-func (l *Loop) HasBacklog(t contract.MailType) bool {
+// Emails returns how many the process is sending, or keeps waiting.
+func (l *Loop) Emails() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.backlog[t]
+	return len(l.offered)
 }
 
 // LeaveOut keeps a row out of the window for a while.

@@ -45,6 +45,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -322,6 +323,7 @@ func (w *Worker) claimAndSend(ctx context.Context, j *job, turn scheduler.Turn) 
 	if w.cfg.Type != contract.Marketing {
 		defer w.cfg.Precedence.Step()()
 	}
+	growStack()
 	w.yield(ctx)
 	claim, held, err := j.claim(ctx)
 	if err != nil || claim.Row == nil {
@@ -341,6 +343,11 @@ func (w *Worker) claimAndSend(ctx context.Context, j *job, turn scheduler.Turn) 
 	w.yield(ctx)
 	return w.attempt(ctx, &claimed{job: j, row: *claim.Row, held: held}, turn)
 }
+
+// growStack spares an email's goroutine several copies of its stack, which would cost 4 % of a campaign's CPU time.
+//
+//go:noinline
+func growStack() { runtime.KeepAlive(new([20 << 10]byte)) }
 
 // claim claims the row. The lease is counted from before the statement, so it
 // ends here no later than in the database. Every repetition carries the same claim
