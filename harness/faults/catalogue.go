@@ -670,7 +670,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Group: GroupAnswers,
 		Make: byTarget(
 			loses(ev.Postgres, proxy.Order{Statement: "-- claim\n", Tag: "UPDATE 1", Count: 10}),
-			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_batch\n", Count: 10})),
+			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_group\n", Count: 10})),
 	},
 	{
 		Name: "answer-lost-settle", Text: "Postgres stores that an email was accepted, and its response is lost",
