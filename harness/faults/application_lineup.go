@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/harness/targets/application"
 )
@@ -13,25 +14,35 @@ import (
 const (
 	// maxLineUpHold is how long an email is held while further customers order. Clients and leases allow more.
 	maxLineUpHold = 3 * time.Second
-	// maxAhead and maxBehind keep a line-up within a small batch.
-	maxAhead, maxBehind = 3, 2
+	// maxBehind keeps a line-up within a small batch.
+	maxBehind = 2
+	// claimTime is how long a sender may need from claiming an email to beginning it.
+	claimTime = 200 * time.Millisecond
 )
 
 // lineUp is a row of orders that gives the email which a fault hits a backlog, however fast the application is.
 //
 // The mail server holds the email of a blocker while the others order. A sender that claims a batch therefore finds
-// all of them at once: those ahead, the one that is hit, and those behind. A sender that works in parallel would send
+// all of them at once: one ahead, the one that is hit, and those behind. A sender that works in parallel would send
 // those behind meanwhile, so they are held too, at the same moment as the one that is hit.
+//
+// Only one email is ahead, so that a batch of any size has it together with the one that is hit. If a further sender
+// begins it while the others order, it becomes that sender's blocker, and another pair orders.
 type lineUp struct {
-	blocker       bool
-	ahead, behind int
+	blocker bool
+	pairs   int // max number of pairs; with 0, no email is ahead
+	behind  int
 }
 
 // line is a [lineUp] whose customers have ordered.
 type line struct {
+	ahead  string
 	behind []string
-	rules  *armed // that hold their emails
-	// release lets their emails go on. It may be called more than once.
+	// late is true if the blocker went on before the one that is hit had ordered.
+	late  bool
+	hit   *armed // holds the email that is hit
+	rules *armed // hold the emails behind
+	// release lets those go on. It may be called more than once.
 	release func()
 }
 
@@ -40,7 +51,7 @@ type line struct {
 func (r *armed) orderInLine(ctx context.Context, m moment, plan lineUp) (line, error) {
 	blocker := r.sibling("blocker")
 	behind := r.sibling("behind")
-	l := line{rules: behind, release: sync.OnceFunc(func() { behind.holdNoMore(ctx, 0) })}
+	l := line{hit: r, rules: behind, release: sync.OnceFunc(func() { behind.holdNoMore(ctx, 0) })}
 	defer blocker.holdNoMore(ctx, 0)
 	if plan.blocker {
 		email := r.NextCustomer()
@@ -53,19 +64,35 @@ func (r *armed) orderInLine(ctx context.Context, m moment, plan lineUp) (line, e
 		}
 	}
 	began := time.Now()
-	for i := range plan.ahead {
-		if i == 0 || time.Since(began) < maxLineUpHold/4 {
+	for pair := 1; ; pair++ {
+		ahead := r.sibling("ahead")
+		if plan.pairs > 0 {
+			defer ahead.holdNoMore(ctx, 0)
+			l.ahead = r.NextCustomer()
+			if err := ahead.add(r.holdBriefly(incomplete, l.ahead)); err != nil {
+				return l, err
+			}
 			r.orderAndWait(ctx)
+			l.hit = r.sibling("hit")
 		}
+		if err := l.hit.add(r.hold(m).To(literal(r.NextCustomer())).Times(1).Rule()); err != nil {
+			return l, err
+		}
+		if plan.behind == 0 {
+			r.Order(ctx) // it may last as long as its email is held
+			return l, nil
+		}
+		r.orderAndWait(ctx)
+		l.late = time.Since(began) > maxLineUpHold
+		if pair >= plan.pairs || time.Since(began) > maxLineUpHold/2 {
+			break
+		}
+		sleep(ctx, claimTime)
+		if !ahead.holds() {
+			break
+		}
+		l.hit.holdNoMore(ctx, 0)
 	}
-	if err := r.add(r.hold(m).To(literal(r.NextCustomer())).Times(1).Rule()); err != nil {
-		return l, err
-	}
-	if plan.behind == 0 {
-		r.Order(ctx) // it may last as long as its email is held
-		return l, nil
-	}
-	r.orderAndWait(ctx)
 	for i := range plan.behind {
 		email := r.NextCustomer()
 		outOfTime := i > 0 && time.Since(began) > maxLineUpHold/2
@@ -108,6 +135,15 @@ func (a *Application) hasBacklog(l line) bool {
 	})
 }
 
+// hasAccepted reports whether the mail server has accepted an email of the line, and has said so.
+func (a *Application) hasAccepted(l line) bool {
+	return slices.ContainsFunc(a.Ledger(), func(row ledger.Attempt) bool {
+		customer := a.Customer(row.Recipient)
+		inLine := customer == l.ahead || slices.Contains(l.behind, customer)
+		return inLine && row.Stored && row.ReplyWritten
+	})
+}
+
 // Why a line has no backlog.
 const (
 	backlogNotWaiting = "the later orders had not succeeded, or their emails had been sent"
@@ -134,8 +170,10 @@ func aroundKill(customers int) (before int, plan lineUp) {
 	const blockerAndHit, kept = 2, 2
 	spare := customers - blockerAndHit - kept
 	plan = lineUp{blocker: true, behind: min(max(spare-1, 1), maxBehind)}
-	plan.ahead = min(max(spare-plan.behind, 1), maxAhead)
-	return max(0, min(customers/2-1, spare-plan.behind)-plan.ahead), plan
+	spare = max(0, spare-plan.behind-1) // one is ahead
+	before = min(max(0, customers/2-2), spare)
+	plan.pairs = 1 + (spare-before)/2
+	return before, plan
 }
 
 // aroundOutage is the line-up for a service, if so many customers can order and further services follow. Each service

@@ -9,12 +9,13 @@ import (
 func TestAKillHasEmailsAheadAndBehindAndLeavesCustomers(t *testing.T) {
 	for customers := 5; customers <= 40; customers++ {
 		before, plan := aroundKill(customers)
-		require.True(t, plan.blocker && plan.ahead > 0 && plan.behind > 0, "%d customers: %+v", customers, plan)
-		left := customers - before - 1 - plan.ahead - 1 - plan.behind
+		require.True(t, plan.blocker && plan.pairs > 0 && plan.behind > 0, "%d customers: %+v", customers, plan)
+		left := customers - before - 1 - 2*plan.pairs - plan.behind
 		require.GreaterOrEqual(t, left, min(2, customers-4), "%d customers", customers)
 	}
 	before, plan := aroundKill(20)
-	require.Equal(t, 10, before+1+plan.ahead, "the email is in the middle")
+	require.Equal(t, 10, before+2, "the email is in the middle, after a blocker and one ahead")
+	require.Equal(t, 3, plan.pairs, "three senders can be blocked")
 }
 
 func TestABacklogTakesNoCustomerThatAnotherServiceNeeds(t *testing.T) {

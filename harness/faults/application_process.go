@@ -23,6 +23,9 @@ const (
 	randomKills = 3
 	// notingTime lets a sender that acknowledges in the background note the emails before the one that is held.
 	notingTime = 500 * time.Millisecond
+	// overdueTime is more than the judge allows a sender for noting a reply (RecordingTime). Only that time shows that
+	// a sender with threads notes its emails too late: the order of their attempts proves nothing.
+	overdueTime = 2200 * time.Millisecond
 
 	notAProcess = Skipped("the email was not sent by one of the processes, but by the workload or by a program that was started elsewhere")
 )
@@ -68,31 +71,25 @@ func whileHeld(m moment, do func(context.Context, sender) error) maker {
 	}
 }
 
-// inLine is [whileHeld] for a fault that may place the orders: the email has a backlog behind it, or is the last one.
-func inLine(m moment, do func(context.Context, sender) error) maker {
+// inLine is [whileHeld] for a fault that may place the orders: the email is in the middle of a backlog, or is the last
+// one. In a backlog, the sender has timeToNote for the email ahead.
+func inLine(m moment, timeToNote time.Duration, do func(context.Context, sender) error) maker {
 	return func(s Site, p Params) Outage {
 		if s.Application.Order == nil {
 			return whileHeld(m, do)(s, p)
 		}
-		return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) { return r.hitInLine(ctx, m, do) })
+		return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
+			if r.LastEmail {
+				return r.hitNext(ctx, m, do)
+			}
+			return r.hitInLine(ctx, m, timeToNote, do)
+		})
 	}
 }
 
-func (r *armed) hitInLine(ctx context.Context, m moment, do func(context.Context, sender) error) (Witness, error) {
-	var (
-		before int
-		plan   lineUp
-	)
-	if !r.LastEmail {
-		before, plan = aroundKill(len(r.Customers.Addresses()))
-	}
-	for range before {
-		order := r.Order(ctx)
-		if err := r.until(ctx, r.Wait, func() bool { return closed(order.Done) }); err != nil {
-			return Witness{}, err
-		}
-	}
-	l, err := r.orderInLine(ctx, m, plan)
+// hitNext hits the email of one further order.
+func (r *armed) hitNext(ctx context.Context, m moment, do func(context.Context, sender) error) (Witness, error) {
+	l, err := r.orderInLine(ctx, m, lineUp{})
 	defer l.release()
 	if err != nil {
 		return Witness{}, err
@@ -102,16 +99,58 @@ func (r *armed) hitInLine(ctx context.Context, m moment, do func(context.Context
 		return Witness{}, err
 	}
 	sleep(ctx, notingTime)
+	return r.doToSender(ctx, hold, l.release, do)
+}
+
+func (r *armed) hitInLine(ctx context.Context, m moment, timeToNote time.Duration, do func(context.Context, sender) error) (Witness, error) {
+	before, plan := aroundKill(len(r.Customers.Addresses()))
+	for range before {
+		order := r.Order(ctx)
+		if err := r.until(ctx, r.Wait, func() bool { return closed(order.Done) }); err != nil {
+			return Witness{}, err
+		}
+	}
+	l, err := r.orderInLine(ctx, m, plan)
+	defer l.release()
+	defer l.hit.remove()
+	if err != nil {
+		return Witness{}, err
+	}
+	hold, err := l.hit.nextHold(ctx, r.Wait, map[int64]bool{})
+	if err != nil {
+		return Witness{}, err
+	}
+	// Another thread may still be sending the email ahead.
+	accepted := r.until(ctx, 2*notingTime, func() bool { return r.hasAccepted(l) }) == nil
+	if accepted {
+		sleep(ctx, timeToNote)
+	}
 	hasBacklog := r.hasBacklog(l)
 	w, err := r.doToSender(ctx, hold, l.release, do)
 	switch {
-	case err != nil, r.LastEmail:
-	case hasBacklog:
-		w.Text += ", with a backlog behind it"
-	default:
+	case errors.Is(err, ErrNoMoment) && r.NextCustomer() != "":
+		w, err = r.hitNext(ctx, m, do)
+		w.Note = "No backlog was made (the sender hung up while its email was held, so a later one was hit)."
+	case err != nil:
+	case !hasBacklog:
 		w.Note = "No backlog was made (" + backlogNotWaiting + ")."
+	default:
+		w.Text += ", with a backlog behind it"
+		w.Note = noteOnBatch(l, accepted)
 	}
 	return w, err
+}
+
+// noteOnBatch says why the sender may have had no accepted email in its batch, "" if nothing suggests that.
+func noteOnBatch(l line, accepted bool) string {
+	const note = "The email may have been the first of its batch (%s)."
+	switch {
+	case l.late:
+		return fmt.Sprintf(note, fmt.Sprintf("the orders took more than %s", maxLineUpHold))
+	case !accepted:
+		return fmt.Sprintf(note, "the email of the order before it had not been accepted")
+	}
+	return ""
 }
 
 // doToSender does something to the process whose session is held. Then it releases that session, and the others.

@@ -109,17 +109,17 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "killed-after-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has stored the email",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(inLine(afterStoring, killSender)),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(inLine(afterStoring, overdueTime, killSender)),
 		Once: atSender("is killed after the mail server has stored the email", afterStoring, 0, killOnce(killSender)),
 	},
 	{
 		Name: "killed-before-storing", Text: "the process that sends is killed while it waits for the reply; the mail server has not stored the email",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(inLine(beforeStoring, killSender)),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: onEachChannel(inLine(beforeStoring, overdueTime, killSender)),
 		Once: atSender("is killed before the mail server has stored the email", beforeStoring, 0, killOnce(killSender)),
 	},
 	{
 		Name: "killed-child", Text: "only the child process that sends is killed, as by the kernel when memory runs out; its parent goes on",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{requeueChild, NoteAtOnce}, Make: inLine(beforeStoring, killChild),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{requeueChild, NoteAtOnce}, Make: inLine(beforeStoring, overdueTime, killChild),
 		Once: atSender("loses the child process that sends the email", beforeStoring, 0, killOnce(killChild)),
 	},
 	{
@@ -129,7 +129,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "worker-lost", Text: "there are two of each worker; the one that sends is killed and never comes back",
-		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{takeOver, claimFirst}, Copies: 2, Make: inLine(beforeStoring, loseWorker),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{takeOver, claimFirst}, Copies: 2, Make: inLine(beforeStoring, overdueTime, loseWorker),
 	},
 	{
 		Name: "overlap", Text: "another copy of the cron job or worker starts while one is in the middle of an email",
@@ -142,7 +142,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment",
-		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{KeepUntilAccepted, finishFirst}, Make: inLine(incomplete, terminateSender),
+		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{KeepUntilAccepted, finishFirst}, Make: inLine(incomplete, notingTime, terminateSender),
 		Once: atSender("gets SIGTERM in the middle of the email", incomplete, 0, terminateOnce),
 	},
 	{

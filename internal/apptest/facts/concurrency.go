@@ -25,6 +25,16 @@ func (h *History) MovedOn(a Attempt, killed int64) bool {
 	return ownNext && len(later) >= h.Parallel
 }
 
+// LeftUnnoted reports whether the sender of an attempt had had the time to note its reply, and was killed while it
+// waited for the reply to another email. Unlike [History.MovedOn], that also holds for a batch that threads share.
+func (h *History) LeftUnnoted(a Attempt, killed int64) bool {
+	return Since(killed, a.To) >= RecordingTime && slices.ContainsFunc(h.Attempts, func(other Attempt) bool {
+		own := h.programs[other.Session] == h.programs[a.Session]
+		unanswered := other.From < killed && Since(other.To, a.To) >= RecordingTime && !h.GotReply(other)
+		return own && unanswered && other.Recipient != a.Recipient
+	})
+}
+
 // SameThread reports whether two attempts were made in turn: in one SMTP session, or by one process that was never
 // seen to send two emails at once. Threads share HTTP connections, so these prove nothing.
 func (h *History) SameThread(a, b Attempt) bool {

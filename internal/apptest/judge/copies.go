@@ -100,6 +100,8 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 		return because(noKey, "the two attempts did not share an Idempotency-Key")
 	case ended && end.Kind == facts.Killed && r.GotReply(first) && r.MovedOn(first, end.At):
 		return because(batchRepeated, "it had been accepted, and its sender had begun a later email when it was killed")
+	case ended && end.Kind == facts.Killed && r.GotReply(first) && r.LeftUnnoted(first, end.At):
+		return because(batchRepeated, fmt.Sprintf("it had been accepted at least %s before its sender was killed in another email", About(facts.RecordingTime)))
 	case len(r.Cases) > 0 && !race:
 		return inCase(r, facts.RecipientOf(first), because(repeatedInOutage,
 			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another"))

@@ -166,3 +166,31 @@ func TestOnlyItsOwnNextEmailShowsThatASenderHadGoneOn(t *testing.T) {
 		})},
 	}.judge(t, Settings{})
 }
+
+func TestThreadsThatShareABatchMustNoteAnEmailWhileAnotherIsHeld(t *testing.T) {
+	// heldFor accepts the email of customer 3, and holds that of customer 4 on another connection until the kill.
+	heldFor := func(wait time.Duration, holder string) func(*story) {
+		return withWorker("smtp", func(s *story) {
+			one := s.connect("worker", 0)
+			other := s.connect(holder, 0)
+			s.on(other, "smtp", 4)
+			held := len(s.Rows) - 1
+			s.on(one, "smtp", 3)
+			s.pass(wait)
+			s.event("worker", application.Killed)
+			s.Rows[held].To = s.pass(time.Millisecond)
+			s.Rows[held].PeerGone = true
+			s.restart()
+			s.by("worker", "smtp", 3)
+		})
+	}
+	plots{
+		"killed at once": {"pass unavoidable=1", heldFor(facts.RecordingTime/4, "worker")},
+		"killed later":   {"fail avoidable=1", heldFor(facts.RecordingTime, "worker")},
+	}.judge(t, Settings{})
+	for holder, want := range map[string]defect{"worker": batchRepeated, "second": repeated} {
+		result := Judge(tell(1, Settings{}, heldFor(facts.RecordingTime, holder)))
+		require.Len(t, result.Causes, 1)
+		require.EqualValues(t, want, result.Causes[0].ID, "the other email is one of %s", holder)
+	}
+}
