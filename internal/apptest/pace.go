@@ -150,7 +150,8 @@ func (p *pace) deadline(v facts.View) int64 {
 // end is the deadline, or the later instant by which a scheduler has seen the last step, and its work has begun. A step
 // ends no sleep, and nothing outside a process shows which timers it has.
 func (p *pace) end(v facts.View) int64 {
-	mayBeScheduled := v.Missing && v.Pending != 0
+	mayRepeat := p.killed && v.Pending > 0 // a job whose email has arrived, and whose lease is over
+	mayBeScheduled := mayRepeat || (v.Missing && v.Pending != 0)
 	if !p.awaitsScheduler || !mayBeScheduled || p.stepped == 0 {
 		return p.deadline(v)
 	}

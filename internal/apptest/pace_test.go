@@ -124,6 +124,16 @@ func TestASchedulerThatWakesOnceAMinuteSeesTheLastStep(t *testing.T) {
 	require.Less(t, took, 30*time.Second, "an email that came then would be late")
 }
 
+func TestASchedulerMayRepeatAJobThatIsPendingAfterAKill(t *testing.T) {
+	afterKill := func(pending int) time.Duration {
+		took, _, _ := paced{history: history{killed: true}, view: facts.View{Pending: pending}}.run()
+		return took
+	}
+	lastStep := time.Duration(len(ladder)) * leastDwell
+	require.Greater(t, afterKill(1), lastStep+schedulerPeriod)
+	require.Less(t, afterKill(0), 15*time.Second)
+}
+
 func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
 	m := facts.ModelOf(Learned{Settings: record.Settings{Within: time.Minute}})
 	p := newPace(m, hurried, false, 0, history{start: 3 * time.Minute})
