@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +18,8 @@ type shop struct {
 	queue     string // outbox (SQLite) or redis
 	senders   int    // threads
 	prefetch  int    // jobs that are claimed before a sender is free
+	batch     int    // if above 0, a worker claims so many jobs, sends them all, and only then looks for more
+	cron      bool   // a worker ends when it finds no job, and is started again
 	keep      bool   // a sender keeps its connection
 	pending   bool   // the file has that command
 	// A worker looks for jobs each poll. After phase, and then each scheduler, jobs are requeued whose lease is over.
@@ -29,22 +32,25 @@ type shop struct {
 
 // defect is one that shop.py can plant.
 type defect struct {
-	name  string
-	fault string // that must find it
-	loses bool   // emails; otherwise it causes avoidable duplicates
+	name   string
+	faults []string // each of them must find it
+	loses  bool     // emails; otherwise it causes avoidable duplicates
+	// inBatches is true for a defect of a worker with batches. The others are those of a worker without.
+	inBatches bool
 	// show sets the switches without which the defect does no harm. It may be nil.
 	show func(*shop)
 }
 
 var defects = []defect{
-	{name: "ack-first", fault: "killed-before-storing", loses: true},
-	{name: "no-reclaim", fault: "killed-before-storing", loses: true},
-	{name: "no-retry", fault: "rejected-once", loses: true},
-	{name: "forgets-prefetched", fault: "killed-after-storing", loses: true, show: prefetchForOneSender},
-	{name: "stops-at-error", fault: "service-restarted", loses: true, show: useRedis},
-	{name: "short-timeout", fault: "slow-reply", show: avoidKeys},
-	{name: "no-claim", fault: "overlap", show: sendOneAtATime},
-	{name: "no-key", fault: "reply-lost", show: useResend},
+	{name: "ack-first", faults: []string{"killed-before-storing"}, loses: true},
+	{name: "no-reclaim", faults: []string{"killed-before-storing"}, loses: true},
+	{name: "no-retry", faults: []string{"rejected-once"}, loses: true},
+	{name: "forgets-prefetched", faults: []string{"killed-after-storing"}, loses: true, show: prefetchForOneSender},
+	{name: "stops-at-error", faults: []string{"service-restarted"}, loses: true, show: useRedis},
+	{name: "short-timeout", faults: []string{"slow-reply"}, show: avoidKeys},
+	{name: "no-claim", faults: []string{"overlap"}, show: sendOneAtATime},
+	{name: "no-key", faults: []string{"reply-lost"}, show: useResend},
+	{name: "notes-after-batch", faults: []string{"killed-before-storing", "killed-after-storing", "worker-lost"}, inBatches: true, show: useBatches},
 }
 
 func prefetchForOneSender(s *shop) { s.senders, s.prefetch = 1, 5 }
@@ -52,6 +58,17 @@ func prefetchForOneSender(s *shop) { s.senders, s.prefetch = 1, 5 }
 // sendOneAtATime keeps a worker from taking its own unclaimed job again, which would need no fault.
 func sendOneAtATime(s *shop) {
 	s.senders, s.prefetch = 1, 0
+	avoidKeys(s)
+}
+
+func useBatches(s *shop) {
+	s.batch = cmp.Or(s.batch, 10)
+	if s.scheduler == time.Minute { // if no email is missing, only pending makes a run wait for it
+		s.pending = true
+	}
+	if s.batch == 2 { // with a second worker, a line-up fits only into a batch of three
+		s.defect.faults = slices.DeleteFunc(slices.Clone(s.defect.faults), func(name string) bool { return name == "worker-lost" })
+	}
 	avoidKeys(s)
 }
 
@@ -88,12 +105,17 @@ func draw(seed uint64) shop {
 		busy:      oneOf(r, false, true),
 	}
 	s.phase = time.Duration(r.Int64N(int64(s.scheduler))).Truncate(time.Second)
+	s.batch = oneOf(r, 0, 0, 0, 2, 3, 100)
+	s.cron = s.batch > 0 && oneOf(r, false, true)
 	if r.IntN(3) == 0 {
 		s.defect = oneOf(r, defects...)
-		s.faults = []string{s.defect.fault}
+		if !s.defect.inBatches {
+			s.batch, s.cron = 0, false
+		}
 		if s.defect.show != nil {
 			s.defect.show(&s)
 		}
+		s.faults = s.defect.faults
 		return s
 	}
 	s.faults = []string{oneOf(r, kills...)}
@@ -109,15 +131,19 @@ func draw(seed uint64) shop {
 
 // switches are the variables of shop.py, in YAML.
 func (s shop) switches() string {
-	return fmt.Sprintf(`{TRANSPORT: %s, QUEUE: %s, SENDERS: %d, PREFETCH: %d, KEEP: "%t", POLL: %g, LEASE: %g, SCHEDULER: %g, PHASE: %g, DEFECT: %q}`,
-		s.transport, s.queue, s.senders, s.prefetch, s.keep, s.poll.Seconds(), s.lease.Seconds(), s.scheduler.Seconds(), s.phase.Seconds(), s.defect.name)
+	return fmt.Sprintf(`{TRANSPORT: %s, QUEUE: %s, SENDERS: %d, PREFETCH: %d, BATCH: %d, CRON: "%t", KEEP: "%t", POLL: %g, LEASE: %g, SCHEDULER: %g, PHASE: %g, DEFECT: %q}`,
+		s.transport, s.queue, s.senders, s.prefetch, s.batch, s.cron, s.keep, s.poll.Seconds(), s.lease.Seconds(), s.scheduler.Seconds(), s.phase.Seconds(), s.defect.name)
 }
 
 // file is its mailproof.yaml.
 func (s shop) file() string {
+	worker := "python3 shop.py worker"
+	if s.cron {
+		worker = "{run: " + worker + ", again: 1s}"
+	}
 	text := "env: " + s.switches() + `
 processes:
-  worker: python3 shop.py worker
+  worker: ` + worker + `
   scheduler: {run: python3 shop.py scheduler, single: yes}
 order: python3 shop.py order $EMAIL
 `

@@ -40,7 +40,7 @@ func kinds(all []mistake) []string {
 }
 
 func TestVerdictsAreComparedWithWhatWasPlanted(t *testing.T) {
-	lossy := shop{defect: defect{fault: "stopped", loses: true}}
+	lossy := shop{defect: defect{faults: []string{"stopped"}, loses: true}}
 	lost := reports.ApplicationFault{Name: "stopped", Verdict: verify.Fail, Lost: 1}
 	repeated := reports.ApplicationFault{Name: "stopped", Verdict: verify.Fail, Avoidable: 1}
 	undecided := reports.ApplicationFault{Name: "stopped", Verdict: verify.Undecided, Lost: 1}

@@ -33,7 +33,7 @@ func checkVerdict(s shop, f reports.ApplicationFault) []mistake {
 	if s.defect.loses {
 		harm = f.Lost
 	}
-	planted := f.Name == s.defect.fault // no defect shows without a fault
+	planted := slices.Contains(s.defect.faults, f.Name) // no defect shows without a fault
 	switch {
 	case !planted && f.Verdict == verify.Fail:
 		return []mistake{{falseFail, result}}

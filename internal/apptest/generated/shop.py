@@ -20,6 +20,7 @@ from typing import Any
 ENV = os.environ
 DEFECT = ENV["DEFECT"]
 TIMEOUT = 3 if DEFECT == "short-timeout" else 30  # above a slow reply, and below each lease
+BATCH = int(ENV["BATCH"])
 RETRY_DELAY = 1
 QUEUE_ERRORS = (OSError, sqlite3.Error)
 
@@ -156,11 +157,12 @@ class Client:
 
 
 class Worker:
-    """One thread claims jobs, and the senders send them."""
+    """One thread claims jobs, and the senders send them. With BATCH, it claims more only when all are noted."""
 
     def __init__(self) -> None:
         self.claimed: queue.Queue[str] = queue.Queue()
         self.taken: set[str] = set()  # claimed, and not noted yet
+        self.outcomes: queue.Queue[tuple[str, bool]] = queue.Queue()  # of a batch
         self.stopping = threading.Event()
 
     def run(self) -> None:
@@ -170,7 +172,12 @@ class Worker:
             sender.start()
         while not self.stopping.is_set():
             try:
-                self.claim(len(senders) + int(ENV["PREFETCH"]) - len(self.taken))
+                count = self.claim(BATCH or len(senders) + int(ENV["PREFETCH"]) - len(self.taken))
+                if BATCH and count:
+                    self.note_batch(count)
+                    continue
+                if ENV["CRON"] == "true":
+                    break
             except QUEUE_ERRORS as error:
                 print("cannot claim:", error, flush=True)
                 if DEFECT == "stops-at-error":
@@ -179,14 +186,22 @@ class Worker:
         for _ in senders:
             self.claimed.put("")
 
-    def claim(self, room: int) -> None:
-        for email in jobs.move("due", "leased", time.time(), max(room, 0)):
+    def claim(self, room: int) -> int:
+        emails = jobs.move("due", "leased", time.time(), max(room, 0))
+        for email in emails:
             if DEFECT == "no-claim":
                 jobs.put(email, "due", 0)
             if DEFECT in ("ack-first", "forgets-prefetched"):
                 jobs.remove(email)
             self.taken.add(email)
             self.claimed.put(email)
+        return len(emails)
+
+    def note_batch(self, count: int) -> None:
+        """Notes each outcome as it comes, while the senders go on."""
+        outcomes = (self.outcomes.get() for _ in range(count))
+        for email, done in list(outcomes) if DEFECT == "notes-after-batch" else outcomes:
+            self.note(email, done)
 
     def send_jobs(self) -> None:
         client = Client()
@@ -196,7 +211,11 @@ class Worker:
             log("begun", email)
             outcome = client.send(email)
             log(outcome, email)
-            self.note(email, outcome in ("accepted", "rejected") or DEFECT == "no-retry")
+            done = outcome in ("accepted", "rejected") or DEFECT == "no-retry"
+            if BATCH:
+                self.outcomes.put((email, done))
+            else:
+                self.note(email, done)
             self.taken.discard(email)
 
     def note(self, email: str, done: bool) -> None:
