@@ -30,6 +30,13 @@ type samples struct {
 // faultAndSeed ends the name of a record whose case runs with several seeds.
 var faultAndSeed = regexp.MustCompile(`\.[a-z-]+\.\d$`)
 
+const sampleFolder = "../../scenarios/apptest/testdata/cases"
+
+// sampleName is the folder of a record's application, and after a dot its file, if it has several.
+func sampleName(path string) string {
+	return faultAndSeed.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".json.gz"), "")
+}
+
 // readHalves splits the applications by a checksum of their folder's name, so that a new one moves no other.
 // It leaves out the defects that need no fault, which each test finds.
 func readHalves(t *testing.T) (chosenOn, measuredOn samples) {
@@ -42,9 +49,9 @@ func readHalves(t *testing.T) (chosenOn, measuredOn samples) {
 		halves[i] = samples{shownBy: map[string][]string{}, seconds: seconds}
 	}
 	for _, path := range paths {
-		file := faultAndSeed.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".json.gz"), "")
+		file := sampleName(path)
 		folder, _, _ := strings.Cut(file, ".")
-		if _, err := os.Stat(filepath.Join("../../scenarios/apptest/testdata/cases", folder)); err != nil {
+		if _, err := os.Stat(filepath.Join(sampleFolder, folder)); err != nil {
 			continue // a record of something else, such as a search
 		}
 		half, saved := halves[crc32.ChecksumIEEE([]byte(folder))%2], fixture.ReadCase(t, path)
