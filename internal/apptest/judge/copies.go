@@ -118,7 +118,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	case hasRival:
 		return because(twoSenders, fmt.Sprintf("two senders had it: [%s] and [%s]", r.SenderOf(rival), r.SenderOf(second))).formerly(repeated)
 	case gaveUpWaiting(r, first, second):
-		return because(shortTimeout, "its sender sent it again before the reply, and did nothing more on the first connection")
+		return because(shortTimeout, "its sender sent it again before the reply, and sent no further command on the first connection, not even QUIT")
 	case repeatedWithFailure(r, first, second):
 		return because(batchRepeated, "it had been accepted, and was sent again after a later email of its sender failed").after(failedAfter(r, first, second))
 	}

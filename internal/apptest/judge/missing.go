@@ -161,7 +161,7 @@ func beforeAnyFault(r *facts.Run, customer string) bool {
 }
 
 const (
-	noLaterAttempt    = "no attempt was seen for this order, nor for any later one"
+	noLaterAttempt    = "no further attempt was seen, for this order or a later one"
 	succeededUnlisted = "its order succeeded, but expect does not list it"
 )
 

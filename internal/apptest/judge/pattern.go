@@ -37,8 +37,8 @@ func whichOrders(r *facts.Run, found []finding) string {
 		return fmt.Sprintf("The last %d of %d orders are affected, and none before them.", n, len(orders))
 	}
 	numbers := facts.Map(affected, func(i int) string { return fmt.Sprint(facts.CustomerNumber(orders[i].Email)) })
-	inARow := either(affected[n-1]-affected[0] == n-1, " in a row", "")
-	return fmt.Sprintf("%d of %d orders%s are affected: customers %s.", n, len(orders), inARow, Some(numbers))
+	inARow := either(affected[n-1]-affected[0] == n-1, ", one after the other", "")
+	return fmt.Sprintf("%d of %d orders are affected%s: customers %s.", n, len(orders), inARow, Some(numbers))
 }
 
 // copyPattern counts, over the emails that came more than once, how each copy followed the one before.
@@ -95,10 +95,10 @@ func (p copyPattern) String() string {
 		return ""
 	}
 	text := ""
-	share := func(n, of int) string { return either(n == of, "", fmt.Sprintf(" in %d of %d cases", n, of)) }
+	share := func(n, of int) string { return either(n == of, "", fmt.Sprintf(" for %d of %d extra copies", n, of)) }
 	switch {
 	case p.otherSender > 0:
-		text += fmt.Sprintf(" The next copy came from another sender%s (%s).", share(p.otherSender, p.known), someOf(p.senders, "; "))
+		text += fmt.Sprintf(" The next copy came from another sender%s (the senders: %s).", share(p.otherSender, p.known), someOf(p.senders, "; "))
 	case p.known > 0:
 		text += fmt.Sprintf(" All copies of an email came from one sender%s (%s)%s.", share(p.known, p.pairs), someOf(p.senders, "; "), either(p.oneConnection == p.pairs, ", on one connection", ""))
 	}

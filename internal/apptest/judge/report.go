@@ -217,9 +217,9 @@ func (j *judgement) waited() (time.Duration, string) {
 		text += "; the application slept, and did not look at its fake clock"
 	}
 	if n := j.PendingJobs(); n > 0 {
-		text += fmt.Sprintf("; pending still counts %d, of any customer", n)
+		text += fmt.Sprintf("; the command pending still counts %d, of any customer", n)
 	} else if r.Record.Pending != nil && *r.Record.Pending == 0 {
-		text += "; pending counts no job"
+		text += "; the command pending counts no job"
 	}
 	return waited, text
 }

@@ -30,7 +30,7 @@ func checkSingleOrder(r *facts.Run) (all []finding) {
 	}
 	customer := r.Orders[0].Email
 	nothingWaits := r.Record.Pending != nil && *r.Record.Pending == 0
-	c := because(lostWithoutFault, "its order succeeded, and nobody else ordered").as(missingSingleOrder)
+	c := because(lostWithoutFault, "its order succeeded, and nobody else ordered in this run").as(missingSingleOrder)
 	for _, d := range r.Missing() {
 		if d.Promise.Recipient != customer {
 			continue

@@ -83,7 +83,7 @@ func TestOneGapBetweenCopiesIsNotCalledTypical(t *testing.T) {
 	one := copyPattern{pairs: 1, atOnce: 1, gaps: []time.Duration{3 * time.Second}}
 	require.Equal(t, "The copies were sent side by side, and began 3.00 s apart.", one.String())
 	several := copyPattern{pairs: 3, atOnce: 2, gaps: []time.Duration{0, time.Second, time.Minute}}
-	require.Equal(t, "The copies were sent side by side in 2 of 3 cases, and typically began 1.00 s apart.", several.String())
+	require.Equal(t, "The copies were sent side by side for 2 of 3 extra copies, and typically began 1.00 s apart.", several.String())
 }
 
 func TestADuplicateAtResendDoesNotClaimThatTheFirstAttemptHadAKey(t *testing.T) {
