@@ -97,7 +97,8 @@ func (e *Entry) Claimed(facts Facts) Reason {
 	facts.BoundTo = cmp.Or(facts.BoundTo, e.BoundTo) // only the attempt to change its provider may show that
 	e.Facts = facts
 	e.requestedAt = k.s.now - facts.Age
-	isHeld := isOtherDomain && !a.tests && (k.health.isShutForDomain(e) || k.hasItsShare(e))
+	isFailing := k.health.isShutForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
+	isHeld := isOtherDomain && !a.tests && (isFailing || k.hasItsShare(e))
 	if isHeld || !k.permits(e) {
 		a.claimedAt = 0
 		return k.reason(e)

@@ -78,7 +78,8 @@ func (p *Provider) open() (n int) {
 func (k *Link) dial(wanted int) {
 	for timely := k.timelyDials(Never); timely < wanted && !k.isFull() && !k.Lane.stopped; timely++ {
 		isAtLimit := k.limited && k.open+timely >= k.limit+k.extra
-		if (k.yields && k.open > 0) || (isAtLimit && (timely > 0 || !k.s.passed(k.redialAt))) {
+		triesOneMore := timely > 0 || k.open > k.limit+k.extra
+		if (k.yields && k.open > 0) || (isAtLimit && (triesOneMore || !k.s.passed(k.redialAt))) {
 			return
 		}
 		k.beginDial(false)

@@ -32,7 +32,7 @@
 // refused, or gets no greeting for 10 s, counts as a failure only if nobody had a connection meanwhile.
 //
 // Overflow (overflow.go). If entries that wait for reasons of their own fill a lane's window, some are postponed, so that
-// the emails behind them in the queue get their turn. So is every entry that has waited for MaxWait.
+// the emails behind them in the queue get their turn. So are all of them after six retry delays, and any entry after MaxWait.
 //
 // After each step, no entry waits that could start, and every shut gate has a timer: for its test, or for its end.
 package scheduler

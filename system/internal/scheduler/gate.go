@@ -8,7 +8,8 @@ import (
 
 const (
 	// witnessesToShut is how many recipients, domains or dials must fail without a success between them.
-	witnessesToShut = 3
+	// After witnessesToGiveBack, even an email that is claimed already waits.
+	witnessesToShut, witnessesToGiveBack = 3, 5
 	// verdictLasts is when a gate forgets its failures.
 	verdictLasts = 2 * time.Minute
 )
@@ -83,11 +84,11 @@ func (g *gate) fail(now time.Duration, f failure, witness string) {
 	g.failedAt = now
 	g.testedAt = now
 	isNew := witness != "" && !slices.Contains(g.witnesses, witness)
-	if len(g.witnesses) < witnessesToShut && (isNew || f.result.concernsEverybody()) {
+	if len(g.witnesses) < witnessesToGiveBack && (isNew || f.result.concernsEverybody()) {
 		g.witnesses = append(g.witnesses, witness)
 	}
 	isBrief := f.result.isLimit() && now < g.since+longWait
-	isProven := len(g.witnesses) == witnessesToShut && !isBrief
+	isProven := len(g.witnesses) >= witnessesToShut && !isBrief
 	if !g.shut && (isProven || f.result == LoginRejected) {
 		g.shut = true
 		g.shutAt = now

@@ -9,6 +9,8 @@ import (
 const (
 	// inTheWayFor is how long an entry may wait for another provider or for its own delay, and keep others out.
 	inTheWayFor = time.Second
+	// keptFor is how many retry delays such an entry may stay. Otherwise the sweeper would think that its message is lost.
+	keptFor = 6
 	// maxPostponing limits the claims that are made only to postpone, because a kill leaves their outcome unknown.
 	maxPostponing = 8
 )
@@ -29,7 +31,9 @@ const (
 // postponeOverflow makes room in a lane whose entries all have a reason of their own not to use the provider that the
 // emails behind them would use. In an outage nothing moves before MaxWait, and the backlog stays in its queue.
 func (l *Lane) postponeOverflow() {
-	l.postpone(l.links[0], l.waiting, func(e *Entry) bool { return l.s.now >= e.offeredAt+l.MaxWait })
+	l.postpone(l.links[0], l.waiting, func(e *Entry) bool {
+		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.passed(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]))
+	})
 	for _, k := range l.links {
 		g := &k.health.gate
 		isDown := g.shut && g.result.concernsEverybody()

@@ -112,7 +112,7 @@ func (w *world) advanceAnyhow(t *rapid.T, turn *turn) {
 }
 
 // requireNoEntryCouldStart: an entry that may use a link with room waits only for a token or a connection, and those are
-// asked for, unless the link is at its limit of connections.
+// asked for, unless the link is at its limit of connections. Then it has a timer, or an attempt that tests that limit.
 func (w *world) requireNoEntryCouldStart() {
 	for _, l := range w.s.lanes {
 		for _, k := range l.links {
@@ -125,7 +125,10 @@ func (w *world) requireNoEntryCouldStart() {
 			asked := slices.ContainsFunc(w.asks, func(a AskToken) bool { return a.Link == k })
 			dialled := slices.ContainsFunc(w.dials, func(c *Connection) bool { return c.Link == k })
 			redials := (k.limited && w.wakeAt <= k.redialAt) || (k.yields && k.open > 0)
-			require.True(w.t, asked || (len(k.idle) == 0 && (dialled || redials || k.isFull())), "an entry could start")
+			testsLimit := k.limited && slices.ContainsFunc(w.turns, func(t *turn) bool {
+				return t.Link == k && t.Connection != nil && (t.Connection.number > k.limit || t.Connection.ended)
+			})
+			require.True(w.t, asked || (len(k.idle) == 0 && (dialled || redials || testsLimit || k.isFull())), "an entry could start")
 		}
 	}
 }

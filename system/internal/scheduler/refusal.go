@@ -98,6 +98,7 @@ func (k *Link) weighFailure(a *attempt) (blamed bool) {
 		k.weighDeferral(e, f)
 	case f.result == Crowded && k.Provider.open()+k.Provider.peersOpen > 1: // it refuses the email instead of the connection
 		k.refuseConnection(k.open-1, true)
+		a.connection.ended = true
 	default:
 		k.health.fail(e, f)
 	}

@@ -33,9 +33,6 @@ func (g *gate) testAt(l *Lane) time.Duration {
 
 // planTests chooses a test for each shut gate whose pause is over.
 func (h *health) planTests() {
-	for _, k := range h.links {
-		k.testers = nil
-	}
 	needsProbe := h.gate.result.concernsEverybody() && h.links[0].Lane.Probes
 	if needsProbe {
 		h.planProbe()

@@ -1,6 +1,8 @@
 package scheduler
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -243,4 +245,62 @@ func TestOnlyWhatExceedsTheWindowIsPostponed(t *testing.T) {
 		w.run(8*sec, failing(Throttled, primary))
 		require.InDelta(t, postponed, w.postponed(), float64(postponed/4))
 	}
+}
+
+func TestAnEntryOfAShutDomainDoesNotLookLostToTheSweeper(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	l.Keep = 100
+	w.offerMany(l, "bad#@one.test", 60)
+	w.run(time.Minute-sec, failing(Rejected, primary))
+	require.Zero(t, w.postponed())
+	w.run(2*sec, failing(Rejected, primary))
+	require.Empty(t, w.entries)
+}
+
+func TestAClaimIsGivenBackOnlyAfterFiveRecipientsOfItsDomainHaveFailed(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	for i := range 6 {
+		w.offer(l, Facts{}) // a chunk names no recipient
+		for len(w.turns) == 0 {
+			if len(w.dials) > 0 {
+				w.endDial(w.dials[0], Accepted)
+			}
+			w.grant(0)
+		}
+		turn := w.turns[0]
+		w.sleep(ms)
+		w.claim(turn, Facts{Recipient: fmt.Sprint(i, "@one.test"), Domain: "one.test"})
+		require.Equal(t, i == 5, turn.record != nil, "email %d", i)
+		if turn.record == nil {
+			w.reply(turn, Rejected)
+		}
+		w.endTurn(turn)
+	}
+}
+
+// Office 365 greets every connection, and refuses the emails above its limit.
+func TestALaneAtItsLimitTriesOneMoreConnectionAtATime(t *testing.T) {
+	w := newWorld(t)
+	cfg := laneConfig(primary)
+	cfg.MinSize = cfg.MaxSize
+	w.offerMany(w.addLane(cfg), "c#@#.test", 40)
+	w.run(20*ms, func(_, recipient string) Result {
+		if recipient == "" {
+			return Accepted
+		}
+		return Nothing
+	})
+	for _, turn := range slices.Clone(w.turns[3:]) {
+		w.reply(turn, Crowded)
+		w.endTurn(turn)
+	}
+	w.run(500*ms, func(_, recipient string) Result {
+		if recipient == "" {
+			return Accepted
+		}
+		return Nothing
+	})
+	require.Len(t, w.open, 4)
 }

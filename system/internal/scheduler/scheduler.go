@@ -104,6 +104,7 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 	event()
 	for _, p := range s.providers {
 		for _, k := range p.links {
+			k.testers = nil
 			k.watchAttempts()
 			k.watchDials()
 		}

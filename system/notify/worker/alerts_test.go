@@ -49,7 +49,7 @@ func failingFor(t *testing.T, err error, f func(w *world, worker *Worker, handle
 		w.sendErr, w.settled = err, settledAs(delivery.Failed, time.Millisecond)
 		worker := w.worker()
 		worker.cfg.Pause = retry.Backoff{First: time.Second, Max: time.Minute}
-		worker.providers[0].Sender = rejectsBad{w}
+		worker.providers[""].Sender = rejectsBad{w}
 		f(w, worker, func(recipients ...string) time.Duration {
 			began := time.Now()
 			for _, to := range recipients {
@@ -149,9 +149,9 @@ func TestAPostponedEmailSaysWhyAndOldOnesAreSpaced(t *testing.T) {
 
 func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 	failingFor(t, nil, func(w *world, worker *Worker, handle func(...string) time.Duration) {
-		worker.providers[0].Account = NewAccount(budget.New(budget.Config{SMS: true}))
+		worker.providers[""].Account = NewAccount(budget.New(budget.Config{SMS: true}))
 		for _, number := range numbered("+141555501#", pause.Threshold) {
-			worker.providers[0].Account.budget.CountryFailed(number)
+			worker.providers[""].Account.budget.CountryFailed(number)
 		}
 		require.Zero(w.t, handle(append(numbered("+141555502#", 6), "+4915112345678")...))
 		require.Equal(w.t, 1, w.dots)

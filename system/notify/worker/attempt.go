@@ -101,7 +101,7 @@ func (w *Worker) takeTurn(ctx context.Context, c *claimed, turn scheduler.Turn) 
 	if turn.Link == nil {
 		return w.postponeInTurn(c.row, turn.Reason), nil
 	}
-	c.provider = w.provider(turn.Link.Provider.Name)
+	c.provider = w.providers[turn.Link.Provider.Name]
 	if turn.Connection != nil {
 		c.sender = turn.Connection.Owner.(*connection).sender
 		return w.sendWithinLimits(ctx, c)
@@ -173,7 +173,7 @@ func (w *Worker) sendRendered(ctx context.Context, c *claimed) (result, error) {
 	case provider == c.provider.Name:
 	case c.row.Unresolved <= 1: // it was cancelled meanwhile, or has expired
 		return w.postponeInTurn(c.row, scheduler.NoRoom), nil
-	case w.provider(provider) == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
+	case w.providers[provider] == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
 		return resultOf(invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", provider)), nil
 	default:
 		facts.BoundTo = &provider

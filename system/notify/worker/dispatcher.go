@@ -17,8 +17,7 @@ type dispatcher struct {
 	mu        sync.Mutex
 	scheduler scheduler.Scheduler
 	router    *failover.Router // nil without a backup
-	timer     *time.Timer
-	timerAt   time.Duration
+	timerAt   time.Duration    // of the earliest timer
 }
 
 // step applies an event, which runs under d.mu.
@@ -34,10 +33,7 @@ func (d *dispatcher) step(event func()) {
 	if wakeAt == scheduler.Never || (now < d.timerAt && d.timerAt <= wakeAt) {
 		return
 	}
-	if d.timer == nil {
-		d.timer = time.AfterFunc(wakeAt-now, func() { d.step(func() {}) })
-	}
-	d.timer.Reset(wakeAt - now)
+	time.AfterFunc(wakeAt-now, func() { d.step(func() {}) })
 	d.timerAt = wakeAt
 }
 

@@ -52,15 +52,6 @@ func newProvider(configured Provider) *provider {
 	return p
 }
 
-func (w *Worker) provider(name string) *provider {
-	for _, p := range w.providers {
-		if p.Name == name {
-			return p
-		}
-	}
-	return nil
-}
-
 // Grow lets the lane have between minWorkers and maxWorkers, and tells resize each new number.
 // resize must not block. Call Grow before the first delivery.
 //
@@ -142,7 +133,7 @@ func (w *Worker) factsOfRow(row delivery.Row) scheduler.Facts {
 	facts := w.factsOf(row.Type, row.Recipient, ageAt(row, row.ChangedAt))
 	facts.BackupRejected = row.BackupRejected
 	// The present attempt counts too. An earlier one's key means nothing to another provider.
-	if row.Unresolved > 1 && w.cfg.KeyLifetime > 0 && w.provider(row.Provider) != nil {
+	if row.Unresolved > 1 && w.cfg.KeyLifetime > 0 && w.providers[row.Provider] != nil {
 		facts.BoundTo = new(row.Provider)
 	}
 	return facts
@@ -160,15 +151,15 @@ func ageAt(row delivery.Row, t time.Time) time.Duration {
 func (w *Worker) PauseReason() string {
 	w.dispatcher.mu.Lock()
 	defer w.dispatcher.mu.Unlock()
-	p := w.providers[0]
+	name := w.laneConfig.Providers[0]
 	if w.router != nil {
-		p = w.provider(w.router.Order()[0])
+		name = w.router.Order()[0]
 	}
 	switch {
 	case w.state.Paused:
 		return "paused, because the provider rejects the account or cannot be reached"
-	case w.state.Rejected && p == w.providers[0]:
+	case w.state.Rejected && name == w.laneConfig.Providers[0]:
 		return "held back, because the provider rejects the sender"
 	}
-	return p.Account.budget.PauseReason(w.class())
+	return w.providers[name].Account.budget.PauseReason(w.class())
 }

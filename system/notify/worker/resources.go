@@ -17,7 +17,7 @@ type connection struct {
 func (w *Worker) dial(dial scheduler.Dial) *connection {
 	ctx, cancel := context.WithCancel(w.dialling)
 	c := &connection{close: cancel}
-	p := w.provider(dial.Link.Provider.Name)
+	p := w.providers[dial.Link.Provider.Name]
 	probeFrom := ""
 	if dial.Probe {
 		probeFrom = w.cfg.From
@@ -57,7 +57,7 @@ func (w *Worker) takeToken(ask scheduler.AskToken) {
 		w.cfg.Metrics.RateLimited(w.lane, w.cfg.Now().Sub(began).Seconds())
 		began = w.cfg.Now()
 	}
-	place, err := w.provider(ask.Provider.Name).Account.budget.TakeAfter(w.stopping, class, ask.Waited)
+	place, err := w.providers[ask.Provider.Name].Account.budget.TakeAfter(w.stopping, class, ask.Waited)
 	if err != nil { // the lane has stopped
 		return
 	}

@@ -170,7 +170,7 @@ type Config struct {
 type Worker struct {
 	cfg       Config
 	lane      string
-	providers []*provider
+	providers map[string]*provider
 	router    *failover.Router // nil without a backup
 
 	laneConfig scheduler.LaneConfig
@@ -197,17 +197,18 @@ func New(cfg Config) *Worker {
 	}
 	cfg = cfg.withOldFields()
 	cfg.Retry.Works = cfg.Works
-	w := &Worker{cfg: cfg, lane: cfg.Type.Lane()}
+	w := &Worker{cfg: cfg, lane: cfg.Type.Lane(), providers: map[string]*provider{}}
 	w.laneConfig = scheduler.LaneConfig{
 		Campaigns: cfg.Type == contract.Marketing, MinSize: unlimited, MaxSize: unlimited, SlowSends: cfg.SlowSends,
 		RetryDelay: cfg.RetryDelays[0], MaxWait: maxUnacked, MaxPause: cfg.Pause.Max,
 	}
 	for _, configured := range cfg.Providers {
-		w.providers = append(w.providers, newProvider(configured))
+		w.providers[configured.Name] = newProvider(configured)
 		w.laneConfig.Providers = append(w.laneConfig.Providers, configured.Name)
 	}
-	w.laneConfig.Probes = w.providers[0].smtp != nil
-	w.dispatcher = w.providers[0].Account.dispatcher
+	primary := w.providers[cfg.Providers[0].Name]
+	w.laneConfig.Probes = primary.smtp != nil
+	w.dispatcher = primary.Account.dispatcher
 	if router, ok := cfg.Router.(*failover.Router); ok && len(w.providers) > 1 {
 		w.router = router
 		w.dispatcher.router = router

@@ -524,7 +524,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 type closing struct{ worker *Worker }
 
 func (c *closing) Wait(ctx context.Context) error {
-	place, err := c.worker.providers[0].Account.budget.Take(ctx, budget.Marketing)
+	place, err := c.worker.providers[""].Account.budget.Take(ctx, budget.Marketing)
 	if err == nil {
 		place.Done(budget.Reply{Kind: budget.Throttled, RetryAfter: 2 * time.Second})
 	}
