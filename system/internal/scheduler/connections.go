@@ -44,6 +44,7 @@ type pool struct {
 	open            int
 	idle, dials     []*Connection
 	needsConnection bool // for an entry that lacks nothing else
+	failsLogins     bool // its last dial failed, and not for a lack of room
 
 	// While it is limited, it has up to limit+extra connections, and tries one more at redialAt.
 	limited          bool
@@ -122,6 +123,7 @@ func (c *Connection) Connected() {
 	k.dials = remove(k.dials, c)
 	k.open++
 	k.crowdedUntil = 0
+	k.failsLogins = false
 	c.number = k.open
 	c.keptUntil = k.s.now + min(took, maxSilence)
 	if g := &k.health.gate; g.result == NoConnection || (c.probe && g.result.concernsEverybody()) {
@@ -140,6 +142,7 @@ func (c *Connection) DialFailed(result Result, cause error) {
 	k := c.Link
 	k.dials = remove(k.dials, c)
 	mayBeLimit := result == NoConnection || result == Crowded
+	k.failsLogins = !mayBeLimit && !result.isLimit()
 	if !c.late {
 		k.refuseConnection(k.open, mayBeLimit)
 	}

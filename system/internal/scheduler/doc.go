@@ -6,7 +6,7 @@
 //
 // Providers (route.go). An entry uses the first provider. It may use the next one too if the first has refused it, is
 // shut for it, holds it back for a slow domain, has given its lane no success for 5 s, or has kept it for BackupAfter
-// (5 s if it is urgent). A failed dial refuses one entry. An ordinary throttle refuses none.
+// (5 s if it is urgent, or if new logins fail). A failed dial refuses one entry. An ordinary throttle refuses none.
 //
 // Gates (gate.go, retest.go). Each provider has a gate, and so has each troubled domain there. Campaigns have their own.
 //   - A success or a permanent rejection opens a gate. So do two minutes without a failure or an overdue reply.

@@ -162,7 +162,9 @@ func (h *health) succeed(a *attempt) {
 		}
 	}
 	for _, g := range h.gatesOf(a.entry) {
-		*g = gate{answeredAt: h.s.now, provenAt: max(g.provenAt, a.began)}
+		if g.result != LoginRejected || a.tests { // a session that is logged in already proves nothing
+			*g = gate{answeredAt: h.s.now, provenAt: max(g.provenAt, a.began)}
+		}
 	}
 	if !a.slow {
 		h.quickAt = h.s.now

@@ -56,6 +56,7 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	}
 	switch {
 	case a.connection == nil, reply.Result == Nothing: // a failed dial was counted already
+	case a.overdue && reply.Result == Lost: // so was this
 	case reply.Result == Accepted, reply.Result == Verdict:
 		k.weighSuccess(a)
 	default:

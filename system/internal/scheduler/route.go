@@ -133,7 +133,7 @@ func (e *Entry) skips(k *Link) bool {
 		return true
 	}
 	turnWait := k.s.backupAfter
-	if e.Rank == Urgent {
+	if e.Rank == Urgent || k.failsLogins {
 		turnWait = min(turnWait, longWait)
 	}
 	stalledAt := max(k.health.gate.answeredAt, k.Lane.busySince) + longWait

@@ -304,3 +304,22 @@ func TestALaneAtItsLimitTriesOneMoreConnectionAtATime(t *testing.T) {
 	})
 	require.Len(t, w.open, 4)
 }
+
+func TestASessionFromBeforeARejectedLoginDoesNotEndThePause(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	w.offerMany(l, "slow@example.test", 1)
+	w.run(100*ms, func(_, recipient string) Result {
+		if recipient == "" {
+			return Accepted
+		}
+		return Nothing
+	})
+	w.offerMany(l, "c#@example.test", 1)
+	w.endDial(w.dials[0], LoginRejected)
+	w.run(100*ms, allWork)
+	require.Equal(t, 1, w.acceptedBy(primary))
+	require.True(t, w.paused[l])
+	w.run(2*sec, allWork)
+	require.False(t, w.paused[l], "a login has ended it")
+}

@@ -56,6 +56,18 @@ func TestNoEmailWaitsForTheTroubleOfOthers(t *testing.T) {
 				},
 			},
 		},
+		"the primary fails new logins, and one of its sessions goes on working": {
+			Backup: true, Customers: []group{tickets(1, 1), {Name: "c", Type: contract.TicketConfirmation, At: 2 * sec, Every: 10 * ms, Emails: 400, Domains: 1000}},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+				{From: 2 * sec, Until: forever, Action: replies, Stage: atAuth, Reply: "454 4.7.0 Temporary authentication failure: Connection lost to authentication server"},
+			},
+		},
+		"replies that were lost ten minutes ago time out one after the other": {
+			Policy: delivery.Idempotent, Backup: true,
+			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, At: 30 * sec, Every: 5 * sec, Emails: 10, Domains: 1000}},
+			Behaviours: []behaviour{{From: 8 * sec, Until: 68 * sec, Action: hangs, Stage: atDot}},
+		},
 		"both providers defer three mistyped domains": {
 			Backup: true, Customers: []group{trickle(0, 30, 1000)}, Behaviours: typos,
 		},
