@@ -83,7 +83,7 @@ func (b *Budget) rateAlert() (kind alerts.Kind, subject, detail string) {
 	if b.cfg.SMS {
 		return alerts.ProviderLimit, "SMS rate", "Twilio limits the rate: sending slows down, urgent SMS go first, and none loses an attempt" + b.quote()
 	}
-	return alerts.ProviderLimit, "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt" + b.quote()
+	return alerts.ProviderLimit, "rate", "the provider limits the rate or the connections: sending slows down, tickets go first, and no email loses an attempt unless it is refused again and again while others pass" + b.quote()
 }
 
 // ReplyPrefix separates an alert's own text from the provider's.

@@ -13,7 +13,7 @@
 //   - A domain's gate shuts after failures for three recipients. A provider's gate shuts after failures in three domains,
 //     after three failures before a recipient was named, or after one rejected login. The provider has then failed.
 //   - Throttles shut a gate only once they have lasted for 5 s. A deferral counts only if another provider accepts that
-//     email, or if it comes from a backup while the primary has failed.
+//     email, or at a backup while the primary has failed. What a working primary refuses too cannot fail a backup.
 //   - A shut gate lets one test through after a [pause]. The test is a login if the failure came before a recipient was
 //     named. Otherwise it is the entry that is least likely to fail for a reason of its own, even if a backup has room.
 //

@@ -47,7 +47,7 @@ type failure struct {
 	result Result
 	cause  error
 	began  time.Duration
-	// isNews: neither an earlier failure of its recipient nor its domain's gate explains it.
+	// isNews: no earlier failure of its recipient explains it, nor its domain's gate, nor a working primary's refusal.
 	isNews bool
 }
 

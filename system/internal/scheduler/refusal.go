@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -55,8 +56,7 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 		a.connection.confirm()
 	}
 	switch {
-	case a.connection == nil, reply.Result == Nothing: // a failed dial was counted already
-	case a.overdue && reply.Result == Lost: // so was this
+	case reply.Result == Nothing, a.connection == nil, a.overdue && reply.Result == Lost: // the last two were counted already
 	case reply.Result == Accepted, reply.Result == Verdict:
 		k.weighSuccess(a)
 	default:
@@ -86,7 +86,9 @@ func (k *Link) weighSuccess(a *attempt) {
 
 func (k *Link) weighFailure(a *attempt) (blamed bool) {
 	e := a.entry
-	f := failure{a.reply.Result, a.reply.Cause, a.began, k.health.remember(e, a.reply.Result.isRefusal())}
+	first := cmp.Or(e.firstLink(), k)
+	bothRefuse := first != k && !first.health.hasFailed() && (e.standings[first.index].refusals > 0 || first.health.isShutForDomain(e))
+	f := failure{a.reply.Result, a.reply.Cause, a.began, k.health.remember(e, a.reply.Result.isRefusal()) && !bothRefuse}
 	past := k.health.recipients[e.Recipient]
 	if f.result == LoginRejected && past.struck { // it does not concern everybody after all
 		f.result = Rejected

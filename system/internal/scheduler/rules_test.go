@@ -323,3 +323,17 @@ func TestASessionFromBeforeARejectedLoginDoesNotEndThePause(t *testing.T) {
 	w.run(2*sec, allWork)
 	require.False(t, w.paused[l], "a login has ended it")
 }
+
+func TestOneDomainThatBothProvidersRefuseFailsNeither(t *testing.T) {
+	for _, result := range []Result{Throttled, Rejected} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary, backup))
+		for i := range 40 {
+			w.offerMany(l, fmt.Sprint("bad", i, "@one.test"), 1)
+			w.offerMany(l, "good@other.test", 1)
+			w.run(2*sec, failing(result, primary, backup))
+		}
+		require.Positive(t, w.count(func(o outcome) bool { return o.provider == backup }))
+		require.Empty(t, w.failed, "result %d", result)
+	}
+}

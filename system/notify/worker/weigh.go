@@ -120,12 +120,12 @@ func rejectsForGood(res result, recipient string) bool {
 	return f.Inferred
 }
 
-// alertOfProvider raises the result's alert, if it has one. All lanes and processes share its incident.
+// alertOfProvider raises the result's alert, if it has one. All lanes, providers and processes share its incident.
 func (w *Worker) alertOfProvider(ctx context.Context, c *claimed, res result) error {
 	if res.alert == "" {
 		return nil
 	}
 	alert := alerts.Alert{Kind: res.alert, EventID: c.row.EventIDText(), Detail: res.err.Error()}
-	alert.Subject, alert.Occurrence = c.provider.Account.budget.Incident(ctx, string(res.alert), w.lane, incidentGap)
+	alert.Subject, alert.Occurrence = w.providers[w.laneConfig.Providers[0]].Account.budget.Incident(ctx, string(res.alert), w.lane, incidentGap)
 	return w.raise(ctx, alert)
 }
