@@ -22,11 +22,10 @@ func (b *Budget) OnPeers(f func(Connections)) {
 func (b *Budget) SetConnections(c Connections) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	old := b.connections
-	b.connections = c
-	if c.Need != old.Need || (c.Open == 0) != (old.Open == 0) || b.peers.Need > 0 {
+	if old := b.connections; c.Need != old.Need || (c.Open == 0) != (old.Open == 0) || b.peers.Need > 0 {
 		b.kick()
 	}
+	b.connections = c
 }
 
 // ConnectionRefused reads the connections of the other processes again. The reply of a throttle counts for the alert.

@@ -170,7 +170,7 @@ func (l *load) add(a *attempt) {
 	}
 }
 
-// abortAttempts ends those that wait before their final dot, if another provider has a connection for the email.
+// abortAttempts ends those that wait before their final dot, if another provider has no line, and a connection that seems to work.
 func (k *Link) abortAttempts() {
 	for _, a := range k.attempts {
 		if !a.slow || !a.awaitsProvider() || a.dotAt > 0 || a.aborted {
@@ -182,9 +182,10 @@ func (k *Link) abortAttempts() {
 		if k.s.passed(a.claimedAt + maxSilence) {
 			cause = ErrSilent
 		}
-		mayLeave := other != nil && !a.patient && (hasFailed || cause == ErrSilent)
-		if mayLeave && other.open == 0 {
-			other.dial(1)
+		otherIsFree := other != nil && (other.next == nil || other.next.Rank > a.entry.Rank)
+		mayLeave := otherIsFree && !a.patient && (hasFailed || cause == ErrSilent)
+		if mayLeave && (other.open == other.load.stuck || other.health.needsProbe()) {
+			other.dial(1, true)
 		} else if mayLeave || !k.permits(a.entry) {
 			a.aborted = true
 			k.s.do(Abort{a.entry, cause})

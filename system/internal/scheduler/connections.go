@@ -76,14 +76,14 @@ func (p *Provider) open() (n int) {
 }
 
 // dial opens further connections, as far as the link's limit allows.
-func (k *Link) dial(wanted int) {
+func (k *Link) dial(wanted int, probe bool) {
 	for timely := k.timelyDials(Never); timely < wanted && !k.isFull() && !k.Lane.stopped; timely++ {
 		isAtLimit := k.limited && k.open+timely >= k.limit+k.extra
 		triesOneMore := timely > 0 || k.open > k.limit+k.extra
 		if (k.yields && k.open > 0) || (isAtLimit && (triesOneMore || !k.s.passed(k.redialAt))) {
 			return
 		}
-		k.beginDial(false)
+		k.beginDial(probe && k.Lane.Probes)
 	}
 }
 

@@ -23,8 +23,8 @@
 //
 // Slow attempts (attempts.go). After 1 s, an attempt makes room for another, and its domain is slow: that may use only
 // half of the extra room. Before its final dot, it is aborted after 10 s, or when its gate shuts, if another provider
-// has a connection and had not just refused it. After 10 s without a reply to the dot, it keeps only its connection.
-// Both kinds of silence count as failures.
+// has no line, has a connection or passes a login test, and had not just refused it. After 10 s without a reply to the
+// dot, it keeps only its connection. Both kinds of silence count as failures.
 //
 // Connections (connections.go, sharing.go). A lane dials while entries wait and it has room. It grows with each email
 // that has waited for a slow server: see [Link.grow]. If a dial fails or is 1 s late, the lane keeps to the connections

@@ -31,14 +31,17 @@ func (g *gate) testAt(l *Lane) time.Duration {
 	return g.testedAt + min(pause(last, g.testedAt-g.since), cmp.Or(l.MaxPause, Never))
 }
 
+func (h *health) needsProbe() bool {
+	return h.gate.result.concernsEverybody() && h.links[0].Lane.Probes
+}
+
 // planTests chooses a test for each shut gate whose pause is over.
 func (h *health) planTests() {
-	needsProbe := h.gate.result.concernsEverybody() && h.links[0].Lane.Probes
-	if needsProbe {
+	if h.needsProbe() {
 		h.planProbe()
 	}
 	testIsStarting := slices.ContainsFunc(h.links, func(k *Link) bool { return k.load.startsTest })
-	if (!h.gate.shut && len(h.domains) == 0) || testIsStarting || (needsProbe && h.gate.shut) {
+	if (!h.gate.shut && len(h.domains) == 0) || testIsStarting || (h.needsProbe() && h.gate.shut) {
 		return
 	}
 	for _, t := range h.chooseTesters() {

@@ -184,7 +184,7 @@ func (k *Link) serve() {
 	usable := min(ready, k.room())
 	k.needsConnection = usable > 0 && len(k.idle) == 0 && k.asked == 0
 	if k.needsConnection {
-		k.dial(usable)
+		k.dial(usable, false)
 	}
 	usable = min(usable, len(k.idle))
 	urgent := usable > 0 && k.next.Rank == Urgent

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"mailproof/system/delivery"
@@ -31,12 +30,6 @@ func postpone(why error, wait time.Duration) result {
 	return r
 }
 
-// spacing is when the last postponed message of a lane comes back.
-type spacing struct {
-	mu   sync.Mutex
-	last time.Time
-}
-
 // postponeInTurn is postpone for a reason that may end at any time. The wait is the shortest retry delay, unless
 // very many have waited for long.
 func (w *Worker) postponeInTurn(row delivery.Row, reason scheduler.Reason) result {
@@ -46,9 +39,9 @@ func (w *Worker) postponeInTurn(row delivery.Row, reason scheduler.Reason) resul
 		return postpone(because(reason), delays[0])
 	}
 	now := w.cfg.Now()
-	w.postponed.mu.Lock()
-	defer w.postponed.mu.Unlock()
-	wait := min(max(w.postponed.last.Sub(now), 0)+postponedSpacing, delays[len(delays)-1])
-	w.postponed.last = now.Add(wait)
+	w.dispatcher.mu.Lock()
+	defer w.dispatcher.mu.Unlock()
+	wait := min(max(w.lastReturn.Sub(now), 0)+postponedSpacing, delays[len(delays)-1])
+	w.lastReturn = now.Add(wait)
 	return postpone(because(reason), wakeup.RetryDelay(delays, wait))
 }

@@ -179,7 +179,7 @@ type Worker struct {
 	waiting    *scheduler.Lane // nil until the first delivery
 	dialling   context.Context // has the values for its dials
 	state      scheduler.LaneChanged
-	postponed  spacing
+	lastReturn time.Time // of a postponed message; the dispatcher's mu guards it
 
 	memory         *memory.Limit // nil: no limit
 	awaitingMemory atomic.Int32

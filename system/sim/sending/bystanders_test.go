@@ -68,6 +68,16 @@ func TestNoEmailWaitsForTheTroubleOfOthers(t *testing.T) {
 			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, At: 30 * sec, Every: 5 * sec, Emails: 10, Domains: 1000}},
 			Behaviours: []behaviour{{From: 8 * sec, Until: 68 * sec, Action: hangs, Stage: atDot}},
 		},
+		"the primary is slow, and the backup has a backlog": {
+			Backup: true, StatedRate: [2]float64{0, 1}, Customers: []group{loginCodes("a", 0, 0, 60)},
+			Behaviours: []behaviour{{Until: forever, Action: delays, Stage: atRcpt, Delay: 15 * sec}},
+		},
+		"the primary is slow, and the backup is silent after its login": {
+			Backup: true, Customers: []group{trickle(0, 3, 1000)},
+			Behaviours: []behaviour{
+				{Until: forever, Action: delays, Stage: atMail, Delay: 15 * sec}, {Server: backup, Until: forever, Action: hangs, Stage: atMail},
+			},
+		},
 		"both providers defer three mistyped domains": {
 			Backup: true, Customers: []group{trickle(0, 30, 1000)}, Behaviours: typos,
 		},

@@ -80,7 +80,7 @@ func TestASlowServerGetsItsEmails(t *testing.T) {
 		defers := behaviour{Server: backup, Until: forever, Action: replies, Stage: atData, Reply: milterIsGone}
 		// A dial holds no email, so it need not be given up for the backup.
 		firstOfTwo, firstWithin := backup, 23*sec
-		if at == atGreeting || at == atAuth {
+		if at == atGreeting || at == atAuth || at == atMail {
 			firstOfTwo, firstWithin = primary, 13*sec
 		}
 		for name, c := range map[string]struct {
