@@ -144,7 +144,7 @@ func (k *Link) watch(a *attempt) {
 	}
 	if a.dotAt > 0 && !a.overdue && k.s.passed(a.dotAt+maxSilence) {
 		a.overdue = true
-		k.health.fail(a.entry, failure{Lost, errOverdue, a.began, k.health.remember(a.entry, false)})
+		k.health.fail(a.entry, failure{result: Lost, cause: errOverdue, began: a.began, isNews: k.health.remember(a.entry, false)})
 		k.s.do(Overdue{a.entry})
 	}
 }

@@ -58,10 +58,10 @@ type pool struct {
 
 func (k *Link) isFull() bool { return k.open+len(k.dials) >= k.Lane.MaxSize+k.Lane.SlowSends }
 
-// timelyDials counts the dials that are not late, of those that began until a time.
-func (k *Link) timelyDials(until time.Duration) (n int) {
+// timelyDials counts the dials that are not late, of those that began until a time. Probes count only if that is asked for.
+func (k *Link) timelyDials(until time.Duration, probes bool) (n int) {
 	for _, c := range k.dials {
-		if !c.late && c.dialledAt <= until {
+		if !c.late && c.dialledAt <= until && (probes || !c.probe) {
 			n++
 		}
 	}
@@ -77,7 +77,7 @@ func (p *Provider) open() (n int) {
 
 // dial opens further connections, as far as the link's limit allows.
 func (k *Link) dial(wanted int, probe bool) {
-	for timely := k.timelyDials(Never); timely < wanted && !k.isFull() && !k.Lane.stopped; timely++ {
+	for timely := k.timelyDials(Never, probe); timely < wanted && !k.isFull() && !k.Lane.stopped; timely++ {
 		isAtLimit := k.limited && k.open+timely >= k.limit+k.extra
 		triesOneMore := timely > 0 || k.open > k.limit+k.extra
 		if (k.yields && k.open > 0) || (isAtLimit && (triesOneMore || !k.s.passed(k.redialAt))) {
@@ -110,7 +110,7 @@ func (k *Link) watchDials() {
 		}
 		if !c.silent && k.Provider.lastOpenAt < c.dialledAt && k.s.passed(c.dialledAt+maxSilence) {
 			c.silent = true
-			k.health.gate.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt}, "")
+			k.health.gate.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}, "")
 		}
 	}
 }
@@ -146,11 +146,11 @@ func (c *Connection) DialFailed(result Result, cause error) {
 	if !c.late {
 		k.refuseConnection(k.open, mayBeLimit)
 	}
-	othersMayConnect := slices.ContainsFunc(k.Provider.links, func(other *Link) bool { return other.timelyDials(c.dialledAt) > 0 })
+	othersMayConnect := slices.ContainsFunc(k.Provider.links, func(other *Link) bool { return other.timelyDials(c.dialledAt, true) > 0 })
 	if mayBeLimit && (k.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
 		return
 	}
-	k.health.gate.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt}, "")
+	k.health.gate.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}, "")
 	if !othersMayConnect && c.dialledAt > k.health.gate.provenAt {
 		k.health.refuseOne(cause)
 	}

@@ -49,6 +49,7 @@ type failure struct {
 	began  time.Duration
 	// isNews: no earlier failure of its recipient explains it, nor its domain's gate, nor a working primary's refusal.
 	isNews bool
+	ofDial bool
 }
 
 // run is the failures at a gate since its last success. The zero value is none.
@@ -82,7 +83,10 @@ func (g *gate) fail(now time.Duration, f failure, witness string) {
 	}
 	g.failure = f
 	g.failedAt = now
-	g.testedAt = now
+	g.testedAt = max(g.testedAt, f.began) // old dials that time out must not put off the next one
+	if !f.ofDial || f.result == LoginRejected {
+		g.testedAt = now
+	}
 	isNew := witness != "" && !slices.Contains(g.witnesses, witness)
 	if len(g.witnesses) < witnessesToGiveBack && (isNew || f.result.concernsEverybody()) {
 		g.witnesses = append(g.witnesses, witness)

@@ -78,6 +78,14 @@ func TestNoEmailWaitsForTheTroubleOfOthers(t *testing.T) {
 				{Until: forever, Action: delays, Stage: atMail, Delay: 15 * sec}, {Server: backup, Until: forever, Action: hangs, Stage: atMail},
 			},
 		},
+		"dials from a short silence time out long after it": {
+			Customers:  []group{loginCodes("a", 0, sec, 30)},
+			Behaviours: []behaviour{{Until: 20 * sec, Action: hangs, Stage: atGreeting}},
+		},
+		"logins from a short silence time out long after it": {
+			Customers:  []group{loginCodes("a", 0, sec, 30)},
+			Behaviours: []behaviour{{Until: 20 * sec, Action: hangs, Stage: atAuth}},
+		},
 		"both providers defer three mistyped domains": {
 			Backup: true, Customers: []group{trickle(0, 30, 1000)}, Behaviours: typos,
 		},
