@@ -337,3 +337,15 @@ func TestOneDomainThatBothProvidersRefuseFailsNeither(t *testing.T) {
 		require.Empty(t, w.failed, "result %d", result)
 	}
 }
+
+func TestALaneWithAWorkingConnectionTakesAnotherOnesOnlyAfterASecond(t *testing.T) {
+	w := newWorld(t)
+	tickets := w.addLane(laneConfig(primary))
+	w.offerMany(tickets, "c#@example.test", 2)
+	w.endDial(w.dials[0], Accepted)
+	w.grant(0)
+	w.endDial(w.dials[0], Crowded)
+	require.Zero(t, w.s.Provider(primary).need(nil))
+	w.sleep(lateAfter)
+	require.Equal(t, needs[Ticket]+1, w.s.Provider(primary).need(nil))
+}

@@ -143,7 +143,6 @@ func (s *Scheduler) passed(t time.Duration) bool {
 // AddLane adds a lane without entries.
 func (s *Scheduler) AddLane(cfg LaneConfig, owner any) *Lane {
 	l := &Lane{Owner: owner, LaneConfig: cfg, s: s}
-	l.reported = LaneChanged{Lane: l, Size: cfg.MinSize}
 	for i, name := range cfg.Providers {
 		p := s.Provider(name)
 		k := &Link{Lane: l, Provider: p, s: s, health: &p.health, index: i, size: float64(cfg.MinSize)}

@@ -32,7 +32,8 @@ func (p *Provider) need(except *Link) (need Need) {
 func first(a, b Need) Need { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (k *Link) isCrowdedOut() bool {
-	return k.needsConnection && (len(k.dials) > k.timelyDials(Never, true) || !k.s.passed(k.crowdedUntil))
+	isKeptWaiting := k.needsConnection && (k.open == k.load.stuck || k.s.passed(k.next.offeredAt+lateAfter))
+	return isKeptWaiting && (len(k.dials) > k.timelyDials(Never, true) || !k.s.passed(k.crowdedUntil))
 }
 
 // PeersChanged sums up the [UsageChanged] of the other processes.
