@@ -127,5 +127,5 @@ func (s *schedule) quickNote() string {
 	if len(s.records) == all && s.Step == "" {
 		return fmt.Sprintf("--quick had the time for all %d faults, so this was the whole test.", all)
 	}
-	return fmt.Sprintf(`--quick ran %d of %d faults. The command after "run it again" repeats exactly those.`, len(s.records), all)
+	return fmt.Sprintf(`--quick had the time for %d of %d faults. The command after "run it again" repeats exactly those.`, len(s.records), all)
 }
