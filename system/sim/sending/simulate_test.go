@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -69,10 +70,24 @@ func (sim *simulation) report(seed int, j *judgement) string {
 			repeated++
 		}
 	}
-	text, err := json.Marshal(small)
-	require.NoError(sim.t, err)
-	return fmt.Sprintf("seed %d: %s\nIt failed again in %d of %d runs. Repeat it with:\n  make simulate SCHEDULE='%s'\n",
-		seed, j.describe(*j.violationOf(property)), repeated, repeats, text)
+	return fmt.Sprintf("seed %d: %s\nIt failed again in %d of %d runs. Repeat it with:\n  make simulate SCHEDULE=%s\n",
+		seed, j.describe(*j.violationOf(property)), repeated, repeats, forShell(sim.t, small))
+}
+
+// forShell returns the JSON of a schedule as one word.
+func forShell(t *testing.T, s schedule) string {
+	text, err := json.Marshal(s)
+	require.NoError(t, err)
+	return "'" + strings.ReplaceAll(string(text), "'", `\u0027`) + "'"
+}
+
+func TestAPrintedScheduleSurvivesTheShell(t *testing.T) {
+	want := schedule{Behaviours: []behaviour{{Reply: "452 4.2.2 The recipient's inbox is full"}}}
+	text, err := exec.CommandContext(t.Context(), "sh", "-c", "printf %s "+forShell(t, want)).Output()
+	require.NoError(t, err)
+	var got schedule
+	require.NoError(t, json.Unmarshal(text, &got))
+	require.Equal(t, want, got)
 }
 
 func (j *judgement) describe(v violation) string {
