@@ -121,11 +121,11 @@ func statusOf(running map[string]*attempt) string {
 
 // slowFaults have a long wait.
 var slowFaults = []string{ // the slowest last
-	"refused", "slow-reply", "service-paused", "step-slow", // the fault itself takes long
+	"replies-lost", "refused", "slow-reply", "service-paused", // the fault itself takes long
 	// These often lose an email, or leave its sender in doubt, which costs a whole within.
 	"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
 	"service-unreachable", "service-restarted", "paused",
-	"step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // both
+	"step-slow", "step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // a round for each step
 	facts.LongOutage, // many steps of the clock, and often a whole within
 	openEndedFault,   // up to five minutes
 }

@@ -115,7 +115,7 @@ func TestFaultsRunByPriorityOrWithTheSlowestBesideTheQuickOnes(t *testing.T) {
 	names := []string{"replies-lost", "rejected-after-dot", "stopped", "silent-connection", "step-fails", "reply-lost"}
 	for jobs, want := range map[int][]string{
 		1: {"reply-lost", "step-fails", "rejected-after-dot", "stopped", "replies-lost", "silent-connection"},
-		2: {"reply-lost", "silent-connection", "step-fails", "stopped", "rejected-after-dot", "replies-lost"},
+		2: {"reply-lost", "silent-connection", "step-fails", "stopped", "replies-lost", "rejected-after-dot"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := new(pretended).schedule(t, quietMachine)
