@@ -57,7 +57,7 @@ func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
 
 func TestTheScreenShowsAnExampleOfEachSymptomAndWhatHappenedNext(t *testing.T) {
 	for name, want := range map[string]string{
-		"example-hides-other-cause": `(?s)7 emails: .*Usual causes:\n   - This reply is not retried.*Another example.*In refused, .*6 emails: .*Open a new connection`,
+		"example-hides-other-cause": `(?s)In refused, .*18 emails: .*Usual causes:\n   - An error of the connection is not retried.*Another example.*7 emails: .*This reply is not retried`,
 		"record-blocks-retry":       `then: INSERT notifications failed.*duplicate key.*INSERT INTO notifications.*\n.*then: .*worker\.log.*duplicate key`,
 		"attempts-spent-at-once":    `(?s)then: .*cron\.log.*attempts are used up`,
 	} {

@@ -148,7 +148,7 @@ var cases = []testCase{
 		"rejected-once: fail lost=20", "killed-after-step: fail lost=1" + excused, "silent-connection: fail lost=1",
 	}},
 	{file: "record-blocks-retry", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass", "killed-before-storing: pass"}},
-	{file: "example-hides-other-cause", verdict: verify.Fail, says: "1 finding: After temporary rejections of whole emails", faults: []string{
+	{file: "example-hides-other-cause", verdict: verify.Fail, says: "1 finding: After the mail server refused connections", faults: []string{
 		`rejected-after-dot: fail lost=\d+`, `refused: fail lost=\d+`,
 	}},
 	{file: "ignores-final-reply", verdict: verify.Fail, says: "after the final dot", faults: []string{`rejected-after-dot: fail lost=\d+`}},
