@@ -211,6 +211,27 @@ func lastLine(result reports.Application, width int) string {
 	return text.Snip(strings.Join(strings.Fields(visible.Text(line)), " "), width, "…")
 }
 
+// abridge leaves out the middle of a long timeline. If that has the first copy, it leaves out the beginning instead:
+// what follows a copy explains the next one.
+func abridge(g reports.ApplicationMailGroup) []string {
+	const gap, head, tail = "  …", mostTimelineLines - 3, 2
+	lines, steps := g.Lines(), g.Steps()
+	end := len(lines) - len(g.Next)
+	if end <= mostTimelineLines {
+		return lines
+	}
+	start := end - len(steps)
+	firstCopy := start + slices.IndexFunc(steps, func(s reports.ApplicationStep) bool { return s.Kind == reports.MomentStored })
+	if firstCopy >= head && firstCopy < end-tail {
+		lines = slices.Replace(lines, start, firstCopy, gap)
+		end = len(lines) - len(g.Next)
+	}
+	if end > mostTimelineLines {
+		lines = slices.Replace(lines, head, end-tail, gap)
+	}
+	return lines
+}
+
 // explain shows one timeline of a finding, and its advice. The report has all timelines.
 func (s *testScreen) explain(found reports.ApplicationFinding) {
 	f := found.Example
@@ -222,11 +243,7 @@ func (s *testScreen) explain(found reports.ApplicationFinding) {
 		s.indented(3, strings.Join(found.Pattern, " "))
 	}
 	if groups := f.Groups(); len(groups) > 0 {
-		lines := groups[0].Lines()
-		if end := len(lines) - len(groups[0].Next); end > mostTimelineLines {
-			lines = slices.Replace(lines, mostTimelineLines-3, end-2, "  …")
-		}
-		s.indented(3, strings.Join(lines, "\n"))
+		s.indented(3, strings.Join(abridge(groups[0]), "\n"))
 	}
 	if rest := found.Rest(); rest != "" {
 		s.indented(3, rest)

@@ -16,6 +16,7 @@ import (
 	"mailproof/internal/apptest"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/judge"
+	"mailproof/reports"
 )
 
 func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
@@ -65,6 +66,28 @@ func TestTheScreenShowsAnExampleOfEachSymptomAndWhatHappenedNext(t *testing.T) {
 		var out strings.Builder
 		newTestScreen(&out).end(judge.Conclude(s.Learned, s.Records), "report")
 		require.Regexp(t, want, out.String())
+	}
+}
+
+func TestAnAbridgedTimelineKeepsTheFirstCopyAndWhatFollowedIt(t *testing.T) {
+	for timeline, want := range map[string]string{
+		"a b c D e f G":         "a b c D e f G",
+		"a b c d e f g h i":     "a b c d … h i",
+		"a B c d e f g h I":     "a B c d … h I",
+		"a b c d E f g h I":     "… E f g h I",
+		"a b c d E f g h i j K": "… E f g … j K",
+	} {
+		mail := reports.ApplicationMail{Detail: "why", Next: []string{"nothing"}}
+		for _, name := range strings.Fields(timeline) { // a capital is a copy
+			moment := reports.ApplicationMoment{Kind: reports.MomentEvent, Text: name}
+			if name == strings.ToUpper(name) {
+				moment.Kind = reports.MomentStored
+			}
+			mail.Moments = append(mail.Moments, moment)
+		}
+		lines := abridge(reports.ApplicationMailGroup{ApplicationMail: mail})
+		shown := strings.ReplaceAll(strings.Join(lines[2:], " "), "+0.00 s", "")
+		require.Equal(t, want+" then: nothing", strings.Join(strings.Fields(shown), " "))
 	}
 }
 

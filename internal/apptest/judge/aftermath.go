@@ -37,7 +37,7 @@ func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (li
 		lines = append(lines, unnamedFailed+howOften(r, n, first.From, last.From)+": "+describe(last))
 	}
 	if next.Refused > 0 {
-		lines = append(lines, fmt.Sprintf("connections refused in the whole run: %d, for %s that did not arrive", next.Refused, Emails(len(r.Missing()))))
+		lines = append(lines, fmt.Sprintf("connections refused in the whole run: %d, for this or other emails", next.Refused))
 	}
 	for _, s := range next.Failed[:min(len(next.Failed), maxStatements)] {
 		lines = append(lines, fmt.Sprintf("%s failed%s: %s (%s)", name(s), howOften(r, s.Count, s.From, s.To), s.Error, s.SQL))
@@ -77,16 +77,16 @@ func describeWrites(r *facts.Run, f finding) (lines []string) {
 	return lines
 }
 
-// lostAt is the instant after which a missing email got no further.
-func lostAt(r *facts.Run, f finding) int64 {
+// lostAt is the instant after which a missing email got no further, and the words for it.
+func lostAt(r *facts.Run, f finding) (at int64, when string) {
 	if f.id == sendingStops {
-		at := r.StoppedAt()
+		at = r.StoppedAt()
 		if len(r.Attempts) > 0 {
 			at = max(at, r.Attempts[len(r.Attempts)-1].From)
 		}
-		return at
+		return at, "after the stop"
 	}
-	return r.LostAt(f.mail.Recipient, f.attempts)
+	return r.LostAt(f.mail.Recipient, f.attempts), either(len(f.attempts) > 0, "after the last attempt", "while this email waited")
 }
 
 // describeConduct says whether each sender went on, and the process after whose step the sending stopped.
@@ -95,9 +95,11 @@ func describeConduct(r *facts.Run, f finding) []string {
 	if p, ok := r.StopCase(); ok && f.id == sendingStops && p.Process() != facts.OrderCommand {
 		processes = union(processes, p.Process())
 	}
-	return facts.Map(r.ConductAfter(lostAt(r, f), processes), func(c facts.Conduct) string {
-		if sent := facts.Filter(c.Attempts, func(a facts.Attempt) bool { return a.Stored }); len(sent) > 0 {
-			return fmt.Sprintf("%s went on, and sent %d other %s", c.Process, len(sent), either(len(sent) == 1, "email", "emails"))
+	at, when := lostAt(r, f)
+	return facts.Map(r.ConductAfter(at, processes), func(c facts.Conduct) string {
+		sent := facts.Filter(c.Attempts, func(a facts.Attempt) bool { return a.Stored })
+		if recipients := union(nil, facts.Map(sent, facts.RecipientOf)...); len(recipients) > 0 {
+			return fmt.Sprintf("%s went on %s, and sent email to %s", c.Process, when, quantity(len(recipients), "recipient"))
 		}
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
 			return fmt.Sprintf("%s went on trying the mail server, and sent nothing (attempts or connections: %d)", c.Process, n)

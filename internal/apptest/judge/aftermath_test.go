@@ -1,6 +1,8 @@
 package judge
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +12,9 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
+	"mailproof/reports"
 )
 
 // failInsert lets a statement fail some times with the same values.
@@ -92,6 +96,36 @@ func TestRefusedConnectionsAreNotCalledUnseen(t *testing.T) {
 	})))
 	next := strings.Join(f.Emails[1].Next, "\n")
 	require.Regexp(t, "refused in the whole run: 10.*\n.*except perhaps connections that were refused", next)
+}
+
+func TestASenderThatWentOnIsCountedFromANamedMomentAndByRecipient(t *testing.T) {
+	for when, attempted := range map[string]bool{"after the last attempt": true, "while this email waited": false} {
+		f := Judge(tell(1, Settings{Processes: true}, func(s *story) {
+			s.event("worker", "started")
+			s.orders()
+			if s.broken() && attempted {
+				a := s.by("worker", "smtp", 1)
+				a.Stored = false
+			} else if !s.broken() {
+				s.by("worker", "smtp", 1)
+			}
+			for n := 2; n <= len(s.Orders); n++ {
+				s.by("worker", "smtp", n)
+			}
+			if s.broken() {
+				s.by("worker", "smtp", 2)
+			}
+		}))
+		i := slices.IndexFunc(f.Emails, func(m reports.ApplicationMail) bool { return m.Recipient == customer(1) })
+		require.Contains(t, f.Emails[i].Next, fmt.Sprintf("worker went on %s, and sent email to %d recipients", when, f.Expected-1))
+	}
+}
+
+func TestAFindingNamesTheUnavoidableDuplicatesThatItLeavesOut(t *testing.T) {
+	s := fixture.ReadCase(t, "testdata/records/providers.json.gz")
+	f := Conclude(s.Learned, s.Records).Faults[0]
+	require.Equal(t, "fail avoidable=1 unavoidable=2", fixture.Counts(f))
+	require.Contains(t, f.Causes[0].Pattern, "This leaves out 2 unavoidable duplicates.")
 }
 
 func TestALineThatItsLoggerCallsInformationIsQuotedLast(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // patternOf counts what the emails of one finding have in common, and compares them with others. It names no cause.
 func (j *judgement) patternOf(found []finding) []string {
 	emails := facts.Filter(found, func(f finding) bool { return f.mail != nil })
-	return union(nil, whichOrders(j.Run, emails), copyPatternOf(j.Run, emails).String(), j.compareRetries(found[0]), found[0].evidence)
+	return union(nil, whichOrders(j.Run, emails), j.uncounted(found), copyPatternOf(j.Run, emails).String(), j.compareRetries(found[0]), found[0].evidence)
 }
 
 // whichOrders says whether every order is affected, the last ones, or some. It is "" without orders.
@@ -39,6 +39,15 @@ func whichOrders(r *facts.Run, found []finding) string {
 	numbers := facts.Map(affected, func(i int) string { return fmt.Sprint(facts.CustomerNumber(orders[i].Email)) })
 	inARow := either(affected[n-1]-affected[0] == n-1, ", one after the other", "")
 	return fmt.Sprintf("%d of %d orders are affected%s: customers %s.", n, len(orders), inARow, Some(numbers))
+}
+
+// uncounted says that a finding about avoidable copies leaves out the unavoidable ones of its run. It is "" without those.
+func (j *judgement) uncounted(found []finding) string {
+	n := sum(j.findings, of(unavoidable))
+	if n == 0 || found[0].class != avoidable {
+		return ""
+	}
+	return fmt.Sprintf("This leaves out %s.", quantity(n, "unavoidable duplicate"))
 }
 
 // copyPattern counts, over the emails that came more than once, how each copy followed the one before.
