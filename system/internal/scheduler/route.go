@@ -34,7 +34,8 @@ type Facts struct {
 
 // Entry is one email, from [Lane.Offer] to [Entry.Gone].
 type Entry struct {
-	Owner any
+	Owner   any
+	Settled bool // the caller sets it before [Entry.Gone] if the claim has found nothing to send
 	Facts
 	lane                          *Lane
 	requestedAt, offeredAt, dueAt time.Duration

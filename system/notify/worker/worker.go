@@ -328,6 +328,7 @@ func (w *Worker) claimAndSend(ctx context.Context, j *job, turn scheduler.Turn) 
 	w.yield(ctx)
 	claim, held, err := j.claim(ctx)
 	if err != nil || claim.Row == nil {
+		j.entry.Settled = claim.Status.Settled()
 		w.leave(j)
 	}
 	if errors.Is(err, delivery.ErrNoRow) {
