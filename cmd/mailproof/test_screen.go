@@ -214,8 +214,13 @@ func lastLine(result reports.Application, width int) string {
 // abridge leaves out the middle of a long timeline. If that has the first copy, it leaves out the beginning instead:
 // what follows a copy explains the next one.
 func abridge(g reports.ApplicationMailGroup) []string {
-	const gap, head, tail = "  …", mostTimelineLines - 3, 2
-	lines, steps := g.Lines(), g.Steps()
+	const (
+		gap  = "  …"
+		head = mostTimelineLines - 3
+		tail = 2
+	)
+	lines := g.Lines()
+	steps := g.Steps()
 	end := len(lines) - len(g.Next)
 	if end <= mostTimelineLines {
 		return lines
