@@ -52,12 +52,10 @@ func (b *Budget) drive() {
 		if idle {
 			return
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-b.kicks:
-		case <-timer.C:
+		case <-time.After(wait):
 		}
-		timer.Stop()
 	}
 }
 

@@ -100,7 +100,6 @@ func (e *Entry) Claimed(facts Facts) Reason {
 	isFailing := k.health.isShutForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
 	isHeld := isOtherDomain && !a.tests && (isFailing || k.hasItsShare(e))
 	if isHeld || !k.permits(e) {
-		a.claimedAt = 0
 		return k.reason(e)
 	}
 	a.claimedAt = k.s.now

@@ -87,8 +87,10 @@ func (k *Link) weighSuccess(a *attempt) {
 func (k *Link) weighFailure(a *attempt) (blamed bool) {
 	e := a.entry
 	first := cmp.Or(e.firstLink(), k)
-	bothRefuse := first != k && !first.health.hasFailed() && (e.standings[first.index].refusals > 0 || first.health.isShutForDomain(e))
-	f := failure{result: a.reply.Result, cause: a.reply.Cause, began: a.began, isNews: k.health.remember(e, a.reply.Result.isRefusal()) && !bothRefuse}
+	firstRefuses := e.standings[first.index].refusals > 0 || first.health.isShutForDomain(e)
+	bothRefuse := first != k && !first.health.hasFailed() && firstRefuses
+	isNews := k.health.remember(e, a.reply.Result.isRefusal())
+	f := failure{result: a.reply.Result, cause: a.reply.Cause, began: a.began, isNews: isNews && !bothRefuse}
 	past := k.health.recipients[e.Recipient]
 	if f.result == LoginRejected && past.struck { // it does not concern everybody after all
 		f.result = Rejected

@@ -23,13 +23,13 @@ var needs = map[Rank]Need{Urgent: 1, Ticket: 3, Transactional: 3, Marketing: 5}
 func (p *Provider) need(except *Link) (need Need) {
 	for _, k := range p.links {
 		if k != except && k.isCrowdedOut() {
-			need = first(need, needs[k.next.Rank]+min(k.open-k.load.stuck, 1))
+			need = moreUrgent(need, needs[k.next.Rank]+min(k.open-k.load.stuck, 1))
 		}
 	}
 	return need
 }
 
-func first(a, b Need) Need { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+func moreUrgent(a, b Need) Need { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (k *Link) isCrowdedOut() bool {
 	isKeptWaiting := k.needsConnection && (k.open == k.load.stuck || k.s.passed(k.next.offeredAt+lateAfter))
@@ -64,7 +64,7 @@ func (p *Provider) noteRoom() {
 // makeRoom closes connections for the lanes and processes that need them more.
 func (p *Provider) makeRoom() {
 	for _, k := range p.links {
-		need := first(p.peersNeed, p.need(k))
+		need := moreUrgent(p.peersNeed, p.need(k))
 		yielded := k.yields
 		k.yields = need > 0 && k.next != nil && need < needs[k.next.Rank]+min(k.open-1, 1)
 		if yielded && !k.yields {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"mailproof/system/retry"
 )
 
 // Bucket is a token bucket that releases tokens in batches and takes unused ones
@@ -63,18 +65,11 @@ func (b *Bucket) next(ctx context.Context) error {
 		due := now.Add(wait).Sub(b.began)
 		wait += (b.every - due%b.every) % b.every
 	}
-	if wait <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if wait > 0 && retry.Sleep(ctx, wait) != nil {
 		token.Cancel()
 		return ctx.Err()
 	}
+	return nil
 }
 
 // Return gives a token back for the next one to take.

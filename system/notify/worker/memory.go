@@ -25,12 +25,11 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 		c.room.Release()
 		c.room = nil
 	}()
-	send := func() (result, error) { return w.send(ctx, c) }
 	if row.Channel == contract.SMS {
-		return w.withinCaps(ctx, row, send)
+		return w.sendWithinCaps(ctx, c)
 	}
 	if w.memory == nil || w.cfg.Attachments == nil {
-		return send()
+		return w.send(ctx, c)
 	}
 	need, rendered := memory.Need{Urgent: row.Type.IsUrgent()}, false
 	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
@@ -56,7 +55,7 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 			return result{}, err
 		}
 	}
-	return send()
+	return w.send(ctx, c)
 }
 
 // withoutMemory gives the claim back. A retry queue takes seconds, in which the memory would lie idle, so

@@ -39,8 +39,8 @@ func (w *Worker) postponeInTurn(row delivery.Row, reason scheduler.Reason) resul
 		return postpone(because(reason), delays[0])
 	}
 	now := w.cfg.Now()
-	w.dispatcher.mu.Lock()
-	defer w.dispatcher.mu.Unlock()
+	w.returnMu.Lock()
+	defer w.returnMu.Unlock()
 	wait := min(max(w.lastReturn.Sub(now), 0)+postponedSpacing, delays[len(delays)-1])
 	w.lastReturn = now.Add(wait)
 	return postpone(because(reason), wakeup.RetryDelay(delays, wait))

@@ -52,9 +52,10 @@ func (p *Precedence) endStep() {
 	}
 }
 
-// yield waits until no ticket is being worked on.
-func (p *Precedence) yield(ctx context.Context) {
-	if p == nil {
+// yield lets the marketing lane wait until no ticket is being worked on.
+func (w *Worker) yield(ctx context.Context) {
+	p := w.cfg.Precedence
+	if p == nil || w.cfg.Type != contract.Marketing {
 		return
 	}
 	p.mu.Lock()
@@ -67,12 +68,5 @@ func (p *Precedence) yield(ctx context.Context) {
 	case <-clear:
 	case <-time.After(longestYield):
 	case <-ctx.Done():
-	}
-}
-
-// yield lets tickets pass, if this is the marketing lane.
-func (w *Worker) yield(ctx context.Context) {
-	if w.cfg.Type == contract.Marketing {
-		w.cfg.Precedence.yield(ctx)
 	}
 }

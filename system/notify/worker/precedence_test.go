@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
 )
 
 func TestMarketingYieldsToTicketsButNeverStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Precedence
+		w := &Worker{cfg: Config{Type: contract.Marketing, Precedence: &p}}
 		waits := func() time.Duration {
 			began := time.Now()
-			p.yield(t.Context())
+			w.yield(t.Context())
 			return time.Since(began)
 		}
 		require.Zero(t, waits())
@@ -31,5 +34,8 @@ func TestMarketingYieldsToTicketsButNeverStops(t *testing.T) {
 			time.AfterFunc(time.Duration(i+1)*longestStep/2, func() { p.Step() })
 		}
 		require.Equal(t, longestYield, waits(), "tickets without a pause")
+
+		w.cfg.Type = contract.Transactional
+		require.Zero(t, waits(), "only marketing yields")
 	})
 }

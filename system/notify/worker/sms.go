@@ -8,19 +8,19 @@ import (
 	"mailproof/system/internal/smscap"
 )
 
-// withinCaps calls send, unless the SMS is over a cap: that is a permanent failure.
-func (w *Worker) withinCaps(ctx context.Context, row delivery.Row, send func() (result, error)) (result, error) {
-	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.caps.Reserve(ctx, row) })
+// sendWithinCaps is [Worker.send], unless the SMS is over a cap: that is a permanent failure.
+func (w *Worker) sendWithinCaps(ctx context.Context, c *claimed) (result, error) {
+	err := w.cfg.Retry.Do(ctx, "count SMS", smscap.Refused, func(ctx context.Context) error { return w.caps.Reserve(ctx, c.row) })
 	switch {
 	case smscap.Refused(err):
 		return resultOf(invalid, err), nil
 	case err != nil:
 		return result{}, err
 	}
-	res, err := send()
+	res, err := w.send(ctx, c)
 	if res.outcome != accepted && res.outcome != ambiguous {
 		// If this fails, the attempt stays counted, which exceeds no cap.
-		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.caps.Release(ctx, row) })
+		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.caps.Release(ctx, c.row) })
 	}
 	return res, err
 }

@@ -46,6 +46,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -179,7 +180,9 @@ type Worker struct {
 	waiting    *scheduler.Lane // nil until the first delivery
 	dialling   context.Context // has the values for its dials
 	state      scheduler.LaneChanged
-	lastReturn time.Time // of a postponed message; the dispatcher's mu guards it
+
+	returnMu   sync.Mutex
+	lastReturn time.Time // of a postponed message
 
 	memory         *memory.Limit // nil: no limit
 	awaitingMemory atomic.Int32
@@ -358,8 +361,7 @@ func (w *Worker) claim(ctx context.Context, id uuid.UUID) (delivery.Claim, held,
 	var claim delivery.Claim
 	var asked time.Time
 	claimID := uuid.New()
-	err := w.cfg.Retry.Do(ctx, "claim", noRow, func(ctx context.Context) error {
-		var err error
+	err := w.cfg.Retry.Do(ctx, "claim", noRow, func(ctx context.Context) (err error) {
 		asked = w.cfg.Now()
 		claim, err = w.cfg.Store.Claim(ctx, id, claimID)
 		return err
@@ -400,8 +402,7 @@ func (w *Worker) handleRefusedClaim(ctx context.Context, d *amqp.Delivery, id uu
 
 func (w *Worker) repeatFollowUp(ctx context.Context, id uuid.UUID) error {
 	var row delivery.Row
-	err := w.cfg.Retry.Do(ctx, "read row", noRow, func(ctx context.Context) error {
-		var err error
+	err := w.cfg.Retry.Do(ctx, "read row", noRow, func(ctx context.Context) (err error) {
 		row, err = w.cfg.Store.Get(ctx, id)
 		return err
 	})
