@@ -30,7 +30,7 @@
 //	                 SENDING, UNKNOWN                                     cancel requested; answered when the attempt's outcome is recorded
 //	                 SENT, EXPIRED, or a key of a newer generation        unchanged
 //	cancel_booking   the booking's other keys                             as cancel
-//	cancel_campaign  refused claim, campaign stopped or suppressed        as cancel
+//	cancel_campaign  campaign stopped, or address suppressed              as cancel
 //	                 refused claim, cancellation stored                   as cancel
 //	insert_suppressed  absent, suppressed                                 as cancel
 //	erase_cancel     the rows of one person                               as cancel; erase then empties them

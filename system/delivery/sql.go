@@ -483,7 +483,7 @@ RETURNING ` + columns
 const sqlCancelCampaignGroup = `-- cancel_campaign_group
 WITH asked AS (
   SELECT n.id FROM notifications n
-  WHERE n.id = ANY($1::uuid[]) AND ` + waitingByID + ` AND ` + unwanted + `
+  WHERE ` + among + ` AND ` + waitingByID + ` AND ` + unwanted + `
   FOR UPDATE SKIP LOCKED
 )
 UPDATE notifications n SET ` + setUnwanted + `

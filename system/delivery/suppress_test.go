@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -45,6 +46,33 @@ func TestSuppressionStopsWaitingMarketingInEverySpelling(t *testing.T) {
 	for _, other := range []string{"anna+x@example.com", "an.na@example.com", "hanna@example.com"} {
 		b.claim(b.insert(offerTo("c", other))[0].ID)
 	}
+}
+
+func TestCancelUnwantedEndsOnlyWhatNoClaimCouldWin(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	offer := func(campaign, to string) uuid.UUID { return b.insert(offerTo(campaign, to))[0].ID }
+	waiting := offer("stopped", "anna@example.com")
+	sending := b.claim(offer("stopped", "ben@example.com")).ID
+	unresolved := b.claim(offer("stopped", "cara@example.com"))
+	must(b.Ambiguous(ctx, unresolved.ID, unresolved.Token, "no reply"))(t)
+	suppressed := offer("live", "dora@example.com")
+	live := offer("live", "anna@example.com")
+	missing := uuid.New()
+	require.NoError(t, b.StopCampaign(ctx, "stopped"))
+	must(b.Suppress(ctx, ReasonUnsubscribed, "dora@example.com"))(t)
+
+	others := must(b.CancelUnwanted(ctx, []uuid.UUID{waiting, sending, unresolved.ID, suppressed, live, missing}))(t)
+	require.Equal(t, []uuid.UUID{sending, unresolved.ID, live, missing}, others)
+	for id, want := range map[uuid.UUID]Status{waiting: Cancelled, sending: Sending, unresolved.ID: Unknown, suppressed: Cancelled, live: Pending} {
+		require.Equal(t, want, must(b.Get(ctx, id))(t).Status)
+	}
+
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	all, err := b.CancelUnwanted(ended, others)
+	require.Error(t, err)
+	require.Equal(t, others, all)
 }
 
 func TestAReadersWishOutranksABounce(t *testing.T) {

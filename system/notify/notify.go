@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
@@ -540,6 +541,7 @@ func (s *service) addLanes() error {
 	marketing.storeLate = s.cfg.MarketingPolicy == delivery.AtMostOnce && s.cfg.Transport != "resend"
 	marketing.works = s.canWrite(s.marketingPool, s.marketingStore)
 	marketing.store = delivery.NewBatchingStore(s.marketingStore, s.cfg.StatementTimeout, marketing.Workers())
+	marketing.cancelUnwanted = s.marketingStore.CancelUnwanted
 	marketing.dead.Messages, marketing.dead.Store, marketing.dead.Alerts = s.marketingMessages, s.marketingStore, s.marketingAlerts
 	if s.cfg.MarketingRate > 0 {
 		marketing.limit = worker.NewBucket(s.cfg.MarketingRate, marketing.Workers())
@@ -557,6 +559,8 @@ type laneSpec struct {
 	alerts      *alerts.Raiser
 	limit       worker.Limiter // nil: none
 	attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
+
+	cancelUnwanted func(context.Context, []uuid.UUID) ([]uuid.UUID, error)
 }
 
 func (s *service) addLane(l laneSpec) error {
@@ -570,7 +574,7 @@ func (s *service) addLane(l laneSpec) error {
 	w := worker.New(worker.Config{
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.EnvelopeSender(s.renderer.From()),
 		Store: l.store, Works: l.works, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
-		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver,
+		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver, CancelUnwanted: l.cancelUnwanted,
 		Retry: s.retry, Limit: l.limit, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: accounts.Pause, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
 	})

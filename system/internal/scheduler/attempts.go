@@ -207,10 +207,6 @@ func (e *Entry) Gone() {
 		e.endAttempt()
 	}
 	e.lane.entries--
-	e.lane.settled++
-	if !e.Settled || e.lane.entries == 0 {
-		e.lane.settled = 0
-	}
 }
 
 // endAttempt frees the room and the connection. They are held until the outcome is stored, so that a kill leaves no

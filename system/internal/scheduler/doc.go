@@ -33,7 +33,6 @@
 //
 // Overflow (overflow.go). If entries that wait for reasons of their own fill a lane's window, some are postponed, so that
 // the emails behind them in the queue get their turn. So are all of them after six retry delays, and any entry after MaxWait.
-// While a campaign's claims find nothing to send, its entries are claimed like postponed ones, without a token or a connection.
 //
 // After each step, no entry waits that could start, and every shut gate has a timer: for its test, or for its end.
 package scheduler

@@ -31,9 +31,6 @@ const (
 // postponeOverflow makes room in a lane whose entries all have a reason of their own not to use the provider that the
 // emails behind them would use. In an outage nothing moves before MaxWait, and the backlog stays in its queue.
 func (l *Lane) postponeOverflow() {
-	if l.Campaigns && l.settled >= maxPostponing { // its campaign was stopped or has expired, and a claim alone ends each email
-		l.postpone(l.links[0], l.waiting[:min(len(l.waiting), maxPostponing-l.postponing)], func(*Entry) bool { return true })
-	}
 	l.postpone(l.links[0], l.waiting, func(e *Entry) bool {
 		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.passed(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]))
 	})

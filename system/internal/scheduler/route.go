@@ -34,8 +34,7 @@ type Facts struct {
 
 // Entry is one email, from [Lane.Offer] to [Entry.Gone].
 type Entry struct {
-	Owner   any
-	Settled bool // the caller sets it before [Entry.Gone] if the claim has found nothing to send
+	Owner any
 	Facts
 	lane                          *Lane
 	requestedAt, offeredAt, dueAt time.Duration

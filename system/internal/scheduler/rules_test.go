@@ -349,31 +349,3 @@ func TestALaneWithAWorkingConnectionTakesAnotherOnesOnlyAfterASecond(t *testing.
 	w.sleep(lateAfter)
 	require.Equal(t, needs[Ticket]+1, w.s.Provider(primary).need(nil))
 }
-
-func TestAStoppedCampaignEndsWithoutTokensAndPostponesFewOfTheNext(t *testing.T) {
-	for behind, maxPostponed := range map[int]int{0: 0, 50: maxPostponing} {
-		w := newWorld(t)
-		cfg := laneConfig(primary)
-		cfg.Campaigns = true
-		cfg.Window = 1000
-		l := w.addLane(cfg)
-		w.offerMany(l, "stopped#@example.test", 200)
-		w.offerMany(l, "next#@example.test", behind)
-		tokens := 0
-		for len(w.entries) > behind {
-			for len(w.dials) > 0 {
-				w.endDial(w.dials[0], Accepted)
-			}
-			if len(w.turns) == 0 {
-				w.grant(0)
-				tokens++
-			}
-			w.turns[0].Settled = strings.HasPrefix(w.turns[0].Recipient, "stopped")
-			w.endTurn(w.turns[0])
-		}
-		require.Equal(t, maxPostponing, tokens)
-		w.offerMany(l, "later#@example.test", 20)
-		w.run(sec, allWork)
-		require.GreaterOrEqual(t, w.acceptedBy(primary), behind+20-maxPostponed)
-	}
-}

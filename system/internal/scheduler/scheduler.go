@@ -53,7 +53,6 @@ type Lane struct {
 	entries    int           // those that wait, and those that are claimed
 	busySince  time.Duration // since when it has had entries
 	postponing int
-	settled    int // entries in a row that had nothing to send
 	stopped    bool
 	reported   LaneChanged
 }

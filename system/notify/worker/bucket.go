@@ -39,24 +39,16 @@ func NewBucket(perSecond float64, workers int) *Bucket {
 	return b
 }
 
-// Wait takes a token, one that was returned if there is one, else the next. The
+// Wait takes a token that was returned, or else waits for the batch that contains the limiter's next one. The
 // error is that of ctx.
 func (b *Bucket) Wait(ctx context.Context) error {
-	for {
-		n := b.returned.Load()
-		if n == 0 {
-			return b.next(ctx)
-		}
-		if b.returned.CompareAndSwap(n, n-1) {
-			return ctx.Err()
-		}
-	}
-}
-
-// next waits for the batch that contains the limiter's next token.
-func (b *Bucket) next(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	for n := b.returned.Load(); n > 0; n = b.returned.Load() {
+		if b.returned.CompareAndSwap(n, n-1) {
+			return nil
+		}
 	}
 	now := time.Now()
 	token := b.tokens.ReserveN(now, 1)

@@ -72,6 +72,7 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 		c.w.cfg.Metrics.Delivery(c.w.lane, true)
 		return c.split(ctx, d, ids)
 	}
+	ids = c.w.cancelUnwanted(ctx, ids...)
 	keep, cancel := context.WithTimeout(c.w.stopping, keepChunk)
 	defer cancel()
 	p := &progress{ids: ids, acked: make([]atomic.Bool, len(ids)), left: make(chan struct{}, len(ids))}
@@ -87,6 +88,18 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 		return err
 	}
 	return c.split(ctx, d, rest)
+}
+
+// cancelUnwanted spares the emails of a stopped campaign the wait for a token and a connection, and returns the others.
+func (w *Worker) cancelUnwanted(ctx context.Context, ids ...uuid.UUID) []uuid.UUID {
+	if w.cfg.CancelUnwanted != nil {
+		// After an error, the claims cancel them.
+		_ = w.cfg.Retry.Do(ctx, "cancel", nil, func(ctx context.Context) (err error) {
+			ids, err = w.cfg.CancelUnwanted(ctx, ids)
+			return err
+		})
+	}
+	return ids
 }
 
 func chunkIDs(body []byte) ([]uuid.UUID, error) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -183,6 +184,57 @@ func TestChunksAndSingleMessagesShareTheWorkers(t *testing.T) {
 		require.Empty(t, c.published)
 	})
 }
+
+// stop lets the store cancel these rows, as if their campaign were stopped.
+func (c *campaign) stop(stopped []uuid.UUID) {
+	c.chunks.w.cfg.CancelUnwanted = func(_ context.Context, ids []uuid.UUID) (others []uuid.UUID, _ error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, id := range ids {
+			if slices.Contains(stopped, id) {
+				c.rows[id].Status = delivery.Cancelled
+			} else {
+				others = append(others, id)
+			}
+		}
+		return others, nil
+	}
+}
+
+func TestEmailsThatNeedNoSendingDelayNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCampaign(300, always(0))
+		stopped := c.ids[:150]
+		c.stop(stopped)
+		for _, id := range c.ids[150:250] {
+			c.rows[id].Status = delivery.Sent
+		}
+		tokens := &countedTokens{}
+		c.chunks.w.cfg.Limit = tokens
+		var acks atomic.Int32
+		c.chunks.Handle(t.Context(), chunkOf(t, stopped[:100], func() { acks.Add(1) }))
+		for _, id := range stopped[100:] {
+			c.chunks.HandleOne(t.Context(), amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id)}, func() error { acks.Add(1); return nil }))
+		}
+		require.EqualValues(t, 51, acks.Load())
+		require.Zero(t, tokens.Load(), "a stopped campaign asks for no token")
+
+		c.chunks.Handle(t.Context(), chunkOf(t, c.ids[140:], func() { acks.Add(1) }))
+		require.EqualValues(t, 52, acks.Load())
+		require.Equal(t, stopped, c.unsent())
+		require.Len(t, c.copies, 50)
+		require.Empty(t, c.published, "no email behind them is postponed")
+	})
+}
+
+type countedTokens struct{ atomic.Int32 }
+
+func (c *countedTokens) Wait(context.Context) error {
+	c.Add(1)
+	return nil
+}
+
+func (*countedTokens) Return() {}
 
 func TestChunkThatComesAgainIsSplit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

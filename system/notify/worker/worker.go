@@ -112,8 +112,7 @@ type Alerts interface {
 // Limiter limits a lane's rate (token bucket, M6-17): each attempt takes a token.
 type Limiter interface {
 	Wait(ctx context.Context) error
-	// Return gives back a token that no attempt used, so that the 50,000 emails of a
-	// stopped campaign are cancelled at the database's speed, not at the sending rate.
+	// Return gives back a token that no attempt used.
 	Return()
 }
 
@@ -155,6 +154,8 @@ type Config struct {
 	SwitchProvider func(ctx context.Context, id uuid.UUID, token int64, provider string) (string, error)
 	// FailOver is [delivery.Store.FailOver]. It replaces SwitchProvider if it is set.
 	FailOver func(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error)
+	// CancelUnwanted is [delivery.Store.CancelUnwanted]. Without it, an email of a stopped campaign waits for its claim.
+	CancelUnwanted func(ctx context.Context, ids []uuid.UUID) (others []uuid.UUID, err error)
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
 	// the first claim an email with an unknown outcome may be sent again (OB-09).
 	// 0: there are no keys, and no such limit.
@@ -271,6 +272,10 @@ func (w *Worker) decodeAndRun(ctx context.Context, j *job) error {
 	if err != nil {
 		return w.unreadable(ctx, j.d, err)
 	}
+	isOfChunk := j.d.Queue == contract.QueueChunks // that has asked for all its rows
+	if !isOfChunk && len(w.cancelUnwanted(ctx, id)) == 0 {
+		return w.ack(j.d)
+	}
 	j.id = id
 	j.facts = w.factsOf(msg.Type, msg.To, 0)
 	if millis, ok := j.d.Headers[contract.HeaderDueSince].(int64); ok {
@@ -331,7 +336,6 @@ func (w *Worker) claimAndSend(ctx context.Context, j *job, turn scheduler.Turn) 
 	w.yield(ctx)
 	claim, held, err := j.claim(ctx)
 	if err != nil || claim.Row == nil {
-		j.entry.Settled = claim.Status.Settled()
 		w.leave(j)
 	}
 	if errors.Is(err, delivery.ErrNoRow) {
