@@ -155,6 +155,7 @@ type Config struct {
 	// FailOver is [delivery.Store.FailOver]. It replaces SwitchProvider if it is set.
 	FailOver func(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error)
 	// CancelUnwanted is [delivery.Store.CancelUnwanted]. Without it, an email of a stopped campaign waits for its claim.
+	// With an error it must return all ids, because the message of an id that it leaves out is acked.
 	CancelUnwanted func(ctx context.Context, ids []uuid.UUID) (others []uuid.UUID, err error)
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
 	// the first claim an email with an unknown outcome may be sent again (OB-09).
@@ -272,7 +273,8 @@ func (w *Worker) decodeAndRun(ctx context.Context, j *job) error {
 	if err != nil {
 		return w.unreadable(ctx, j.d, err)
 	}
-	isOfChunk := j.d.Queue == contract.QueueChunks // that has asked for all its rows
+	// A chunk has already cancelled its unwanted emails, with one statement for all of them.
+	isOfChunk := j.d.Queue == contract.QueueChunks
 	if !isOfChunk && len(w.cancelUnwanted(ctx, id)) == 0 {
 		return w.ack(j.d)
 	}
