@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	// slowAfter is when an attempt makes room for another. A server may need 10 minutes to answer the final dot
+	// slowAfter is when an attempt frees its capacity for another. A server may need 10 minutes to answer the final dot
 	// (RFC 5321 4.5.3.2.6).
 	slowAfter = time.Second
 	// maxSilence is when a dial, or an attempt before or after its final dot, counts as unanswered.
 	maxSilence = 10 * time.Second
+	// domainStallTimeout is how long a slow domain may have no success before its entries stop waiting for it.
+	domainStallTimeout = 5 * time.Second
 )
 
 var (
@@ -30,9 +32,9 @@ type attempt struct {
 	began, claimedAt, dotAt time.Duration // 0: not yet
 	reply                   *Reply
 
-	tests   bool // a shut gate
+	isProbe bool // of a tripped breaker
 	patient bool // when it began, every other provider had just refused it
-	aside   bool // it is slow, or expected to be, and makes room for another
+	aside   bool // it is slow, or expected to be, and frees its capacity for another
 
 	slow, overdue, aborted bool
 }
@@ -41,14 +43,16 @@ type attempt struct {
 type load struct {
 	active, aside int // without those whose reply is overdue
 	stuck         int // slow or overdue
-	startsTest    bool
+	startsProbe   bool
 	slowSince     map[string]time.Duration // of each slow domain
 }
 
-// room is how many more attempts the link may begin.
-func (k *Link) room() int { return int(k.size) + min(k.load.aside, k.Lane.SlowSends) - k.load.active }
+// freeCapacity is how many more attempts the link may begin.
+func (k *Link) freeCapacity() int {
+	return int(k.size) + min(k.load.aside, k.Lane.SlowSends) - k.load.active
+}
 
-// hasItsShare reports that an entry's domain is slow, and that the rest of the room is for other domains.
+// hasItsShare reports that an entry's domain is slow, and that the rest of the capacity is for other domains.
 func (k *Link) hasItsShare(e *Entry) bool {
 	return k.load.active >= int(k.size)+k.Lane.SlowSends/2 && k.load.slowSince[e.Domain] > 0
 }
@@ -59,7 +63,7 @@ func (k *Link) holdsForSlowDomain(e *Entry) bool {
 		return false
 	}
 	isQuickForOthers := k.health.quickAt > k.load.slowSince[e.Domain]
-	return isQuickForOthers || k.s.passed(k.health.domainGate(e.Domain).answeredAt+longWait)
+	return isQuickForOthers || k.s.reachedOrSetTimer(k.health.domainBreaker(e.Domain).answeredAt+domainStallTimeout)
 }
 
 // Granted answers [AskToken]. It returns the entry whose [Turn] uses the token, or nil if the token must be given back.
@@ -69,14 +73,14 @@ func (k *Link) Granted(urgent bool) *Entry {
 		k.askedUrgent--
 	}
 	e, _ := k.ready(1)
-	if e == nil || len(k.idle) == 0 || k.room() <= 0 || k.Lane.stopped {
+	if e == nil || len(k.idle) == 0 || k.freeCapacity() <= 0 || k.Lane.stopped {
 		return nil
 	}
 	// The connection that was used last, so that light traffic lets the others expire.
 	a := e.begin(Turn{Link: k, Connection: k.idle[len(k.idle)-1]})
 	k.idle = remove(k.idle, a.connection)
 	k.attempts = append(k.attempts, a)
-	a.tests = k.health.isShutFor(e)
+	a.isProbe = k.health.isTrippedFor(e)
 	a.patient = e.findLink(func(other *Link) bool { return other != k && !e.wasJustRefused(other) }) == nil
 	return e
 }
@@ -97,19 +101,19 @@ func (e *Entry) Claimed(facts Facts) Reason {
 	facts.BoundTo = cmp.Or(facts.BoundTo, e.BoundTo) // only the attempt to change its provider may show that
 	e.Facts = facts
 	e.requestedAt = k.s.now - facts.Age
-	isFailing := k.health.isShutForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
-	isHeld := isOtherDomain && !a.tests && (isFailing || k.hasItsShare(e))
+	isFailing := k.health.isTrippedForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
+	isHeld := isOtherDomain && !a.isProbe && (isFailing || k.hasItsShare(e))
 	if isHeld || !k.permits(e) {
 		return k.reason(e)
 	}
 	a.claimedAt = k.s.now
 	a.aside = k.load.slowSince[e.Domain] > 0
-	for _, g := range k.health.shutGates(e) {
-		if a.tests {
-			g.testedAt = k.s.now
+	for _, b := range k.health.trippedBreakers(e) {
+		if a.isProbe {
+			b.probedAt = k.s.now
 		}
-		if a.tests && g.result == Lost { // no further email is risked until this one has its result
-			g.testedAt += maxSilence
+		if a.isProbe && b.result == Lost { // no further email is risked until this one has its result
+			b.probedAt += maxSilence
 		}
 	}
 	return ""
@@ -135,13 +139,13 @@ func (k *Link) watchAttempts() {
 }
 
 func (k *Link) watch(a *attempt) {
-	if !a.slow && k.s.passed(a.claimedAt+slowAfter) {
+	if !a.slow && k.s.reachedOrSetTimer(a.claimedAt+slowAfter) {
 		a.slow = true
 		a.aside = true
 		a.connection.confirm()
 		k.s.do(Slow{a.entry})
 	}
-	if a.dotAt > 0 && !a.overdue && k.s.passed(a.dotAt+maxSilence) {
+	if a.dotAt > 0 && !a.overdue && k.s.reachedOrSetTimer(a.dotAt+maxSilence) {
 		a.overdue = true
 		k.health.fail(a.entry, failure{result: Lost, cause: errOverdue, began: a.began, isNews: k.health.remember(a.entry, false)})
 		k.s.do(Overdue{a.entry})
@@ -149,7 +153,7 @@ func (k *Link) watch(a *attempt) {
 }
 
 func (l *load) add(a *attempt) {
-	l.startsTest = l.startsTest || (a.tests && a.claimedAt == 0)
+	l.startsProbe = l.startsProbe || (a.isProbe && a.claimedAt == 0)
 	if a.slow {
 		l.stuck++
 	}
@@ -161,7 +165,7 @@ func (l *load) add(a *attempt) {
 		l.aside++
 	}
 	domain := a.entry.Domain
-	if a.slow && a.began >= a.link.health.domainGate(domain).provenAt {
+	if a.slow && a.began >= a.link.health.domainBreaker(domain).provenAt {
 		if l.slowSince == nil {
 			l.slowSince = map[string]time.Duration{}
 		}
@@ -175,15 +179,15 @@ func (k *Link) abortAttempts() {
 		if !a.slow || !a.awaitsProvider() || a.dotAt > 0 || a.aborted {
 			continue
 		}
-		other := a.entry.otherOpenLink(k)
-		hasFailed := slices.ContainsFunc(k.health.shutGates(a.entry), func(g *gate) bool { return g.shutAt > a.began })
+		other := a.entry.otherHealthyLink(k)
+		hasFailed := slices.ContainsFunc(k.health.trippedBreakers(a.entry), func(b *breaker) bool { return b.trippedAt > a.began })
 		cause := errSwitched
-		if k.s.passed(a.claimedAt + maxSilence) {
+		if k.s.reachedOrSetTimer(a.claimedAt + maxSilence) {
 			cause = ErrSilent
 		}
 		otherIsFree := other != nil && (other.next == nil || other.next.Rank > a.entry.Rank)
 		mayLeave := otherIsFree && !a.patient && (hasFailed || cause == ErrSilent)
-		if mayLeave && (other.open == other.load.stuck || other.health.needsProbe()) {
+		if mayLeave && (other.open == other.load.stuck || other.health.needsLoginProbe()) {
 			other.dial(1, true)
 		} else if mayLeave || !k.permits(a.entry) {
 			a.aborted = true
@@ -209,8 +213,8 @@ func (e *Entry) Gone() {
 	e.lane.entries--
 }
 
-// endAttempt frees the room and the connection. They are held until the outcome is stored, so that a kill leaves no
-// more unknown outcomes than the lane has room.
+// endAttempt frees the capacity and the connection. They are held until the outcome is stored, so that a kill leaves no
+// more unknown outcomes than the lane has capacity.
 func (e *Entry) endAttempt() {
 	a := e.attempt
 	e.attempt = nil

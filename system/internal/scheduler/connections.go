@@ -16,7 +16,7 @@ const (
 	// A link grows if the server took minServerTime, and minServerShare of the whole attempt. Otherwise the CPU or the
 	// database is the bottleneck, and further connections would only leave more unknown outcomes after a kill.
 	minServerTime, minServerShare = 10 * time.Millisecond, 2.0 / 3
-	// An accepted email then adds room for one attempt for each growEvery that the server took, and maxGrowth at most.
+	// An accepted email then adds capacity for one attempt for each growEvery that the server took, and maxGrowth at most.
 	growEvery, maxGrowth = 60 * time.Millisecond, 3
 	// campaignGrowth is added in any case. A campaign starts small, because all its requests in progress are refused
 	// when it meets a rate limit.
@@ -44,13 +44,13 @@ type pool struct {
 	open            int
 	idle, dials     []*Connection
 	needsConnection bool // for an entry that lacks nothing else
-	failsLogins     bool // its last dial failed, and not for a lack of room
+	failsLogins     bool // its last dial failed, and not for a lack of capacity
 
 	// While it is limited, it has up to limit+extra connections, and tries one more at redialAt.
 	limited          bool
 	limit, extra     int
 	redial, redialAt time.Duration
-	crowdedUntil     time.Duration // its last dial counts as refused for a lack of room
+	crowdedUntil     time.Duration // its last dial counts as refused for a lack of capacity
 
 	yields  bool // to a more urgent lane or process
 	yieldAt time.Duration
@@ -58,7 +58,7 @@ type pool struct {
 
 func (k *Link) isFull() bool { return k.open+len(k.dials) >= k.Lane.MaxSize+k.Lane.SlowSends }
 
-// timelyDials counts the dials that are not late, of those that began until a time. Probes count only if that is asked for.
+// timelyDials counts the dials that are not late, of those that began until a time. Login probes count only if that is asked for.
 func (k *Link) timelyDials(until time.Duration, probes bool) (n int) {
 	for _, c := range k.dials {
 		if !c.late && c.dialledAt <= until && (probes || !c.probe) {
@@ -80,17 +80,17 @@ func (k *Link) dial(wanted int, probe bool) {
 	for timely := k.timelyDials(Never, probe); timely < wanted && !k.isFull() && !k.Lane.stopped; timely++ {
 		isAtLimit := k.limited && k.open+timely >= k.limit+k.extra
 		triesOneMore := timely > 0 || k.open > k.limit+k.extra
-		if (k.yields && k.open > 0) || (isAtLimit && (triesOneMore || !k.s.passed(k.redialAt))) {
+		if (k.yields && k.open > 0) || (isAtLimit && (triesOneMore || !k.s.reachedOrSetTimer(k.redialAt))) {
 			return
 		}
-		k.beginDial(probe && k.Lane.Probes)
+		k.beginDial(probe && k.Lane.LoginProbes)
 	}
 }
 
 func (k *Link) beginDial(probe bool) {
 	c := &Connection{Link: k, dialledAt: k.s.now, probe: probe}
 	k.dials = append(k.dials, c)
-	k.s.passed(c.lateAt())
+	k.s.setTimer(c.lateAt())
 	k.s.do(Dial{c, probe})
 }
 
@@ -104,13 +104,13 @@ func (k *Link) watchDials() {
 		k.Provider.lastOpenAt = k.s.now
 	}
 	for _, c := range k.dials {
-		if !c.late && k.s.passed(c.lateAt()) {
+		if !c.late && k.s.reachedOrSetTimer(c.lateAt()) {
 			c.late = true
 			k.refuseConnection(k.open, true)
 		}
-		if !c.silent && k.Provider.lastOpenAt < c.dialledAt && k.s.passed(c.dialledAt+maxSilence) {
+		if !c.silent && k.Provider.lastOpenAt < c.dialledAt && k.s.reachedOrSetTimer(c.dialledAt+maxSilence) {
 			c.silent = true
-			k.health.gate.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}, "")
+			k.health.breaker.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}, "")
 		}
 	}
 }
@@ -126,9 +126,9 @@ func (c *Connection) Connected() {
 	k.failsLogins = false
 	c.number = k.open
 	c.keptUntil = k.s.now + min(took, maxSilence)
-	if g := &k.health.gate; g.result == NoConnection || (c.probe && g.result.concernsEverybody()) {
-		g.run = run{}
-		g.provenAt = max(g.provenAt, c.dialledAt)
+	if b := &k.health.breaker; b.result == NoConnection || (c.probe && b.result.concernsEverybody()) {
+		b.run = run{}
+		b.provenAt = max(b.provenAt, c.dialledAt)
 		for _, other := range k.health.links { // it was an outage, and no limit
 			other.limited = false
 			other.redial = 0
@@ -150,8 +150,8 @@ func (c *Connection) DialFailed(result Result, cause error) {
 	if mayBeLimit && (k.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
 		return
 	}
-	k.health.gate.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}, "")
-	if !othersMayConnect && c.dialledAt > k.health.gate.provenAt {
+	k.health.breaker.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}, "")
+	if !othersMayConnect && c.dialledAt > k.health.breaker.provenAt {
 		k.health.refuseOne(cause)
 	}
 }
@@ -215,7 +215,7 @@ func (k *Link) closeIdle(keep int) {
 	}
 }
 
-// grow adds room after an accepted email, if that has waited and the link has been full.
+// grow adds capacity after an accepted email, if that has waited and the link has been full.
 func (k *Link) grow(a *attempt) {
 	took := a.reply.ServerTime
 	growth := 0.0
@@ -229,7 +229,7 @@ func (k *Link) grow(a *attempt) {
 	k.size = min(k.size+growth, float64(k.Lane.MaxSize))
 }
 
-// shrink keeps the room that was needed since the last tidy. A link without connections forgets its limit.
+// shrink keeps the capacity that was needed since the last tidy. A link without connections forgets its limit.
 func (k *Link) shrink() {
 	if needed := max(k.peak, k.Lane.MinSize); needed < int(k.size) || k.peak == 0 {
 		k.size = float64(needed)

@@ -9,7 +9,9 @@ import (
 const (
 	// inTheWayFor is how long an entry may wait for another provider or for its own delay, and keep others out.
 	inTheWayFor = time.Second
-	// keptFor is how many retry delays such an entry may stay. Otherwise the sweeper would think that its message is lost.
+	// failingDomainKeptFor is the same for the entries of a domain that fails, counted from its first failure.
+	failingDomainKeptFor = 5 * time.Second
+	// keptFor is how many retry delays either kind of entry may stay. Otherwise the sweeper would think that its message is lost.
 	keptFor = 6
 	// maxPostponing limits the claims that are made only to postpone, because a kill leaves their outcome unknown.
 	maxPostponing = 8
@@ -19,7 +21,7 @@ const (
 type Reason string
 
 const (
-	NoRoom          Reason = "the provider has no room for it now"
+	NoCapacity      Reason = "the provider has no room for it now"
 	ProviderPaused  Reason = "the provider is paused"
 	DomainFailing   Reason = "other messages to this country or domain keep failing"
 	DomainSlow      Reason = "the mail server is slow for other emails to this domain"
@@ -28,51 +30,51 @@ const (
 	BackupRejected  Reason = "the backup has rejected it, so it waits for the primary"
 )
 
-// postponeOverflow makes room in a lane whose entries all have a reason of their own not to use the provider that the
+// postponeOverflow frees the window of a lane whose entries all have a reason of their own not to use the provider that the
 // emails behind them would use. In an outage nothing moves before MaxWait, and the backlog stays in its queue.
 func (l *Lane) postponeOverflow() {
 	l.postpone(l.links[0], l.waiting, func(e *Entry) bool {
-		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.passed(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]))
+		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.reachedOrSetTimer(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]))
 	})
 	for _, k := range l.links {
-		g := &k.health.gate
-		isDown := g.shut && g.result.concernsEverybody()
+		b := &k.health.breaker
+		isDown := b.tripped && b.result.concernsEverybody()
 		// A campaign is too large to go round the retry queues.
-		waitsWhole := l.Campaigns && g.news >= witnessesToShut
+		waitsWhole := l.Campaigns && b.news >= witnessesToTrip
 		if l.entries-l.postponing <= l.Window || len(l.waiting) <= l.Keep || !k.listed || isDown || waitsWhole {
 			continue
 		}
 		if !slices.ContainsFunc(l.waiting, func(e *Entry) bool { return !e.isInTheWay(k) }) {
 			l.postponeMost(k)
 		}
-		if !g.shut {
+		if !b.tripped {
 			return
 		}
 	}
 }
 
 func (e *Entry) isInTheWay(k *Link) bool {
-	if k.health.isShutForDomain(e) {
-		return k.s.passed(k.health.domains[e.Domain].since + longWait)
+	if k.health.isTrippedForDomain(e) {
+		return k.s.reachedOrSetTimer(k.health.domains[e.Domain].since + failingDomainKeptFor)
 	}
 	st := e.standings[k.index]
 	return !k.permits(e) || st.notBefore > max(k.s.now, st.refusedAt+inTheWayFor) || k.holdsForSlowDomain(e)
 }
 
-// postponeMost keeps the first entries, and the newest for the next test.
+// postponeMost keeps the first entries, and the newest for the next probe.
 func (l *Lane) postponeMost(k *Link) {
 	newest := slices.MaxFunc(l.waiting, func(a, b *Entry) int { return cmp.Compare(a.requestedAt, b.requestedAt) })
 	l.postpone(k, l.waiting[l.Keep:], func(e *Entry) bool {
 		isKept := e == newest && l.Keep > 0
-		return !isKept && (e.otherOpenLink(k) == nil || l.s.passed(e.dueAt+inTheWayFor))
+		return !isKept && (e.otherHealthyLink(k) == nil || l.s.reachedOrSetTimer(e.dueAt+inTheWayFor))
 	})
 }
 
 // postpone begins with the last of the entries, which may be a part of l.waiting.
 func (l *Lane) postpone(k *Link, entries []*Entry, mustGo func(*Entry) bool) {
 	for _, e := range slices.Backward(entries) {
-		isTester := func(at *Link) bool { return slices.Contains(at.testers, e) }
-		if l.postponing < maxPostponing && !l.stopped && mustGo(e) && !slices.ContainsFunc(l.links, isTester) {
+		isProbe := func(at *Link) bool { return slices.Contains(at.probeEntries, e) }
+		if l.postponing < maxPostponing && !l.stopped && mustGo(e) && !slices.ContainsFunc(l.links, isProbe) {
 			l.postponing++
 			e.begin(Turn{Reason: k.reason(e)})
 		}
@@ -85,14 +87,14 @@ func (k *Link) reason(e *Entry) Reason {
 		return BoundToProvider
 	case !k.permits(e) && e.BackupRejected:
 		return BackupRejected
-	case k.health.gate.shut:
+	case k.health.breaker.tripped:
 		return ProviderPaused
-	case k.health.isShutForDomain(e):
+	case k.health.isTrippedForDomain(e):
 		return DomainFailing
 	case k.hasItsShare(e):
 		return DomainSlow
 	case e.standings[k.index].refused:
 		return OtherProvider
 	}
-	return NoRoom
+	return NoCapacity
 }

@@ -17,8 +17,8 @@ func TestAnyOrderOfEvents(t *testing.T) {
 		names := []string{primary, backup}[:rapid.IntRange(1, 2).Draw(t, "providers")]
 		mixed, campaigns := laneConfig(names...), laneConfig(primary)
 		campaigns.Campaigns = true
-		mixed.Probes = rapid.Bool().Draw(t, "probes")
-		campaigns.Probes = mixed.Probes
+		mixed.LoginProbes = rapid.Bool().Draw(t, "probes")
+		campaigns.LoginProbes = mixed.LoginProbes
 		lanes := []*Lane{w.addLane(mixed), w.addLane(mixed), w.addLane(campaigns)}
 		for range rapid.IntRange(1, 400).Draw(t, "events") {
 			w.happen(t, lanes)
@@ -111,15 +111,15 @@ func (w *world) advanceAnyhow(t *rapid.T, turn *turn) {
 	}
 }
 
-// requireNoEntryCouldStart: an entry that may use a link with room waits only for a token or a connection, and those are
-// asked for, unless the link is at its limit of connections. Then it has a timer, or an attempt that tests that limit.
+// requireNoEntryCouldStart: an entry that may use a link with capacity waits only for a token or a connection, and those are
+// asked for, unless the link is at its limit of connections. Then it has a timer, or an attempt that probes that limit.
 func (w *world) requireNoEntryCouldStart() {
 	for _, l := range w.s.lanes {
 		for _, k := range l.links {
 			mayStart := func(e *Entry) bool {
-				return slices.Contains(k.testers, e) || (!k.health.isShutFor(e) && e.isDue(k))
+				return slices.Contains(k.probeEntries, e) || (!k.health.isTrippedFor(e) && e.isDue(k))
 			}
-			if k.room() <= 0 || !slices.ContainsFunc(l.waiting, mayStart) {
+			if k.freeCapacity() <= 0 || !slices.ContainsFunc(l.waiting, mayStart) {
 				continue
 			}
 			asked := slices.ContainsFunc(w.asks, func(a AskToken) bool { return a.Link == k })
@@ -133,7 +133,7 @@ func (w *world) requireNoEntryCouldStart() {
 	}
 }
 
-// requireTimers: a shut gate ages, and nothing is overslept, because a step before the timer has nothing to do.
+// requireTimers: a tripped breaker ages, and nothing is overslept, because a step before the timer has nothing to do.
 func (w *world) requireTimers(t *rapid.T) {
 	require.LessOrEqual(t, w.wakeAt, w.now+tidyEvery)
 	if rapid.IntRange(0, 9).Draw(t, "sleeps") == 9 {

@@ -26,7 +26,7 @@ func (h *health) remember(e *Entry, isRefusal bool) (isNews bool) {
 		clear(h.recipients)
 	}
 	r := h.recipients[e.Recipient]
-	isNews = r.failedAt == 0 && !h.isShutForDomain(e)
+	isNews = r.failedAt == 0 && !h.isTrippedForDomain(e)
 	r.failedAt = h.s.now
 	r.struck = isRefusal && r.refusals > 0 && h.accepted > r.accepted && h.passed == r.passed
 	if r.struck {

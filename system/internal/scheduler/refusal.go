@@ -11,6 +11,10 @@ const (
 	firstRepeat = 50 * time.Millisecond
 	// throttlesToRefuse is how often a backup may throttle an entry before that counts as its refusal.
 	throttlesToRefuse = 7
+	// maxDoublings keeps the doubling of firstRepeat from overflowing.
+	maxDoublings = 20
+	// restartTime is how long a mail server may need to restart. A shorter pause raises no alert.
+	restartTime = 5 * time.Second
 )
 
 // Reply is the end of the dialogue with a provider.
@@ -69,8 +73,8 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	}
 	record.Refusals = past.refusals
 	record.Strikes = past.strikes
-	record.Recipients = k.health.gate.news
-	record.HasPausedLong = e.lane.isPaused() && k.s.now >= k.health.gate.since+longWait
+	record.Recipients = k.health.breaker.news
+	record.HasPausedLong = e.lane.isPaused() && k.s.now >= k.health.breaker.since+restartTime
 	return record
 }
 
@@ -87,7 +91,7 @@ func (k *Link) weighSuccess(a *attempt) {
 func (k *Link) weighFailure(a *attempt) (blamed bool) {
 	e := a.entry
 	first := cmp.Or(e.firstLink(), k)
-	firstRefuses := e.standings[first.index].refusals > 0 || first.health.isShutForDomain(e)
+	firstRefuses := e.standings[first.index].refusals > 0 || first.health.isTrippedForDomain(e)
 	bothRefuse := first != k && !first.health.hasFailed() && firstRefuses
 	isNews := k.health.remember(e, a.reply.Result.isRefusal())
 	f := failure{result: a.reply.Result, cause: a.reply.Cause, began: a.began, isNews: isNews && !bothRefuse}
@@ -111,9 +115,9 @@ func (k *Link) weighFailure(a *attempt) (blamed bool) {
 }
 
 func (k *Link) weighDeferral(e *Entry, f failure) {
-	for _, g := range k.health.gatesOf(e) {
-		if g.result != Deferred { // the provider does handle emails
-			g.run = run{}
+	for _, b := range k.health.breakersOf(e) {
+		if b.result != Deferred { // the provider does handle emails
+			b.run = run{}
 		}
 	}
 	if first := e.firstLink(); first != nil && first != k && first.health.hasFailed() {
@@ -123,30 +127,58 @@ func (k *Link) weighDeferral(e *Entry, f failure) {
 	}
 }
 
+// noteRefusal updates an entry's standing at the provider that has refused it.
 func (e *Entry) noteRefusal(a *attempt, strikes int) {
 	k := a.link
 	isFirst := k == e.firstLink()
 	if isFirst {
 		e.owes = a.reply.Costs
 	}
-	e.BackupRejected = e.BackupRejected || a.reply.BackupRejected
+	if a.reply.BackupRejected {
+		e.BackupRejected = true
+	}
 	st := &e.standings[k.index]
 	if a.connection != nil {
 		st.refusals++
 	}
-	isBusy := a.reply.Result.isLimit() || a.reply.Result == Nothing
-	wait := e.lane.RetryDelay
-	if !a.reply.Costs && !a.aborted && (isBusy || a.reply.Result.concernsEverybody()) {
-		wait = min(wait, firstRepeat/2<<min(st.refusals, 20))
-	}
-	throttledOften := strikes >= strikesToLeave || (!isFirst && st.refusals >= throttlesToRefuse)
-	st.refused = !isBusy || a.reply.Costs || a.aborted || throttledOften
+	isSingledOut := strikes >= strikesToLeave
+	backupKeepsThrottling := !isFirst && st.refusals >= throttlesToRefuse
+	st.refused = !a.foundProviderBusy() || isSingledOut || backupKeepsThrottling
 	st.aborted = a.aborted
 	st.refusedAt = k.s.now
-	st.notBefore = k.s.now + max(wait, a.reply.RetryAfter)
+	st.notBefore = k.s.now + max(a.backoff(st.refusals), a.reply.RetryAfter)
+	if st.refused {
+		e.returnToAborted(k)
+	}
+}
+
+// isFree reports a refusal that costs no attempt, and that this process has not caused.
+func (a *attempt) isFree() bool { return !a.reply.Costs && !a.aborted }
+
+// foundProviderBusy reports a refusal that only means "not yet".
+func (a *attempt) foundProviderBusy() bool {
+	return a.isFree() && (a.reply.Result.isLimit() || a.reply.Result == Nothing)
+}
+
+// backoff is the wait before an entry asks the same provider again. It is short if the email was not the cause.
+func (a *attempt) backoff(refusals int) time.Duration {
+	retryDelay := a.entry.lane.RetryDelay
+	foundOutage := a.isFree() && a.reply.Result.concernsEverybody()
+	if !a.foundProviderBusy() && !foundOutage {
+		return retryDelay
+	}
+	wait := firstRepeat / 2 // after a failed dial, which is not counted as a refusal
+	for range min(refusals, maxDoublings) {
+		wait *= 2
+	}
+	return min(wait, retryDelay)
+}
+
+// returnToAborted ends an entry's wait at the providers that it has left only for the one that now refuses it.
+func (e *Entry) returnToAborted(refusing *Link) {
 	for i := range e.standings {
-		if other := &e.standings[i]; other != st && other.aborted && st.refused {
-			other.notBefore = k.s.now // it was left only for this one
+		if i != refusing.index && e.standings[i].aborted {
+			e.standings[i].notBefore = refusing.s.now
 		}
 	}
 }
@@ -169,8 +201,8 @@ func (e *Entry) decideRefusal(record *Record) {
 
 // mayPassSoon is false only on fresh evidence. An email must not lose an attempt because a backup was down a while ago.
 func (e *Entry) mayPassSoon(k *Link) bool {
-	return !e.wasJustRefused(k) && !slices.ContainsFunc(k.health.shutGates(e), func(g *gate) bool {
-		return k.s.now < g.failedAt+pause(g.result, g.failedAt-g.since) && g.result != Lost
+	return !e.wasJustRefused(k) && !slices.ContainsFunc(k.health.trippedBreakers(e), func(b *breaker) bool {
+		return k.s.now < b.failedAt+pause(b.result, b.failedAt-b.since) && b.result != Lost
 	})
 }
 

@@ -9,8 +9,14 @@ import (
 const (
 	// headStart is how long a provider has to start an entry that is old when it is offered.
 	headStart = 100 * time.Millisecond
-	// testerWaits is how long an entry that tests a shut gate leaves another provider unused.
-	testerWaits = time.Second
+	// probeHeadStart is how long an entry that probes a tripped breaker leaves another provider unused.
+	probeHeadStart = time.Second
+	// urgentWait is how long an urgent entry waits for its turn at a provider.
+	urgentWait = 5 * time.Second
+	// failedLoginWait is how long any entry does while new logins fail there.
+	failedLoginWait = 5 * time.Second
+	// stallTimeout is how long a lane waits for a provider that accepts nothing.
+	stallTimeout = 5 * time.Second
 )
 
 // Rank orders the entries. A lower one goes first.
@@ -104,9 +110,9 @@ func (e *Entry) firstLink() *Link {
 	return e.findLink(func(*Link) bool { return true })
 }
 
-// otherOpenLink returns a provider beside k whose gates are open to an entry, or nil.
-func (e *Entry) otherOpenLink(k *Link) *Link {
-	return e.findLink(func(other *Link) bool { return other != k && !other.health.isShutFor(e) })
+// otherHealthyLink returns a provider beside k whose breakers are closed for an entry, or nil.
+func (e *Entry) otherHealthyLink(k *Link) *Link {
+	return e.findLink(func(other *Link) bool { return other != k && !other.health.isTrippedFor(e) })
 }
 
 // reaches reports that an entry may use a provider, because it need not wait for any before it.
@@ -127,37 +133,47 @@ func (e *Entry) findLink(matches func(*Link) bool) *Link {
 // skips reports that an entry need not wait for a provider. It still prefers that one.
 func (e *Entry) skips(k *Link) bool {
 	switch {
-	case slices.Contains(k.testers, e):
-		return k.s.passed(e.offeredAt + testerWaits)
-	case e.standings[k.index].refused, k.health.isShutFor(e), k.holdsForSlowDomain(e):
+	case slices.Contains(k.probeEntries, e):
+		return k.s.reachedOrSetTimer(e.offeredAt + probeHeadStart)
+	case e.standings[k.index].refused, k.health.isTrippedFor(e), k.holdsForSlowDomain(e):
 		return true
 	}
-	turnWait := k.s.backupAfter
-	if e.Rank == Urgent || k.failsLogins {
-		turnWait = min(turnWait, longWait)
-	}
-	stalledAt := max(k.health.gate.answeredAt, k.Lane.busySince) + longWait
-	return k.s.passed(max(e.offeredAt+headStart, min(e.requestedAt+turnWait, stalledAt)))
+	overdueAt := e.requestedAt + k.maxTurnWait(e)
+	stalledAt := max(k.health.breaker.answeredAt, k.Lane.busySince) + stallTimeout
+	leavesAt := min(overdueAt, stalledAt)
+	return k.s.reachedOrSetTimer(max(leavesAt, e.offeredAt+headStart))
 }
 
-// isDue reports that only a gate or a lack of room can keep an entry from a provider.
+// maxTurnWait is how long after its request an entry waits for a provider that accepts other emails.
+func (k *Link) maxTurnWait(e *Entry) time.Duration {
+	wait := k.s.backupAfter
+	if e.Rank == Urgent {
+		wait = min(wait, urgentWait)
+	}
+	if k.failsLogins {
+		wait = min(wait, failedLoginWait)
+	}
+	return wait
+}
+
+// isDue reports that only a breaker or a lack of capacity can keep an entry from a provider.
 func (e *Entry) isDue(k *Link) bool {
-	return !k.Lane.stopped && !k.hasItsShare(e) && e.reaches(k) && k.s.passed(max(e.dueAt, e.standings[k.index].notBefore))
+	return !k.Lane.stopped && !k.hasItsShare(e) && e.reaches(k) && k.s.reachedOrSetTimer(max(e.dueAt, e.standings[k.index].notBefore))
 }
 
 // ready returns the entry that gets the link's next connection, and how many may use it. It stops counting at enough.
 func (k *Link) ready(enough int) (first *Entry, n int) {
-	// A test goes first in its rank. Otherwise a backlog would keep its gate shut.
-	n = len(k.testers)
+	// A probe goes first in its rank. Otherwise a backlog would keep its breaker tripped.
+	n = len(k.probeEntries)
 	if n > 0 {
-		first = k.testers[0]
+		first = k.probeEntries[0]
 	}
 	for _, e := range k.Lane.waiting {
 		goesFirst := first == nil || e.Rank < first.Rank
-		if k.health.gate.shut || (n >= enough && !goesFirst) {
+		if k.health.breaker.tripped || (n >= enough && !goesFirst) {
 			break
 		}
-		if k.health.isShutFor(e) || !e.isDue(k) {
+		if k.health.isTrippedFor(e) || !e.isDue(k) {
 			continue
 		}
 		if goesFirst {

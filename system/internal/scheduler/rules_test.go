@@ -20,7 +20,7 @@ func failing(result Result, at ...string) providers {
 	}
 }
 
-func TestWithoutABackupADeferralShutsNoGateAndMovesNobody(t *testing.T) {
+func TestWithoutABackupADeferralTripsNoBreakerAndMovesNobody(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "bad#@#.test", 20)
@@ -80,7 +80,7 @@ func TestAnOutageCostsNoAttemptAndKeepsNoEntryForTenMinutes(t *testing.T) {
 	require.False(t, w.paused[l], "a login has ended the pause, without any email")
 }
 
-func TestOnlyARejectedLoginIsTestedRarely(t *testing.T) {
+func TestOnlyARejectedLoginIsProbedRarely(t *testing.T) {
 	for result, most := range map[Result]int{LoginRejected: 10, Unavailable: 60} {
 		w := newWorld(t)
 		w.offerMany(w.addLane(laneConfig(primary)), "c#@example.test", 1)
@@ -102,7 +102,7 @@ func TestAHangingDialHoldsNoEmail(t *testing.T) {
 		}
 		return Accepted
 	}
-	w.run(longWait-10*ms, silent)
+	w.run(stallTimeout-10*ms, silent)
 	require.Empty(t, w.turns)
 	require.Empty(t, w.log)
 	w.run(sec, silent)
@@ -122,7 +122,7 @@ func TestATroubledDomainHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-func TestAShutDomainIsTestedWithItsNewestEmail(t *testing.T) {
+func TestATrippedDomainIsProbedWithItsNewestEmail(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "bad#@one.test", 40)
@@ -180,7 +180,7 @@ func TestACampaignsFailuresDoNotHoldTickets(t *testing.T) {
 	w.offerMany(offers, "bad@#.test", 40)
 	w.run(time.Minute, failing(Rejected, primary))
 	require.True(t, w.paused[offers])
-	require.Less(t, len(w.log), 12, "it is tested rarely, and not postponed")
+	require.Less(t, len(w.log), 12, "it is probed rarely, and not postponed")
 	w.offerMany(tickets, "good@example.test", 1)
 	w.run(100*ms, failing(Rejected, primary))
 	require.Equal(t, 1, w.acceptedBy(primary))
@@ -247,7 +247,7 @@ func TestOnlyWhatExceedsTheWindowIsPostponed(t *testing.T) {
 	}
 }
 
-func TestAnEntryOfAShutDomainDoesNotLookLostToTheSweeper(t *testing.T) {
+func TestAnEntryOfATrippedDomainDoesNotLookLostToTheSweeper(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	l.Keep = 100

@@ -9,8 +9,6 @@ import (
 const (
 	// Never is the time of the next step if only an event can change anything.
 	Never = time.Duration(math.MaxInt64)
-	// longWait is how long trouble must last before it is more than a moment's.
-	longWait = 5 * time.Second
 	// tidyEvery is how often lanes shrink, verdicts age, and MaxWait is checked.
 	tidyEvery = 5 * time.Second
 )
@@ -30,17 +28,17 @@ type Scheduler struct {
 
 // LaneConfig describes one lane.
 type LaneConfig struct {
-	Providers []string // the primary first
-	Probes    bool     // a dial can test the login and the sender
-	Campaigns bool     // they have gates of their own, and start slowly
-	// The lane has room for MinSize to MaxSize attempts at each provider, and for up to SlowSends slow ones more.
+	Providers   []string // the primary first
+	LoginProbes bool     // a dial can probe the login and the sender
+	Campaigns   bool     // they have breakers of their own, and start slowly
+	// The lane has capacity for MinSize to MaxSize attempts at each provider, and for up to SlowSends slow ones more.
 	MinSize, MaxSize, SlowSends int
 
 	Window     int           // so many entries, waiting or not, keep no further email out of the lane
 	Keep       int           // how many waiting ones stay when the others are postponed
 	RetryDelay time.Duration // the shortest one
 	MaxWait    time.Duration // when an entry is postponed, whatever it waits for
-	MaxPause   time.Duration // of a gate; 0: as in [pause]
+	MaxPause   time.Duration // of a breaker; 0: as in [pause]
 }
 
 // Lane is the emails of one queue. Like that of the other types, its Owner is the caller's.
@@ -90,7 +88,7 @@ type Link struct {
 	fullAt   time.Duration // when they last used all of size
 
 	asked, askedUrgent int // tokens
-	testers            []*Entry
+	probeEntries       []*Entry
 	next               *Entry // the first entry that may use the link
 	pool
 }
@@ -104,15 +102,15 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 	event()
 	for _, p := range s.providers {
 		for _, k := range p.links {
-			k.testers = nil
+			k.probeEntries = nil
 			k.watchAttempts()
 			k.watchDials()
 		}
 	}
 	s.tidy()
 	for _, p := range s.providers {
-		p.health.planTests()
-		p.campaigns.planTests()
+		p.health.planProbes()
+		p.campaigns.planProbes()
 	}
 	for _, l := range s.lanes {
 		l.postponeOverflow()
@@ -123,7 +121,7 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 		l.report()
 	}
 	for _, p := range s.providers {
-		p.makeRoom()
+		p.shareConnections()
 		p.report()
 	}
 	return s.commands, s.wakeAt
@@ -131,13 +129,18 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 
 func (s *Scheduler) do(c Command) { s.commands = append(s.commands, c) }
 
-// passed reports whether a time has come, and otherwise sets the timer for it. Every wait goes through it, so none can
-// be overslept.
-func (s *Scheduler) passed(t time.Duration) bool {
+// reachedOrSetTimer reports whether a time has come, and otherwise sets the timer for it. Every wait goes through
+// it, so none can be overslept.
+func (s *Scheduler) reachedOrSetTimer(t time.Duration) bool {
+	s.setTimer(t)
+	return t <= s.now
+}
+
+// setTimer asks for a step at a time, unless that has come.
+func (s *Scheduler) setTimer(t time.Duration) {
 	if t > s.now {
 		s.wakeAt = min(s.wakeAt, t)
 	}
-	return t <= s.now
 }
 
 // AddLane adds a lane without entries.
@@ -167,7 +170,7 @@ func (s *Scheduler) Provider(name string) *Provider {
 	}
 	p := &Provider{Name: name, s: s}
 	for _, h := range []*health{&p.health, &p.campaigns} {
-		*h = health{s: s, domains: map[string]*gate{}, recipients: map[string]history{}}
+		*h = health{s: s, domains: map[string]*breaker{}, recipients: map[string]history{}}
 	}
 	s.providers = append(s.providers, p)
 	return p
@@ -179,8 +182,8 @@ func (l *Lane) Stop() { l.stopped = true }
 // serve asks for what the link's entries lack: first a connection, and then a token for each idle one.
 func (k *Link) serve() {
 	var ready int
-	k.next, ready = k.ready(k.room())
-	usable := min(ready, k.room())
+	k.next, ready = k.ready(k.freeCapacity())
+	usable := min(ready, k.freeCapacity())
 	k.needsConnection = usable > 0 && len(k.idle) == 0 && k.asked == 0
 	if k.needsConnection {
 		k.dial(usable, false)
@@ -208,13 +211,13 @@ func (s *Scheduler) tidy() {
 		}
 	}
 	if slices.ContainsFunc(s.lanes, func(l *Lane) bool { return !l.stopped }) {
-		s.passed(s.tidyAt)
+		s.setTimer(s.tidyAt)
 	}
 }
 
 func (l *Lane) report() {
-	g := &l.links[0].health.gate
-	state := LaneChanged{Lane: l, Paused: l.isPaused(), Rejected: g.result == Rejected && g.news > 1}
+	b := &l.links[0].health.breaker
+	state := LaneChanged{Lane: l, Paused: l.isPaused(), Rejected: b.result == Rejected && b.news > 1}
 	for _, k := range l.links {
 		state.Size = max(state.Size, int(k.size))
 	}
@@ -227,7 +230,7 @@ func (l *Lane) report() {
 // isPaused reports that all providers have failed. Throttles only slow a lane down.
 func (l *Lane) isPaused() bool {
 	return !slices.ContainsFunc(l.links, func(k *Link) bool {
-		return k.listed && (!k.health.hasFailed() || k.health.gate.result.isLimit())
+		return k.listed && (!k.health.hasFailed() || k.health.breaker.result.isLimit())
 	})
 }
 
@@ -235,7 +238,7 @@ func (p *Provider) report() {
 	failed := p.health.hasFailed()
 	switch {
 	case failed && !p.reportedFailed:
-		p.s.do(HealthChanged{p, p.health.gate.cause})
+		p.s.do(HealthChanged{p, p.health.breaker.cause})
 	case !failed && p.reportedFailed:
 		p.s.do(HealthChanged{p, nil})
 	}

@@ -8,7 +8,7 @@ import (
 const (
 	// yieldEvery is how often a link closes a connection that it could use, while a more urgent one gets none.
 	yieldEvery = 100 * time.Millisecond
-	// yieldFor is how long it then leaves the room to the other.
+	// yieldFor is how long it then leaves the capacity to the other.
 	yieldFor = 2 * time.Second
 )
 
@@ -19,11 +19,18 @@ type Need = int
 
 var needs = map[Rank]Need{Urgent: 1, Ticket: 3, Transactional: 3, Marketing: 5}
 
+func needOf(rank Rank, connections int) Need { return needs[rank] + min(connections, 1) }
+
+func hasNoConnection(need Need) bool { return need%2 == 1 }
+
+// working counts the connections that no slow attempt holds.
+func (k *Link) working() int { return k.open - k.load.stuck }
+
 // need returns the most urgent one of this process, except that of one link.
 func (p *Provider) need(except *Link) (need Need) {
 	for _, k := range p.links {
 		if k != except && k.isCrowdedOut() {
-			need = moreUrgent(need, needs[k.next.Rank]+min(k.open-k.load.stuck, 1))
+			need = moreUrgent(need, needOf(k.next.Rank, k.working()))
 		}
 	}
 	return need
@@ -32,59 +39,88 @@ func (p *Provider) need(except *Link) (need Need) {
 func moreUrgent(a, b Need) Need { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (k *Link) isCrowdedOut() bool {
-	isKeptWaiting := k.needsConnection && (k.open == k.load.stuck || k.s.passed(k.next.offeredAt+lateAfter))
-	return isKeptWaiting && (len(k.dials) > k.timelyDials(Never, true) || !k.s.passed(k.crowdedUntil))
+	isKeptWaiting := k.needsConnection && (k.working() == 0 || k.s.reachedOrSetTimer(k.next.offeredAt+lateAfter))
+	return isKeptWaiting && (len(k.dials) > k.timelyDials(Never, true) || !k.s.reachedOrSetTimer(k.crowdedUntil))
 }
 
 // PeersChanged sums up the [UsageChanged] of the other processes.
 func (p *Provider) PeersChanged(open int, need Need) {
 	if open < p.peersOpen {
-		p.noteRoom()
+		p.noteFreedConnection()
 	}
 	p.peersOpen = open
 	p.peersNeed = need
-	for _, g := range []*gate{&p.health.gate, &p.campaigns.gate} {
-		if g.result == NoConnection && open > 0 { // this process had not heard of those connections yet
-			g.run = run{}
+	for _, b := range []*breaker{&p.health.breaker, &p.campaigns.breaker} {
+		if b.result == NoConnection && open > 0 { // this process had not heard of those connections yet
+			b.run = run{}
 		}
 	}
 }
 
-// noteRoom lets the links that need a connection try again soon. The server needs a moment to notice a close.
-func (p *Provider) noteRoom() {
+// noteFreedConnection lets the links that need a connection try again soon. The server needs a moment to notice a close.
+func (p *Provider) noteFreedConnection() {
 	for _, k := range p.links {
 		if !k.yields && k.isCrowdedOut() {
 			k.redial = 0
 			k.redialAt = p.s.now + firstRedial
-			p.s.passed(k.redialAt)
+			p.s.setTimer(k.redialAt)
 		}
 	}
 }
 
-// makeRoom closes connections for the lanes and processes that need them more.
-func (p *Provider) makeRoom() {
+// shareConnections closes connections for the lanes and processes that need them more.
+func (p *Provider) shareConnections() {
 	for _, k := range p.links {
 		need := moreUrgent(p.peersNeed, p.need(k))
 		yielded := k.yields
-		k.yields = need > 0 && k.next != nil && need < needs[k.next.Rank]+min(k.open-1, 1)
+		k.yields = k.mustYieldTo(need)
 		if yielded && !k.yields {
 			k.serve() // it may dial again
 		}
-		// A link without entries keeps one connection for the next email, unless the other lane has none.
-		for need > 0 && k.next == nil && (k.open-k.load.stuck > 1 || need%2 == 1) && k.closeForOther() {
+		if need > 0 && k.next == nil {
+			k.closeUnused(need)
 		}
-		if k.yields && p.s.passed(k.yieldAt) && k.closeForOther() {
-			k.refuseConnection(k.open, false)
-			k.redialAt = p.s.now + yieldFor
-			k.yieldAt = p.s.now + yieldEvery
-			p.s.passed(k.yieldAt)
+		if k.yields {
+			k.yieldOne()
 		}
 	}
+}
+
+// mustYieldTo reports that a link has entries, but would need a connection less than another lane after closing one.
+func (k *Link) mustYieldTo(need Need) bool {
+	if need == 0 || k.next == nil {
+		return false
+	}
+	return need < needOf(k.next.Rank, k.open-1)
+}
+
+// closeUnused closes the connections of a link without entries. It keeps one for the next email, unless the lane in
+// need has none.
+func (k *Link) closeUnused(need Need) {
+	for k.working() > 1 || hasNoConnection(need) {
+		if !k.closeForOther() {
+			return
+		}
+	}
+}
+
+// yieldOne closes a connection that the link could use, and keeps it from dialling again at once.
+func (k *Link) yieldOne() {
+	if !k.s.reachedOrSetTimer(k.yieldAt) {
+		return
+	}
+	if !k.closeForOther() {
+		return
+	}
+	k.refuseConnection(k.open, false)
+	k.redialAt = k.s.now + yieldFor
+	k.yieldAt = k.s.now + yieldEvery
+	k.s.setTimer(k.yieldAt)
 }
 
 // closeForOther closes an idle connection if it may. The link's dials end too: they are first in the server's line.
 func (k *Link) closeForOther() bool {
-	if len(k.idle) == 0 || !k.s.passed(k.idle[0].keptUntil) {
+	if len(k.idle) == 0 || !k.s.reachedOrSetTimer(k.idle[0].keptUntil) {
 		return false
 	}
 	k.idle[0].close()
@@ -92,6 +128,6 @@ func (k *Link) closeForOther() bool {
 		k.s.do(Close{c})
 	}
 	k.dials = nil
-	k.Provider.noteRoom()
+	k.Provider.noteFreedConnection()
 	return true
 }

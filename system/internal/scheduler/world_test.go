@@ -57,7 +57,7 @@ func newWorld(t require.TestingT) *world {
 
 func laneConfig(providers ...string) LaneConfig {
 	return LaneConfig{
-		Providers: providers, Probes: true, MinSize: 2, MaxSize: 8, SlowSends: 4, Keep: 2, RetryDelay: retryDelay, MaxWait: 9 * time.Minute,
+		Providers: providers, LoginProbes: true, MinSize: 2, MaxSize: 8, SlowSends: 4, Keep: 2, RetryDelay: retryDelay, MaxWait: 9 * time.Minute,
 	}
 }
 

@@ -172,7 +172,7 @@ func (w *Worker) sendRendered(ctx context.Context, c *claimed) (result, error) {
 		return result{}, err
 	case provider == c.provider.Name:
 	case c.row.Unresolved <= 1: // it was cancelled meanwhile, or has expired
-		return w.postponeInTurn(c.row, scheduler.NoRoom), nil
+		return w.postponeInTurn(c.row, scheduler.NoCapacity), nil
 	case w.providers[provider] == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
 		return resultOf(invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", provider)), nil
 	default:

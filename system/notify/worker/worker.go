@@ -212,7 +212,7 @@ func New(cfg Config) *Worker {
 		w.laneConfig.Providers = append(w.laneConfig.Providers, configured.Name)
 	}
 	primary := w.providers[cfg.Providers[0].Name]
-	w.laneConfig.Probes = primary.smtp != nil
+	w.laneConfig.LoginProbes = primary.smtp != nil
 	w.dispatcher = primary.Account.dispatcher
 	if router, ok := cfg.Router.(*failover.Router); ok && len(w.providers) > 1 {
 		w.router = router

@@ -1,0 +1,199 @@
+package scheduler
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// witnessesToTrip is how many recipients, domains or dials must fail without a success between them.
+	// After witnessesToGiveBack, even an email that is claimed already waits.
+	witnessesToTrip, witnessesToGiveBack = 3, 5
+	// verdictLasts is when a breaker forgets its failures.
+	verdictLasts = 2 * time.Minute
+	// throttlesTripAfter is how long throttles must last to trip a breaker. Shorter runs belong to an ordinary day.
+	throttlesTripAfter = 5 * time.Second
+	// throttlesFailAfter is how long they must last before operators are told that the provider has failed.
+	throttlesFailAfter = 15 * time.Second
+	// oneDomainFailsAfter is the same for other failures that are in too few domains to trip the provider's breaker.
+	oneDomainFailsAfter = 5 * time.Second
+)
+
+// Result is what a dial or an attempt says about its provider.
+type Result int
+
+const (
+	Nothing   Result = iota
+	Accepted         // 250
+	Verdict          // a permanent rejection of the recipient or the content
+	Deferred         // a temporary error about the email
+	Throttled        // the account or the domain gets too much
+	Rejected         // the sender is rejected, and that may depend on the recipient
+	Silent           // no reply in time, after the recipient was named and before the final dot
+	Lost             // no reply to the final dot
+
+	// These concern everybody, because they come before a recipient is named.
+	Crowded       // the server says that it has too many connections
+	NoConnection  // no greeting: an outage, or a limit of connections
+	Unavailable   // a temporary error or no reply after the greeting
+	LoginRejected // the account is rejected
+)
+
+func (r Result) concernsEverybody() bool { return r >= Crowded }
+
+// isRefusal reports a reply about the rate or the account.
+func (r Result) isRefusal() bool { return r.isLimit() || r == Rejected || r == LoginRejected }
+
+// isLimit reports what a busy provider also says on an ordinary day.
+func (r Result) isLimit() bool { return r == Throttled || r == Crowded }
+
+// failure is one failed dial or attempt.
+type failure struct {
+	result Result
+	cause  error
+	began  time.Duration
+	// isNews: no earlier failure of its recipient explains it, nor its domain's breaker, nor a working primary's refusal.
+	isNews bool
+	ofDial bool
+}
+
+// run is the failures at a breaker since its last success. The zero value is none.
+type run struct {
+	failure   // the last one
+	witnesses []string
+	news      int
+	tripped   bool
+
+	since, failedAt, trippedAt time.Duration
+	probedAt                   time.Duration // the last failure, or the start of the last probe
+}
+
+// breaker is the circuit breaker of a provider, or of one domain there. It is closed until failures trip it.
+type breaker struct {
+	run
+	answeredAt time.Duration // the last success
+	provenAt   time.Duration // when the latest successful attempt began
+}
+
+// fail adds a failure, unless an attempt has succeeded that began no earlier. The witness "" adds to no count.
+func (b *breaker) fail(now time.Duration, f failure, witness string) {
+	if f.began <= b.provenAt {
+		return
+	}
+	if b.result == Nothing {
+		b.since = now
+	}
+	if f.isNews {
+		b.news++
+	}
+	b.failure = f
+	b.failedAt = now
+	b.probedAt = max(b.probedAt, f.began) // old dials that time out must not put off the next one
+	if !f.ofDial || f.result == LoginRejected {
+		b.probedAt = now
+	}
+	isNew := witness != "" && !slices.Contains(b.witnesses, witness)
+	if len(b.witnesses) < witnessesToGiveBack && (isNew || f.result.concernsEverybody()) {
+		b.witnesses = append(b.witnesses, witness)
+	}
+	isBrief := f.result.isLimit() && now < b.since+throttlesTripAfter
+	isProven := len(b.witnesses) >= witnessesToTrip && !isBrief
+	if !b.tripped && (isProven || f.result == LoginRejected) {
+		b.tripped = true
+		b.trippedAt = now
+	}
+}
+
+// health is the breakers of one provider, either for campaigns or for all other lanes.
+type health struct {
+	s       *Scheduler
+	links   []*Link
+	breaker breaker
+	domains map[string]*breaker // those with a failure or a slow attempt
+	quickAt time.Duration       // when an attempt that was not slow last succeeded
+
+	recipients       map[string]history
+	accepted, passed int // emails, and those of them that had been refused
+}
+
+func (h *health) domainBreaker(domain string) *breaker {
+	if h.domains[domain] == nil {
+		h.domains[domain] = &breaker{answeredAt: h.s.now}
+	}
+	return h.domains[domain]
+}
+
+// breakersOf returns the provider's breaker, and that of the entry's domain if it has one.
+func (h *health) breakersOf(e *Entry) []*breaker {
+	if b := h.domains[e.Domain]; b != nil {
+		return []*breaker{&h.breaker, b}
+	}
+	return []*breaker{&h.breaker}
+}
+
+func (h *health) trippedBreakers(e *Entry) []*breaker {
+	return slices.DeleteFunc(h.breakersOf(e), func(b *breaker) bool { return !b.tripped })
+}
+
+func (h *health) isTrippedForDomain(e *Entry) bool {
+	b := h.domains[e.Domain]
+	return b != nil && b.tripped
+}
+
+func (h *health) isTrippedFor(e *Entry) bool { return h.breaker.tripped || h.isTrippedForDomain(e) }
+
+// hasFailed is for operators. It also holds if failures in one domain are all that has happened for a while, because a
+// company may write only to its own.
+func (h *health) hasFailed() bool {
+	b := &h.breaker
+	if b.result.isLimit() { // another process may be using the limit
+		return (b.tripped || b.news >= witnessesToTrip) && b.failedAt >= b.since+throttlesFailAfter
+	}
+	return b.tripped || (b.news >= witnessesToTrip && h.s.reachedOrSetTimer(b.since+oneDomainFailsAfter))
+}
+
+// fail counts the failure of an email against its domain, and against the provider if it is news.
+func (h *health) fail(e *Entry, f failure) {
+	witness := ""
+	if f.isNews {
+		witness = e.Domain
+	}
+	h.breaker.fail(h.s.now, f, witness)
+	if !f.result.concernsEverybody() {
+		h.domainBreaker(e.Domain).fail(h.s.now, f, e.Recipient)
+	}
+}
+
+func (h *health) succeed(a *attempt) {
+	if h.breaker.tripped {
+		for _, b := range h.domains { // their failures may have been the provider's, so their probes are due
+			b.probedAt = h.s.now - verdictLasts
+		}
+	}
+	for _, b := range h.breakersOf(a.entry) {
+		if b.result != LoginRejected || a.isProbe { // a session that is logged in already proves nothing
+			*b = breaker{answeredAt: h.s.now, provenAt: max(b.provenAt, a.began)}
+		}
+	}
+	if !a.slow {
+		h.quickAt = h.s.now
+	}
+	if a.reply.Result == Accepted {
+		h.accepted++
+		h.passed += min(h.recipients[a.entry.Recipient].refusals, 1)
+	}
+	delete(h.recipients, a.entry.Recipient)
+}
+
+// age keeps the verdicts for as long as replies are overdue.
+func (h *health) age() {
+	owesReplies := slices.ContainsFunc(h.links, func(k *Link) bool { return k.load.active < len(k.attempts) })
+	isOver := func(_ string, b *breaker) bool {
+		return h.s.now >= max(b.failedAt, b.answeredAt)+verdictLasts && !(b.tripped && owesReplies)
+	}
+	if isOver("", &h.breaker) {
+		h.breaker.run = run{}
+	}
+	maps.DeleteFunc(h.domains, isOver)
+}
