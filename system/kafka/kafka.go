@@ -5,6 +5,9 @@
 // rebalance waits for the batch, so two members never handle the same one, unless
 // Kafka has declared one of them dead: then its commit is refused.
 //
+// It reads only committed records: those of an aborted transaction reach no handler, and an open
+// transaction holds up its partition.
+//
 // No record stops the others: see [Handler].
 package kafka
 
@@ -14,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,6 +146,10 @@ func (c *Consumer) Run(ctx context.Context) error {
 		kgo.HeartbeatInterval(min(c.cfg.SessionTimeout/3, 3*time.Second)),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		// The client commits only what it has returned. Without the marker that ends a transaction, the
+		// group would stay behind the end of the partition, and that would count as lag.
+		kgo.KeepControlRecords(),
 		// A topic that is made after the start must not stay unseen for the
 		// default of five minutes.
 		kgo.MetadataMaxAge(10 * time.Second),
@@ -247,11 +255,20 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 	}
 	c.began.Store(time.Now().UnixNano())
 	defer c.began.Store(0)
-	if err := c.cfg.Handler.Process(ctx, records); err != nil {
+	if err := c.process(ctx, records); err != nil {
 		return true // ctx ended: not committed, read again
 	}
 	c.commit(ctx, client, records)
 	return true
+}
+
+// process hands the records to the handler, without the markers of transactions.
+func (c *Consumer) process(ctx context.Context, records []*kgo.Record) error {
+	events := slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+	if len(events) == 0 {
+		return nil
+	}
+	return c.cfg.Handler.Process(ctx, events)
 }
 
 // readAnew subscribes to the topic again, because it was deleted: the client would never read a

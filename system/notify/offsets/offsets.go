@@ -96,7 +96,8 @@ func (g Group) target(ctx context.Context, admin *kadm.Client, to Target) (kadm.
 	case to.Earliest:
 		listed, err = admin.ListStartOffsets(ctx, g.Topic)
 	case to.Latest:
-		listed, err = admin.ListEndOffsets(ctx, g.Topic)
+		// The events of an open transaction are still to come.
+		listed, err = admin.ListCommittedOffsets(ctx, g.Topic)
 	case !to.Since.IsZero():
 		// Past the last record this is the end.
 		listed, err = admin.ListOffsetsAfterMilli(ctx, to.Since.UnixMilli(), g.Topic)
