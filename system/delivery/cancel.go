@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/rounds"
 )
 
 // CancelRequest is a cancelled booking as the mail service sees it.
@@ -36,30 +40,88 @@ type Cancelling struct {
 // outcome is recorded. A cancellation that is older than the key's generation changes nothing.
 // It may be repeated: Changed is then false and the row the same (C-09).
 func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error) {
-	if err := c.validate(); err != nil {
-		return Cancelling{}, fmt.Errorf("cancel: %w", err)
+	results, err := s.CancelEach(ctx, []CancelRequest{c})
+	return results[0], err
+}
+
+// CancelEach is [Store.Cancel] for each request in turn, in a fixed number of statements. Only different
+// requests for one booking or key, and rows that stay locked, add more.
+//
+// It always returns one result for each request. After an error, those that may not be applied are zero.
+func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+	results := make([]Cancelling, len(all))
+	for _, c := range all {
+		if err := c.validate(); err != nil {
+			return results, fmt.Errorf("cancel: %w", err)
+		}
 	}
-	// Record the booking first. The row of a sent email does not change, so only this record stops
+	plan := rounds.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
+	for _, round := range plan.Rounds {
+		applied, err := applyAroundLocks(ctx, s, rounds.Pick(all, round), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
+			return s.cancelBookings(ctx, some)
+		})
+		for i, position := range round {
+			results[position] = applied[i]
+		}
+		if err != nil {
+			return results, err
+		}
+	}
+	// A repeat finds its row as the requests before it have left it.
+	latest := make(map[string]Row, len(all))
+	for i, c := range all {
+		if plan.Original[i] != i {
+			results[i].Row = latest[c.DedupeKey]
+		}
+		latest[c.DedupeKey] = results[i].Row
+		for _, other := range results[i].Others {
+			latest[other.DedupeKey] = other
+		}
+	}
+	return results, nil
+}
+
+// cancelBookings applies requests that share no booking and no key.
+func (s *Store) cancelBookings(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+	var bookings, keys []string
+	var generations []int
+	positions := make(map[string]int, len(all))
+	for i, c := range all {
+		bookings = append(bookings, c.BookingID)
+		keys = append(keys, c.DedupeKey)
+		generations = append(generations, c.Generation)
+		positions[c.BookingID] = i
+	}
+	// Record the bookings first. The row of a sent email does not change, so only this record stops
 	// a send-again for the cancelled booking.
-	if _, err := s.db.Exec(ctx, sqlNoteCancel, c.BookingID, c.Generation); err != nil {
-		return Cancelling{}, fmt.Errorf("cancel %s: note booking %s: %w", c.DedupeKey, c.BookingID, err)
+	if _, err := s.db.Exec(ctx, sqlNoteCancel, bookings, generations); err != nil {
+		return nil, fmt.Errorf("cancel %s: note booking %s: %w", firstOf(keys), firstOf(bookings), err)
 	}
-	out, err := s.cancelKey(ctx, c)
+	if _, keepsLocks := s.db.(pgx.Tx); keepsLocks {
+		if _, err := s.db.Exec(ctx, sqlLockCancelled, bookings, generations); err != nil {
+			return nil, fmt.Errorf("cancel %s: lock the emails: %w", firstOf(keys), err)
+		}
+	}
+	results, err := s.cancelKeys(ctx, all)
 	if err != nil {
-		return Cancelling{}, fmt.Errorf("cancel %s: %w", c.DedupeKey, err)
+		return nil, fmt.Errorf("cancel %s: %w", firstOf(keys), err)
 	}
 	// After a crash here the event is delivered again, and cancels the other emails then.
-	out.Others, err = s.rows(ctx, sqlCancelBooking, c.BookingID, c.Generation, c.DedupeKey)
+	others, err := s.rows(ctx, sqlCancelBooking, bookings, generations, keys)
 	if err != nil {
-		return Cancelling{}, fmt.Errorf("cancel %s: other emails of booking %s: %w", c.DedupeKey, c.BookingID, err)
+		return nil, fmt.Errorf("cancel %s: other emails of booking %s: %w", firstOf(keys), firstOf(bookings), err)
+	}
+	for _, other := range others {
+		result := &results[positions[other.BookingID]]
+		result.Others = append(result.Others, other)
 	}
 	if s.tooLate == "" {
-		return out, nil
+		return results, nil
 	}
-	if _, err := s.db.Exec(ctx, s.tooLate, c.BookingID, c.Generation); err != nil {
-		return Cancelling{}, fmt.Errorf("cancel %s: write the events of finished emails: %w", c.DedupeKey, err)
+	if _, err := s.db.Exec(ctx, s.tooLate, bookings, generations); err != nil {
+		return nil, fmt.Errorf("cancel %s: write the events of finished emails: %w", firstOf(keys), err)
 	}
-	return out, nil
+	return results, nil
 }
 
 func (c CancelRequest) validate() error {
@@ -74,23 +136,60 @@ func (c CancelRequest) validate() error {
 	return nil
 }
 
-func (s *Store) cancelKey(ctx context.Context, c CancelRequest) (Cancelling, error) {
-	id, err := uuid.NewV7()
+// cancelKeys cancels the rows of different keys, and returns a result for each.
+func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+	if len(all) == 0 {
+		return nil, nil
+	}
+	var ids []uuid.UUID
+	var keys, bookings, types, channels, recipients []string
+	var generations []int
+	unchanged := make(map[string]int, len(all))
+	for i, c := range all {
+		id, err := uuid.NewV7()
+		if err != nil {
+			return nil, fmt.Errorf("new id: %w", err)
+		}
+		ids = append(ids, id)
+		keys = append(keys, c.DedupeKey)
+		bookings = append(bookings, c.BookingID)
+		types = append(types, string(cmp.Or(c.Type, contract.TicketConfirmation)))
+		channels = append(channels, string(cmp.Or(c.Channel, contract.Email)))
+		recipients = append(recipients, c.Recipient)
+		generations = append(generations, c.Generation)
+		unchanged[c.DedupeKey] = i
+	}
+	changed, err := s.rows(ctx, sqlCancel, binary(ids), keys, bookings, types, channels, recipients, generations, s.cfg.MaxAttempts)
 	if err != nil {
-		return Cancelling{}, fmt.Errorf("new id: %w", err)
+		return nil, err
 	}
-	changed, err := s.rows(ctx, sqlCancel, id, c.DedupeKey, c.BookingID,
-		string(cmp.Or(c.Type, contract.TicketConfirmation)), string(cmp.Or(c.Channel, contract.Email)),
-		c.Recipient, c.Generation, s.cfg.MaxAttempts)
+	results := make([]Cancelling, len(all))
+	for _, row := range changed {
+		i := unchanged[row.DedupeKey]
+		results[i] = Cancelling{Row: row, Tombstone: row.ID == ids[i], Changed: true}
+		delete(unchanged, row.DedupeKey)
+	}
+	if len(unchanged) == 0 {
+		return results, nil
+	}
+	found, err := s.rows(ctx, sqlInsertLook, slices.Collect(maps.Keys(unchanged)), []string{})
 	if err != nil {
-		return Cancelling{}, err
+		return nil, err
 	}
-	if len(changed) == 1 {
-		return Cancelling{Row: changed[0], Tombstone: changed[0].ID == id, Changed: true}, nil
+	if len(found) < len(unchanged) {
+		return nil, errors.New("refused by a row that was removed since, try again")
 	}
-	row, err := s.ByKey(ctx, c.DedupeKey)
-	if errors.Is(err, ErrNoRow) {
-		return Cancelling{}, errors.New("refused by a row that was removed since, try again")
+	for _, row := range found {
+		results[unchanged[row.DedupeKey]].Row = row
 	}
-	return Cancelling{Row: row}, err
+	return results, nil
+}
+
+// cancelRows is cancelKeys for rows that were read.
+func (s *Store) cancelRows(ctx context.Context, rows []Row) ([]Cancelling, error) {
+	all := make([]CancelRequest, len(rows))
+	for i, r := range rows {
+		all[i] = CancelRequest{BookingID: r.BookingID, DedupeKey: r.DedupeKey, Generation: r.Generation, Type: r.Type, Channel: r.Channel}
+	}
+	return s.cancelKeys(ctx, all)
 }

@@ -201,6 +201,8 @@ type Store struct {
 	withEvent map[string]string
 	tooLate   string
 	bounced   string
+	// isAtomic is set inside [Store.atomically].
+	isAtomic bool
 }
 
 // New makes a store. The pool's database must have been migrated; the service
@@ -693,11 +695,15 @@ func scanWithMail(r pgx.CollectableRow) (Row, error) {
 }
 
 func (s *Store) rows(ctx context.Context, sql string, args ...any) ([]Row, error) {
-	res, err := s.db.Query(ctx, s.statement(sql), args...)
+	return collect(ctx, s.db, scanRow, s.statement(sql), args...)
+}
+
+func collect[T any](ctx context.Context, db DB, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	res, err := db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err
 	}
-	return pgx.CollectRows(res, scanRow)
+	return pgx.CollectRows(res, scan)
 }
 
 func wrapID(what string, id uuid.UUID, err error) error {

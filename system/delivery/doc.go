@@ -100,10 +100,11 @@
 // A request of any service is an insert and a cancel like these (request.go). The same is true of a
 // booking's reminder or SMS whose cancellation came first (late.go).
 //
+// insert, cancel and the statements of requests take a whole batch of events, and a single event is a batch
+// of one. locks.go has the order of their locks.
+//
 // A store may write each end of a booking's email as an event into an outbox
 // table, in the transition's own statement (events.go).
 //
-// Only the database's clock is used. Package delivery imports system/contract,
-// system/migrate, system/retry and nothing else of this module; it knows neither brokers nor
-// senders.
+// Only the database's clock is used. Package delivery knows neither brokers nor senders.
 package delivery

@@ -64,7 +64,8 @@ const movedAtAnEnd = `SELECT n.*, CASE n.status
 const movedByReplay = `SELECT n.*, 'EmailFailed' AS told FROM moved n`
 
 const endedBeforeCancel = `SELECT n.*, CASE n.status WHEN 'SENT' THEN 'EmailCancelTooLate' ELSE 'EmailCancelled' END AS told
-  FROM notifications n WHERE n.booking_id = $1 AND n.generation <= $2 AND n.status IN ('SENT', 'EXPIRED') AND n.booking_id <> ''`
+  FROM notifications n WHERE ` + amongBookings + ` AND coalesce(n.status IN ('SENT', 'EXPIRED'), false)
+  ` + inKeyOrder
 
 // transitions returns the statements that can bring an email to a final state.
 func transitions() []string {

@@ -1,9 +1,9 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/google/uuid"
 )
@@ -16,11 +16,11 @@ import (
 const bookingLocks = `1651470187`
 
 const sqlShareBookings = `-- share_bookings
-SELECT pg_advisory_xact_lock_shared(` + bookingLocks + `, hashtext(b)) FROM unnest($1::text[]) AS b`
+SELECT pg_advisory_xact_lock_shared(` + bookingLocks + `, hashtext(b)) FROM unnest($1::text[]) AS b ORDER BY hashtext(b)`
 
 const sqlCancelledBefore = `-- cancelled_before
 SELECT ` + columns + ` FROM notifications n
-WHERE n.id = ANY($1::uuid[])
+WHERE ` + among + `
   AND n.generation <= (SELECT c.generation FROM cancelled_bookings c WHERE c.booking_id = n.booking_id)`
 
 // InsertUnlessCancelled is [Store.Insert], and cancels each new row whose booking was cancelled
@@ -56,16 +56,20 @@ func (s *Store) insertUnlessCancelled(ctx context.Context, rows []NewRow) ([]Ins
 			made = append(made, i.ID)
 		}
 	}
-	late, err := s.rows(ctx, sqlCancelledBefore, made)
+	late, err := s.rows(ctx, sqlCancelledBefore, binary(made))
 	if err != nil {
 		return nil, fmt.Errorf("find cancelled bookings: %w", err)
 	}
-	for _, r := range late {
-		done, err := s.cancelKey(ctx, cancelOfRow(r))
-		if err != nil {
-			return nil, fmt.Errorf("cancel %s: %w", r.DedupeKey, err)
-		}
-		out[slices.IndexFunc(out, func(i Inserted) bool { return i.New && i.ID == r.ID })].Status = done.Row.Status
+	cancelled, err := s.cancelRows(ctx, late)
+	if err != nil {
+		return nil, fmt.Errorf("cancel %d rows of cancelled bookings: %w", len(late), err)
+	}
+	statuses := make(map[uuid.UUID]Status, len(cancelled))
+	for _, c := range cancelled {
+		statuses[c.Row.ID] = c.Row.Status
+	}
+	for i := range out {
+		out[i].Status = cmp.Or(statuses[out[i].ID], out[i].Status)
 	}
 	return out, nil
 }

@@ -3,6 +3,7 @@ package delivery
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -108,4 +109,54 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 	require.NoError(t, session.QueryRow(t.Context(), `SELECT max(custom_plans) FROM pg_prepared_statements WHERE statement LIKE '-- %'`).Scan(&planned))
 	require.LessOrEqual(t, planned, 5, "a statement is planned at each call")
 	return read
+}
+
+// The same for the statements of a batch of cancellations and requests.
+func TestPlansOfABatchAreGoodAfterGrowth(t *testing.T) {
+	t.Parallel()
+	for _, before := range []int{0, 3, 100} {
+		b := eventsBench(t, AtMostOnce)
+		for _, table := range []string{"notifications", "notification_requests", "cancelled_bookings", "cancellation_holds"} {
+			b.exec("ALTER TABLE " + table + " SET (autovacuum_enabled = false)")
+		}
+		cfg := b.pool.Config()
+		cfg.MaxConns = 1
+		pgsession.PreferIndexes(cfg.ConnConfig.RuntimeParams)
+		session := must(pgxpool.NewWithConfig(t.Context(), cfg))(t)
+		t.Cleanup(session.Close)
+
+		// life leaves a ticket, a reminder and a hold for each booking, and returns what it has read.
+		life := func(from, to int) (read int) {
+			var keys []string
+			var requests []NewRequest
+			var cancellations []CancelRequest
+			for i := from; i < to; i++ {
+				id := fmt.Sprint("b", i)
+				keys = append(keys, id)
+				requests = append(requests, NewRequest{Request: reminder(id, id, 1), Expired: i%50 == 0})
+				cancellations = append(cancellations, cancelOf(id, 1))
+			}
+			tx := must(session.Begin(t.Context()))(t)
+			defer func() { _ = tx.Rollback(t.Context()) }()
+			s := b.On(tx)
+			const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname ~ '^(notification|cancel)'`
+			require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
+			must(tx.Exec(t.Context(), `INSERT INTO cancellation_holds SELECT 'booking:' || unnest($1::text[]), '', 2, true ON CONFLICT DO NOTHING`, keys))(t)
+			must(s.RequestEach(t.Context(), requests, time.Now()))(t)
+			must(s.CancelEach(t.Context(), cancellations))(t)
+			must(s.CancelRequestedEach(t.Context(), keys))(t)
+			require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))
+			require.NoError(t, tx.Commit(t.Context()))
+			return read
+		}
+		if before > 0 {
+			life(-before, 0)
+			b.exec("VACUUM ANALYZE notifications, notification_requests, cancelled_bookings, cancellation_holds")
+		}
+		for range 10 {
+			life(0, 2)
+		}
+		life(2, 800)
+		assert.Less(t, life(798, 802), 300, "after %d bookings", before)
+	}
 }

@@ -2,12 +2,11 @@ package delivery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,53 +19,39 @@ import (
 // key there first, so the two have an order, and an early cancellation wins.
 
 const (
+	// sqlTakeKey keeps the first digest of each key, which may follow an early cancellation. Only a row that
+	// the statement has inserted has no xmax.
 	sqlTakeKey = `-- take_key
-INSERT INTO notification_requests (dedupe_key, digest) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+INSERT INTO notification_requests AS r (dedupe_key, digest)
+SELECT * FROM unnest((SELECT $1::text[]), (SELECT $2::bytea[])) ORDER BY 1
+ON CONFLICT (dedupe_key) DO UPDATE SET digest = coalesce(r.digest, EXCLUDED.digest)
+RETURNING r.dedupe_key, r.digest, r.xmax = 0`
 
-	// sqlCompareKey keeps the first request that follows an early cancellation.
-	sqlCompareKey = `-- compare_key
-UPDATE notification_requests SET digest = coalesce(digest, $2) WHERE dedupe_key = $1 RETURNING digest`
+	sqlFreeKey = `-- free_key
+DELETE FROM notification_requests WHERE dedupe_key = ANY($1::text[])`
 
-	// sqlNoteCancelKey remembers the cancelled key itself, in place of its holds.
+	// sqlNoteCancelKey remembers the cancelled keys themselves, in place of their holds.
 	sqlNoteCancelKey = `-- note_cancel_key
-WITH stored AS (DELETE FROM cancellation_holds WHERE subject = $1)
-UPDATE notification_requests SET cancelled_at = coalesce(cancelled_at, ` + clock + `) WHERE dedupe_key = $1`
-
-	sqlGetDeleted = `-- get_deleted
-SELECT coalesce(status, ''), created_at, coalesce(ended_at, created_at), coalesce(resent_key, ''), resent_at
-FROM notification_requests WHERE dedupe_key = $1`
-
-	sqlStoreAttachment = `-- store_attachment
-INSERT INTO notification_attachments (dedupe_key, position, filename, content_type, content, content_id) VALUES ($1, $2, $3, $4, $5, $6)`
-
-	sqlAttachments = `-- attachments
-SELECT filename, content_type, content, content_id FROM notification_attachments WHERE dedupe_key = $1 ORDER BY position`
+WITH stored AS (DELETE FROM cancellation_holds WHERE subject = ANY((SELECT $1::text[])::text[]))
+INSERT INTO notification_requests AS r (dedupe_key, cancelled_at)
+SELECT key, ` + clock + ` FROM unnest((SELECT $1::text[])) AS key ORDER BY 1
+ON CONFLICT (dedupe_key) DO UPDATE SET cancelled_at = coalesce(r.cancelled_at, EXCLUDED.cancelled_at)
+RETURNING r.dedupe_key, r.digest, r.xmax = 0`
 )
 
-// sqlGetRequest reads the row of a request, and then its second sendings.
-var sqlGetRequest = `-- get_request
-SELECT ` + columns + ` FROM (SELECT $1::text AS dedupe_key) o, notifications n
-WHERE n.dedupe_key = ANY(o.dedupe_key || ` + resendKeys("o") + `)
-ORDER BY n.dedupe_key <> $1, n.created_at`
-
-// sqlUnfinished finds the rows of a request that a cancellation can stop: its own, and second sendings.
+// sqlUnfinished finds the rows of requests that a cancellation can stop: their own, and second sendings.
 var sqlUnfinished = `-- unfinished
-SELECT ` + columns + ` FROM (SELECT $1::text AS dedupe_key) o, notifications n
-WHERE n.dedupe_key = ANY(o.dedupe_key || ` + resendKeys("o") + `) AND coalesce(` + cancellable + `, false)
-ORDER BY n.id`
+SELECT ` + columns + ` FROM notifications n WHERE ` + amongRequests + ` AND coalesce(` + cancellable + `, false)`
+
+// lockedKey is a row of notification_requests that this transaction holds.
+type lockedKey struct {
+	Key    string
+	Digest []byte
+	New    bool
+}
 
 // ErrOtherRequest is returned for a key that was used for another request.
 var ErrOtherRequest = errors.New("the key was used for another request")
-
-// Requested is the state of a request.
-type Requested struct {
-	// Row has only its key, status and times if Deleted is set: its retention is over.
-	Row     Row
-	Deleted bool
-	New     bool // this call made the row
-	// Resends are its second sendings, the oldest first. Of the deleted ones, only the last that was SENT is known.
-	Resends []Requested
-}
 
 // Request makes the row of a valid request, or finds what became of the same request before. An
 // expired one is EXPIRED from the start.
@@ -74,182 +59,203 @@ type Requested struct {
 // The row has a send_after, now at the earliest. So [Store.Scheduled] returns it until its message is
 // confirmed, and the caller need not wait for the broker.
 func (s *Store) Request(ctx context.Context, r contract.Request, now time.Time, expired bool) (out Requested, err error) {
-	key := contract.RequestKey(r.Key)
-	digest, err := r.Digest()
-	if err != nil {
-		return out, fmt.Errorf("request %s: %w", key, err)
+	results, err := s.RequestEach(ctx, []NewRequest{{Request: r, Expired: expired}}, now)
+	if err == nil && results[0].Conflict {
+		err = fmt.Errorf("request %s: %w", contract.RequestKey(r.Key), ErrOtherRequest)
 	}
-	err = s.atomically(ctx, func(s *Store) error {
-		taken, err := s.db.Exec(ctx, sqlTakeKey, key, digest)
-		if err != nil {
+	return results[0].State, err
+}
+
+// NewRequest is one request of [Store.RequestEach].
+type NewRequest struct {
+	Request contract.Request
+	Expired bool
+}
+
+// RequestResult is what became of a [NewRequest].
+type RequestResult struct {
+	State Requested
+	// Conflict is set in place of State if the key was used for another request.
+	Conflict bool
+}
+
+// RequestEach is [Store.Request] for requests with different keys, in a fixed number of statements. Only keys and
+// bookings that stay locked add more.
+//
+// It always returns one result for each request. After an error, those that may not be stored are zero.
+func (s *Store) RequestEach(ctx context.Context, all []NewRequest, now time.Time) ([]RequestResult, error) {
+	results, err := applyAroundLocks(ctx, s, all, func(s *Store, some []NewRequest) (results []RequestResult, err error) {
+		err = s.atomically(ctx, func(s *Store) error {
+			results, err = s.storeRequests(ctx, some, now)
 			return err
-		}
-		isNew := taken.RowsAffected() == 1
-		if isNew {
-			err = s.insertRequest(ctx, r, now, expired)
-		} else {
-			err = s.compareKey(ctx, key, digest)
-		}
-		if err == nil {
-			out, err = s.requested(ctx, key)
-			out.New = isNew
-		}
-		return err
+		})
+		return results, err
 	})
 	if err != nil {
-		return Requested{}, fmt.Errorf("request %s: %w", key, err)
+		return results, fmt.Errorf("request %s: %w", firstOf(keysOfRequests(all)), err)
 	}
-	return out, nil
+	return results, nil
 }
 
-func (s *Store) compareKey(ctx context.Context, key string, digest []byte) error {
-	res, _ := s.db.Query(ctx, sqlCompareKey, key, digest) // CollectExactlyOneRow returns its error
-	first, err := pgx.CollectExactlyOneRow(res, pgx.RowTo[[]byte])
-	if err == nil && !bytes.Equal(first, digest) {
-		return ErrOtherRequest
+func keysOfRequests(all []NewRequest) []string {
+	keys := make([]string, len(all))
+	for i, r := range all {
+		keys[i] = contract.RequestKey(r.Request.Key)
 	}
-	return err
+	return keys
 }
 
-func (s *Store) insertRequest(ctx context.Context, r contract.Request, now time.Time, expired bool) error {
-	payload, err := json.Marshal(r.Payload())
+func (s *Store) storeRequests(ctx context.Context, all []NewRequest, now time.Time) ([]RequestResult, error) {
+	keys := keysOfRequests(all)
+	digests := make([][]byte, len(all))
+	positions := make(map[string]int, len(all))
+	for i, r := range all {
+		digest, err := r.Request.Digest()
+		if err != nil {
+			return nil, err
+		}
+		digests[i] = digest
+		positions[keys[i]] = i
+	}
+	taken, err := collect(ctx, s.db, pgx.RowToStructByPos[lockedKey], sqlTakeKey, keys, digests)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	key := contract.RequestKey(r.Key)
-	made, err := s.insertUnlessCancelled(ctx, []NewRow{{
-		DedupeKey: key, EventID: key, BookingID: r.BookingID, Generation: max(r.Generation, 1),
-		Type: r.Type(), Channel: r.Type().Channel(), Recipient: r.To, Payload: payload,
-		SendAfter: later(&now, r.SendAfter), ExpiresAt: r.ExpiresAt, Stale: expired,
-	}})
-	if err != nil {
-		return err
-	}
-	if !made[0].New { // by an event that an earlier release accepted
-		return ErrOtherRequest
-	}
-	for i, a := range r.Attachments {
-		if _, err := s.db.Exec(ctx, sqlStoreAttachment, key, i, a.Filename, a.ContentType, a.Content, a.ContentID); err != nil {
-			return err
+	var fresh []NewRequest
+	for _, key := range taken {
+		if key.New {
+			fresh = append(fresh, all[positions[key.Key]])
 		}
 	}
-	return nil
+	occupied, err := s.insertRequests(ctx, fresh, now)
+	if err != nil {
+		return nil, err
+	}
+	states, err := s.requested(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]RequestResult, len(all))
+	for _, key := range taken {
+		i := positions[key.Key]
+		if !bytes.Equal(key.Digest, digests[i]) || slices.Contains(occupied, key.Key) {
+			results[i].Conflict = true
+			continue
+		}
+		state, found := states[key.Key]
+		if !found {
+			return nil, ErrNoRow
+		}
+		state.New = key.New
+		results[i].State = state
+	}
+	return results, nil
 }
 
-// Requested returns the state of a caller's key, or [ErrNoRow].
-func (s *Store) Requested(ctx context.Context, key string) (Requested, error) {
-	out, err := s.requested(ctx, contract.RequestKey(key))
-	if err != nil {
-		return out, fmt.Errorf("read %s: %w", contract.RequestKey(key), err)
+// insertRequests makes the rows of keys that were just taken. It frees and returns those keys that a booking's
+// event has occupied, as an earlier release allowed.
+func (s *Store) insertRequests(ctx context.Context, all []NewRequest, now time.Time) (occupied []string, err error) {
+	rows := make([]NewRow, len(all))
+	for i, one := range all {
+		r := one.Request
+		payload, err := json.Marshal(r.Payload())
+		if err != nil {
+			return nil, err
+		}
+		key := contract.RequestKey(r.Key)
+		rows[i] = NewRow{
+			DedupeKey: key, EventID: key, BookingID: r.BookingID, Generation: max(r.Generation, 1),
+			Type: r.Type(), Channel: r.Type().Channel(), Recipient: r.To, Payload: payload,
+			SendAfter: later(&now, r.SendAfter), ExpiresAt: r.ExpiresAt, Stale: one.Expired,
+		}
 	}
-	return out, nil
-}
-
-func (s *Store) requested(ctx context.Context, key string) (Requested, error) {
-	rows, err := s.rows(ctx, sqlGetRequest, key)
+	made, err := s.insertUnlessCancelled(ctx, rows)
 	if err != nil {
-		return Requested{}, err
+		return nil, err
 	}
-	out := Requested{Row: Row{DedupeKey: key}, Deleted: true}
-	for _, r := range rows {
-		if r.DedupeKey == key {
-			out.Row, out.Deleted = r, false
+	var inserted []contract.Request
+	for i, row := range made {
+		if row.New {
+			inserted = append(inserted, all[i].Request)
 		} else {
-			out.Resends = append(out.Resends, Requested{Row: r})
+			occupied = append(occupied, rows[i].DedupeKey)
 		}
 	}
-	if neverAttempted := out.Row.Status == Pending && out.Row.Token == 0; neverAttempted { // so it was not sent again
-		return out, nil
-	}
-	return s.withDeleted(ctx, out)
-}
-
-// withDeleted adds what retention has left of a request's rows. It reads after them, so a row that is
-// deleted meanwhile is not missed.
-func (s *Store) withDeleted(ctx context.Context, out Requested) (Requested, error) {
-	first, resent := Row{DedupeKey: out.Row.DedupeKey}, Row{Status: Sent}
-	res, _ := s.db.Query(ctx, sqlGetDeleted, first.DedupeKey) // ForEachRow returns its error
-	columns := []any{&first.Status, &first.CreatedAt, &first.ChangedAt, &resent.DedupeKey, &resent.SentAt}
-	if _, err := pgx.ForEachRow(res, columns, func() error { return nil }); err != nil {
-		return Requested{}, err
-	}
-	if out.Deleted {
-		if first.Status == "" {
-			return Requested{}, ErrNoRow
+	if len(occupied) > 0 {
+		if _, err := s.db.Exec(ctx, sqlFreeKey, occupied); err != nil {
+			return nil, err
 		}
-		out.Row = first
 	}
-	if resent.SentAt != nil {
-		resent.ChangedAt = *resent.SentAt
-		out.Resends = append([]Requested{{Row: resent, Deleted: true}}, out.Resends...)
-	}
-	return out, nil
+	return occupied, s.storeAttachments(ctx, inserted)
 }
 
 // CancelRequested stops the request of a caller's key, and its second sendings. A key that is not
 // known gets a tombstone. It may be repeated.
 func (s *Store) CancelRequested(ctx context.Context, key string) (out Requested, err error) {
-	key = contract.RequestKey(key)
-	err = s.atomically(ctx, func(s *Store) error {
-		rows, err := s.toCancel(ctx, key)
-		for _, r := range rows {
-			if err == nil {
-				_, err = s.cancelKey(ctx, cancelOfRow(r))
-			}
-		}
-		if err == nil {
-			out, err = s.requested(ctx, key)
-		}
-		return err
-	})
-	if err != nil {
-		return Requested{}, fmt.Errorf("cancel %s: %w", key, err)
-	}
-	return out, nil
+	states, err := s.CancelRequestedEach(ctx, []string{key})
+	return states[0], err
 }
 
-// toCancel stores the cancellation under the key's lock, and returns the rows to cancel. Finished ones are left out, because
-// retention locks them first and their key second.
-func (s *Store) toCancel(ctx context.Context, key string) ([]Row, error) {
-	taken, err := s.db.Exec(ctx, sqlTakeKey, key, nil)
+// CancelRequestedEach is [Store.CancelRequested] for different keys, in a fixed number of statements. Only keys and
+// rows that stay locked add more.
+//
+// It always returns one state for each key. After an error, those that may not be cancelled are zero.
+func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Requested, error) {
+	keys = dedupeKeys(keys)
+	states, err := applyAroundLocks(ctx, s, keys, func(s *Store, some []string) (states []Requested, err error) {
+		err = s.atomically(ctx, func(s *Store) error {
+			states, err = s.cancelRequests(ctx, some)
+			return err
+		})
+		return states, err
+	})
+	if err != nil {
+		return states, fmt.Errorf("cancel %s: %w", firstOf(keys), err)
+	}
+	return states, nil
+}
+
+func (s *Store) cancelRequests(ctx context.Context, keys []string) ([]Requested, error) {
+	rows, err := s.toCancel(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.db.Exec(ctx, sqlNoteCancelKey, key); err != nil {
+	if _, err := s.cancelRows(ctx, rows); err != nil {
 		return nil, err
 	}
-	if taken.RowsAffected() == 1 {
-		return []Row{{DedupeKey: key, Type: contract.Transactional}}, nil
-	}
-	return s.rows(ctx, sqlUnfinished, key)
-}
-
-func cancelOfRow(r Row) CancelRequest {
-	return CancelRequest{BookingID: r.BookingID, DedupeKey: r.DedupeKey, Generation: cmp.Or(r.Generation, 1), Type: r.Type, Channel: r.Channel}
-}
-
-// Attachments returns the files of a row: none, unless it is that of a request.
-func (s *Store) Attachments(ctx context.Context, r Row) ([]contract.Attachment, error) {
-	var p contract.RequestPayload
-	if !contract.IsRequestKey(r.DedupeKey) || json.Unmarshal(r.Payload, &p) != nil || p.Attachments == 0 {
-		return nil, nil // a payload that cannot be read fails where it is rendered
-	}
-	key, _, _ := strings.Cut(r.DedupeKey, ":resend:")
-	res, _ := s.db.Query(ctx, sqlAttachments, key) // CollectRows returns its error
-	files, err := pgx.CollectRows(res, pgx.RowToStructByPos[contract.Attachment])
+	byKey, err := s.requested(ctx, keys)
 	if err != nil {
-		return nil, fmt.Errorf("attachments of %s: %w", r.DedupeKey, err)
+		return nil, err
 	}
-	return files, nil
+	if len(byKey) < len(keys) {
+		return nil, ErrNoRow
+	}
+	states := make([]Requested, len(keys))
+	for i, key := range keys {
+		states[i] = byKey[key]
+	}
+	return states, nil
 }
 
-// atomically runs do in a transaction; inside the caller's, in a savepoint.
-func (s *Store) atomically(ctx context.Context, do func(*Store) error) error {
-	db, ok := s.db.(interface {
-		Begin(context.Context) (pgx.Tx, error)
-	})
-	if !ok {
-		return do(s)
+// toCancel stores the cancellations under the locks of their keys, and returns the rows to cancel. Finished ones are left
+// out, because the retention of an earlier release locks them first and then waits for their key.
+func (s *Store) toCancel(ctx context.Context, keys []string) ([]Row, error) {
+	noted, err := collect(ctx, s.db, pgx.RowToStructByPos[lockedKey], sqlNoteCancelKey, keys)
+	if err != nil {
+		return nil, err
 	}
-	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error { return do(s.On(tx)) })
+	var tombstones []Row
+	var known []string
+	for _, key := range noted {
+		if key.New {
+			tombstones = append(tombstones, Row{DedupeKey: key.Key, Type: contract.Transactional, Generation: 1})
+		} else {
+			known = append(known, key.Key)
+		}
+	}
+	if len(known) == 0 {
+		return tombstones, nil
+	}
+	unfinished, err := s.rows(ctx, sqlUnfinished, known)
+	return append(tombstones, unfinished...), err
 }

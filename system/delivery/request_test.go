@@ -161,13 +161,11 @@ func TestMigrationToRequests(t *testing.T) {
 func runRequests(t *testing.T, s *Store) {
 	t.Helper()
 	ctx, r := t.Context(), reminder("explained", "3", 1)
-	key := contract.RequestKey(r.Key)
-	explainOnly(t, s, sqlTakeKey, key, []byte("digest"))
-	explainOnly(t, s, sqlCompareKey, "request:1", []byte("digest"))
-	explainOnly(t, s, sqlNoteCancelKey, "request:1")
-	require.NoError(t, s.insertRequest(ctx, r, time.Now(), false))
+	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}}, time.Now()))(t)
+	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
 	must(s.Requested(ctx, "1"))(t)
-	must(s.rows(ctx, sqlUnfinished, key))(t)
+	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
+	explainOnly(t, s, sqlLockCancelled, []string{"5", "6"}, []int{1, 1})
 	explainOnly(t, s, sqlAttachments, "request:1")
 }
 

@@ -34,6 +34,19 @@ const (
 	// ofRow selects the row's element of an array that is parallel to $1.
 	ofRow = `[array_position($1::uuid[], n.id)]`
 
+	// amongBookings in $1, each up to its generation in $2. The subquery is that of among.
+	amongBookings = `n.booking_id = ANY((SELECT $1::text[])::text[]) AND n.booking_id <> ''
+  AND n.generation <= ($2::integer[])` + ofBooking
+
+	// ofBooking is ofRow for the bookings in $1.
+	ofBooking = `[array_position($1::text[], n.booking_id)]`
+
+	// inKeyOrder sorts by an expression. For the column, a plan that is made for a small table reads its whole index.
+	inKeyOrder = `ORDER BY n.dedupe_key || ''`
+
+	// inLockOrder ends a query that waits for the locks of several rows: see locks.go.
+	inLockOrder = inKeyOrder + ` FOR NO KEY UPDATE`
+
 	// postponed: its send_after is ahead.
 	postponed = `coalesce(n.send_after > ` + clock + `, false)`
 
@@ -172,10 +185,10 @@ SELECT u.id, u.dedupe_key, u.booking_id, u.campaign_id, u.event_id, u.type, u.ch
    CASE WHEN u.stale THEN 'EXPIRED' ELSE 'PENDING' END, u.generation, $1, u.send_after, u.expires_at,
    CASE WHEN u.booking_id <> '' AND NOT u.stale THEN u.send_after END
 FROM unnest($2::uuid[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[], $9::text[],
-   $10::text[], $11::bool[], $12::int[], $13::timestamptz[], $14::timestamptz[])
+   $10::text[], $11::bool[], $12::int[], $13::timestamptz[], $14::timestamptz[]) WITH ORDINALITY
   AS u(id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient,
-   payload, stale, generation, send_after, expires_at)
-ORDER BY u.dedupe_key
+   payload, stale, generation, send_after, expires_at, place)
+ORDER BY u.dedupe_key, u.place
 ON CONFLICT DO NOTHING
 RETURNING n.id`
 
@@ -188,7 +201,7 @@ WHERE n.dedupe_key = ANY($1::text[]) OR n.event_id = ANY($2::text[])`
 
 const sqlMarkPublished = `-- stamp_published
 UPDATE notifications n SET published_at = ` + clock + `
-WHERE ` + among + ` AND ` + unannounced
+WHERE n.id = ANY(ARRAY(SELECT n.id FROM notifications n WHERE ` + among + ` AND ` + unannounced + ` ` + inLockOrder + `))`
 
 // sqlScheduled notes the time in rescued_at, so that several processes publish one message.
 const sqlScheduled = `-- scheduled
@@ -448,28 +461,47 @@ UPDATE notifications n SET ` + setLeaseOver + `
 FROM over WHERE n.id = over.id
 RETURNING ` + columns + recordLeaseOver
 
-// sqlCancel: one statement for every state of the named key (C-07); an absent
+// sqlCancel: one statement for every state of the named keys (C-07); an absent
 // one leaves a tombstone without an event id. A cancellation that is older than the
 // key's generation changes nothing.
 const sqlCancel = `-- cancel
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested)
-VALUES ($1, $2, $3, NULL, $4, $5, $6, '{}', 'CANCELLED', $7, $8, true)
+SELECT u.id, u.dedupe_key, u.booking_id, NULL, u.type, u.channel, u.recipient, '{}', 'CANCELLED', u.generation, $8, true
+FROM unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::integer[])
+  AS u(id, dedupe_key, booking_id, type, channel, recipient, generation)
+ORDER BY u.dedupe_key
 ON CONFLICT (dedupe_key) DO UPDATE SET ` + setCancelled + `
 WHERE n.generation <= EXCLUDED.generation AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlNoteCancel remembers the cancelled booking itself, in place of its holds. Its lock is explained in late.go.
+// sqlNoteCancel remembers the cancelled bookings themselves, in place of their holds. Its locks are explained in late.go.
 const sqlNoteCancel = `-- note_cancel
-WITH stored AS (DELETE FROM cancellation_holds h WHERE h.subject = 'booking:' || $1::text AND h.generation <= $2::integer)
+WITH locked AS MATERIALIZED (
+  SELECT u.booking_id, u.generation, pg_advisory_xact_lock(` + bookingLocks + `, hashtext(u.booking_id))
+  FROM unnest((SELECT $1::text[]), (SELECT $2::integer[])) AS u(booking_id, generation)
+  ORDER BY hashtext(u.booking_id)
+), stored AS (
+  DELETE FROM cancellation_holds h
+  WHERE h.subject = ANY(ARRAY(SELECT 'booking:' || booking_id FROM locked))
+    AND h.generation <= ($2::integer[])[array_position($1::text[], substr(h.subject, length('booking:') + 1))]
+)
 INSERT INTO cancelled_bookings AS c (booking_id, generation)
-SELECT $1::text, $2::integer FROM pg_advisory_xact_lock(` + bookingLocks + `, hashtext($1))
+SELECT booking_id, generation FROM locked
 ON CONFLICT (booking_id) DO UPDATE SET generation = greatest(c.generation, EXCLUDED.generation), cancelled_at = ` + clock
 
-// sqlCancelBooking is cancel for the booking's other emails (C-04).
+// sqlLockCancelled locks the rows of both cancel and cancel_booking, which would each begin the order anew.
+const sqlLockCancelled = `-- lock_cancelled
+SELECT FROM notifications n WHERE ` + amongBookings + `
+` + inLockOrder
+
+// sqlCancelBooking is cancel for the bookings' other emails (C-04), with the key that each cancellation names in $3.
 const sqlCancelBooking = `-- cancel_booking
 UPDATE notifications n SET ` + setCancelled + `
-WHERE n.booking_id = $1 AND n.booking_id <> '' AND n.generation <= $2 AND n.dedupe_key <> $3 AND ` + cancellable + `
+WHERE n.id = ANY(ARRAY(
+  SELECT n.id FROM notifications n
+  WHERE ` + amongBookings + ` AND n.dedupe_key <> ($3::text[])` + ofBooking + ` AND coalesce(` + cancellable + `, false)
+  ` + inLockOrder + `))
 RETURNING ` + columns
 
 // sqlCancelCampaign is cancel by the flag of the row's campaign (C-14), by a suppression of its address
@@ -654,12 +686,19 @@ LIMIT $3`
 // sqlDeleteFinished deletes old rows in a final state. DEAD and UNKNOWN
 // rows stay: they wait for a person. ARRAY, because the planner takes an unknown
 // LIMIT for a large share of the table and would join by reading all of it.
+//
+// A trigger then writes to the key of a request. A row whose key is locked stays for now, so that retention never waits.
 const sqlDeleteFinished = `-- delete_at_rest
-WITH old AS (
-  SELECT n.id FROM notifications n
+WITH finished AS (
+  SELECT n.id, split_part(n.dedupe_key, ':resend:', 1) AS request FROM notifications n
   WHERE n.status IN ('SENT', 'CANCELLED', 'EXPIRED') AND n.changed_at < ` + clock + ` - $1::interval
   ORDER BY n.changed_at
   LIMIT $2 FOR UPDATE SKIP LOCKED
+), old AS (
+  SELECT f.id FROM finished f WHERE CASE
+    WHEN NOT starts_with(f.request, 'request:') THEN true
+    WHEN (SELECT true FROM notification_requests r WHERE r.dedupe_key = f.request FOR NO KEY UPDATE SKIP LOCKED) THEN true
+    ELSE (SELECT true FROM notification_requests r WHERE r.dedupe_key = f.request) IS NULL END
 ), mails AS (
   DELETE FROM notification_mails m WHERE m.notification_id = ANY(ARRAY(SELECT id FROM old))
 )
@@ -671,9 +710,14 @@ DELETE FROM cancelled_bookings c WHERE c.booking_id = ANY(ARRAY(
   SELECT o.booking_id FROM cancelled_bookings o WHERE o.cancelled_at < ` + clock + ` - $1::interval
   ORDER BY o.cancelled_at LIMIT $2 FOR UPDATE SKIP LOCKED))`
 
+// sqlRaiseAlert is ordered, so that two callers with the same alerts cannot deadlock.
 const sqlRaiseAlert = `-- raise_alert
-INSERT INTO alerts (kind, dedupe_key, incident, details) VALUES ($1, $2, $3, $4)
-ON CONFLICT (kind, dedupe_key, incident) DO NOTHING`
+INSERT INTO alerts (kind, dedupe_key, incident, details)
+SELECT u.kind, u.dedupe_key, u.incident, u.details
+FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(kind, dedupe_key, incident, details, place)
+ORDER BY u.kind COLLATE "C", u.dedupe_key COLLATE "C", u.incident COLLATE "C", u.place
+ON CONFLICT (kind, dedupe_key, incident) DO NOTHING
+RETURNING kind, dedupe_key, incident, details`
 
 const sqlGet = `-- get
 SELECT ` + columns + `, ` + mailColumn + ` FROM notifications n WHERE n.id = $1`

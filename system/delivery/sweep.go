@@ -162,13 +162,3 @@ func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit in
 	}
 	return tag.RowsAffected(), nil
 }
-
-// RaiseIncident records that a person must look at something, and reports whether that is
-// new: the same kind, key and incident make one alert.
-func (s *Store) RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error) {
-	tag, err := s.db.Exec(ctx, sqlRaiseAlert, kind, key, incident, details)
-	if err != nil {
-		return false, fmt.Errorf("alert %s for %s: %w", kind, key, err)
-	}
-	return tag.RowsAffected() == 1, nil
-}

@@ -499,6 +499,7 @@ func (s *service) bridgeConfig() bridge.Config {
 	cfg := bridge.Config{
 		Store: s.store, Parker: bridge.Holds{Pool: s.pool}, Alerts: s.alerts, Messages: s.messages, Retry: s.retry,
 		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: s.requests,
+		CancelEach: s.store.CancelEach, ApplyEach: s.requests.ApplyEach,
 	}
 	if s.cfg.SendsSMS() {
 		cfg.InsertSMS = s.store.InsertUnlessCancelled

@@ -12,6 +12,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/incidents"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/retry"
 )
@@ -139,11 +140,22 @@ type filter struct {
 }
 
 func (f filter) RaiseIncident(ctx context.Context, kind, subject, incident, details string) (bool, error) {
-	if slices.Contains(f.watch.otherAlerts()[alerts.Kind(kind)], subject) {
+	fresh, err := f.RaiseFiltered(ctx, []delivery.Incident{{Kind: kind, Key: subject, Occurrence: incident, Details: details}})
+	return len(fresh) == 1, err
+}
+
+// RaiseFiltered implements [incidents.Filter].
+func (f filter) RaiseFiltered(ctx context.Context, all []delivery.Incident) ([]delivery.Incident, error) {
+	subjects := f.watch.otherAlerts()
+	isAboutOutage := func(i delivery.Incident) bool { return slices.Contains(subjects[alerts.Kind(i.Kind)], i.Key) }
+	if slices.ContainsFunc(all, isAboutOutage) {
 		open, err := f.watch.isOpen(ctx)
-		if err != nil || open {
-			return false, err
+		if err != nil {
+			return nil, err
+		}
+		if open {
+			all = slices.DeleteFunc(slices.Clone(all), isAboutOutage)
 		}
 	}
-	return f.table.RaiseIncident(ctx, kind, subject, incident, details)
+	return incidents.Raise(ctx, f.table, all)
 }

@@ -22,6 +22,8 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/system/delivery"
+	"mailproof/system/internal/incidents"
 	"mailproof/system/notify/logging"
 	"mailproof/system/retry"
 	"mailproof/system/terminal"
@@ -150,34 +152,40 @@ func (r *Raiser) Raise(ctx context.Context, alerts ...Alert) error {
 
 // RaiseNew is Raise, and says how many of them had not been raised before.
 func (r *Raiser) RaiseNew(ctx context.Context, alerts ...Alert) (int, error) {
-	fresh := 0
-	for _, a := range alerts {
+	fresh, err := store(ctx, r.table, alerts)
+	for _, a := range fresh {
+		r.announce(a)
+	}
+	return len(fresh), err
+}
+
+// store returns the alerts that are new, in their order, also if it fails after them.
+func store(ctx context.Context, table Table, alerts []Alert) (fresh []Alert, err error) {
+	rows := make([]delivery.Incident, len(alerts))
+	for i, a := range alerts {
 		a = a.storable()
-		isNew, err := r.table.RaiseIncident(ctx, string(a.Kind), a.Subject, a.Occurrence, a.Detail)
-		if err != nil {
-			return fresh, err
-		}
-		if isNew {
-			fresh++
-			r.announce(a)
+		rows[i] = delivery.Incident{Kind: string(a.Kind), Key: a.Subject, Occurrence: a.Occurrence, Details: a.Detail}
+	}
+	inserted, err := incidents.Raise(ctx, table, rows)
+	isNew := make(map[delivery.Incident]bool, len(inserted))
+	for _, row := range inserted {
+		isNew[row] = true
+	}
+	for i, row := range rows {
+		if isNew[row] {
+			fresh = append(fresh, alerts[i].storable())
+			delete(isNew, row)
 		}
 	}
-	return fresh, nil
+	return fresh, err
 }
 
 // RaiseIn records alerts inside the caller's transaction. Call announce after the commit: it logs
 // and posts the new ones. After a crash between the two they are in the table only.
 func (r *Raiser) RaiseIn(ctx context.Context, table Table, alerts ...Alert) (announce func(), err error) {
-	var fresh []Alert
-	for _, a := range inOrder(alerts) {
-		a = a.storable()
-		isNew, err := table.RaiseIncident(ctx, string(a.Kind), a.Subject, a.Occurrence, a.Detail)
-		if err != nil {
-			return nil, err
-		}
-		if isNew {
-			fresh = append(fresh, a)
-		}
+	fresh, err := store(ctx, table, inOrder(alerts))
+	if err != nil {
+		return nil, err
 	}
 	return func() {
 		for _, a := range fresh {

@@ -21,6 +21,9 @@
 //   - A ticket has one row for each of its channels. Without a sender of SMS the event is parked, and its
 //     email is sent.
 //
+// A batch takes a fixed number of statements, whatever its events are, because the tickets behind it wait
+// meanwhile. Only failures, and different events for one key, add more.
+//
 // It must not import package mail: only workers send.
 package bridge
 
@@ -30,7 +33,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -42,7 +44,6 @@ import (
 	"mailproof/system/failpoint"
 	"mailproof/system/internal/holds"
 	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/wakeup"
@@ -102,15 +103,18 @@ type Config struct {
 	// InsertSMS is [delivery.Store.InsertUnlessCancelled], because an earlier release leaves no tombstone for
 	// an SMS. It is nil where no SMS are sent.
 	InsertSMS func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
+	// CancelEach is [delivery.Store.CancelEach]. If it is nil, each cancellation is a call of Store.
+	CancelEach func(context.Context, []delivery.CancelRequest) ([]delivery.Cancelling, error)
+	// ApplyEach is Requests.Apply for a batch. It returns, for each event, nil or the reason to park it.
+	// If it is nil, each event is a call of Requests.
+	ApplyEach func(ctx context.Context, events []contract.RequestEvent, staleAfter time.Duration) ([]error, error)
 }
 
 // Bridge processes batches, one after the other.
 type Bridge struct {
 	cfg Config
-	// messages are the wake-up messages of the present batch by the id of their row. Only
-	// cancellations run at the same time, and hold mu.
+	// messages are the wake-up messages of the present batch by the id of their row.
 	messages map[uuid.UUID]amqp.Message
-	mu       sync.Mutex
 	// clock is what the database answered at askedAt.
 	clock, askedAt time.Time
 }
@@ -125,7 +129,7 @@ type batch struct {
 	parked   []parking
 	mails    []mailEvent
 	texts    []mailEvent
-	requests []*requestEvent
+	requests []requestEvent
 	cancels  []contract.Event
 }
 
@@ -306,10 +310,33 @@ func (b *Bridge) insert(ctx context.Context, mails []mailEvent) error {
 	return b.insertBy(ctx, b.cfg.Store.Insert, mails)
 }
 
-func (b *Bridge) insertBy(ctx context.Context, insert func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error), mails []mailEvent) error {
-	if len(mails) == 0 {
-		return nil
+type insertFunc = func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
+
+func (b *Bridge) insertBy(ctx context.Context, insert insertFunc, mails []mailEvent) error {
+	for len(mails) > 0 {
+		count := countUntilClash(mails)
+		if err := b.insertAtOnce(ctx, insert, mails[:count]); err != nil {
+			return err
+		}
+		mails = mails[count:]
 	}
+	return nil
+}
+
+// countUntilClash returns the number of events before the first that reuses an event id for another key. The
+// earlier one must get the row, and one statement would give it to the lower key.
+func countUntilClash(mails []mailEvent) int {
+	keyOfEvent := map[string]string{}
+	for i, m := range mails {
+		if key, seen := keyOfEvent[m.row.EventID]; seen && key != m.row.DedupeKey {
+			return i
+		}
+		keyOfEvent[m.row.EventID] = m.row.DedupeKey
+	}
+	return len(mails)
+}
+
+func (b *Bridge) insertAtOnce(ctx context.Context, insert insertFunc, mails []mailEvent) error {
 	rows := make([]delivery.NewRow, len(mails))
 	for i, m := range mails {
 		rows[i] = m.row
@@ -323,30 +350,33 @@ func (b *Bridge) insertBy(ctx context.Context, insert func(context.Context, []de
 		return err
 	}
 	failpoint.At(fpAfterRows)
-	for i, f := range found {
-		if err := b.handleInserted(ctx, mails[i], f); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.handleInserted(ctx, mails, found)
 }
 
-func (b *Bridge) handleInserted(ctx context.Context, m mailEvent, f delivery.Inserted) error {
-	b.logStored(m.row, f)
-	switch {
-	case f.Clash:
-		return b.Park(ctx, m.record, "an email with another dedupe_key has the same event_id")
-	case m.row.Stale && f.Status == delivery.Expired:
-		// Also when it is not new: the first reader may have died before this.
-		b.cfg.Metrics.Bridge("stale", 1)
-		return b.raise(ctx, alerts.Alert{
-			Kind: alerts.MailExpired, Subject: m.row.DedupeKey, Occurrence: "stale event", EventID: m.row.EventID,
-			Detail: fmt.Sprintf("the event is older than %s", b.cfg.StaleAfter),
-		})
-	case f.NeedsMessage():
-		b.messages[f.ID] = wakeup.Message(m.row.Inserted(f.ID))
+func (b *Bridge) handleInserted(ctx context.Context, mails []mailEvent, found []delivery.Inserted) error {
+	var clashes []parking
+	var expired []alerts.Alert
+	for i, f := range found {
+		m := mails[i]
+		b.logStored(m.row, f)
+		switch {
+		case f.Clash:
+			clashes = append(clashes, putAside(m.record, "an email with another dedupe_key has the same event_id"))
+		case m.row.Stale && f.Status == delivery.Expired:
+			// Also when it is not new: the first reader may have died before this.
+			b.cfg.Metrics.Bridge("stale", 1)
+			expired = append(expired, alerts.Alert{
+				Kind: alerts.MailExpired, Subject: m.row.DedupeKey, Occurrence: "stale event", EventID: m.row.EventID,
+				Detail: fmt.Sprintf("the event is older than %s", b.cfg.StaleAfter),
+			})
+		case f.NeedsMessage():
+			b.messages[f.ID] = wakeup.Message(m.row.Inserted(f.ID))
+		}
 	}
-	return nil
+	if err := b.park(ctx, clashes...); err != nil {
+		return err
+	}
+	return b.raise(ctx, expired...)
 }
 
 func (b *Bridge) logStored(row delivery.NewRow, f delivery.Inserted) {
@@ -356,55 +386,6 @@ func (b *Bridge) logStored(row delivery.NewRow, f delivery.Inserted) {
 	}
 	b.cfg.Metrics.Bridge(result, 1)
 	b.cfg.Log.Info("booking event stored", "result", result, logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventID, "state", string(f.Status))
-}
-
-// cancelAll applies cancellations. The new emails of the batch wait for it.
-func (b *Bridge) cancelAll(ctx context.Context, events []contract.Event) error {
-	return inOrderOf(ctx, events, func(e contract.Event) string { return e.BookingID }, func(ctx context.Context, e contract.Event) error {
-		for _, channel := range e.TicketChannels() {
-			if err := b.cancel(ctx, e, channel); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// cancel applies one cancellation to the key of one channel, and to the booking's other rows. A row that
-// it settles needs no message.
-func (b *Bridge) cancel(ctx context.Context, e contract.Event, channel contract.Channel) error {
-	kind := contract.TicketConfirmation
-	if channel == contract.SMS {
-		kind, e.DedupeKey = contract.TextMessage, contract.ChannelKey(e.DedupeKey, channel)
-	}
-	var done delivery.Cancelling
-	err := b.limited(ctx, func(ctx context.Context) (err error) {
-		done, err = b.cfg.Store.Cancel(ctx, delivery.CancelRequest{
-			BookingID: e.BookingID, DedupeKey: e.DedupeKey, Generation: e.Generation,
-			Type: kind, Channel: channel, Recipient: e.Data.To(channel),
-		})
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	b.cfg.Metrics.Bridge("cancelled", 1)
-	b.cfg.Log.Info("cancellation applied", logging.DedupeKey, e.DedupeKey, logging.EventID, e.EventID,
-		"state", string(done.Row.Status), "tombstone", done.Tombstone, "changed", done.Changed)
-	for _, row := range append(done.Others, done.Row) {
-		if row.Status.Settled() {
-			b.mu.Lock()
-			delete(b.messages, row.ID)
-			b.mu.Unlock()
-		}
-		if row.Status != delivery.Unknown {
-			continue
-		}
-		if err := b.raise(ctx, dlq.Alert(alerts.MailUnknown, row)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Finish publishes the wake-up messages of the batch and marks their rows as published. It
@@ -450,5 +431,8 @@ func (b *Bridge) markPublished(ctx context.Context, ids []uuid.UUID) error {
 func (*Bridge) Committed() { failpoint.At(fpAfterCommit) }
 
 func (b *Bridge) raise(ctx context.Context, a ...alerts.Alert) error {
+	if len(a) == 0 {
+		return nil
+	}
 	return b.limited(ctx, func(ctx context.Context) error { return b.cfg.Alerts.Raise(ctx, a...) })
 }

@@ -2,14 +2,11 @@ package bridge
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
-	"mailproof/system/retry"
 )
 
 // Requests carries out the events that ask for a notification, or cancel one. Their rows need no
@@ -19,15 +16,9 @@ type Requests interface {
 	Apply(ctx context.Context, e contract.RequestEvent, staleAfter time.Duration) error
 }
 
-type refusal interface {
-	error
-	Refused()
-}
-
 type requestEvent struct {
 	record *kgo.Record
 	event  contract.RequestEvent
-	reason string // why it was refused
 }
 
 // Check returns why a record's value would be parked unread, or nil.
@@ -49,59 +40,31 @@ func (out *batch) addRequest(r *kgo.Record) {
 	if e.OccurredAt.IsZero() && r.Timestamp.Unix() > 0 {
 		e.OccurredAt = r.Timestamp
 	}
-	out.requests = append(out.requests, &requestEvent{record: r, event: e})
+	out.requests = append(out.requests, requestEvent{record: r, event: e})
 }
 
 // applyRequests stores requests and their cancellations, and parks those that are refused.
-func (b *Bridge) applyRequests(ctx context.Context, requests []*requestEvent) error {
-	key := func(r *requestEvent) string { return r.event.Notification.Key }
-	err := inOrderOf(ctx, requests, key, func(ctx context.Context, r *requestEvent) error {
-		err := b.cfg.Requests.Apply(ctx, r.event, b.cfg.StaleAfter)
-		if refused, ok := errors.AsType[refusal](err); ok {
-			r.reason, err = refused.Error(), nil
-		}
-		return err
-	})
+func (b *Bridge) applyRequests(ctx context.Context, requests []requestEvent) error {
+	if len(requests) == 0 {
+		return nil
+	}
+	events := make([]contract.RequestEvent, len(requests))
+	for i, r := range requests {
+		events[i] = r.event
+	}
+	applyEach := b.cfg.ApplyEach
+	if applyEach == nil {
+		applyEach = b.applySingly
+	}
+	refusals, err := applyEach(ctx, events, b.cfg.StaleAfter)
 	if err != nil {
 		return err
 	}
 	var refused []parking
-	for _, r := range requests {
-		if r.reason != "" {
-			refused = append(refused, putAside(r.record, r.reason))
+	for i, reason := range refusals {
+		if reason != nil {
+			refused = append(refused, putAside(requests[i].record, reason.Error()))
 		}
 	}
 	return b.park(ctx, refused...)
-}
-
-// keysAtOnce limits the keys whose events are applied at the same time: half of the database
-// connections that notifyd has by default.
-const keysAtOnce = 8
-
-// inOrderOf calls do for each event: for those with the same key one after the other.
-func inOrderOf[E any](ctx context.Context, events []E, key func(E) string, do func(context.Context, E) error) error {
-	var keys []string
-	of := map[string][]E{}
-	for _, e := range events {
-		k := key(e)
-		if of[k] == nil {
-			keys = append(keys, k)
-		}
-		of[k] = append(of[k], e)
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(keysAtOnce)
-	for _, k := range keys {
-		group.Go(func() error {
-			return retry.Safely(func() error {
-				for _, e := range of[k] {
-					if err := do(ctx, e); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		})
-	}
-	return group.Wait()
 }

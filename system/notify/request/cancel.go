@@ -15,8 +15,6 @@ import (
 	"mailproof/system/failpoint"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/holds"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/dlq"
 )
 
 // lockTimeout is how long a cancellation with a hold waits for a lock: long enough for a concurrent statement.
@@ -98,7 +96,7 @@ func (s *Service) storeHeld(ctx context.Context, key string) (got delivery.Reque
 	if err != nil {
 		return got, err
 	}
-	return got, s.afterCancel(ctx, got)
+	return got, s.intake.AfterCancel(ctx, got)
 }
 
 func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Requested, error) {
@@ -106,16 +104,5 @@ func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Request
 	if err != nil {
 		return got, err
 	}
-	return got, s.afterCancel(ctx, got)
-}
-
-func (s *Service) afterCancel(ctx context.Context, got delivery.Requested) (err error) {
-	failpoint.At(fpAfterCancel)
-	s.note(cancelled, got.Row)
-	for _, one := range append([]delivery.Requested{got}, got.Resends...) {
-		if one.Row.Status == delivery.Unknown && !one.Deleted && one.Row.DiscardedAt == nil {
-			err = errors.Join(err, s.cfg.Alerts.Raise(ctx, dlq.Alert(alerts.MailUnknown, one.Row)))
-		}
-	}
-	return err
+	return got, s.intake.AfterCancel(ctx, got)
 }

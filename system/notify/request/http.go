@@ -10,6 +10,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/intake"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/notify/logging"
 )
@@ -121,7 +122,7 @@ func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	if err != nil {
 		if !errors.Is(err, errBusy) {
-			s.cfg.Metrics.Request(invalid)
+			s.cfg.Metrics.Request(intake.Invalid)
 		}
 		s.fail(w, err)
 		return

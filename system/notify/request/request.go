@@ -16,21 +16,16 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/failpoint"
+	"mailproof/system/internal/intake"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/webhook"
 )
 
-// Crash points, each after a commit.
-const (
-	fpAfterHold   = "request.after-hold"
-	fpAfterInsert = "request.after-insert"
-	fpAfterCancel = "request.after-cancel"
-)
+// fpAfterHold is a crash point after a commit. Package intake has the others.
+const fpAfterHold = "request.after-hold"
 
 // Alerts raises alerts.
 type Alerts interface {
@@ -58,7 +53,8 @@ type Config struct {
 
 // Service is safe for concurrent use.
 type Service struct {
-	cfg Config
+	cfg    Config
+	intake intake.Intake
 	// Places for callers over HTTP: see http.go.
 	usual, urgent, large places
 	holding, cancelling  places
@@ -67,22 +63,14 @@ type Service struct {
 
 // New returns a service.
 func New(cfg Config) *Service {
-	cfg.Metrics.StartRequests(accepted, repeated, cancelled, invalid, conflict)
+	cfg.Metrics.StartRequests(intake.Accepted, intake.Repeated, intake.Cancelled, intake.Invalid, intake.Conflict)
 	return &Service{
-		cfg: cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
+		intake: intake.Intake{Store: cfg.Store, Wake: cfg.Wake, Alerts: cfg.Alerts, Metrics: cfg.Metrics, Log: cfg.Log, Timeout: cfg.Timeout},
+		cfg:    cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
 		holding: make(places, atOnce/2), cancelling: make(places, atOnce),
 		uploads: uploads{places: make(places, maxUploads)},
 	}
 }
-
-// Results, as the metric names them.
-const (
-	accepted  = "accepted"
-	repeated  = "repeated"
-	cancelled = "cancelled"
-	invalid   = "invalid"
-	conflict  = "conflict"
-)
 
 // Refusal is the error for a request that would be refused again.
 type Refusal struct {
@@ -98,27 +86,60 @@ func (*Refusal) Refused() {}
 // Apply carries out an event, which may be repeated. A request that is read after its expires_at, or
 // more than staleAfter after it was due, leaves an EXPIRED row and an alert. A zero OccurredAt has no age.
 func (s *Service) Apply(ctx context.Context, e contract.RequestEvent, staleAfter time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-	defer cancel()
-	r := e.Notification
-	if e.EventType == contract.NotificationCancelled {
-		_, err := s.storeCancel(ctx, r.Key) // the bridge has written its hold
-		return err
-	}
-	now, err := s.cfg.Store.Now(ctx)
+	refusals, err := s.ApplyEach(ctx, []contract.RequestEvent{e}, staleAfter)
 	if err != nil {
 		return err
 	}
-	old := func(t *time.Time) bool { return t == nil || now.Sub(*t) > staleAfter }
-	late := expired(r, now) || !e.OccurredAt.IsZero() && old(&e.OccurredAt) && old(r.SendAfter)
-	got, err := s.store(ctx, r, now, late, s.check(r))
-	if err != nil || !late || got.Deleted || got.Row.Status != delivery.Expired {
-		return err
+	return refusals[0]
+}
+
+// ApplyEach is [Service.Apply] for each event in turn, in a fixed number of statements. Only different events for
+// one key, and locks that last, add more. It returns nil or a [Refusal] for each event.
+func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent, staleAfter time.Duration) ([]error, error) {
+	reading, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	now, err := s.cfg.Store.Now(reading)
+	if err != nil {
+		return nil, err
 	}
-	// Also when it is not new: the first reader may have died before this.
-	alert := dlq.Alert(alerts.MailExpired, got.Row)
-	alert.Detail = "its event was read too late"
-	return s.cfg.Alerts.Raise(ctx, alert)
+	batch := make([]intake.Event, len(events))
+	for i, e := range events {
+		batch[i].Request = e.Notification
+		if e.EventType == contract.NotificationCancelled { // the bridge has written its hold
+			batch[i].Cancel = true
+			continue
+		}
+		batch[i].Late = expired(e.Notification, now) || stale(e, now, staleAfter)
+		batch[i].Unfit = s.check(e.Notification)
+	}
+	results, err := s.intake.Apply(ctx, batch, now)
+	if err != nil {
+		return nil, err
+	}
+	refusals := make([]error, len(events))
+	for i, result := range results {
+		refusals[i] = refusalOf(batch[i], result)
+	}
+	return refusals, nil
+}
+
+func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) bool {
+	if e.OccurredAt.IsZero() || now.Sub(e.OccurredAt) <= staleAfter {
+		return false
+	}
+	due := e.Notification.SendAfter
+	return due == nil || now.Sub(*due) > staleAfter
+}
+
+func refusalOf(e intake.Event, result intake.Result) error {
+	switch result.Outcome {
+	case intake.Invalid:
+		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000)}
+	case intake.Conflict:
+		return &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", e.Request.Key), Conflict: true}
+	default:
+		return nil
+	}
 }
 
 // ask is Apply for a caller that waits, and can be told that its request has expired.
@@ -131,7 +152,12 @@ func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Request
 	if unfit == nil && expired(r, now) {
 		unfit = fmt.Errorf("expires_at is in the past: it is %s now", now.UTC().Format(time.RFC3339))
 	}
-	return s.store(ctx, r, now, false, unfit)
+	event := intake.Event{Request: r, Unfit: unfit}
+	results, err := s.intake.Apply(ctx, []intake.Event{event}, now)
+	if err != nil {
+		return delivery.Requested{}, err
+	}
+	return results[0].State, refusalOf(event, results[0])
 }
 
 func expired(r contract.Request, now time.Time) bool {
@@ -147,42 +173,4 @@ func (s *Service) check(r contract.Request) error {
 		Template: r.Template, DedupeKey: contract.RequestKey(r.Key), To: r.To, Fields: r.Data, Locale: r.Locale,
 		Channel: r.Type().Channel(), Attachments: r.Attachments, Name: r.Name, ReplyTo: r.ReplyTo,
 	})
-}
-
-// store makes or finds the row. unfit refuses only a new key: the caller of a known one must learn
-// what became of it, also if its template was removed since.
-func (s *Service) store(ctx context.Context, r contract.Request, now time.Time, late bool, unfit error) (delivery.Requested, error) {
-	if unfit != nil {
-		_, err := s.cfg.Store.Requested(ctx, r.Key)
-		if errors.Is(err, delivery.ErrNoRow) {
-			s.cfg.Metrics.Request(invalid)
-			err = &Refusal{Reason: logging.Plain(unfit.Error(), 1000)}
-		}
-		if err != nil {
-			return delivery.Requested{}, err
-		}
-	}
-	got, err := s.cfg.Store.Request(ctx, r, now, late)
-	if errors.Is(err, delivery.ErrOtherRequest) {
-		s.cfg.Metrics.Request(conflict)
-		return got, &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", r.Key), Conflict: true}
-	}
-	if err != nil {
-		return got, err
-	}
-	failpoint.At(fpAfterInsert)
-	if got.Row.Status == delivery.Pending && (r.SendAfter == nil || !r.SendAfter.After(now)) {
-		s.cfg.Wake(got.Row.Type)
-	}
-	if got.New {
-		s.note(accepted, got.Row)
-	} else {
-		s.note(repeated, got.Row)
-	}
-	return got, nil
-}
-
-func (s *Service) note(result string, r delivery.Row) {
-	s.cfg.Metrics.Request(result)
-	s.cfg.Log.Info("request stored", "result", result, logging.DedupeKey, r.DedupeKey, logging.EventID, r.EventIDText(), "state", string(r.Status))
 }

@@ -1,0 +1,37 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// Incident is a row of table alerts. The same kind, key and occurrence make one alert.
+type Incident struct{ Kind, Key, Occurrence, Details string }
+
+// RaiseIncident records that a person must look at something, and reports whether that is
+// new: the same kind, key and incident make one alert.
+func (s *Store) RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error) {
+	fresh, err := s.RaiseIncidents(ctx, []Incident{{kind, key, incident, details}})
+	return len(fresh) == 1, err
+}
+
+// RaiseIncidents is [Store.RaiseIncident] for several alerts in one statement. It returns those that are new.
+func (s *Store) RaiseIncidents(ctx context.Context, all []Incident) ([]Incident, error) {
+	if len(all) == 0 {
+		return nil, nil
+	}
+	var kinds, keys, occurrences, details []string
+	for _, one := range all {
+		kinds = append(kinds, one.Kind)
+		keys = append(keys, one.Key)
+		occurrences = append(occurrences, one.Occurrence)
+		details = append(details, one.Details)
+	}
+	fresh, err := collect(ctx, s.db, pgx.RowToStructByPos[Incident], sqlRaiseAlert, kinds, keys, occurrences, details)
+	if err != nil {
+		return nil, fmt.Errorf("alert %s for %s: %w", kinds[0], firstOf(keys), err)
+	}
+	return fresh, nil
+}

@@ -1,0 +1,71 @@
+package delivery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"mailproof/system/contract"
+)
+
+// A batch that waits for its lowest key must hold no higher one. Inside a caller's transaction, no lock timeout hides a wrong order.
+func TestBatchesLockInTheOrderOfTheKeys(t *testing.T) {
+	t.Parallel()
+	requests := []NewRequest{{Request: reminder("b", "b", 1)}, {Request: reminder("a", "a", 1)}}
+	cancelRequests := func(s *Store, _ []uuid.UUID) error {
+		_, err := s.CancelRequestedEach(t.Context(), []string{"b", "a"})
+		return err
+	}
+	for name, c := range map[string]struct {
+		table string
+		batch func(*Store, []uuid.UUID) error
+	}{
+		"mark as published":          {"notifications", func(s *Store, ids []uuid.UUID) error { return s.MarkPublished(t.Context(), ids) }},
+		"rows of cancelled requests": {"notifications", cancelRequests},
+		"keys of cancelled requests": {"notification_requests", cancelRequests},
+		"repeated requests": {"notification_requests", func(s *Store, _ []uuid.UUID) error {
+			_, err := s.RequestEach(t.Context(), requests, time.Now())
+			return err
+		}},
+		"cancelled bookings": {"notifications", func(s *Store, _ []uuid.UUID) error {
+			_, err := s.CancelEach(t.Context(), []CancelRequest{cancelOf("b", 1), cancelOf("a", 1)})
+			return err
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, AtLeastOnce)
+			ids := []uuid.UUID{b.ticket("b"), b.ticket("a")}
+			for _, r := range requests {
+				ids = append(ids, b.request(r.Request).Row.ID)
+			}
+			locker, batch := b.begin(), b.begin()
+			must(locker.Exec(t.Context(), `SELECT FROM `+c.table+` WHERE dedupe_key = 'request:a' FOR UPDATE`))(t)
+			var waiting errgroup.Group
+			waiting.Go(func() error { return c.batch(b.On(batch), ids) })
+			b.waitsForLock(1)
+			_, err := locker.Exec(t.Context(), `SELECT FROM `+c.table+` FOR UPDATE NOWAIT`)
+			require.NoError(t, locker.Rollback(t.Context()))
+			require.NoError(t, waiting.Wait())
+			require.NoError(t, err)
+		})
+	}
+}
+
+func TestRetentionDoesNotWaitForTheKeyOfARequest(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	must(b.CancelRequestedEach(t.Context(), []string{"locked", "free"}))(t)
+	withoutKey := ticket("b1")
+	withoutKey.DedupeKey, withoutKey.Stale = contract.RequestKey("of-a-booking"), true
+	b.insert(withoutKey)
+
+	batch, retention := b.begin(), b.begin()
+	must(b.On(batch).Request(t.Context(), invoice("locked"), time.Now(), false))(t)
+	must(retention.Exec(t.Context(), sqlLimitLockWait))(t)
+	require.EqualValues(t, 2, must(b.On(retention).DeleteFinished(t.Context(), 0, 10))(t))
+	require.NoError(t, batch.Commit(t.Context()))
+	require.EqualValues(t, 1, must(b.On(retention).DeleteFinished(t.Context(), 0, 10))(t))
+}

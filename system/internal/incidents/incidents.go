@@ -1,0 +1,40 @@
+// Package incidents stores several alerts in one statement, where their table can do that.
+package incidents
+
+import (
+	"context"
+
+	"mailproof/system/delivery"
+)
+
+// Table stores one alert, and reports whether it is new.
+type Table interface {
+	RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error)
+}
+
+// Filter is a table that passes some alerts on to another table.
+type Filter interface {
+	RaiseFiltered(ctx context.Context, all []delivery.Incident) (fresh []delivery.Incident, err error)
+}
+
+// Raise stores alerts, and returns those that are new, also if it fails after them.
+//
+// It asks for the store's type and not for its method, because a table that embeds the store may override RaiseIncident.
+func Raise(ctx context.Context, table Table, all []delivery.Incident) (fresh []delivery.Incident, err error) {
+	switch table := table.(type) {
+	case *delivery.Store:
+		return table.RaiseIncidents(ctx, all)
+	case Filter:
+		return table.RaiseFiltered(ctx, all)
+	}
+	for _, one := range all {
+		isNew, err := table.RaiseIncident(ctx, one.Kind, one.Key, one.Occurrence, one.Details)
+		if err != nil {
+			return fresh, err
+		}
+		if isNew {
+			fresh = append(fresh, one)
+		}
+	}
+	return fresh, nil
+}
