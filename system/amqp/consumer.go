@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -139,6 +140,9 @@ type Consumer struct {
 	size    atomic.Int64    // see Resize
 	resized []chan struct{} // wakes each of the consumers that can be added
 
+	maxAdded int          // channels of added consumers: see learnLimit
+	quota    channelQuota // of the present connection
+
 	handlers sync.WaitGroup
 }
 
@@ -147,7 +151,7 @@ func NewConsumer(cfg ConsumerConfig) *Consumer {
 	cfg.Config = cfg.withDefaults()
 	cfg.Parallel = cmp.Or(cfg.Parallel, 1)
 	cfg.UnackedGrace = cmp.Or(cfg.UnackedGrace, DefaultUnackedGrace)
-	c := &Consumer{cfg: cfg, states: &states{cfg: cfg.Config}, setup: &setup{cfg: cfg.Config}}
+	c := &Consumer{cfg: cfg, states: &states{cfg: cfg.Config}, setup: &setup{cfg: cfg.Config}, maxAdded: math.MaxUint16}
 	for range cfg.MaxConsumers - cfg.Consumers {
 		c.resized = append(c.resized, make(chan struct{}, 1))
 	}
@@ -211,6 +215,7 @@ func (c *Consumer) runSession(ctx context.Context, d *dialer, channels []*channe
 	}
 	sess, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	c.quota = c.newQuota(conn)
 	var running sync.WaitGroup
 	for _, ch := range channels {
 		running.Go(func() { ch.serve(sess, conn) })
@@ -220,6 +225,7 @@ func (c *Consumer) runSession(ctx context.Context, d *dialer, channels []*channe
 	case <-ctx.Done():
 	case e := <-conn.closed:
 		cause = closeCause("connection", e)
+		c.learnLimit(e, len(c.quota))
 	}
 	cancel(cause)
 	running.Wait()

@@ -55,6 +55,7 @@ type Connection struct {
 
 	answers chan struct{} // see [watcher]
 	blocked atomic.Bool
+	probes  atomic.Int32 // in progress
 }
 
 // Dial connects to one of the nodes, for a task that needs no [Publisher] or

@@ -154,6 +154,8 @@ func (d *dialer) probed(ctx context.Context, node int) *Connection {
 // probe subscribes to the queue, and leaves it again. RabbitMQ answers when a majority has
 // recorded the consumer. With declare, a queue that somebody deleted is made again.
 func (c *Connection) probe(queue string, declare bool) error {
+	isOnlyProbe := c.probes.Add(1) == 1
+	defer c.probes.Add(-1)
 	err := c.onChannel(func(ch *amqp091.Channel) error {
 		_, err := ch.Consume(queue, "probe", false, false, false, false, nil)
 		if err == nil {
@@ -161,6 +163,10 @@ func (c *Connection) probe(queue string, declare bool) error {
 		}
 		return err
 	})
+	// Without a free channel the node was not asked, so it is not silent, unless an earlier probe still waits for it.
+	if errors.Is(err, amqp091.ErrChannelMax) && isOnlyProbe {
+		c.answered()
+	}
 	if declare && hasCode(err, amqp091.NotFound) {
 		if err = c.declareProbe(queue); err == nil {
 			c.answered()

@@ -11,7 +11,7 @@ var errRemoved = errors.New("the consumer is no longer needed")
 // Resize sets the number of consumers, within [ConsumerConfig.Consumers] and
 // [ConsumerConfig.MaxConsumers], and does not wait for the broker. A consumer that is removed
 // requeues what no handler has seen, and keeps its channel until its handlers have returned.
-// Added consumers do not count for [Consumer.Connected].
+// Added consumers do not count for [Consumer.Connected], and none is added beyond the broker's limit of channels.
 func (c *Consumer) Resize(consumers int) {
 	c.size.Store(int64(consumers))
 	for _, resized := range c.resized {
@@ -39,14 +39,23 @@ func (cc *channelConsumer) config() ConsumerConfig {
 
 // consumeWhileNeeded consumes whenever cc is needed, until its channel fails or sess ends.
 func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connection) error {
+	if !cc.added() {
+		return cc.consume(sess, conn)
+	}
 	for sess.Err() == nil {
-		if !cc.needed() {
-			select {
-			case <-cc.resized:
-			case <-sess.Done():
+		var quota channelQuota
+		if cc.needed() {
+			quota = cc.c.quota
+		}
+		select {
+		case <-cc.resized:
+		case <-sess.Done():
+		case quota <- struct{}{}:
+			err := cc.consume(sess, conn)
+			go quota.releaseAfter(cc.session, conn)
+			if !errors.Is(err, errRemoved) {
+				return err
 			}
-		} else if err := cc.consume(sess, conn); !errors.Is(err, errRemoved) {
-			return err
 		}
 	}
 	return context.Cause(sess)
