@@ -32,6 +32,14 @@ func (c claimingStore) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Cla
 	return c.s.loop.Claim(ctx, id)
 }
 
+func (c claimingStore) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (delivery.Outcome, error) {
+	outcome, err := c.BatchingStore.Accepted(ctx, id, token, providerID)
+	if err == nil {
+		c.s.loop.Sent()
+	}
+	return outcome, err
+}
+
 // A damaged index or a trigger can make a row reject every UPDATE, and so each batch with it.
 const (
 	// proofs is how often in a row a claim must fail while the database works.

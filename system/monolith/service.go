@@ -59,6 +59,7 @@ type Service struct {
 	bounces  *bounce.Service
 	broker   *broker // nil: Postgres notifies the workers
 	loop     *polling.Loop
+	process  uuid.UUID // the owner of its reservation
 	// Emails that belong to no order.
 	requests *request.Service
 	// For UNKNOWN emails, and for operators.
@@ -109,14 +110,14 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, log: log, pool: pool, emails: delivery.New(pool, cfg.delivery()), metrics: metrics.New(),
-		leftOut: map[uuid.UUID]time.Duration{},
+		leftOut: map[uuid.UUID]time.Duration{}, process: uuid.New(),
 	}
 	s.metrics.Start(contract.TicketConfirmation.Lane(), nil)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.retry = retry.Retrier{Backoff: retry.Default(), Timeout: cfg.StatementTimeout, Log: log, Count: s.metrics}
 	s.loop = polling.New(polling.Config{
 		Workers: cfg.Workers, MaxWorkers: cfg.maxWorkers(), SlowSends: cfg.SlowSends, Types: cfg.types(),
-		Claimable: s.emails.Claimable, ClaimEach: s.claimEach, Retry: s.retry,
+		Claimable: s.emails.Claimable, ClaimEach: s.claimEach, Reserve: s.reserve, Retry: s.retry,
 	})
 	s.outages = &outage.Watch{DB: pool, Log: log}
 	s.alerts = alerts.New(s.outages.Filter(s.emails), log, s.metrics, cfg.AlertWebhook)
@@ -271,8 +272,13 @@ func (s *Service) prepare(ctx context.Context) error {
 		if err := audit.Up(ctx, pool); err != nil {
 			return err
 		}
-		return migrate.Up(ctx, pool, migrate.Schema{
+		err = migrate.Up(ctx, pool, migrate.Schema{
 			Name: "orders", Files: migrations, Dir: "migrations", VersionTable: "goose_orders", Lock: 0x6f7264657273, // "orders"
 		})
+		if err != nil {
+			return err
+		}
+		_, err = pool.Exec(ctx, deleteReservationsSQL)
+		return err
 	})
 }

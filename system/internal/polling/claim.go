@@ -26,15 +26,32 @@ type request struct {
 // A row that is not won needs no message, because the loop reads it again if it is still due.
 func (l *Loop) Claim(ctx context.Context, id uuid.UUID) (delivery.Claim, error) {
 	mine := &request{id: id, claim: delivery.Claim{Status: delivery.Pending}}
-	l.mu.Lock()
-	l.asking = append(l.asking, mine)
-	l.mu.Unlock()
+	if !l.enqueue(mine) {
+		return delivery.Claim{}, context.Canceled
+	}
 	l.claiming <- struct{}{}
 	defer func() { <-l.claiming }()
 	if !mine.answered {
 		l.answer(ctx)
 	}
 	return mine.claim, mine.err
+}
+
+// enqueue adds a request to the next batch, unless its row has been dropped.
+func (l *Loop) enqueue(r *request) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.offered[r.id]; s != nil {
+		switch s.state {
+		case dropped:
+			return false
+		case waiting:
+			s.state = started
+			l.lastStarted[s.row.Type] = s.position
+		}
+	}
+	l.asking = append(l.asking, r)
+	return true
 }
 
 func (l *Loop) answer(ctx context.Context) {
@@ -60,7 +77,18 @@ func (l *Loop) answer(ctx context.Context) {
 		case err != nil:
 			r.err = err
 		default:
-			l.LeaveOut(r.id, lostFor)
+			l.lost(r.id)
 		}
+	}
+}
+
+// lost refreshes the window at once, because the rows behind a lost one are probably stale too.
+func (l *Loop) lost(id uuid.UUID) {
+	l.LeaveOut(id, lostFor)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reservedAt = time.Time{}
+	if l.needsReservation() {
+		l.Wake()
 	}
 }

@@ -255,7 +255,7 @@ func (w *Worker) handle(ctx context.Context, j *job) {
 	failpoint.At(fpAfterDelivery)
 	err := retry.Safely(func() error { return w.decodeAndRun(ctx, j) })
 	err = w.orPutAside(ctx, d, err)
-	if err != nil && w.stopping.Err() == nil {
+	if err != nil && w.stopping.Err() == nil && ctx.Err() == nil {
 		w.cfg.Log.Warn("delivery not acked, RabbitMQ will deliver it again", "message_id", d.MessageID, "error", err)
 	}
 }

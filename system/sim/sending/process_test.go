@@ -181,6 +181,7 @@ func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 	loop := polling.New(polling.Config{
 		Workers: cfg.Workers, MaxWorkers: cfg.MaxWorkers, SlowSends: cfg.SlowSends, Types: laneTypes,
 		Claimable: p.store.claimable, ClaimEach: p.store.claimEach, Retry: retry.Retrier{Backoff: retry.Default(), Log: quiet},
+		Reserve: p.store.newReservation().renew,
 	})
 	wc := p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{})
 	wc.Store = batchClaims{p.store, loop}

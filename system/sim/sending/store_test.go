@@ -30,6 +30,7 @@ type email struct {
 	changed    time.Duration
 	rendered   []byte
 	lastError  string
+	lostClaims int // of monolithd
 }
 
 func (e *email) status() delivery.Status { return delivery.Status(rowmodel.Names[e.row.Status]) }
@@ -129,6 +130,8 @@ func (s store) claimEach(_ context.Context, ids []uuid.UUID) (won []delivery.Cla
 		for _, id := range ids {
 			if c := s.w.claim(s.w.byID[id]); c.Row != nil {
 				won = append(won, c)
+			} else {
+				s.w.byID[id].lostClaims++
 			}
 		}
 	})

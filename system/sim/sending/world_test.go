@@ -50,6 +50,7 @@ type world struct {
 	alerts         map[alert]time.Duration
 	failedGauge    [2]time.Duration // when a gauge first called each provider failed; 0: never
 	budgets        map[string]budget.Row
+	reservations   []*reservation
 	longestUnacked time.Duration // only in a snapshot
 	end            time.Duration // what happens later belongs to the shutdown
 }

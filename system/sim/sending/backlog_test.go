@@ -1,0 +1,61 @@
+package sending
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+)
+
+func TestSeveralMonolithsShareABacklog(t *testing.T) {
+	slowServer := behaviour{Until: forever, Action: delays, Stage: atDot, Delay: 800 * ms}
+	failingDomain := behaviour{Until: 20 * sec, Action: replies, Stage: atRcpt, Only: "@d0.test", Reply: milterIsGone}
+	for name, c := range map[string]struct {
+		rate       float64
+		tickets    int
+		behaviours []behaviour
+	}{
+		"a shared rate":      {rate: 14, tickets: 300},
+		"a low rate":         {rate: 1, tickets: 100},
+		"a high rate":        {rate: 100, tickets: 400},
+		"less than a window": {rate: 14, tickets: 100},
+		"a slow server":      {rate: 14, tickets: 300, behaviours: []behaviour{slowServer}},
+		"a failing domain":   {rate: 14, tickets: 300, behaviours: []behaviour{failingDomain}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := schedule{
+				Monolith: true, Processes: 1, Policy: delivery.AtLeastOnce, StatedRate: [2]float64{c.rate}, Behaviours: c.behaviours,
+				Customers: []group{{Name: "t", Type: contract.TicketConfirmation, Emails: c.tickets, Domains: 5}},
+			}
+			if c.behaviours == nil {
+				s.Customers = append(s.Customers, loginCodes("u", 2*sec, 2*sec, 2))
+			}
+			alone, _ := drained(t, run(t, loadDefaults(t), s))
+			s.Processes = 3
+			together, lostClaims := drained(t, run(t, loadDefaults(t), s))
+			t.Logf("one process took %s, and three took %s with %d lost claims", alone, together, lostClaims)
+			require.GreaterOrEqual(t, alone.Seconds()/together.Seconds(), 0.95)
+			require.LessOrEqual(t, lostClaims, c.tickets/5)
+		})
+	}
+}
+
+// drained requires that each email was sent, the urgent ones ahead of the backlog. took leaves out the emails that
+// were deferred: they wait for their retry delays, and each process probes a failing domain by itself.
+func drained(t *testing.T, w *world) (took time.Duration, lostClaims int) {
+	t.Helper()
+	for _, e := range w.emails {
+		require.Equal(t, delivery.Sent, e.status(), e.recipient)
+		if e.mailType.IsUrgent() {
+			require.Less(t, e.arrived()-e.requested, 2*sec, e.recipient)
+		}
+		if len(e.attempts) == 1 {
+			took = max(took, e.arrived())
+		}
+		lostClaims += e.lostClaims
+	}
+	return took, lostClaims
+}
