@@ -166,6 +166,19 @@ func TestOrderIsRepeatedAfterItsCommitsReplyWasLost(t *testing.T) {
 	require.JSONEq(t, before, s.stored())
 }
 
+// A pooler reports a lost server in this way, even if that has committed.
+func TestConnectionExceptionIsAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	require.Equal(t, "200 pending", s.post("o1", "ann"))
+	s.exec(`CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE connection_failure; END $$`)
+	s.exec(`CREATE CONSTRAINT TRIGGER lose AFTER INSERT OR UPDATE ON orders DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION lose()`)
+	require.Equal(t, "503 unknown", s.post("o2", "ben"))
+	_, err := s.Cancel(t.Context(), "o1")
+	require.ErrorIs(t, err, ErrUnknown)
+	require.True(t, pgsession.Disconnected(err), "it says nothing about the order's data")
+}
+
 // "Nothing was changed" is said whenever it is certain.
 func TestOrderThatWasNotStored(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -15,7 +16,11 @@ func Disconnected(err error) bool {
 		return !network.Timeout()
 	}
 	if server, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return server.SeverityUnlocalized == "FATAL"
+		return server.SeverityUnlocalized == "FATAL" || isConnectionException(server)
 	}
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed)
 }
+
+// isConnectionException reports SQLSTATE class 08. The pooler Odyssey sends it with the severity ERROR when it has
+// lost its server.
+func isConnectionException(err *pgconn.PgError) bool { return strings.HasPrefix(err.Code, "08") }
