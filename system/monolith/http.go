@@ -33,6 +33,7 @@ var (
 	ErrConflict    = &Error{http.StatusConflict, "conflict", "there is another order with this id"}
 	ErrUnknown     = &Error{http.StatusServiceUnavailable, "unknown", "the order may have been changed; repeat the request"}
 	errUnavailable = &Error{http.StatusServiceUnavailable, "unavailable", "the database cannot be used now; nothing was changed; repeat the request"}
+	errNotSending  = &Error{http.StatusServiceUnavailable, "unavailable", "no emails are sent until the database is prepared; the log says why if that fails"}
 )
 
 func invalid(why string) *Error { return &Error{http.StatusBadRequest, "invalid", why} }
@@ -62,6 +63,10 @@ func (s *Service) handler(server *httpserver.Server, pagePool *pgxpool.Pool) htt
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.Registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { s.answer(w, "ok", nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		if !s.sending.Load() {
+			refuse(w, errNotSending)
+			return
+		}
 		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 		defer cancel()
 		_, err := s.pool.Exec(ctx, `SELECT FROM orders LIMIT 0`)

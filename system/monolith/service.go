@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -59,7 +60,8 @@ type Service struct {
 	bounces  *bounce.Service
 	broker   *broker // nil: Postgres notifies the workers
 	loop     *polling.Loop
-	process  uuid.UUID // the owner of its reservation
+	sending  atomic.Bool // the sender has started
+	process  uuid.UUID   // the owner of its reservation
 	// Emails that belong to no order.
 	requests *request.Service
 	// For UNKNOWN emails, and for operators.
@@ -242,6 +244,7 @@ func (s *Service) Run(ctx context.Context) error {
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
 		background(func() { s.accounts.Run(ctx) })
 		background(func() { s.outages.Run(ctx, s.alerts.Raise) })
+		s.sending.Store(true)
 		s.log.Info("ready")
 		s.loop.Run(ctx, attempts, s.worker)
 	})

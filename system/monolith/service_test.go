@@ -82,7 +82,10 @@ func newShop(t *testing.T, vars map[string]string, rules ...smtp.Builder) *shop 
 }
 
 // run starts the service.
-func (s *shop) run() *shop {
+func (s *shop) run() *shop { return s.runUntil("ready") }
+
+// runUntil starts the service, and returns when it has logged msg.
+func (s *shop) runUntil(msg string) *shop {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -92,7 +95,7 @@ func (s *shop) run() *shop {
 		require.NoError(s.t, <-ended)
 	})
 	s.t.Cleanup(s.stop)
-	s.eventually("the service is ready", func() bool { return strings.Contains(s.log.String(), `"msg":"ready"`) })
+	s.eventually("the service logs "+msg, func() bool { return strings.Contains(s.log.String(), `"msg":"`+msg+`"`) })
 	_, line, _ := strings.Cut(s.log.String(), `"addr":"`)
 	addr, _, _ := strings.Cut(line, `"`)
 	s.url = "http://" + addr
@@ -521,4 +524,20 @@ func TestConfigurationIsChecked(t *testing.T) {
 	good["MONOLITHD_LEASE"] = "31s"
 	_, err = Load(good)
 	require.ErrorContains(t, err, "MONOLITHD_LEASE", "a send may outlive it (TRAP-1-3)")
+}
+
+func TestReadyOnlyOnceTheSenderHasStarted(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	s.exec(`ALTER TABLE goose_orders RENAME version_id TO damaged`)
+	s.runUntil("dependency unavailable, retrying")
+	readiness := func() int {
+		resp, err := http.Get(s.url + "/readyz")
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		return resp.StatusCode
+	}
+	require.Equal(t, http.StatusServiceUnavailable, readiness())
+	s.exec(`ALTER TABLE goose_orders RENAME damaged TO version_id`)
+	s.eventually("it is ready", func() bool { return readiness() == http.StatusOK })
 }
