@@ -132,6 +132,8 @@ func runEach(t *testing.T, s *Store, r explained) {
 	require.ErrorIs(t, err, ErrNotHeld)
 	_, err = s.SwitchProvider(ctx, r.sending, 77, "backup")
 	require.ErrorIs(t, err, ErrNotHeld)
+	must(s.EndUnsendable(ctx, []uuid.UUID{r.pending, r.sent}))(t)
+	require.NoError(t, s.MarkUnacked(ctx, []uuid.UUID{r.pending, r.sent}))
 	must(s.ExistingKeys(ctx, []string{"ticket:1", "absent"}))(t)
 	must(s.Claimable(ctx, map[contract.MailType]int{contract.TicketConfirmation: batch}, []uuid.UUID{uuid.New()}))(t)
 	must(s.Due(ctx, contract.TicketConfirmation, batch))(t)

@@ -661,6 +661,16 @@ UPDATE notifications n SET rescues = n.rescues + 1, rescued_at = ` + clock + `
 FROM late WHERE n.id = late.id
 RETURNING ` + columns
 
+// sqlMarkUnacked restarts the grace of overdue and overdue_lease, and counts no recovery.
+const sqlMarkUnacked = `-- stamp_unacked
+WITH unacked AS (
+  SELECT n.id FROM notifications n
+  WHERE ` + among + ` AND (` + waitingByID + ` OR (` + sendingByID + ` AND n.locked_until < ` + clock + `))
+  FOR UPDATE SKIP LOCKED
+)
+UPDATE notifications n SET rescued_at = ` + clock + `
+WHERE n.id = ANY(ARRAY(TABLE unacked))`
+
 const sqlCountDue = `-- count_due
 SELECT count(*) FROM notifications n
 WHERE n.type = $1 AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND NOT ` + onHold

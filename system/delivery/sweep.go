@@ -162,3 +162,12 @@ func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit in
 	}
 	return tag.RowsAffected(), nil
 }
+
+// MarkUnacked records that a worker still holds the messages of these rows. [Store.OverdueIn] then leaves them
+// alone for another grace.
+func (s *Store) MarkUnacked(ctx context.Context, ids []uuid.UUID) error {
+	if _, err := s.db.Exec(ctx, sqlMarkUnacked, binary(ids)); err != nil {
+		return fmt.Errorf("mark %d emails as held by a worker: %w", len(ids), err)
+	}
+	return nil
+}

@@ -281,6 +281,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	}
 	if s.cfg.Sweeper == "on" {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })
+		g.Go(func() error { s.rounds(ctx, "sweeper", s.markInterval(), s.markUnacked); return nil })
 	}
 	purger := purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout, Parked: true}
 	g.Go(func() error { s.rounds(ctx, "purge", s.cfg.SweeperInterval, purger.Round); return nil })
@@ -520,7 +521,8 @@ func (s *service) addLanes() error {
 	tickets := laneSpec{
 		Size:  lanes.SizeOf(s.cfg, contract.TicketConfirmation),
 		store: s.store, works: s.canWrite(s.pool, s.store), messages: s.messages, dead: s.dead, alerts: s.alerts,
-		attachments: s.store.Attachments, // an earlier release wakes the tickets' workers for any row
+		attachments:   s.store.Attachments, // an earlier release wakes the tickets' workers for any row
+		endUnsendable: s.store.EndUnsendable,
 	}
 	// Only tickets share statements: a request's attachments would delay the others of its batch.
 	sharing := tickets
@@ -542,7 +544,7 @@ func (s *service) addLanes() error {
 	marketing.storeLate = s.cfg.MarketingPolicy == delivery.AtMostOnce && s.cfg.Transport != "resend"
 	marketing.works = s.canWrite(s.marketingPool, s.marketingStore)
 	marketing.store = delivery.NewBatchingStore(s.marketingStore, s.cfg.StatementTimeout, marketing.Workers())
-	marketing.cancelUnwanted = s.marketingStore.CancelUnwanted
+	marketing.endUnsendable = s.marketingStore.EndUnsendable
 	marketing.dead.Messages, marketing.dead.Store, marketing.dead.Alerts = s.marketingMessages, s.marketingStore, s.marketingAlerts
 	if s.cfg.MarketingRate > 0 {
 		marketing.limit = worker.NewBucket(s.cfg.MarketingRate, marketing.Workers())
@@ -561,7 +563,7 @@ type laneSpec struct {
 	limit       worker.Limiter // nil: none
 	attachments func(context.Context, delivery.Row) ([]contract.Attachment, error)
 
-	cancelUnwanted func(context.Context, []uuid.UUID) ([]uuid.UUID, error)
+	endUnsendable func(context.Context, []uuid.UUID) ([]delivery.Row, error)
 }
 
 func (s *service) addLane(l laneSpec) error {
@@ -575,7 +577,7 @@ func (s *service) addLane(l laneSpec) error {
 	w := worker.New(worker.Config{
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.EnvelopeSender(s.renderer.From()),
 		Store: l.store, Works: l.works, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
-		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver, CancelUnwanted: l.cancelUnwanted,
+		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver, EndUnsendable: l.endUnsendable,
 		Retry: s.retry, Limit: l.limit, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: accounts.Pause, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
 	})

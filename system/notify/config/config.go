@@ -139,7 +139,7 @@ type Config struct {
 
 	Sweeper         string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
 	SweeperInterval time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds of the sweeper"`
-	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost; at least prefetch × send deadline"`
+	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost"`
 	SweeperRate     float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
 	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows that the sweeper handles at most, per round and cause"`
 
@@ -422,24 +422,8 @@ func (c Config) checkPromises(bad report) {
 	}
 }
 
-// Warnings names combinations that break no guarantee and still do not work as
-// their descriptions say, and settings that have a newer name.
-func (c Config) Warnings() []string { return slices.Concat(c.earlier.notes, c.sweeperWarnings()) }
-
-func (c Config) sweeperWarnings() []string {
-	// The emails in a consumer's window are sent one after the other, or as many at
-	// a time as the lane allows.
-	marketing := (c.MarketingPrefetch + c.MarketingParallel - 1) / max(1, c.MarketingParallel)
-	if c.MarketingConsumers == 0 {
-		marketing = 0
-	}
-	longest := time.Duration(max(c.TicketPrefetch, marketing)) * c.SendDeadline
-	if c.Sweeper == "off" || c.SweeperGrace >= longest {
-		return nil
-	}
-	return []string{fmt.Sprintf("%sSWEEPER_GRACE is %s, and an email can wait for %s in its consumer's window (prefetch × %[1]sSEND_DEADLINE): the sweeper publishes a second message for it, and counts it as recovered",
-		Prefix, c.SweeperGrace, longest)}
-}
+// Warnings names the settings that have a newer name.
+func (c Config) Warnings() []string { return slices.Clone(c.earlier.notes) }
 
 // Delivery is the row store's part.
 func (c Config) Delivery() delivery.Config {

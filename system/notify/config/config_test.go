@@ -63,25 +63,6 @@ func TestMarketingMailsAtWork(t *testing.T) {
 	}
 }
 
-func TestGraceShorterThanAWindowGivesAWarning(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		vars  map[string]string
-		warns int
-	}{
-		"the defaults":                  {good(), 0},
-		"a window of 20 s":              {with("SEND_DEADLINE", "2s", "SWEEPER_GRACE", "10s"), 1},
-		"a window of 8 s":               {with("SEND_DEADLINE", "2s", "SWEEPER_GRACE", "10s", "TICKET_PREFETCH", "4"), 0},
-		"marketing one at a time":       {with("MARKETING_PARALLEL", "1"), 1},
-		"no marketing in this one":      {with("MARKETING_PARALLEL", "1", "MARKETING_CONSUMERS", "0"), 0},
-		"no sweeper that could publish": {with("SWEEPER_GRACE", "1s", "SWEEPER", "off"), 0},
-	} {
-		got, err := load(c.vars)
-		require.NoError(t, err, name)
-		require.Len(t, got.Warnings(), c.warns, name)
-	}
-}
-
 func TestEveryProblemIsNamedAtOnce(t *testing.T) {
 	t.Parallel()
 	_, err := load(map[string]string{"NOTIFYD_LEASE": "soon", "NOTIFYD_TICKET_CONSUMERS": "many"})

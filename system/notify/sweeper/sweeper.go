@@ -277,8 +277,8 @@ func (s *Sweeper) overdue(ctx context.Context, lane Lane) error {
 //
 // While messages wait in the queue, the consumers' windows are full and count too.
 // With an empty queue, a message that was published before can only be in a
-// window. It stays there for at most prefetch × send deadline, which the grace
-// should exceed.
+// window. The process that holds it there restarts the grace of its row: see
+// [delivery.Store.MarkUnacked].
 func (s *Sweeper) lostAfter(ctx context.Context, lane Lane) (grace time.Duration, known bool, err error) {
 	queryCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

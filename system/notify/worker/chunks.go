@@ -20,6 +20,9 @@ import (
 // sweeper's grace, however slowly the emails go.
 const keepChunk = 30 * time.Second
 
+// refilterAfter is when the rest of a chunk is filtered again, because its campaign may have ended meanwhile.
+const refilterAfter = time.Second
+
 // firstWorkers is how many emails of a campaign are in progress at its start.
 const firstWorkers = 2
 
@@ -72,7 +75,9 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 		c.w.cfg.Metrics.Delivery(c.w.lane, true)
 		return c.split(ctx, d, ids)
 	}
-	ids = c.w.cancelUnwanted(ctx, ids...)
+	c.w.unacked.add(d, ids...)
+	defer c.w.unacked.remove(d)
+	ids = c.w.filter(ctx, ids...)
 	keep, cancel := context.WithTimeout(c.w.stopping, keepChunk)
 	defer cancel()
 	p := &progress{ids: ids, acked: make([]atomic.Bool, len(ids)), left: make(chan struct{}, len(ids))}
@@ -88,18 +93,6 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 		return err
 	}
 	return c.split(ctx, d, rest)
-}
-
-// cancelUnwanted spares the emails of a stopped campaign the wait for a token and a connection, and returns the others.
-func (w *Worker) cancelUnwanted(ctx context.Context, ids ...uuid.UUID) []uuid.UUID {
-	if w.cfg.CancelUnwanted != nil {
-		// After an error, the claims cancel them.
-		_ = w.cfg.Retry.Do(ctx, "cancel", nil, func(ctx context.Context) (err error) {
-			ids, err = w.cfg.CancelUnwanted(ctx, ids)
-			return err
-		})
-	}
-	return ids
 }
 
 func chunkIDs(body []byte) ([]uuid.UUID, error) {
@@ -118,11 +111,23 @@ func chunkIDs(body []byte) ([]uuid.UUID, error) {
 
 // start offers each row when the lane has a place for it, until keep ends.
 func (c *Chunks) start(ctx, keep context.Context, p *progress) {
+	wanted := p.ids // not yet offered, and not ended by the filter
+	filteredAt := time.Now()
 	if !take(keep, c.turn) {
 		return
 	}
 	defer func() { <-c.turn }()
 	for i, id := range p.ids {
+		if time.Since(filteredAt) >= refilterAfter {
+			wanted = c.w.filter(ctx, wanted...)
+			filteredAt = time.Now()
+		}
+		if len(wanted) == 0 || wanted[0] != id {
+			p.acked[i].Store(true)
+			p.left <- struct{}{}
+			continue
+		}
+		wanted = wanted[1:]
 		if !take(keep, c.places) {
 			return
 		}

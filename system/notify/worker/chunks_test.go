@@ -199,6 +199,7 @@ func (c *campaign) stop(stopped []uuid.UUID) {
 		}
 		return others, nil
 	}
+	c.chunks.w.cfg = c.chunks.w.cfg.withOldFields()
 }
 
 func TestEmailsThatNeedNoSendingDelayNoOthers(t *testing.T) {

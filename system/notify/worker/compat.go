@@ -42,7 +42,23 @@ func (cfg Config) withOldFields() Config {
 			return switchProvider(ctx, id, token, provider)
 		}
 	}
+	if cfg.EndUnsendable == nil && cfg.CancelUnwanted != nil {
+		cfg.EndUnsendable = cfg.endByCancelUnwanted
+	}
 	return cfg
+}
+
+func (cfg Config) endByCancelUnwanted(ctx context.Context, ids []uuid.UUID) (settled []delivery.Row, err error) {
+	others, err := cfg.CancelUnwanted(ctx, slices.Clone(ids))
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if !slices.Contains(others, id) {
+			settled = append(settled, delivery.Row{ID: id, Status: delivery.Cancelled})
+		}
+	}
+	return settled, nil
 }
 
 func (w *Worker) hasOwnRouter() bool { return len(w.providers) > 1 && w.router == nil }

@@ -154,8 +154,9 @@ type Config struct {
 	SwitchProvider func(ctx context.Context, id uuid.UUID, token int64, provider string) (string, error)
 	// FailOver is [delivery.Store.FailOver]. It replaces SwitchProvider if it is set.
 	FailOver func(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error)
-	// CancelUnwanted is [delivery.Store.CancelUnwanted]. Without it, an email of a stopped campaign waits for its claim.
-	// With an error it must return all ids, because the message of an id that it leaves out is acked.
+	// EndUnsendable is [delivery.Store.EndUnsendable]. Without it, an email that needs no provider waits for its claim.
+	EndUnsendable func(ctx context.Context, ids []uuid.UUID) (settled []delivery.Row, err error)
+	// CancelUnwanted is [delivery.Store.CancelUnwanted]. EndUnsendable replaces it if that is set.
 	CancelUnwanted func(ctx context.Context, ids []uuid.UUID) (others []uuid.UUID, err error)
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
 	// the first claim an email with an unknown outcome may be sent again (OB-09).
@@ -182,6 +183,9 @@ type Worker struct {
 	waiting    *scheduler.Lane // nil until the first delivery
 	dialling   context.Context // has the values for its dials
 	state      scheduler.LaneChanged
+
+	unacked     unackedSet
+	lastSettled atomic.Pointer[time.Time] // see needsFilter
 
 	returnMu   sync.Mutex
 	lastReturn time.Time // of a postponed message
@@ -273,9 +277,9 @@ func (w *Worker) decodeAndRun(ctx context.Context, j *job) error {
 	if err != nil {
 		return w.unreadable(ctx, j.d, err)
 	}
-	// A chunk has already cancelled its unwanted emails, with one statement for all of them.
-	isOfChunk := j.d.Queue == contract.QueueChunks
-	if !isOfChunk && len(w.cancelUnwanted(ctx, id)) == 0 {
+	w.unacked.add(j.d, id)
+	defer w.unacked.remove(j.d)
+	if w.needsFilter(j) && len(w.filter(ctx, id)) == 0 {
 		return w.ack(j.d)
 	}
 	j.id = id
@@ -393,7 +397,7 @@ func (w *Worker) handleRefusedClaim(ctx context.Context, d *amqp.Delivery, id uu
 		}
 		return w.ack(d)
 	}
-	w.cfg.Metrics.Claim(w.lane, "settled")
+	w.noteSettled()
 	// These states need a dead letter or an alert. A worker that died after it
 	// recorded the outcome may not have published it, and the claim itself ends some
 	// rows.
@@ -417,10 +421,8 @@ func (w *Worker) repeatFollowUp(ctx context.Context, id uuid.UUID) error {
 		return nil
 	case err != nil:
 		return err
-	case row.Status == delivery.Dead && row.DLQPublishedAt != nil:
-		return nil
 	}
-	return w.publishFollowUp(ctx, row)
+	return w.publishFollowUps(ctx, []delivery.Row{row})
 }
 
 // publishFollowUp publishes the dead letter or the alert that the state of a settled
