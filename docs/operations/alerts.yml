@@ -102,11 +102,17 @@ groups:
           summary: "{{ $value }} {{ $labels.lane }} emails wait for a slow mail server, so further emails may wait too. None is lost."
           runbook: docs/runbooks/README.md#mailserverslow
       - alert: EmailsFailingPermanently
-        expr: sum(increase(notifyd_dead_letters_total[5m])) > 50
+        expr: sum(increase(notifyd_dead_letters_total{cause!="bad-address"}[5m])) > 50
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} emails failed permanently within 5 minutes. Check the last deployment."
           runbook: docs/runbooks/README.md#emailsfailingpermanently
+      - alert: CampaignFailing
+        expr: sum(increase(notifyd_alerts_total{kind="campaign-failing"}[15m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Over 10 % of a campaign's emails have failed permanently. The table alerts names the campaign."
+          runbook: docs/runbooks/README.md#campaignfailing
       - alert: MailDead
         expr: sum(increase(notifyd_alerts_total{kind="mail-dead"}[15m])) > 0
         labels: {severity: ticket}

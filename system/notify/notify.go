@@ -36,6 +36,7 @@ import (
 	"mailproof/system/internal/accounts"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/campaignwatch"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/lanes"
@@ -283,6 +284,8 @@ func (s *service) runPipeline(ctx context.Context) error {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.markInterval(), s.markUnacked); return nil })
 	}
+	campaigns := campaignwatch.Watch{DB: s.pool, Raise: s.alerts.Raise, Timeout: s.cfg.StatementTimeout}
+	g.Go(func() error { s.rounds(ctx, "campaigns", s.cfg.SweeperInterval, campaigns.Round); return nil })
 	purger := purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout, Parked: true}
 	g.Go(func() error { s.rounds(ctx, "purge", s.cfg.SweeperInterval, purger.Round); return nil })
 	g.Go(func() error { s.warnOfLinks(ctx); return nil })

@@ -36,3 +36,8 @@ func (f failure) isVerdictOnAddress() bool {
 	// These codes are about the mailbox (RFC 5321 4.2.2), unless the reply names another cause.
 	return stage == mail.StageRcpt && code >= 550 && code <= 553 && cause == smtpreply.Unclear
 }
+
+// IsVerdictOnAddress reports whether the last error of a row is such a rejection.
+func IsVerdictOnAddress(lastError, recipient string) bool {
+	return failure{Permanent: true, Reply: lastError, Recipient: recipient}.isVerdictOnAddress()
+}

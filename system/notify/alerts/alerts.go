@@ -46,6 +46,8 @@ const (
 	MailServerUnavailable Kind = "mail-server-unavailable"
 	// ProviderLimit: sending is slowed down to the provider's rate, or marketing has used its daily quota.
 	ProviderLimit Kind = "provider-limit"
+	// CampaignFailing: a large share of a campaign has failed permanently.
+	CampaignFailing Kind = "campaign-failing"
 	// SMSFailed: Twilio accepted an SMS, and then could not deliver it.
 	SMSFailed Kind = "sms-failed"
 	// SMSCap: a cap refuses SMS. It is raised once for each cap and day.
@@ -66,6 +68,7 @@ func Kinds() []string {
 	var out []string
 	for _, k := range []Kind{
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
+		CampaignFailing,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
 		MailOutage,
 	} {
@@ -94,6 +97,8 @@ type Alert struct {
 	EventID    string
 	Attempts   int
 	Detail     string
+	// Quiet keeps the alert from the webhook. It is stored, counted and logged like any other.
+	Quiet bool
 }
 
 // storable returns the alert with texts that Postgres accepts in the columns and in the
@@ -207,7 +212,7 @@ func (r *Raiser) announce(a Alert) {
 	r.count.Alert(string(a.Kind))
 	r.log.Error("alert", "kind", string(a.Kind), a.Kind.subject(), a.Subject, logging.EventID, a.EventID,
 		logging.Attempts, a.Attempts, "detail", a.Detail)
-	if r.hook != nil {
+	if r.hook != nil && !a.Quiet {
 		r.hook.offer(a)
 	}
 }

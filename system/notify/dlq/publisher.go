@@ -16,6 +16,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/outage"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/wakeup"
@@ -70,7 +71,10 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 		return err
 	}
 	for _, r := range rows {
-		if needsDeadLetter(r) {
+		switch {
+		case isBadAddressOfCampaign(r):
+			p.Count.DeadLetter(r.Type.Lane(), "bad-address")
+		case needsDeadLetter(r):
 			p.Count.DeadLetter(r.Type.Lane(), "dead")
 		}
 	}
@@ -91,6 +95,11 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 // needsDeadLetter reports a DEAD row that waits for an operator. An SMS that a cap refused does not.
 func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && smscap.Of(r) == "" }
 
+// isBadAddressOfCampaign reports a DEAD row that pages nobody by itself: package campaignwatch judges their share.
+func isBadAddressOfCampaign(r delivery.Row) bool {
+	return r.Status == delivery.Dead && r.CampaignID != nil && outage.IsVerdictOnAddress(Reason(r), r.Recipient)
+}
+
 // Alert returns the alert for an email whose state an operator must see. Finding
 // the same state again gives the same alert; the state after a replay gives a new one.
 func Alert(kind alerts.Kind, r delivery.Row) alerts.Alert {
@@ -102,7 +111,7 @@ func Alert(kind alerts.Kind, r delivery.Row) alerts.Alert {
 	}
 	return alerts.Alert{
 		Kind: kind, Subject: r.DedupeKey, Occurrence: "version " + strconv.FormatInt(r.Version, 10),
-		EventID: r.EventIDText(), Attempts: r.Attempts, Detail: Reason(r),
+		EventID: r.EventIDText(), Attempts: r.Attempts, Detail: Reason(r), Quiet: isBadAddressOfCampaign(r),
 	}
 }
 

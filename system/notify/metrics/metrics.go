@@ -66,7 +66,7 @@ func New() *Set {
 	s.claims = s.counter("claims_total", "claims by result: won (the worker got the row), settled (nothing left to do), later (not due, or another worker has it)", "lane", "answer")
 	s.sends = s.counter("sends_total", "attempts by outcome: accepted, transient, permanent, ambiguous (outcome unknown), sender-rejected", "lane", "outcome")
 	s.retries = s.counter("retry_publishes_total", "confirmed publishes to a retry queue", "tier")
-	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue: dead (the email is DEAD), unreadable (names no email), failed (handling panicked, or failed while Postgres worked)", "lane", "cause")
+	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue: dead (the email is DEAD), bad-address (a campaign's email is DEAD because of its address), unreadable (names no email), failed (handling panicked, or failed while Postgres worked)", "lane", "cause")
 	s.revived = s.counter("dead_letters_revived_total", "dead letters that were published again because their email could still be sent", "lane", "cause")
 	s.acks = s.counter("acks_total", "acks by result: ok, stale (the connection had ended, so the message is redelivered)", "lane", "result")
 	s.stops = s.counter("refused_settles_total", "outcomes that came too late, because another worker had taken the row", "lane")
@@ -146,7 +146,7 @@ func (s *Set) Start(lane string, retryQueues []string) {
 	for _, result := range []string{"ok", "stale"} {
 		s.acks.WithLabelValues(lane, result)
 	}
-	for _, cause := range []string{"dead", "unreadable", "failed"} {
+	for _, cause := range []string{"dead", "bad-address", "unreadable", "failed"} {
 		s.deadLetters.WithLabelValues(lane, cause)
 	}
 	s.revived.WithLabelValues(lane, "delivery_limit")
