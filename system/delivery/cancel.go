@@ -3,10 +3,12 @@ package delivery
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -84,21 +86,26 @@ func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelli
 // cancelBookings applies requests that share no booking and no key.
 func (s *Store) cancelBookings(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	var bookings, keys []string
-	var generations []int
+	generationOf := make(map[string]int, len(all))
 	positions := make(map[string]int, len(all))
 	for i, c := range all {
 		bookings = append(bookings, c.BookingID)
 		keys = append(keys, c.DedupeKey)
-		generations = append(generations, c.Generation)
+		generationOf[c.BookingID] = c.Generation
 		positions[c.BookingID] = i
 	}
+	encoded, err := json.Marshal(generationOf)
+	if err != nil {
+		return nil, fmt.Errorf("cancel %s: %w", firstOf(keys), err)
+	}
+	generations := string(encoded)
 	// Record the bookings first. The row of a sent email does not change, so only this record stops
 	// a send-again for the cancelled booking.
-	if _, err := s.db.Exec(ctx, sqlNoteCancel, bookings, generations); err != nil {
+	if _, err := s.db.Exec(ctx, sqlNoteCancel, generations); err != nil {
 		return nil, fmt.Errorf("cancel %s: note booking %s: %w", firstOf(keys), firstOf(bookings), err)
 	}
 	if _, keepsLocks := s.db.(pgx.Tx); keepsLocks {
-		if _, err := s.db.Exec(ctx, sqlLockCancelled, bookings, generations); err != nil {
+		if _, err := s.db.Exec(ctx, sqlLockCancelled, generations); err != nil {
 			return nil, fmt.Errorf("cancel %s: lock the emails: %w", firstOf(keys), err)
 		}
 	}
@@ -107,7 +114,7 @@ func (s *Store) cancelBookings(ctx context.Context, all []CancelRequest) ([]Canc
 		return nil, fmt.Errorf("cancel %s: %w", firstOf(keys), err)
 	}
 	// After a crash here the event is delivered again, and cancels the other emails then.
-	others, err := s.rows(ctx, sqlCancelBooking, bookings, generations, keys)
+	others, err := s.rows(ctx, sqlCancelBooking, generations)
 	if err != nil {
 		return nil, fmt.Errorf("cancel %s: other emails of booking %s: %w", firstOf(keys), firstOf(bookings), err)
 	}
@@ -118,7 +125,7 @@ func (s *Store) cancelBookings(ctx context.Context, all []CancelRequest) ([]Canc
 	if s.tooLate == "" {
 		return results, nil
 	}
-	if _, err := s.db.Exec(ctx, s.tooLate, bookings, generations); err != nil {
+	if _, err := s.db.Exec(ctx, s.tooLate, generations); err != nil {
 		return nil, fmt.Errorf("cancel %s: write the events of finished emails: %w", firstOf(keys), err)
 	}
 	return results, nil
@@ -130,6 +137,8 @@ func (c CancelRequest) validate() error {
 		return fmt.Errorf("booking %q: dedupe key is empty", c.BookingID)
 	case c.BookingID == "":
 		return fmt.Errorf("%s: booking id is empty", c.DedupeKey)
+	case !utf8.ValidString(c.BookingID): // in JSON it would name another booking
+		return fmt.Errorf("%s: booking id is not UTF-8", c.DedupeKey)
 	case c.Generation < 1:
 		return fmt.Errorf("%s: generation %d is below 1", c.DedupeKey, c.Generation)
 	}

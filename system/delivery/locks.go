@@ -2,11 +2,9 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Batches of requests and cancellations take their locks in one order:
@@ -48,7 +46,7 @@ func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, apply 
 		switch {
 		case err == nil:
 			copy(results[next.from:], applied)
-		case !gaveUpOnLock(err):
+		case !isLockTimeout(err):
 			return results, err
 		case next.to-next.from == 1:
 			withoutTimeout = append(withoutTimeout, next)
@@ -76,12 +74,6 @@ func applyWithLockTimeout[I, R any](ctx context.Context, s *Store, items []I, ap
 		return err
 	})
 	return results, err
-}
-
-func gaveUpOnLock(err error) bool {
-	const lockNotAvailable = "55P03"
-	server, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && server.Code == lockNotAvailable
 }
 
 // atomically runs do in a transaction; inside the caller's, in a savepoint. A nested call adds neither.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -38,10 +39,6 @@ SELECT key, ` + clock + ` FROM unnest((SELECT $1::text[])) AS key ORDER BY 1
 ON CONFLICT (dedupe_key) DO UPDATE SET cancelled_at = coalesce(r.cancelled_at, EXCLUDED.cancelled_at)
 RETURNING r.dedupe_key, r.digest, r.xmax = 0`
 )
-
-// sqlUnfinished finds the rows of requests that a cancellation can stop: their own, and second sendings.
-var sqlUnfinished = `-- unfinished
-SELECT ` + columns + ` FROM notifications n WHERE ` + amongRequests + ` AND coalesce(` + cancellable + `, false)`
 
 // lockedKey is a row of notification_requests that this transaction holds.
 type lockedKey struct {
@@ -215,47 +212,70 @@ func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Reque
 	return states, nil
 }
 
+// cancelRequests stores the cancellations under the locks of their keys, and then cancels their rows.
 func (s *Store) cancelRequests(ctx context.Context, keys []string) ([]Requested, error) {
-	rows, err := s.toCancel(ctx, keys)
+	byKey, err := s.noteCancelled(ctx, keys)
 	if err != nil {
 		return nil, err
-	}
-	if _, err := s.cancelRows(ctx, rows); err != nil {
-		return nil, err
-	}
-	byKey, err := s.requested(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
-	if len(byKey) < len(keys) {
-		return nil, ErrNoRow
 	}
 	states := make([]Requested, len(keys))
+	var sendings []*Row
 	for i, key := range keys {
-		states[i] = byKey[key]
+		state, found := byKey[key]
+		if !found {
+			return nil, ErrNoRow
+		}
+		states[i] = state
+		if !state.Deleted {
+			sendings = append(sendings, &states[i].Row)
+		}
+		for j := range state.Resends {
+			sendings = append(sendings, &state.Resends[j].Row)
+		}
 	}
-	return states, nil
+	// Finished rows must not be locked: the retention of an earlier release locks them first, and then waits for their key.
+	sendings = slices.DeleteFunc(sendings, (*Row).needsNoCancellation)
+	rows := make([]Row, len(sendings))
+	for i, row := range sendings {
+		rows[i] = *row
+	}
+	cancelled, err := s.cancelRows(ctx, rows)
+	for i, c := range cancelled {
+		*sendings[i] = c.Row
+	}
+	return states, err
 }
 
-// toCancel stores the cancellations under the locks of their keys, and returns the rows to cancel. Finished ones are left
-// out, because the retention of an earlier release locks them first and then waits for their key.
-func (s *Store) toCancel(ctx context.Context, keys []string) ([]Row, error) {
+func (r *Row) needsNoCancellation() bool {
+	switch r.Status {
+	case Sent, Cancelled, Expired:
+		return true
+	case Sending, Unknown:
+		return r.CancelAsked
+	default:
+		return false
+	}
+}
+
+// noteCancelled returns the states before the cancellations. That of a new key is the tombstone that it needs.
+func (s *Store) noteCancelled(ctx context.Context, keys []string) (map[string]Requested, error) {
 	noted, err := collect(ctx, s.db, pgx.RowToStructByPos[lockedKey], sqlNoteCancelKey, keys)
 	if err != nil {
 		return nil, err
 	}
-	var tombstones []Row
+	states := make(map[string]Requested, len(keys))
 	var known []string
 	for _, key := range noted {
 		if key.New {
-			tombstones = append(tombstones, Row{DedupeKey: key.Key, Type: contract.Transactional, Generation: 1})
+			states[key.Key] = Requested{Row: Row{DedupeKey: key.Key, Type: contract.Transactional, Generation: 1}}
 		} else {
 			known = append(known, key.Key)
 		}
 	}
 	if len(known) == 0 {
-		return tombstones, nil
+		return states, nil
 	}
-	unfinished, err := s.rows(ctx, sqlUnfinished, known)
-	return append(tombstones, unfinished...), err
+	stored, err := s.requested(ctx, known)
+	maps.Copy(states, stored)
+	return states, err
 }

@@ -165,7 +165,7 @@ func runRequests(t *testing.T, s *Store) {
 	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
 	must(s.Requested(ctx, "1"))(t)
 	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
-	explainOnly(t, s, sqlLockCancelled, []string{"5", "6"}, []int{1, 1})
+	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)
 	explainOnly(t, s, sqlAttachments, "request:1")
 }
 

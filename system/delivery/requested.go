@@ -11,16 +11,14 @@ import (
 	"mailproof/system/contract"
 )
 
-// amongRequests selects the rows of the requests in $1, with their second sendings. It does not look for those
+// sqlGetRequest reads the rows of the requests in $1, with their second sendings. It does not look for those
 // where [Row.neverAttempted] holds.
-var amongRequests = `n.dedupe_key = ANY(ARRAY(
+var sqlGetRequest = `-- get_request
+SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = ANY(ARRAY(
   SELECT unnest(o.dedupe_key || CASE
     WHEN (SELECT f.token = 0 AND f.status IN ('PENDING', 'CANCELLED') FROM notifications f WHERE f.dedupe_key = o.dedupe_key) THEN '{}'
     ELSE ` + resendKeys("o") + ` END)
-  FROM unnest((SELECT $1::text[])) AS o(dedupe_key)))`
-
-var sqlGetRequest = `-- get_request
-SELECT ` + columns + ` FROM notifications n WHERE ` + amongRequests + `
+  FROM unnest((SELECT $1::text[])) AS o(dedupe_key)))
 ORDER BY n.created_at`
 
 const sqlGetDeleted = `-- get_deleted

@@ -34,12 +34,10 @@ const (
 	// ofRow selects the row's element of an array that is parallel to $1.
 	ofRow = `[array_position($1::uuid[], n.id)]`
 
-	// amongBookings in $1, each up to its generation in $2. The subquery is that of among.
-	amongBookings = `n.booking_id = ANY((SELECT $1::text[])::text[]) AND n.booking_id <> ''
-  AND n.generation <= ($2::integer[])` + ofBooking
-
-	// ofBooking is ofRow for the bookings in $1.
-	ofBooking = `[array_position($1::text[], n.booking_id)]`
+	// amongBookings: $1 is a JSON object with the newest generation of each booking. Postgres finds a member by
+	// binary search, while it would read a parallel array from its start for each row.
+	amongBookings = `n.booking_id = ANY(ARRAY(SELECT jsonb_object_keys($1::jsonb))) AND n.booking_id <> ''
+  AND n.generation <= ($1::jsonb -> n.booking_id)::integer`
 
 	// inKeyOrder sorts by an expression. For the column, a plan that is made for a small table reads its whole index.
 	inKeyOrder = `ORDER BY n.dedupe_key || ''`
@@ -475,16 +473,16 @@ ON CONFLICT (dedupe_key) DO UPDATE SET ` + setCancelled + `
 WHERE n.generation <= EXCLUDED.generation AND ` + cancellable + `
 RETURNING ` + columns
 
-// sqlNoteCancel remembers the cancelled bookings themselves, in place of their holds. Its locks are explained in late.go.
+// sqlNoteCancel remembers the cancelled bookings themselves, in place of their holds. $1 is that of amongBookings.
+// Its locks are explained in late.go.
 const sqlNoteCancel = `-- note_cancel
 WITH locked AS MATERIALIZED (
-  SELECT u.booking_id, u.generation, pg_advisory_xact_lock(` + bookingLocks + `, hashtext(u.booking_id))
-  FROM unnest((SELECT $1::text[]), (SELECT $2::integer[])) AS u(booking_id, generation)
-  ORDER BY hashtext(u.booking_id)
+  SELECT key AS booking_id, value::integer AS generation, pg_advisory_xact_lock(` + bookingLocks + `, hashtext(key))
+  FROM jsonb_each($1::jsonb) ORDER BY hashtext(key)
 ), stored AS (
   DELETE FROM cancellation_holds h
   WHERE h.subject = ANY(ARRAY(SELECT 'booking:' || booking_id FROM locked))
-    AND h.generation <= ($2::integer[])[array_position($1::text[], substr(h.subject, length('booking:') + 1))]
+    AND h.generation <= ($1::jsonb -> substr(h.subject, length('booking:') + 1))::integer
 )
 INSERT INTO cancelled_bookings AS c (booking_id, generation)
 SELECT booking_id, generation FROM locked
@@ -495,12 +493,12 @@ const sqlLockCancelled = `-- lock_cancelled
 SELECT FROM notifications n WHERE ` + amongBookings + `
 ` + inLockOrder
 
-// sqlCancelBooking is cancel for the bookings' other emails (C-04), with the key that each cancellation names in $3.
+// sqlCancelBooking is cancel for the bookings' other emails (C-04). The named keys are not cancellable any more.
 const sqlCancelBooking = `-- cancel_booking
 UPDATE notifications n SET ` + setCancelled + `
 WHERE n.id = ANY(ARRAY(
   SELECT n.id FROM notifications n
-  WHERE ` + amongBookings + ` AND n.dedupe_key <> ($3::text[])` + ofBooking + ` AND coalesce(` + cancellable + `, false)
+  WHERE ` + amongBookings + ` AND coalesce(` + cancellable + `, false)
   ` + inLockOrder + `))
 RETURNING ` + columns
 
