@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/rounds"
 	"mailproof/system/internal/sendings"
 )
 
@@ -71,7 +72,7 @@ const (
 	// cancellation came too late. A failure or a replay that arrives after it is from before it.
 	saveMailSQL = `
 INSERT INTO booking_mails AS m (dedupe_key, booking_id, generation, event_type, version, occurred_at)
-VALUES ($1, $2, $3, $4, $5, $6)
+SELECT * FROM unnest($1::text[], $2::text[], $3::integer[], $4::text[], $5::bigint[], $6::timestamptz[]) ORDER BY 1
 ON CONFLICT (dedupe_key) DO UPDATE SET
     event_type = CASE WHEN (m.event_type, EXCLUDED.event_type) IN (('EmailSent', 'EmailCancelled'), ('EmailCancelled', 'EmailSent'))
       THEN 'EmailCancelTooLate' ELSE EXCLUDED.event_type END,
@@ -91,17 +92,34 @@ ORDER BY array_position($1::text[], dedupe_key)`
 // Mails stores the reported status of each email.
 type Mails struct{ Pool *pgxpool.Pool }
 
-// Save stores all events, or none of them. It may be repeated.
+// Save stores all events, or none of them. It may be repeated. It takes one statement, and one more for each
+// further event of one email.
 func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	var batch pgx.Batch
-	for _, e := range events {
-		batch.Queue(saveMailSQL, e.DedupeKey, e.BookingID, e.Generation, storedType(e), e.Version, e.OccurredAt)
+	for _, round := range rounds.Of(events, func(e contract.MailEvent) []string { return []string{e.DedupeKey} }).Rounds {
+		batch.Queue(saveMailSQL, saveMailArgs(rounds.Pick(events, round)...)...)
 	}
 	// One implicit transaction: pgx sends a batch as one.
 	if err := m.Pool.SendBatch(ctx, &batch).Close(); err != nil {
 		return fmt.Errorf("store %d mail events: %w", len(events), err)
 	}
 	return nil
+}
+
+func saveMailArgs(events ...contract.MailEvent) []any {
+	var keys, bookings, types []string
+	var generations []int
+	var versions []int64
+	var times []time.Time
+	for _, e := range events {
+		keys = append(keys, e.DedupeKey)
+		bookings = append(bookings, e.BookingID)
+		generations = append(generations, e.Generation)
+		types = append(types, storedType(e))
+		versions = append(versions, e.Version)
+		times = append(times, e.OccurredAt)
+	}
+	return []any{keys, bookings, generations, types, versions, times}
 }
 
 // Mail returns the reported status of the booking's email, which covers the copies that an

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -45,8 +46,8 @@ func TestTheNewestMailEventCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		order := append(rapid.Permutation(told).Draw(t, "order"), rapid.SliceOfN(rapid.SampledFrom(told), 0, 3).Draw(t, "repeated")...)
-		for _, e := range order {
-			if err := mails.Save(context.Background(), []contract.MailEvent{e}); err != nil {
+		for batch := range slices.Chunk(order, rapid.IntRange(1, len(order)).Draw(t, "batch")) {
+			if err := mails.Save(context.Background(), batch); err != nil {
 				t.Fatal(err)
 			}
 		}

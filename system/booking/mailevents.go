@@ -132,7 +132,8 @@ func (m *MailEvents) works(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
 	defer cancel()
 	return parked.Works(ctx, m.cfg.Mails.Pool, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, saveMailSQL, "works:"+uuid.NewString(), "", 1, string(contract.EmailSent), 1, time.Now())
+		dummy := contract.MailEvent{DedupeKey: "works:" + uuid.NewString(), Generation: 1, EventType: contract.EmailSent, Version: 1, OccurredAt: time.Now()}
+		_, err := tx.Exec(ctx, saveMailSQL, saveMailArgs(dummy)...)
 		return err
 	})
 }

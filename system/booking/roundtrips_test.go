@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/contract"
 	"mailproof/system/internal/roundtrips"
 )
 
@@ -46,4 +47,14 @@ func TestFailedLockReleasesTheConnection(t *testing.T) {
 	f.pool.Close()
 	_, _, err = f.service.Transition(t.Context(), Confirm, "absent", 0)
 	require.ErrorContains(t, err, "closed pool")
+}
+
+func TestMailEventsOfDifferentEmailsShareOneStatement(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	events := []contract.MailEvent{mailEvent("b1", 1, contract.EmailCancelled), mailEvent("b2", 3, contract.EmailSent), mailEvent("b3", 3, contract.EmailFailed)}
+	require.NoError(t, Mails{Pool: f.pool}.Save(t.Context(), append(events, events...)))
+	var rows, statements int
+	require.NoError(t, f.pool.QueryRow(t.Context(), `SELECT count(*), count(DISTINCT xmin || ' ' || cmin) FROM booking_mails`).Scan(&rows, &statements))
+	require.Equal(t, []int{3, 1}, []int{rows, statements})
 }
