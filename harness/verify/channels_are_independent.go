@@ -29,7 +29,7 @@ var channelsAreIndependent = rule{
 			r.looked(len(waits))
 			late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= besideOutage })
 			if len(waits) >= leastBeside && 2*len(late) > len(waits) {
-				r.missed(e, f.Start, f.End, late[0].key, "during %s, %d of %d messages of the other channel waited more than %s for a worker; this one %s",
+				r.missed(e, f.Start, f.End, late[0].key, "during %s, %d of %d messages of the other channel waited more than %s for a worker in the queue; this one %s",
 					f.Name, len(late), len(waits), besideOutage, late[0].lasted.Round(time.Millisecond))
 			}
 		}

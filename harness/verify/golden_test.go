@@ -487,7 +487,7 @@ func goldens() []golden {
 			}
 			w.fault("one-domain-stalls", "smtp server", time.Minute).Delays = []string{"*@stalled.test"}
 		}},
-		{invariant: "on-time", name: "three of a hundred are far too late", mode: hold, text: "3 tickets took longer than 15s", build: func(w *world) {
+		{invariant: "on-time", name: "three of a hundred are far too late", mode: hold, text: "3 tickets took longer than 15s, and no fault of the whole run can delay them; the late ones spent 100 % of their time in the queue", build: func(w *world) {
 			w.meta.Params[verify.ParamFormat] = "3"
 			for i := range 100 {
 				m := w.mail(simName(i)).confirmed()

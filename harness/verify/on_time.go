@@ -50,12 +50,13 @@ var onTime = rule{
 		checkWaits(e, "tickets", tickets, r)
 		if len(stragglers) >= leastFarTooLate && !e.Before3() {
 			w := stragglers[0]
-			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them", len(stragglers), farTooLate)
+			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them%s",
+				len(stragglers), farTooLate, e.slowestHop(stragglers, farTooLate))
 		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
 			if w, ok := quantile(retries[n], 0.1); ok && w.lasted > e.shared(promptRetry, w) {
-				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later",
+				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
 					len(retries[n]), n, w.lasted.Round(time.Millisecond))
 			}
 		}
@@ -64,8 +65,8 @@ var onTime = rule{
 
 func checkWaits(e *Evidence, what string, waits []wait, r *report) {
 	if w, ok := quantile(waits, 0.95); ok && w.lasted > e.shared(ticketBound, w) {
-		r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer",
-			len(waits), what, w.lasted.Round(time.Millisecond))
+		r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
+			len(waits), what, w.lasted.Round(time.Millisecond), e.slowestHop(waits, ticketBound))
 	}
 }
 

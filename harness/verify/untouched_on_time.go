@@ -35,8 +35,8 @@ var untouchedOnTime = rule{
 					continue
 				}
 				w := slices.MaxFunc(late, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
-				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s",
-					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond))
+				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s%s",
+					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond), e.slowestHop(late, ticketBound))
 			}
 		}
 	},

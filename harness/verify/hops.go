@@ -1,0 +1,64 @@
+package verify
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// hops are where an email can wait, in their order. The queue ends with the claim, so it includes the wait for a
+// connection and for the provider's rate.
+var hops = [...]string{"in the outbox", "in Kafka and the bridge", "in the queue", "at the provider"}
+
+// wakeUpPublished is the column in which the bridge marks that RabbitMQ has a row's message.
+const wakeUpPublished = "published_at"
+
+// slowestHop returns the clause of a finding that says where the waits over limit spent the most time.
+func (e *Evidence) slowestHop(waits []wait, limit time.Duration) string {
+	relayed := e.relayedAt()
+	var spent [len(hops)]int64
+	var total int64
+	for _, w := range waits {
+		if w.lasted <= limit {
+			continue
+		}
+		total += w.lasted.Nanoseconds()
+		from := w.until - w.lasted.Nanoseconds()
+		for hop, end := range hopEnds(e.Mails[w.key], relayed, w.until) {
+			end = min(max(end, from), w.until)
+			spent[hop] += end - from
+			from = end
+		}
+	}
+	longest := slices.Max(spent[:])
+	return fmt.Sprintf("; the late ones spent %.0f %% of their time %s", 100*float64(longest)/float64(total), hops[slices.Index(spent[:], longest)])
+}
+
+// hopEnds returns when a claimed email left each of the hops, or 0 for one that it did not pass.
+func hopEnds(m *Mail, relayed map[string]int64, until int64) [len(hops)]int64 {
+	stored := m.Transitions[0].At
+	claimed := m.firstClaim().At
+	var leftOutbox int64
+	if len(m.Outbox) > 0 {
+		leftOutbox = min(relayed[m.Outbox[0].EventID], stored) // the relay marks an event only after Kafka has it
+	}
+	leftBridge := stored
+	marked := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.New[wakeUpPublished] != "" })
+	if marked >= 0 && len(m.Topic) > 0 && m.SendAfter.IsZero() {
+		leftBridge = min(m.Transitions[marked].At, claimed)
+	}
+	return [...]int64{leftOutbox, leftBridge, claimed, until}
+}
+
+// relayedAt returns when each event of an outbox was marked as published.
+func (e *Evidence) relayedAt() map[string]int64 {
+	relayed := map[string]int64{}
+	for i := range e.Changes {
+		c := &e.Changes[i]
+		event := c.New[e.Columns.OutboxEvent]
+		if c.Table == e.Columns.Outbox && c.New[e.Columns.OutboxPublished] != "" && relayed[event] == 0 {
+			relayed[event] = c.At
+		}
+	}
+	return relayed
+}
