@@ -43,6 +43,7 @@ type searchFlags struct {
 	coverage       bool
 	verbose        bool
 	shrinkSchedule bool      // --shrink was given
+	keepsLate      bool      // a schedule that only misses a time limit is not shrunk
 	test           testFlags // for an application
 }
 
@@ -170,7 +171,7 @@ func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Write
 		found := &search.Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}
 		show.step(shrinkingStep)
 		story, err := shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
-		show.line("%srun the smallest again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
+		show.line("%srun it again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
 		return err
 	}
 	_, err = runScenarios(ctx, binary, run, []scenarios.Scenario{scenario}, out)
@@ -277,9 +278,8 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	switch {
 	case found != nil:
 		show.line("%s fails: %s", found.Check(), found.Schedule)
-		show.step(shrinkingStep)
 		var shrinking error
-		result.Story, shrinking = shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
+		result.Story, shrinking = f.story(ctx, s, found, show)
 		result.Command, err = f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)), errors.Join(err, shrinking)
 	case ctx.Err() != nil:
 		result.Verdict, result.Reason, result.Left = verify.Worse(result.Verdict, verify.Undecided), "it was interrupted", true
@@ -288,6 +288,17 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	}
 	result.Seconds = time.Since(began).Seconds()
 	return &result, errors.Join(err, context.Cause(ctx))
+}
+
+// story saves the schedule that fails, shrunk unless the flags keep it, and returns what happened in it.
+func (f searchFlags) story(ctx context.Context, s *search.Search, found *search.Found, show *progress) (string, error) {
+	if f.keepsLate && found.Result.Findings[0].Limit {
+		show.line("it missed a time limit, so it is not shrunk: less load tends to cure that")
+		story, err := found.Save(filepath.Join(s.Dir, "found"))
+		return visible.Text(story), err
+	}
+	show.step(shrinkingStep)
+	return shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
 }
 
 // searching is the step of a search. Schedules that have begun run on after its time.
@@ -307,7 +318,7 @@ func (f chaosFlags) searchAfter(binary string) afterScenarios {
 		}
 		s := searchFlags{
 			length: f.search, shrink: shrinkFor, seed: f.seed, out: filepath.Join(filepath.Dir(runDir), "search"),
-			target: pipeline, overlay: f.overlay, env: f.env,
+			target: pipeline, overlay: f.overlay, env: f.env, keepsLate: true,
 		}
 		if on.Versions().RabbitMQ == "" {
 			s.target = monolith

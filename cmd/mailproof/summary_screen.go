@@ -18,6 +18,8 @@ const (
 	screenLines, screenWidth = 34, 100
 	// shownFindings are on the last screen, each in findingLines at most.
 	shownFindings, findingLines = 3, 2
+	// searchLines is the room for the finding of the search, whose figures come at its end.
+	searchLines = 7
 )
 
 // lastScreen is what a run prints at its end.
@@ -134,12 +136,12 @@ func (l lastScreen) findings(t screen, n int) (lines []string) {
 			first = append(first, findingLine(sc, sc.Findings[0]))
 		}
 	}
-	if l.Search != nil && l.Search.Story != "" {
-		heads := slices.DeleteFunc(strings.Split(l.Search.Story, "\n"), func(line string) bool { return line == "" || line[0] == ' ' })
-		first, all = append(first, fmt.Sprintf("%s search: %s", l.Search.Verdict, strings.Join(heads, ": "))), all+1
-	}
 	for _, text := range first {
 		lines = append(lines, t.excerpt(text, findingLines))
+	}
+	if l.Search != nil && l.Search.Story != "" {
+		heads := slices.DeleteFunc(strings.Split(l.Search.Story, "\n"), func(line string) bool { return line == "" || line[0] == ' ' })
+		lines = append(lines, t.excerpt(fmt.Sprintf("%s search: %s", l.Search.Verdict, strings.Join(heads, ": ")), searchLines))
 	}
 	if all > len(first) {
 		lines = append(lines, fmt.Sprintf("… and %d more in the report", all-len(first)))

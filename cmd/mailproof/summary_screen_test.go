@@ -17,6 +17,7 @@ import (
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
+	"mailproof/scenarios/search"
 )
 
 // passedRun has the variants of these scenarios, of all if there are none, and a search.
@@ -102,4 +103,22 @@ func TestLastScreenOfASavedRunAddsUp(t *testing.T) {
 	resumed, err := scenarios.Resume(savedRun(t, "d26ea514-chaos"), nil)
 	require.NoError(t, err)
 	require.Equal(t, 330, resumed.Scenarios[0].Outcomes.Delivered)
+}
+
+func TestASearchThatMissesATimeLimitIsShownWholeAndNotShrunk(t *testing.T) {
+	t.Parallel()
+	const text = "one in twenty of the 166 SMS, reminders and messages of other services that no fault delays took 6.612s or longer; " +
+		"the late ones spent 86 % of their time in Kafka and the bridge; " +
+		"the run itself used 90 % of the CPU time: the system needs too much of it, or this machine is too slow"
+	late := verify.Finding{Invariant: "on-time", Verdict: verify.Fail, Limit: true, Key: "ticket:0351915b-706f-4483-a272-153fa27ca8c4", Text: text}
+	found := &search.Found{Result: reports.Scenario{Findings: []verify.Finding{late}}, Failed: 1, Runs: 1}
+	withoutServers := &search.Search{Dir: t.TempDir()}
+	story, err := searchFlags{keepsLate: true, shrink: shrinkFor}.story(t.Context(), withoutServers, found, newProgress(new(strings.Builder), nil))
+	require.NoError(t, err)
+
+	sum := passedRun(t, scenarios.ShortOf(7))
+	sum.Verdict = verify.Fail
+	sum.Search.Verdict = verify.Fail
+	sum.Search.Story = story
+	require.Contains(t, strings.Join(strings.Fields(screenOf(t, sum)), " "), text)
 }

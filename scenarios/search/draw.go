@@ -42,19 +42,44 @@ type Plan struct {
 	// Planned is what earlier searches have visited, and what the schedules so far are to visit.
 	Planned Coverage
 	drawn   int
+	order   []int // of the first schedules, as indexes of groups
 }
 
-// Next draws a schedule. The first ones are those of [groups], and so is every fifth after them. Every tenth breaks each step. Another
+// groupOrder begins with [opening], and then the group in which late tickets show. The seed shuffles the others, so
+// that short searches try different faults.
+func groupOrder(seed uint64) []int {
+	order := []int{slices.Index(groups, opening), slices.Index(groups, besideTickets)}
+	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(groups)) {
+		if !slices.Contains(order, i) {
+			order = append(order, i)
+		}
+	}
+	return order
+}
+
+// index is the number of the next schedule as if the groups were not shuffled. So a group has the same settings
+// wherever it comes.
+func (p *Plan) index() int {
+	if p.drawn < len(p.order) {
+		return p.order[p.drawn]
+	}
+	return p.drawn
+}
+
+// Next draws a schedule. The first ones are those of [groups], in [groupOrder], and so is every fifth after them. Every tenth breaks each step. Another
 // fifth has faults inside others. Of the rest, two of three have one fault, at a moment that nobody has visited, as long as there are
 // any. All others have up to three faults, and often marketing. One in ten of these has a full flood.
 func (p *Plan) Next() scenarios.Schedule {
+	if p.drawn == 0 {
+		p.order = groupOrder(p.Seed)
+	}
 	var met []field
 	s := rapid.Custom(func(t *rapid.T) (s scenarios.Schedule) {
 		// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
 		switch met = nil; {
 		case p.drawn < len(groups):
-			s, met = p.drawGroup(r, groups[p.drawn])
+			s, met = p.drawGroup(r, groups[p.index()])
 		case p.drawn%10 == 8:
 			s, met = p.drawGroup(r, group{faults.GroupEachStep, []string{"at-least-once", "at-most-once", "idempotent-http", "at-most-once-http"}[r.IntN(4)], 0})
 		case p.drawn%5 == 4:
@@ -62,14 +87,15 @@ func (p *Plan) Next() scenarios.Schedule {
 		case p.drawn%5 == 1:
 			s, met = p.drawLaterNests(r)
 		}
-		if p.drawn > 0 && len(met) == 0 { // also for a group that monolithd does not have
+		if p.index() > 0 && len(met) == 0 { // also for a group that monolithd does not have
 			s, met = p.draw(t, r)
 		}
 		reconcile(r, &s)
-		s.Login = !s.HTTP() && s.Marketing < fullFlood && (p.drawn%3 == 0 || has(s, faults.GroupOperators))
+		mayLogIn := !s.HTTP() && s.Marketing < fullFlood
+		s.Login = mayLogIn && (p.index()%3 == 0 || has(s, faults.GroupOperators))
 		s.Backup = has(s, faults.GroupFailover) && !s.Needs(faults.NeedsDesk)
-		s.WakeUps = p.Monolith && p.RabbitMQ && p.drawn%3 == 1
-		if s.Needs(faults.NeedsOAuth) || !s.HTTP() && s.Marketing < fullFlood && p.drawn%4 == 2 {
+		s.WakeUps = p.Monolith && p.RabbitMQ && p.index()%3 == 1
+		if s.Needs(faults.NeedsOAuth) || (mayLogIn && p.index()%4 == 2) {
 			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
 		}
 		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk)
@@ -97,7 +123,7 @@ func (p *Plan) Next() scenarios.Schedule {
 // wantsOwnMessages is true for all later schedules. Of the first ones, it is true for the
 // kills: the others get them with their faults of SMS, or keep all their faults for tickets.
 func (p *Plan) wantsOwnMessages() bool {
-	return p.drawn >= len(groups) || groups[p.drawn].faults == faults.GroupKills
+	return p.drawn >= len(groups) || groups[p.index()].faults == faults.GroupKills
 }
 
 // group is a schedule with all faults of one [faults.Group].
@@ -107,9 +133,17 @@ type group struct {
 	marketing int
 }
 
-// groups begin with a run in which no fault touches the email of a ticket. They hold every fault that can run beside other schedules.
+var (
+	// opening kills services and loses replies beside marketing, under a policy that allows no duplicate. As in
+	// every schedule, some cancellations overtake their confirmations.
+	opening = group{faults.GroupKills, "at-most-once", smallFlood}
+	// besideTickets has no fault that touches the email of a ticket, so none excuses a late one.
+	besideTickets = group{faults.GroupBesideTickets, "at-most-once", smallFlood}
+)
+
+// groups hold every fault that can run beside other schedules.
 var groups = []group{
-	{faults.GroupBesideTickets, "at-most-once", smallFlood},
+	besideTickets,
 	{faults.GroupNested, "at-least-once", 0},
 	{faults.GroupByHand, "at-most-once", 0},
 	{faults.GroupReplies, "at-least-once", 0},
@@ -130,10 +164,14 @@ var groups = []group{
 	{faults.GroupDamage, "at-least-once", 0},
 	{faults.GroupList, "at-most-once-http", 0},
 	{faults.GroupFailover, "idempotent", smallFlood},
+	opening,
 }
 
 // has lets people work also while each step is broken, because most statements are only theirs. Reports also come while Postgres is away.
 func (g group) has(k faults.Kind) bool {
+	if g == opening && k.Name == "reply-lost" {
+		return true
+	}
 	return k.Group == g.faults || g.faults == faults.GroupEachStep && k.Group == faults.GroupByHand ||
 		g.faults == faults.GroupByHand && k.Group == faults.GroupSettings || g.faults == faults.GroupInTurn && k.Name == "reports-arrive"
 }
@@ -190,6 +228,10 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.5
 		case g.faults == faults.GroupReplies:
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
+		case g == opening && name == "reply-lost": // it outlasts the restarts, in which nothing is sent
+			f.After = 0
+			f.Lasts = scenarios.Duration(12 * time.Second)
+			f.Share = 0.12
 		case g.faults == faults.GroupAfterSending:
 			at.state, f = afterSending(name)
 		case g.faults == faults.GroupInTurn:

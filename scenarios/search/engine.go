@@ -34,7 +34,7 @@ func until(ctx context.Context, end time.Time, parallel int, draw func(n int) fu
 const (
 	// votes is how often a smaller schedule is run: it counts if the check fails in most of the runs.
 	votes, most = 3, 2
-	// repeats is how often the smallest schedule is run at last, if there is time.
+	// repeats is how often the reported schedule is run in all, if there is time.
 	repeats = 10
 )
 
@@ -57,14 +57,18 @@ type failing[S, R any] struct {
 	failed, runs int
 }
 
-// shrink goes on for as long as the same check fails. A quarter of limit is left to run the smallest
-// schedule several times, and count how often that fails.
+// reliability estimates the chance that another run fails, by Laplace's rule of succession: 9 of 10 is more than 1 of 1.
+func (f failing[S, R]) reliability() float64 { return float64(f.failed+1) / float64(f.runs+2) }
+
+// shrink goes on for as long as the same check fails. A quarter of limit is left to find out which of the
+// schedules on the way fails most reliably.
 func (s shrinker[S, R]) shrink(ctx context.Context, f failing[S, R], limit time.Duration, say func(string)) (failing[S, R], error) {
 	end, n := time.Now().Add(limit), 0
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	shrinking, cancel := context.WithDeadline(ctx, end.Add(-limit/4))
 	defer cancel()
+	steps := []failing[S, R]{f}
 	for smaller := true; smaller; {
 		smaller = false
 		// After a success it goes on from the same place in the new list.
@@ -79,22 +83,43 @@ func (s shrinker[S, R]) shrink(ctx context.Context, f failing[S, R], limit time.
 				continue
 			}
 			f, all, smaller = again, s.candidates(again), true
+			steps = append(steps, f)
 			say("still fails with " + f.schedule.String())
 		}
 	}
-	runs := repeats
-	if seconds := s.seconds(f.result); seconds > 0 {
-		runs = min(runs, s.atOnce(f, f.schedule)*int(time.Until(end).Seconds()/seconds))
-	}
-	last, err := s.vote(ctx, f, f.schedule, runs, runs, filepath.Join(s.dir, "repeated"))
-	if last.runs > 0 {
-		f.failed, f.runs = last.failed, last.runs
-	}
-	return f, err
+	return s.mostReliable(ctx, steps, end)
 }
 
-// vote runs a schedule up to n times, and stops once the check has failed, or has not, in enough
-// runs. It returns the last run that failed, and keeps the evidence of those only.
+// mostReliable repeats the last of the steps, which is the smallest. While another one then seems more reliable, it
+// repeats that one too. Every run of a schedule counts, including those that made it a step.
+func (s shrinker[S, R]) mostReliable(ctx context.Context, steps []failing[S, R], end time.Time) (failing[S, R], error) {
+	repeated := map[int]bool{}
+	best := len(steps) - 1
+	for !repeated[best] {
+		repeated[best] = true
+		f := &steps[best]
+		runs := repeats - f.runs
+		if seconds := s.seconds(f.result); seconds > 0 {
+			runs = min(runs, s.atOnce(*f, f.schedule)*int(time.Until(end).Seconds()/seconds))
+		}
+		again, err := s.vote(ctx, *f, f.schedule, runs, runs, filepath.Join(s.dir, "repeated", fmt.Sprint("step-", best)))
+		f.failed += again.failed
+		f.runs += again.runs
+		if err != nil {
+			return *f, err
+		}
+		best = 0
+		for i, step := range steps {
+			if step.reliability() >= steps[best].reliability() {
+				best = i
+			}
+		}
+	}
+	return steps[best], nil
+}
+
+// vote runs a schedule up to n times, and stops once the check has failed in enough runs, or has
+// passed twice. It returns the last run that failed, and keeps the evidence of those only.
 func (s shrinker[S, R]) vote(ctx context.Context, f failing[S, R], schedule S, n, enough int, dir string) (failing[S, R], error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -122,7 +147,7 @@ func (s shrinker[S, R]) vote(ctx context.Context, f failing[S, R], schedule S, n
 			} else {
 				err = os.RemoveAll(dir)
 			}
-			if max(found.failed, found.runs-found.failed) >= enough {
+			if found.failed >= enough || found.runs-found.failed >= most {
 				stop()
 			}
 			return err

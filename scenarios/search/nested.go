@@ -33,15 +33,15 @@ func inners(monolith bool) []string {
 	return scheduled(monolith, func(k faults.Kind) bool { return k.Interrupts != 0 })
 }
 
-// firstOuters hold the work of each server. A search begins with SIGTERM inside these, because only
+// firstOuters hold the work of each server. One of the groups has SIGTERM inside these, because only
 // then does a program run its own code for work that it cannot finish.
 var firstOuters = []string{"reply-late", "mail-database-stalled", "rabbitmq-unreachable", "kafka-unreachable", "postgres-unreachable"}
 
-// drawNestedGroup has [firstOuters] the first time, and later pairs that nobody has visited.
+// drawNestedGroup has [firstOuters] for the first such entry of [groups], and otherwise pairs that nobody has visited.
 func (p *Plan) drawNestedGroup(r *rand.Rand, s scenarios.Schedule) (scenarios.Schedule, []field) {
 	n := nests{Plan: p, r: r, s: s}
 	n.s.OneSender = true // so that the process that ends is the one that has the work
-	if p.drawn > 1 {
+	if p.index() > 1 {
 		n.addUnvisited(3, false)
 		return n.s, n.met
 	}

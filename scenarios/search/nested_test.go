@@ -14,11 +14,10 @@ import (
 	"mailproof/scenarios"
 )
 
-func TestTheSecondScheduleStopsTheSenderInsideEachServersFault(t *testing.T) {
+func TestTheNestedGroupStopsTheSenderInsideEachServersFault(t *testing.T) {
 	t.Parallel()
 	for monolith, servers := range map[bool]int{false: 4, true: 2} {
-		plan := Plan{Monolith: monolith, Planned: Coverage{}}
-		plan.Next()
+		plan := Plan{Monolith: monolith, Planned: Coverage{}, drawn: 1}
 		s, held := plan.Next(), map[evidence.Server]bool{}
 		for _, f := range s.Faults {
 			if f.Name == "mail-service-stopped" {
@@ -58,8 +57,7 @@ func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 		}
 		return reports.Scenario{Verdict: verify.Pass}, nil
 	}}
-	plan := Plan{Planned: Coverage{}}
-	plan.Next()
+	plan := Plan{Planned: Coverage{}, drawn: 1}
 	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: plan.Next()}, time.Hour, func(string) {})
 	require.NoError(t, err)
 	require.Equal(t, [][]int{{0, 1}}, last.Schedule.Nests())

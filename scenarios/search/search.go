@@ -252,6 +252,10 @@ func failure(r *reports.Scenario, check string, strict bool) bool {
 	if at < 0 {
 		return false
 	}
+	breach := slices.IndexFunc(r.Findings, func(f verify.Finding) bool { return f.Verdict == verify.Fail && !f.Limit })
+	if check == "" && breach >= 0 { // it matters more than a missed time limit
+		at = breach
+	}
 	r.Findings[0], r.Findings[at] = r.Findings[at], r.Findings[0]
 	r.Findings[0].Limit = r.Findings[0].Limit || r.Findings[0].Verdict != verify.Fail
 	r.Verdict, r.Findings[0].Verdict = verify.Fail, verify.Fail

@@ -51,11 +51,12 @@ func full() Coverage {
 func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: full()}
+	plan.Next()
 	for _, f := range plan.Next().Faults {
 		k := kind(f.Name)
-		require.True(t, len(k.Excuses) == 0 && !k.Breaks(evidence.MailServer) && k.Interrupts == 0, "in the first schedule %s excuses nothing for a ticket", f.Name)
+		require.True(t, len(k.Excuses) == 0 && !k.Breaks(evidence.MailServer) && k.Interrupts == 0, "in the second schedule %s excuses nothing for a ticket", f.Name)
 	}
-	for range groups[1:] {
+	for range groups[2:] {
 		plan.Next()
 	}
 	plan.drawn = 30 // neither a group nor nests, and a single fault
@@ -65,12 +66,15 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	require.Zero(t, s.Marketing)
 }
 
-func TestOwnMessagesComeInTheFirstSchedules(t *testing.T) {
+func TestOwnMessagesComeWithTheirGroups(t *testing.T) {
 	t.Parallel()
 	plan, names := Plan{Seed: 3, Planned: Coverage{}}, []string{}
-	for n := range 4 {
+	for _, n := range groupOrder(plan.Seed) {
 		s := plan.Next()
-		require.Equal(t, n == 0 || n == 3, s.HasOwnMessages(), "schedule %d", n+1)
+		if n >= 4 {
+			continue
+		}
+		require.Equal(t, n == 0 || n == 3, s.HasOwnMessages(), "group %d", n+1)
 		for _, f := range s.Faults {
 			names = append(names, f.Name)
 		}
@@ -141,7 +145,7 @@ func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
 	t.Parallel()
 	for _, runs := range []bool{false, true} {
 		plan, uses := Plan{Monolith: true, RabbitMQ: runs, Planned: Coverage{}}, false
-		for range 3 {
+		for range groups {
 			scenario, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
 			uses = uses || !scenarios.NeedPostgresOnly([]scenarios.Scenario{scenario})
@@ -381,4 +385,61 @@ func TestASearchWhoseFaultsProvedNothingDoesNotPass(t *testing.T) {
 			require.Equal(t, want, s.progress.Verdict())
 		})
 	}
+}
+
+func TestASearchOpensWithKillsAndTheSeedOrdersTheOtherGroups(t *testing.T) {
+	t.Parallel()
+	third := map[int]bool{}
+	for seed := range uint64(10) {
+		plan := Plan{Seed: seed, Planned: Coverage{}}
+		first := plan.Next()
+		scenario, err := first.Scenario("schedule")
+		require.NoError(t, err)
+		require.Subset(t, scenario.FaultNames, []string{"mail-service-killed", "killed-after-storing", "reply-lost"})
+		require.Equal(t, "at-most-once", first.Variant)
+		require.Positive(t, first.Marketing)
+		require.True(t, slices.ContainsFunc(first.Customers, func(b scenarios.Booking) bool { return b.Overtaken }))
+		require.True(t, has(plan.Next(), catalogue.GroupBesideTickets))
+		require.ElementsMatch(t, rand.Perm(len(groups)), plan.order, "a long search tries each group")
+		third[plan.index()] = true
+	}
+	require.Greater(t, len(third), 4)
+}
+
+// The smaller schedule fails twice by chance, and then never again.
+func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		originalFails        bool
+		faults, failed, runs int
+	}{
+		"the original always fails": {originalFails: true, faults: 1, failed: repeats, runs: repeats},
+		"neither fails again":       {faults: 0, failed: 2, runs: 4},
+	} {
+		smallerRuns := 0
+		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+			fails := c.originalFails
+			if len(schedule.Faults) == 0 {
+				smallerRuns++
+				fails = smallerRuns <= 2
+			}
+			if fails {
+				return found(verify.Fail, "on-time"), nil
+			}
+			return reports.Scenario{Verdict: verify.Pass}, nil
+		}}
+		original := scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: "reply-lost"}}}
+		got, err := s.Shrink(t.Context(), &Found{Schedule: original, Result: found(verify.Fail, "on-time"), Failed: 1, Runs: 1}, time.Hour, func(string) {})
+		require.NoError(t, err)
+		require.Equal(t, []int{c.faults, c.failed, c.runs}, []int{len(got.Schedule.Faults), got.Failed, got.Runs}, name)
+	}
+}
+
+func TestALostEmailIsReportedBeforeAMissedTimeLimit(t *testing.T) {
+	t.Parallel()
+	result := reports.Scenario{Findings: []verify.Finding{
+		{Invariant: "on-time", Verdict: verify.Fail, Limit: true}, {Invariant: "nothing-lost", Verdict: verify.Fail},
+	}}
+	require.True(t, failure(&result, "", false))
+	require.Equal(t, "nothing-lost", result.Findings[0].Invariant)
 }

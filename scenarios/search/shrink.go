@@ -13,8 +13,8 @@ import (
 	"mailproof/scenarios"
 )
 
-// Shrink makes a schedule smaller for as long as the same check fails. A quarter of limit is left to run the
-// smallest one several times, and count how often that fails.
+// Shrink makes a schedule smaller for as long as the same check fails. It returns the schedule that fails most
+// reliably, which may be the original. A quarter of limit is left to find that out.
 func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say func(string)) (*Found, error) {
 	type state = failing[scenarios.Schedule, reports.Scenario]
 	last, err := shrinker[scenarios.Schedule, reports.Scenario]{
