@@ -22,8 +22,13 @@ PKGS  ?= ./system/cmd/notifyd ./harness/infra/processes ./internal/apptest ./cmd
 TESTFLAGS ?= -p 4 -timeout 20m -vet=off
 run-tests = GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
 
-# Servers in containers need no packages on this machine. Some tests always need them.
+# Servers in containers need no packages on this machine. Some tests always need them, and the scenario
+# "recovery" needs Postgres's client programs.
 SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
+
+ifneq ($(filter-out linux,$(shell $(GO) env GOOS 2>/dev/null)),)
+include packaging/other-systems.mk
+endif
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 

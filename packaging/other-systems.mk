@@ -1,0 +1,25 @@
+# The Makefile reads this outside Linux. A target that cannot work there stops before it builds anything, and prints
+# the command that does its job, or says that none does.
+
+# These work, or end in a mailproof command that prints how to run it in mailproof's image.
+native := help build install uninstall clean fmt public-names mailpit simulate simulate-census demo chaos gate search fuzz
+# These need the source and Go, which that image lacks.
+in-go-image := test test-long cases generated chaos-all mutants crash-table results bench bench-quick
+
+SETUP := true
+
+variables := PKGS ARGS SEED FOR CASES SCENARIO RUNS
+given := $(strip $(foreach v,$(variables),$(if $(filter command,$(origin $(v))),$(v)='$(subst ','\'',$($(v)))')))
+go-image := docker run --rm -it --init --privileged --shm-size=1g -e YES=1 -v "$$PWD:/src" -w /src golang:1.26-bookworm
+
+targets := $(shell grep -o '^[a-z-]*:' Makefile | tr -d :)
+goal := $(firstword $(filter-out $(native),$(filter $(targets),$(MAKECMDGOALS))))
+ifeq ($(goal),deps)
+$(info docker build -t mailproof -f packaging/Dockerfile .)
+$(error the servers need Linux; the command above builds an image that has them)
+else ifneq ($(filter $(goal),$(in-go-image)),)
+$(info $(go-image) make $(goal) $(given))
+$(error "make $(goal)" needs Linux; the command above runs it in a privileged container)
+else ifneq ($(goal),)
+$(error "make $(goal)" needs Linux, and no command does its job on this system: use a Debian machine)
+endif

@@ -1,0 +1,26 @@
+package packaging
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnMacOSATargetNamesTheCommandThatDoesItsJob(t *testing.T) {
+	for target, want := range map[string]string{
+		"chaos":   "bin/mailproof chaos", // which prints its own docker command
+		"gate":    "bin/mailproof gate",
+		"test":    "-bookworm make test SEED='7'\n",
+		"bench":   "-bookworm make bench SEED='7'\n",
+		"deps":    "docker build",
+		"postfix": "no command does its job",
+	} {
+		dryRun := exec.CommandContext(t.Context(), "make", "-C", "..", "-n", target, "SEED=7")
+		dryRun.Env = append(os.Environ(), "GOOS=darwin", "MAKEFLAGS=")
+		out, _ := dryRun.CombinedOutput() // most of them fail on purpose
+		require.Contains(t, string(out), want, target)
+		require.NotContains(t, string(out), "mailproof setup", target)
+	}
+}
