@@ -270,6 +270,9 @@ func (r *recovering) stop(process string) {
 func (r *recovering) postgres(db, program string, args ...string) int {
 	url := r.Target.Databases()[slices.IndexFunc(r.Target.Databases(), func(d targets.Database) bool { return d.Name == db })].URL
 	out, err := exec.CommandContext(r.ctx, filepath.Join(r.postgresBin, program), append(args, "--dbname", url)...).CombinedOutput()
+	if errors.Is(err, exec.ErrNotFound) {
+		err = fmt.Errorf("%w; even with servers in containers, this scenario needs Postgres's client programs, at least as new as the server", err)
+	}
 	if err != nil {
 		r.cancel(fmt.Errorf("%s: %w: %s", program, err, out))
 	}

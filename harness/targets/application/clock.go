@@ -110,6 +110,8 @@ func (c *Clock) Env() map[string]string {
 		"FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0",
 		// Files must grow older with a step, and keep the times that a queue gives them.
 		"NO_FAKE_STAT": "1", "FAKE_UTIME": "0",
+		// After 0.9.12, the change that [mended] makes no longer turns the shared memory off.
+		"FAKETIME_DISABLE_SHM": "1",
 	}
 }
 
