@@ -63,7 +63,8 @@ runs:
     - if: steps.go.outputs.missing == 'true'
       uses: actions/setup-go@v6.4.0
       with:
-        go-version-file: ${{ github.action_path }}/go.mod
+        go-version: "1.26.x"
+        check-latest: true
         cache: false
 
     - name: Install mailproof

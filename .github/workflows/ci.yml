@@ -18,6 +18,10 @@ concurrency:
 env:
   # Agrees to the packages that "mailproof setup" names, and asks for plain lines.
   CI: "true"
+  # The newest patch release. go.mod names the oldest one, which lacks security fixes.
+  GO_VERSION: "1.26.x"
+  # Elsewhere, a test that is denied its namespaces skips itself.
+  REQUIRE_NAMESPACES: "1"
   # A change is judged with the seed of .ci/run. Scheduled and manual runs try a new one: their id, which "Re-run" keeps.
   RUN_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
   # The same for the property-based tests.
@@ -45,9 +49,12 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       # git refuses a work tree that another user owns, as it is in a container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: set kernel.apparmor_restrict_unprivileged_userns=0
+        run: bash .ci/allow-namespaces.sh
       - run: make lint
       - run: make test
       - run: make test-long ARGS=-skip=^TestLongNightly
@@ -66,7 +73,8 @@ jobs:
       - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: make build
       # The criteria appear on the job's page by themselves.
       - name: gate
@@ -92,7 +100,8 @@ jobs:
       - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: make simulate FOR=20m SEED="$RUN_SEED"
       - run: go test -count=1 -race ./system/sim/sending -timeout 20m
 
@@ -113,7 +122,8 @@ jobs:
       - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make cases SEED="$RUN_SEED"
 
@@ -134,7 +144,8 @@ jobs:
       - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make generated FOR=60m SEED="$RUN_SEED"
       - name: evidence
@@ -164,7 +175,8 @@ jobs:
       - uses: actions/checkout@v6.0.2
       - uses: actions/setup-go@v6.4.0
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make deps plans
       - name: plans

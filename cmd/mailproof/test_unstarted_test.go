@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testns"
 )
 
 // onlyError returns the text of the one error in the junit.xml of the latest run below out.
@@ -65,6 +67,8 @@ func TestLatestIsTheTestThatCouldNotStart(t *testing.T) {
 // The limit is that of a user namespace which ends with the command.
 func TestForbiddenNamespacesGetTheSafeRemedyFirst(t *testing.T) {
 	t.Parallel()
+	testns.Require(t)
+	testns.RequireFor(t, uint32(os.Getuid()))
 	self, err := os.Executable()
 	require.NoError(t, err)
 	dir, env := t.TempDir(), []string{asMailproof + "=1", "PATH=" + os.Getenv("PATH")}

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testns"
 )
 
 const (
@@ -24,6 +26,7 @@ const (
 // runAs runs tests of this package as a user who is also in otherGroup.
 func runAs(t *testing.T, id uint32, tests string, env ...string) {
 	t.Helper()
+	testns.RequireFor(t, id)
 	self, err := os.ReadFile("/proc/self/exe")
 	require.NoError(t, err)
 	send, err := os.ReadFile("testdata/send.py")
@@ -32,7 +35,7 @@ func runAs(t *testing.T, id uint32, tests string, env ...string) {
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "test"), self, 0o755))
 	test := exec.CommandContext(t.Context(), "./test", "-test.run="+tests)
-	test.Dir, test.Env = dir, append(env, "PATH=/usr/local/bin:/usr/bin:/bin")
+	test.Dir, test.Env = dir, append(env, "REQUIRE_NAMESPACES=1", "PATH=/usr/local/bin:/usr/bin:/bin")
 	test.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: id, Gid: id, Groups: []uint32{otherGroup}}}
 	out, err := test.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -21,13 +21,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestWhatARunChangesInTheFolderIsThrownAway(t *testing.T) {
-	args := os.Args
-	defer func() { os.Args = args }()
-	os.Args = []string{args[0], "-test.run=^" + t.Name() + "$"}
-	inside, code, err := Isolate()
-	require.NoError(t, err)
-	if !inside {
-		require.Zero(t, code)
+	if !isolate(t) {
 		return
 	}
 	file := File{Dir: t.TempDir()}

@@ -13,11 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/targets/application/internal/trust"
+	"mailproof/internal/testns"
 )
 
 // isolate runs the test again in a network of its own, and reports whether this is that run.
 func isolate(t *testing.T) bool {
 	t.Helper()
+	if !Isolated() {
+		testns.Require(t)
+	}
 	args := os.Args
 	defer func() { os.Args = args }()
 	os.Args = []string{args[0], "-test.run=^" + t.Name() + "$"}
