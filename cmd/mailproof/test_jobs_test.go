@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/infra/guardian"
+	"mailproof/internal/testns"
 )
 
 // stuckShop sends one email without a fault. With a fault, its workload says where it runs and never ends.
@@ -41,6 +42,7 @@ func stuckWorkloads(dir string) (places []string) {
 
 func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 	t.Parallel()
+	testns.Require(t)
 	for signal, code := range map[syscall.Signal]int{syscall.SIGINT: 2, syscall.SIGTERM: 2, syscall.SIGKILL: -1} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()

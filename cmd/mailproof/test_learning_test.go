@@ -10,11 +10,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/testns"
 )
 
 // testIn runs "mailproof test" with a fault that is skipped without processes, and returns its output and its exit code.
 func testIn(t *testing.T, dir string, env []string, args ...string) (string, int) {
 	t.Helper()
+	testns.Require(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), self, append([]string{"test", "--only", "stopped", "--seed", "1"}, args...)...)
