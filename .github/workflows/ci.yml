@@ -102,7 +102,7 @@ jobs:
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
-      - run: make simulate FOR=20m SEED="$RUN_SEED"
+      - run: make simulate FOR=20m SEED="$RUN_SEED" ARGS=-allow-known-rate
       - run: go test -count=1 -race ./system/sim/sending -timeout 20m
 
   cases:

@@ -22,12 +22,13 @@ type broker struct {
 	queues         map[string][]message
 	consumers      []*channel // in the order of their turns
 	longestUnacked time.Duration
+	maxRequeues    int // of one message
 }
 
 type message struct {
-	body        []byte
-	dueSince    int64 // the only header that a worker needs; 0: there is none
-	redelivered bool
+	body     []byte
+	dueSince int64 // the only header that a worker needs; 0: there is none
+	requeues int
 }
 
 // channel has at most one consumer.
@@ -86,7 +87,7 @@ func (b *broker) deliver(queue string) {
 		b.queues[queue] = b.queues[queue][1:]
 		c.lastTag++
 		c.unacked = append(c.unacked, unacked{m, c.lastTag, time.Now()})
-		c.send(methodFrame, basicDeliver, c.tag, c.lastTag, m.redelivered, "", "")
+		c.send(methodFrame, basicDeliver, c.tag, c.lastTag, m.requeues > 0, "", "")
 		c.sendHeader(m)
 		c.send(bodyFrame, m.body)
 	}
@@ -219,7 +220,7 @@ func (c *channel) settle(tag uint64, multiple bool) (settled []message) {
 	c.unacked = slices.DeleteFunc(c.unacked, func(u unacked) bool {
 		named := u.tag == tag || multiple && u.tag < tag
 		if named {
-			settled = append(settled, message{body: u.body, dueSince: u.dueSince, redelivered: true})
+			settled = append(settled, message{body: u.body, dueSince: u.dueSince, requeues: u.requeues + 1})
 		}
 		return named
 	})
@@ -227,5 +228,8 @@ func (c *channel) settle(tag uint64, multiple bool) (settled []message) {
 }
 
 func (b *broker) requeue(c *channel, messages []message) {
+	for _, m := range messages {
+		b.maxRequeues = max(b.maxRequeues, m.requeues)
+	}
 	b.queues[c.queue] = append(messages, b.queues[c.queue]...)
 }

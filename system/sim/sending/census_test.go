@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"mailproof/system/contract"
 )
 
@@ -23,13 +25,19 @@ func TestCensus(t *testing.T) {
 		*censusSchedules = 2
 		*censusRuns = 1
 	}
+	takeCensus(t, schedules, *censusSchedules)
+	fmt.Print("\nwith a broken process: ")
+	takeCensus(t, brokenProcessSchedules, max(*censusSchedules/brokenProcessEvery, 1))
+}
+
+func takeCensus(t *testing.T, generator *rapid.Generator[schedule], seeds int) {
 	sim := newSimulation(t)
 	failedSeeds := map[string][]int{}
 	waits := map[contract.MailType][]time.Duration{}
 	began := time.Now()
 	for range *censusRuns {
-		for seed := 1; seed <= *censusSchedules; seed++ {
-			j := sim.try(seed)
+		for seed := 1; seed <= seeds; seed++ {
+			j := sim.try(generator.Example(seed))
 			for _, v := range j.violations {
 				failedSeeds[v.property] = append(failedSeeds[v.property], seed)
 			}
@@ -40,7 +48,7 @@ func TestCensus(t *testing.T) {
 			}
 		}
 	}
-	fmt.Printf("seeds 1 to %d, %d runs of each\n%s\n", *censusSchedules, *censusRuns, sim.statistics(time.Since(began)))
+	fmt.Printf("seeds 1 to %d, %d runs of each\n%s\n", seeds, *censusRuns, sim.statistics(time.Since(began)))
 	fmt.Println("from the request to the first copy at a server:")
 	for _, mailType := range laneTypes {
 		fmt.Printf("%9d %s emails: %s\n", len(waits[mailType]), mailType.Lane(), percentiles(waits[mailType]))

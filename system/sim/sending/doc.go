@@ -1,18 +1,19 @@
 // Package sending tests whether an email waits although a provider would accept it. It holds tests only.
 //
-// It runs the sending side of notifyd or monolithd, as one process or two, in the virtual time of testing/synctest:
+// It runs the sending side of notifyd or monolithd, as up to three processes, in the virtual time of testing/synctest:
 // the SMTP client and its pool, the AMQP consumers or monolithd's loop, the workers, the budgets and the router, with
 // the default settings. Below them are mail servers and a broker on connections in memory, and package rowmodel in place
 // of Postgres.
 //
 // A schedule has customers, an operator, and what each mail server does over time. A behaviour may last for ever, so
-// waiting for its end is no way to pass.
+// waiting for its end is no way to pass. Some schedules, which are drawn apart, break one process: its login is
+// rejected, or its connections are refused or never greeted.
 //
 // # Properties
 //
 // They are judged by what the servers saw and would have done, not by what the system concluded.
 //
-//   - progress: if a provider that an email may use would have accepted it throughout the last 30 s, it has it
+//   - progress: if a provider that an email may use would have accepted it from any process throughout the last 30 s, it has it
 //   - a backup never harms: no email is given up with a backup, or is 30 s later, that arrives without one
 //   - nobody waits unseen: an urgent email that has waited for a minute has raised an alert
 //   - bounded effort: attempts and logins keep to their backoffs, no email is given up early, and one that is always
@@ -20,6 +21,7 @@
 //   - safety: none is lost, none is sent twice unless its policy allows that, and none after a cancellation, a
 //     verdict on its address, or any verdict of the primary
 //   - no false alarm: no gauge or alert calls a provider failed that would have accepted new emails throughout
+//   - a broken process slows no other: 95 % of what the healthy ones send alone has arrived at most 20 s later
 //
 // The rightful waits are the table exemptions. docs/system/delays.md gives operators the same list.
 //
@@ -31,6 +33,9 @@
 //	make simulate FOR=2m SEED=7     new schedules, from this seed on
 //	make simulate SCHEDULE='{…}'    one schedule, as a failure has printed it
 //	make simulate-census            violations, exemptions and waits of 5,000 fixed schedules, three runs of each
+//
+// With ARGS=-allow-known-rate, as in the scheduled job, a search fails only for safety or above the recorded rate of
+// failures (rate_test.go).
 //
 // A failure is shrunk, and printed as a timeline in which the lines with ">" follow one email. The Go scheduler orders
 // the goroutines of one instant, so the report says how often the failure repeats.

@@ -176,8 +176,8 @@ func (w wait) inBackoff() bool {
 			unanswered++
 		}
 	}
-	return unanswered >= several && lately || slices.ContainsFunc(w.servers[w.server].rejectedLogins, func(at time.Duration) bool {
-		return w.overlaps(span{at, at + maxLoginBackoff})
+	return unanswered >= several && lately || slices.ContainsFunc(w.servers[w.server].rejectedLogins, func(login rejectedLogin) bool {
+		return w.overlaps(span{login.at, login.at + maxLoginBackoff})
 	})
 }
 

@@ -18,9 +18,10 @@ const (
 	effort   = "bounded effort"
 	safety   = "safety"
 	truthful = "no false alarm"
+	noDrag   = "a broken process slows no other"
 )
 
-var properties = []string{progress, noHarm, seen, effort, safety, truthful}
+var properties = []string{progress, noHarm, seen, effort, safety, truthful, noDrag}
 
 // maxWait is how long an email may wait for a server that would accept it.
 const maxWait = 30 * sec
@@ -35,6 +36,7 @@ type violation struct {
 // judgement is what the properties say about one run.
 type judgement struct {
 	*world
+	views      []*world // as each process meets the servers
 	violations []violation
 	// applied counts, for each property, the emails for which it had something to decide, and for each
 	// exemption the emails that needed it.
@@ -57,6 +59,9 @@ func (j *judgement) violationOf(property string) *violation {
 // judge checks a run. alone is the run of the same schedule without its backup, or nil.
 func judge(w, alone *world) *judgement {
 	j := &judgement{world: w, applied: map[string]int{}}
+	for n := range w.Processes {
+		j.views = append(j.views, w.seenBy(n+1))
+	}
 	for _, e := range w.emails {
 		j.checkCopies(e)
 		j.checkState(e)
@@ -95,24 +100,33 @@ func (j *judgement) wantedUntil(e *email) time.Duration {
 	return min(e.arrived(), j.end)
 }
 
-func (j *judgement) checkProgress(e *email) {
+// waits returns one for each process and server that could have sent an email.
+func (j *judgement) waits(e *email, during span) (all []wait) {
 	servers := []int{primary}
 	if j.Backup {
 		servers = append(servers, backup)
 	}
+	for _, view := range j.views {
+		for _, server := range servers {
+			all = append(all, wait{view, during, e, server})
+		}
+	}
+	return all
+}
+
+func (j *judgement) checkProgress(e *email) {
 	if len(e.attempts) > 1 || j.wantedUntil(e) > e.requested+sec {
 		j.applied[progress]++
 	}
 	used := map[string]bool{}
 	for t := e.requested + maxWait; t < j.wantedUntil(e) && j.violationOf(progress) == nil; t += 5 * sec {
-		for _, server := range servers {
-			w := wait{j.world, span{t - maxWait, t}, e, server}
+		for _, w := range j.waits(e, span{t - maxWait, t}) {
 			if !w.wouldAccept() {
 				continue
 			}
 			exemption := w.exemption()
 			if exemption == "" {
-				j.violated(progress, e, "the %s would have accepted it from %s to %s", providerNames[server], w.from, w.to)
+				j.violated(progress, e, "the %s would have accepted it from %s to %s", providerNames[w.server], w.from, w.to)
 			}
 			used[exemption] = true
 		}
@@ -229,9 +243,12 @@ func (j *judgement) checkLogins() {
 		if !slices.Contains(beforeRecipient, b.Stage) || b.Reply == "" || meaningOf(b.Reply) != sender {
 			continue
 		}
-		logins := slices.DeleteFunc(slices.Clone(j.servers[b.Server].rejectedLogins), func(at time.Duration) bool {
-			return !b.during(instant(at))
-		})
+		var logins []time.Duration
+		for _, login := range j.servers[b.Server].rejectedLogins {
+			if b.during(instant(login.at)) {
+				logins = append(logins, login.at)
+			}
+		}
 		if len(logins) == 0 {
 			continue
 		}

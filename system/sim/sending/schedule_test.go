@@ -85,6 +85,7 @@ const (
 	resets  action = "resets"
 	hangs   action = "is silent"
 	delays  action = "delays"
+	blocks  action = "refuses TCP connections"
 	// These two concern single connections, and never a new one.
 	closesIdle action = "closes an idle connection" // after Delay, with Reply if there is one
 	spoils     action = "refuses the rest of each open session"
@@ -99,6 +100,7 @@ type behaviour struct {
 	From, Until time.Duration
 	Action      action
 	Stage       stage
+	Process     int           `json:",omitempty"` // the only one that it concerns, counted from 1; 0: all
 	Only        string        `json:",omitempty"` // an address or "@domain"; empty: everybody
 	Reply       string        `json:",omitempty"`
 	Delay       time.Duration `json:",omitempty"`
@@ -121,6 +123,8 @@ func (b behaviour) concerns(recipient string) bool {
 	return b.Only == "" || b.Only == recipient || b.Only[0] == '@' && strings.HasSuffix(recipient, b.Only)
 }
 
+func (b behaviour) concernsProcess(process int) bool { return b.Process == 0 || b.Process == process }
+
 func (b behaviour) String() string {
 	text := fmt.Sprintf("the %s %s", providerNames[b.Server], b.Action)
 	add := func(holds bool, format string, args ...any) {
@@ -132,6 +136,7 @@ func (b behaviour) String() string {
 	add(b.Delay > 0 && b.Action == delays, " by %s", b.Delay)
 	add(b.Action == closesIdle, " after %s", b.Delay)
 	add(b.Only != "", " for %s", b.Only)
+	add(b.Process > 0, " for process %d", b.Process)
 	add(b.MaxConnections > 0, " above %d connections", b.MaxConnections)
 	add(b.MaxEmails > 0, " above %d emails in %s", b.MaxEmails, b.Window)
 	add(b.Stores, ", keeps the email")

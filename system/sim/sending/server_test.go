@@ -16,18 +16,25 @@ type server struct {
 	w     *world
 	index int
 
-	open           int
-	counted        map[rateWindow]int
-	exhausted      []span          // a limit per minute is used up
-	rejectedLogins []time.Duration // and senders that are rejected before a recipient is named
-	silences       []*silence
-	attempts       []*attempt // only in a snapshot
+	open                int
+	greeted, turnedAway int // connections; the latter for a limit
+	counted             map[rateWindow]int
+	exhausted           []span          // a limit per minute is used up
+	rejectedLogins      []rejectedLogin // and senders that are rejected before a recipient is named
+	silences            []*silence
+	attempts            []*attempt // only in a snapshot
+}
+
+type rejectedLogin struct {
+	at      time.Duration
+	process int
 }
 
 // silence is a time in which a client waited in vain for a reply before the final dot.
 type silence struct {
 	span             // to is forever while it lasts
 	recipient string // "": none was named yet
+	cause     behaviour
 }
 
 // rateWindow is the n-th window of a rate limit.
@@ -44,6 +51,7 @@ const windowPhase = 370 * ms
 type attempt struct {
 	span     // to is forever while it lasts
 	server   int
+	process  int
 	email    *email
 	stage    stage         // the last one
 	dotAt    time.Duration // 0: no dot has come
@@ -61,6 +69,7 @@ func (a *attempt) means(m meaning) bool { return a.cause.Reply != "" && meaningO
 type session struct {
 	*server
 	conn     *conn
+	process  int
 	openedAt time.Duration
 	admitted bool          // it counts against a limit of connections
 	sender   bool          // MAIL was accepted
@@ -68,8 +77,8 @@ type session struct {
 	attempt  *attempt      // nil: no recipient is accepted
 }
 
-func (s *server) serve(c *conn) {
-	session := &session{server: s, conn: c, openedAt: s.w.now()}
+func (s *server) serve(c *conn, process int) {
+	session := &session{server: s, conn: c, process: process, openedAt: s.w.now()}
 	defer session.close()
 	if !session.step(atGreeting, "220 mail.test ESMTP") {
 		return
@@ -166,7 +175,7 @@ func (s *session) beginAttempt(recipient string) {
 		if recipient == from { // a probe
 			e = &email{recipient: from}
 		}
-		s.attempt = &attempt{span: span{s.mailAt, forever}, server: s.index, email: e}
+		s.attempt = &attempt{span: span{s.mailAt, forever}, server: s.index, process: s.process, email: e}
 		e.attempts = append(e.attempts, s.attempt)
 	})
 }
@@ -178,7 +187,10 @@ func (s *session) step(at stage, success string) bool {
 		return false
 	}
 	if b.Action == hangs && at != atDot {
-		defer s.beginSilence()()
+		defer s.beginSilence(b)()
+	}
+	if b.MaxConnections > 0 {
+		s.w.locked(func() { s.turnedAway++ })
 	}
 	// Postfix greets a connection above its limit when another one ends.
 	for b.Resumes && b.isLimit() && s.conn.sleep(50*ms) {
@@ -205,8 +217,8 @@ func (s *session) step(at stage, success string) bool {
 	return false
 }
 
-func (s *session) beginSilence() (end func()) {
-	wait := &silence{span{s.w.now(), forever}, s.recipient()}
+func (s *session) beginSilence(cause behaviour) (end func()) {
+	wait := &silence{span{s.w.now(), forever}, s.recipient(), cause}
 	s.w.locked(func() { s.silences = append(s.silences, wait) })
 	return func() { s.w.locked(func() { wait.to = s.w.now() }) }
 }
@@ -239,7 +251,7 @@ func (s *session) decide(at stage) (refusal behaviour, delay time.Duration) {
 			if b.Server == s.index && b.Stage == at && s.openedAt < b.From && b.From <= s.w.now() {
 				return behaviour{Action: replies, Reply: b.Reply}, delay
 			}
-		case !applies:
+		case !applies, !b.concernsProcess(s.process):
 		case b.Action == delays:
 			delay = max(delay, b.Delay)
 		case refusal.Action == "" && (!b.isLimit() || s.exceeds(b)):
@@ -249,6 +261,7 @@ func (s *session) decide(at stage) (refusal behaviour, delay time.Duration) {
 	if at == atGreeting && !refusal.isLimit() {
 		s.admitted = true
 		s.open++
+		s.greeted++
 	}
 	return refusal, delay
 }
@@ -272,7 +285,7 @@ func (s *session) record(at stage, b behaviour) {
 	a := s.attempt
 	if a == nil {
 		if b.Reply != "" && meaningOf(b.Reply) == sender {
-			s.rejectedLogins = append(s.rejectedLogins, s.w.now())
+			s.rejectedLogins = append(s.rejectedLogins, rejectedLogin{s.w.now(), s.process})
 		}
 		return
 	}

@@ -48,7 +48,7 @@ func simplifications(s schedule) iter.Seq[schedule] {
 		try(true, func(s *schedule) { s.Choices = slices.Delete(s.Choices, i, i+1) })
 	}
 	try(s.Backup, func(s *schedule) { *s = s.withoutBackup() })
-	try(s.Processes > 1, func(s *schedule) { s.Processes = 1 })
+	try(s.Processes > 1 && !s.hasBrokenProcess(), func(s *schedule) { s.Processes = 1 })
 	try(s.StatedRate != [2]float64{}, func(s *schedule) { s.StatedRate = [2]float64{} })
 	try(s.NoSuchUser != nil, func(s *schedule) { s.NoSuchUser = nil })
 	try(s.Policy != delivery.AtLeastOnce, func(s *schedule) { s.Policy = delivery.AtLeastOnce })

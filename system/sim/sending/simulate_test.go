@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -13,11 +14,12 @@ import (
 )
 
 var (
-	searchFor   = flag.Duration("for", 0, "how long TestSimulate tries new schedules")
-	firstSeed   = flag.Int("seed", 0, "the seed of its first schedule; 0: a new one")
-	oneSchedule = flag.String("schedule", "", "a schedule as JSON, which it runs instead")
-	maxFailures = flag.Int("failures", 1, "it stops after so many failures")
-	shrinkFor   = flag.Duration("shrink", 20*sec, "how long it may shrink each of them")
+	searchFor      = flag.Duration("for", 0, "how long TestSimulate tries new schedules")
+	firstSeed      = flag.Int("seed", 0, "the seed of its first schedule; 0: a new one")
+	oneSchedule    = flag.String("schedule", "", "a schedule as JSON, which it runs instead")
+	maxFailures    = flag.Int("failures", 1, "it stops after so many failures")
+	allowKnownRate = flag.Bool("allow-known-rate", false, "it goes on, and fails only for safety or above the recorded rate of failures")
+	shrinkFor      = flag.Duration("shrink", 20*sec, "how long it may shrink each of them")
 )
 
 // simulation runs schedules, and counts what the properties had to decide.
@@ -25,26 +27,40 @@ type simulation struct {
 	t         *testing.T
 	defaults  defaults
 	schedules int
+	failures  int // schedules with a violation
 	applied   map[string]int
+	violated  map[string]int // schedules, by property
 }
 
 func newSimulation(t *testing.T) *simulation {
-	return &simulation{t: t, defaults: loadDefaults(t), applied: map[string]int{}}
+	return &simulation{t: t, defaults: loadDefaults(t), applied: map[string]int{}, violated: map[string]int{}}
 }
 
-// judge runs a schedule. If its backup was used by failover alone, it runs again without the backup.
+// judge runs a schedule. If its backup was used by failover alone, it runs again without the backup. If a broken process
+// is its only trouble, it runs again without that process.
 func (sim *simulation) judge(s schedule) *judgement {
 	w := run(sim.t, sim.defaults, s)
-	if len(w.servers[backup].attempts) == 0 || len(s.Choices) > 0 {
-		return judge(w, nil)
+	var withoutBackup *world
+	if len(w.servers[backup].attempts) > 0 && len(s.Choices) == 0 {
+		withoutBackup = run(sim.t, sim.defaults, s.withoutBackup())
 	}
-	return judge(w, run(sim.t, sim.defaults, s.withoutBackup()))
+	j := judge(w, withoutBackup)
+	if s.hasBrokenProcess() && s.withoutBrokenProcess().isUntroubled() {
+		j.checkThroughput(run(sim.t, sim.defaults, s.withoutBrokenProcess()))
+	}
+	return j
 }
 
-// try judges the schedule of a seed, and counts it.
-func (sim *simulation) try(seed int) *judgement {
-	j := sim.judge(schedules.Example(seed))
+// try judges a schedule, and counts it.
+func (sim *simulation) try(s schedule) *judgement {
+	j := sim.judge(s)
 	sim.schedules++
+	if len(j.violations) > 0 {
+		sim.failures++
+	}
+	for _, v := range j.violations {
+		sim.violated[v.property]++
+	}
 	for name, n := range j.applied {
 		sim.applied[name] += n
 	}
@@ -53,7 +69,7 @@ func (sim *simulation) try(seed int) *judgement {
 
 // report shrinks a failure, and describes it with the command that repeats it.
 func (sim *simulation) report(seed int, j *judgement) string {
-	property := j.violations[0].property
+	property := cmp.Or(j.violationOf(safety), &j.violations[0]).property
 	fails := func(s schedule) bool {
 		again := sim.judge(s)
 		if again.violationOf(property) == nil {
@@ -128,15 +144,23 @@ func TestSimulate(t *testing.T) {
 		more = func() bool { return time.Since(began) < *searchFor }
 		fmt.Printf("simulating for %s from seed %d\n", *searchFor, seed)
 	}
-	for failures := 0; more() && failures < *maxFailures; seed++ {
-		j := sim.try(seed)
-		if len(j.violations) > 0 {
-			failures++
-			fmt.Println(sim.report(seed, j))
-			t.Fail()
+	for reported := 0; more() && reported < *maxFailures; seed++ {
+		for _, s := range schedulesOf(seed) {
+			switch j := sim.try(s); {
+			case len(j.violations) == 0:
+			case *allowKnownRate && j.violationOf(safety) == nil:
+				fmt.Printf("seed %d: %q is violated: %s\n", seed, j.violations[0].property, j.violations[0].text)
+			default:
+				reported++
+				fmt.Println(sim.report(seed, j))
+				t.Fail()
+			}
 		}
 	}
 	fmt.Print(sim.statistics(time.Since(began)))
+	if *allowKnownRate {
+		sim.checkRate()
+	}
 	if *searchFor == 0 && !t.Failed() {
 		for _, p := range properties {
 			require.Positive(t, sim.applied[p], "%q had nothing to decide", p)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,7 @@ type world struct {
 	budgets        map[string]budget.Row
 	reservations   []*reservation
 	longestUnacked time.Duration // only in a snapshot
+	maxRequeues    int           // only in a snapshot
 	end            time.Duration // what happens later belongs to the shutdown
 }
 
@@ -72,9 +74,9 @@ func run(t *testing.T, d defaults, s schedule) (evidence *world) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, d, s)
 		ctx, stop := context.WithCancel(context.Background())
-		ctx = tcp.WithNetwork(ctx, w.dial)
 		for n := range s.Processes {
-			w.startProcess(ctx, n)
+			dial := func(_ context.Context, addr string) (net.Conn, error) { return w.dial(n+1, addr) }
+			w.startProcess(tcp.WithNetwork(ctx, dial), n)
 		}
 		for _, g := range s.Customers {
 			w.running.Go(func() { w.request(g) })
@@ -116,13 +118,19 @@ func newWorld(t *testing.T, d defaults, s schedule) *world {
 	return w
 }
 
-func (w *world) dial(_ context.Context, addr string) (net.Conn, error) {
+func (w *world) dial(process int, addr string) (net.Conn, error) {
 	client, server := pipe()
 	if addr == brokerAddr {
 		go w.broker.serve(server)
-	} else {
-		go w.servers[slices.Index(serverAddrs, addr)].serve(server)
+		return client, nil
 	}
+	index := slices.Index(serverAddrs, addr)
+	for _, b := range w.Behaviours {
+		if b.Action == blocks && b.Server == index && b.concernsProcess(process) && b.during(instant(w.now())) {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+		}
+	}
+	go w.servers[index].serve(server, process)
 	return client, nil
 }
 
@@ -196,6 +204,7 @@ func (w *world) snapshot() *world {
 	out := &world{schedule: w.schedule, timing: w.timing, end: w.now(), alerts: map[alert]time.Duration{}, byRecipient: map[string]*email{}}
 	out.failedGauge = w.failedGauge
 	w.broker.mu.Lock()
+	out.maxRequeues = w.broker.maxRequeues
 	out.longestUnacked = w.broker.longestUnacked
 	w.broker.mu.Unlock()
 	for a, at := range w.alerts {
@@ -203,6 +212,8 @@ func (w *world) snapshot() *world {
 	}
 	for i, s := range w.servers {
 		out.servers[i] = &server{exhausted: slices.Clone(s.exhausted), rejectedLogins: slices.Clone(s.rejectedLogins)}
+		out.servers[i].greeted = s.greeted
+		out.servers[i].turnedAway = s.turnedAway
 		for _, live := range s.silences {
 			out.servers[i].silences = append(out.servers[i].silences, new(*live))
 		}

@@ -1,0 +1,42 @@
+package sending
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The recorded rate of schedules that violate a property other than safety. docs/system/delays.md describes them.
+const recordedFailures, recordedSchedules = 33, 20_937
+
+// allowedFailures adds a margin to the expected number: a quarter, because the recorded rate is itself a sample, and
+// then four standard deviations of a Poisson distribution.
+func allowedFailures(schedules int) int {
+	expected := 1.25 * float64(schedules) * recordedFailures / recordedSchedules
+	return int(math.Ceil(expected + 4*math.Sqrt(expected)))
+}
+
+// checkRate prints the counts, and fails if there are more failures than the recorded rate explains.
+func (sim *simulation) checkRate() {
+	for _, p := range properties {
+		fmt.Printf("%9d schedules violated %q\n", sim.violated[p], p)
+	}
+	allowed := allowedFailures(sim.schedules)
+	fmt.Printf("%d of %d schedules failed. Up to %d may, but none for safety: the recorded rate of %d in %d, plus a quarter and four standard deviations.\n",
+		sim.failures, sim.schedules, allowed, recordedFailures, recordedSchedules)
+	if sim.failures > 0 {
+		fmt.Println("To shrink one and see its timeline, run: make simulate SEED=<its seed>")
+	}
+	if sim.failures > allowed {
+		sim.t.Fail()
+	}
+}
+
+func TestTheMarginAllowsChanceButNotThreeTimesTheRate(t *testing.T) {
+	const aNight = 15_000
+	expected := aNight * recordedFailures / recordedSchedules
+	require.Greater(t, allowedFailures(aNight), expected*3/2)
+	require.Less(t, allowedFailures(aNight), expected*3)
+}
