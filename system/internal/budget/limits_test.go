@@ -85,3 +85,19 @@ func TestLongLimitsAreFound(t *testing.T) {
 		}
 	}
 }
+
+// Resend's limit, from the first request on. Tickets take a third, so marketing gets half of the rest at two thirds.
+func TestEarlyThrottlesDoNotLeaveTheRateTooLow(t *testing.T) {
+	t.Parallel()
+	const perSecond, lasts = 5, 40 * time.Second
+	for seed := uint64(110); seed < 120; seed++ { // 114 meets three closures in its first five seconds
+		synctest.Test(t, func(t *testing.T) {
+			run := &trial{
+				limiter: sliding(perSecond, time.Second), retryAfter: time.Second, takes: 50 * time.Millisecond,
+				stores: 100 * time.Millisecond, tickets: perSecond / 3.0, workers: 2, until: lasts, seed: seed,
+			}
+			run.run(t.Context(), 1)
+			assert.Greater(t, float64(run.accepted)/(perSecond*lasts.Seconds()), 0.7, "seed %d", seed)
+		})
+	}
+}

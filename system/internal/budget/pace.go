@@ -24,6 +24,8 @@ const (
 	uselessCuts, uselessFor = 7, time.Minute
 	// A closure up to shortClosure may come from a limit per second, and slow requests.
 	shortClosure = 5 * time.Second
+	// A closure below roundedClosure had one Retry-After of a second at most.
+	roundedClosure = 1500 * time.Millisecond
 	// Below briskRate, in requests per second, each waiting ticket counts for more, so that a low limit rises as soon
 	// as a higher one.
 	briskRate = 4

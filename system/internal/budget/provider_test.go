@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -99,6 +100,8 @@ type trial struct {
 	limits      Limits
 	tickets     float64 // per second, at random times; negative: always some wait
 	noMarketing bool
+	workers     int // for marketing; default 32
+	seed        uint64
 	from, until time.Duration // what is measured
 
 	mu                  sync.Mutex
@@ -155,7 +158,7 @@ func (t *trial) send(ctx context.Context, b *Budget, class Class, since time.Tim
 
 // run sends with 32 marketing workers and 8 ticket workers in each process.
 func (t *trial) run(ctx context.Context, processes int) {
-	t.began, t.random = time.Now(), rand.New(rand.NewPCG(3, 4))
+	t.began, t.random = time.Now(), rand.New(rand.NewPCG(3+t.seed, 4))
 	ctx, cancel := context.WithTimeout(ctx, t.until)
 	defer cancel()
 	var all sync.WaitGroup
@@ -165,7 +168,7 @@ func (t *trial) run(ctx context.Context, processes int) {
 		for range 8 {
 			all.Go(func() { t.sendTickets(ctx, b, tickets) })
 		}
-		for range 32 {
+		for range cmp.Or(t.workers, 32) {
 			all.Go(func() {
 				for ctx.Err() == nil && !t.noMarketing {
 					t.send(ctx, b, Marketing, time.Now())

@@ -258,6 +258,10 @@ func (s *state) accepted(e event, l Limits) {
 		if lasted < shortClosure && s.Pace.Confirmed == 0 {
 			s.Closure.Highest = max(s.Closure.Highest, float64(s.Accepted.peak(end))/max(1, lasted.Seconds()/2))
 		}
+		// The shortest Retry-After is rounded up to a second, so a limit of 5 a second would be measured as 5 in two seconds.
+		if s.Hold > s.ThrottledAt && lasted < roundedClosure {
+			s.Closure.Highest = max(s.Closure.Highest, headroom*float64(s.Accepted.peak(end)))
+		}
 		s.ClosedAt, s.OpenedAt = 0, e.began
 		// Without a rate, all workers would now send at once.
 		e.Again = e.Again || s.Pace.Limit == 0 && s.Refused >= 3
