@@ -93,6 +93,12 @@ groups:
         annotations:
           summary: "An urgent email has waited for a minute, for a provider or for its reply."
           runbook: docs/runbooks/README.md#urgentemailwaits
+      - alert: InstanceCutOff
+        expr: sum by (instance) (increase(notifyd_alerts_total{kind="instance-cut-off"}[15m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot connect or log in to its provider. Stop any rollout."
+          runbook: docs/runbooks/README.md#instancecutoff
       - alert: MailServerSlow
         # 32 is the default of NOTIFYD_SLOW_SENDS.
         expr: max by (lane) (notifyd_slow_sends) >= 32

@@ -77,7 +77,7 @@ func (d *Delivery) LeavePlace() {
 
 // Handler processes one delivery. It must call Ack before it returns, once the message is settled.
 // It cannot requeue: a delivery without an ack is delivered again after
-// [ConsumerConfig.UnackedGrace], or at once if the consumer is stopping. The end of the session does not cancel ctx, so that an email in
+// [ConsumerConfig.UnackedGrace], or at once if the consumer is stopping or paused. The end of the session does not cancel ctx, so that an email in
 // progress is finished.
 type Handler func(ctx context.Context, d *Delivery)
 
@@ -132,6 +132,7 @@ func (c ConsumerConfig) validate() error {
 type Consumer struct {
 	cfg    ConsumerConfig
 	states *states
+	intake intake
 	setup  *setup
 
 	mu        sync.Mutex
@@ -336,6 +337,11 @@ type channelSession struct {
 	unacked    chan struct{} // a handler returned without an ack
 	acks       *acks
 	ended      atomic.Bool
+
+	conn        *Connection
+	mode        intakeMode
+	modeChanged <-chan struct{}
+	requeues    atomic.Bool // it gets no more deliveries, so one without an ack goes back at once
 }
 
 var (
@@ -357,7 +363,8 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 	if !cc.added() {
 		cc.c.channelUp()
 	}
-	cause := cc.pump(sess, s)
+	cause := cc.pumpAcrossPauses(sess, conn)
+	s = cc.session
 	stopping := sess.Err() != nil && !conn.IsClosed()
 	if !cc.added() {
 		cc.c.channelDown(cause, stopping || errors.Is(cause, errQuiet))
@@ -375,8 +382,12 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 }
 
 func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
-	s := &channelSession{tag: "c" + strconv.Itoa(cc.n), unacked: make(chan struct{}, 1)}
+	s := &channelSession{conn: conn, tag: "c" + strconv.Itoa(cc.n), unacked: make(chan struct{}, 1)}
+	s.mode = cc.c.intake.follow(cc.n, s)
 	cfg := cc.config()
+	if s.mode == takesOne {
+		cfg.Prefetch = 1
+	}
 	err := conn.Within(context.Background(), setupTimeout, func(context.Context) (err error) {
 		if s.ch, err = conn.Channel(); err != nil {
 			return fmt.Errorf("open channel: %w", err)
@@ -384,6 +395,9 @@ func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
 		s.acks = newAcks(cfg, s.ch.Ack)
 		s.closed = s.ch.NotifyClose(make(chan *amqp091.Error, 1))
 		s.cancelled = s.ch.NotifyCancel(make(chan string, 1))
+		if s.mode == takesNone {
+			return nil
+		}
 		if err = s.ch.Qos(cfg.Prefetch, 0, false); err != nil {
 			return fmt.Errorf("prefetch %d: %w", cfg.Prefetch, err)
 		}
@@ -392,6 +406,9 @@ func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
 		}
 		return nil
 	})
+	if err != nil {
+		cc.c.intake.unsubscribed(s)
+	}
 	return s, err
 }
 
@@ -422,6 +439,12 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 				deliveries = nil
 				continue
 			}
+			if s.mode == takesOne {
+				cc.c.intake.tookOne()
+				if err := cc.pause(s); err != nil {
+					return err
+				}
+			}
 			held = false
 			cc.start(sess, s, d)
 		case <-sess.Done():
@@ -433,6 +456,10 @@ func (cc *channelConsumer) pump(sess context.Context, s *channelSession) error {
 		case <-cc.resized:
 			if !cc.needed() {
 				return errRemoved
+			}
+		case <-s.modeChanged:
+			if err := cc.followMode(s); err != nil {
+				return err
 			}
 		case <-s.unacked:
 			if grace == nil {
@@ -468,7 +495,7 @@ func (cc *channelConsumer) start(sess context.Context, s *channelSession, in amq
 		if d.acker.done.Load() || s.ended.Load() {
 			return
 		}
-		if sess.Err() != nil { // other processes must not wait for the end of the drain
+		if sess.Err() != nil || s.requeues.Load() { // other processes must not wait for the other handlers
 			_ = s.ch.Nack(in.DeliveryTag, false, true) // without the channel, the broker requeues by itself
 			return
 		}
@@ -490,6 +517,10 @@ func (s *channelSession) ack(tag uint64) error {
 // stop cancels the consumer and requeues the deliveries that no handler has seen. Otherwise they
 // would wait until the last handler returns.
 func (s *channelSession) stop(conn *Connection) {
+	s.requeues.Store(true)
+	if s.deliveries == nil { // it was opened during a pause
+		return
+	}
 	_ = conn.Within(context.Background(), closeTimeout, func(context.Context) error {
 		if err := s.ch.Cancel(s.tag, false); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/overdue"
+	"mailproof/system/internal/standby"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/worker"
@@ -22,7 +23,8 @@ var Pause = retry.Backoff{First: time.Second, Max: time.Minute}
 
 // Accounts are the further accounts of a process, beside its primary one.
 type Accounts struct {
-	Router *failover.Router // nil: there is no backup
+	Router  *failover.Router // nil: there is no backup
+	Standby *standby.Watch   // each lane must be added to it
 
 	process  Process
 	logins   map[string]failover.Login
@@ -49,6 +51,7 @@ func New(p Process, logins ...failover.Login) *Accounts {
 	a := &Accounts{
 		process: p, logins: map[string]failover.Login{}, budgets: map[string]*budget.Budget{}, accounts: map[string]*worker.Account{},
 	}
+	a.Standby = standby.New(standby.Config{Instance: p.Name, Store: p.Budgets, Raise: p.Alerts.Raise, Log: p.Log})
 	for _, l := range logins {
 		a.logins[l.Name] = l
 		if l.Addr != "" && l.Name != failover.Primary {
@@ -81,7 +84,7 @@ func (a *Accounts) Add(providers []worker.Provider, name string, connections []s
 	return append(providers, worker.Provider{Name: name, Sender: sender, Account: a.accounts[name]}), nil
 }
 
-// Run runs the router, the budgets and the watch for overdue emails until ctx ends.
+// Run runs the router, the budgets and the watches for overdue emails and for lanes that are cut off, until ctx ends.
 func (a *Accounts) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, b := range a.budgets {
@@ -89,6 +92,7 @@ func (a *Accounts) Run(ctx context.Context) {
 	}
 	watch := overdue.Watch{LongestWait: a.process.LongestWait, Incident: a.process.Budget.Incident, Raise: a.process.Alerts.Raise}
 	running.Go(func() { watch.Run(ctx) })
+	running.Go(func() { a.Standby.Run(ctx) })
 	a.Router.Run(ctx)
 	running.Wait()
 }

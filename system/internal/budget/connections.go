@@ -8,6 +8,8 @@ type Connections struct {
 	Open    int
 	Need    int  // ranks the most urgent lane that gets no connection; a lower one goes first, and 0 is none
 	Limited bool // the provider has refused one more
+
+	OpenInNeed int // of the others: the part of Open that belongs to processes with a Need
 }
 
 // OnPeers sets the function that hears of each change in the other processes.
@@ -39,6 +41,29 @@ func (b *Budget) ConnectionRefused(isThrottle bool, reply string) {
 	b.kick()
 }
 
+// competesForConnections reports that this process waits for one, or that another may soon wait for one of its own. The
+// caller holds b.mu.
+func (b *Budget) competesForConnections() bool {
+	sharesLimit := b.connections.Limited && b.connections.Open > 0 && b.peers.Open > 0
+	return b.connections.Need > 0 || sharesLimit
+}
+
+// PeerName is the name of this process among those that share the account.
+func (b *Budget) PeerName() string { return b.name }
+
+// ConnectedPeers returns the names of the other processes that had a connection at the last read, and reads again.
+func (b *Budget) ConnectedPeers() (names []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.kick()
+	for name, p := range b.view.Peers {
+		if name != b.name && p.Open > 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // tellPeers is called by drive alone, so the changes arrive in order.
 func (b *Budget) tellPeers() {
 	b.mu.Lock()
@@ -47,6 +72,9 @@ func (b *Budget) tellPeers() {
 		if name != b.name {
 			sum.Open += p.Open
 			sum.Need = min(cmp.Or(sum.Need, p.Need), cmp.Or(p.Need, sum.Need))
+		}
+		if name != b.name && p.Need > 0 {
+			sum.OpenInNeed += p.Open
 		}
 	}
 	changed := sum != b.peers

@@ -11,7 +11,7 @@ import (
 const (
 	// refreshEvery is how often a process that sends or waits reads the state at least.
 	refreshEvery = time.Second
-	// ticketPoll is the same while a ticket waits, or a lane gets no connection.
+	// ticketPoll is the same while a ticket waits, or the process competes for connections.
 	ticketPoll = 100 * time.Millisecond
 	// storeTimeout is the longest that a ticket waits for the budget's statement. After a failure the
 	// process decides alone for aloneFor.
@@ -46,7 +46,7 @@ func (b *Budget) drive() {
 		wait := b.step()
 		b.tellPeers()
 		b.mu.Lock()
-		idle := len(b.events) == 0 && len(b.kicks) == 0 && len(slices.Concat(b.lines[:]...)) == 0 && b.connections.Need == 0
+		idle := len(b.events) == 0 && len(b.kicks) == 0 && len(slices.Concat(b.lines[:]...)) == 0 && !b.competesForConnections()
 		b.driving = !idle
 		b.mu.Unlock()
 		if idle {
@@ -111,7 +111,7 @@ func (b *Budget) plan() plan {
 	}
 	s.Hold = max(s.Hold, b.hold+offset)
 	own := peer{Open: b.connections.Open, Need: b.connections.Need, Blocked: b.connections.Need > 0}
-	if own.Blocked {
+	if b.competesForConnections() {
 		p.wait = ticketPoll
 	}
 	for class := range classes {

@@ -11,6 +11,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/standby"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/worker"
 )
@@ -82,4 +83,13 @@ func (s Size) Connect(
 		Config: session("lane marketing chunks"), Queue: contract.QueueChunks, Consumers: 1, Prefetch: prefetch,
 		Parallel: prefetch, Handle: chunks.Handle,
 	})}
+}
+
+// Standby describes a lane and the consumers from [Size.Connect] to the watch that may withdraw it.
+func Standby(w *worker.Worker, consumers []*amqp.Consumer) standby.Lane {
+	intakes := make([]standby.Intake, len(consumers))
+	for i, c := range consumers {
+		intakes[i] = c
+	}
+	return w.Standby(intakes...)
 }

@@ -57,6 +57,7 @@ type Loop struct {
 
 	mu      sync.Mutex
 	offered map[uuid.UUID]*slot
+	mode    intakeMode
 	inUse   map[contract.MailType]int  // of each window
 	backlog map[contract.MailType]bool // more rows may be due than the window had room for
 	leftOut map[uuid.UUID]time.Time    // until when
@@ -116,7 +117,7 @@ func (l *Loop) Run(ctx, attempts context.Context, w *worker.Worker) {
 	defer handlers.Wait()
 	for ctx.Err() == nil {
 		l.reserve(ctx)
-		for _, row := range l.read(ctx) {
+		for _, row := range l.take(ctx) {
 			l.offer(attempts, w, row, &handlers)
 		}
 		time.Sleep(batchEvery)

@@ -13,7 +13,7 @@ const (
 	slowAfter = time.Second
 	// maxSilence is when a dial, or an attempt before or after its final dot, counts as unanswered.
 	maxSilence = 10 * time.Second
-	// domainStallTimeout is how long a slow domain may have no success before its entries stop waiting for it.
+	// domainStallTimeout is how long a slow domain may have no success before its entries count as in the way of others.
 	domainStallTimeout = 5 * time.Second
 )
 
@@ -43,6 +43,7 @@ type attempt struct {
 type load struct {
 	active, aside int // without those whose reply is overdue
 	stuck         int // slow or overdue
+	inDatabase    int // they wait for their claim, or for their outcome to be stored
 	startsProbe   bool
 	slowSince     map[string]time.Duration // of each slow domain
 }
@@ -62,7 +63,9 @@ func (k *Link) holdsForSlowDomain(e *Entry) bool {
 	if !k.hasItsShare(e) {
 		return false
 	}
-	isQuickForOthers := k.health.quickAt > k.load.slowSince[e.Domain]
+	slowSince := k.load.slowSince[e.Domain]
+	oldest := k.health.quickAt - slowSince + slowAfter // how long its oldest attempt had lasted at the last quick success
+	isQuickForOthers := k.health.quickAt > slowSince && k.health.latencies.isOutlier(e.Domain, oldest)
 	return isQuickForOthers || k.s.reachedOrSetTimer(k.health.domainBreaker(e.Domain).answeredAt+domainStallTimeout)
 }
 
@@ -77,7 +80,7 @@ func (k *Link) Granted(urgent bool) *Entry {
 		return nil
 	}
 	// The connection that was used last, so that light traffic lets the others expire.
-	a := e.begin(Turn{Link: k, Connection: k.idle[len(k.idle)-1]})
+	a := e.begin(Turn{Link: k, Connection: k.idle[len(k.idle)-1], Detour: e.detourTo(k)})
 	k.idle = remove(k.idle, a.connection)
 	k.attempts = append(k.attempts, a)
 	a.isProbe = k.health.isTrippedFor(e)
@@ -87,6 +90,9 @@ func (k *Link) Granted(urgent bool) *Entry {
 
 func (e *Entry) begin(turn Turn) *attempt {
 	e.lane.waiting = remove(e.lane.waiting, e)
+	if e.lane.probe == e {
+		e.lane.probe = nil
+	}
 	e.attempt = &attempt{entry: e, link: turn.Link, connection: turn.Connection, began: e.lane.s.now}
 	turn.Entry = e
 	e.lane.s.do(turn)
@@ -103,7 +109,8 @@ func (e *Entry) Claimed(facts Facts) Reason {
 	e.requestedAt = k.s.now - facts.Age
 	isFailing := k.health.isTrippedForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
 	isHeld := isOtherDomain && !a.isProbe && (isFailing || k.hasItsShare(e))
-	if isHeld || !k.permits(e) {
+	isWrongProbe := a.isProbe && e.isSparedProbes(k)
+	if isHeld || isWrongProbe || !k.permits(e) {
 		return k.reason(e)
 	}
 	a.claimedAt = k.s.now
@@ -154,6 +161,9 @@ func (k *Link) watch(a *attempt) {
 
 func (l *load) add(a *attempt) {
 	l.startsProbe = l.startsProbe || (a.isProbe && a.claimedAt == 0)
+	if !a.awaitsProvider() {
+		l.inDatabase++
+	}
 	if a.slow {
 		l.stuck++
 	}

@@ -107,11 +107,12 @@ func (b *breaker) fail(now time.Duration, f failure, witness string) {
 
 // health is the breakers of one provider, either for campaigns or for all other lanes.
 type health struct {
-	s       *Scheduler
-	links   []*Link
-	breaker breaker
-	domains map[string]*breaker // those with a failure or a slow attempt
-	quickAt time.Duration       // when an attempt that was not slow last succeeded
+	s         *Scheduler
+	links     []*Link
+	breaker   breaker
+	domains   map[string]*breaker // those with a failure or a slow attempt
+	quickAt   time.Duration       // when an attempt that was not slow last succeeded
+	latencies latencies
 
 	recipients       map[string]history
 	accepted, passed int // emails, and those of them that had been refused
@@ -167,6 +168,7 @@ func (h *health) fail(e *Entry, f failure) {
 
 func (h *health) succeed(a *attempt) {
 	if h.breaker.tripped {
+		h.noteReached()
 		for _, b := range h.domains { // their failures may have been the provider's, so their probes are due
 			b.probedAt = h.s.now - verdictLasts
 		}
@@ -176,6 +178,7 @@ func (h *health) succeed(a *attempt) {
 			*b = breaker{answeredAt: h.s.now, provenAt: max(b.provenAt, a.began)}
 		}
 	}
+	h.latencies.add(a.entry.Domain, h.s.now-a.claimedAt)
 	if !a.slow {
 		h.quickAt = h.s.now
 	}

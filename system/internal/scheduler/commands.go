@@ -29,6 +29,9 @@ type Turn struct {
 	Connection *Connection
 	DialError  error
 	Reason     Reason
+	Detour     Detour // why the Connection is not one to the primary
+	// Return replaces all that: the entry goes back to its queue without a claim, and [Entry.Gone] must follow.
+	Return bool
 }
 
 // Slow says that an attempt has lasted for a second.
@@ -46,9 +49,10 @@ type Abort struct {
 // LaneChanged reports a lane's state.
 type LaneChanged struct {
 	*Lane
-	Size     int  // how many attempts it may have
-	Paused   bool // all its providers have failed
-	Rejected bool // its first provider has rejected the sender for several recipients in a row
+	Size      int  // how many attempts it may have
+	Paused    bool // all its providers have failed
+	Withdrawn bool
+	Rejected  bool // its first provider has rejected the sender for several recipients in a row
 }
 
 // HealthChanged reports that a provider fails for new emails, campaigns aside. A nil Failure ends that.

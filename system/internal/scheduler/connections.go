@@ -100,7 +100,7 @@ func (c *Connection) lateAt() time.Duration {
 
 // watchDials lets a late dial go on, because the server may only be slow.
 func (k *Link) watchDials() {
-	if k.open+k.Provider.peersOpen > 0 {
+	if k.open+k.Provider.peers.Open > 0 {
 		k.Provider.lastOpenAt = k.s.now
 	}
 	for _, c := range k.dials {
@@ -108,9 +108,14 @@ func (k *Link) watchDials() {
 			c.late = true
 			k.refuseConnection(k.open, true)
 		}
-		if !c.silent && k.Provider.lastOpenAt < c.dialledAt && k.s.reachedOrSetTimer(c.dialledAt+maxSilence) {
-			c.silent = true
-			k.health.breaker.fail(k.s.now, failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}, "")
+		if c.silent || !k.s.reachedOrSetTimer(c.dialledAt+maxSilence) {
+			continue
+		}
+		c.silent = true
+		f := failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}
+		k.noteFailedDial(f)
+		if k.Provider.lastOpenAt < c.dialledAt {
+			k.health.breaker.fail(k.s.now, f, "")
 		}
 	}
 }
@@ -124,10 +129,15 @@ func (c *Connection) Connected() {
 	k.open++
 	k.crowdedUntil = 0
 	k.failsLogins = false
+	k.connectedAt = k.s.now
+	if k.Lane.LoginProbes { // otherwise the dial has asked no server
+		k.reach = reach{}
+	}
 	c.number = k.open
 	c.keptUntil = k.s.now + min(took, maxSilence)
 	if b := &k.health.breaker; b.result == NoConnection || (c.probe && b.result.concernsEverybody()) {
 		b.run = run{}
+		k.health.noteReached()
 		b.provenAt = max(b.provenAt, c.dialledAt)
 		for _, other := range k.health.links { // it was an outage, and no limit
 			other.limited = false
@@ -141,6 +151,8 @@ func (c *Connection) Connected() {
 func (c *Connection) DialFailed(result Result, cause error) {
 	k := c.Link
 	k.dials = remove(k.dials, c)
+	f := failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}
+	k.noteFailedDial(f)
 	mayBeLimit := result == NoConnection || result == Crowded
 	k.failsLogins = !mayBeLimit && !result.isLimit()
 	if !c.late {
@@ -150,7 +162,7 @@ func (c *Connection) DialFailed(result Result, cause error) {
 	if mayBeLimit && (k.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
 		return
 	}
-	k.health.breaker.fail(k.s.now, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}, "")
+	k.health.breaker.fail(k.s.now, f, "")
 	if !othersMayConnect && c.dialledAt > k.health.breaker.provenAt {
 		k.health.refuseOne(cause)
 	}
@@ -238,5 +250,8 @@ func (k *Link) shrink() {
 	k.peak = k.load.active
 	if k.open+len(k.dials)+k.Lane.entries == 0 {
 		k.pool = pool{}
+		if !k.reach.unreachable {
+			k.reach = reach{}
+		}
 	}
 }

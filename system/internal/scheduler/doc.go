@@ -2,37 +2,71 @@
 // An event is a call of one of its exported methods inside [Scheduler.Step], which returns the commands that follow.
 //
 // A waiting email is an entry in its lane, ordered by rank and then by arrival. It holds nothing. An entry starts when
-// it may use a provider, that provider's breakers admit it, and its lane has capacity, an idle connection and a token there.
+// it may use a provider, that provider's circuit breakers admit it, and its lane has free capacity, an idle connection
+// and a token there. After each step, no entry waits that could start, and every tripped breaker has a timer.
 //
-// Providers (route.go). An entry uses the first provider. It may use the next one too if the first has refused it, is
-// tripped for it, holds it back for a slow domain, has given its lane no success for 5 s, or has kept it for BackupAfter
-// (5 s if it is urgent, or if new logins fail). A failed dial refuses one entry. An ordinary throttle refuses none.
+// docs/system/pauses.md describes these rules for operators. The thresholds below cannot be set.
 //
-// Circuit breakers (breaker.go, probes.go). Each provider has one, and so has each troubled domain there. Campaigns have their own.
+// # Providers
+//
+// An entry uses the first provider (route.go). It may use the next one too for one of these reasons, which the log names:
+//   - The first has refused it or left it unanswered. A failed dial refuses one entry. An ordinary throttle refuses none.
+//   - The first one's breaker has tripped, for everybody or for its domain.
+//   - The first has accepted nothing for 5 s while the lane waited for it. Waiting for Postgres, or only for a token,
+//     does not count (stall.go).
+//   - It has waited for BackupAfter, or for 5 s if it is urgent or if new logins fail.
+//
+// # Circuit breakers
+//
+// Each provider has one, and so has each troubled domain there (breaker.go). Campaigns have their own.
+//   - A domain's breaker trips after failures for three recipients. A provider's trips after failures in three domains,
+//     after three failures before a recipient was named, or after one rejected login.
+//   - Throttles trip a breaker only once they have lasted for 5 s. A deferral counts only if another provider accepts
+//     that email, or at a backup while the primary has failed. What a working primary refuses too cannot fail a backup.
 //   - A success or a permanent rejection closes a breaker. So do two minutes without a failure or an overdue reply.
-//   - A domain's breaker trips after failures for three recipients. A provider's breaker trips after failures in three domains,
-//     after three failures before a recipient was named, or after one rejected login. The provider has then failed.
-//   - Throttles trip a breaker only once they have lasted for 5 s. A deferral counts only if another provider accepts that
-//     email, or at a backup while the primary has failed. What a working primary refuses too cannot fail a backup.
-//   - A tripped breaker lets one probe through after a [pause]. The probe is a login if the failure came before a recipient was
-//     named. Otherwise it is the entry that is least likely to fail for a reason of its own, even if a backup has capacity.
+//   - Operators are told that a provider has failed when its breaker trips, or when three recipients of one domain have
+//     failed and nothing was accepted for 5 s. Throttles must last for 15 s.
 //
-// Refusals (refusal.go). A deferral or a timeout costs an attempt, unless another provider may still take the email. If
-// that one refuses too, the first provider's refusal decides. Other refusals are free, unless they keep hitting one
-// recipient while others pass (recipients.go). An entry leaves for a retry queue if it must wait for RetryDelay or longer.
+// A tripped breaker lets one probe through after each [pause] (probes.go). That grows to 2 s after throttles, to 30 s
+// after a rejected login, a rejected campaign or lost replies, and otherwise to 4 s. The probe is a login if the failure
+// came before a recipient was named. Otherwise it is the entry that is least likely to fail for a reason of its own, even
+// if a backup has capacity. An email that may already have arrived is no probe while another provider may take it.
 //
-// Slow attempts (attempts.go). After 1 s, an attempt frees its capacity for another, and its domain is slow: that may use only
-// half of the extra capacity. Before its final dot, it is aborted after 10 s, or when its breaker trips, if another provider
-// has no line, has a connection or passes a login probe, and had not just refused it. After 10 s without a reply to the
-// dot, it keeps only its connection. Both kinds of silence count as failures.
+// # Refusals
 //
-// Connections (connections.go, sharing.go). A lane dials while entries wait and it has capacity. It grows with each email
-// that has waited for a slow server: see [Link.grow]. If a dial fails or is 1 s late, the lane keeps to the connections
-// that it has and tries one more now and then, and less urgent lanes and processes close some of theirs. A dial that is
-// refused, or gets no greeting for 10 s, counts as a failure only if nobody had a connection meanwhile.
+// A deferral or a timeout costs an attempt, unless another provider may still take the email (refusal.go). If that one
+// refuses too, the first provider's refusal decides. Other refusals are free, unless they keep hitting one recipient
+// while others pass (recipients.go): a rejected sender then costs from the second refusal on, and a throttle or a quota
+// from the sixth. An entry leaves for a retry queue if it must wait for RetryDelay or longer.
 //
-// Overflow (overflow.go). If entries that wait for reasons of their own fill a lane's window, some are postponed, so that
-// the emails behind them in the queue get their turn. So are all of them after six retry delays, and any entry after MaxWait.
+// # Slow attempts
 //
-// After each step, no entry waits that could start, and every tripped breaker has a timer: for its probe, or for its end.
+// After 1 s, an attempt frees its capacity for another, but its domain may use only half of the extra capacity
+// (attempts.go). Before its final dot, it is aborted after 10 s, or when its breaker trips, if another provider has no
+// line, has a connection or passes a login probe, and had not just refused it. After 10 s without a reply to the dot, it
+// keeps only its connection. Both kinds of silence count as failures.
+//
+// # Connections
+//
+// A lane dials while entries wait and it has capacity (connections.go). It grows with each email that has waited for a
+// slow server: see [Link.grow]. If a dial fails or is 1 s late, the lane keeps to the connections that it has, and tries
+// one more at growing intervals of up to 4 s. A dial that is refused, or gets no greeting for 10 s, counts against the
+// breaker only if nobody had a connection meanwhile.
+//
+// Less urgent lanes and processes close connections for a lane that has none, or whose entries have waited for 1 s
+// (sharing.go). If that gives another process none within 3 s, its need is ignored for 30 s, and after further such
+// trials for up to 5 min (yield_trial.go).
+//
+// # Withdrawal
+//
+// A lane cannot reach a provider if it has no connection there and its dials have failed for 2 s, or if the provider's
+// breaker has tripped for 2 s of failed logins or of a rejected sender (withdrawal.go). It is cut off if it reaches none.
+// Package standby then withdraws it if another process works. A withdrawn lane returns its entries without a claim, and
+// probes with a login or, where that proves nothing, with one email at growing intervals of up to 30 s.
+//
+// # Overflow
+//
+// If entries that wait for reasons of their own fill a lane's window, some are postponed, so that the emails behind them
+// in the queue get their turn (overflow.go). So are all of them after six retry delays, and any entry after MaxWait. A
+// slow domain is such a reason if it takes three times as long as the others (latency.go), or has had no success for 5 s.
 package scheduler

@@ -54,13 +54,13 @@ func (h *health) planProbes() {
 }
 
 // planLoginProbe logs in, also before the breaker is tripped, so that a quiet shop finds an outage with its first email. A backup
-// is probed only while an entry waits for it.
+// is probed only while an entry waits for it, or while the lane is cut off.
 func (h *health) planLoginProbe() {
 	for _, k := range h.links {
 		if h.breaker.tripped {
 			k.closeIdle(0) // a session from before the trouble would prove nothing
 		}
-		isNeeded := k == k.Lane.links[0] || slices.ContainsFunc(k.Lane.waiting, func(e *Entry) bool { return e.reaches(k) })
+		isNeeded := k.needsProbes() || slices.ContainsFunc(k.Lane.waiting, func(e *Entry) bool { return e.reaches(k) })
 		for isNeeded && !k.Lane.stopped && !k.isFull() && h.s.reachedOrSetTimer(h.breaker.probeAt(k.Lane)) {
 			h.breaker.probedAt = h.s.now
 			k.beginDial(true)
@@ -102,7 +102,7 @@ func (k *Link) mayProbe(e *Entry, b *breaker) bool {
 	other := e.otherHealthyLink(k)
 	mayHang := b.result == Lost || b.result == Silent
 	switch {
-	case !k.s.reachedOrSetTimer(b.probeAt(k.Lane)):
+	case e.isSparedProbes(k), !k.s.reachedOrSetTimer(b.probeAt(k.Lane)):
 		return false
 	case !mayHang || other == nil || k.s.reachedOrSetTimer(e.offeredAt+riskyProbeAfter):
 		return true
@@ -111,6 +111,15 @@ func (k *Link) mayProbe(e *Entry, b *breaker) bool {
 	}
 	hangsStill := slices.ContainsFunc(k.health.links, func(k *Link) bool { return k.load.stuck > 0 })
 	return !hangsStill && k.health.recipients[e.Recipient].failedAt == 0 && k.s.reachedOrSetTimer(b.probedAt+pause(Lost, b.probedAt-b.since))
+}
+
+// isSparedProbes reports that a probe could give the customer yet another copy, and that another provider may take the email.
+func (e *Entry) isSparedProbes(k *Link) bool {
+	if !e.MayHaveArrived {
+		return false
+	}
+	other := e.otherHealthyLink(k)
+	return other != nil && !e.standings[other.index].refused
 }
 
 // compareProbes rotates the probes over domains and recipients. Of equal entries, the newest goes first: it is the

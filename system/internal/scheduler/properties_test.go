@@ -26,7 +26,10 @@ func TestAnyOrderOfEvents(t *testing.T) {
 			w.requireTimers(t)
 		}
 
-		w.step(func() { w.s.Provider(primary).PeersChanged(0, 0) })
+		w.step(func() { w.s.Provider(primary).PeersChanged(Peers{}) })
+		for _, l := range lanes {
+			w.step(func() { l.SetWithdrawn(false) })
+		}
 		w.run(time.Minute, allWork)
 		require.Empty(t, w.entries, "all providers have worked for a minute")
 		w.run(verdictLasts+tidyEvery, allWork)
@@ -73,7 +76,7 @@ func (w *world) offerAny(t *rapid.T, l *Lane) {
 }
 
 func (w *world) changeSurroundings(t *rapid.T) {
-	switch rapid.IntRange(0, 2).Draw(t, "change") {
+	switch rapid.IntRange(0, 3).Draw(t, "change") {
 	case 0:
 		if len(w.open) > 0 {
 			w.step(rapid.SampledFrom(w.open).Draw(t, "connection").Ended)
@@ -81,9 +84,12 @@ func (w *world) changeSurroundings(t *rapid.T) {
 	case 1:
 		order := rapid.SampledFrom([][]string{{primary, backup}, {primary}, {backup}, {backup, primary}}).Draw(t, "order")
 		w.step(func() { w.s.Order(order, 5*time.Minute) })
+	case 2:
+		l := rapid.SampledFrom(w.s.lanes).Draw(t, "lane")
+		w.step(func() { l.SetWithdrawn(l.isCutOff() && !l.withdrawn) })
 	default:
 		open, need := rapid.IntRange(0, 2).Draw(t, "open"), rapid.IntRange(0, 6).Draw(t, "need")
-		w.step(func() { w.s.Provider(primary).PeersChanged(open, need) })
+		w.step(func() { w.s.Provider(primary).PeersChanged(Peers{Open: open, OpenInNeed: open, Need: need}) })
 	}
 }
 

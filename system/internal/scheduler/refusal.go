@@ -59,6 +59,9 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	if a.connection != nil && !reply.Result.concernsEverybody() && reply.Result != Nothing {
 		a.connection.confirm()
 	}
+	if reply.Result == Accepted || reply.Result == Verdict || reply.Result == Deferred {
+		k.reach = reach{}
+	}
 	switch {
 	case reply.Result == Nothing, a.connection == nil, a.overdue && reply.Result == Lost: // the last two were counted already
 	case reply.Result == Accepted, reply.Result == Verdict:
@@ -105,7 +108,7 @@ func (k *Link) weighFailure(a *attempt) (blamed bool) {
 		return true
 	case f.result == Deferred:
 		k.weighDeferral(e, f)
-	case f.result == Crowded && k.Provider.open()+k.Provider.peersOpen > 1: // it refuses the email instead of the connection
+	case f.result == Crowded && k.Provider.open()+k.Provider.peers.Open > 1: // it refuses the email instead of the connection
 		k.refuseConnection(k.open-1, true)
 		a.connection.ended = true
 	default:

@@ -15,8 +15,6 @@ const (
 	urgentWait = 5 * time.Second
 	// failedLoginWait is how long any entry does while new logins fail there.
 	failedLoginWait = 5 * time.Second
-	// stallTimeout is how long a lane waits for a provider that accepts nothing.
-	stallTimeout = 5 * time.Second
 )
 
 // Rank orders the entries. A lower one goes first.
@@ -36,6 +34,7 @@ type Facts struct {
 	Age               time.Duration // since it was first due
 	BoundTo           *string       // the provider of an unresolved attempt, if it may use no other
 	BackupRejected    bool          // it uses a backup again only if the primary is not listed
+	MayHaveArrived    bool          // an earlier attempt is unresolved
 }
 
 // Entry is one email, from [Lane.Offer] to [Entry.Gone].
@@ -56,9 +55,13 @@ func (l *Lane) Offer(facts Facts, held time.Duration, owner any) *Entry {
 	if l.entries == 0 {
 		l.busySince = now
 	}
-	l.entries++
 	e := &Entry{Owner: owner, Facts: facts, lane: l, offeredAt: now - held, dueAt: now, requestedAt: now - facts.Age}
 	e.standings = make([]standing, len(l.links))
+	if l.wantsEmail() {
+		l.probe = e
+		l.probedAt = now
+	}
+	l.entries++
 	l.enqueue(e)
 	return e
 }
@@ -117,7 +120,7 @@ func (e *Entry) otherHealthyLink(k *Link) *Link {
 
 // reaches reports that an entry may use a provider, because it need not wait for any before it.
 func (e *Entry) reaches(k *Link) bool {
-	return e.findLink(func(before *Link) bool { return before == k || !e.skips(before) }) == k
+	return e.findLink(func(before *Link) bool { return before == k || e.whySkips(before) == "" }) == k
 }
 
 // findLink looks at the permitted providers in their order.
@@ -130,30 +133,59 @@ func (e *Entry) findLink(matches func(*Link) bool) *Link {
 	return nil
 }
 
-// skips reports that an entry need not wait for a provider. It still prefers that one.
-func (e *Entry) skips(k *Link) bool {
+// Detour is why an email goes to the backup. It is for the log.
+type Detour string
+
+const (
+	primaryRefused Detour = "the primary refused this email, or left it unanswered"
+	primaryTripped Detour = "the primary's circuit breaker has tripped"
+	domainTripped  Detour = "the primary's circuit breaker for this domain has tripped"
+	primaryStalled Detour = "the primary accepted nothing for 5 s"
+	loginsFail     Detour = "new logins at the primary fail"
+	urgentWaited   Detour = "it is urgent, and has waited for 5 s"
+	waitedTooLong  Detour = "it has waited for BACKUP_AFTER"
+	backupForced   Detour = "the backup is forced"
+	boundToBackup  Detour = "an earlier attempt at the backup is unresolved"
+)
+
+// whySkips returns why an entry need not wait for a provider, or "" if it must. It still prefers that one.
+func (e *Entry) whySkips(k *Link) Detour {
+	s := k.s
 	switch {
-	case slices.Contains(k.probeEntries, e):
-		return k.s.reachedOrSetTimer(e.offeredAt + probeHeadStart)
-	case e.standings[k.index].refused, k.health.isTrippedFor(e), k.holdsForSlowDomain(e):
-		return true
+	case slices.Contains(k.probeEntries, e) && !s.reachedOrSetTimer(e.offeredAt+probeHeadStart):
+		return ""
+	case e.standings[k.index].refused:
+		return primaryRefused
+	case k.health.breaker.tripped:
+		return primaryTripped
+	case k.health.isTrippedForDomain(e):
+		return domainTripped
+	case !s.reachedOrSetTimer(e.offeredAt + headStart):
+		return ""
+	case k.hasStalled():
+		return primaryStalled
+	case k.failsLogins && s.reachedOrSetTimer(e.requestedAt+failedLoginWait):
+		return loginsFail
+	case e.Rank == Urgent && s.reachedOrSetTimer(e.requestedAt+urgentWait):
+		return urgentWaited
+	case s.reachedOrSetTimer(e.requestedAt + s.backupAfter):
+		return waitedTooLong
 	}
-	overdueAt := e.requestedAt + k.maxTurnWait(e)
-	stalledAt := max(k.health.breaker.answeredAt, k.Lane.busySince) + stallTimeout
-	leavesAt := min(overdueAt, stalledAt)
-	return k.s.reachedOrSetTimer(max(leavesAt, e.offeredAt+headStart))
+	return ""
 }
 
-// maxTurnWait is how long after its request an entry waits for a provider that accepts other emails.
-func (k *Link) maxTurnWait(e *Entry) time.Duration {
-	wait := k.s.backupAfter
-	if e.Rank == Urgent {
-		wait = min(wait, urgentWait)
+// detourTo returns why an entry that starts at a provider does not use the primary, or "" if it does.
+func (e *Entry) detourTo(k *Link) Detour {
+	switch first := e.firstLink(); {
+	case k.index == 0:
+		return ""
+	case e.BoundTo != nil:
+		return boundToBackup
+	case first == k:
+		return backupForced
+	default:
+		return e.whySkips(first)
 	}
-	if k.failsLogins {
-		wait = min(wait, failedLoginWait)
-	}
-	return wait
 }
 
 // isDue reports that only a breaker or a lack of capacity can keep an entry from a provider.

@@ -349,3 +349,58 @@ func TestALaneWithAWorkingConnectionTakesAnotherOnesOnlyAfterASecond(t *testing.
 	w.sleep(lateAfter)
 	require.Equal(t, needs[Ticket]+1, w.s.Provider(primary).need(nil))
 }
+
+func TestAProcessYieldsConnectionsOnlyWhileThatHelps(t *testing.T) {
+	for _, helps := range []bool{true, false} {
+		w := newWorld(t)
+		cfg := laneConfig(primary)
+		cfg.MaxSize = cfg.MinSize
+		l := w.addLane(cfg)
+		peers := Peers{Open: 1, OpenInNeed: 1, Need: needOf(Urgent, 1)}
+		for range 10 {
+			w.offerMany(l, "c#@example.test", 20)
+			if helps {
+				peers.Open++
+				peers.OpenInNeed++
+			}
+			w.step(func() { w.s.Provider(primary).PeersChanged(peers) })
+			w.run(sec, allWork)
+		}
+		require.Equal(t, helps, len(w.entries) > 0, "its own tickets wait")
+	}
+}
+
+func TestThrottlesAndFailuresOfADomainCutNoLaneOff(t *testing.T) {
+	for recipients, result := range map[string]Result{"bad@#.test": Throttled, "bad#@one.test": Rejected, "bad#@#.test": Deferred} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		w.offerMany(l, recipients, 20)
+		w.run(20*sec, failing(result, primary))
+		require.False(t, l.Reachability().CutOff, "result %d", result)
+	}
+}
+
+// An HTTP provider has no login.
+func TestAWithdrawnLaneWithoutLoginsProbesWithOneEmail(t *testing.T) {
+	w := newWorld(t)
+	cfg := laneConfig(primary)
+	cfg.LoginProbes = false
+	l := w.addLane(cfg)
+	wrongKey := failing(LoginRejected, primary)
+	w.offerMany(l, "bad#@example.test", 10)
+	w.run(5*sec, wrongKey)
+	w.step(func() { l.SetWithdrawn(true) })
+	for _, answer := range []providers{wrongKey, allWork} {
+		w.run(100*ms, wrongKey)
+		require.Empty(t, w.entries)
+		require.False(t, l.Reachability().WantsEmail, "its backoff is not over")
+		w.run(40*sec, wrongKey)
+		require.True(t, l.Reachability().WantsEmail)
+		w.log = nil
+		w.offerMany(l, "bad#@example.test", 3)
+		w.run(sec, answer)
+		require.Equal(t, 1, w.count(func(o outcome) bool { return o.provider == primary }))
+		require.Zero(t, w.lostAttempts())
+	}
+	require.False(t, l.Reachability().CutOff)
+}

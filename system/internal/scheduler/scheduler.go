@@ -53,6 +53,7 @@ type Lane struct {
 	postponing int
 	stopped    bool
 	reported   LaneChanged
+	withdrawal
 }
 
 // Provider is one account.
@@ -63,8 +64,8 @@ type Provider struct {
 	links             []*Link
 	health, campaigns health
 
-	peersOpen   int
-	peersNeed   Need
+	peers       Peers
+	trial       yieldTrial
 	lastOpenAt  time.Duration // when any process last had a connection
 	fastestDial time.Duration
 
@@ -91,11 +92,20 @@ type Link struct {
 	probeEntries       []*Entry
 	next               *Entry // the first entry that may use the link
 	pool
+
+	reach        reach
+	connectedAt  time.Duration // its last successful dial
+	excusedUntil time.Duration // see [Link.stallBegan]
 }
 
 // Step applies an event, and returns what must be done now. Unless another event comes first, an empty one must come at
 // wakeAt. now is positive, and never falls.
 func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, wakeAt time.Duration) {
+	for _, l := range s.lanes {
+		for _, k := range l.links {
+			k.excuse(now - s.now)
+		}
+	}
 	s.now = now
 	s.wakeAt = Never
 	s.commands = nil
@@ -106,8 +116,15 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 			k.watchAttempts()
 			k.watchDials()
 		}
+		for _, k := range p.links {
+			k.watchReach()
+		}
+		p.watchTrial()
 	}
 	s.tidy()
+	for _, l := range s.lanes {
+		l.returnEntries()
+	}
 	for _, p := range s.providers {
 		p.health.planProbes()
 		p.campaigns.planProbes()
@@ -117,6 +134,7 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 		for _, k := range l.links {
 			k.abortAttempts()
 			k.serve()
+			k.probeReach()
 		}
 		l.report()
 	}
@@ -217,7 +235,7 @@ func (s *Scheduler) tidy() {
 
 func (l *Lane) report() {
 	b := &l.links[0].health.breaker
-	state := LaneChanged{Lane: l, Paused: l.isPaused(), Rejected: b.result == Rejected && b.news > 1}
+	state := LaneChanged{Lane: l, Paused: l.isPaused(), Withdrawn: l.withdrawn, Rejected: b.result == Rejected && b.news > 1}
 	for _, k := range l.links {
 		state.Size = max(state.Size, int(k.size))
 	}

@@ -43,15 +43,22 @@ func (k *Link) isCrowdedOut() bool {
 	return isKeptWaiting && (len(k.dials) > k.timelyDials(Never, true) || !k.s.reachedOrSetTimer(k.crowdedUntil))
 }
 
-// PeersChanged sums up the [UsageChanged] of the other processes.
-func (p *Provider) PeersChanged(open int, need Need) {
-	if open < p.peersOpen {
+// Peers sums up the [UsageChanged] of the other processes.
+type Peers struct {
+	Open       int
+	OpenInNeed int  // the part of Open that belongs to processes with a Need
+	Need       Need // the most urgent one
+}
+
+// PeersChanged takes each new sum.
+func (p *Provider) PeersChanged(peers Peers) {
+	if peers.Open < p.peers.Open {
 		p.noteFreedConnection()
 	}
-	p.peersOpen = open
-	p.peersNeed = need
+	p.trial.weighPeers(p.peers, peers)
+	p.peers = peers
 	for _, b := range []*breaker{&p.health.breaker, &p.campaigns.breaker} {
-		if b.result == NoConnection && open > 0 { // this process had not heard of those connections yet
+		if b.result == NoConnection && peers.Open > 0 { // this process had not heard of those connections yet
 			b.run = run{}
 		}
 	}
@@ -71,7 +78,7 @@ func (p *Provider) noteFreedConnection() {
 // shareConnections closes connections for the lanes and processes that need them more.
 func (p *Provider) shareConnections() {
 	for _, k := range p.links {
-		need := moreUrgent(p.peersNeed, p.need(k))
+		need := moreUrgent(p.heededPeersNeed(), p.need(k))
 		yielded := k.yields
 		k.yields = k.mustYieldTo(need)
 		if yielded && !k.yields {
@@ -81,7 +88,7 @@ func (p *Provider) shareConnections() {
 			k.closeUnused(need)
 		}
 		if k.yields {
-			k.yieldOne()
+			k.yieldOne(need)
 		}
 	}
 }
@@ -98,18 +105,18 @@ func (k *Link) mustYieldTo(need Need) bool {
 // need has none.
 func (k *Link) closeUnused(need Need) {
 	for k.working() > 1 || hasNoConnection(need) {
-		if !k.closeForOther() {
+		if !k.closeForOther(need) {
 			return
 		}
 	}
 }
 
 // yieldOne closes a connection that the link could use, and keeps it from dialling again at once.
-func (k *Link) yieldOne() {
+func (k *Link) yieldOne(need Need) {
 	if !k.s.reachedOrSetTimer(k.yieldAt) {
 		return
 	}
-	if !k.closeForOther() {
+	if !k.closeForOther(need) {
 		return
 	}
 	k.refuseConnection(k.open, false)
@@ -119,7 +126,7 @@ func (k *Link) yieldOne() {
 }
 
 // closeForOther closes an idle connection if it may. The link's dials end too: they are first in the server's line.
-func (k *Link) closeForOther() bool {
+func (k *Link) closeForOther(need Need) bool {
 	if len(k.idle) == 0 || !k.s.reachedOrSetTimer(k.idle[0].keptUntil) {
 		return false
 	}
@@ -129,5 +136,6 @@ func (k *Link) closeForOther() bool {
 	}
 	k.dials = nil
 	k.Provider.noteFreedConnection()
+	k.Provider.beginTrial(need)
 	return true
 }

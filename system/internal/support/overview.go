@@ -75,6 +75,7 @@ var (
 		alerts.ProviderForced:        "The primary provider was forced",
 		alerts.BackupFailed:          "The backup provider failed",
 		alerts.UrgentWaiting:         "An urgent email waited for a minute",
+		alerts.InstanceCutOff:        "An instance could not reach the provider",
 		alerts.MailOutage:            "Emails failed, and none was accepted",
 	}
 )

@@ -62,6 +62,8 @@ const (
 	UrgentWaiting Kind = "urgent-waiting"
 	// MailOutage: tickets or requested emails to several recipients have failed, and none was accepted for a minute.
 	MailOutage Kind = "mail-outage"
+	// InstanceCutOff: one process has been unable to connect or log in for a minute, while another seems to work.
+	InstanceCutOff Kind = "instance-cut-off"
 )
 
 func Kinds() []string {
@@ -70,7 +72,7 @@ func Kinds() []string {
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
 		CampaignFailing,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
-		MailOutage,
+		MailOutage, InstanceCutOff,
 	} {
 		out = append(out, string(k))
 	}

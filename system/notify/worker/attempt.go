@@ -63,6 +63,9 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, turn scheduler.Turn) (
 	if out.Row.Provider != "" {
 		attrs = append(attrs, "provider", out.Row.Provider)
 	}
+	if turn.Detour != "" {
+		attrs = append(attrs, "backup_reason", string(turn.Detour))
+	}
 	if !out.Applied {
 		w.cfg.Metrics.RefusedSettle(w.lane)
 		w.cfg.Log.Warn("claim lost while sending, reading the row again", append(attrs, "error", res.err)...)

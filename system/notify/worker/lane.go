@@ -85,7 +85,9 @@ func (w *Worker) register(ctx context.Context) {
 	for _, p := range w.providers {
 		if shared := d.scheduler.Provider(p.Name); p.smtp != nil && shared.Owner == nil { // the processes must know of each other's connections
 			shared.Owner = p.Account.budget
-			p.Account.budget.OnPeers(func(c budget.Connections) { d.step(func() { shared.PeersChanged(c.Open, c.Need) }) })
+			p.Account.budget.OnPeers(func(c budget.Connections) {
+				d.step(func() { shared.PeersChanged(scheduler.Peers{Open: c.Open, OpenInNeed: c.OpenInNeed, Need: c.Need}) })
+			})
 		}
 	}
 	w.waiting = d.scheduler.AddLane(w.laneConfig, w)
@@ -132,6 +134,7 @@ func (w *Worker) factsOf(t contract.MailType, recipient string, age time.Duratio
 func (w *Worker) factsOfRow(row delivery.Row) scheduler.Facts {
 	facts := w.factsOf(row.Type, row.Recipient, ageAt(row, row.ChangedAt))
 	facts.BackupRejected = row.BackupRejected
+	facts.MayHaveArrived = row.Unresolved > 1
 	// The present attempt counts too. An earlier one's key means nothing to another provider.
 	if row.Unresolved > 1 && w.cfg.KeyLifetime > 0 && w.providers[row.Provider] != nil {
 		facts.BoundTo = new(row.Provider)
@@ -156,6 +159,8 @@ func (w *Worker) PauseReason() string {
 		name = w.router.Order()[0]
 	}
 	switch {
+	case w.state.Withdrawn:
+		return "left to other instances, because this one cannot connect or log in to the provider"
 	case w.state.Paused:
 		return "paused, because the provider rejects the account or cannot be reached"
 	case w.state.Rejected && name == w.laneConfig.Providers[0]:

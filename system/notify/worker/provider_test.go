@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,7 @@ type pair struct {
 	bound  bool          // the row may not change its provider
 
 	refusals []delivery.Refusal
+	logged   strings.Builder
 }
 
 func newPair(t *testing.T) *pair {
@@ -55,6 +57,10 @@ func (p *pair) force(provider string) {
 
 // send handles one delivery.
 func (p *pair) send(primary, backup senderFunc) {
+	p.deliver(p.t.Context(), p.start(primary, backup), body(p.t))
+}
+
+func (p *pair) start(primary, backup senderFunc) *Worker {
 	cfg := p.worker().cfg
 	cfg.Now, cfg.Router, cfg.Providers = time.Now, p.router, nil
 	for name, sender := range map[string]senderFunc{failover.Primary: primary, failover.Backup: backup} {
@@ -71,10 +77,11 @@ func (p *pair) send(primary, backup senderFunc) {
 	}
 	slices.SortFunc(cfg.Providers, func(a, b Provider) int { return strings.Compare(a.Name, b.Name) })
 	cfg.Store = p
+	cfg.Log = slog.New(slog.NewTextHandler(&p.logged, nil))
 	worker := New(cfg)
 	p.force(p.choice)
 	time.AfterFunc(p.lasts, worker.Stop)
-	p.deliver(p.t.Context(), worker, body(p.t))
+	return worker
 }
 
 func (p *pair) Transient(ctx context.Context, id uuid.UUID, token int64, r delivery.Refusal) (delivery.Outcome, error) {
@@ -250,13 +257,49 @@ func TestAnotherRouterAndSwitchProviderStillFailOver(t *testing.T) {
 		cfg.Router = router
 		cfg.Providers = []Provider{{Name: "first", Sender: answering(rejectedAt(mail.StageAuth, 535))}, {Name: "second", Sender: w}}
 		cfg.SwitchProvider = func(_ context.Context, _ uuid.UUID, _ int64, provider string) (string, error) {
+			if provider == "second" {
+				w.settled = settledAs(delivery.Sent, 0)
+			}
 			return provider, w.step("switch to " + provider)
 		}
 		w.deliver(t.Context(), New(cfg), body(t))
 		require.Equal(t, []string{
 			"claim", "store mail", "switch to first", "transient, free", "alert sender-rejected",
-			"claim", "store mail", "switch to second", sending, "accepted",
-		}, w.steps[:10])
+			"claim", "store mail", "switch to second", sending, "accepted", "ack",
+		}, w.steps)
 		require.Equal(t, []string{"first"}, router.failed)
 	})
+}
+
+func TestAnEmailThatMayHaveArrivedDoesNotProbeThePrimary(t *testing.T) {
+	t.Parallel()
+	for unresolved, asked := range map[int]string{1: "primary", 2: "backup"} { // the present attempt counts too
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.lasts = 2 * time.Minute
+			reply := error(rejectedAt(mail.StageAuth, 535))
+			worker := p.start(func(context.Context, func() error) error { return reply }, answering(nil))
+			defer worker.Stop()
+			p.deliver(t.Context(), worker, body(t))
+			time.Sleep(time.Minute) // in virtual time, until a probe of the primary is due
+			reply = nil
+			p.asked = nil
+			p.claims[0].Row.Unresolved = unresolved
+			p.deliver(t.Context(), worker, body(t))
+			require.Equal(t, []string{asked}, p.asked)
+		})
+	}
+}
+
+func TestTheLogSaysWhyAnEmailWentToTheBackup(t *testing.T) {
+	t.Parallel()
+	for choice, reason := range map[string]string{"auto": "refused", "backup": "forced"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.choice = choice
+			p.send(answering(&mail.TransientError{Failure: failure(mail.StageRcpt)}), answering(nil))
+			require.Regexp(t, `msg=sent .*backup_reason=".*`+reason, p.logged.String())
+			require.Equal(t, 1, strings.Count(p.logged.String(), "backup_reason"))
+		})
+	}
 }

@@ -34,8 +34,8 @@
 //   - A message whose handling panics, or fails while Postgres works, is put aside
 //     with an alert, and the others continue. Its row stays as it is, so that the
 //     policy decides as after a crash.
-//   - Every branch ends in an ack, a crash or the end of the process (M6-18,
-//     TRAP-M6-11).
+//   - Every branch ends in an ack, a crash, the end of the process, or the withdrawal of a lane
+//     that cannot send while another process can (M6-18, TRAP-M6-11).
 //
 // It must not import the SMTP client, Kafka or the database driver.
 package worker
@@ -227,7 +227,7 @@ func New(cfg Config) *Worker {
 	return w
 }
 
-// Handle handles one delivery. It returns without an ack only when ctx ends: then
+// Handle handles one delivery. It returns without an ack only when ctx ends or the lane is withdrawn: then
 // the broker delivers it again.
 func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
 	w.handle(ctx, &job{d: d, leavesAtOnce: w.laneConfig.MaxSize < unlimited})
@@ -325,6 +325,9 @@ func (w *Worker) run(ctx, waiting context.Context, j *job) error {
 		case <-askAgain:
 			askAgain = w.askRouter()
 		case turn := <-j.turns:
+			if turn.Return {
+				return w.giveBack(ctx, j.d)
+			}
 			again, err := w.claimAndSend(ctx, j, turn)
 			if err != nil || !again {
 				return err

@@ -28,6 +28,9 @@ var (
 	noGreeting    = behaviour{Action: hangs, Stage: atGreeting}
 )
 
+// slowLogin is that of a hosted relay, where each connection that is closed in vain costs time.
+var slowLogin = behaviour{Until: forever, Action: delays, Stage: atEHLO, Delay: 100 * ms}
+
 // of gives a fault to one process for a time.
 func (b behaviour) of(process int, from, until time.Duration) behaviour {
 	b.Process = process
@@ -41,7 +44,7 @@ var brokenProcessSchedules = rapid.Custom(func(t *rapid.T) schedule {
 	s := schedules.Draw(t, "surroundings")
 	s.Processes = oneOf(t, 2, 2, 3)
 	if oneIn(t, 2) {
-		s.Behaviours = []behaviour{slowDot(oneOf(t, dotTime, 200*ms, 700*ms))}
+		s.Behaviours = []behaviour{slowLogin, slowDot(oneOf(t, dotTime, 200*ms, 700*ms))}
 		s.Choices = nil
 		s.Customers = append(s.Customers, group{Name: "steady", Type: contract.TicketConfirmation, Every: 200 * ms, Emails: 400, Domains: 5})
 	}

@@ -111,7 +111,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.budget = budget.New(budget.Config{Limits: budget.Limits{Rate: w.StatedRate[primary]}, Account: "primary", Store: p.store})
 	p.account = worker.NewAccount(p.budget)
 	p.accounts = accounts.New(accounts.Process{
-		Name: fmt.Sprint("process", n), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
+		Name: fmt.Sprint("process", n+1), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
 		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
@@ -158,7 +158,9 @@ func (p *process) startNotifyd(ctx context.Context, cfg config.Config) {
 		}
 		wk := worker.New(wc)
 		context.AfterFunc(ctx, wk.Stop)
-		for _, consumer := range size.Connect(wk, session, p.store.byIDs) {
+		consumers := size.Connect(wk, session, p.store.byIDs)
+		p.accounts.Standby.Add(lanes.Standby(wk, consumers))
+		for _, consumer := range consumers {
 			p.w.running.Go(func() { _ = consumer.Run(ctx, 0) }) // a goroutine that is left fails the bubble
 		}
 	}
@@ -186,6 +188,7 @@ func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 	wc := p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{})
 	wc.Store = batchClaims{p.store, loop}
 	wk := worker.New(wc)
+	p.accounts.Standby.Add(wk.Standby(loop))
 	p.w.loops = append(p.w.loops, loop)
 	p.w.running.Go(func() { loop.Run(ctx, ctx, wk) })
 	p.w.running.Go(func() {

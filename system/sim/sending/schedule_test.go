@@ -1,7 +1,10 @@
 package sending
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -28,10 +31,11 @@ type schedule struct {
 	// BackupAfter is BACKUP_AFTER; 0: the default.
 	BackupAfter time.Duration `json:",omitempty"`
 
-	Customers  []group
-	Behaviours []behaviour `json:",omitempty"`
-	Choices    []choice    `json:",omitempty"`
-	NoSuchUser []string    `json:",omitempty"` // both servers reject these addresses
+	Customers                       []group
+	Behaviours                      []behaviour   `json:",omitempty"`
+	Choices                         []choice      `json:",omitempty"`
+	DatabaseDownAt, DatabaseDownFor time.Duration `json:",omitempty"` // statements wait meanwhile
+	NoSuchUser                      []string      `json:",omitempty"` // both servers reject these addresses
 }
 
 // group is a trickle or a burst of emails of one type, each to another customer.
@@ -41,10 +45,17 @@ type group struct {
 	At, Every   time.Duration
 	Emails      int
 	Domains     int
+	BigDomain   bool          `json:",omitempty"` // every second email goes to the first domain
 	CancelAfter time.Duration `json:",omitempty"` // every third email is cancelled so long after its request
 }
 
-func (g group) recipient(i int) string { return fmt.Sprintf("%s%d@d%d.test", g.Name, i, i%g.Domains) }
+func (g group) recipient(i int) string {
+	domain := i % g.Domains
+	if g.BigDomain && i%2 == 0 {
+		domain = 0
+	}
+	return fmt.Sprintf("%s%d@d%d.test", g.Name, i, domain)
+}
 
 func (g group) String() string {
 	text := fmt.Sprintf("%d %s emails (%s0…) to %d domains, one every %s", g.Emails, g.Type.Lane(), g.Name, g.Domains, g.Every)
@@ -104,12 +115,22 @@ type behaviour struct {
 	Only        string        `json:",omitempty"` // an address or "@domain"; empty: everybody
 	Reply       string        `json:",omitempty"`
 	Delay       time.Duration `json:",omitempty"`
+	Spread      float64       `json:",omitempty"` // of a log-normal Delay
 	Stores      bool          `json:",omitempty"` // it keeps an email whose dot it does not answer
 	Resumes     bool          `json:",omitempty"` // a silent session goes on when the behaviour ends
 
 	MaxConnections int           `json:",omitempty"`
 	MaxEmails      int           `json:",omitempty"` // in each Window
 	Window         time.Duration `json:",omitempty"`
+}
+
+// delayFor is the same for a recipient in each run.
+func (b behaviour) delayFor(recipient string) time.Duration {
+	if b.Spread == 0 {
+		return b.Delay
+	}
+	random := rand.New(rand.NewChaCha8(sha256.Sum256([]byte(recipient))))
+	return time.Duration(float64(b.Delay) * math.Exp(b.Spread*random.NormFloat64()))
 }
 
 func (b behaviour) isLimit() bool { return b.MaxConnections > 0 || b.MaxEmails > 0 }

@@ -16,13 +16,13 @@ type server struct {
 	w     *world
 	index int
 
-	open                int
-	greeted, turnedAway int // connections; the latter for a limit
-	counted             map[rateWindow]int
-	exhausted           []span          // a limit per minute is used up
-	rejectedLogins      []rejectedLogin // and senders that are rejected before a recipient is named
-	silences            []*silence
-	attempts            []*attempt // only in a snapshot
+	open           int
+	greeted        int // connections
+	counted        map[rateWindow]int
+	exhausted      []span          // a limit per minute is used up
+	rejectedLogins []rejectedLogin // and senders that are rejected before a recipient is named
+	silences       []*silence
+	attempts       []*attempt // only in a snapshot
 }
 
 type rejectedLogin struct {
@@ -189,9 +189,6 @@ func (s *session) step(at stage, success string) bool {
 	if b.Action == hangs && at != atDot {
 		defer s.beginSilence(b)()
 	}
-	if b.MaxConnections > 0 {
-		s.w.locked(func() { s.turnedAway++ })
-	}
 	// Postfix greets a connection above its limit when another one ends.
 	for b.Resumes && b.isLimit() && s.conn.sleep(50*ms) {
 		b, _ = s.decide(at)
@@ -253,7 +250,7 @@ func (s *session) decide(at stage) (refusal behaviour, delay time.Duration) {
 			}
 		case !applies, !b.concernsProcess(s.process):
 		case b.Action == delays:
-			delay = max(delay, b.Delay)
+			delay = max(delay, b.delayFor(s.recipient()))
 		case refusal.Action == "" && (!b.isLimit() || s.exceeds(b)):
 			refusal = b
 		}

@@ -44,6 +44,9 @@ type store struct {
 // statement runs f after the time of a statement.
 func (s store) statement(f func()) {
 	time.Sleep(s.latency)
+	if down := s.w.now() - s.w.DatabaseDownAt; down >= 0 {
+		time.Sleep(s.w.DatabaseDownFor - down)
+	}
 	s.w.locked(f)
 }
 

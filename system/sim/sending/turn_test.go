@@ -83,3 +83,50 @@ func TestABacklogLeavesAPrimaryThatStopsAccepting(t *testing.T) {
 		})
 	}
 }
+
+func TestABurstStaysAtAPrimaryThatIsSlowForAll(t *testing.T) {
+	burst := tickets(1500, 400)
+	burst.BigDomain = true
+	for _, median := range []time.Duration{800 * ms, 1500 * ms, 3 * sec} {
+		slow := slowDot(median)
+		slow.Spread = 0.4
+		s := schedule{Backup: true, Customers: []group{burst}, Behaviours: []behaviour{slow}}
+		inBothPrograms(t, median.String(), s, func(t *testing.T, w *world) {
+			require.Zero(t, len(w.atBackup(contract.TicketConfirmation)), w.timeline(nil))
+			requireOneClaimEach(t, w)
+		})
+	}
+}
+
+func requireOneClaimEach(t *testing.T, w *world) {
+	t.Helper()
+	for _, e := range w.emails {
+		require.EqualValues(t, 1, e.token, "claims of %s: %s", e.recipient, e.lastError)
+	}
+}
+
+func TestWaitingForPostgresIsNoStallOfThePrimary(t *testing.T) {
+	steady := tickets(300, 5)
+	steady.Every = 50 * ms
+	for name, s := range map[string]schedule{
+		"steady":        {Customers: []group{steady}},
+		"a burst":       {Customers: []group{tickets(1000, 5)}},
+		"a stated rate": {Customers: []group{tickets(200, 5)}, StatedRate: [2]float64{14}},
+	} {
+		s.Backup = true
+		s.Behaviours = []behaviour{slowDot(500 * ms)}
+		s.DatabaseDownAt = 2 * sec
+		s.DatabaseDownFor = 10 * sec
+		inBothPrograms(t, name, s, func(t *testing.T, w *world) {
+			require.Zero(t, len(w.atBackup(contract.TicketConfirmation)), w.timeline(nil))
+		})
+	}
+}
+
+func TestProcessesThatShareARateKeepABacklogAtThePrimary(t *testing.T) {
+	s := schedule{Processes: 3, Backup: true, StatedRate: [2]float64{2}, Customers: []group{tickets(200, 5)}}
+	s.Customers[0].Every = 10 * ms
+	runBoth(t, "three", s, func(t *testing.T, w *world) {
+		require.Zero(t, len(w.atBackup(contract.TicketConfirmation)), w.timeline(nil))
+	})
+}

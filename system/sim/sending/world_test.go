@@ -213,7 +213,6 @@ func (w *world) snapshot() *world {
 	for i, s := range w.servers {
 		out.servers[i] = &server{exhausted: slices.Clone(s.exhausted), rejectedLogins: slices.Clone(s.rejectedLogins)}
 		out.servers[i].greeted = s.greeted
-		out.servers[i].turnedAway = s.turnedAway
 		for _, live := range s.silences {
 			out.servers[i].silences = append(out.servers[i].silences, new(*live))
 		}

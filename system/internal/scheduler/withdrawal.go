@@ -1,0 +1,153 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// unreachableAfter is how long a link's dials must keep failing. At a limit of connections, that gives the other
+	// lanes and processes the time to close one.
+	unreachableAfter = 2 * time.Second
+	// probeKeptFor is how long a withdrawn lane keeps an email that it has taken for a probe, and cannot start.
+	probeKeptFor = 5 * time.Second
+	// peerRedialsWithin is how long a working process may have no connection, because it has closed them for this one.
+	peerRedialsWithin = 10 * time.Second
+)
+
+// reach is a link's failures to connect or to log in, since it last did. The zero value is none.
+type reach struct {
+	failure         // the last one
+	since, failedAt time.Duration
+	probedAt        time.Duration
+	unreachable     bool // it stays set until a success, even if the breaker forgets its failures
+}
+
+// withdrawal is the state of a lane that leaves its emails to other processes.
+type withdrawal struct {
+	withdrawn bool
+	probe     *Entry // the one email that it keeps, until its turn
+	probedAt  time.Duration
+}
+
+// Reachability says whether a lane can reach its providers.
+type Reachability struct {
+	CutOff bool // it can connect or log in to none of them
+	// Fault is why this process cannot reach the first one, while another process seems to. A stated limit is no fault.
+	Fault error
+	// WantsEmail: it is withdrawn, and a probe is due for which a login is not enough.
+	WantsEmail bool
+}
+
+// Reachability is a query, which may be made outside a step.
+func (l *Lane) Reachability() Reachability {
+	r := Reachability{CutOff: l.isCutOff(), WantsEmail: l.wantsEmail()}
+	k := l.links[0]
+	lastOpenAt := k.Provider.lastOpenAt
+	wasJustOpen := lastOpenAt > 0 && l.s.now < lastOpenAt+peerRedialsWithin
+	peerSeemsToWork := l.withdrawn || wasJustOpen
+	mayBeOwnLimit := k.reach.result == NoConnection && slices.ContainsFunc(k.Provider.links, (*Link).hasConnection)
+	if k.reach.unreachable && peerSeemsToWork && !mayBeOwnLimit && !k.reach.result.isLimit() {
+		r.Fault = k.reach.cause
+	}
+	return r
+}
+
+// SetWithdrawn makes a lane return its waiting entries and all that follow, or ends that.
+func (l *Lane) SetWithdrawn(withdrawn bool) { l.withdrawn = withdrawn }
+
+func (l *Lane) isCutOff() bool {
+	return !slices.ContainsFunc(l.links, func(k *Link) bool { return k.listed && !k.reach.unreachable })
+}
+
+// hasConnection leaves out those whose reply is overdue, because they may have been cut off too.
+func (k *Link) hasConnection() bool {
+	overdue := len(k.attempts) - k.load.active
+	return k.open > max(overdue, 0)
+}
+
+// noteFailedDial counts even a dial that the breaker takes for a limit of connections: a process that has none cannot
+// send, whatever the cause.
+func (k *Link) noteFailedDial(f failure) {
+	if k.hasConnection() || f.result == Throttled || f.began < k.connectedAt {
+		return
+	}
+	r := &k.reach
+	if r.since == 0 {
+		r.since = f.began
+	}
+	r.failure = f
+	r.failedAt = k.s.now
+	if k.s.now >= r.since+unreachableAfter {
+		r.unreachable = true
+	}
+}
+
+// watchReach adopts the verdict of the provider's breaker, which keeps the other lanes from dialling at all. A rejected
+// sender counts like a rejected login, because Postfix turns an unknown client away only at RCPT.
+func (k *Link) watchReach() {
+	b := &k.health.breaker
+	isOfClient := b.result.concernsEverybody() || b.result == Rejected
+	if b.tripped && isOfClient && b.failedAt >= b.since+unreachableAfter {
+		k.reach = reach{failure: b.failure, since: b.since, failedAt: b.failedAt, unreachable: true}
+	}
+}
+
+// noteReached ends the failures of all links, after a success that closes their breaker.
+func (h *health) noteReached() {
+	for _, k := range h.links {
+		k.reach = reach{}
+	}
+}
+
+// probeReach logs in at an unreachable provider for which neither an entry nor its breaker dials.
+func (k *Link) probeReach() {
+	l := k.Lane
+	if !k.reach.unreachable || !k.needsProbes() || len(l.waiting) > 0 {
+		return
+	}
+	if k.needsEmailProbe() || k.health.needsLoginProbe() || l.stopped || k.isFull() {
+		return
+	}
+	wait := maxShortPause
+	if len(k.dials) > 0 {
+		wait = maxSilence
+	}
+	if k.s.reachedOrSetTimer(max(k.reach.failedAt, k.reach.probedAt) + wait) {
+		k.reach.probedAt = k.s.now
+		k.beginDial(true)
+	}
+}
+
+// needsProbes reports that a link is probed even while no entry waits for it.
+func (k *Link) needsProbes() bool {
+	return k == k.Lane.links[0] || (k.listed && k.Lane.isCutOff())
+}
+
+func (k *Link) needsEmailProbe() bool {
+	return !k.Lane.LoginProbes || (k.health.breaker.tripped && !k.health.needsLoginProbe())
+}
+
+// wantsEmail uses the longest backoff, because each probe delays an email that another process could send.
+func (l *Lane) wantsEmail() bool {
+	if !l.withdrawn || l.entries > 0 {
+		return false
+	}
+	return slices.ContainsFunc(l.links, func(k *Link) bool {
+		last := max(k.reach.failedAt, l.probedAt)
+		return k.listed && k.needsEmailProbe() && l.s.now >= last+pause(LoginRejected, last-k.reach.since)
+	})
+}
+
+// returnEntries empties a withdrawn lane. One that has just reached a provider keeps its entries, because it will resume.
+func (l *Lane) returnEntries() {
+	if !l.withdrawn || l.stopped || !l.isCutOff() {
+		return
+	}
+	for _, e := range slices.Clone(l.waiting) {
+		if e != l.probe || l.s.reachedOrSetTimer(l.probedAt+probeKeptFor) {
+			l.postponing++
+			e.begin(Turn{Return: true})
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package worker
+
+import (
+	"context"
+
+	"mailproof/system/amqp"
+	"mailproof/system/contract"
+	"mailproof/system/internal/scheduler"
+	"mailproof/system/internal/standby"
+	"mailproof/system/notify/wakeup"
+)
+
+// Standby describes the lane to the watch that withdraws it while only other processes can send. intakes are all that
+// hand it deliveries.
+func (w *Worker) Standby(intakes ...standby.Intake) standby.Lane {
+	return standby.Lane{
+		Name: w.lane, Intakes: intakes, Budget: w.providers[w.laneConfig.Providers[0]].Account.budget,
+		Reachability: w.reachability, SetWithdrawn: w.setWithdrawn,
+	}
+}
+
+func (w *Worker) reachability() scheduler.Reachability {
+	w.dispatcher.mu.Lock()
+	defer w.dispatcher.mu.Unlock()
+	if w.waiting == nil {
+		return scheduler.Reachability{}
+	}
+	return w.waiting.Reachability()
+}
+
+// setWithdrawn is called only for a lane that was cut off, so it has had a delivery.
+func (w *Worker) setWithdrawn(withdrawn bool) {
+	w.dispatcher.step(func() { w.waiting.SetWithdrawn(withdrawn) })
+}
+
+// giveBack leaves a delivery to the other processes, without a claim. The paused consumer requeues it, so that it keeps
+// its place. That counts against the queue's delivery limit, so one that was delivered before is replaced instead.
+func (w *Worker) giveBack(ctx context.Context, d *amqp.Delivery) error {
+	if !d.Redelivered && d.DeliveryCount == 0 {
+		return nil
+	}
+	message := wakeup.WithBody(w.cfg.Type, d.Body, "", 0)
+	for _, name := range []string{contract.HeaderAttempt, contract.HeaderEventID, contract.HeaderDueSince} {
+		if value, ok := d.Headers[name]; ok {
+			message.Headers[name] = value
+		}
+	}
+	if err := w.cfg.Messages.Publish(ctx, message); err != nil {
+		return err
+	}
+	return w.ack(d)
+}
