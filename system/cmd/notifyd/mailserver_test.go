@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"mailproof/fakes/smtp"
+	"mailproof/system/contract"
 )
 
 // What a worker knows at the end of the drain time is recorded: the outcome of an email
@@ -50,6 +51,14 @@ func TestOutageCostsNoAttempt(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})
 	n := p.start(nil)
+	// The connection that fetches from Kafka is opened only after "ready", and needs a file too.
+	first := p.confirmed("first")
+	first.EventType = contract.BookingCancelled
+	p.produce(first)
+	p.eventually("an event has come through", func() (bool, string) {
+		n := p.count("SELECT count(*) FROM cancelled_bookings")
+		return n == 1, fmt.Sprint(n)
+	})
 	pid := n.cmd.Process.Pid
 	var before unix.Rlimit
 	require.NoError(t, unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &before))
