@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +25,8 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/polling"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
@@ -329,6 +333,30 @@ func TestEmailIsClaimedAgainAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, again.Row.Unresolved, "the first claim was given back")
 	require.Equal(t, 1, again.Row.Attempts)
+}
+
+func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"POLICY": "at-most-once"})
+	var lost atomic.Bool
+	loseFirstReply := func(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error) {
+		if lost.Load() {
+			return s.claimEach(ctx, ids)
+		}
+		s.unsure = uuid.New()
+		claims, err := s.emails.ClaimEach(ctx, ids, s.unsure)
+		lost.Store(len(claims) == 1)
+		return nil, errors.Join(err, io.ErrUnexpectedEOF)
+	}
+	s.loop = polling.New(polling.Config{
+		Workers: 1, MaxWorkers: 1, Types: s.cfg.types(), Claimable: s.emails.Claimable, ClaimEach: loseFirstReply, Reserve: s.reserve, Retry: s.retry,
+	})
+	_, err := s.Place(t.Context(), "o1", details("ann"))
+	require.NoError(t, err)
+	s.run()
+	s.awaitEmail("o1", "sent")
+	require.Equal(t, 1, one[int](s, `SELECT attempts FROM notifications`))
+	require.Len(t, s.mail.Ledger(), 1)
 }
 
 // A damaged index or a trigger rejects each UPDATE of a row. Whatever the error says, it repeats for one
