@@ -55,7 +55,7 @@ func markdown(r *Result, page, name string) (string, error) {
 		"requiredRows": r.requiredRows, "requiredOrigins": r.requiredOrigins,
 		"shippedExperiment": r.shippedExperiment, "splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
 		"unlimitedFigures": r.unlimitedFigures, "backlogNoise": r.backlogNoise, "planningRates": r.planningRates,
-		"verdict": verdict, "origin": r.origin, "grouped": grouped,
+		"verdict": verdict, "origin": r.origin, "grouped": grouped, "overLateConfirmations": r.overLateConfirmations,
 		"firstPage": func() string { return url.PathEscape(name) },
 		"file": func(ending string) string {
 			return url.PathEscape(strings.TrimSuffix(name, filepath.Ext(name)) + ending)

@@ -83,6 +83,8 @@ func (r *Result) take(section string, from *Result) {
 		r.Burst = from.Burst
 	case "slow-burst":
 		r.SlowBurst = from.SlowBurst
+	case "events":
+		r.Events = from.Events
 	case "dead":
 		r.Dead = from.Dead
 	case recovery:

@@ -41,6 +41,9 @@ type Result struct {
 	Drains    []drain     `json:"drains,omitempty"`
 	Burst     []burstCase `json:"burst,omitempty"`
 	SlowBurst []burstCase `json:"slow_burst,omitempty"`
+
+	// Events are tickets behind other events in Kafka.
+	Events []*eventFlood `json:"events,omitempty"`
 }
 
 type RunInfo struct {

@@ -46,11 +46,12 @@ type size struct {
 	deadDelays   []time.Duration
 
 	prefetch, consumers []int
-	queued              int // messages in the queue that bare consumers empty
-	queuedEmails        int // emails in the queue that the system empties
-	queuedTickets       int // the same for tickets
-	besideTickets       int // that arrive from the start of an upload
-	burst               int // customers
+	queued              int   // messages in the queue that bare consumers empty
+	queuedEmails        int   // emails in the queue that the system empties
+	queuedTickets       int   // the same for tickets
+	besideTickets       int   // that arrive from the start of an upload
+	burst               int   // customers
+	events              []int // in Kafka ahead of the tickets
 	// sectionBound limits the time of one section, runBound that of all.
 	sectionBound, runBound time.Duration
 }
@@ -60,14 +61,14 @@ var (
 		goalRepeats: 5, longRepeats: 1, burstRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		queuedTickets: 1000, besideTickets: 500, burst: 5000,
+		queuedTickets: 1000, besideTickets: 500, burst: 5000, events: []int{2000, 20_000},
 		sectionBound: 15 * time.Minute, runBound: 90 * time.Minute,
 	}
 	quickSize = size{
 		goalRepeats: 2, longRepeats: 1, burstRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
 		prefetch:   []int{1, 50}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
-		queuedTickets: 500, besideTickets: 100, burst: 500,
+		queuedTickets: 500, besideTickets: 100, burst: 500, events: []int{2000},
 		sectionBound: 4 * time.Minute, runBound: 20 * time.Minute,
 	}
 )
@@ -110,6 +111,7 @@ var sections = []section{
 	{"limits", (*runner).limitsSection},
 	{"burst", (*runner).burstSection},
 	{"slow-burst", (*runner).slowBurstSection},
+	{"events", (*runner).eventsSection},
 	{"marketing", (*runner).marketingSection},
 	{"queues", (*runner).queuesSection},
 	{"dead", (*runner).deadSection},

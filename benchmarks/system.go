@@ -81,6 +81,8 @@ type systemConfig struct {
 	notifyds            int // default 1
 	// defaults leaves the deadline and the lease as the system ships.
 	defaults bool
+	// requests gives the system the templates that a request needs.
+	requests bool
 }
 
 func (r *runner) start(ctx context.Context, c systemConfig) (*system, error) {
@@ -101,6 +103,7 @@ func (r *runner) start(ctx context.Context, c systemConfig) (*system, error) {
 		Stack: r.stack, Name: name, SMTPAddr: server.Addr(), LogDir: filepath.Join(r.cfg.Logs, name),
 		BinDir: filepath.Join(r.builds(), c.mutant, "bin"), Overlay: overlay,
 		Env: c.env, RetryDelays: c.delays, MaxAttempts: attempts, Policy: "at-least-once", NotifydCount: c.notifyds,
+		OwnTemplates: c.requests,
 	}
 	if !c.defaults {
 		// The mail server may hold the first emails until a queue is filled: their attempts must not expire meanwhile.
