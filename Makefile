@@ -62,10 +62,28 @@ uninstall: ## remove what "make install" put below PREFIX
 dist: ## write archives and a .deb into dist/ (PLATFORMS="linux/arm64 darwin/amd64", VERSION=1.0.0)
 	@GO="$(GO)" bash packaging/build.sh dist
 
+# One new seed for all steps of a target.
+RUN_SEED := $(or $(SEED),$(shell echo $$((RANDOM << 15 | RANDOM))))
+
+define simulate-crashes
+@$(GO) test -c -vet=off -o $(BIN)/simulate-crashes ./system/sim
+@set -o pipefail; $(BIN)/simulate-crashes -test.run '^TestSeveralCustomers$$' -test.cpu 1 -seed $(RUN_SEED) $(1) | sed -E '/^(PASS|FAIL|--- FAIL: .*)$$/d'
+endef
+
+chaos: build ## simulate thousands of crashes, run the main failure scenarios, then search for two minutes; the report is runs/latest/index.html
+ifeq ($(SCENARIO)$(ARGS),)
+	$(call simulate-crashes,-for 20s -summary $(BIN)/simulate-crashes.txt)
+	@$(SETUP)
+	@$(BIN)/mailproof chaos --seed $(RUN_SEED) --search 2m --simulated "$$(cat $(BIN)/simulate-crashes.txt)"
+else
 # What only prints asks for nothing to be installed.
-chaos: build ## run the most important failure scenarios, then search for two minutes; the report is runs/latest/index.html
 	@$(if $(filter --list --help -h,$(ARGS)),true,$(SETUP))
-	@$(BIN)/mailproof chaos $(CHAOS_ARGS) $(if $(SCENARIO)$(ARGS),,--search 2m)
+	@$(BIN)/mailproof chaos $(CHAOS_ARGS)
+endif
+
+.PHONY: simulate-crashes
+simulate-crashes: ## kill processes and reorder events with simulated servers, as "make chaos" does first (FOR=20s, SEED=n)
+	$(call simulate-crashes,-for $(or $(FOR),20s) -schedule "$$SCHEDULE" $(ARGS))
 
 chaos-all: build ## run all scenarios except random-input and the crash table; an interrupted run can be resumed
 	@$(SETUP)

@@ -2,7 +2,7 @@
 # the command that does its job, or says that none does.
 
 # These work, or end in a mailproof command that prints how to run it in mailproof's image.
-native := help build install uninstall clean fmt public-names mailpit simulate simulate-census demo chaos gate search fuzz
+native := help build install uninstall clean fmt public-names mailpit simulate simulate-census simulate-crashes demo chaos gate search fuzz
 # These need the source and Go, which that image lacks.
 in-go-image := test test-long cases generated chaos-all mutants crash-table results bench bench-quick
 

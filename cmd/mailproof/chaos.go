@@ -41,6 +41,8 @@ type chaosFlags struct {
 	env        []string
 	search     time.Duration
 	verbose    bool
+	// simulated is what the simulation of "make chaos" has found.
+	simulated string
 	// decide completes the summary before it is saved for the last time. May be nil.
 	decide func(*reports.Summary)
 	// atOnce replaces [variantsAtOnce] for variants that mostly wait.
@@ -71,7 +73,7 @@ time limit, runs again alone. --search adds a search on the same servers to the 
 --resume continues an interrupted run: it keeps the finished variants and runs the others
 with the same seed.`,
 		Example: `  mailproof chaos                               the most important scenarios
-  mailproof chaos --search 2m                   the same, then a search: this is "make chaos"
+  mailproof chaos --search 2m                   the same, then a search: as in "make chaos"
   mailproof chaos --all                         all but random-input and the crash table
   mailproof chaos --resume runs/latest          resume an interrupted run
   mailproof chaos --scenario kill-mid-send      one scenario, under each of its policies
@@ -118,6 +120,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
 	flags.StringVar(&f.provider, "provider", provider.Auto, "processes, containers (by a Docker engine), or auto: containers only where the servers are missing")
 	flags.Var((*duration.Flag)(&f.search), "search", "after the scenarios, search for this long, as \"mailproof search\" does")
+	flags.StringVar(&f.simulated, "simulated", "", "the summary of a simulation, to repeat above that of this run; \"make chaos\" sets it")
 	verboseFlag(cmd, &f.verbose)
 	systemFlags(cmd, &f.overlay, &f.env)
 	return cmd

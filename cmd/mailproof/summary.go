@@ -20,6 +20,9 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary
 	if err := save(dir, sum); err != nil {
 		return err
 	}
+	if f.simulated != "" {
+		_, _ = fmt.Fprintf(out, "\n%s\n\nWith real servers:\n", f.simulated)
+	}
 	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose}
 	return last.conclude(out, f.nextSteps(binary, dir, sum)...)
 }

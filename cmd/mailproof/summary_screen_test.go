@@ -122,3 +122,10 @@ func TestASearchThatMissesATimeLimitIsShownWholeAndNotShrunk(t *testing.T) {
 	sum.Search.Story = story
 	require.Contains(t, strings.Join(strings.Fields(screenOf(t, sum)), " "), text)
 }
+
+func TestSimulatedFiguresStandAboveThoseOfRealServers(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	require.NoError(t, report(&out, chaosFlags{simulated: "900 simulated schedules"}, "mailproof", t.TempDir(), passedRun(t, []string{"lost-reply"})))
+	require.Regexp(t, `(?s)^\s*900 simulated schedules\n.*real servers.*lost-reply.*\nPASS `, out.String())
+}

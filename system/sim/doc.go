@@ -1,11 +1,15 @@
 // Package sim tests the notification system in memory: thousands of schedules of customers and
 // faults in a few seconds, without servers. It holds tests only.
 //
-// The worker, the bridge, the sweeper and the synchronisation of the dead-letter queue are the
-// real ones. Below them, lists replace Kafka and RabbitMQ, package rowmodel replaces Postgres,
-// a function replaces the mail server, and testing/synctest the clock. Each call of one of
-// these is a step. A step waits until the schedule lets it happen, so one schedule gives one
-// order of steps.
+// "make chaos" runs it first, and "make simulate-crashes" alone. Package rapid draws confirmations,
+// reopenings, requests and their cancellations in any order, singly or in batches, and shrinks a
+// schedule that fails.
+//
+// The bridge with its intake of requests, the workers and their scheduler with notifyd's default
+// sizes, the sweeper and the synchronisation of the dead-letter queue are the real ones. Below them,
+// lists replace Kafka and RabbitMQ, package rowmodel replaces Postgres, a function replaces the mail
+// server, and testing/synctest the clock. Each call of one of these is a step. A step waits until
+// the schedule lets it happen, so one schedule gives one order of steps.
 //
 // # What it checks
 //
@@ -17,48 +21,53 @@
 //   - duplicate: more emails than 1 + the attempts whose outcome a fault kept from being known;
 //     under at-most-once, more than one
 //   - needless: an attempt after a 250 was recorded
-//   - cancelled: an attempt after a cancellation was recorded
+//   - cancelled: an attempt after the bridge had received its cancellation
 //   - untrue: the row says that no email arrived, but one did
 //   - late: faults of one customer delayed the email of another
 //   - stuck, no end: a message is handled for ever, or comes again for ever
 //
 // # When a test fails
 //
-// Read the last schedule that the test prints. Its first line names the customers and the
-// faults; each further line is one step, with the fault that happened there. Time is simulated.
+// It prints a timeline, the violation, and the command that repeats the schedule. Each line of the
+// timeline is one step, with the fault that happened there in capitals. A process dies or pauses
+// before its step. Time is simulated.
 //
-//	go test ./system/sim -run Every                  the same schedules in the same order
-//	go test ./system/sim -run Every -faults 3        all schedules with up to 3 faults: minutes
-//	go test ./system/sim -run Several -rapid.seed=N  the schedule that rapid found with seed N
-//	go test ./system/sim -run Several -rapid.checks=1000000
+//	make simulate-crashes FOR=10m SEED=7         random schedules
+//	go test ./system/sim -run Every              all schedules of one customer with up to 2 faults
+//	go test ./system/sim -run Every -faults 3    with up to 3 faults: minutes
 //
-// While a lane is stopped, the Go scheduler chooses the worker that tries first. So about 1 in
-// 400 schedules has a second order of steps: repeat it if it passes.
+// The Go scheduler orders goroutines that wake in the same moment, so a schedule can have a second
+// order of steps. The printed command therefore runs it up to 20 times.
 //
 // # What it cannot show
 //
 // SQL and locks (the tests of package delivery compare rowmodel with Postgres), the clients and
-// real brokers, sockets and SMTP, marketing with its rate limit and groups of rows, scheduled
-// emails, expiry, the reconciler, the end of a process by SIGTERM, and [amqp.Delivery.LeavePlace].
-// The scenarios cover these.
+// real brokers, statements that workers share, marketing, invalid and scheduled requests, expiry, the
+// reconciler, and the end of a process by SIGTERM. The scenarios cover these.
+//
+// It has no SMTP connections, and it sets no time limit after a fault of the mail server. So it
+// passes a scheduler that never probes a failed provider, and waits until its breaker expires.
+// Package sending looks for such delays.
 //
 // # Planted defects
 //
-// Each one changes what a customer receives. Time is that of all schedules up to the first
-// failure, on one core at about 1,500 schedules per second.
+// Each one changes what a customer receives. The columns are the faults of the shrunk schedule, and
+// the number of the first schedule that fails in "make simulate-crashes SEED=1".
 //
-//	defect                                                          faults  schedules  time
-//	bridge: no wake-up message for a row that exists already           1          3  0.01 s
-//	sweeper: does not replace a lost wake-up message                  1          9  0.01 s
-//	bridge: marks a row as published before it publishes              1         15  0.01 s
-//	worker: puts a message aside without a dead letter                1         20  0.02 s
-//	worker: acks before it records the outcome                        1         24  0.02 s
-//	worker: leaves a row to another worker, which is dead             1         27  0.02 s
-//	worker: takes 4yz for 5yz                                         1         30  0.02 s
-//	row: a claim ignores the cancellation                             1         30  0.02 s
-//	worker: does not know its own claim after a lost reply            2       1061  0.7 s
-//	worker: does not extend its lease for a slow mail server          2       1209  0.8 s
-//	worker: a dead email without an alert after a crash               2       1644  1 s
-//	worker: the test attempt of a stopped lane never ends             2       1688  1 s
-//	worker: takes a lost reply for a rejection                        2       2157  1.4 s
+//	defect                                                        faults  schedule
+//	worker: leaves a row to another worker, which is dead              1         2
+//	worker: acks before it records the outcome                         1         4
+//	row: a claim ignores the cancellation                              0         7
+//	worker: takes a lost reply for a rejection                         1         8
+//	sweeper: does not replace a lost wake-up message                   1        12
+//	intake: takes a cancellation for a repeat of its request           0        12
+//	bridge: applies only the first cancellation of a batch             0        18
+//	worker: does not know its own claim after a lost reply             1        53
+//	worker: puts a message aside without a dead letter                 1        64
+//	worker: does not extend its lease for a slow mail server           1        91
+//	bridge: marks a row as published before it publishes               1       106
+//	worker: takes 4yz for 5yz                                          1       126
+//	bridge: no wake-up message for a row that exists already           1       130
+//	worker: acks before it publishes the retry                         2       288
+//	worker: a dead email without an alert after a crash                2      1585
 package sim

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/google/uuid"
@@ -21,10 +22,12 @@ type record struct {
 	id, claim   uuid.UUID
 	who, key    string
 	generation  int
+	mailType    contract.MailType
 	until, next time.Time
 	rendered    []byte
 	published   bool
 	version     int64
+	created     time.Time
 	changed     time.Time
 	rescued     time.Time
 }
@@ -32,7 +35,7 @@ type record struct {
 // email is what the customer, the mail server and the database saw, without the row's counters.
 type email struct {
 	confirmed bool // its event was stored
-	cancelled bool // a cancellation is on record
+	cancelled bool // the bridge has received its cancellation
 	accepted  bool // a 250 is on record
 	rejected  bool // the mail server answered 550
 	attempts  []*attempt
@@ -81,10 +84,10 @@ func (r *record) apply(m rowmodel.Row, ok bool) bool {
 
 func (r *record) row() delivery.Row {
 	out := delivery.Row{
-		ID: r.id, DedupeKey: r.key, BookingID: r.who, Type: contract.TicketConfirmation, Channel: contract.Email,
-		Recipient: "guest@example.test", Payload: []byte(`{}`), Status: delivery.Status(rowmodel.Names[r.Status]), Generation: r.generation,
+		ID: r.id, DedupeKey: r.key, BookingID: r.who, Type: r.mailType, Channel: contract.Email,
+		Recipient: recipientOf(r.who), Payload: []byte(`{}`), Status: delivery.Status(rowmodel.Names[r.Status]), Generation: r.generation,
 		Attempts: int(r.Attempts), AttemptLimit: int(r.Limit), Token: int64(r.Token), Unresolved: int(r.Unresolved),
-		CancelAsked: r.Cancel, LateAccepted: r.Late, Rendered: r.rendered, ChangedAt: r.changed, Version: r.version,
+		CancelAsked: r.Cancel, LateAccepted: r.Late, Rendered: r.rendered, CreatedAt: r.created, ChangedAt: r.changed, Version: r.version,
 	}
 	if r.DLQPublished {
 		out.DLQPublishedAt = &r.changed
@@ -94,46 +97,6 @@ func (r *record) row() delivery.Row {
 
 // store is one process's connection to the rows. Each call is a step of the schedule.
 type store struct{ *process }
-
-func (s store) byKey(booking string, generation int) *record {
-	id := uuid.UUID{0: byte(booking[0]), 1: byte(generation)}
-	if s.w.rows[id] == nil {
-		s.w.rows[id] = &record{id: id, who: booking, key: contract.TicketKey(booking, generation), generation: generation}
-	}
-	return s.w.rows[id]
-}
-
-func (s store) Insert(ctx context.Context, rows []delivery.NewRow) (out []delivery.Inserted, err error) {
-	err = s.step(ctx, "insert", func() {
-		for _, n := range rows {
-			r := s.byKey(n.BookingID, n.Generation)
-			r.confirmed = true
-			isNew := r.apply(s.w.model.Insert(r.Row))
-			out = append(out, delivery.Inserted{ID: r.id, New: isNew, Status: r.row().Status, Published: r.published})
-		}
-	})
-	return out, err
-}
-
-func (s store) Cancel(ctx context.Context, c delivery.CancelRequest) (out delivery.Cancelling, err error) {
-	err = s.step(ctx, "cancel "+c.DedupeKey, func() {
-		for g := 1; g <= c.Generation; g++ {
-			r := s.byKey(c.BookingID, g)
-			if r.Status == rowmodel.Absent && g < c.Generation {
-				continue
-			}
-			r.clock()
-			changed := r.apply(s.w.model.Cancel(r.Row))
-			r.cancelled = true
-			if g == c.Generation {
-				out.Row, out.Changed = r.row(), changed
-			} else if changed {
-				out.Others = append(out.Others, r.row())
-			}
-		}
-	})
-	return out, err
-}
 
 func (s store) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
 	return s.step(ctx, "stamp published", func() {
@@ -167,6 +130,8 @@ func (s store) Claim(ctx context.Context, id, claimID uuid.UUID) (c delivery.Cla
 				r.apply(s.w.model.Transient(r.Row, r.Token, true))
 				r.next = time.Now()
 				continue
+			case r.apply(s.w.model.CancelCampaign(r.Row)): // a stored cancellation had not reached the row
+				c.Status, c.Wait = r.row().Status, time.Millisecond
 			case r.Status == rowmodel.Sending && r.apply(s.w.model.LeaseOver(r.Row)):
 				c.Status = r.row().Status
 			case r.Status == rowmodel.Sending:
@@ -180,6 +145,18 @@ func (s store) Claim(ctx context.Context, id, claimID uuid.UUID) (c delivery.Cla
 	return c, err
 }
 
+func (s store) EndUnsendable(ctx context.Context, ids []uuid.UUID) ([]delivery.Row, error) {
+	return s.pick(ctx, "filter", func(r *record) bool {
+		if !slices.Contains(ids, r.id) {
+			return false
+		}
+		if r.Status.Waiting() {
+			r.apply(s.w.model.CancelCampaign(r.Row))
+		}
+		return r.row().Status.Settled()
+	})
+}
+
 // won notes an attempt, and whether there was a reason for it.
 func (s store) won(ctx context.Context, r *record, claimID uuid.UUID) {
 	r.claim, r.until = claimID, time.Now().Add(lease)
@@ -187,7 +164,7 @@ func (s store) won(ctx context.Context, r *record, claimID uuid.UUID) {
 	case r.accepted:
 		s.w.violation("needless: claimed although a 250 is on record")
 	case r.cancelled:
-		s.w.violation("cancelled: claimed although the cancellation is on record")
+		s.w.violation("cancelled: claimed although the bridge had received the cancellation")
 	}
 	r.attempts = append(r.attempts, &attempt{email: &r.email})
 }
@@ -305,18 +282,18 @@ func (s store) LeaseOver(ctx context.Context, _ int) ([]delivery.Row, error) {
 	return s.pick(ctx, "lease over", func(r *record) bool { return r.apply(s.w.model.LeaseOver(r.Row)) })
 }
 
-func (s store) CountDue(ctx context.Context, _ contract.MailType) (int64, error) {
-	rows, err := s.pick(ctx, "count due", func(r *record) bool { return r.Due })
+func (s store) CountDue(ctx context.Context, t contract.MailType) (int64, error) {
+	rows, err := s.pick(ctx, "count due", func(r *record) bool { return r.Due && r.mailType == t })
 	return int64(len(rows)), err
 }
 
-func (s store) OverdueIn(ctx context.Context, _ contract.MailType, grace time.Duration, _ int) ([]delivery.Row, error) {
+func (s store) OverdueIn(ctx context.Context, t contract.MailType, grace time.Duration, _ int) ([]delivery.Row, error) {
 	return s.pick(ctx, "overdue", func(r *record) bool {
 		since := r.next
 		if r.Over {
 			since = r.until
 		}
-		found := (r.Due || r.Over) && time.Since(latest(since, r.rescued)) >= grace && time.Since(r.changed) >= grace
+		found := r.mailType == t && (r.Due || r.Over) && time.Since(latest(since, r.rescued)) >= grace && time.Since(r.changed) >= grace
 		if found {
 			r.rescued = time.Now()
 		}
@@ -348,15 +325,15 @@ func (store) DeleteFinished(context.Context, time.Duration, int) (int64, error) 
 // server has.
 func (w *world) judge() string {
 	for i, events := range w.Customers {
-		for g, letter := range []rune{'c', 'r'} {
-			if r := w.rows[uuid.UUID{0: byte('0' + i), 1: byte(g + 1)}]; slices.Contains([]rune(events), letter) && (r == nil || !r.confirmed) {
-				return "lost: no row"
+		for _, letter := range events {
+			if asked := letters[letter].asks; asked != 0 && !w.record(strconv.Itoa(i), asked).confirmed {
+				return fmt.Sprintf("lost: no row for the %s of booking %d", letters[letter].name, i)
 			}
 		}
 	}
 	for _, r := range w.sorted() {
 		wrong := r.judge(w.alerts)
-		if wrong == "" && r.generation == 1 && w.undisturbed(r.who) && r.sentAt.After(w.began) {
+		if wrong == "" && r == w.record(r.who, firstTicket) && w.undisturbed(r.who) && r.sentAt.After(w.began) {
 			wrong = "late: a fault of another customer delayed the email"
 		}
 		if wrong != "" {

@@ -3,23 +3,27 @@ package sim
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"log/slog"
+	"os"
 	"slices"
-	"strconv"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/stretchr/testify/require"
 
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/accounts"
+	"mailproof/system/internal/budget"
+	"mailproof/system/internal/lanes"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/bridge"
+	"mailproof/system/notify/config"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/sweeper"
@@ -45,6 +49,30 @@ var (
 	noWait = retry.Backoff{First: 1, Max: 1}
 )
 
+var laneTypes = []contract.MailType{contract.TicketConfirmation, contract.Transactional}
+
+// defaults are the settings of notifyd as it ships.
+var defaults *config.Config
+
+func loadDefaults(t *testing.T) {
+	if defaults != nil {
+		return
+	}
+	for _, variable := range os.Environ() { // such as those of "mailproof up"
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, config.Prefix) {
+			require.NoError(t, os.Unsetenv(name))
+		}
+	}
+	for name, value := range map[string]string{
+		"DATABASE_URL": "postgres://unused", "AMQP_URLS": "amqp://unused", "KAFKA_BROKERS": "unused:1", "SMTP_ADDR": "127.0.0.1:1",
+	} {
+		t.Setenv(config.Prefix+name, value)
+	}
+	loaded, err := config.Load()
+	require.NoError(t, err)
+	defaults = &loaded
+}
+
 // newProcess starts the real code: workers, the bridge or the sweeper.
 func (w *world) newProcess(n int) *process {
 	p := &process{w: w, n: n}
@@ -57,22 +85,31 @@ func (w *world) newProcess(n int) *process {
 		b := bridge.New(bridge.Config{
 			Store: store{p}, Parker: p, Alerts: p, Messages: messages, Retry: again, Metrics: count, Log: quiet,
 			Timeout: statementTimeout, StaleAfter: 1e6 * time.Hour,
+			CancelEach: store{p}.CancelEach, Requests: requests{p}, ApplyEach: requests{p}.ApplyEach,
 		})
-		h := kafka.Handler{Handle: b.Handle, Works: func(context.Context) error { return nil }, Park: b.Park, Finish: b.Finish, Retry: again}
+		h := kafka.Handler{Begin: store{p}.hold, Handle: b.Handle, Works: func(context.Context) error { return nil }, Park: b.Park, Finish: b.Finish, Retry: again}
 		p.run = func(ctx context.Context) {
 			from, to := w.topic.committed, w.topic.arrived
+			w.note("%-19s  polls %s", "bridge", w.topic.describe(from, to))
 			if h.Process(ctx, w.topic.records[from:to]) == nil {
-				_ = p.step(ctx, "commit", func() { w.topic.committed = to })
+				_ = p.step(ctx, "commit", func() {
+					w.topic.committed = to
+					w.noteCancellations(w.topic.records[from:to])
+				})
 			}
 		}
+	case announcerN:
+		p.run = func(ctx context.Context) {
+			_ = retry.Safely(func() error { return store{p}.announce(ctx, messages) }) // the next round finds the rows again
+		}
 	case sweepN:
-		var lanes []sweeper.Lane // whose lost messages it replaces
+		var swept []sweeper.Lane // whose lost messages it replaces
 		if w.has(loses) {
-			lanes = []sweeper.Lane{{Type: contract.TicketConfirmation, Prefetch: 1}}
+			swept = []sweeper.Lane{{Type: contract.TicketConfirmation, Prefetch: 1}, {Type: contract.Transactional, Prefetch: 1}}
 		}
 		s := sweeper.New(sweeper.Config{
 			Store: store{p}, Messages: messages, Dead: dead, Alerts: p, Depth: p, Metrics: count, Log: quiet,
-			Grace: 5 * time.Minute, Batch: 100, Rate: 100, Retention: 1e6 * time.Hour, Timeout: statementTimeout, PublishTimeout: time.Minute, Lanes: lanes,
+			Grace: 5 * time.Minute, Batch: 100, Rate: 100, Retention: 1e6 * time.Hour, Timeout: statementTimeout, PublishTimeout: time.Minute, Lanes: swept,
 		})
 		letters := dlq.Syncer{Queue: p, Rows: store{p}, Discards: p, Messages: messages, Count: count, Log: quiet, Timeout: statementTimeout}
 		p.run = func(ctx context.Context) {
@@ -80,14 +117,24 @@ func (w *world) newProcess(n int) *process {
 			_ = retry.Safely(func() error { _, err := letters.Round(ctx, 0); return err }) // as notifyd does
 		}
 	default:
-		wk := worker.New(worker.Config{
-			Type: contract.TicketConfirmation, RetryDelays: delays, SlowSends: 2, From: "shop@example.test",
-			Store: store{p}, Sender: p, Render: func(r delivery.Row) ([]byte, error) { return []byte(r.DedupeKey), nil },
-			Messages: messages, Dead: dead, Alerts: p, Retry: again, Metrics: count, Log: quiet, Pause: retry.Backoff{First: time.Second, Max: time.Second},
-		})
+		workers := map[contract.MailType]*worker.Worker{}
+		account, precedence := worker.NewAccount(budget.New(budget.Config{})), &worker.Precedence{}
+		for _, t := range laneTypes {
+			size := lanes.SizeOf(*defaults, t)
+			wk := worker.New(worker.Config{
+				Type: t, RetryDelays: delays, SlowSends: size.SlowSends(defaults.SlowSends), From: "shop@example.test",
+				Store: store{p}, EndUnsendable: store{p}.EndUnsendable, Providers: []worker.Provider{{Sender: p, Account: account}},
+				Render:   func(r delivery.Row) ([]byte, error) { return []byte(r.DedupeKey), nil },
+				Messages: messages, Dead: dead, Alerts: p, Retry: again, Metrics: count, Log: quiet, Pause: accounts.Pause, Precedence: precedence,
+			})
+			wk.Grow(size.Consumers, size.Workers(), func(int) {})
+			context.AfterFunc(p.ctx, wk.Stop)
+			workers[t] = wk
+		}
 		p.work = func(ctx context.Context, slot int, m *message) {
-			wk.Handle(ctx, amqp.NewDelivery(amqp.Delivery{
-				Body: m.Body, Headers: m.Headers, MessageID: m.ID, Queue: contract.QueueTicket, DeliveryCount: m.count,
+			t := w.rows[m.row].mailType
+			workers[t].Handle(ctx, amqp.NewDelivery(amqp.Delivery{
+				Body: m.Body, Headers: m.Headers, MessageID: m.ID, Queue: t.Queue(), DeliveryCount: m.count,
 			}, func() error { return p.ack(ctx, slot, m) }))
 		}
 	}
@@ -109,7 +156,9 @@ func (w *world) deliver(now time.Time) bool {
 	if i < 0 {
 		return false
 	}
-	for _, p := range w.procs[workerN:] {
+	for range processes - workerN {
+		p := w.procs[workerN+w.nextWorker]
+		w.nextWorker = (w.nextWorker + 1) % (processes - workerN)
 		for slot := range p.slot {
 			if p.slot[slot].busy.Load() || p.till().After(now) {
 				continue
@@ -117,7 +166,6 @@ func (w *world) deliver(now time.Time) bool {
 			m := w.broker.queue[i]
 			w.broker.queue = slices.Delete(w.broker.queue, i, i+1)
 			p.slot[slot].unacked = m
-			w.note("process %d receives a message of %s", p.n, w.rows[m.row].key)
 			p.start(slot, w.rows[m.row].who, func(ctx context.Context) { p.work(ctx, slot, m) })
 			return true
 		}
@@ -136,52 +184,6 @@ func (w *world) sweep() bool {
 	time.Sleep(time.Minute)
 	p.start(0, "sweeper", p.run)
 	return true
-}
-
-// topic is Kafka. Records arrive one by one.
-type topic struct {
-	records            []*kgo.Record
-	of                 []int // whose they are
-	arrived, committed int
-}
-
-func newTopic(customers []string) (t topic) {
-	for i, events := range customers {
-		for _, letter := range events {
-			e := contract.Event{
-				EventID: fmt.Sprintf("%d%c", i, letter), Version: 1, OccurredAt: time.Now(), BookingID: strconv.Itoa(i),
-				EventType: contract.BookingConfirmed, Generation: 1, Data: contract.EventData{Recipient: "guest@example.test"},
-			}
-			switch letter {
-			case 'x':
-				e.EventType = contract.BookingCancelled
-			case 'r':
-				e.EventType, e.Generation = contract.BookingReopened, 2
-			case 'y':
-				e.EventType, e.Generation = contract.BookingCancelled, 2
-			}
-			e.DedupeKey = contract.TicketKey(e.BookingID, e.Generation)
-			value, _ := json.Marshal(e)
-			t.records = append(t.records, &kgo.Record{Topic: "booking.events", Offset: int64(len(t.records)), Key: []byte(e.BookingID), Value: value})
-			t.of = append(t.of, i)
-		}
-	}
-	return t
-}
-
-// release lets the next record of a customer arrive, or of any customer (-1).
-func (t *topic) release(customer int) bool {
-	for i := t.arrived; i < len(t.records); i++ {
-		if customer < 0 || t.of[i] == customer {
-			r, of := t.records[i], t.of[i]
-			copy(t.records[t.arrived+1:i+1], t.records[t.arrived:i])
-			copy(t.of[t.arrived+1:i+1], t.of[t.arrived:i])
-			t.records[t.arrived], t.of[t.arrived] = r, of
-			t.arrived++
-			return true
-		}
-	}
-	return false
 }
 
 // broker is RabbitMQ.
@@ -227,7 +229,7 @@ func (p *process) Publish(ctx context.Context, msgs []amqp.Message) []error {
 				continue
 			}
 			for _, d := range delays {
-				if m.Exchange == contract.RetryExchange(contract.TicketConfirmation, d) {
+				if m.Exchange == contract.RetryExchange(body.Type, d) {
 					out.at = out.at.Add(d)
 				}
 			}

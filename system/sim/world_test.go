@@ -22,13 +22,14 @@ import (
 type schedule struct {
 	Policy string
 	// Customers holds the events of each booking, in the order in which they reach the
-	// bridge: c confirms it, x cancels it, r reopens it, y cancels it again. Repeated
-	// letters are duplicate events. A cancellation also covers earlier confirmations.
+	// bridge: see [letters]. Repeated letters are duplicate events.
 	Customers []string
-	Faults    []fault
+	// Together is how many further events of a customer arrive with each one, in the same batch.
+	Together int `json:",omitempty"`
+	Faults   []fault
 }
 
-// fault happens at the n-th step of a customer's emails, of the bridge or of the sweeper, or
+// fault happens at the n-th step of a customer's emails, of the bridge, the announcer or the sweeper, or
 // at the next one where it can happen. Steps are counted for each of them, so a fault keeps
 // its meaning when another is removed.
 type fault struct {
@@ -36,8 +37,6 @@ type fault struct {
 	Step int
 	Kind kind
 }
-
-func (f fault) String() string { return fmt.Sprintf("%s at step %d of %s", f.Kind, f.Step, f.Who) }
 
 type kind string
 
@@ -66,7 +65,8 @@ const (
 
 // The processes. In one moment, the first one of them runs first.
 const (
-	bridgeN = iota
+	announcerN = iota
+	bridgeN
 	sweepN
 	workerN
 	processes = workerN + 2
@@ -124,29 +124,36 @@ type world struct {
 	parked chan *op
 	// effects counts steps that are over. A goroutine may end after a step, and the race
 	// detector does not know that [synctest.Wait] waited for it.
-	effects atomic.Int64
-	ops     []*op
-	steps   map[string]int
-	used    []bool         // faults that have happened
-	down    time.Time      // the mail server is down until then
-	fails   map[string]int // how often a step of a customer still fails
-	places  []place        // all steps in their order
-	wrong   string         // the first violation that a step found
-	rounds  int
-	began   time.Time
-	log     *strings.Builder // nil: nobody reads it
+	effects    atomic.Int64
+	ops        []*op
+	steps      map[string]int
+	used       []bool         // faults that have happened
+	down       time.Time      // the mail server is down until then
+	fails      map[string]int // how often a step of a customer still fails
+	places     []place        // all steps in their order
+	wrong      string         // the first violation that a step found
+	rounds     int
+	began      time.Time
+	log        []string
+	reached    reached
+	nextWorker int // RabbitMQ takes its consumers in turn
+}
+
+// reached says what took effect in a run. A fault of the schedule may never meet its step.
+type reached struct {
+	kill, lostReply bool
+	// overtaking: a cancellation was stored before the confirmation or request that it stopped.
+	overtaking bool
 }
 
 func (w *world) note(format string, a ...any) {
-	if w.log != nil {
-		fmt.Fprintf(w.log, "%9s  %s\n", time.Since(w.began).Round(time.Second), fmt.Sprintf(format, a...))
-	}
+	line := fmt.Sprintf("%7s  %s", time.Since(w.began).Round(time.Second), fmt.Sprintf(format, a...))
+	w.log = append(w.log, strings.TrimRight(line, " "))
 }
 
 func (w *world) violation(format string, a ...any) {
 	if w.wrong == "" {
 		w.wrong = fmt.Sprintf(format, a...)
-		w.note("VIOLATION: %s", w.wrong)
 	}
 }
 
@@ -157,9 +164,21 @@ type process struct {
 	wake atomic.Int64 // it is paused until then, in Unix nanoseconds
 	ctx  context.Context
 	end  context.CancelFunc
-	run  func(ctx context.Context) // of the bridge and the sweeper
+	run  func(ctx context.Context) // of the bridge, the announcer and the sweeper
 	work func(ctx context.Context, slot int, m *message)
-	slot [2]slot
+	slot [prefetch]slot
+}
+
+// prefetch is more than the messages of most schedules, so that they wait in the lane and not in the queue.
+const prefetch = 8
+
+func (p *process) isBusy() bool {
+	for i := range p.slot {
+		if p.slot[i].busy.Load() {
+			return true
+		}
+	}
+	return false
 }
 
 type slot struct {
@@ -201,6 +220,7 @@ func (p *process) step(ctx context.Context, name string, effect func()) error {
 		case panics:
 			panic("planned panic")
 		case replyLost:
+			p.w.reached.lostReply = true
 			effect()
 			return errUnavailable
 		case loses:
@@ -223,6 +243,7 @@ func (p *process) start(i int, who string, f func(ctx context.Context)) {
 
 // die ends a process; a new one takes its place, and the broker delivers its messages again.
 func (w *world) die(p *process) {
+	w.reached.kill = true
 	p.end()
 	synctest.Wait()
 	w.collect()
@@ -278,7 +299,10 @@ func (w *world) fault(o *op) kind {
 			break
 		}
 	}
-	w.note("%-8s step %2d  %-18s %s", who, n, o.name, found)
+	if o.p.n >= workerN {
+		who = fmt.Sprintf("worker %d, booking %s", o.p.n-workerN+1, who)
+	}
+	w.note("%-19s  %-24s %s", who, o.name, found)
 	return found
 }
 
@@ -294,6 +318,7 @@ func (w *world) run() string {
 		case w.wrong != "":
 			return w.wrong
 		case w.read():
+		case w.announce():
 		case i >= 0:
 			w.perform(i, now)
 		case w.deliver(now):
@@ -301,7 +326,11 @@ func (w *world) run() string {
 			return w.judge()
 		}
 	}
-	return fmt.Sprintf("no end after %d steps", maxSteps)
+	var states []string
+	for _, r := range w.sorted() {
+		states = append(states, r.key+" is "+rowmodel.Names[r.Status])
+	}
+	return fmt.Sprintf("no end: the system is still busy after %d steps (%s)", maxSteps, strings.Join(states, ", "))
 }
 
 func (w *world) perform(i int, now time.Time) {
@@ -361,7 +390,7 @@ func (w *world) sleep(now time.Time) bool {
 			next = at
 		}
 	}
-	busy := slices.ContainsFunc(w.procs, func(p *process) bool { return p.slot[0].busy.Load() || p.slot[1].busy.Load() })
+	busy := slices.ContainsFunc(w.procs, (*process).isBusy)
 	if next.IsZero() && !busy {
 		return false
 	}
@@ -390,25 +419,23 @@ func latest(a, b time.Time) time.Time {
 }
 
 type result struct {
-	wrong  string
-	log    string
-	places []place
+	wrong   string
+	log     []string
+	places  []place
+	reached reached
 }
 
 // simulate runs a schedule. off takes guards of the state table away.
-func simulate(t *testing.T, s schedule, log bool, off ...rowmodel.Guard) (res result) {
+func simulate(t *testing.T, s schedule, off ...rowmodel.Guard) (res result) {
+	loadDefaults(t)
 	synctest.Test(t, func(*testing.T) {
 		w := &world{
 			schedule: s, model: rowmodel.Model{Policy: s.Policy, Attempts: uint8(len(delays) + 1), Off: map[rowmodel.Guard]bool{}},
-			rows: map[uuid.UUID]*record{}, topic: newTopic(s.Customers), alerts: map[string]bool{},
+			rows: map[uuid.UUID]*record{}, topic: newTopic(s), alerts: map[string]bool{},
 			parked: make(chan *op, 64), steps: map[string]int{}, used: make([]bool, len(s.Faults)), fails: map[string]int{}, began: time.Now(),
 		}
 		for _, g := range off {
 			w.model.Off[g] = true
-		}
-		if log {
-			w.log = &strings.Builder{}
-			w.note("%s, customers %v, %d faults: %v", s.Policy, s.Customers, len(s.Faults), s.Faults)
 		}
 		for n := range processes {
 			w.procs = append(w.procs, w.newProcess(n))
@@ -417,12 +444,12 @@ func simulate(t *testing.T, s schedule, log bool, off ...rowmodel.Guard) (res re
 			w.topic.release(i)
 		}
 		res.wrong = w.run()
-		res.places = w.places
-		if log {
-			res.log = w.log.String()
-		}
+		res.places, res.log, res.reached = w.places, w.log, w.reached
 		for _, p := range w.procs {
 			p.end()
+		}
+		if res.wrong != "" {
+			time.Sleep(pause) // a paused process must end too
 		}
 	})
 	return res
