@@ -55,6 +55,9 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	a := e.attempt
 	k := a.link
 	a.reply = &reply
+	if e.lane.withdrawn {
+		e.lane.probedAt = k.s.now
+	}
 	past := k.health.recipients[e.Recipient]
 	if a.connection != nil && !reply.Result.concernsEverybody() && reply.Result != Nothing {
 		a.connection.confirm()

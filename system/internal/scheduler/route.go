@@ -59,7 +59,6 @@ func (l *Lane) Offer(facts Facts, held time.Duration, owner any) *Entry {
 	e.standings = make([]standing, len(l.links))
 	if l.wantsEmail() {
 		l.probe = e
-		l.probedAt = now
 	}
 	l.entries++
 	l.enqueue(e)

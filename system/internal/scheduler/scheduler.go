@@ -69,6 +69,8 @@ type Provider struct {
 	lastOpenAt  time.Duration // when any process last had a connection
 	fastestDial time.Duration
 
+	peersConnectedUntil time.Duration // see peerRedialsWithin
+
 	reportedFailed bool
 	reportedUsage  UsageChanged
 }

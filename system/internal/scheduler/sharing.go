@@ -55,6 +55,11 @@ func (p *Provider) PeersChanged(peers Peers) {
 	if peers.Open < p.peers.Open {
 		p.noteFreedConnection()
 	}
+	if peers.Open > 0 {
+		p.peersConnectedUntil = Never
+	} else {
+		p.peersConnectedUntil = min(p.peersConnectedUntil, p.s.now+peerRedialsWithin)
+	}
 	p.trial.weighPeers(p.peers, peers)
 	p.peers = peers
 	for _, b := range []*breaker{&p.health.breaker, &p.campaigns.breaker} {

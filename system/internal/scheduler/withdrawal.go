@@ -27,7 +27,8 @@ type reach struct {
 type withdrawal struct {
 	withdrawn bool
 	probe     *Entry // the one email that it keeps, until its turn
-	probedAt  time.Duration
+	// probedAt begins a backoff. A probe whose row another process has claimed first does not set it.
+	probedAt time.Duration
 }
 
 // Reachability says whether a lane can reach its providers.
@@ -43,9 +44,9 @@ type Reachability struct {
 func (l *Lane) Reachability() Reachability {
 	r := Reachability{CutOff: l.isCutOff(), WantsEmail: l.wantsEmail()}
 	k := l.links[0]
-	lastOpenAt := k.Provider.lastOpenAt
-	wasJustOpen := lastOpenAt > 0 && l.s.now < lastOpenAt+peerRedialsWithin
-	peerSeemsToWork := l.withdrawn || wasJustOpen
+	peerIsConnected := l.s.now < k.Provider.peersConnectedUntil
+	// A connection says nothing about a failure that comes only with a recipient.
+	peerSeemsToWork := l.withdrawn || (peerIsConnected && k.reach.result.concernsEverybody())
 	mayBeOwnLimit := k.reach.result == NoConnection && slices.ContainsFunc(k.Provider.links, (*Link).hasConnection)
 	if k.reach.unreachable && peerSeemsToWork && !mayBeOwnLimit && !k.reach.result.isLimit() {
 		r.Fault = k.reach.cause
@@ -145,9 +146,13 @@ func (l *Lane) returnEntries() {
 		return
 	}
 	for _, e := range slices.Clone(l.waiting) {
-		if e != l.probe || l.s.reachedOrSetTimer(l.probedAt+probeKeptFor) {
-			l.postponing++
-			e.begin(Turn{Return: true})
+		if e == l.probe {
+			if !l.s.reachedOrSetTimer(e.dueAt + probeKeptFor) {
+				continue
+			}
+			l.probedAt = l.s.now
 		}
+		l.postponing++
+		e.begin(Turn{Return: true})
 	}
 }

@@ -1,7 +1,6 @@
 package sending
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -23,6 +22,15 @@ func steadyTickets(every, until time.Duration) group {
 	g := tickets(int(until/every), 5)
 	g.Every = every
 	return g
+}
+
+func (w *world) attemptsOf(process int, during span) (n int) {
+	for _, a := range w.servers[primary].attempts {
+		if a.process == process && during.overlaps(a.span) {
+			n++
+		}
+	}
+	return n
 }
 
 func (w *world) cutOffInstances() (names []string) {
@@ -70,14 +78,9 @@ func TestAWithdrawnProcessResumesAfterAProbe(t *testing.T) {
 		s.Policy = delivery.AtLeastOnce
 		t.Run(name, func(t *testing.T) {
 			w := run(t, loadDefaults(t), s)
-			attempts := func(during span) int {
-				return len(slices.DeleteFunc(slices.Clone(w.servers[primary].attempts), func(a *attempt) bool {
-					return a.process != 1 || !during.overlaps(a.span)
-				}))
-			}
 			requireArrivals(t, w, primary, maxWait)
-			require.LessOrEqual(t, attempts(span{20 * sec, 50 * sec}), 2, "one for each backoff")
-			require.Greater(t, attempts(span{90 * sec, 120 * sec}), 20, "it has its half again")
+			require.LessOrEqual(t, w.attemptsOf(1, span{20 * sec, 50 * sec}), 2, "one for each backoff")
+			require.Greater(t, w.attemptsOf(1, span{90 * sec, 120 * sec}), 20, "it has its half again")
 		})
 	}
 }
@@ -89,6 +92,13 @@ func TestAnOutageOfAllWithdrawsNobody(t *testing.T) {
 		w := run(t, loadDefaults(t), s)
 		require.Zero(t, w.maxRequeues, name)
 		require.Empty(t, w.cutOffInstances(), name)
+	}
+}
+
+func TestASenderThatIsRejectedEverywhereNamesNoInstance(t *testing.T) {
+	for name, processes := range map[string]int{"one": 1, "two": 2} {
+		s := schedule{Processes: processes, Customers: []group{steadyTickets(2*sec, 90*sec)}, Behaviours: []behaviour{notAllowed.of(0, 0, 100*sec)}}
+		runBoth(t, name, s, func(t *testing.T, w *world) { require.Empty(t, w.cutOffInstances()) })
 	}
 }
 
@@ -111,4 +121,15 @@ func TestABrokenProcessReturnsItsPartOfACampaign(t *testing.T) {
 	j := newSimulation(t).judge(s)
 	require.Empty(t, j.violations)
 	require.Equal(t, len(j.emails), j.arrivedBy(j.end))
+}
+
+// The first process has the faster database, so it wins each row that it reads.
+func TestAWithdrawnMonolithReadsOneRowForEachProbe(t *testing.T) {
+	w := run(t, loadDefaults(t), schedule{
+		Monolith: true, Processes: 2, Policy: delivery.AtLeastOnce,
+		Customers: []group{steadyTickets(500*ms, 2*time.Minute)}, Behaviours: []behaviour{notAllowed.of(1, 0, 50*sec)},
+	})
+	requireArrivals(t, w, primary, maxWait)
+	require.LessOrEqual(t, w.attemptsOf(1, span{20 * sec, 50 * sec}), 2)
+	require.Greater(t, w.attemptsOf(1, span{90 * sec, 120 * sec}), 20, "it has resumed")
 }
