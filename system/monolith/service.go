@@ -147,7 +147,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
 	})
 	s.worker.SetLimits(memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}), smscap.Caps{})
-	s.accounts.Standby.Add(s.worker.Standby(s.loop))
+	s.worker.Standby(s.accounts.Standby, s.loop)
 	s.sweeper = sweeper.New(sweeper.Config{
 		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
 		Grace: cfg.Lease, Batch: 500, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, PublishTimeout: cfg.StatementTimeout,

@@ -591,7 +591,7 @@ func (s *service) addLane(l laneSpec) error {
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
 	consumers := l.Connect(w, func(duty string) amqp.Config { return s.amqp(duty, t) }, s.marketingStore.ByIDs)
-	s.accounts.Standby.Add(lanes.Standby(w, consumers))
+	lanes.Standby(s.accounts.Standby, w, consumers)
 	s.lanes = append(s.lanes, &lane{mailType: t, providers: providers, worker: w, consumers: consumers})
 	return nil
 }

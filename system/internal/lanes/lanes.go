@@ -85,11 +85,11 @@ func (s Size) Connect(
 	})}
 }
 
-// Standby describes a lane and the consumers from [Size.Connect] to the watch that may withdraw it.
-func Standby(w *worker.Worker, consumers []*amqp.Consumer) standby.Lane {
+// Standby adds a lane and the consumers from [Size.Connect] to the watch that may withdraw it.
+func Standby(watch *standby.Watch, w *worker.Worker, consumers []*amqp.Consumer) {
 	intakes := make([]standby.Intake, len(consumers))
 	for i, c := range consumers {
 		intakes[i] = c
 	}
-	return w.Standby(intakes...)
+	w.Standby(watch, intakes...)
 }

@@ -10,13 +10,13 @@ import (
 	"mailproof/system/notify/wakeup"
 )
 
-// Standby describes the lane to the watch that withdraws it while only other processes can send. intakes are all that
+// Standby adds the lane to the watch that withdraws it while only other processes can send. intakes are all that
 // hand it deliveries.
-func (w *Worker) Standby(intakes ...standby.Intake) standby.Lane {
-	return standby.Lane{
+func (w *Worker) Standby(watch *standby.Watch, intakes ...standby.Intake) {
+	watch.Add(standby.Lane{
 		Name: w.lane, Intakes: intakes, Budget: w.providers[w.laneConfig.Providers[0]].Account.budget,
 		Reachability: w.reachability, SetWithdrawn: w.setWithdrawn,
-	}
+	})
 }
 
 func (w *Worker) reachability() scheduler.Reachability {

@@ -159,7 +159,7 @@ func (p *process) startNotifyd(ctx context.Context, cfg config.Config) {
 		wk := worker.New(wc)
 		context.AfterFunc(ctx, wk.Stop)
 		consumers := size.Connect(wk, session, p.store.byIDs)
-		p.accounts.Standby.Add(lanes.Standby(wk, consumers))
+		lanes.Standby(p.accounts.Standby, wk, consumers)
 		for _, consumer := range consumers {
 			p.w.running.Go(func() { _ = consumer.Run(ctx, 0) }) // a goroutine that is left fails the bubble
 		}
@@ -188,7 +188,7 @@ func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 	wc := p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{})
 	wc.Store = batchClaims{p.store, loop}
 	wk := worker.New(wc)
-	p.accounts.Standby.Add(wk.Standby(loop))
+	wk.Standby(p.accounts.Standby, loop)
 	p.w.loops = append(p.w.loops, loop)
 	p.w.running.Go(func() { loop.Run(ctx, ctx, wk) })
 	p.w.running.Go(func() {
