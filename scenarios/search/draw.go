@@ -230,7 +230,7 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
 		case g == opening && name == "reply-lost": // it outlasts the restarts, in which nothing is sent
 			f.After = 0
-			f.Lasts = scenarios.Duration(12 * time.Second)
+			f.Lasts = scenarios.Duration(18 * time.Second)
 			f.Share = 0.12
 		case g.faults == faults.GroupAfterSending:
 			at.state, f = afterSending(name)
