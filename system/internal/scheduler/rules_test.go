@@ -404,3 +404,14 @@ func TestAWithdrawnLaneWithoutLoginsProbesWithOneEmail(t *testing.T) {
 	}
 	require.False(t, l.Reachability().CutOff)
 }
+
+func TestARejectedSenderIsNotBlamedOnAProcessBecauseOthersAreConnected(t *testing.T) {
+	for _, peers := range []Peers{{}, {Open: 1}} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		w.step(func() { w.s.Provider(primary).PeersChanged(peers) })
+		w.offerMany(l, "bad@#.test", 20)
+		w.run(5*sec, failing(Rejected, primary))
+		require.Equal(t, Reachability{CutOff: true}, l.Reachability())
+	}
+}

@@ -95,13 +95,6 @@ func TestAnOutageOfAllWithdrawsNobody(t *testing.T) {
 	}
 }
 
-func TestASenderThatIsRejectedEverywhereNamesNoInstance(t *testing.T) {
-	for name, processes := range map[string]int{"one": 1, "two": 2} {
-		s := schedule{Processes: processes, Customers: []group{steadyTickets(2*sec, 90*sec)}, Behaviours: []behaviour{notAllowed.of(0, 0, 100*sec)}}
-		runBoth(t, name, s, func(t *testing.T, w *world) { require.Empty(t, w.cutOffInstances()) })
-	}
-}
-
 // The processes fail in turn, and a slow rate keeps the same emails waiting throughout.
 func TestRepeatedWithdrawalsRequeueAMessageOnce(t *testing.T) {
 	s := schedule{Processes: 2, Policy: delivery.AtLeastOnce, StatedRate: [2]float64{0.25}, Customers: []group{tickets(40, 5)}}
