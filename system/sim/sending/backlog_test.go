@@ -1,6 +1,8 @@
 package sending
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,26 +38,34 @@ func TestSeveralMonolithsShareABacklog(t *testing.T) {
 			alone, _ := drained(t, run(t, loadDefaults(t), s))
 			s.Processes = 3
 			together, lostClaims := drained(t, run(t, loadDefaults(t), s))
-			t.Logf("one process took %s, and three took %s with %d lost claims", alone, together, lostClaims)
-			require.GreaterOrEqual(t, alone.Seconds()/together.Seconds(), 0.95)
+			t.Logf("one process sent %.1f emails a second, and three sent %.1f with %d lost claims", alone, together, lostClaims)
+			require.GreaterOrEqual(t, together/alone, 0.95)
 			require.LessOrEqual(t, lostClaims, c.tickets/5)
 		})
 	}
 }
 
-// drained requires that each email was sent, the urgent ones ahead of the backlog. took leaves out the emails that
-// were deferred: they wait for their retry delays, and each process probes a failing domain by itself.
-func drained(t *testing.T, w *world) (took time.Duration, lostClaims int) {
+// drained requires that each email was sent, the urgent ones ahead of the backlog. perSecond is measured until only
+// emails to a failing domain are left: those wait for probes and retry delays, not for the rate.
+func drained(t *testing.T, w *world) (perSecond float64, lostClaims int) {
 	t.Helper()
+	var took time.Duration
 	for _, e := range w.emails {
 		require.Equal(t, delivery.Sent, e.status(), e.recipient)
 		if e.mailType.IsUrgent() {
 			require.Less(t, e.arrived()-e.requested, 2*sec, e.recipient)
 		}
-		if len(e.attempts) == 1 {
+		isTroubled := func(b behaviour) bool { return b.Only != "" && strings.HasSuffix(e.recipient, b.Only) }
+		if !slices.ContainsFunc(w.Behaviours, isTroubled) {
 			took = max(took, e.arrived())
 		}
 		lostClaims += e.lostClaims
 	}
-	return took, lostClaims
+	sent := 0
+	for _, e := range w.emails {
+		if e.arrived() <= took {
+			sent++
+		}
+	}
+	return float64(sent) / took.Seconds(), lostClaims
 }
