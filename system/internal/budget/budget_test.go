@@ -168,7 +168,7 @@ func TestProcessesHearOfEachOthersConnections(t *testing.T) {
 		dying.SetConnections(Connections{Open: 2})
 		other.SetConnections(Connections{Open: 4, Need: 3})
 		time.Sleep(refreshEvery + ticketPoll)
-		require.Equal(t, &Connections{Open: 6, Need: 3}, heard.Load())
+		require.Equal(t, &Connections{Open: 6, Need: 3, OpenInNeed: 4}, heard.Load())
 		other.SetConnections(Connections{Open: 5})
 		time.Sleep(peerLife + refreshEvery)
 		require.Equal(t, &Connections{Open: 5}, heard.Load(), "a process that died holds no connection")
