@@ -52,7 +52,7 @@ gate.busy in summary.json.`,
   mailproof gate --seed 7           the same workload and faults again
   mailproof gate --only AC5,AC7     some of them
   mailproof gate --only COMBINED    the combined test alone
-  mailproof gate --short            shortened delays; AC4 and AC8 stay undecided
+  mailproof gate --short            shortened delays; AC4 and AC8 are skipped
   mailproof check runs/gate/latest  decide again from the evidence`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,7 +67,7 @@ gate.busy in summary.json.`,
 	seedFlag(cmd, &f.seed, "rebuild workload and faults of an earlier run (default: a new one)")
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "gate"), "folder of the gate's runs")
 	flags.StringSliceVar(&f.only, "only", nil, "criteria to decide, such as AC5,AC7 (default: all)")
-	flags.BoolVar(&f.short, "short", false, "shortened retry delays: AC4 and AC8 are then not decided")
+	flags.BoolVar(&f.short, "short", false, "shortened retry delays: AC4 and AC8 are then skipped")
 	verboseFlag(cmd, &f.verbose)
 	return cmd
 }

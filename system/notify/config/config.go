@@ -130,9 +130,9 @@ type Config struct {
 
 	AttachmentMemory int `env:"ATTACHMENT_MEMORY" envDefault:"128" doc:"MiB for the emails with large attachments that are being sent; further ones wait, and a quarter is kept for urgent ones"`
 
-	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot, connection included"`
+	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot; connecting has a separate limit of the same length"`
 	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
-	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; domains that are slow may use half of them; each has an SMTP connection of its own"`
+	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; domains that are slow may use half of them; each has an SMTP connection of its own; a lane has at most as many as its prefetch leaves free, and at least 1"`
 	Lease        time.Duration `env:"LEASE" envDefault:"45s" doc:"how long a claim holds a row"`
 	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and recording the outcome"`
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
