@@ -12,6 +12,7 @@ import (
 )
 
 // repeatsInBatch keep a consumer that takes the records in turn busy for as long as a worker needs to claim the message.
+// One that stores them together leaves that time only at a crash point.
 const repeatsInBatch = 30
 
 // produceCancelled writes a request, its repeats and its cancellation in one batch. The cancellation of a
