@@ -115,6 +115,7 @@ SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 	sqlSendAgainCheck = `-- send_again_check
 SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
+    WHEN $1 LIKE '%:resend' THEN 'its key ends with ":resend", so a copy would count as that of another key: request it again under a new key'
     WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') AND n.discarded_at IS NULL THEN 'its data was erased'
     WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR ` + cancellation + ` = 'stored'

@@ -175,3 +175,13 @@ SELECT 'request:' || i, 'digest', 'SENT', now() FROM generate_series(1, $1::int 
 	b.exec(`INSERT INTO notification_attachments SELECT dedupe_key, 0, 'a.pdf', '', digest FROM notification_requests`)
 	b.exec(`ANALYZE notification_requests, notification_attachments`)
 }
+
+// The copy "request:i:resend:resend:1" would get the attachments of the request "i".
+func TestAKeyThatEndsWithResendIsNotSentAgain(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	row := b.request(invoice("i:resend")).Row
+	b.send(row)
+	_, err := b.sendAgain(row.DedupeKey)
+	require.ErrorContains(t, err, "under a new key")
+}
