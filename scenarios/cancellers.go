@@ -46,6 +46,7 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 		},
 		c.canceller(named("event", Notification{Kafka: true, SendAfter: Duration(2 * time.Second)})),
 		c.canceller(named("call", Notification{SendAfter: Duration(time.Second)})),
+		c.canceller(named("batch", Notification{Kafka: true, OneBatch: true})), // it is due while its cancellation fails
 	}
 }
 

@@ -637,7 +637,7 @@ var catalogue = []Kind{
 		Make: damaged(targets.EmailInsert(), repairAndReplay),
 	},
 	{
-		Name: "cancellation-rejected", Text: "Postgres rejects the cancellations of a booking and of two requests, over Kafka and HTTP, while their messages come in every way; an operator repairs that, and replays the parked events",
+		Name: "cancellation-rejected", Text: "Postgres rejects the cancellations of a booking and of three requests, over Kafka and HTTP, while their messages come in every way; an operator repairs that, and replays the parked events",
 		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: cancellationsRejected,
 	},
 	{

@@ -12,7 +12,7 @@ import (
 )
 
 // repeatsInBatch keep a consumer that takes the records in turn busy for as long as a worker needs to claim the message.
-// One that stores them together leaves that time only at a crash point.
+// One that stores them together leaves that time only if the cancellation fails.
 const repeatsInBatch = 30
 
 // produceCancelled writes a request, its repeats and its cancellation in one batch. The cancellation of a
