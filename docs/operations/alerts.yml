@@ -65,7 +65,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "The mail server rejects the sender or is unavailable. All {{ $labels.lane }} emails wait, none is lost. The table alerts has the reason."
+          summary: "The mail server rejects an instance or is unavailable. Unless another instance can send, {{ $labels.lane }} emails wait; none is lost. The table alerts has the reason."
           runbook: docs/runbooks/README.md#lanepaused
       - alert: MailOutage
         expr: sum(increase(notifyd_alerts_total{kind="mail-outage"}[15m])) > 0
