@@ -8,11 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/system/notify/dlq"
 )
@@ -23,16 +21,13 @@ func TestTheEnvironmentOfTheFirstRelease(t *testing.T) {
 	require.NoError(t, err)
 	authority := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificates[0].Certificate[0]}), 0o600))
-	p := newPlace(t, smtp.Options{TLS: server, Rules: []smtp.Rule{{
-		ID: "counts", Action: smtp.Action{Kind: smtp.Delay, Stage: smtp.StageSTARTTLS, For: script.Duration(time.Millisecond)},
-	}}})
+	p := newPlace(t, smtp.Options{TLS: server, RequireTLS: true})
 	n := p.start(map[string]string{
 		"NOTIFYD_SMTP_STARTTLS": "true", "SSL_CERT_FILE": authority, "NOTIFYD_TICKET_POLICY": "resend", "NOTIFYD_MARKETING_POLICY": "hold",
 		"NOTIFYD_RESEND_WEBHOOK_SECRET": "whsec_c2lnbmluZyBrZXkgb2YgdGhlIHByb3ZpZGVy",
 	})
 	p.produce(p.confirmed("b1"))
-	p.awaitState("ticket:b1", "SENT")
-	require.Equal(t, 1, p.mail.Rules()[0].Injected, "sessions that asked for STARTTLS")
+	p.awaitState("ticket:b1", "SENT") // the server refuses MAIL without STARTTLS
 
 	n.get("/healthz")
 	unsigned, err := http.Post("http://"+n.addr+"/webhooks/resend", "application/json", strings.NewReader("{}"))
