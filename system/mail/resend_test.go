@@ -82,7 +82,7 @@ func TestResendSenderPassesTheSuite(t *testing.T) {
 	t.Parallel()
 	earlyBody() // outside of what is timed
 	rules := map[mailtest.Behaviour]script.Builder{
-		mailtest.RejectTemporarily: resendapi.On(resendapi.StageHeaders, resendapi.Reply).Code(503),
+		mailtest.RejectTemporarily: resendapi.On(resendapi.StageRequest, resendapi.Reply).Code(503),
 		mailtest.RejectPermanently: resendapi.On(resendapi.StageRequest, resendapi.Reply).Code(422),
 		mailtest.RefuseClient:      resendapi.On(resendapi.StageRequest, resendapi.Reply).Code(401),
 		// An HTTP server says nothing before the last byte. What a sender can see
@@ -343,4 +343,12 @@ func TestResendTag(t *testing.T) {
 		_, ok := mail.ResendTagged(tag)
 		require.False(t, ok, tag)
 	}
+}
+
+// The body is too long for the buffers. A short one would race with the server's close, and could end as ambiguous.
+func TestResendRejectionBeforeTheBodyIsTransient(t *testing.T) {
+	t.Parallel()
+	srv := startResend(t, resendapi.Options{Rules: []script.Rule{resendapi.On(resendapi.StageHeaders, resendapi.Reply).Code(503).Rule()}})
+	_, err := resendSender(t, mail.ResendConfig{URL: srv.URL, SendTimeout: time.Minute}).Send(t.Context(), resendMail("early"), nil)
+	require.ErrorAs(t, err, new(*mail.TransientError))
 }
