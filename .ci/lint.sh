@@ -44,7 +44,7 @@ imports() {
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail)$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/internal\/(snapshot|sendmail)$/ { print $1 " must not import " $2 ": the harness imports it" }
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
-    $1 ~ /apptest\/(judge|facts|record|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
+    $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content|traits)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
   # A verdict is a function of the records.
   local judge=internal/apptest/judge facts=internal/apptest/facts no_tests=':!*_test.go' dense

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/apptest/traits"
 )
 
 // FaultsOf lists those of [Faults] for which a file has the fields.
@@ -22,15 +22,14 @@ func FaultsOf(file application.File) []Fault {
 
 // lacks returns the field that a fault needs, if the file does not have it.
 func (f *Fault) lacks(file application.File) string {
-	switch {
-	case f.kind.Needs&faults.NeedsCancel != 0 && file.Cancel == "":
-		return "cancel"
-	case f.floods() && file.Flood == "":
-		return "flood"
-	case (f.Name == orderRepeated || f.Name == orderConcurrent) && !yes(file.Idempotent):
-		return "idempotent: yes"
-	case f.Name == customerReturns && !yes(file.Returning):
-		return "returning: yes"
+	declared := map[traits.Field]bool{
+		traits.Cancel:     file.Cancel != "",
+		traits.Flood:      file.Flood != "",
+		traits.Idempotent: yes(file.Idempotent),
+		traits.Returning:  yes(file.Returning),
+	}
+	if field := f.traits().Field; !declared[field] {
+		return string(field)
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/traits"
 )
 
 // Fault is one way to break the system while it sends: an entry of [faults.Catalogue].
@@ -36,6 +37,8 @@ func Faults() (all []Fault) {
 	}
 	return all
 }
+
+func (f *Fault) traits() traits.Fault { return traits.Of(f.Name) }
 
 // folder is that of its run, below the folder of the test.
 func (f *Fault) folder() string {

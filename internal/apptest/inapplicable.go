@@ -6,13 +6,14 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/traits"
 )
 
 // ruledOut says why the fault-free runs show that a fault cannot happen, "" if only its own run can tell. It goes by
 // how the application is built. Whether a connection is kept can depend on timing, so idle-closed always gets a run.
 func ruledOut(f Fault, file application.File, l Learned) string {
-	switch f.Name {
-	case "error-after-storing", "batch-partly-failed":
+	switch f.traits().Needs {
+	case traits.API:
 		var rows []row
 		for _, r := range l.Runs {
 			rows = append(rows, r.Rows...)
@@ -23,11 +24,11 @@ func ruledOut(f Fault, file application.File, l Learned) string {
 		// These faults look only at the usual emails before they say why.
 		site := faults.Site{Application: &faults.Application{Usual: rows}}
 		return f.kind.Outage(site, faults.Params{}).Unavailable.Error()
-	case "killed-child":
+	case traits.SendingChild:
 		if allSenders(file, l, func(c facts.Connection, _ application.Program) bool { return c.Child == 0 }) {
 			return "no child process sends: each connection came from one of the processes itself"
 		}
-	case "worker-lost", "overlap":
+	case traits.SecondSender:
 		if allSenders(file, l, func(_ facts.Connection, p application.Program) bool { return p.Ready != "" || p.Single }) {
 			return "there is only one of each process that sends: it has single: yes or ready"
 		}

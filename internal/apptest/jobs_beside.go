@@ -12,8 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"mailproof/internal/apptest/facts"
 )
 
 // attempt is the run of a fault beside others.
@@ -119,19 +117,8 @@ func statusOf(running map[string]*attempt) string {
 	return lines.String()
 }
 
-// slowFaults have a long wait.
-var slowFaults = []string{ // the slowest last
-	"replies-lost", "refused", "slow-reply", "service-paused", // the fault itself takes long
-	// These often lose an email, or leave its sender in doubt, which costs a whole within.
-	"stopped", "worker-lost", "killed-after-storing", "killed-before-storing", "killed-at-random",
-	"service-unreachable", "service-restarted", "paused",
-	"step-slow", "step-fails", "step-reply-lost", "killed-before-step", "killed-after-step", // a round for each step
-	facts.LongOutage, // many steps of the clock, and often a whole within
-	openEndedFault,   // up to five minutes
-}
-
 // nextOf chooses among faults that are sorted by priority. It takes the slowest, so that the others run during its
-// wait, and the short ones fill the end. But [quickFaults] get half of the jobs, so that findings come early.
+// wait, and the short ones fill the end. But the quick ones get half of the jobs, so that findings come early.
 func nextOf(waiting []Fault, running map[string]*attempt) int {
 	quick := 0
 	for name := range running {
@@ -143,7 +130,7 @@ func nextOf(waiting []Fault, running map[string]*attempt) int {
 		return 0
 	}
 	slowest := slices.MaxFunc(waiting, func(a, b Fault) int {
-		return cmp.Compare(slices.Index(slowFaults, a.Name), slices.Index(slowFaults, b.Name))
+		return cmp.Compare(a.traits().Slowness, b.traits().Slowness)
 	})
 	return slices.IndexFunc(waiting, func(f Fault) bool { return f.Name == slowest.Name })
 }

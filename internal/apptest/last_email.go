@@ -13,18 +13,13 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/apptest/traits"
 )
 
 // Kills and outages hit twice: with a backlog behind the email, and on the last email. The first shows what becomes of
 // the emails that a sender has claimed. The second shows a sender that recovers only when a new order wakes it.
 
-// backlogKills need a backlog made for them, as the faults of a service do. One grows by itself during refused.
-var backlogKills = []string{"killed-after-storing", "killed-before-storing", "killed-child", workerLost, "stopped"}
-
 const (
-	workerLost = "worker-lost" // a second hit would leave no worker
-	refused    = "refused"
-
 	// minForBacklog customers are a blocker, one ahead, the one who is hit, one behind, and one after the kill.
 	minForBacklog = 5
 	// minResumeWait is how long a sender gets to send again before the last email is given up.
@@ -33,15 +28,11 @@ const (
 	stragglerWait = 2 * time.Second
 )
 
-func (f *Fault) breaksServices() bool { return slices.Contains(facts.ServiceFaults, f.Name) }
+func (f *Fault) breaksServices() bool { return f.traits().Family == traits.Services }
 
-func (f *Fault) wantsBacklog() bool {
-	return f.schedule == nil && (slices.Contains(backlogKills, f.Name) || f.breaksServices())
-}
+func (f *Fault) wantsBacklog() bool { return f.schedule == nil && f.traits().Backlog }
 
-func (f *Fault) wantsLastEmail() bool {
-	return f.Name != workerLost && (f.wantsBacklog() || f.Name == refused)
-}
+func (f *Fault) wantsLastEmail() bool { return f.schedule == nil && f.traits().LastEmail }
 
 // whyNoQueue says why orders cannot decide which emails wait, "" if they can.
 func (t *trial) whyNoQueue() string {

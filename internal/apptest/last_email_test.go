@@ -16,8 +16,3 @@ func TestAWorkerThatIsQuickerThanItsOrdersStillHasAQueue(t *testing.T) {
 		require.Equal(t, want, workerSends(file, l), sender)
 	}
 }
-
-func TestEachFaultThatHitsTwiceExists(t *testing.T) {
-	_, err := choose(append([]string{refused}, backlogKills...))
-	require.NoError(t, err)
-}

@@ -102,7 +102,7 @@ func (s samples) timeShare(faults []string) float64 {
 	return part / whole
 }
 
-// derive is the method of [quickFaults]. Of faults that show nothing new, those that show most at all come first, and
+// derive is the method of package traits. Of faults that show nothing new, those that show most at all come first, and
 // then the shortest.
 func (s samples) derive() (quick, others []string) {
 	var order []string
@@ -125,6 +125,8 @@ func (s samples) derive() (quick, others []string) {
 	return order[:n], order[n:]
 }
 
+var quickFaults = facts.Filter(faultNames(byPriority(Faults())), IsQuick)
+
 func faultNames(faults []Fault) []string {
 	return facts.Map(faults, func(f Fault) string { return f.Name })
 }
@@ -135,7 +137,7 @@ func TestLongNightlyQuickFaultsFindMoreThanTheirShareOfTheTime(t *testing.T) {
 	}
 	chosenOn, measuredOn := readHalves(t)
 	quick, others := chosenOn.derive()
-	t.Logf("derived from today's records:\nquickFaults: %q\notherFaults: %q", quick, others)
+	t.Logf("derived from today's records:\nquick: %q\nothers: %q", quick, others)
 	for name, half := range map[string]samples{"chosen on": chosenOn, "measured on": measuredOn} {
 		missed, all := half.missedBy(quickFaults...), len(half.shownBy)
 		found, time := all-len(missed), half.timeShare(quickFaults)
@@ -144,8 +146,4 @@ func TestLongNightlyQuickFaultsFindMoreThanTheirShareOfTheTime(t *testing.T) {
 		require.Less(t, time, 1.0/3, name)
 		require.Greater(t, float64(found)/float64(all), time, name)
 	}
-}
-
-func TestEachFaultHasOnePlaceInTheOrder(t *testing.T) {
-	require.ElementsMatch(t, faultNames(Faults()), slices.Concat(quickFaults, otherFaults), "add a new fault to otherFaults")
 }

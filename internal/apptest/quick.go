@@ -16,22 +16,7 @@ func WithQuickTime(c Config, limit time.Duration) Config {
 	return c
 }
 
-// openEndedFault lasts as long as the application's timeout, or five minutes without one. Only its run shows which.
-const openEndedFault = "silent-connection"
-
-// maxOpenEnded is what that fault adds to a run at most.
-const maxOpenEnded = 5 * time.Minute
-
-// extraSeconds is what a fault adds to a run that loses no email, rounded from the saved records of the sample
-// applications. Other faults add defaultExtra.
-var extraSeconds = map[string]time.Duration{
-	"killed-after-storing": 10, "killed-at-random": 10, "killed-child": 10, "worker-lost": 10, "stopped": 10,
-	"cancelled-at-step": 10, "cancelled-in-attempt": 10, "cancelled-in-backoff": 10,
-	"slow-reply": 20, "paused": 20, "killed-before-step": 20, "step-reply-lost": 20,
-	"service-restarted": 25, "service-unreachable": 25, openEndedFault: 30, "step-slow": 35,
-	facts.LongOutage: 65, "service-paused": 80,
-}
-
+// defaultExtra is for a fault without [traits.Fault.Extra].
 const defaultExtra = 5 * time.Second
 
 // budget decides which faults a quick test has the time for.
@@ -74,7 +59,7 @@ func (b *budget) begin(f Fault) (ended func(outcome)) {
 // expected is how long a fault will probably take: its usual time, or the median of the faults of its kind in this test
 // if that is longer. A known finding usually costs a whole within. A new one cannot be foreseen, and is worth its wait.
 func (b *budget) expected(f Fault) time.Duration {
-	usual := b.faultFree + max(defaultExtra, extraSeconds[f.Name]*time.Second)
+	usual := b.faultFree + max(defaultExtra, f.traits().Extra)
 	if slices.ContainsFunc(b.baseline, func(k record.Known) bool { return slices.Contains(k.Faults, f.Name) }) {
 		usual += b.within
 	}
@@ -96,20 +81,20 @@ func sameKind(a, b Fault) bool {
 	return a.kills() == b.kills() && slices.Contains(facts.StepFaults, a.Name) == slices.Contains(facts.StepFaults, b.Name)
 }
 
-// allows reports whether a fault may begin now. If its run cannot be cut off, the longest case of [openEndedFault] must fit.
+// allows reports whether a fault may begin now. If its run cannot be cut off, the longest case of the fault must fit.
 func (b *budget) allows(f Fault, canCutOff bool) bool {
 	if b == nil || IsQuick(f.Name) {
 		return true
 	}
 	needed := b.expected(f)
-	if f.Name == openEndedFault && !canCutOff {
-		needed = b.faultFree + maxOpenEnded
+	if b.cutsOff(f) && !canCutOff {
+		needed = b.faultFree + f.traits().MaxExtra
 	}
 	return needed <= time.Until(b.end)
 }
 
 // cutsOff reports whether the run of a fault is given up when the time is over.
-func (b *budget) cutsOff(f Fault) bool { return b != nil && f.Name == openEndedFault }
+func (b *budget) cutsOff(f Fault) bool { return b != nil && f.traits().MaxExtra > 0 }
 
 // lacksTime leaves a fault out if the time does not allow it. A repeat is never left out for that: its first run has
 // shown something.

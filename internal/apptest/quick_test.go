@@ -51,9 +51,3 @@ func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
 	}
 	require.Contains(t, s.quickNote(), "whole test")
 }
-
-func TestEachExpectedTimeIsThatOfAFault(t *testing.T) {
-	for name := range extraSeconds {
-		require.Contains(t, faultNames(Faults()), name)
-	}
-}

@@ -16,6 +16,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/apptest/traits"
 )
 
 // Why steps cannot be broken.
@@ -27,9 +28,9 @@ const (
 // unbreakable says why a fault needs no run, "" if it needs one.
 func (c Config) unbreakable(f Fault, l Learned) string {
 	switch {
-	case f.Name == faults.PartlyRejected && len(oneOfSeveral(l)) == 0:
+	case f.traits().Needs == traits.SharedEmail && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
-	case f.Name == facts.LongOutage && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
+	case f.traits().Needs == traits.FakeClock && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
 		return `the application's clock cannot be moved: that needs libfaketime ("mailproof setup" offers it), and does not work for Go, static programs or containers`
 	case !facts.Watched(f.Name):
 		return ruledOut(f, c.File, l)

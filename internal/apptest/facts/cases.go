@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/apptest/traits"
 )
 
 // Case is one step or service that a fault breaks, or one chain of a schedule.
@@ -234,13 +235,13 @@ func (p Case) CutShort() bool {
 }
 
 var (
-	StepFaults    = []string{faults.KilledBeforeStep, faults.KilledAfterStep, faults.StepReplyLost, faults.StepFails, faults.StepSlow}
-	ServiceFaults = []string{faults.ServiceRestarted, faults.ServiceUnreachable, faults.ServicePaused}
+	StepFaults    = traits.Steps.Names()
+	ServiceFaults = traits.Services.Names()
 )
 
 // Watched reports whether a fault needs the services behind proxies.
 func Watched(fault string) bool {
-	return slices.Contains(StepFaults, fault) || slices.Contains(ServiceFaults, fault) || fault == faults.CancelledAtStep
+	return slices.Contains([]traits.Family{traits.Steps, traits.Services, traits.CustomersAtSteps}, traits.Of(fault).Family)
 }
 
 // Chains returns those of a schedule in which a fault took effect.

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/traits"
 	"mailproof/reports"
 )
 
@@ -19,12 +20,12 @@ func addStepRows(result *reports.Application, records []Record) []string {
 	for _, s := range rows {
 		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail, SQL: s.SQL}
 		var gaps []facts.Gap
-		for i, fault := range facts.StepFaults {
+		for _, fault := range facts.StepFaults {
 			label, seen := s.Labels[fault]
 			c := cell(result.Faults, fault, label)
 			switch {
 			case s.SendsEmail():
-				c = wholeRun(result.Faults, atFinalDot[i], s.Label())
+				c = wholeRun(result.Faults, traits.Of(fault).AtFinalDot, s.Label())
 			case !seen:
 				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other facts.StepRow) bool { return other.Labels[fault] != "" }) {
 					gaps = append(gaps, facts.Gap{Fault: fault, Label: s.Label(), Why: "that run did not see this step"})
@@ -75,9 +76,6 @@ func addStatementRows(result *reports.Application, r *facts.Record) (untested []
 func harmed(c reports.ApplicationCase) bool {
 	return !slices.Contains([]string{reports.CaseSafe, reports.CaseTwice, reports.CaseUntried}, c.Result)
 }
-
-// atFinalDot has the faults that break the hand-over of an email, in the order of stepFaults.
-var atFinalDot = []string{"killed-before-storing", "killed-after-storing", "reply-lost", "rejected-after-dot", "slow-reply"}
 
 // addCrashTable puts together the cases of all runs, and says what they have not tested.
 func addCrashTable(result *reports.Application, records []Record) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/traits"
 )
 
 // symptom is what the customers saw. Its texts are fixed, so no evidence of a run can contradict them.
@@ -92,7 +93,7 @@ func triggerOf(r *facts.Run, found []finding) string {
 	case r.FaultFree():
 		return "Without any fault"
 	case r.Copies > 1 && found[0].id == twoSenders:
-		return triggers["overlap"]
+		return traits.Of("overlap").Trigger
 	case r.Skipped != "", r.Witness == "", precedeFault(r, found):
 		return "Before any fault took effect"
 	case r.Schedule != nil:
@@ -106,7 +107,7 @@ func triggerOf(r *facts.Run, found []finding) string {
 	if len(cases) == 1 && cases[0] != "" {
 		return "After " + cases[0]
 	}
-	if trigger, known := triggers[r.Fault]; known {
+	if trigger := traits.Of(r.Fault).Trigger; trigger != "" {
 		return trigger
 	}
 	return "Under the fault " + r.Fault
@@ -137,49 +138,4 @@ func precedeFault(r *facts.Run, found []finding) bool {
 		}
 	}
 	return true
-}
-
-// triggers begin the titles of each fault.
-var triggers = map[string]string{
-	"reply-lost":            "After a reply was lost",
-	"replies-lost":          "After replies were lost",
-	"error-after-storing":   "After a 500 for a stored email",
-	"batch-partly-failed":   "After a batch partly failed",
-	"rejected-once":         "After temporary rejections",
-	"partly-rejected":       "After one of several recipients was rejected",
-	"rejected-after-dot":    "After temporary rejections of whole emails",
-	"bad-address":           "After an address was rejected permanently",
-	"rate-limited":          "After a rate limit",
-	"disconnected":          "After the mail server hung up",
-	"idle-closed":           "After the mail server closed idle connections",
-	"slow-reply":            "After a slow reply",
-	"silent-connection":     "After a connection got no response",
-	"refused":               "After the mail server refused connections",
-	"long-outage":           "After a long outage of the mail server",
-	"killed-after-storing":  "After the sender was killed",
-	"killed-before-storing": "After the sender was killed",
-	"killed-child":          "After the sending child process was killed",
-	"killed-at-random":      "After kills at random moments",
-	"worker-lost":           "After a worker was killed permanently",
-	"overlap":               "With several copies of the sender",
-	"paused":                "After the sender was paused",
-	"stopped":               "After the sender got SIGTERM",
-	"cancelled-at-once":     "After cancellations right after the order",
-	"cancelled-in-attempt":  "After cancellations during an attempt",
-	"cancelled-in-backoff":  "After cancellations before a retry",
-	"cancelled-in-outage":   "After cancellations during an outage",
-	"cancelled-after-email": "After cancellations that followed the email",
-	"cancelled-at-step":     "After cancellations at the steps of an order",
-	"flood":                 "During a flood of bulk emails",
-	"order-repeated":        "After orders were sent again",
-	"order-concurrent":      "After orders were sent twice at once",
-	"customer-returns":      "After customers ordered again",
-	"killed-before-step":    "After kills before the steps of an order",
-	"killed-after-step":     "After kills that followed the steps of an order",
-	"step-reply-lost":       "After replies of the database or queue were lost",
-	"step-fails":            "After errors of the database or queue",
-	"step-slow":             "After the steps of an order were slow",
-	"service-restarted":     "After the services were restarted",
-	"service-unreachable":   "After the services were unreachable",
-	"service-paused":        "After the services were paused",
 }

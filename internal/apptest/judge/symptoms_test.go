@@ -2,23 +2,14 @@ package judge
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/ledger"
-	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/facts"
 )
-
-func TestEachFaultHasATrigger(t *testing.T) {
-	names := facts.Map(faults.Kinds(faults.InApplications), func(k faults.Kind) string { return k.Name })
-	require.ElementsMatch(t, names, slices.Collect(maps.Keys(triggers)))
-}
 
 func TestEachSymptomHasEitherUsualCausesOrARemedy(t *testing.T) {
 	for _, d := range defects {
