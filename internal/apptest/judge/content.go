@@ -36,7 +36,7 @@ func checkContent(r *facts.Run) (all []finding) {
 		} else if owner, stray := tokens.Stray(s.Message, r.UsualContent().Tokens); stray && r.KnownBySubject(s.Of) {
 			found = []finding{{cause: because(leakedValue, "it has "+owner.Part.Describe()+", which belongs to "+owner.Recipient)}}
 		}
-		for _, f := range slices.Concat(found, changeOf(r, retries[s]), flawsOf(r, s)) {
+		for _, f := range withFlaws(r, s, slices.Concat(found, changeOf(r, retries[s]))) {
 			switch {
 			case f.id == "":
 			case f.exemption != "":
@@ -96,19 +96,39 @@ var flawExemptions = exemptions[flaw]{
 	{"alert-to-staff", func(r *facts.Run, f flaw) bool { return !r.FaultFree() && !r.HasOwnEmails(f.in.Recipient) }},
 	// Those runs report it, so that one entry of the baseline accepts it.
 	{"flawed-without-a-fault", func(r *facts.Run, f flaw) bool {
-		flawed := func(s *content.Message) bool {
-			return slices.ContainsFunc(flawsIn(s), func(usual flaw) bool { return usual.id == f.id })
-		}
-		return !r.FaultFree() && f.in.Template != nil && slices.ContainsFunc(f.in.Template.Samples, flawed)
+		return !r.FaultFree() && f.in.Template != nil && slices.ContainsFunc(f.in.Template.Samples, f.isIn)
 	}},
 }
 
-func flawsOf(r *facts.Run, s *facts.Message) (all []finding) {
+func (f flaw) isIn(s *content.Message) bool {
+	return slices.ContainsFunc(flawsIn(s), func(other flaw) bool { return other.id == f.id })
+}
+
+// isUsual reports whether all fault-free emails of the kind have the flaw, so that it explains no difference from them.
+func (f flaw) isUsual() bool {
+	return f.in.Template != nil && !slices.ContainsFunc(f.in.Template.Samples, func(s *content.Message) bool { return !f.isIn(s) })
+}
+
+// inferredFromText are the defects that a comparison of texts suggests. A flaw changes the text too: HTML that is
+// sent as plain text looks like an empty HTML body, and a placeholder in a link like a missing link.
+var inferredFromText = []defect{emptyText, missingValue, emailChanged}
+
+// withFlaws adds the flaws of a message to what comparisons have found. The first finding counts. A flaw is direct
+// evidence, so it stands before one that is inferred from the text.
+func withFlaws(r *facts.Run, s *facts.Message, compared []finding) []finding {
+	first, _ := facts.Find(compared, func(f finding) bool { return f.id != "" && f.exemption == "" })
+	var before, after []finding
 	for _, f := range flawsIn(s.Message) {
 		f.detail += fmt.Sprintf(": %q", f.excerpt)
-		all = append(all, finding{cause: f.cause, exemption: flawExemptions.find(r, f)})
+		found := finding{cause: f.cause, exemption: flawExemptions.find(r, f)}
+		if slices.Contains(inferredFromText, first.id) && !f.isUsual() {
+			found.formerIDs = append([]defect{first.id}, first.formerIDs...)
+			before = append(before, found)
+		} else {
+			after = append(after, found)
+		}
 	}
-	return all
+	return slices.Concat(before, compared, after)
 }
 
 // contentNotes name the copies that differ in a link or code, and what was not checked.

@@ -66,7 +66,11 @@ func lacksOf(s *facts.Message) (all []damage) {
 	}
 	usual := s.Usual()
 	if what := damagedBody(usual, s.Message); what != "" {
-		add(because(emptyText, what+"; without a fault, it never is"), true)
+		c := because(emptyText, what+"; without a fault, it never is")
+		if swapped := swappedBody(usual, s.Message); swapped != "" {
+			c = because(emailChanged, swapped).formerly(emptyText)
+		}
+		add(c, true)
 	}
 	for _, slot := range usual.Slots {
 		add(lackIn(usual, s.Message, slot, "without a fault, this email always has"), slot.Type == content.InText)
@@ -100,6 +104,19 @@ func lackIn(e *content.Essentials, s *content.Message, slot content.Slot, sample
 	return cause{}
 }
 
+// swappedBody describes a message whose only body has another type than usual, and is "" for any other.
+func swappedBody(e *content.Essentials, s *content.Message) string {
+	onlyText := func(o *content.Message) bool { return o.Text != "" && o.HTML == "" }
+	onlyHTML := func(o *content.Message) bool { return o.HTML != "" && o.Text == "" }
+	switch {
+	case onlyText(s) && e.All(onlyHTML):
+		return "its body is plain text; without a fault, it is HTML"
+	case onlyHTML(s) && e.All(onlyText):
+		return "its body is HTML; without a fault, it is plain text"
+	}
+	return ""
+}
+
 func damagedBody(e *content.Essentials, s *content.Message) string {
 	sameWording := s.NewWords() <= 1 // the cut may be inside a word
 	for i, name := range []string{"text", "HTML"} {
@@ -112,7 +129,7 @@ func damagedBody(e *content.Essentials, s *content.Message) string {
 		switch {
 		case !e.All(longer), strings.HasSuffix(body(s), content.Any):
 		case body(s) == "":
-			return "its " + name + " body is empty"
+			return "its " + name + " body is missing or empty"
 		case sameWording && e.All(hasMore):
 			return "its " + name + " body is truncated"
 		}

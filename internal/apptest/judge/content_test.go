@@ -503,3 +503,44 @@ func TestOlderRecordsSayThatContentWasNotChecked(t *testing.T) {
 	s := fixture.ReadCase(t, savedRecords+"control.json.gz")
 	require.Contains(t, fmt.Sprint(Conclude(s.Learned, s.Records).Notes), "Content was not checked")
 }
+
+func TestDirectEvidenceWinsOverAComparison(t *testing.T) {
+	const (
+		html, plain = "Content-Type: text/html\r\n\r\n", "Content-Type: text/plain; charset=utf-8\r\n\r\n"
+		words       = "Thank you, we have your order."
+		page        = "<html><body><p>" + words + "</p></body></html>"
+	)
+	for name, c := range map[string]struct {
+		usual, retried string
+		id, former     defect
+	}{
+		"HTML as text":             {html + page, plain + page, htmlAsText, emptyText},
+		"a placeholder for a link": {plain + words + gift, plain + words + " {{ link }}", unfilledTemplate, missingValue},
+		"HTML without its tags":    {html + page, plain + words, emailChanged, emptyText},
+		"text as HTML":             {plain + words, html + words, emailChanged, emptyText},
+		"a flaw that all have":     {plain + "{{ name }}" + gift, plain + "{{ name }}", missingValue, missingValue},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, r := tell(1, Settings{}, func(s *story) {
+				s.orders()
+				s.each(func(n int) {
+					send := func(raw string) {
+						s.send(customer(n), "Order", "")
+						s.Contents[s.Rows[len(s.Rows)-1].ID] = record.ContentOf([]byte("Subject: Order\r\n" + raw))
+					}
+					send(c.usual)
+					if s.broken() && n == 4 {
+						s.reject()
+						send(c.retried)
+					}
+				})
+			})
+			found := Judge(l, r).Causes
+			require.Len(t, found, 1)
+			require.EqualValues(t, c.id, found[0].ID)
+
+			l.Baseline = []record.Known{{ID: string(c.former), Faults: []string{r.Fault}}}
+			require.Equal(t, verify.Pass, Judge(l, r).Verdict, "an earlier baseline accepts it")
+		})
+	}
+}
