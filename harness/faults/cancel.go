@@ -146,7 +146,17 @@ func cancelledAtOnce(s Site, p Params) Outage {
 		if first := r.Customers.Addresses(); len(first) > 0 && r.orderWaits(ctx, first[0]) {
 			r.holdNoMore(ctx, 0)
 		}
-		return r.eachCancels(ctx, func(string) bool { return true }).witness(ctx, "right after their order", ErrNoMoment)
+		var whileHeld atomic.Int64
+		w, err := r.eachCancels(ctx, func(string) bool {
+			if r.holds() {
+				whileHeld.Add(1)
+			}
+			return true
+		}).witness(ctx, "right after their order", ErrNoMoment)
+		if err == nil {
+			w.Text += fmt.Sprintf(", %d of them while the mail server held an email", whileHeld.Load())
+		}
+		return w, err
 	})
 }
 

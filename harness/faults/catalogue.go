@@ -41,7 +41,7 @@ var catalogue = []Kind{
 		Once: answered("the mail server stores the email, and its reply is lost", 0, script.On(smtp.StageStored, script.Drop), script.On(resendapi.StageStored, script.Drop)),
 	},
 	{
-		Name: "replies-lost", Text: "the mail server stores a third of all emails, but their replies are lost",
+		Name: "replies-lost", Text: "the mail server stores emails, but loses the reply for about one in three (in a small run: for each)",
 		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach},
 		Make: onEachChannel(aThird(script.On(smtp.StageStored, script.Drop), script.On(resendapi.StageStored, script.Drop))),
 	},
@@ -54,7 +54,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach}, Make: onEachChannel(batchPartlyFailed),
 	},
 	{
-		Name: "rejected-once", Text: "the mail server rejects each recipient once with 451, as greylisting does (APIs: 503)",
+		Name: "rejected-once", Text: "the mail server rejects first attempts with 451, as greylisting does (APIs: 503)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, onlyTheRejected}, Make: onEachChannel(greylisted),
 		Once: answered("the mail server rejects the recipient temporarily", 0,
 			script.On(smtp.StageRcpt, script.Reply).Code(451), script.On(resendapi.StageRequest, script.Reply).Code(503)),
@@ -64,38 +64,38 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, onlyTheRejected}, Make: partlyRejected,
 	},
 	{
-		Name: "rejected-after-dot", Text: "the mail server reads a third of all emails to their end, and rejects each once with 451 (APIs: 500)",
+		Name: "rejected-after-dot", Text: "the mail server reads about one email in three (in a small run: each) to its end, and rejects it once with 451 (APIs: 500)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{readTheReply, NoteEach},
 		Make: onEachChannel(aThird(script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500))),
 		Once: answered("the mail server rejects the email temporarily, after its end", 0,
 			script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500)),
 	},
 	{
-		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients, and then 25 or more in a row; the other emails must arrive",
+		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients, and then, if possible, 25 or more in a row; the other emails must arrive",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer).Excusing(ev.RejectedAddress), Used: InApplications, Advice: Advice{goOn, NoteEach}, Make: onEachChannel(badAddress),
 	},
 	{
-		Name: "rate-limited", Text: fmt.Sprintf("after half of the emails, the mail server is at its rate limit for %s: 450 (APIs: their throttle)", limitedFor),
+		Name: "rate-limited", Text: fmt.Sprintf("after at most half of the emails, the mail server is at its rate limit for %s: 450 (APIs: their throttle)", limitedFor),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{slowDown, NoteEach}, Make: onEachChannel(rateLimited),
 	},
 	{
-		Name: "disconnected", Text: "the mail server replies to three emails with 421 and closes the connection",
+		Name: "disconnected", Text: "the mail server replies to up to three attempts with 421 (APIs: not at all) and closes the connection",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnect, onlyTheUnanswered},
 		Make: onEachChannel(first(3, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop))),
 		Once: answered("the mail server closes the connection", 0, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
 	},
 	{
-		Name: "idle-closed", Text: "the mail server closes connections that the application keeps, between two emails: silently, with a 421, and with a 451",
+		Name: "idle-closed", Text: "the mail server closes up to three connections that the application keeps, each after an email: silently, with a 421, or with a 451",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnectKept, onlyTheUnanswered}, Make: onEachChannel(idleClosed),
 	},
 	{
-		Name: "slow-reply", Text: fmt.Sprintf("the mail server stores one email, and replies %s later", slowReply),
+		Name: "slow-reply", Text: fmt.Sprintf("the mail server stores one email, and delays its reply by %s", slowReply),
 		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, waitForReply},
 		Make: onEachChannel(first(1, script.On(smtp.StageStored, script.Delay).For(slowReply), script.On(resendapi.StageStored, script.Delay).For(slowReply))),
 		Once: answered("the mail server stores the email, and replies late", refusedFor, script.On(smtp.StageStored, script.Delay), script.On(resendapi.StageStored, script.Delay)),
 	},
 	{
-		Name: "silent-connection", Text: "the mail server accepts one connection and never responds; the other emails must arrive",
+		Name: "silent-connection", Text: "the mail server leaves one connection waiting for a response; the other emails must arrive",
 		Harm: ev.Breaking(ev.Stalled, ev.MailServer).Excusing(ev.WaitingEmail), Used: InApplications, Advice: Advice{limitTheWait, NoteEach}, Make: silentConnection,
 	},
 	{
@@ -123,16 +123,16 @@ var catalogue = []Kind{
 		Once: atSender("loses the child process that sends the email", beforeStoring, 0, killOnce(killChild)),
 	},
 	{
-		Name: "killed-at-random", Text: "processes are killed at random moments while they send",
+		Name: "killed-at-random", Text: "processes are killed at random moments while emails are sent",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{KeepUntilAccepted, NoteAtOnce}, Make: killedAtRandom,
 		Once: atTime(AtProcess, 0, killTarget),
 	},
 	{
-		Name: "worker-lost", Text: "there are two of each worker; the one that sends is killed and never comes back",
+		Name: "worker-lost", Text: "a worker runs in two copies; the one that sends is killed and never comes back",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{takeOver, claimFirst}, Copies: 2, Make: inLine(beforeStoring, overdueTime, loseWorker),
 	},
 	{
-		Name: "overlap", Text: "another copy of the cron job or worker starts while one is in the middle of an email",
+		Name: "overlap", Text: "several copies of the cron job or worker run while the mail server delays emails",
 		Harm: ev.Breaking(ev.Overlap), Used: InApplications, Advice: Advice{claimFirst, claimFirst}, Copies: 2, Make: overlap,
 	},
 	{
@@ -146,7 +146,7 @@ var catalogue = []Kind{
 		Once: atSender("gets SIGTERM in the middle of the email", incomplete, 0, terminateOnce),
 	},
 	{
-		Name: "cancelled-at-once", Text: "customers cancel right after their order, while the mail server is slow with earlier emails",
+		Name: "cancelled-at-once", Text: "customers cancel right after their order",
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Needs: NeedsCancel, Advice: Advice{onlyTheCancelled, NoteEach},
 		Make: cancelledAtOnce,
 		Once: atTime(AtTime, 0, cancelOnce),
@@ -173,13 +173,13 @@ var catalogue = []Kind{
 		Make: cancelledAfterArrival,
 	},
 	{
-		Name: CancelledAtStep, Text: "at each step between an order and the end of its email, a customer cancels",
+		Name: CancelledAtStep, Text: "at one step at a time between an order and the end of its email, a customer cancels",
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Needs: NeedsCancel, Advice: Advice{onlyTheCancelled, NoteEach},
 		Make: cancelledAtEachStep,
 		Once: breakStep(CancelledAtStep),
 	},
 	{
-		Name: "flood", Text: fmt.Sprintf("customers order while the application's bulk emails wait; the mail server takes %s for each email", FloodDelay),
+		Name: "flood", Text: fmt.Sprintf("customers order before and after the application's bulk emails are started; the mail server takes %s for each email", FloodDelay),
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Needs: NeedsFlood, Advice: Advice{keepAndRetry, NoteEach}, Make: flooded,
 	},
 	{
@@ -195,42 +195,42 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Advice: Advice{lostOnRepeat, NoteEach}, Make: orderedTwice,
 	},
 	{
-		Name: KilledBeforeStep, Text: "at each step of an order, the process that takes it is killed before the database or queue gets it",
+		Name: KilledBeforeStep, Text: "at one step of an order at a time, the process that takes it is killed before the database or queue gets it",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(KilledBeforeStep),
 		Once: breakStep(KilledBeforeStep),
 	},
 	{
-		Name: KilledAfterStep, Text: "at each step of an order, the process that takes it is killed after the database or queue has done it",
+		Name: KilledAfterStep, Text: "at one step of an order at a time, the process that takes it is killed after the database or queue has done it",
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(KilledAfterStep),
 		Once: breakStep(KilledAfterStep),
 	},
 	{
-		Name: StepReplyLost, Text: "the database or queue does each step of an order, but its reply is lost",
+		Name: StepReplyLost, Text: "for one step of an order at a time, the database or queue does it, but its reply is lost",
 		Harm: ev.Breaking(ev.AnswerLost), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepReplyLost),
 		Once: breakStep(StepReplyLost),
 	},
 	{
-		Name: StepFails, Text: "each step of an order, and each read or write between them, gets an error from the database or queue",
+		Name: StepFails, Text: "one step of an order at a time, or a read or write between two steps, gets an error from the database or queue",
 		Harm: ev.Breaking(ev.Rejects), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepFails),
 		Once: breakStep(StepFails),
 	},
 	{
-		Name: StepSlow, Text: fmt.Sprintf("each step of an order reaches the database or queue %s late", slowStep),
+		Name: StepSlow, Text: fmt.Sprintf("one step of an order at a time reaches the database or queue %s late", slowStep),
 		Harm: ev.Breaking(ev.Slow), Used: InApplications, Advice: Advice{oneTransaction, noteBeforeNext}, Make: eachStep(StepSlow),
 		Once: breakStep(StepSlow),
 	},
 	{
-		Name: ServiceRestarted, Text: fmt.Sprintf("each service is killed while an email is sent, and started with its data %s later", serviceAway),
+		Name: ServiceRestarted, Text: fmt.Sprintf("one service at a time is killed while an email is sent, and started with its data %s later", serviceAway),
 		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServiceRestarted),
 		Once: atTime(AtService, serviceAway, serviceGone(ServiceRestarted)),
 	},
 	{
-		Name: ServiceUnreachable, Text: fmt.Sprintf("each service resets all connections for %s while an email is sent", serviceAway),
+		Name: ServiceUnreachable, Text: fmt.Sprintf("one service at a time resets all connections for %s while an email is sent", serviceAway),
 		Harm: ev.Breaking(ev.Down), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServiceUnreachable),
 		Once: atTime(AtService, serviceAway, serviceGone(ServiceUnreachable)),
 	},
 	{
-		Name: ServicePaused, Text: fmt.Sprintf("each service is paused for %s while an email is sent; then it does what it was asked meanwhile", serviceAway),
+		Name: ServicePaused, Text: fmt.Sprintf("one service at a time is paused for %s while an email is sent; then it does what it was asked meanwhile", serviceAway),
 		Harm: ev.Breaking(ev.Paused), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServicePaused),
 		Once: atTime(AtService, serviceAway, serviceGone(ServicePaused)),
 	},

@@ -11,7 +11,8 @@ import (
 // Kind is one fault of the [Catalogue].
 type Kind struct {
 	Name string
-	// Text says what happens, for help, docs and reports.
+	// Text says what happens, for help, docs and reports. A finding states it as a fact, so it must be true of
+	// every run that has a [Witness]. What only some runs reach belongs in the witness.
 	Text string
 	// Harm goes into the history: checks take their excuses from it.
 	evidence.Harm

@@ -21,11 +21,11 @@ func (j *judgement) reportRun() reports.ApplicationFault {
 		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil, Unconfirmed: r.DoubtedBecause,
 		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && !required,
 	}
-	if r.Skipped != "" {
-		if len(j.findings) == 0 {
-			return f
-		}
-		f.Text = "the fault had not been injected yet"
+	if r.Skipped != "" && len(j.findings) == 0 {
+		return f
+	}
+	if len(j.findings) > 0 {
+		f.Text = circumstances(r)
 	}
 	j.addCounts(&f)
 	j.addEmails(&f)
@@ -34,6 +34,21 @@ func (j *judgement) reportRun() reports.ApplicationFault {
 	f.Notes, f.Cases = j.notes(f), j.caseResults()
 	return f
 }
+
+// circumstances is the description of a run's fault, unless the run has not reached the state that it describes.
+func circumstances(r *facts.Run) string {
+	switch {
+	case r.Skipped != "":
+		return "the fault had not been injected yet"
+	case r.Witness == "" && !r.FaultFree():
+		return "the fault had not taken effect"
+	case endedBeforeFlood(r):
+		return "the bulk emails had not been started yet"
+	}
+	return r.Text
+}
+
+func endedBeforeFlood(r *facts.Run) bool { return r.Flood != nil && r.Flood.From == 0 }
 
 func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	count := func(c class) int { return sum(j.findings, of(c)) }

@@ -96,6 +96,8 @@ func triggerOf(r *facts.Run, found []finding) string {
 		return traits.Of("overlap").Trigger
 	case r.Skipped != "", r.Witness == "", precedeFault(r, found):
 		return "Before any fault took effect"
+	case endedBeforeFlood(r):
+		return "Before the flood began"
 	case r.Schedule != nil:
 		return "After the faults of a schedule"
 	}

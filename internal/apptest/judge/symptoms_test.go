@@ -9,6 +9,7 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/apptest/record"
 )
 
 func TestEachSymptomHasEitherUsualCausesOrARemedy(t *testing.T) {
@@ -114,4 +115,21 @@ func TestTheSummaryHasTheLossesOfBothRuns(t *testing.T) {
 	l, r := tell(1, Settings{}, instead(func(*story) {}))
 	r.MissedBefore = 2
 	require.Contains(t, Conclude(l, []Record{r}).Summary, "2 emails had not arrived in a first run (fault), and 1 in its repeat.")
+}
+
+func TestAFaultIsDescribedOnlyIfTheRunHasReachedIt(t *testing.T) {
+	const text = "customers order in a flood"
+	for name, c := range map[string]struct {
+		change    func(*Record)
+		described bool
+	}{
+		"with a witness":        {func(*Record) {}, true},
+		"without a witness":     {func(r *Record) { r.Witness = "" }, false},
+		"the flood never began": {func(r *Record) { r.Flood = new(record.Flood) }, false},
+	} {
+		l, r := whenBroken(func(s *story) { s.confirm(3); s.confirm(3) })
+		r.Text = text
+		c.change(&r)
+		require.Equal(t, c.described, Judge(l, r).Text == text, name)
+	}
 }
