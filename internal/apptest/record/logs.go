@@ -24,7 +24,6 @@ const maxLogShapes, maxLogLine = 2000, 240
 
 var (
 	colourCode = regexp.MustCompile(`\x1b\[[\d;]*m`)
-	logValue   = regexp.MustCompile(`[\w.+-]+@[\w.-]+|[\w-]*\d[\w-]*`)
 	// stackTrace matches the lines around an error's message in Python, Node.js, Java, PHP, Ruby and Go.
 	stackTrace = regexp.MustCompile(`^(\s|Traceback |During handling |The above exception |Stack trace:|\[stacktrace\]|#\d+ |goroutine \d|\S+:\d+:in )`)
 	anyWord    = regexp.MustCompile(`\pL{3}`)
@@ -42,9 +41,10 @@ func newLogLine(file, line string) LogLine {
 	return l
 }
 
-// shapedLine is a line with the hash of its shape, and with its position among the lines of all logs.
+// shapedLine is a line with its shape, and with its position among the lines of all logs.
 type shapedLine struct {
 	LogLine
+	line     string // in full
 	shape    string
 	position int
 }
@@ -61,7 +61,7 @@ func countLines(logs map[string]string) (all []shapedLine) {
 			}
 			if _, seen := index[shape]; !seen {
 				index[shape] = len(all)
-				all = append(all, shapedLine{newLogLine(file, line), shape, len(all)})
+				all = append(all, shapedLine{newLogLine(file, line), line, shape, len(all)})
 			}
 			all[index[shape]].Count++
 		}
@@ -76,14 +76,6 @@ func countLines(logs map[string]string) (all []shapedLine) {
 	return all
 }
 
-// shapeOfLine is "" for a line that says nothing by itself.
-func shapeOfLine(line string) string {
-	if stackTrace.MatchString(line) || !anyWord.MatchString(line) {
-		return ""
-	}
-	return hash(Shape(logValue.ReplaceAllString(line, "#")))
-}
-
 // shortLine cuts the middle of a long line, because the message may follow a long prefix.
 func shortLine(line string) string {
 	runes := []rune(strings.TrimSpace(line))
@@ -93,7 +85,7 @@ func shortLine(line string) string {
 	return string(runes[:maxLogLine*2/3]) + " … " + string(runes[len(runes)-maxLogLine/3:])
 }
 
-// LogShapes returns hashes of the most frequent lines of some logs, which are by name.
+// LogShapes returns the shapes of the most frequent lines of some logs, which are by name.
 func LogShapes(logs map[string]string) (shapes []string) {
 	lines := countLines(logs)
 	for _, l := range lines[:min(len(lines), maxLogShapes)] {
@@ -104,8 +96,9 @@ func LogShapes(logs map[string]string) (shapes []string) {
 
 // NewLogLine returns the most frequent line that no fault-free run has logged, nil if there is none.
 func NewLogLine(logs map[string]string, faultFree []Record) *LogLine {
+	usual := usualLinesOf(faultFree)
 	for _, l := range countLines(logs) {
-		if !slices.ContainsFunc(faultFree, func(r Record) bool { return slices.Contains(r.LogShapes, l.shape) }) {
+		if !usual.has(l.line, l.shape) {
 			return &l.LogLine
 		}
 	}
@@ -131,19 +124,14 @@ type Logged struct {
 // Limits of the entries of a run, and of those of one shape in one file. The last entry of a shape counts all further lines.
 const maxLogged, maxLoggedOfShape = 2000, 100
 
-// NewLines returns the lines whose shape no fault-free run has logged. The outputs must be in the order of time.
+// NewLines returns the lines whose fixed words no fault-free run has logged. The outputs must be in the order of time.
 func NewLines(outputs []Output, faultFree []Record) (all []Logged) {
-	usual := map[string]bool{}
-	for _, r := range faultFree {
-		for _, shape := range r.LogShapes {
-			usual[shape] = true
-		}
-	}
+	usual := usualLinesOf(faultFree)
 	entries := map[[2]string][]int{} // the indexes of each file and shape
 	for _, out := range outputs {
 		for line := range strings.Lines(colourCode.ReplaceAllString(out.Text, "")) {
 			shape := shapeOfLine(line)
-			if shape == "" || usual[shape] {
+			if shape == "" || usual.has(line, shape) {
 				continue
 			}
 			key := [2]string{out.File, shape}
@@ -161,7 +149,7 @@ func NewLines(outputs []Output, faultFree []Record) (all []Logged) {
 				entries[key] = append(own, len(all))
 				text := newLogLine(out.File, line)
 				text.Count = 1
-				all = append(all, Logged{LogLine: text, Process: out.Process, At: out.At, Shape: shape})
+				all = append(all, Logged{LogLine: text, Process: out.Process, At: out.At, Shape: hash(shape)})
 			}
 		}
 	}

@@ -41,3 +41,35 @@ func TestTheNewLogLineIsTheMostFrequentThatNoFaultFreeRunHas(t *testing.T) {
 	require.Less(t, len([]rune(long.Text)), 250)
 	require.Contains(t, long.Text, "the cause")
 }
+
+func TestALineIsNewOnlyIfItsFixedWordsAre(t *testing.T) {
+	const sidekiq = "pid=7 tid=gqx jid=4f INFO: start\npid=7 tid=gqx jid=4f INFO: done"
+	long := strings.Repeat("word ", 2*maxShapeWords)
+	for name, c := range map[string]struct {
+		first, second, line string
+		isNew               bool
+	}{
+		"an id without a digit":         {sidekiq, sidekiq, "pid=9 tid=hmk jid=ab INFO: done", false},
+		"the same in JSON":              {`{"reqId":"abc","msg":"ok"}`, "", `{"reqId":"xyz","msg":"ok"}`, false},
+		"the same with a hyphen":        {"TID-abc done", "TID-abc done", "TID-x1z done", false},
+		"a word in place of a value":    {"[a1c] job done", "[x2z] job done", "[klm] job done", false},
+		"a word in which runs differ":   {"[abc] job done", "[xyz] job done", "[klm] job done", false},
+		"a value where runs differ":     {"[abc] job done", "[xyz] job done", "[k1m] job done", false},
+		"more values":                   {"claimed [1]", "claimed [2]", "claimed [3, 4]", false},
+		"another month":                 {"[31/Jan/2027] done", "", "[01/Feb/2027] done", false},
+		"another last word":             {sidekiq, sidekiq, "pid=7 tid=gqx jid=4f INFO: retry", true},
+		"an error in place of a value":  {"job status=200", "job status=200", "job status=failed", true},
+		"like a line of only one run":   {"job done", "job done\njob postponed", "job dropped", true},
+		"like a line that is all value": {"abc def", "uvw xyz", "gave up", true},
+		"a key that only ends in id":    {"valid=yes", "valid=yes", "valid=no", true},
+		"a script without spaces":       {"订单1已发送", "订单2已发送", "订单3发送失败", true},
+		"the end of a long line":        {long + "sent", long + "sent", long + "dropped", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := func(text string) map[string]string { return map[string]string{"worker.log": text} }
+			usual := []Record{{LogShapes: LogShapes(log(c.first))}, {LogShapes: LogShapes(log(c.second))}}
+			require.Equal(t, c.isNew, len(NewLines([]Output{{Text: c.line}}, usual)) > 0)
+			require.Equal(t, c.isNew, NewLogLine(log(c.line), usual) != nil)
+		})
+	}
+}

@@ -163,11 +163,11 @@ type Record struct {
 	Writes []application.Statement `json:"writes,omitempty"`
 	// WritesOfRepeat has one of each kind from a second fault-free run, if only this one has lost an email, and had no proxy.
 	WritesOfRepeat []application.Statement `json:"writes_of_repeat,omitempty"`
-	// LogShapes are hashes of the lines that a fault-free run has logged. NewLogLine is the most frequent other line.
+	// LogShapes are the lines that a fault-free run has logged, hashed. NewLogLine is the most frequent other line.
 	LogShapes  []string `json:"log_shapes,omitempty"`
 	NewLogLine *LogLine `json:"new_log_line,omitempty"`
 	// Logged are the lines that no earlier fault-free run has logged, by time. They are kept only if an email is
-	// missing. Older records lack them.
+	// missing or may have come twice. Older records lack them.
 	Logged []Logged `json:"logged,omitempty"`
 
 	Opens []Open `json:"opens,omitempty"`
