@@ -24,6 +24,8 @@ type shop struct {
 	pending   bool   // the file has that command
 	// A worker looks for jobs each poll. After phase, and then each scheduler, jobs are requeued whose lease is over.
 	poll, lease, scheduler, phase time.Duration
+	// So long a client waits for each reply. Then it closes its connection, and tries again on a new one.
+	mailTimeout, redisTimeout time.Duration
 
 	defect defect // the zero value for a correct shop
 	faults []string
@@ -35,6 +37,8 @@ type defect struct {
 	name   string
 	faults []string // each of them must find it
 	loses  bool     // emails; otherwise it causes avoidable duplicates
+	// ids are those of the findings that are true of it, besides the one that names no cause.
+	ids []string
 	// inBatches is true for a defect of a worker with batches. The others are those of a worker without.
 	inBatches bool
 	// show sets the switches without which the defect does no harm. It may be nil.
@@ -42,15 +46,18 @@ type defect struct {
 }
 
 var defects = []defect{
-	{name: "ack-first", faults: []string{"killed-before-storing"}, loses: true},
-	{name: "no-reclaim", faults: []string{"killed-before-storing"}, loses: true},
-	{name: "no-retry", faults: []string{"rejected-once"}, loses: true},
-	{name: "forgets-prefetched", faults: []string{"killed-after-storing"}, loses: true, show: prefetchForOneSender},
-	{name: "stops-at-error", faults: []string{"service-restarted"}, loses: true, show: useRedis},
-	{name: "short-timeout", faults: []string{"slow-reply"}, show: avoidKeys},
-	{name: "no-claim", faults: []string{"overlap"}, show: sendOneAtATime},
-	{name: "no-key", faults: []string{"reply-lost"}, show: useResend},
-	{name: "notes-after-batch", faults: []string{"killed-before-storing", "killed-after-storing", "worker-lost"}, inBatches: true, show: useBatches},
+	{name: "ack-first", ids: []string{"job-not-recovered"}, faults: []string{"killed-before-storing"}, loses: true},
+	{name: "no-reclaim", ids: []string{"job-not-recovered"}, faults: []string{"killed-before-storing"}, loses: true},
+	{name: "no-retry", ids: []string{"not-retried"}, faults: []string{"rejected-once"}, loses: true},
+	{name: "forgets-prefetched", ids: []string{"job-not-recovered"}, faults: []string{"killed-after-storing"}, loses: true, show: prefetchForOneSender},
+	{name: "stops-at-error", ids: []string{"sending-stops"}, faults: []string{"service-restarted"}, loses: true, show: useRedis},
+	{name: "short-timeout", ids: []string{"timeout-too-short"}, faults: []string{"slow-reply"}, show: avoidKeys},
+	{name: "no-claim", ids: []string{"two-senders"}, faults: []string{"overlap"}, show: sendOneAtATime},
+	{name: "no-key", ids: []string{"no-idempotency-key"}, faults: []string{"reply-lost"}, show: useResend},
+	{
+		name: "notes-after-batch", ids: []string{"batch-repeated"}, faults: []string{"killed-before-storing", "killed-after-storing", "worker-lost"},
+		inBatches: true, show: useBatches,
+	},
 }
 
 func prefetchForOneSender(s *shop) { s.senders, s.prefetch = 1, 5 }
@@ -105,6 +112,7 @@ func draw(seed uint64) shop {
 		busy:      oneOf(r, false, true),
 	}
 	s.phase = time.Duration(r.Int64N(int64(s.scheduler))).Truncate(time.Second)
+	s.drawTimeouts(seed)
 	s.batch = oneOf(r, 0, 0, 0, 2, 3, 100)
 	s.cron = s.batch > 0 && oneOf(r, false, true)
 	if r.IntN(3) == 0 {
@@ -129,10 +137,21 @@ func draw(seed uint64) shop {
 	return s
 }
 
+// drawTimeouts has numbers of its own, so that it changes nothing else of a seed's shop. Some timeouts end within the
+// long faults, and some outlast them. In a correct shop, that of the mail client is above a slow reply, and well
+// below the lease.
+func (s *shop) drawTimeouts(seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 1))
+	s.mailTimeout = min(oneOf(r, 25*time.Second, 30*time.Second, time.Minute, 90*time.Second), s.lease/2)
+	s.redisTimeout = oneOf(r, 2*time.Second, 5*time.Second, 30*time.Second, time.Minute)
+}
+
 // switches are the variables of shop.py, in YAML.
 func (s shop) switches() string {
-	return fmt.Sprintf(`{TRANSPORT: %s, QUEUE: %s, SENDERS: %d, PREFETCH: %d, BATCH: %d, CRON: "%t", KEEP: "%t", POLL: %g, LEASE: %g, SCHEDULER: %g, PHASE: %g, DEFECT: %q}`,
-		s.transport, s.queue, s.senders, s.prefetch, s.batch, s.cron, s.keep, s.poll.Seconds(), s.lease.Seconds(), s.scheduler.Seconds(), s.phase.Seconds(), s.defect.name)
+	return fmt.Sprintf(`{TRANSPORT: %s, QUEUE: %s, SENDERS: %d, PREFETCH: %d, BATCH: %d, CRON: "%t", KEEP: "%t", POLL: %g, LEASE: %g, SCHEDULER: %g, PHASE: %g, `+
+		`MAIL_TIMEOUT: %g, REDIS_TIMEOUT: %g, DEFECT: %q}`,
+		s.transport, s.queue, s.senders, s.prefetch, s.batch, s.cron, s.keep, s.poll.Seconds(), s.lease.Seconds(), s.scheduler.Seconds(), s.phase.Seconds(),
+		s.mailTimeout.Seconds(), s.redisTimeout.Seconds(), s.defect.name)
 }
 
 // file is its mailproof.yaml.

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -27,10 +28,13 @@ func TestASeedDrawsOneValidFileAndAllDefectsOccur(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(s.file()), 0o600))
 		_, err := application.Load(path)
 		require.NoError(t, err, s.file())
+		require.Less(t, s.mailTimeout, s.lease)
 		planted[s.defect.name] = true
 	}
 	for _, d := range defects {
 		require.True(t, planted[d.name], d.name)
+		require.NotEmpty(t, d.ids, d.name)
+		require.Subset(t, judge.IDs(), d.ids)
 		require.Contains(t, string(program), `"`+d.name+`"`)
 	}
 }
@@ -49,6 +53,17 @@ func TestVerdictsAreComparedWithWhatWasPlanted(t *testing.T) {
 	require.Equal(t, []string{falseFail}, kinds(checkVerdict(shop{}, lost)))
 	require.Equal(t, []string{miss}, kinds(checkVerdict(lossy, repeated)))
 	require.Equal(t, []string{miss}, kinds(checkVerdict(lossy, undecided)))
+}
+
+func TestEachFindingMustBeTrueOfWhatWasPlanted(t *testing.T) {
+	s := shop{defect: defect{faults: []string{"overlap"}, ids: []string{"two-senders"}}}
+	check := func(ids ...string) []string {
+		causes := facts.Map(ids, func(id string) reports.ApplicationCause { return reports.ApplicationCause{ID: id} })
+		return kinds(checkVerdict(s, reports.ApplicationFault{Name: "overlap", Verdict: verify.Fail, Avoidable: 2, Causes: causes}))
+	}
+	require.Empty(t, check("two-senders", "duplicate-unexplained"))
+	require.Equal(t, []string{wrongID}, check("two-senders", "batch-repeated"))
+	require.Equal(t, []string{wrongID}, check("lost-unexplained"))
 }
 
 // killedOnce is a true result: process 7 is killed in its attempt, and process 8 sends the email ten seconds later.

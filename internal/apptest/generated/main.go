@@ -1,8 +1,8 @@
 // Command generated tests "mailproof test" with generated applications: "make generated".
 //
 // Each seed draws the switches of shop.py, some faults, and perhaps one planted defect. A correct shop must not fail,
-// a planted defect must be found by its fault, and the counts, times and processes of each result must agree with
-// the shop's own log.
+// a planted defect must be found by its fault, no finding may name another cause, and the counts, times and processes
+// of each result must agree with the shop's own log.
 package main
 
 import (

@@ -12,12 +12,13 @@ import (
 	"mailproof/reports"
 )
 
-// The oracle reads verdicts, counts and records. It reads no sentence.
+// The oracle reads verdicts, ids, counts and records. It reads no sentence.
 
 // Kinds of a [mistake].
 const (
 	falseFail    = "false FAIL"
 	miss         = "miss"
+	wrongID      = "wrong finding"
 	disagreement = "disagreement with the log"
 	notRun       = "error"
 )
@@ -25,7 +26,7 @@ const (
 // mistake is one of mailproof.
 type mistake struct{ kind, text string }
 
-// checkVerdict compares the verdict of a fault with what was planted.
+// checkVerdict compares the verdict and the findings of a fault with what was planted.
 func checkVerdict(s shop, f reports.ApplicationFault) []mistake {
 	ids := facts.Map(f.Causes, func(c reports.ApplicationCause) string { return c.ID })
 	result := fmt.Sprintf("%s: %s %v, %d missing, %d avoidable duplicates", f.Name, f.Verdict, ids, f.Lost, f.Avoidable)
@@ -39,8 +40,19 @@ func checkVerdict(s shop, f reports.ApplicationFault) []mistake {
 		return []mistake{{falseFail, result}}
 	case planted && (f.Verdict != verify.Fail || harm == 0):
 		return []mistake{{miss, result}}
+	case planted && slices.ContainsFunc(ids, s.defect.contradicts):
+		return []mistake{{wrongID, result + "; planted: " + s.defect.name}}
 	}
 	return nil
+}
+
+// contradicts reports whether the id of a finding names another cause than the defect, or another symptom.
+func (d defect) contradicts(id string) bool {
+	unexplained := "duplicate-unexplained"
+	if d.loses {
+		unexplained = "lost-unexplained"
+	}
+	return id != unexplained && !slices.Contains(d.ids, id)
 }
 
 // comparison is that of one run's result with the shop's log.

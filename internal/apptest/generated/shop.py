@@ -19,7 +19,8 @@ from typing import Any
 
 ENV = os.environ
 DEFECT = ENV["DEFECT"]
-TIMEOUT = 3 if DEFECT == "short-timeout" else 30  # above a slow reply, and below each lease
+TIMEOUT = 3 if DEFECT == "short-timeout" else float(ENV["MAIL_TIMEOUT"])
+REDIS_TIMEOUT = float(ENV["REDIS_TIMEOUT"])
 BATCH = int(ENV["BATCH"])
 RETRY_DELAY = 1
 QUEUE_ERRORS = (OSError, sqlite3.Error)
@@ -72,7 +73,7 @@ class Redis:
             try:
                 if self.stream is None:
                     address = (ENV["REDIS_HOST"], int(ENV["REDIS_PORT"]))
-                    self.stream = socket.create_connection(address, timeout=30).makefile("rw", newline="")
+                    self.stream = socket.create_connection(address, REDIS_TIMEOUT).makefile("rw", newline="")
                 self.stream.write(f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words))
                 self.stream.flush()
                 return self.reply()
