@@ -125,6 +125,7 @@ type ApplicationMail struct {
 	// Detail says what the evidence shows, such as "its order was cancelled".
 	Detail string `json:"detail,omitempty"`
 	// Next says what the application did after it lost the email: further attempts, statements, and what it logged.
+	// For a duplicate, it has what was logged.
 	Next []string `json:"next,omitempty"`
 	// Dialogue is what was said on the connections of its attempts, without credentials.
 	Dialogue []string `json:"dialogue,omitempty"`

@@ -128,7 +128,8 @@ func (l *followedLog) read(last bool) {
 	}
 }
 
-// noteLogs keeps the usual lines of a fault-free run. If an email is missing, it keeps the new lines too.
+// noteLogs keeps the usual lines of a fault-free run. If an email is missing or may have come twice, it keeps the
+// new lines too.
 func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool) {
 	texts := map[string][]string{}
 	for _, out := range outputs {
@@ -141,7 +142,7 @@ func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool)
 	if t.how == learning {
 		r.LogShapes = record.LogShapes(logs)
 	}
-	if !missing {
+	if !missing && !mayHaveCopies(r) {
 		return
 	}
 	if t.how != learning {
@@ -150,4 +151,19 @@ func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool)
 		return
 	}
 	r.Logged = record.NewLines(outputs, nil) // an earlier run may have lost emails in the same way
+}
+
+// mayHaveCopies reports whether somebody has got several emails. Only the judge knows which of them are the same.
+func mayHaveCopies(r *facts.Record) bool {
+	served := map[string]bool{}
+	for _, a := range r.Rows {
+		if !a.Stored {
+			continue
+		}
+		if served[facts.RecipientOf(a)] {
+			return true
+		}
+		served[facts.RecipientOf(a)] = true
+	}
+	return false
 }

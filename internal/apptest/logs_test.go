@@ -21,3 +21,12 @@ func TestALogIsFollowedInWholeLines(t *testing.T) {
 	log.read(true)
 	require.Equal(t, []string{"one\n", "two\n", "new\n", "end"}, facts.Map(log.outputs, func(o record.Output) string { return o.Text }))
 }
+
+func TestNewLinesAreKeptIfAnEmailMayHaveComeTwice(t *testing.T) {
+	for _, storedTwice := range []bool{false, true} {
+		r := &facts.Record{Rows: []row{{Recipient: "ann@shop.test", Stored: storedTwice}, {Recipient: "ann@shop.test", Stored: true}}}
+		live := &trial{tester: new(tester)}
+		live.noteLogs([]record.Output{{File: "worker.log", Text: "error: closed"}}, r, false)
+		require.Equal(t, storedTwice, len(r.Logged) > 0)
+	}
+}

@@ -72,17 +72,19 @@ func (r *Run) WritesNear(recipient string) (all []Write) {
 	return all
 }
 
-// AftermathOf returns what followed the last of a missing email's attempts.
-func (r *Run) AftermathOf(recipient string, attempts []Attempt) (next Aftermath) {
-	since := r.LostAt(recipient, attempts)
+// AftermathOf returns what happened in the window of a missing email, and the later statements with its address.
+func (r *Run) AftermathOf(w Window, attempts []Attempt) (next Aftermath) {
 	if len(attempts) == 0 {
 		next.Refused = r.refusedConnections()
 	}
-	next.Unnamed = r.UnnamedAfter(since)
+	next.Unnamed = Filter(r.UnnamedAfter(w.From), func(a Attempt) bool { return w.Has(a.From) })
 	for _, s := range r.Statements {
-		own := Names(s, recipient)
+		own := Names(s, w.Recipient)
+		if !own {
+			s = w.clip(s)
+		}
 		switch {
-		case s.To < since, !own && r.namesCustomer(s):
+		case s.Count == 0, s.To < w.From, !own && r.namesCustomer(s):
 		case s.State != "":
 			next.Failed = addStatement(next.Failed, s)
 			if next.Blocking == nil && own && r.blocks(s) {
@@ -94,6 +96,22 @@ func (r *Run) AftermathOf(recipient string, attempts []Attempt) (next Aftermath)
 	}
 	slices.SortStableFunc(next.Failed, func(a, b Statement) int { return b.Count - a.Count })
 	return next
+}
+
+// clip counts only the runs of a statement that are known to be in the window. The record has its first and its last.
+func (w Window) clip(s Statement) Statement {
+	switch {
+	case w.Has(s.From) && w.Has(s.To):
+	case w.Has(s.From):
+		s.To = s.From
+		s.Count = 1
+	case w.Has(s.To):
+		s.From = s.To
+		s.Count = 1
+	default:
+		s.Count = 0
+	}
+	return s
 }
 
 // addStatement sums up those with one name and one kind of error.

@@ -2,54 +2,24 @@ package facts
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
 	"mailproof/internal/apptest/record"
 )
 
-// Quote is a line of a log that may explain a missing email.
-type Quote struct {
-	record.LogLine      // Count is for the email's processes and time
-	Untimed        bool // the record is too old to say when and by whom it was logged
-}
+// Quote is a line of a log that may explain a missing email or a duplicate. Count is for the email's [Window].
+type Quote struct{ record.LogLine }
 
-// QuoteFor returns the most telling new line that the processes of a missing email have logged in its time, nil if
-// there is none. That time begins with its last attempt, its fault or its order. It ends with the next broken step or
-// service, unless the email waits behind a stop. A line that names another customer is never quoted, and one that
-// names this customer at any later time.
-func (r *Run) QuoteFor(recipient string, attempts []Attempt, behindStop bool) *Quote {
-	if r.Logged == nil && r.NewLogLine != nil {
-		return &Quote{LogLine: *r.NewLogLine, Untimed: true}
-	}
-	from, until := r.LostAt(recipient, attempts), int64(math.MaxInt64)
-	var processes []string
-	for _, a := range attempts {
-		processes = append(processes, r.SenderOf(a).Process)
-	}
-	p, met := r.CaseOf(recipient)
-	if behindStop {
-		p, met = r.StopCase()
-		from = r.StoppedAt()
-		processes = r.SendingProcesses()
-	}
-	if met && p.AtStep() {
-		processes = append(processes, p.Process())
-	}
-	for _, c := range r.Cases {
-		if c.From > max(from, p.To) && !behindStop {
-			until = min(until, c.From)
-		}
-	}
+// QuoteIn returns the most telling new line that the processes of an email have logged in its window, nil if there is
+// none. A line that names another customer is never quoted, and one that names this customer at any later time.
+//
+// Without a fault, nothing says which lines are new. There it is an error, or a line about this customer that is no routine.
+func (r *Run) QuoteIn(w Window) *Quote {
 	var best *Quote
 	byShape := map[string]*Quote{}
 	for _, l := range r.Logged {
-		own := strings.Contains(strings.ToLower(l.Text), recipient)
-		ofProcess := l.Process == "" || len(processes) == 0 || slices.Contains(processes, l.Process)
-		telling := !r.hasCustomerIn(l.Text) && (l.IsError || !r.FaultFree()) // without a fault, every line is new
-		fits := ofProcess && l.At <= until && telling
-		if l.At < from || !own && !fits {
+		if !r.mayConcern(l, w) {
 			continue
 		}
 		q := byShape[l.File+l.Shape]
@@ -64,6 +34,31 @@ func (r *Run) QuoteFor(recipient string, attempts []Attempt, behindStop bool) *Q
 		}
 	}
 	return best
+}
+
+func (r *Run) mayConcern(l record.Logged, w Window) bool {
+	if l.At < w.From {
+		return false
+	}
+	if strings.Contains(strings.ToLower(l.Text), w.Recipient) {
+		return !r.FaultFree() || !r.isRoutine(l)
+	}
+	ofProcess := l.Process == "" || len(w.Processes) == 0 || slices.Contains(w.Processes, l.Process)
+	telling := l.IsError || !r.FaultFree()
+	return ofProcess && telling && w.Has(l.At) && !r.hasCustomerIn(l.Text)
+}
+
+// isRoutine reports whether such a line was also logged for a customer whose emails have all arrived once.
+func (r *Run) isRoutine(l record.Logged) bool {
+	return slices.ContainsFunc(r.Logged, func(other record.Logged) bool {
+		if other.Shape != l.Shape {
+			return false
+		}
+		text := strings.ToLower(other.Text)
+		named := Filter(r.Deliveries, func(d Delivery) bool { return !d.Optional && strings.Contains(text, d.Promise.Recipient) })
+		harmed := func(d Delivery) bool { return d.Email == nil || len(d.Copies) > 1 }
+		return len(named) > 0 && !slices.ContainsFunc(named, harmed)
+	})
 }
 
 // rank is highest for an error. A line that its logger calls information may only have the word, as in the name of a header.

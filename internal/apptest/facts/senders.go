@@ -161,25 +161,26 @@ type Conduct struct {
 	Activity
 }
 
-// ConductAfter has one for each of some processes. It has none if the sender of a later attempt is not known.
-func (r *Run) ConductAfter(at int64, processes []string) (all []Conduct) {
-	unknown := func(a Attempt) bool { return a.From > at && r.SenderOf(a) == Sender{} }
+// ConductAfter has one for each of some processes, up to a second instant. It has none if the sender of a later attempt is not known.
+func (r *Run) ConductAfter(at, until int64, processes []string) (all []Conduct) {
+	between := func(t int64) bool { return at < t && t <= until }
+	unknown := func(a Attempt) bool { return between(a.From) && r.SenderOf(a) == Sender{} }
 	if len(r.Connections)+len(r.Activities) == 0 || slices.ContainsFunc(r.Attempts, unknown) {
 		return nil
 	}
 	for _, name := range processes {
 		own := Conduct{Process: name}
-		own.Attempts = Filter(r.Attempts, func(a Attempt) bool { return a.From > at && r.SenderOf(a).Process == name })
+		own.Attempts = Filter(r.Attempts, func(a Attempt) bool { return between(a.From) && r.SenderOf(a).Process == name })
 		for _, c := range r.Connections {
 			switch {
-			case c.Process != name, len(c.Lines) == 0:
+			case c.Process != name, len(c.Lines) == 0, c.Lines[0].At > until:
 			case c.Lines[0].At > at:
 				own.Connections++
 			default:
 				own.Last = c
 			}
 		}
-		own.Starts = len(Filter(r.ProcessEvents, func(e Event) bool { return e.Process == name && e.Kind == started && e.At > at }))
+		own.Starts = len(Filter(r.ProcessEvents, func(e Event) bool { return e.Process == name && e.Kind == started && between(e.At) }))
 		own.Activity, _ = Find(r.Activities, func(a application.Activity) bool { return a.Process == name })
 		all = append(all, own)
 	}

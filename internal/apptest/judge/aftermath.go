@@ -19,8 +19,12 @@ var explainedByRetries = []defect{notRetried, jobLost, lostInOutage, lostUnexpla
 // addAftermath shows what the application did after it lost an email. A statement with the email's address that
 // fails permanently becomes its cause. The verdict stays as it is.
 func addAftermath(r *facts.Run, f *finding) {
-	next := r.AftermathOf(f.mail.Recipient, f.attempts)
-	f.mail.Next = slices.Concat(describeWrites(r, *f), describeAftermath(r, f.mail.Recipient, next), describeConduct(r, *f), describeLog(r, *f))
+	w := r.WindowOfLoss(f.mail.Recipient, f.attempts)
+	if f.id == sendingStops {
+		w = r.WindowOfStop(f.mail.Recipient)
+	}
+	next := r.AftermathOf(w, f.attempts)
+	f.mail.Next = slices.Concat(describeWrites(r, *f, w), describeAftermath(r, f.mail.Recipient, next), describeConduct(r, *f, w), describeLog(r, w))
 	if next.Blocking != nil && slices.Contains(explainedByRetries, f.id) {
 		// It has no place, because every fault that causes a retry shows the same defect.
 		f.cause = because(retryFails, f.detail+"; then "+next.Blocking.Name+" failed for this customer").formerly(append([]defect{f.id}, f.formerIDs...)...)
@@ -52,7 +56,7 @@ func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (li
 const maxWrites = 5
 
 // describeWrites shows what happened around the order of an email whose loss no fault explains.
-func describeWrites(r *facts.Run, f finding) (lines []string) {
+func describeWrites(r *facts.Run, f finding, window facts.Window) (lines []string) {
 	o, ordered := r.OrderOf(f.mail.Recipient)
 	unexplained := f.id == lostUnexplained && !f.interrupted && f.shown() != missingAfterConnection
 	if !ordered || (f.id != lostWithoutFault && !unexplained) {
@@ -61,7 +65,7 @@ func describeWrites(r *facts.Run, f finding) (lines []string) {
 	if a, ok := facts.Find(r.Attempts, func(a facts.Attempt) bool { return a.From < o.To && a.To > o.From && facts.RecipientOf(a) != o.Email }); ok {
 		lines = append(lines, "while it was ordered, the email to "+a.Recipient+" was being sent")
 	}
-	near := r.WritesNear(o.Email)
+	near := facts.Filter(r.WritesNear(o.Email), func(w facts.Write) bool { return w.From < window.Until })
 	for _, w := range near[:min(len(near), maxWrites)] {
 		text := fmt.Sprintf("%.2f s after the order began, %s changed %d %s", w.After.Seconds(), w.Name, w.Rows, either(w.Rows == 1, "row", "rows"))
 		if facts.Names(w.Statement, o.Email) {
@@ -90,19 +94,28 @@ func lostAt(r *facts.Run, f finding) (at int64, when string) {
 }
 
 // describeConduct says whether each sender went on, and the process after whose step the sending stopped.
-func describeConduct(r *facts.Run, f finding) []string {
+func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
 	processes := r.SendingProcesses()
 	if p, ok := r.StopCase(); ok && f.id == sendingStops && p.Process() != facts.OrderCommand {
 		processes = union(processes, p.Process())
 	}
 	at, when := lostAt(r, f)
-	return facts.Map(r.ConductAfter(at, processes), func(c facts.Conduct) string {
+	conduct := r.ConductAfter(at, r.Closed, processes)
+	until := ""
+	if w.Ends() && f.id != sendingStops { // a stop lasts to the end of the run
+		// A sender that did nothing until the next fault may have had nothing to do.
+		conduct = facts.Filter(r.ConductAfter(at, w.Until, processes), func(c facts.Conduct) bool {
+			return slices.ContainsFunc(c.Attempts, func(a facts.Attempt) bool { return a.Stored || a.To < w.Until })
+		})
+		until = " before the next fault"
+	}
+	return facts.Map(conduct, func(c facts.Conduct) string {
 		sent := facts.Filter(c.Attempts, func(a facts.Attempt) bool { return a.Stored })
 		if recipients := union(nil, facts.Map(sent, facts.RecipientOf)...); len(recipients) > 0 {
-			return fmt.Sprintf("%s went on %s, and sent email to %s", c.Process, when, quantity(len(recipients), "recipient"))
+			return fmt.Sprintf("%s went on %s, and sent email to %s%s", c.Process, when, quantity(len(recipients), "recipient"), until)
 		}
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
-			return fmt.Sprintf("%s went on trying the mail server, and sent nothing (attempts or connections: %d)", c.Process, n)
+			return fmt.Sprintf("%s went on trying the mail server, and sent nothing%s (attempts or connections: %d)", c.Process, until, n)
 		}
 		text := c.Process + " did nothing more at the mail server"
 		if r.Unconnected > 0 { // nothing shows who has tried those
@@ -144,16 +157,26 @@ func describeActivity(r *facts.Run, c facts.Conduct) (text string) {
 	return text
 }
 
-func describeLog(r *facts.Run, f finding) []string {
-	switch q := r.QuoteFor(f.mail.Recipient, f.attempts, f.id == sendingStops); {
-	case q != nil && q.Untimed:
-		return []string{fmt.Sprintf("most frequent new line in %s (%d in the whole run): %s", q.File, q.Count, q.Text)}
-	case q != nil:
-		return []string{fmt.Sprintf("new line in %s%s: %s", q.File, either(q.Count > 1, fmt.Sprintf(", %d times", q.Count), ""), q.Text)}
-	case len(r.Activities) > 0 && !r.FaultFree():
-		return []string{"its processes logged nothing new at that time"}
+// describeLog is [quoteLog] for a missing email, where silence says something too.
+func describeLog(r *facts.Run, w facts.Window) []string {
+	if l := r.NewLogLine; l != nil && r.Logged == nil { // the record is too old to say when and by whom it was logged
+		return []string{fmt.Sprintf("most frequent new line in %s (%d in the whole run): %s", l.File, l.Count, l.Text)}
 	}
-	return nil
+	quoted := quoteLog(r, w)
+	if quoted == nil && len(r.Activities) > 0 && !r.FaultFree() {
+		return []string{"at that time, its processes logged nothing new that may be about this email"}
+	}
+	return quoted
+}
+
+// quoteLog calls a line new only under a fault: a run without one is compared with no other.
+func quoteLog(r *facts.Run, w facts.Window) []string {
+	q := r.QuoteIn(w)
+	if q == nil {
+		return nil
+	}
+	times := either(q.Count > 1, fmt.Sprintf(", %d times", q.Count), "")
+	return []string{fmt.Sprintf("%s in %s%s: %s", either(r.FaultFree(), "line", "new line"), q.File, times, q.Text)}
 }
 
 // howOften is " 10 times within 2 s" on the application's clock, and "" for once.

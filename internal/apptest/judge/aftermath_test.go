@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
@@ -168,4 +169,74 @@ func TestEachSymptomHasAnExampleAndTheLargestLossIsFirst(t *testing.T) {
 	require.Len(t, found[0].More, 1)
 	require.Equal(t, missingAfterRejection.usual, found[0].More[0].Example.Advice)
 	require.Equal(t, "shown by at-dot, again", found[0].More[0].ShownBy())
+}
+
+// log adds a line to a file that anybody may write.
+func (s *story) log(text string) {
+	s.Logged = append(s.Logged, record.NewLines([]record.Output{{File: "a.log", At: s.pass(time.Millisecond), Text: text}}, nil)...)
+}
+
+func TestADuplicateQuotesWhatWasLoggedBetweenItsCopies(t *testing.T) {
+	f := Judge(whenBroken(func(s *story) {
+		s.log("error: earlier")
+		s.confirm(3)
+		s.log("error: use of closed connection")
+		s.log("error: cannot send to " + customer(4))
+		s.confirm(3)
+		s.pass(time.Second)
+		s.log("error: later")
+	}))
+	require.Equal(t, []string{"new line in a.log: error: use of closed connection"}, f.Causes[0].Emails[0].Next)
+}
+
+func TestWithoutAFaultNoLineIsNewAndRoutineIsNotQuoted(t *testing.T) {
+	l, r := whenBroken(func(s *story) {
+		s.log("skipped " + customer(3))
+		s.each(func(n int) { s.log("about to send to " + customer(n)) })
+	})
+	r.Fault = facts.NoFault
+	require.Equal(t, []string{"line in a.log: skipped " + customer(3)}, Judge(l, r).Causes[0].Emails[0].Next)
+}
+
+func TestWhatFollowedALossEndsAtTheNextFault(t *testing.T) {
+	kill := func(s *story, _ int) {
+		s.event("worker", application.Killed)
+		s.event("relay", application.Killed)
+	}
+	outage := func(s *story, n int) {
+		if s.Breaks == nil {
+			s.Breaks = new(record.Breaks)
+		}
+		c := faults.Case{Label: "redis", OfService: true, Customers: []string{customer(n)}, From: s.pass(1), To: s.pass(time.Second)}
+		s.Breaks.Cases = append(s.Breaks.Cases, c)
+	}
+	for name, inject := range map[string]func(*story, int){"kills": kill, "outages": outage} {
+		t.Run(name, func(t *testing.T) {
+			f := Judge(tell(1, Settings{Processes: true}, func(s *story) {
+				s.event("worker", "started")
+				s.orders()
+				s.each(func(n int) {
+					switch {
+					case s.broken() && n == 1:
+						inject(s, n)
+						s.log("error: its own")
+						s.failInsert("57P01", 9)
+						return
+					case s.broken() && n == 4:
+						inject(s, n)
+						s.log("error: of the next fault")
+						s.Statements[0].To = s.pass(1)
+						s.failInsert("26000", 3)
+						s.rejectUnnamed(1)
+					}
+					s.by("worker", "smtp", n)
+				})
+			}))
+			require.Equal(t, []string{
+				"INSERT notices, for this or another email, failed: duplicate key (INSERT INTO notices VALUES ($1))",
+				"worker went on while this email waited, and sent email to 2 recipients before the next fault",
+				"new line in a.log: error: its own",
+			}, f.Causes[0].Emails[0].Next)
+		})
+	}
 }

@@ -72,8 +72,10 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 		if at := slices.IndexFunc(all, func(f finding) bool { return f.id == c.id && f.byClock == byClock }); at >= 0 {
 			all[at].n++
 		} else {
-			all = append(all, findingIn(r, d, class, c, what))
-			all[len(all)-1].byClock = byClock
+			f := findingIn(r, d, class, c, what)
+			f.byClock = byClock
+			f.mail.Next = quoteLog(r, r.WindowOfCopies(a, b))
+			all = append(all, f)
 		}
 	}
 	return all

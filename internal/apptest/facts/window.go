@@ -1,0 +1,98 @@
+package facts
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Window is the time in which what an application does may be about one email. It ends when the next fault is
+// injected into a step, a service or a process: what follows may be about that one. The rules of the mail server do
+// not end it, because they are one fault that meets many emails at once.
+type Window struct {
+	Recipient   string
+	From, Until int64
+	// Processes have handled the email. It is empty if none is known.
+	Processes []string
+}
+
+// endless is the end of a window that no fault follows.
+const endless = math.MaxInt64
+
+// logDelay is how much later than it was written a line of a log may be read.
+const logDelay = 500 * time.Millisecond
+
+// Has reports whether an instant is in the window.
+func (w Window) Has(at int64) bool { return w.From <= at && at < w.Until }
+
+// Ends reports whether the window ends before the run does.
+func (w Window) Ends() bool { return w.Until != endless }
+
+// WindowOfLoss begins with a missing email's last attempt, or else with its fault or its order.
+func (r *Run) WindowOfLoss(recipient string, attempts []Attempt) Window {
+	own, _ := r.CaseOf(recipient)
+	return r.window(recipient, r.LostAt(recipient, attempts), own, r.processesOf(attempts))
+}
+
+// WindowOfStop begins with the fault after which all sending stopped.
+func (r *Run) WindowOfStop(recipient string) Window {
+	own, _ := r.StopCase()
+	return r.window(recipient, r.StoppedAt(), own, r.SendingProcesses())
+}
+
+// WindowOfCopies begins with the first of two copies, or with their fault, and ends with the second at the latest.
+func (r *Run) WindowOfCopies(first, second Attempt) Window {
+	recipient := RecipientOf(first)
+	from := first.From
+	own, met := r.CaseOf(recipient)
+	if met {
+		from = min(from, own.From)
+	}
+	w := r.window(recipient, from, own, r.processesOf([]Attempt{first, second}))
+	w.Until = min(w.Until, second.From+logDelay.Nanoseconds())
+	return w
+}
+
+func (r *Run) processesOf(attempts []Attempt) []string {
+	return Map(attempts, func(a Attempt) string { return r.SenderOf(a).Process })
+}
+
+// window takes the zero Case for an email that none has met.
+func (r *Run) window(recipient string, from int64, own Case, processes []string) Window {
+	w := Window{Recipient: recipient, From: from, Until: endless, Processes: processes}
+	met := own.From != 0
+	if met && own.AtStep() {
+		w.Processes = append(w.Processes, own.Process())
+	}
+	later := Filter(r.injections(), func(at int64) bool { return at > max(from, own.From, own.To) })
+	namesCustomers := len(r.Orders) > 0 && r.Breaks != nil
+	if !met && !namesCustomers && len(later) > 0 {
+		later = later[1:] // the first one may be the email's own
+	}
+	if len(later) > 0 {
+		w.Until = later[0]
+	}
+	return w
+}
+
+// injections are the instants at which faults of steps, services or processes began, in order.
+func (r *Run) injections() []int64 {
+	times := Map(r.Cases, func(c Case) int64 { return c.From })
+	for _, chain := range r.Chains() {
+		times = append(times, chain.Faults[0].From)
+	}
+	if len(times) > 0 { // the signals are part of these
+		return slices.Sorted(slices.Values(times))
+	}
+	for _, e := range r.ProcessEvents {
+		if !slices.Contains([]EventKind{Killed, Terminated, Paused}, e.Kind) {
+			continue
+		}
+		// Signals without an attempt between them are one fault, such as a kill of two processes.
+		between := func(a Attempt) bool { return times[len(times)-1] < a.From && a.From < e.At }
+		if len(times) == 0 || slices.ContainsFunc(r.Attempts, between) {
+			times = append(times, e.At)
+		}
+	}
+	return times
+}
