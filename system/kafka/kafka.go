@@ -86,6 +86,8 @@ type Consumer struct {
 	began atomic.Int64
 	// uncommitted is set while the last commit has failed. Only Run uses it.
 	uncommitted bool
+	// lastBatchTook includes the commit. Only Run uses it.
+	lastBatchTook time.Duration
 
 	mu sync.Mutex
 	// committed are the partitions of a new topic that have an offset of this process; nil: the
@@ -222,11 +224,11 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 		polling, cancel = context.WithTimeout(ctx, commitAgain)
 		defer cancel()
 	}
-	fetches := client.PollRecords(polling, batch)
+	fetches := fetchBatch(polling, client, c.lastBatchTook)
 	if ctx.Err() != nil {
 		return true
 	}
-	if polling.Err() != nil && fetches.NumRecords() == 0 && errors.Is(fetches.Err0(), polling.Err()) {
+	if foundNothing(polling, fetches) {
 		c.commit(ctx, client, nil)
 		return true
 	}
@@ -254,7 +256,10 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 		return !failed
 	}
 	c.began.Store(time.Now().UnixNano())
-	defer c.began.Store(0)
+	defer func() {
+		c.lastBatchTook = c.Busy()
+		c.began.Store(0)
+	}()
 	if err := c.process(ctx, records); err != nil {
 		return true // ctx ended: not committed, read again
 	}
