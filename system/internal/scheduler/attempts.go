@@ -234,6 +234,7 @@ func (e *Entry) endAttempt() {
 	if a.connection == nil {
 		return
 	}
+	a.releaseNextProbe()
 	if a.reply != nil && a.reply.Result == Accepted {
 		a.link.grow(a)
 	}

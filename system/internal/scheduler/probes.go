@@ -113,6 +113,21 @@ func (k *Link) mayProbe(e *Entry, b *breaker) bool {
 	return !hangsStill && k.health.recipients[e.Recipient].failedAt == 0 && k.s.reachedOrSetTimer(b.probedAt+pause(Lost, b.probedAt-b.since))
 }
 
+// releaseNextProbe ends the wait that [Entry.Claimed] has begun at a breaker for which this probe brought no verdict.
+// One that found the provider down has risked no email, so it starts no pause: the provider's breaker sets the pace.
+func (a *attempt) releaseNextProbe() {
+	foundOutage := a.reply != nil && a.reply.Result.concernsEverybody() && !a.reply.Result.isLimit()
+	for _, b := range a.link.health.trippedBreakers(a.entry) {
+		if !a.isProbe || b.probedAt != a.claimedAt+maxSilence {
+			continue
+		}
+		b.probedAt = a.link.s.now
+		if foundOutage {
+			b.probedAt = b.failedAt
+		}
+	}
+}
+
 // isSparedProbes reports that a probe could give the customer yet another copy, and that another provider may take the email.
 func (e *Entry) isSparedProbes(k *Link) bool {
 	if !e.MayHaveArrived {

@@ -415,3 +415,25 @@ func TestARejectedSenderIsNotBlamedOnAProcessBecauseOthersAreConnected(t *testin
 		require.Equal(t, Reachability{CutOff: true}, l.Reachability())
 	}
 }
+
+// An HTTP provider breaks off its requests when it goes down, and then refuses connections.
+func TestAnOutageThatBeginsWithLostRepliesEndsWithTheNextProbe(t *testing.T) {
+	for outage := 3 * sec; outage < 6*sec; outage += 300 * ms {
+		w := newWorld(t)
+		cfg := laneConfig(primary)
+		cfg.LoginProbes = false
+		l := w.addLane(cfg)
+		w.offerMany(l, "bad#@one.test", 3)
+		w.run(100*ms, failing(Lost, primary))
+		w.offerMany(l, "guest#@one.test", 10)
+		w.run(outage, func(_, recipient string) Result {
+			if recipient == "" {
+				return Accepted // it connects only with a request
+			}
+			return NoConnection
+		})
+		w.run(2*sec, allWork)
+		require.Equal(t, 10, w.acceptedBy(primary), "after an outage of %s", outage)
+		require.Zero(t, w.postponed())
+	}
+}
