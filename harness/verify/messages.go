@@ -14,7 +14,7 @@ const leastRetries = 10
 // But they can overload the broker.
 var messagesHaveAReason = rule{
 	name:      "messages-have-a-reason",
-	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most. A retry does not give its message back to the broker.",
+	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most. A retry does not give its message back to the broker. An instance that cannot reach its provider may leave a message to another one.",
 	needs:     needsWAL,
 	rare:      true, // nothing can be said where such a fault acted
 	check: func(e *Evidence, r *report) {
@@ -44,6 +44,9 @@ var messagesHaveAReason = rule{
 				}
 			}
 		})
+		withdrawn := e.returnedByWithdrawal()
+		reasons += withdrawn
+		returned -= float64(withdrawn)
 		r.looked(int(delivered))
 		if int(delivered) > reasons {
 			r.missed(e, e.Start, e.End, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
@@ -51,6 +54,23 @@ var messagesHaveAReason = rule{
 			r.missed(e, e.Start, e.End, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
 		}
 	},
+}
+
+// returnedByWithdrawal is how many messages the senders have left to each other, by their own count. It is believed only
+// for several senders, with a fault of a provider, and for one message of each email.
+func (e *Evidence) returnedByWithdrawal() int {
+	breaksProvider := func(f *evidence.Fault) bool { return f.Breaks(evidence.MailServer) || f.Breaks(evidence.SMSProvider) }
+	if len(e.senders) < 2 || e.installed(breaksProvider) == nil {
+		return 0
+	}
+	returned, emails := 0, 0
+	for name, n := range e.Final.Counters {
+		if strings.Contains(name, "returned_messages_total{") {
+			returned += int(n)
+		}
+	}
+	e.mails(func(*Mail) { emails++ })
+	return min(returned, emails)
 }
 
 func (e *Evidence) brokerOrDatabaseBroke() bool {

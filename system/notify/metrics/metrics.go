@@ -20,6 +20,7 @@ type Set struct {
 	sendSeconds *prometheus.HistogramVec
 	retries     *prometheus.CounterVec
 	acks        *prometheus.CounterVec
+	returned    *prometheus.CounterVec
 	claims      *prometheus.CounterVec
 	deadLetters *prometheus.CounterVec
 	revived     *prometheus.CounterVec
@@ -69,6 +70,7 @@ func New() *Set {
 	s.deadLetters = s.counter("dead_letters_total", "confirmed publishes to the dead-letter queue: dead (the email is DEAD), bad-address (a campaign's email is DEAD because of its address), unreadable (names no email), failed (handling panicked, or failed while Postgres worked)", "lane", "cause")
 	s.revived = s.counter("dead_letters_revived_total", "dead letters that were published again because their email could still be sent", "lane", "cause")
 	s.acks = s.counter("acks_total", "acks by result: ok, stale (the connection had ended, so the message is redelivered)", "lane", "result")
+	s.returned = s.counter("returned_messages_total", "messages that a withdrawn lane has left to the other instances", "lane")
 	s.stops = s.counter("refused_settles_total", "outcomes that came too late, because another worker had taken the row", "lane")
 	s.bridge = s.counter("bridge_events_total", "events read from Kafka: inserted (new email), duplicate, published, stale (too old to send), parked (malformed, or always failing), cancelled", "result")
 	s.campaigns = s.counter("campaign_mails_total", "emails that campaigns requested: new, known (requested before)", "result")
@@ -146,6 +148,7 @@ func (s *Set) Start(lane string, retryQueues []string) {
 	for _, result := range []string{"ok", "stale"} {
 		s.acks.WithLabelValues(lane, result)
 	}
+	s.returned.WithLabelValues(lane)
 	for _, cause := range []string{"dead", "bad-address", "unreadable", "failed"} {
 		s.deadLetters.WithLabelValues(lane, cause)
 	}
@@ -316,6 +319,9 @@ func (s *Set) Ack(lane string, stale bool) {
 	}
 	s.acks.WithLabelValues(lane, result).Inc()
 }
+
+// Returned counts a message that a withdrawn lane has left to the other instances.
+func (s *Set) Returned(lane string) { s.returned.WithLabelValues(lane).Inc() }
 
 // RefusedSettle counts an outcome that came too late, because another worker had taken the row.
 func (s *Set) RefusedSettle(lane string) { s.stops.WithLabelValues(lane).Inc() }

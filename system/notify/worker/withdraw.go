@@ -36,6 +36,7 @@ func (w *Worker) setWithdrawn(withdrawn bool) {
 // giveBack leaves a delivery to the other processes, without a claim. The paused consumer requeues it, so that it keeps
 // its place. That counts against the queue's delivery limit, so one that was delivered before is replaced instead.
 func (w *Worker) giveBack(ctx context.Context, d *amqp.Delivery) error {
+	w.cfg.Metrics.Returned(w.cfg.Type.Lane())
 	if !d.Redelivered && d.DeliveryCount == 0 {
 		return nil
 	}
