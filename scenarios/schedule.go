@@ -306,6 +306,15 @@ func (s Schedule) Needs(one faults.Needs) bool {
 	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return FaultNeeds(f.Name, one) })
 }
 
+// breaksAServer reports whether a fault is aimed at Postgres, RabbitMQ or Kafka. Only those use the proxies, which
+// take CPU time from the system and delay each of its round trips.
+func (s Schedule) breaksAServer() bool {
+	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool {
+		kind := scheduledKind(f.Name)
+		return kind.Breaks(evidence.Postgres) || kind.Breaks(evidence.RabbitMQ) || kind.Breaks(evidence.Kafka)
+	})
+}
+
 func scheduledVariants() map[string]Variant {
 	all := map[string]Variant{}
 	for _, v := range []Variant{atLeastOnce(), atMostOnce(), idempotent(), idempotentHTTP(), atMostOnceHTTP()} {
@@ -323,7 +332,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
 	system := fast()
-	system.Proxies, system.MailServices, system.Backup = true, 2, s.Backup
+	system.Proxies, system.MailServices, system.Backup = s.breaksAServer(), 2, s.Backup
 	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
 	system.Monolith, system.WakeUps, system.Login, system.OAuth, system.Env = s.Monolith, s.WakeUps, s.Login, s.OAuth, map[string]string{}
 	if s.OneSender {

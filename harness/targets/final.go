@@ -470,6 +470,7 @@ func (p *Pipeline) notArrived(ctx context.Context, events []event) (map[string]s
 // removeOwn removes what the run had on the shared infrastructure. A long search makes hundreds of
 // runs, and a server that is killed would have to recover the data of all of them.
 func (p *Pipeline) removeOwn(ctx context.Context) error {
+	p.producer.close()
 	err := p.dropDatabases(ctx)
 	if len(p.programs) == 0 || p.vhost == "" {
 		return err // there are no queues and topics, or they may not exist

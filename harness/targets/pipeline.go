@@ -126,6 +126,7 @@ type Pipeline struct {
 	dbs      map[string]*pgxpool.Pool // by service
 	programs []*program               // bookingd first
 	bookings *client
+	producer sharedProducer
 	counters *counters
 	// readiness is nil unless it is watched.
 	readiness *readiness

@@ -161,11 +161,10 @@ func earlyCancellation(booking, recipient string) ([]byte, error) {
 
 // produce as the relay does: records of a booking come to one partition.
 func (p *Pipeline) produce(ctx context.Context, booking string, body []byte) error {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(p.cfg.Stack.Kafka().Brokers()...), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	producer, err := p.producer.get(p.cfg.Stack.Kafka().Brokers())
 	if err != nil {
 		return fmt.Errorf("produce for %s: %w", booking, err)
 	}
-	defer producer.Close()
 	record := &kgo.Record{
 		Topic: p.topic, Key: []byte(booking), Value: body,
 		Headers: []kgo.RecordHeader{{Key: evidence.HeaderProducer, Value: []byte("customer")}},

@@ -53,12 +53,12 @@ type execution struct {
 func Postgres(c *session) {
 	s := &postgresSession{session: c, statements: map[string]string{}, portals: map[string]string{}}
 	defer s.abandon()
-	in := bufio.NewReaderSize(s.client, buffer)
-	started, err := s.startup(in)
+	requests := coalesced(s.client, s.server)
+	started, err := s.startup(requests.Reader)
 	if err != nil || !started {
 		return
 	}
-	s.both(func() { s.fromClient(in) }, s.fromServer)
+	s.both(func() { s.fromClient(requests) }, s.fromServer)
 }
 
 // abandon gives back orders whose answer never came.
@@ -106,16 +106,17 @@ func message(in *bufio.Reader) (kind byte, whole []byte, err error) {
 	return whole[0], whole, nil
 }
 
-func (s *postgresSession) fromClient(in *bufio.Reader) {
+func (s *postgresSession) fromClient(requests *bufio.ReadWriter) {
+	defer func() { _ = requests.Flush() }() // the connection ends anyway
 	for {
-		kind, whole, err := message(in)
+		kind, whole, err := message(requests.Reader)
 		if err != nil {
 			return
 		}
 		if err := s.note(kind, whole[5:]); err != nil || !s.passRequest() {
 			return
 		}
-		if _, err := s.server.Write(whole); err != nil {
+		if _, err := requests.Write(whole); err != nil {
 			return
 		}
 	}
@@ -198,10 +199,11 @@ func (s *postgresSession) push(e *execution) {
 // fromServer forwards the server's answers. If a series has an answer to lose, it buffers the
 // series until ready decides.
 func (s *postgresSession) fromServer() {
-	in := bufio.NewReaderSize(s.server, buffer)
+	answers := coalesced(s.server, s.client)
+	defer func() { _ = answers.Flush() }() // the connection ends anyway
 	var held []byte
 	for {
-		kind, whole, err := message(in)
+		kind, whole, err := message(answers.Reader)
 		if err != nil {
 			return
 		}
@@ -224,7 +226,7 @@ func (s *postgresSession) fromServer() {
 		if !s.passAnswer() {
 			return
 		}
-		if _, err := s.client.Write(append(held, whole...)); err != nil {
+		if _, err := answers.Write(append(held, whole...)); err != nil {
 			return
 		}
 		held = nil
