@@ -52,6 +52,7 @@ func newBridged(t *testing.T) bridged {
 	require.NoError(t, err)
 
 	s.pool = pool
+	s.bridgePool = pool
 	s.cfg.TwilioURL = "http://127.0.0.1:1" // never called
 	s.cfg.StatementTimeout = time.Hour
 	s.store = delivery.New(pool, delivery.Config{
@@ -78,7 +79,7 @@ func (s bridged) poll(records ...*kgo.Record) error {
 	if err := s.holdCancelled(s.ctx, records); err != nil {
 		return err
 	}
-	b := bridge.New(s.bridgeConfig())
+	b := bridge.New(s.bridgeConfig(s.pool, s.store, s.requests))
 	if err := b.Handle(s.ctx, records); err != nil {
 		return err
 	}

@@ -10,12 +10,14 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/notify/request"
 )
 
 func TestStatementsOfABatchDoNotGrowWithItsEvents(t *testing.T) {
@@ -265,4 +267,28 @@ func (s bridged) work(t *testing.T, key, fate string) error {
 		return nil
 	}
 	return err
+}
+
+func TestTheBridgeDoesNotWaitForTheWorkersConnections(t *testing.T) {
+	t.Parallel()
+	s := newBridged(t)
+	workers, err := pgxpool.NewWithConfig(s.ctx, s.pool.Config())
+	require.NoError(t, err)
+	workers.Close() // so that any use fails
+	s.pool = workers
+	s.store = delivery.New(workers, delivery.Config{})
+	s.cfg.MaxAttempts = 4
+
+	b := s.bridgeOnOwnPool(request.Config{Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout})
+	records := recordsOf(t,
+		bookingEvent(contract.BookingConfirmed, "a", 1, contract.Email, contract.SMS),
+		bookingEvent(contract.BookingCancelled, "b", 1),
+		requestCancellation("c"))
+	require.NoError(t, s.holdCancelled(s.ctx, records))
+	require.NoError(t, b.Handle(s.ctx, records))
+	require.NoError(t, b.Finish(s.ctx))
+	require.Error(t, s.bridgeWorks(s.ctx), "an event whose alert fails now must not be parked")
+
+	s.pool = s.bridgePool
+	require.Len(t, s.texts(t, `SELECT dedupe_key FROM notifications WHERE published_at IS NOT NULL OR status = 'CANCELLED'`), 4)
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/amqp"
@@ -146,6 +145,7 @@ type service struct {
 	// not make a ticket wait for the database or for a confirm (docs/adr/0007-separate-lanes.md).
 	marketingPool  *pgxpool.Pool
 	marketingStore *delivery.Store
+	bridgePool     *pgxpool.Pool
 
 	retry              retry.Retrier
 	messages           wakeup.Publisher
@@ -397,9 +397,15 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 		pool.Close()
 		return nil, err
 	}
+	bridgePool, err := poolOf(ctx, cfg, " bridge", bridgePoolSize)
+	if err != nil {
+		pool.Close()
+		marketing.Close()
+		return nil, err
+	}
 	s := &service{
 		cfg: cfg, log: log, metrics: metrics.New(), pool: pool, store: delivery.New(pool, cfg.Delivery()),
-		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), renderer: renderer,
+		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), bridgePool: bridgePool, renderer: renderer,
 	}
 	s.links, links.DB = links, pool
 	// Most reports are about campaigns, so none of them gets a connection of the tickets.
@@ -430,8 +436,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.smsOrigins = s.newSMSOrigins()
 	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
-	s.requests, s.schedules = s.newRequests()
-	s.bridgeConsumer = s.newBridge()
+	requests, schedules := s.configureRequests()
+	s.schedules = schedules
+	s.requests = newRequests(requests, pool, s.store)
+	s.bridgeConsumer = s.newBridge(requests)
 	if cfg.PublishesMailEvents() {
 		if s.relay, err = s.newRelay(); err != nil {
 			s.close()
@@ -449,6 +457,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 func (s *service) close() {
 	s.pool.Close()
 	s.marketingPool.Close()
+	s.bridgePool.Close()
 }
 
 // amqp configures a session that declares one lane, or all for "".
@@ -477,38 +486,6 @@ func (s *service) newBudget() *budget.Budget {
 		Limits:  budget.Limits{Rate: s.cfg.ProviderRate, DailyQuota: s.cfg.ProviderDailyQuota, Reserve: s.cfg.ProviderDailyReserve},
 		Account: account, Store: budget.Postgres{Pool: s.pool}, Log: s.log,
 	})
-}
-
-func (s *service) newBridge() *kafka.Consumer {
-	b := bridge.New(s.bridgeConfig())
-	handle := func(ctx context.Context, records []*kgo.Record) error {
-		defer s.precedence.Step()()
-		return b.Handle(ctx, records)
-	}
-	finish := func(ctx context.Context) error {
-		defer s.precedence.Step()()
-		return b.Finish(ctx)
-	}
-	consumer := kafka.NewConsumer(kafka.Config{
-		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Topic: s.cfg.KafkaTopic, Group: s.cfg.KafkaGroup, Member: "notifyd-" + s.cfg.Instance,
-		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention,
-		SessionTimeout: s.cfg.KafkaSessionTimeout, Committed: b.Committed, Retry: s.retry, Log: s.log,
-		Handler: kafka.Handler{Begin: s.holdCancelled, Handle: handle, Works: s.canWrite(s.pool, s.store), Park: b.Park, Finish: finish},
-	})
-	s.metrics.Registry.MustRegister(observe.Busy("notifyd_bridge_batch_seconds", consumer.Busy))
-	return consumer
-}
-
-func (s *service) bridgeConfig() bridge.Config {
-	cfg := bridge.Config{
-		Store: s.store, Parker: bridge.Holds{Pool: s.pool}, Alerts: s.alerts, Messages: s.messages, Retry: s.retry,
-		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: s.requests,
-		CancelEach: s.store.CancelEach, ApplyEach: s.requests.ApplyEach,
-	}
-	if s.cfg.SendsSMS() {
-		cfg.InsertSMS = s.store.InsertUnlessCancelled
-	}
-	return cfg
 }
 
 // canWrite asks whether Postgres does what the bridge and the workers need.

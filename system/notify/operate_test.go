@@ -49,7 +49,7 @@ func newOperated(t *testing.T) *service {
 	m, log := metrics.New(), slog.New(slog.DiscardHandler)
 	const limit = 20 * time.Second
 	return &service{
-		pool: pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}), metrics: m, log: log, retry: retrier(log, m, limit),
+		pool: pool, bridgePool: pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}), metrics: m, log: log, retry: retrier(log, m, limit),
 		messages: wakeup.Publisher{Broker: broker{}, Backoff: retry.Default(), Log: log, Count: m},
 		cfg:      config.Config{ConfirmTimeout: limit, StatementTimeout: limit, StaleAfter: 24 * time.Hour, Retention: 8 * 24 * time.Hour},
 	}

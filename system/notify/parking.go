@@ -15,7 +15,6 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/holds"
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/wakeup"
@@ -55,7 +54,7 @@ func (s *service) replay(ctx context.Context, r *kgo.Record) error {
 	if err := s.mayReplay(ctx, r); err != nil {
 		return err
 	}
-	cfg := s.bridgeConfig()
+	cfg := s.bridgeConfig(s.pool, s.store, s.requests)
 	cfg.Parker, cfg.StaleAfter = refuse{bridge.Holds{Pool: s.pool}}, time.Duration(math.MaxInt64)
 	b := bridge.New(cfg)
 	if err := b.Handle(ctx, []*kgo.Record{r}); err != nil {
@@ -89,13 +88,6 @@ func (s *service) mayReplay(ctx context.Context, r *kgo.Record) error {
 		return nil
 	}
 	return err
-}
-
-// holdCancelled is the first step of each batch of events.
-func (s *service) holdCancelled(ctx context.Context, records []*kgo.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
-	defer cancel()
-	return holds.PutRecords(ctx, s.pool, records)
 }
 
 const holdEvery = 5 * time.Second

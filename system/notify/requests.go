@@ -1,7 +1,10 @@
 package notify
 
 import (
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 	"mailproof/system/internal/lanes"
 	"mailproof/system/mail"
 	"mailproof/system/notify/bridge"
@@ -58,8 +61,8 @@ func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSend
 	return sender, s.account, err
 }
 
-// newRequests makes the intake, and the schedules that publish its wake-up messages.
-func (s *service) newRequests() (*request.Service, []schedule.Config) {
+// configureRequests returns the settings of the intake, without its database, and the schedules that publish its wake-up messages.
+func (s *service) configureRequests() (request.Config, []schedule.Config) {
 	var schedules []schedule.Config
 	wake := map[contract.MailType]chan struct{}{}
 	for _, t := range s.requestLanes() {
@@ -67,9 +70,7 @@ func (s *service) newRequests() (*request.Service, []schedule.Config) {
 		schedules = append(schedules, schedule.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: wake[t]})
 	}
 	cfg := request.Config{
-		Store: s.store, Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
-		Reports: webhook.Reports{DB: s.pool},
-		Holds:   s.pool,
+		Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 		Wake: func(t contract.MailType) {
 			select {
 			case wake[t] <- struct{}{}:
@@ -80,5 +81,12 @@ func (s *service) newRequests() (*request.Service, []schedule.Config) {
 	if !s.cfg.SendsSMS() {
 		cfg.NoSMS = bridge.NoSMS
 	}
-	return request.New(cfg), schedules
+	return cfg, schedules
+}
+
+func newRequests(cfg request.Config, pool *pgxpool.Pool, store *delivery.Store) *request.Service {
+	cfg.Store = store
+	cfg.Reports = webhook.Reports{DB: pool}
+	cfg.Holds = pool
+	return request.New(cfg)
 }

@@ -175,7 +175,7 @@ func TestCancellationThatOnlyAHeaderNamesIsShownAsOne(t *testing.T) {
 			Headers: []kgo.RecordHeader{{Key: "event_type", Value: []byte("NotificationCancelled")}},
 		}
 		require.NoError(t, s.holdCancelled(t.Context(), []*kgo.Record{record}))
-		require.NoError(t, bridge.New(s.bridgeConfig()).Handle(t.Context(), []*kgo.Record{record}))
+		require.NoError(t, bridge.New(s.bridgeConfig(s.pool, s.store, s.requests)).Handle(t.Context(), []*kgo.Record{record}))
 		require.Contains(t, s.output("parked", "list"), "request k")
 		require.Equal(t, 1, s.count(`alerts WHERE details LIKE '%request k%'`))
 

@@ -42,7 +42,7 @@ const Prefix = "NOTIFYD_"
 // 10s, 1m.
 type Config struct {
 	DatabaseURL string `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the notifications table, not through a transaction pooler"`
-	Pool        int32  `env:"POOL" envDefault:"16" doc:"database connections at most, without those of marketing"`
+	Pool        int32  `env:"POOL" envDefault:"16" doc:"database connections at most, without those of marketing and of the bridge"`
 	// MarketingPool bounds what a campaign can take of the database at once.
 	MarketingPool int32 `env:"MARKETING_POOL" envDefault:"6" doc:"database connections of the marketing lane, the intake of campaigns and the reports about emails, which have no others"`
 	// StatementTimeout bounds every statement, on both sides of the wire.
