@@ -30,6 +30,7 @@ type attempt struct {
 	connection *Connection // nil: nothing is sent
 
 	began, claimedAt, dotAt time.Duration // 0: not yet
+	tokenWait               time.Duration // for how long its link had been asking for tokens when it began
 	reply                   *Reply
 
 	isProbe bool // of a tripped breaker
@@ -83,6 +84,7 @@ func (k *Link) Granted(urgent bool) *Entry {
 	a := e.begin(Turn{Link: k, Connection: k.idle[len(k.idle)-1], Detour: e.detourTo(k)})
 	k.idle = remove(k.idle, a.connection)
 	k.attempts = append(k.attempts, a)
+	a.tokenWait = k.s.now - k.askingSince
 	a.isProbe = k.health.isTrippedFor(e)
 	a.patient = e.findLink(func(other *Link) bool { return other != k && !e.wasJustRefused(other) }) == nil
 	return e

@@ -14,13 +14,18 @@ const (
 	firstRedial = 50 * time.Millisecond
 
 	// A link grows if the server took minServerTime, and minServerShare of the whole attempt. Otherwise the CPU or the
-	// database is the bottleneck, and further connections would only leave more unknown outcomes after a kill.
+	// database is the bottleneck, and further connections would leave more unknown outcomes after a kill.
 	minServerTime, minServerShare = 10 * time.Millisecond, 2.0 / 3
 	// An accepted email then adds capacity for one attempt for each growEvery that the server took, and maxGrowth at most.
 	growEvery, maxGrowth = 60 * time.Millisecond, 3
 	// campaignGrowth is added in any case. A campaign starts small, because all its requests in progress are refused
 	// when it meets a rate limit.
 	campaignGrowth = 0.25
+	// A ticket that has waited for backlogAfter adds backlogGrowth however fast the server is, up to backlogSize: more
+	// attempts at a time share more statements and acks.
+	backlogAfter  = 500 * time.Millisecond
+	backlogGrowth = 0.5
+	backlogSize   = 32
 )
 
 var errNoGreeting = errors.New("no greeting or login within 10 s")
@@ -238,7 +243,18 @@ func (k *Link) grow(a *attempt) {
 	if isServerBound && k.fullAt >= a.began && a.began-a.entry.requestedAt >= took/2 {
 		growth = max(growth, min(float64(took)/float64(growEvery), maxGrowth))
 	}
+	if k.hasTicketBacklog(a) {
+		growth = max(growth, min(backlogGrowth, backlogSize-k.size))
+	}
 	k.size = min(k.size+growth, float64(k.Lane.MaxSize))
+}
+
+// hasTicketBacklog reports that an attempt's ticket has waited long, and that the next emails wait for capacity, not for tokens.
+func (k *Link) hasTicketBacklog(a *attempt) bool {
+	isOldTicket := a.entry.Rank == Ticket && a.began-a.entry.requestedAt >= backlogAfter
+	lacksCapacity := k.next != nil && k.fullAt >= a.began
+	lacksTokens := a.tokenWait > (k.s.now-a.began)/2
+	return isOldTicket && lacksCapacity && !lacksTokens
 }
 
 // shrink keeps the capacity that was needed since the last tidy. A link without connections forgets its limit.

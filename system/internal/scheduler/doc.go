@@ -49,9 +49,9 @@
 // # Connections
 //
 // A lane dials while entries wait and it has capacity (connections.go). It grows with each email that has waited for a
-// slow server: see [Link.grow]. If a dial fails or is 1 s late, the lane keeps to the connections that it has, and tries
-// one more at growing intervals of up to 4 s. A dial that is refused, or gets no greeting for 10 s, counts against the
-// breaker only if nobody had a connection meanwhile.
+// slow server, and up to 32 with each ticket that has waited for 0.5 s: see [Link.grow]. If a dial fails or is 1 s late,
+// the lane keeps to the connections that it has, and tries one more at growing intervals of up to 4 s. A dial that is
+// refused, or gets no greeting for 10 s, counts against the breaker only if nobody had a connection meanwhile.
 //
 // Less urgent lanes and processes close connections for a lane that has none, or whose entries have waited for 1 s
 // (sharing.go). If that gives another process none within 3 s, its need is ignored for 30 s, and after further such

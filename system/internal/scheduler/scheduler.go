@@ -90,7 +90,8 @@ type Link struct {
 	peak     int           // of the attempts since the last tidy
 	fullAt   time.Duration // when they last used all of size
 
-	asked, askedUrgent int // tokens
+	asked, askedUrgent int           // tokens
+	askingSince        time.Duration // when asked was last 0
 	probeEntries       []*Entry
 	next               *Entry // the first entry that may use the link
 	pool
@@ -210,6 +211,9 @@ func (k *Link) serve() {
 	}
 	usable = min(usable, len(k.idle))
 	urgent := usable > 0 && k.next.Rank == Urgent
+	if k.asked == 0 {
+		k.askingSince = k.s.now
+	}
 	// In a lane with several ranks, an urgent entry must not wait for a token that was asked for a ticket.
 	for k.asked < usable || (urgent && k.askedUrgent == 0) {
 		k.asked++

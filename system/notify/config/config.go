@@ -108,7 +108,7 @@ type Config struct {
 	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel; if it is set, the lane grows only with TICKET_MAX_CONSUMERS"`
-	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst, while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
+	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst, but more than 32 only while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; in addition, a process holds three chunks of up to 250 emails"`
@@ -119,7 +119,7 @@ type Config struct {
 	MarketingPolicy   delivery.Policy `env:"MARKETING_POLICY" envDefault:"at-most-once" doc:"as TICKET_POLICY, for marketing; a missing advertisement is better than a duplicate"`
 
 	UrgentConsumers        int             `env:"URGENT_CONSUMERS" envDefault:"4" doc:"urgent emails sent in parallel, and as many urgent SMS; the prefetch is that of tickets"`
-	UrgentMaxConsumers     int             `env:"URGENT_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"as TICKET_MAX_CONSUMERS, for urgent emails"`
+	UrgentMaxConsumers     int             `env:"URGENT_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"as TICKET_MAX_CONSUMERS, for urgent emails, whose lane grows only while the mail server is the bottleneck"`
 	TransactionalConsumers int             `env:"TRANSACTIONAL_CONSUMERS" envDefault:"4" doc:"other emails of POST /notifications sent in parallel"`
 	SMSConsumers           int             `env:"SMS_CONSUMERS" envDefault:"4" doc:"SMS sent in parallel, without the urgent ones"`
 	SMSPolicy              delivery.Policy `env:"SMS_POLICY" envDefault:"at-most-once" doc:"when the outcome of an attempt to send an SMS is unknown: at-most-once, which looks it up at Twilio first, or at-least-once"`

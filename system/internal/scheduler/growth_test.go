@@ -1,0 +1,66 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// sendRound grants all tokens together after a wait. The server then replies at once, and the database takes 20 ms.
+func (w *world) sendRound(tokenWait time.Duration) (atOnce int) {
+	w.sleep(tokenWait)
+	for len(w.dials)+len(w.asks) > 0 {
+		if len(w.dials) > 0 {
+			w.endDial(w.dials[0], Accepted)
+		} else {
+			w.grant(0)
+		}
+	}
+	turns := slices.Clone(w.turns)
+	for _, t := range turns {
+		facts := t.Facts
+		facts.Age = w.now - t.offeredAt
+		w.claim(t, facts)
+		w.reply(t, Accepted)
+	}
+	w.sleep(20 * ms)
+	for _, t := range turns {
+		w.endTurn(t)
+	}
+	return len(turns)
+}
+
+func TestALastingBacklogOfTicketsGrowsTheLaneAtAFastServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		rank                  Rank
+		emails, maxSize, want int
+		tokenWait             time.Duration
+	}{
+		"a lasting backlog":   {rank: Ticket, emails: 500, maxSize: 128, want: 32},
+		"a short backlog":     {rank: Ticket, emails: 150, maxSize: 128, want: 8},
+		"a lower maximum":     {rank: Ticket, emails: 500, maxSize: 12, want: 12},
+		"it waits for tokens": {rank: Ticket, emails: 500, maxSize: 128, tokenWait: 50 * ms, want: 8},
+		"urgent emails":       {rank: Urgent, emails: 500, maxSize: 128, want: 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			cfg := laneConfig(primary)
+			cfg.MinSize = 8
+			cfg.MaxSize = c.maxSize
+			l := w.addLane(cfg)
+			for i := range c.emails {
+				w.offer(l, Facts{Recipient: fmt.Sprintf("guest%d@example.test", i), Rank: c.rank})
+			}
+			peak := 0
+			for len(w.entries) > 0 {
+				peak = max(peak, w.sendRound(c.tokenWait))
+			}
+			require.Equal(t, c.want, peak)
+			w.sleep(2 * tidyEvery)
+			require.Len(t, w.open, cfg.MinSize, "it shrinks afterwards")
+		})
+	}
+}
