@@ -3,12 +3,17 @@ package wire
 import (
 	"bufio"
 	"io"
+	"net"
+	"time"
 )
 
 const (
 	chunk = 32 << 10
 	// maxHeld is how many bytes one direction holds back, and how much of one message is read.
 	maxHeld = 1 << 20
+	// A pipe that lingers waits for lingerTime for further bytes, at most maxLingers times before it writes.
+	lingerTime = 50 * time.Millisecond
+	maxLingers = 40
 )
 
 // pipe is one direction of a connection. What is taken from it is held, and goes on only after
@@ -22,6 +27,11 @@ type pipe struct {
 	out      []byte
 	released int  // bytes at the start of out that may go on
 	spilled  bool // the beginning of what is held has gone on
+
+	// lingers keeps what is released together with what follows at once. Only time shows where a pipeline ends:
+	// some clients write each of its commands by itself.
+	lingers  bool
+	lingered int // times since the last write
 }
 
 func newPipe(from io.Reader, to io.Writer) *pipe {
@@ -32,13 +42,33 @@ func newPipe(from io.Reader, to io.Writer) *pipe {
 
 // Read is for p.in. It writes what is released before it waits for more, so a pipeline stays one write.
 func (p *pipe) Read(b []byte) (int, error) {
+	if n := p.linger(b); n > 0 {
+		return n, nil
+	}
 	if err := p.flush(); err != nil {
 		return 0, err
 	}
 	return p.from.Read(b)
 }
 
+// linger reads what follows at once. If the connection has ended, the next read fails too.
+func (p *pipe) linger(b []byte) int {
+	if !p.lingers || p.released == 0 || p.lingered == maxLingers {
+		return 0
+	}
+	conn, ok := p.from.(net.Conn)
+	if !ok {
+		return 0
+	}
+	p.lingered++
+	_ = conn.SetReadDeadline(time.Now().Add(lingerTime))
+	n, _ := conn.Read(b)
+	_ = conn.SetReadDeadline(time.Time{})
+	return n
+}
+
 func (p *pipe) flush() error {
+	p.lingered = 0
 	if p.released == 0 {
 		return nil
 	}

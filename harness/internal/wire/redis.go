@@ -157,6 +157,7 @@ func (r *redis) reply() error {
 	r.mu.Lock()
 	call := r.noteReply(reply)
 	r.mu.Unlock()
+	r.down.lingers = r.hooks.HoldPipelines != nil && r.hooks.HoldPipelines()
 	if call.failed {
 		r.down.replace([]byte("-ERR " + failure + "\r\n"))
 	}

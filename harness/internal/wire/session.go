@@ -276,7 +276,7 @@ func (s *session) sendUnanswered(farewell []byte, step *Step) error {
 
 // answer releases the reply that p holds, if the caller lets its steps pass. They have their effect.
 func (s *session) answer(p *pipe, steps ...*Step) error {
-	if len(steps) > 0 {
+	if len(steps) > 0 && !p.lingers {
 		_ = p.flush() // the steps were answered, also if the client is gone
 	}
 	s.reportResults()
@@ -284,6 +284,7 @@ func (s *session) answer(p *pipe, steps ...*Step) error {
 	for _, step := range steps {
 		s.mu.Lock()
 		step.Answered = now
+		step.Pipelined = p.released > 0
 		_, open := s.open[step.ID]
 		s.mu.Unlock()
 		if open && action == Pass && s.hooks.After != nil {

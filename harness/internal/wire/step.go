@@ -87,6 +87,9 @@ type Step struct {
 	// Empty is set when the reply holds nothing but null, zero or no rows, as that to polling does.
 	Empty bool
 
+	// Pipelined is set in After if earlier replies have not gone on, so that Cut loses them too: see [Hooks.HoldPipelines].
+	Pipelined bool
+
 	// Shape is set only for [Hooks.Statement]. It is equal for statements that differ only in their values.
 	Shape string
 
@@ -130,6 +133,8 @@ type Hooks struct {
 	// Statement is Before for a request that is no step: a read of a table or a key, or a write within a
 	// transaction. No other hook is called for it.
 	Statement func(ctx context.Context, s Step) Action
+	// HoldPipelines is asked at each reply of Redis. If it says true, that reply waits a moment for further ones.
+	HoldPipelines func() bool
 	// Done is called once for each step, whatever became of it.
 	Done func(Step)
 	// Result is called for a statement of SQL that has failed, or has changed rows.
