@@ -391,3 +391,15 @@ func (s *Server) leave(c *conn) bool {
 	s.release(c)
 	return was
 }
+
+// Unread is [socket.Unread] for a session. It grows when a client writes while its session is held.
+func (s *Server) Unread(session int64) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.id == session {
+			return socket.Unread(c.tcp)
+		}
+	}
+	return 0
+}

@@ -47,6 +47,18 @@ func WatchPeer(ctx context.Context, c net.Conn) bool {
 	return err == nil && gone
 }
 
+// Unread counts the bytes that the far end has sent and nobody has read, up to 4 KiB.
+func Unread(c net.Conn) (n int) {
+	raw := rawConn(c)
+	if raw == nil {
+		return 0
+	}
+	_ = raw.Control(func(fd uintptr) { // after an error, nothing can be read
+		n, _, _ = syscall.Recvfrom(int(fd), make([]byte, 4<<10), syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+	})
+	return max(0, n)
+}
+
 func peek(fd uintptr) (gone, again bool) {
 	var b [1]byte
 	n, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
