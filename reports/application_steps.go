@@ -65,9 +65,13 @@ type ApplicationCrashTable struct {
 
 // CrashTables returns those that have rows.
 func (a Application) CrashTables() []ApplicationCrashTable {
+	services := []string{"service", "restarted", "unreachable", "paused"}
+	if len(a.Services) > 0 && len(a.Services[0].Cells) >= len(services) { // only a test with a long fault has these
+		services = append(services, "long outage", "long pause")
+	}
 	return slices.DeleteFunc([]ApplicationCrashTable{
 		{[]string{"step of an order", "killed before", "killed after", "reply lost", "fails", "slow"}, a.Steps},
-		{[]string{"service", "restarted", "unreachable", "paused"}, a.Services},
+		{services, a.Services},
 	}, func(t ApplicationCrashTable) bool { return len(t.Rows) == 0 })
 }
 

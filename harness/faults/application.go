@@ -30,6 +30,8 @@ type Application struct {
 	Orders int
 	// Staff are the recipients that are no customers, such as a constant Bcc.
 	Staff []string
+	// Senders are the names of the processes that have connected to a mail server.
+	Senders []string
 	// OneOfSeveral are recipients who share an email with others, each a different email.
 	OneOfSeveral []Recipient
 	// SameCustomers is true if the customers have the same addresses in each run.

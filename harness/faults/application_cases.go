@@ -26,6 +26,8 @@ const (
 	ServiceRestarted   = "service-restarted"
 	ServiceUnreachable = "service-unreachable"
 	ServicePaused      = "service-paused"
+	ServiceLongOutage  = "service-long-outage"
+	ServiceLongPause   = "service-long-pause"
 )
 
 // slowStep is how long a slow step is held before its server gets it.
@@ -58,6 +60,8 @@ type Case struct {
 	OfService bool `json:"of_service,omitempty"`
 	// Rejected is true for an error after which the connection stayed open.
 	Rejected bool `json:"rejected,omitempty"`
+	// Pipeline is true if the earlier replies of a Redis pipeline were lost together with that of the step.
+	Pipeline bool `json:"pipeline,omitempty"`
 	// Customers are those whose orders met it. Of the Committed ones, a service had stored something.
 	Customers []string `json:"customers,omitempty"`
 	Committed []string `json:"committed,omitempty"`
@@ -77,8 +81,9 @@ type Case struct {
 // target is a step or a statement that is to be broken.
 type target struct {
 	Step
-	index   int  // how many steps come before it
-	rejects bool // see [Case.Rejected]
+	index    int  // how many steps come before it
+	rejects  bool // see [Case.Rejected]
+	pipeline bool // see [Case.Pipeline]
 }
 
 func ranked(all []target, rank func(target) int) []target {
@@ -98,8 +103,9 @@ type trap struct {
 	// instead, if set, runs while the step is held; then the step goes on unharmed.
 	instead func()
 
-	from, to int64
-	err      error
+	from, to  int64
+	pipelined bool // see [wire.Step.Pipelined]
+	err       error
 }
 
 func comesAfter(way string) bool { return way == KilledAfterStep || way == StepReplyLost }
@@ -142,6 +148,7 @@ func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire
 		return wire.Pass
 	}
 	t.from = evidence.Now()
+	t.pipelined = s.Pipelined
 	defer func() { t.to = evidence.Now(); close(t.sprung) }()
 	switch {
 	case t.instead != nil:
@@ -161,6 +168,11 @@ func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire
 		t.err = p.Kill(context.WithoutCancel(ctx))
 	}
 	return wire.Cut
+}
+
+func (w *stepWatch) holdsPipelines() (holds bool) {
+	w.locked(func() { holds = w.trap != nil && w.trap.pipeline && !w.trap.taken })
+	return holds
 }
 
 // got counts the emails that a customer has.
@@ -249,6 +261,9 @@ func eachStep(way string) maker {
 			for _, s := range w.breaks.Idle {
 				steps = append(steps, target{Step: s})
 			}
+			for i := range steps {
+				steps[i].pipeline = way == StepReplyLost && steps[i].Service == application.Redis
+			}
 			stuck, err := w.breakEach(ctx, steps, way, false)
 			if way == StepFails && err == nil {
 				_, err = w.breakEach(ctx, w.rejections(), way, stuck)
@@ -258,10 +273,12 @@ func eachStep(way string) maker {
 	}
 }
 
-// breakEach tries one target after the other, until the application is stuck.
+// breakEach tries one target after the other, until the application is stuck. A step that has lost all replies of
+// its pipeline is tried again at the end, and loses only its own: a client may repeat only what had no reply at all.
 func (w *stepWatch) breakEach(ctx context.Context, all []target, way string, stuck bool) (_ bool, err error) {
 	all = w.leftOver(slices.DeleteFunc(all, func(t target) bool { return !w.breakable(t.Step, way) }))
-	for i, t := range all {
+	for i := 0; i < len(all); i++ {
+		t := all[i]
 		if w.Breaking != nil {
 			w.Breaking(t.Label(), i+1, len(all))
 		}
@@ -270,6 +287,9 @@ func (w *stepWatch) breakEach(ctx context.Context, all []target, way string, stu
 			if c, stuck, err = w.try(ctx, w.trapAt(t, way)); err != nil {
 				return stuck, err
 			}
+		}
+		if c.Pipeline && !stuck {
+			all = append(all, target{Step: t.Step, index: t.index})
 		}
 		left := len(all) - i - 1
 		if rejectionsFollow := way == StepFails && !t.rejects; !stuck && (left > 0 || rejectionsFollow) {
@@ -368,6 +388,7 @@ func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err e
 		return c, stuck, ctx.Err()
 	}
 	<-t.sprung
+	c.Pipeline = t.pipelined
 	if errors.Is(t.err, os.ErrProcessDone) {
 		t.err = nil // it has ended by itself at that moment
 	}
@@ -408,6 +429,7 @@ func (w *stepWatch) tryIdle(ctx context.Context, t *trap, email string, again ti
 		return c, false, ctx.Err()
 	}
 	<-t.sprung
+	c.Pipeline = t.pipelined
 	c.From, c.To = t.from, t.to
 	if errors.Is(t.err, os.ErrProcessDone) {
 		t.err = nil // it has ended by itself at that moment

@@ -55,13 +55,17 @@ func (a *Application) gaps() (gaps []int) {
 	return gaps
 }
 
+// greylisted rejects each recipient once, or with [Application.LastEmail] only the next customer.
 func greylisted(s Site, p Params) Outage {
 	a := s.Application
+	b := a.over(script.On(smtp.StageRcpt, script.Reply).Code(451), script.On(resendapi.StageRequest, script.Reply).Code(503)).First(1)
+	if a.LastEmail {
+		return arm(s, p, after(0, b.To(literal(a.NextCustomer())).Times(1)), nil)
+	}
 	if !a.HTTP {
-		return arm(s, p, after(0, script.On(smtp.StageRcpt, script.Reply).Code(451).First(1)), nil)
+		return arm(s, p, after(0, b), nil)
 	}
 	// The API counts attempts by their key, and a client may take a new key for each attempt.
-	b := script.On(resendapi.StageRequest, script.Reply).Code(503).First(1)
 	if !a.SameCustomers || !a.singly() {
 		return arm(s, p, after(0, b.Times(a.sends())), nil)
 	}

@@ -17,6 +17,7 @@ const serviceAway = 5 * time.Second
 // eachService takes one service after the other away, at a moment when the mail server has stored an
 // email and its sender has not noted that yet. Further emails wait behind that one, and one more customer orders
 // meanwhile. With [Application.LastEmail] only one email waits, and nobody orders until it has arrived.
+// The long faults choose another moment if they can: see [stepWatch.takeFromIdle].
 func eachService(way string) maker {
 	return func(s Site, p Params) Outage {
 		a := s.Application
@@ -104,6 +105,9 @@ func (w *stepWatch) holdOne(ctx context.Context, plan lineUp, held map[int64]boo
 }
 
 func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way string, plan lineUp, held map[int64]bool) (c Case, err error) {
+	if isLong(way) && w.Order != nil {
+		return w.takeFromIdle(ctx, s, way)
+	}
 	c = Case{Label: s.Name, OfService: true, Sends: true}
 	h, l, untried, err := w.holdOne(ctx, plan, held)
 	defer l.release()
@@ -123,16 +127,20 @@ func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way str
 		w.server().Release(h.ID)
 	}
 	l.release()
+	endErr := w.orderUntilBack(ctx, &c, w.timeAway(way), back)
+	return c, errors.Join(err, endErr)
+}
+
+// orderUntilBack lets one customer order while a service is away, brings it back, and completes its case.
+func (w *stepWatch) orderUntilBack(ctx context.Context, c *Case, away time.Duration, back func() (int64, error)) (err error) {
 	var order Placed
 	if w.Order != nil && !w.LastEmail && w.NextCustomer() != "" {
 		w.turn(w.NextCustomer(), nil)
 		order = w.Order(ctx)
 		c.Customers = append(c.Customers, order.Email)
 	}
-	sleep(ctx, serviceAway)
-	var failed error
-	c.To, failed = back()
-	err = errors.Join(err, failed)
+	sleep(ctx, away)
+	c.To, err = back()
 	if order.Email != "" {
 		w.within(ctx, serviceAway, func() bool { return closed(order.Done) })
 		if slices.ContainsFunc(w.turn("", nil), func(s sighting) bool { return s.own }) {
@@ -141,7 +149,7 @@ func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way str
 	}
 	sleep(ctx, afterwards)
 	w.recovered(ctx)
-	return c, err
+	return err
 }
 
 // noteBacklog says so if there is none, although the application could have one.
@@ -166,7 +174,13 @@ func whyNotAway(s application.Service, way string) string {
 
 // ServiceIs says what a fault does to a service: "is restarted".
 func ServiceIs(fault string) string {
-	return map[string]string{ServiceRestarted: "is restarted", ServiceUnreachable: "is unreachable for a while", ServicePaused: "is paused for a while"}[fault]
+	return map[string]string{
+		ServiceRestarted:   "is restarted",
+		ServiceUnreachable: "is unreachable for a while",
+		ServicePaused:      "is paused for a while",
+		ServiceLongOutage:  "has a long outage",
+		ServiceLongPause:   "has a long pause",
+	}[fault]
 }
 
 // sendAway kills a service, pauses it, or makes it unreachable. The next run may use the same server, so back
@@ -174,7 +188,7 @@ func ServiceIs(fault string) string {
 func (a *Application) sendAway(ctx context.Context, s application.Service, way string) (back func() (int64, error), err error) {
 	away, gone, again, there := s.Kill, application.Killed, s.Restart, "started"
 	switch way {
-	case ServicePaused:
+	case ServicePaused, ServiceLongPause:
 		away, gone, again, there = s.Pause, application.Frozen, s.Resume, application.Reachable
 	case ServiceUnreachable:
 		away, gone = func(context.Context) error { s.Unreachable(true); return nil }, application.Unreachable

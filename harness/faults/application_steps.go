@@ -137,7 +137,7 @@ func newStepWatch(r *armed) *stepWatch {
 }
 
 func (w *stepWatch) hooks() wire.Hooks {
-	return wire.Hooks{Before: w.before, After: w.after, Unseen: func(_ wire.Conn, why string) {
+	return wire.Hooks{Before: w.before, After: w.after, HoldPipelines: w.holdsPipelines, Unseen: func(_ wire.Conn, why string) {
 		w.locked(func() {
 			if !slices.Contains(w.breaks.Unseen, why) {
 				w.breaks.Unseen = append(w.breaks.Unseen, why)

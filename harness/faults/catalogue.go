@@ -95,6 +95,10 @@ var catalogue = []Kind{
 		Once: answered("the mail server stores the email, and replies late", refusedFor, script.On(smtp.StageStored, script.Delay), script.On(resendapi.StageStored, script.Delay)),
 	},
 	{
+		Name: "reply-held", Text: fmt.Sprintf("the mail server stores one email, and replies when its sender gives up, or after %.0fs; later emails must arrive", maxHeldReply.Seconds()),
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, waitForReply}, Make: replyHeld,
+	},
+	{
 		Name: "silent-connection", Text: "the mail server leaves one connection waiting for a response; the other emails must arrive",
 		Harm: ev.Breaking(ev.Stalled, ev.MailServer).Excusing(ev.WaitingEmail), Used: InApplications, Advice: Advice{limitTheWait, NoteEach}, Make: silentConnection,
 	},
@@ -168,6 +172,11 @@ var catalogue = []Kind{
 		Make: cancelledInOutage,
 	},
 	{
+		Name: "cancelled-while-down", Text: "a customer orders and cancels while the processes that send are down; then they start",
+		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Needs: NeedsCancel, Advice: Advice{onlyTheCancelled, NoteEach},
+		Make: cancelledWhileDown,
+	},
+	{
 		Name: "cancelled-after-email", Text: "customers cancel after their email has arrived",
 		Harm: ev.Breaking(ev.Input), Used: InApplications, Needs: NeedsCancel, Advice: Advice{onlyTheCancelled, NoteEach},
 		Make: cancelledAfterArrival,
@@ -233,6 +242,14 @@ var catalogue = []Kind{
 		Name: ServicePaused, Text: fmt.Sprintf("one service at a time is paused for %s while an email is sent; then it does what it was asked meanwhile", serviceAway),
 		Harm: ev.Breaking(ev.Paused), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServicePaused),
 		Once: atTime(AtService, serviceAway, serviceGone(ServicePaused)),
+	},
+	{
+		Name: ServiceLongOutage, Text: fmt.Sprintf("one service at a time is killed, and started with its data %s later; afterwards, sending and retries must work", LongServiceFault),
+		Harm: ev.Breaking(ev.Killed), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServiceLongOutage),
+	},
+	{
+		Name: ServiceLongPause, Text: fmt.Sprintf("one service at a time is paused for %s; afterwards, sending and retries must work", LongServiceFault),
+		Harm: ev.Breaking(ev.Paused), Used: InApplications, Advice: Advice{outlastService, noteBeforeNext}, Make: eachService(ServiceLongPause),
 	},
 
 	// Processes of the notification system.

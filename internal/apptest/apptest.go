@@ -10,6 +10,7 @@
 //   - A fault without evidence that it took effect never passes.
 //   - After each fault a new order must succeed, and its email must arrive. If no customer is left for that,
 //     the result says so.
+//   - After a long fault of a service, a retry must work too, if it does in rejected-once.
 //   - A missing email is awaited for all of within, counted from the end of the fault.
 //   - A duplicate is called unavoidable only if the sender could not know that the email had
 //     arrived, and the mail server removes no duplicates.
@@ -82,6 +83,7 @@ type Config struct {
 	afterFirstRun func(Learned)  // if it is set, [Learn] leaves the single order to its caller
 	quickTime     *time.Duration // see [WithQuickTime]; nil for the whole test
 	interim       func(Interim)  // see [WithInterim]
+	longFault     time.Duration  // for tests: replaces the length of the faults that outlast timeouts
 }
 
 // Interim is the result of a test that is in progress.
@@ -117,6 +119,7 @@ type tester struct {
 	workload time.Duration // the longest
 	supply   supply
 	stand    time.Duration // see [pace]
+	backoff  time.Duration // see [record.Record.Backoff]
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
@@ -152,6 +155,9 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	if why := c.unbreakable(f, l); why != "" {
 		return c.withoutRun(f, why)
 	}
+	if services := c.servicesOf(f, l); len(services) > 0 {
+		return runEachService(ctx, c, m, l, f, services)
+	}
 	t := newTester(c, m, l)
 	r, err := t.runToVerdict(ctx, &f)
 	if err == nil {
@@ -160,8 +166,13 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	if err != nil {
 		return Record{}, err
 	}
-	return Record(*r), errors.Join(record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r),
-		record.Save(filepath.Join(c.Dir, f.Name, "exemptions.json"), judge.Exempted(l, Record(*r))))
+	return Record(*r), c.save(l, Record(*r))
+}
+
+// save writes the record of a fault into its folder.
+func (c Config) save(l Learned, r Record) error {
+	return errors.Join(record.Save(filepath.Join(c.Dir, r.Fault, record.RecordFile), r),
+		record.Save(filepath.Join(c.Dir, r.Fault, "exemptions.json"), judge.Exempted(l, r)))
 }
 
 // runToVerdict runs a fault, and whatever else its verdict needs.
@@ -240,7 +251,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	t.Progress("the application runs") // or the line would go on saying what the start has waited for
 	live := &trial{System: system, tester: t, dir: dir, how: how, jobs: jobs, record: facts.Record{
 		Format: record.Format, Fault: f.Name, Text: f.Text, Kills: f.kills(), Copies: f.kind.Copies, IfLost: f.kind.Advice.Lost, IfAvoidable: f.kind.Advice.Avoidable,
-		Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
+		Backoff: t.backoff, Schedule: f.schedule, Contents: map[int64]record.Content{}, Followers: map[string]bool{},
 	}}
 	unconnected := system.FailedConnections()
 	stopFollowing := live.followLogs(ctx)

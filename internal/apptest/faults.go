@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type Fault struct {
 	fresh   int
 	settled faults.Settled
 	alone   int // $N of the only customer of a fault-free run, or 0
+	// dir replaces Name as the folder of a run for one of several services, or of a control.
+	dir string
 }
 
 // Faults lists all of them, in the order in which they are reported.
@@ -42,10 +45,11 @@ func (f *Fault) traits() traits.Fault { return traits.Of(f.Name) }
 
 // folder is that of its run, below the folder of the test.
 func (f *Fault) folder() string {
+	folder := cmp.Or(f.dir, f.Name)
 	if f.fresh == 0 {
-		return f.Name
+		return folder
 	}
-	return filepath.Join(f.Name, fmt.Sprintf("fresh-%d", f.fresh))
+	return filepath.Join(folder, fmt.Sprintf("fresh-%d", f.fresh))
 }
 
 // kills reports that the fault ends or pauses the process that sends.
@@ -87,8 +91,35 @@ func (t *trial) site() faults.Site {
 		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
 	}
 	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
+	a.Senders = sendersOf(t.tester.learned)
 	t.lendOrders(a)
 	return faults.Site{Application: a}
+}
+
+// sendersOf names the processes that have connected to a mail server without a fault.
+func sendersOf(l Learned) (names []string) {
+	for _, r := range l.Runs {
+		for _, c := range r.Connections {
+			if c.Process != "" && !slices.Contains(names, c.Process) {
+				names = append(names, c.Process)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// placesOrders reports whether a fault that is not of steps or services decides when the first customers order.
+func (t *trial) placesOrders(f *Fault) bool {
+	switch {
+	case f.wantsBacklog():
+		return t.whyNoBacklog(f) == ""
+	case t.tester.File.Order == "", len(shoppers{t}.Addresses()) == 0:
+		return false
+	case f.traits().Family == traits.MailServer && t.tester.model.Delay > 0: // its email comes only after all orders
+		return false
+	}
+	return f.traits().PlacesOrders
 }
 
 // inject arms the fault; done gets its end. remove takes back what is left of it.
@@ -101,13 +132,15 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		site := t.site()
 		site.Application.Settled = f.settled
 		site.Application.NoBacklog = t.whyNoBacklog(f) != ""
-		if f.wantsBacklog() && !site.Application.NoBacklog {
+		if t.placesOrders(f) {
 			t.openDesk(site.Application, 0)
 		}
 		if t.tester.looksForCommits(f) {
 			site.Application.OnChange(t.noteCommit)
 		}
-		o = f.kind.Outage(site, faults.Params{ID: f.Name, Wait: t.tester.workload + t.tester.withinOrStart(), Patience: t.tester.Within})
+		o = f.kind.Outage(site, faults.Params{
+			ID: f.Name, Wait: t.tester.workload + t.tester.withinOrStart(), Patience: t.tester.Within, Lasts: t.tester.longFault,
+		})
 	}
 	if o.Inject == nil {
 		t.run.skipped = o.Unavailable

@@ -101,7 +101,7 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		}
 	}()
 	s.Begin("no fault", "two runs, to learn which emails the application sends")
-	needed, err := s.learn(ctx, s.Most == 0 && len(chosen) > 1)
+	needed, err := s.learn(ctx, s.Most == 0 && s.countRuns(chosen) > 1)
 	if err != nil {
 		return result, err
 	}
@@ -135,7 +135,7 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 	}
 	s.admission.cpu = time.Duration(needed.cpu * float64(time.Second))
 	s.reportInterim()
-	err = s.runFaults(ctx, chosen, s.jobsFor(len(chosen), needed))
+	err = s.runFaults(ctx, chosen, s.jobsFor(chosen, needed))
 	if err == nil && ctx.Err() == nil && s.UpdateBaseline != nil {
 		err = s.update(chosen)
 	}
@@ -246,17 +246,21 @@ func realPath(path string) string {
 }
 
 // jobsFor chooses how many of the faults run at the same time, and says it.
-func (s *schedule) jobsFor(faults int, needed cost) int {
-	if s.Most > 0 || faults == 1 {
-		return min(faults, max(1, s.Most))
+func (s *schedule) jobsFor(faults []Fault, needed cost) int {
+	runs := s.countRuns(faults)
+	if s.Most > 0 || runs == 1 {
+		return min(runs, max(1, s.Most))
 	}
-	n, why := needed.jobs(faults, runtime.GOMAXPROCS(0), freeMemory())
-	planned := fmt.Sprintf("%d faults", faults)
+	n, why := needed.jobs(runs, runtime.GOMAXPROCS(0), freeMemory())
+	planned := fmt.Sprintf("%d faults", len(faults))
+	if len(faults) == 1 {
+		planned = fmt.Sprintf("%d runs", runs)
+	}
 	if s.budget != nil {
 		planned = "up to " + planned
 	}
 	switch n {
-	case faults:
+	case runs:
 		s.Say(planned + ", in parallel as far as the CPU allows")
 	case 1:
 		s.Say(fmt.Sprintf("%s, one at a time: %s (--jobs changes it)", planned, why))

@@ -43,7 +43,7 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int, poo
 			admitted := s.admission.admits(now, ages(running))
 			waiting = slices.DeleteFunc(waiting, func(f Fault) bool { return s.settled(f) || s.lacksTime(f, true) })
 			switch {
-			case len(waiting) == 0 || len(running) >= jobs || ctx.Err() != nil:
+			case len(waiting) == 0 || jobsInUse(running) >= jobs || ctx.Err() != nil:
 				heldBack = 0
 			case !admitted:
 				heldBack += tick
@@ -55,9 +55,10 @@ func (s *schedule) sideBySide(ctx context.Context, faults []Fault, jobs int, poo
 					i = nextOf(waiting, running)
 				}
 				a := &attempt{fault: waiting[i]}
+				a.runner, a.outcome.err = s.takeFor(a.fault, jobs-jobsInUse(running), pool)
 				waiting, running[a.fault.Name] = slices.Delete(waiting, i, i+1), a
-				s.most = max(s.most, len(running))
-				s.begin(ctx, a, pool, ended)
+				s.most = max(s.most, jobsInUse(running))
+				s.begin(ctx, a, ended)
 			}
 			s.Progress(fmt.Sprintf("%d of %d done%s", len(s.records), len(s.chosen)-len(s.leftOut), statusOf(running)))
 		case a := <-ended:
@@ -89,11 +90,15 @@ func (s *schedule) explainWait(heldBack time.Duration) {
 
 // count notes a tick of each run.
 func count(running map[string]*attempt, now load) {
+	mayNeedCPU := func(r runner) bool {
+		j, visible := r.(*job)
+		return !visible || j.needsCPU(now)
+	}
 	for _, a := range running {
 		p := uncrowded
-		if len(running) > 1 && now.crowded() {
+		if jobsInUse(running) > 1 && now.crowded() {
 			p = crowded
-			if j, visible := a.runner.(*job); !visible || j.needsCPU(now) {
+			if slices.ContainsFunc(membersOf(a.runner), mayNeedCPU) {
 				p = starved
 			}
 		}
@@ -103,7 +108,9 @@ func count(running map[string]*attempt, now load) {
 
 func ages(running map[string]*attempt) (all []time.Duration) {
 	for _, a := range running {
-		all = append(all, time.Duration(len(a.ticks))*tick)
+		for range membersOf(a.runner) {
+			all = append(all, time.Duration(len(a.ticks))*tick)
+		}
 	}
 	return all
 }
@@ -135,12 +142,11 @@ func nextOf(waiting []Fault, running map[string]*attempt) int {
 	return slices.IndexFunc(waiting, func(f Fault) bool { return f.Name == slowest.Name })
 }
 
-func (s *schedule) begin(ctx context.Context, a *attempt, pool *runners, ended chan<- *attempt) {
+func (s *schedule) begin(ctx context.Context, a *attempt, ended chan<- *attempt) {
 	if planned := s.repeats[a.fault.Name]; planned != nil {
 		s.Say(fmt.Sprintf("%s runs again: %s", a.fault.Name, planned.why))
 	}
 	a.status.Store(runBegins)
-	a.runner, a.outcome.err = pool.take()
 	a.noteEnd = s.budget.begin(a.fault)
 	cancel := func() {}
 	if s.budget.cutsOff(a.fault) && !s.isRepeat(a.fault) {
@@ -187,7 +193,7 @@ func (p *runners) giveBack(r runner, needed bool) {
 	switch {
 	case r == nil:
 	case needed:
-		p.idle = append(p.idle, r)
+		p.idle = append(p.idle, membersOf(r)...)
 	default:
 		p.closing.Go(func() { p.note(r.close()) })
 	}

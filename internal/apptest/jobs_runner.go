@@ -30,6 +30,8 @@ type task struct {
 	Snapshots snapshot.Store // of the runs without a fault, which get only its Cache
 	// Schedule is nil for a fault of the catalogue. Otherwise Fault names the folder of the run.
 	Schedule *Schedule
+	// Service is set for the member of a [team].
+	Service string
 }
 
 // outcome of a task.
@@ -99,14 +101,21 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 		}
 		f = chosen[0]
 	}
-	o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
+	o.Record, o.err = r.run(ctx, c, t, f)
 	repeatedAlone := r.beside && o.err != nil
 	if store.Prepared != nil && !store.Insisted && !repeatedAlone && ctx.Err() == nil && o.neverWorked() {
 		say(t.Fault + " runs again, with prepare: nothing worked in a run from its snapshot")
 		store.Prepared = nil
-		o.Record, o.err = RunFault(ctx, c, r.machine, t.Learned, f)
+		o.Record, o.err = r.run(ctx, c, t, f)
 	}
 	return o
+}
+
+func (r *localRunner) run(ctx context.Context, c Config, t task, f Fault) (Record, error) {
+	if t.Service != "" {
+		return runService(ctx, c, r.machine, t.Learned, f, t.Service)
+	}
+	return RunFault(ctx, c, r.machine, t.Learned, f)
 }
 
 // learn is a runner's part of [schedule.learn].

@@ -80,8 +80,11 @@ func (t *trial) onMainChannel() []row {
 	return facts.Filter(t.tester.usual, func(a row) bool { return a.Transport == main })
 }
 
-// customersForLastEmail is how many of the usual ones order only for the second hit.
+// customersForLastEmail is how many of the usual ones order only for the second hit, or for [trial.probeRetry].
 func (t *trial) customersForLastEmail(f *Fault) int {
+	if t.tester.backoff > 0 && t.whyNoProbe() == "" && len(shoppers{t}.Addresses()) >= minToHoldBack {
+		return 1
+	}
 	if !f.wantsLastEmail() || t.whyNoQueue() != "" {
 		return 0
 	}

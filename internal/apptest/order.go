@@ -47,6 +47,9 @@ func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error, lift fu
 	if err := t.hitLastEmail(ctx, f); err != nil {
 		return err
 	}
+	if err := t.probeRetry(ctx); err != nil {
+		return err
+	}
 	if err := t.addDeadAddresses(ctx, f); err != nil {
 		return err
 	}

@@ -81,12 +81,13 @@ func sameKind(a, b Fault) bool {
 	return a.kills() == b.kills() && slices.Contains(facts.StepFaults, a.Name) == slices.Contains(facts.StepFaults, b.Name)
 }
 
-// allows reports whether a fault may begin now. If its run cannot be cut off, the longest case of the fault must fit.
-func (b *budget) allows(f Fault, canCutOff bool) bool {
+// allows reports whether a fault may begin now. If its run cannot be cut off, its longest case must fit.
+// Its runs may have to follow each other.
+func (b *budget) allows(f Fault, runs int, canCutOff bool) bool {
 	if b == nil || IsQuick(f.Name) {
 		return true
 	}
-	needed := b.expected(f)
+	needed := time.Duration(runs) * b.expected(f)
 	if b.cutsOff(f) && !canCutOff {
 		needed = b.faultFree + f.traits().MaxExtra
 	}
@@ -99,7 +100,7 @@ func (b *budget) cutsOff(f Fault) bool { return b != nil && f.traits().MaxExtra 
 // lacksTime leaves a fault out if the time does not allow it. A repeat is never left out for that: its first run has
 // shown something.
 func (s *schedule) lacksTime(f Fault, canCutOff bool) bool {
-	if s.isRepeat(f) || s.budget.allows(f, canCutOff) {
+	if s.isRepeat(f) || s.budget.allows(f, s.countRuns([]Fault{f}), canCutOff) {
 		return false
 	}
 	s.leftOut = append(s.leftOut, f.Name)

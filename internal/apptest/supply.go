@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -85,7 +86,7 @@ func (t *tester) runInSupply(ctx context.Context, f *Fault, how manner) (*facts.
 	t.Progress(fmt.Sprintf("checks whether customer %d gets an email without a fault", n))
 	wider := *t
 	wider.File.Orders = n
-	control, err := wider.run(ctx, &Fault{Name: filepath.Join(f.Name, "customers"), countsCustomers: true}, hurried)
+	control, err := wider.run(ctx, &Fault{Name: filepath.Join(cmp.Or(f.dir, f.Name), "customers"), countsCustomers: true}, hurried)
 	if err != nil {
 		return nil, err
 	}

@@ -394,7 +394,7 @@ func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {
 }
 
 func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
-	result := containerCase(t, "containers-fixed", true, facts.ServiceFaults...)
+	result := containerCase(t, "containers-fixed", true, "service-restarted", "service-unreachable", "service-paused")
 	require.Equal(t, verify.Pass, result.Verdict)
 	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
 }

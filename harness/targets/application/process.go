@@ -5,6 +5,7 @@ package application
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -27,6 +28,7 @@ type Process struct {
 	halt       context.CancelFunc // no further start
 	halted     context.Context
 	supervised chan struct{} // closed when it is not started any more
+	starting   sync.Mutex    // held for each further start, and to prevent one
 
 	mu         sync.Mutex
 	life       life // the latest
@@ -160,7 +162,10 @@ func (p *Process) supervise() {
 			return
 		case <-time.After(p.Again):
 		}
-		if err := p.launch(p.halted); err != nil {
+		p.starting.Lock()
+		err := p.launch(p.halted)
+		p.starting.Unlock()
+		if err != nil {
 			return // halted, or the run is over
 		}
 	}
@@ -188,6 +193,7 @@ const (
 	Paused     = "paused by mailproof"
 	Resumed    = "continued"
 	Terminated = "got SIGTERM"
+	KeptDown   = "kept down by mailproof"
 	// KilledAfterTerm follows [Terminated] if the process has not ended by itself in time.
 	KilledAfterTerm = "had not ended 10 s after SIGTERM, and was killed"
 	// Ended is the prefix of the event of a process that failed by itself.
@@ -264,6 +270,20 @@ func (p *Process) TerminateAnd(ctx context.Context, now func()) error {
 		p.system.Note(p.name, KilledAfterTerm)
 	}
 	return killAll(ctx, life, left)
+}
+
+// KeepDown terminates the process if it runs, and delays its next start until release is called. That must happen
+// after an error too, and may happen more than once.
+func (p *Process) KeepDown(ctx context.Context) (release func(), err error) {
+	p.starting.Lock()
+	if p.current().Running() {
+		err = p.Terminate(ctx)
+	}
+	if errors.Is(err, os.ErrProcessDone) {
+		err = nil // it has ended by itself at that moment
+	}
+	p.system.Note(p.name, KeptDown)
+	return sync.OnceFunc(p.starting.Unlock), err
 }
 
 // stop ends the process. It is not started again.

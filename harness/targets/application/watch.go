@@ -120,7 +120,7 @@ func (s *System) Services() []Service {
 	return slices.Clone(s.watch.services)
 }
 
-// Watch replaces the hooks Before, After, Statement and Unseen of all proxies. The old and the new Unseen also
+// Watch replaces the hooks Before, After, Statement, HoldPipelines and Unseen of all proxies. The old and the new Unseen also
 // learn of all that was unseen so far: a pool opens its connections before the first order.
 func (s *System) Watch(hooks wire.Hooks) {
 	old := s.watch.hooks.Swap(&hooks)
@@ -199,6 +199,10 @@ func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
 		Statement: func(ctx context.Context, step wire.Step) wire.Action {
 			w.activity.Load().note(step)
 			return call(w.hooks.Load().Statement, ctx, step)
+		},
+		HoldPipelines: func() bool {
+			hook := w.hooks.Load().HoldPipelines
+			return hook != nil && hook()
 		},
 		Unseen: func(c wire.Conn, why string) {
 			w.mu.Lock()

@@ -88,6 +88,7 @@ const (
 	Killed     EventKind = application.Killed
 	Terminated EventKind = application.Terminated
 	Paused     EventKind = application.Paused
+	KeptDown   EventKind = application.KeptDown
 	// KilledAfterTerm follows Terminated.
 	KilledAfterTerm EventKind = application.KilledAfterTerm
 )
@@ -113,6 +114,7 @@ type History struct {
 	Parallel      int    // max number of emails in progress at the same time
 
 	events         []application.Event
+	held           *heldReply // nil unless a sender has waited long enough for one
 	repeatedOrders []record.Repeat
 	chained        bool              // the cases are those of a schedule
 	endedBefore    map[int64]Event   // what had ended the sender of an attempt before its reply, by its ID

@@ -76,3 +76,13 @@ func (r *Run) UnderWay(c record.Cancel) bool {
 	overlaps := func(a Attempt) bool { return a.Stored || a.To == 0 || a.To > c.From }
 	return slices.ContainsFunc(r.AttemptsTo[c.Email], func(a Attempt) bool { return a.From < c.To && overlaps(a) })
 }
+
+// GraceBegan is when a cancellation was acknowledged. If the sender was kept down then, it is that sender's first
+// attempt during the fault: nothing else shows how long it took to start.
+func (r *Run) GraceBegan(c record.Cancel) int64 {
+	if !r.Happened(0, c.From, KeptDown) {
+		return c.To
+	}
+	first, _ := Find(r.Attempts, func(a Attempt) bool { return c.To < a.From && a.From < r.Repaired })
+	return max(c.To, first.From)
+}

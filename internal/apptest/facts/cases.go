@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"mailproof/harness/faults"
 	"mailproof/internal/apptest/record"
@@ -21,7 +22,8 @@ type Case struct {
 	story string        // of a chain
 	// statement counts from 1 in [faults.Breaks.Statements]. That one is then among the steps.
 	statement int
-	idle      bool // the step is a write that its process also makes without an order; it is the last of steps
+	idle      bool          // the step is a write that its process also makes without an order; it is the last of steps
+	backoff   time.Duration // see [record.Record.Backoff]
 }
 
 // AllCases includes those that were not tried.
@@ -31,7 +33,7 @@ func (r *Record) AllCases() (all []Case) {
 	}
 	for _, c := range r.Breaks.Cases {
 		labelled := func(s faults.Step) bool { return s.Label() == c.Label }
-		p := Case{Case: c, fault: r.Fault, steps: r.Breaks.Steps, at: slices.IndexFunc(r.Breaks.Steps, labelled)}
+		p := Case{Case: c, fault: r.Fault, backoff: r.Backoff, steps: r.Breaks.Steps, at: slices.IndexFunc(r.Breaks.Steps, labelled)}
 		if i := slices.IndexFunc(r.Breaks.Statements, labelled); i >= 0 {
 			s := r.Breaks.Statements[i]
 			p.at, p.statement = min(max(s.After, 0), len(p.steps)), i+1
@@ -164,7 +166,7 @@ func (p Case) String() string {
 	case p.Kills():
 		return s.Process + " is killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
-		return fmt.Sprintf("%s gets no reply to %s", s.Process, s.Name)
+		return fmt.Sprintf("%s gets no reply to %s", s.Process, p.unanswered())
 	case p.Rejected:
 		return fmt.Sprintf("%s of %s fails, and the connection stays open", s.Name, s.Process)
 	case p.fault == faults.StepFails:
@@ -182,6 +184,10 @@ func (p Case) Past() string {
 		return p.Label + " was unreachable"
 	case p.fault == faults.ServicePaused:
 		return p.Label + " was paused"
+	case p.fault == faults.ServiceLongOutage:
+		return fmt.Sprintf("%s was down for %.0f s", p.Label, p.backoff.Seconds())
+	case p.fault == faults.ServiceLongPause:
+		return fmt.Sprintf("%s was paused for %.0f s", p.Label, p.backoff.Seconds())
 	case !p.AtStep():
 		return ""
 	}
@@ -190,11 +196,19 @@ func (p Case) Past() string {
 	case p.Kills():
 		return s.Process + " was killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
-		return fmt.Sprintf("%s got no reply to %s", s.Process, s.Name)
+		return fmt.Sprintf("%s got no reply to %s", s.Process, p.unanswered())
 	case p.fault == faults.StepFails:
 		return fmt.Sprintf("%s of %s failed", s.Name, s.Process)
 	}
 	return fmt.Sprintf("%s of %s was slow", s.Name, s.Process)
+}
+
+// unanswered names the requests whose replies were lost.
+func (p Case) unanswered() string {
+	if p.Pipeline {
+		return "the pipeline with " + p.Row().Name
+	}
+	return p.Row().Name
 }
 
 func (p Case) momentOfKill() string {

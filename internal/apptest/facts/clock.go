@@ -22,7 +22,7 @@ func (m *Model) DuplicateAfterStep(rec *Record) (after time.Duration, found bool
 	r := m.Read(rec)
 	for _, d := range r.Arrived() {
 		for i, again := range d.Copies[1:] {
-			if r.stepBetween(0, again.From) && !r.Unavoidable(d.Copies[i], again) {
+			if r.stepBetween(0, again.From) && !r.Unavoidable(d.Copies[i], again) && !r.IsRetryProbe(d.Promise.Recipient) {
 				after, found = max(after, Since(again.From, r.FaultEnded())), true
 			}
 		}
@@ -57,7 +57,7 @@ func (m *Model) LateByStep(rec *Record) bool {
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From
 		lateOnFakeClockOnly := Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within
-		excused := r.CameOnTime(d) || r.BehindDead(d.Promise.Recipient)
+		excused := r.CameOnTime(d) || r.BehindDead(d.Promise.Recipient) || r.IsRetryProbe(d.Promise.Recipient)
 		return r.stepBetween(0, at) && lateOnFakeClockOnly && !excused
 	})
 }

@@ -14,9 +14,11 @@ const RecordingTime = 2 * time.Second
 
 // Unavoidable reports whether the sender could not know that the first attempt had stored the
 // email. Either the reply was lost, or the sender was killed before it could record it. A pause
-// that lasted until the second attempt counts too.
+// that lasted until the second attempt counts too, and so does a reply that was held for too long.
 func (h *History) Unavoidable(first, second Attempt) bool {
 	switch {
+	case h.FollowsHeldReply(first):
+		return true
 	case first.Transport == "resend":
 		return false // with the same Idempotency-Key, there is no second copy
 	case outcomeHidden(first):
@@ -59,6 +61,9 @@ func (h *History) Interrupted(first, second Attempt) bool {
 
 // AllOutcomesKnown reports whether every sender could know the outcome of each email.
 func (h *History) AllOutcomesKnown() bool {
+	if h.held != nil {
+		return false
+	}
 	return !slices.ContainsFunc(h.Attempts, func(a Attempt) bool { return a.Stored && !h.GotReply(a) }) &&
 		!h.Ever(Killed, Paused) && len(h.Cases) == 0
 }
@@ -83,9 +88,10 @@ func (h *History) excusedByCase(first, second Attempt) bool {
 }
 
 // reconnected is when a case has ended. For 5 s after a service is back, a client may still find its connection closed.
+// After a long fault, it may first wait out its backoff.
 func reconnected(c Case) int64 {
 	if record.BrokeService(c.Case) {
-		return c.To + (5 * time.Second).Nanoseconds()
+		return c.To + (5*time.Second + c.backoff).Nanoseconds()
 	}
 	return c.To
 }

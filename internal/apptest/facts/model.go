@@ -69,6 +69,7 @@ type Model struct {
 	Latency       time.Duration // from the first order to the first email
 	Delay         time.Duration // so far the clock must be moved before the emails come
 	scheduled     int           // what pending still counts at the end, such as jobs for the next day
+	backoff       time.Duration // the part of Within that [Model.WithBackoff] has added
 }
 
 // Promise is an email that a recipient must or may get.
@@ -132,6 +133,9 @@ func ModelOf(l record.Learned) *Model {
 
 // Limit is a value of allow.
 type Limit = application.Limit
+
+// NoLimit allows any number.
+const NoLimit = application.Any
 
 // MaxFailedOrders has no limit unless the file sets one.
 func (m *Model) MaxFailedOrders() Limit { return *cmp.Or(m.Allow.FailedOrders, new(application.Any)) }

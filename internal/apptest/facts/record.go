@@ -128,7 +128,7 @@ func Healthy(events []application.Event, from, to int64) (sum time.Duration) {
 		switch {
 		case EventKind(e.What) == started, e.What == application.Resumed, e.What == application.Reachable, e.What == faults.StepGoesOn:
 			delete(broken, e.Process)
-		case slices.Contains([]string{application.Killed, application.Paused, application.Terminated, application.Unreachable, application.Frozen, faults.StepHeld}, e.What), strings.HasPrefix(e.What, application.Ended):
+		case slices.Contains([]string{application.Killed, application.Paused, application.Terminated, application.KeptDown, application.Unreachable, application.Frozen, faults.StepHeld}, e.What), strings.HasPrefix(e.What, application.Ended):
 			broken[e.Process] = true
 		}
 	}

@@ -8,6 +8,17 @@ import (
 	"mailproof/internal/apptest/record"
 )
 
+// WithBackoff returns the model for a run with this [record.Record.Backoff].
+func (m *Model) WithBackoff(backoff time.Duration) *Model {
+	if backoff == m.backoff {
+		return m
+	}
+	extended := *m
+	extended.Within += backoff - m.backoff
+	extended.backoff = backoff
+	return &extended
+}
+
 // Touched returns the first attempt that a rule of the mail server has affected.
 func (r *Record) Touched() (Attempt, bool) {
 	return Find(slices.SortedStableFunc(slices.Values(r.Rows), ByTime), func(a Attempt) bool { return a.Fault != "" })

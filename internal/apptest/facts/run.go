@@ -28,10 +28,12 @@ type Run struct {
 
 // Read turns a record into facts: it gives each email that arrived to its promise.
 func (m *Model) Read(rec *Record) *Run {
+	m = m.WithBackoff(rec.Backoff)
 	rec, endedBefore := rec.withUnreadReplies()
 	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
 	r.Parallel = max(r.Parallel, m.usualParallel)
+	r.held = rec.longHeldReply()
 	r.endedBefore = endedBefore
 	r.programs = rec.programsBySession()
 	r.threaded = sync.OnceValue(r.isThreaded)

@@ -21,7 +21,9 @@ type cancelledAttempt struct {
 
 var cancelExemptions = exemptions[cancelledAttempt]{
 	{"cancel-not-acknowledged", func(_ *facts.Run, a cancelledAttempt) bool { return !facts.Acknowledged(a.cancel) }},
-	{"within-grace", func(r *facts.Run, a cancelledAttempt) bool { return r.HealthyTime(a.cancel.To, a.From) <= r.Grace }},
+	{"within-grace", func(r *facts.Run, a cancelledAttempt) bool {
+		return r.HealthyTime(r.GraceBegan(a.cancel), a.From) <= r.Grace
+	}},
 	{"no-body-sent", func(_ *facts.Run, a cancelledAttempt) bool { return a.DotAt == 0 }},
 	{"reminder-after-cancel", func(r *facts.Run, a cancelledAttempt) bool {
 		return r.IsReminder(a.Attempt) && !r.RemindsOfOrder(a.Attempt)

@@ -45,7 +45,7 @@ func Conclude(l Learned, records []Record) reports.Application {
 		result.NotTested = append(result.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
 	}
 	addCrashTable(&result, records)
-	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), notOpened(m))
+	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), all.unshownRetries(), notOpened(m))
 	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
 		result.Notes = append(result.Notes, note)
@@ -214,7 +214,7 @@ func (t test) allowed() string {
 		if n == 1 {
 			l.name = strings.TrimSuffix(l.name, "s")
 		}
-		if n > 0 && l.classes[0] != unavoidable && l.classes[0] != failedOrder {
+		if n > 0 && !slices.Contains([]class{unavoidable, afterLongWait, failedOrder}, l.classes[0]) {
 			text = append(text, fmt.Sprintf("%d %s (%s)", n, l.name, Some(where)))
 		}
 	}

@@ -57,7 +57,10 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 		class := unavoidable
 		what := reports.MailUnavoidable
 		c := because(manyUnavoidable, whyUnavoidable(a, b))
-		if !r.Unavoidable(a, b) {
+		if r.FollowsHeldReply(a) {
+			class = afterLongWait
+			c.detail = "it was sent again after a long wait for a reply"
+		} else if !r.Unavoidable(a, b) {
 			class = avoidable
 			what = reports.MailAvoidable
 			c = whyAgain(r, d.Copies[:i], b)

@@ -118,11 +118,19 @@ func addCrashTable(result *reports.Application, records []Record) {
 	result.NotTested = union(result.NotTested, append(untested, addStepRows(result, records)...)...)
 	for _, name := range services {
 		row := reports.ApplicationCrashRow{Name: name}
-		for _, fault := range facts.ServiceFaults {
+		for _, fault := range serviceColumns(records) {
 			row.Cells = append(row.Cells, cell(result.Faults, fault, name))
 		}
 		result.Services = append(result.Services, row)
 	}
+}
+
+// serviceColumns has the long faults only if one of them has run.
+func serviceColumns(records []Record) []string {
+	if slices.ContainsFunc(records, func(r Record) bool { return traits.Of(r.Fault).Outage > 0 }) {
+		return facts.ServiceFaults
+	}
+	return facts.Filter(facts.ServiceFaults, func(fault string) bool { return traits.Of(fault).Outage == 0 })
 }
 
 func cell(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {

@@ -12,6 +12,7 @@ type defect string
 
 const (
 	sendingStops       defect = "sending-stops"
+	retriesStop        defect = "retries-stop"
 	wrongRecipient     defect = "wrong-recipient"
 	leakedValue        defect = "leaked-content"
 	lostWithoutFault   defect = "lost-without-fault"
@@ -95,6 +96,9 @@ var defects = []description{
 	{retryFails, usually(didNotArrive,
 		"The retry stores a key that the first attempt has stored. Let it continue, for example with an upsert, and skip only an email that is marked as sent.",
 		"The statement that notes the failure or schedules the retry fails itself, for example on a long error text. Fix the cause of its error.")},
+	{retriesStop, usually("a temporary rejection was no longer retried, and %s did not arrive",
+		"An error of the service has ended the thread or the timer that brings retries back. Let it go on, or end the process so that it is started again.",
+		"Retries use a connection, a subscription or a leader's lock of their own, which is not renewed. Renew it after an error.")},
 	{notRetried, missingAfterRejection},
 	{givesUp, missingAfterLongOutage},
 	{recipientIgnored, usually(didNotArrive,

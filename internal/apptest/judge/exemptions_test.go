@@ -114,6 +114,9 @@ var exemptionStories = plots{
 		}
 	}},
 
+	"probe-without-control": {"pass", probed(nil, staysQueued)},
+	"probe-shows-only-loss": {"pass", probed(nil, func(s *story) { s.confirm(3); s.confirm(3) })},
+
 	"open-hung":     {"undecided", opening(hangingOpen)},
 	"not-recovered": {"undecided", opening(func(s *story) { s.event("web", application.Killed); deadLink(s) })},
 	"age-unknown":   {"undecided delayed=1", opening(retried(time.Minute, true))},

@@ -20,7 +20,8 @@ const (
 	avoidable
 	willRepeat
 	unavoidable
-	slow // behind a flood
+	afterLongWait // a copy whose sender had waited long enough for the reply
+	slow          // behind a flood
 	failedOrder
 	hung         // an order did not end
 	inconclusive // the evidence cannot decide it

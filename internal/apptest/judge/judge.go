@@ -42,7 +42,7 @@ func judgeRun(m *facts.Model, r *facts.Record) *judgement {
 		active = []check{checkSingleOrder, checkTexts}
 	}
 	for _, check := range active {
-		for _, f := range check(j.Run) {
+		for _, f := range withRetryProbe(j.Run, check(j.Run)) {
 			j.add(f)
 		}
 	}

@@ -142,6 +142,9 @@ func (t test) tried(k record.Known, fault string) (ran bool) {
 			return c.Untried != "" && !elsewhere && (k.Place == "" || k.Place == cmp.Or(c.Process(), c.Label))
 		}))
 		invalid, skipped := j.rule.verdict == verify.Invalid || j.has(verify.Invalid), j.rule.verdict == verify.SkippedRun || r.Skipped != ""
+		if k.ID == string(retriesStop) && whyRetryUnshown(r) != "" {
+			return false
+		}
 		if partly || invalid || skipped {
 			return false
 		}

@@ -38,7 +38,10 @@ var missingExemptions = exemptions[facts.Delivery]{
 }
 
 // Awaited counts the missing emails that would be findings if the run ended now.
-func Awaited(m *facts.Model, r *facts.Record) int { return sum(checkMissing(m.Read(r)), of(absent)) }
+func Awaited(m *facts.Model, r *facts.Record) int {
+	run := m.Read(r)
+	return sum(withRetryProbe(run, checkMissing(run)), of(absent))
+}
 
 // final reports whether waiting cannot bring an email: it has no job, or each attempt is refused.
 func (d defect) final() bool {
@@ -55,6 +58,8 @@ func checkMissing(r *facts.Run) []finding {
 		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
 		retry, queued := r.RetryOf(d)
 		switch {
+		case f.id == retriesStop:
+			f.mayCome = !outwaitedControl(r, d)
 		case f.id == badAddressBlocks && r.BehindDead(d.Promise.Recipient):
 			f.mail.Detail = fmt.Sprintf("it was not sent after %d dead addresses in a row", r.Dead.Count)
 			if _, _, circles := r.DeadProgress(); !circles && (!r.NoTimers || !r.ClockMoved()) {
@@ -101,6 +106,9 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 
 func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	attempts, customer := r.AttemptsOf(d), d.Promise.Recipient
+	if r.IsRetryProbe(customer) {
+		return whyProbeMissing(r)
+	}
 	if c, explains := whyMissingAfterRepeat(r, customer, attempts, stopped); explains {
 		return c
 	}
@@ -124,6 +132,8 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingInCase(r, customer)
 	case r.OrderFailed(customer) && (r.InRequest || len(attempts) == 0):
 		return because(dualWrite, "the order failed, but expect lists it, and its email does not come")
+	case r.Ever(facts.KeptDown) && len(attempts) > 0: // these came after the start
+		return whyMissingAfter(r, attempts)
 	case r.Ever(facts.Killed, facts.Terminated):
 		return whyMissingAfterEnd(r, attempts)
 	case r.LackedReset(attempts):

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 
 	"mailproof/harness/verify"
@@ -20,26 +21,31 @@ func checkRecovery(r *facts.Run) []finding {
 }
 
 // unshownRecovery completes "Not tested: …" for the faults that have passed, although no new order got its email afterwards.
-func (t test) unshownRecovery() (text []string) {
+func (t test) unshownRecovery() []string {
+	return t.untestedAfter("that a new order gets its email", func(j *judgement) string {
+		switch {
+		case j.FaultFree(), j.rule.verdict != verify.Pass, j.Recovered(0):
+			return ""
+		case !j.Order:
+			return NoOrder
+		case j.TakesOrdersAgain(j.Record):
+			return "its email did not arrive"
+		}
+		return cmp.Or(j.NoMoreOrders, "no order succeeded after it")
+	})
+}
+
+// untestedAfter says each reason once, with its faults. whyNot is "" for a run that leaves nothing open.
+func (t test) untestedAfter(what string, whyNot func(*judgement) string) (text []string) {
 	var reasons []string
 	faults := map[string][]string{}
 	for _, j := range t.runs {
-		if j.FaultFree() || j.rule.verdict != verify.Pass || j.Recovered(0) {
-			continue
-		}
-		why := j.NoMoreOrders
-		switch {
-		case !j.Order:
-			why = NoOrder
-		case j.TakesOrdersAgain(j.Record):
-			why = "its email did not arrive"
-		case why == "":
-			why = "no order succeeded after it"
-		}
-		reasons, faults[why] = union(reasons, why), append(faults[why], j.Fault)
+		why := whyNot(j)
+		reasons = union(reasons, why)
+		faults[why] = union(faults[why], j.Fault)
 	}
 	for _, why := range reasons {
-		text = append(text, fmt.Sprintf("that a new order gets its email after %s (%s)", Some(faults[why]), why))
+		text = append(text, fmt.Sprintf("%s after %s (%s)", what, Some(faults[why]), why))
 	}
 	return text
 }

@@ -60,6 +60,7 @@ func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	}
 	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
 	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
+	f.Unavoidable += count(afterLongWait)
 	f.Unusable, f.OrdersHung = count(unusable), count(hung)
 	f.IdleP95Seconds, f.FloodP95Seconds = flood.idle.Seconds(), flood.behind.Seconds()
 	if j.Skipped == "" {
@@ -126,7 +127,7 @@ func (j *judgement) addCauses(f *reports.ApplicationFault) {
 		f.Advice = union(f.Advice, c.Advice...)
 		f.UsualCauses = union(f.UsualCauses, c.UsualCauses...)
 		switch {
-		case f.Verdict == verify.Invalid:
+		case f.Verdict == verify.Invalid, first.class == afterLongWait:
 		case first.verdict != verify.Pass:
 			f.Causes = append(f.Causes, c)
 			f.Findings = union(f.Findings, c.Finding)
@@ -219,6 +220,9 @@ func (j *judgement) addWait(f *reports.ApplicationFault) {
 func (j *judgement) waited() (time.Duration, string) {
 	r, missing := j.Run, Emails(sum(j.findings, of(absent)))
 	waited, text := j.Within, missing+": not arrived within "+About(j.Within)
+	if r.Backoff > 0 {
+		text += " (within, plus the length of the fault)"
+	}
 	switch {
 	case r.Silence != nil:
 		return r.Silence.Lasted, fmt.Sprintf("%s had not arrived after %s behind the silent connection; a sender may wait for %s (RFC 5321, 4.5.3.2)",

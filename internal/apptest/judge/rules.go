@@ -60,6 +60,7 @@ func limits(m *facts.Model) []limit {
 		{"hung orders", 0, []class{hung}},
 		{"avoidable duplicates", m.Allow.Avoidable, []class{avoidable, willRepeat}},
 		{"unavoidable duplicates", m.Allow.Unavoidable, []class{unavoidable}},
+		{"copies after a long wait", facts.NoLimit, []class{afterLongWait}},
 		{"failed orders", m.MaxFailedOrders(), []class{failedOrder}},
 		{"slow emails", 0, []class{slow}},
 		{"open questions", 0, []class{inconclusive}},
@@ -70,6 +71,9 @@ func limits(m *facts.Model) []limit {
 func (j *judgement) weigh() {
 	doubted := doubtOfLoss(j.Run) != ""
 	for i, f := range j.findings {
+		if f.class == afterLongWait { // no entry is needed to accept it
+			continue
+		}
 		if f.class != absent || !doubted {
 			j.findings[i].known = j.knownAs(f)
 		}

@@ -55,6 +55,7 @@ func queued(s *story) { s.orders(); s.confirm(1); s.Pending = new(customers - 1)
 
 // stories reach the rules and the ids that no saved record has. want is the rule, and the ids.
 var stories = plots{
+	"no retry after a long outage":       {"loss retries-stop", probed(new(record.RetryControl), staysQueued)},
 	"a loss while the steps are learned": {"loss lost-without-fault", instead(func(s *story) { s.Skipped = "not learned"; s.pass(time.Minute) })},
 	"a skipped run that did not wait":    {"not-injected", instead(func(s *story) { s.Skipped = "no child" })},
 	"a loss without a witness":           {"loss lost-without-fault", instead(func(s *story) { s.Witness = "" })},

@@ -124,6 +124,9 @@ func caseBefore(r *facts.Run, f finding) string {
 	if f.id == sendingStops {
 		p, met = r.StopCase()
 	}
+	if f.id == retriesStop {
+		return r.LastCaseBefore(f.mail.Recipient).Past()
+	}
 	if !met {
 		return ""
 	}

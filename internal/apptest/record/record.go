@@ -97,7 +97,7 @@ type Record struct {
 	// Notes say what mailproof had to repeat or to leave out, as far as no other field shows it.
 	Notes []string `json:"notes,omitempty"`
 	// Continued are the runs of the same fault on fresh copies of the application, each after the one before had
-	// stopped sending.
+	// stopped sending, or one for each further service of a long fault.
 	Continued []Record `json:"continued,omitempty"`
 
 	// Witness is the evidence that the fault took effect.
@@ -126,6 +126,10 @@ type Record struct {
 	LongOutage *Outage        `json:"long_outage,omitempty"`
 	Dead       *DeadAddresses `json:"dead,omitempty"`
 	NoTimers   bool           `json:"no_timers,omitempty"` // each worker is a cron job, and there is no broker
+	// Backoff is the length of a long fault of a service. A client may stay away for as long again, so it is added to
+	// within, and to the time for reconnecting.
+	Backoff    time.Duration `json:"backoff,omitempty"`
+	RetryProbe *RetryProbe   `json:"retry_probe,omitempty"`
 	// NoMoreOrders says why no further order was placed, if the run needed one.
 	NoMoreOrders string `json:"no_more_orders,omitempty"`
 	// Controls is set in one of the fault-free runs.

@@ -1,14 +1,18 @@
 package traits
 
-import "time"
+import (
+	"time"
+
+	"mailproof/harness/faults"
+)
 
 // table is in the order in which faults run: first those that find most for their time.
 //
 // The order comes from the saved records of the sample applications. The next fault is always the one that shows the
 // most defects which no earlier fault has shown, divided by the median time of its runs. Only the defects of half of
 // the applications count. The quick faults end before a quarter of the whole time is exceeded; refused was
-// added to them, because no other has an outage of the mail server. This command derives the
-// order again, and measures the quick faults on the other half:
+// added to them, because no other has an outage of the mail server, and so was one fault each for cancel and
+// idempotent. This command derives the order again, and measures the quick faults on the other half:
 //
 //	go test ./internal/apptest -run TestLongNightlyQuickFaults -v
 var table = []Fault{
@@ -51,6 +55,14 @@ var table = []Fault{
 	{
 		Name: "refused", Trigger: "After the mail server refused connections",
 		Family: MailServer, Quick: true, Slowness: 20, LastEmail: true, // a backlog grows by itself
+	},
+	{
+		Name: "cancelled-while-down", Trigger: "After a cancellation while the sender was down",
+		Family: Customers, Field: Cancel, Quick: true, Extra: 15 * time.Second, PlacesOrders: true,
+	},
+	{
+		Name: "order-concurrent", Trigger: "After orders were sent twice at once",
+		Family: Customers, Field: Idempotent, Quick: true,
 	},
 	{
 		Name: "long-outage", Trigger: "After a long outage of the mail server",
@@ -145,10 +157,6 @@ var table = []Fault{
 		Family: Customers, Field: Idempotent,
 	},
 	{
-		Name: "order-concurrent", Trigger: "After orders were sent twice at once",
-		Family: Customers, Field: Idempotent,
-	},
-	{
 		Name: "service-paused", Trigger: "After the services were paused",
 		Family: Services, Extra: 80 * time.Second, Slowness: 40, Backlog: true, LastEmail: true,
 	},
@@ -171,6 +179,18 @@ var table = []Fault{
 	{
 		Name: "batch-partly-failed", Trigger: "After a batch partly failed",
 		Family: MailServer, Needs: API,
+	},
+	{
+		Name: "service-long-outage", Trigger: "After a long outage of a service",
+		Family: Services, Extra: 55 * time.Second, Slowness: 184, Outage: faults.LongServiceFault,
+	},
+	{
+		Name: "service-long-pause", Trigger: "After a long pause of a service",
+		Family: Services, Extra: 55 * time.Second, Slowness: 182, Outage: faults.LongServiceFault,
+	},
+	{
+		Name: "reply-held", Trigger: "After a reply was held",
+		Family: MailServer, Extra: 75 * time.Second, Slowness: 186, PlacesOrders: true, EnoughWait: 20 * time.Second,
 	},
 	{
 		Name: "silent-connection", Trigger: "After a connection got no response",

@@ -35,6 +35,14 @@ type Fault struct {
 	Backlog bool
 	// LastEmail is true if it hits a second time, when no order follows.
 	LastEmail bool
+	// PlacesOrders is true if it decides when the first customers order. Those with a backlog, and those of steps and
+	// services, do so anyway.
+	PlacesOrders bool
+	// Outage is the length of a fault of [Services] that outlasts the usual timeouts. Each service gets a run of its
+	// own, in which within is longer by so much, and the recovery includes a retry.
+	Outage time.Duration
+	// EnoughWait is set if it holds a reply. A sender that has waited for so long may send the email again.
+	EnoughWait time.Duration
 	// AtFinalDot is the fault that does to the hand-over of an email what this one does to the other [Steps].
 	AtFinalDot string
 }

@@ -46,3 +46,14 @@ func TestTheQuickFaultsComeFirst(t *testing.T) {
 		require.False(t, f.Quick && !table[i].Quick, f.Name)
 	}
 }
+
+func TestAQuickTestHasWhatTheFileDeclaresAndNoLongFault(t *testing.T) {
+	var fields []Field
+	for _, f := range table {
+		if f.Quick {
+			fields = append(fields, f.Field)
+			require.Zero(t, f.Outage+f.EnoughWait, f.Name)
+		}
+	}
+	require.Subset(t, fields, []Field{Cancel, Flood, Idempotent})
+}
