@@ -92,6 +92,9 @@ func avoidKeys(s *shop) {
 // A correct shop gets one of the kills, where the judge must infer most, and further faults of any kind.
 var kills = []string{"killed-before-storing", "killed-after-storing", "killed-at-random", "worker-lost", "stopped"}
 
+// longFaults are those in which the timeouts end. Half of the correct shops get them together, so that their waits overlap.
+var longFaults = []string{"reply-held", "service-long-outage", "service-long-pause"}
+
 const faultsPerShop = 4
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
@@ -112,7 +115,7 @@ func draw(seed uint64) shop {
 		busy:      oneOf(r, false, true),
 	}
 	s.phase = time.Duration(r.Int64N(int64(s.scheduler))).Truncate(time.Second)
-	s.drawTimeouts(seed)
+	drawTimeouts(&s, seed)
 	s.batch = oneOf(r, 0, 0, 0, 2, 3, 100)
 	s.cron = s.batch > 0 && oneOf(r, false, true)
 	if r.IntN(3) == 0 {
@@ -127,20 +130,25 @@ func draw(seed uint64) shop {
 		return s
 	}
 	s.faults = []string{oneOf(r, kills...)}
+	if r.IntN(2) == 0 {
+		s.faults = append(s.faults, facts.Filter(longFaults, s.admits)...)
+	}
 	for all := apptest.FaultsOf(application.File{}); len(s.faults) < faultsPerShop; {
 		name := oneOf(r, all...).Name
-		lacksService := facts.Watched(name) && s.queue != "redis"
-		if !lacksService && !slices.Contains(s.faults, name) {
+		if s.admits(name) && !slices.Contains(s.faults, name) {
 			s.faults = append(s.faults, name)
 		}
 	}
 	return s
 }
 
+// admits is false for a fault that needs a service which the shop lacks.
+func (s shop) admits(fault string) bool { return s.queue == "redis" || !facts.Watched(fault) }
+
 // drawTimeouts has numbers of its own, so that it changes nothing else of a seed's shop. Some timeouts end within the
 // long faults, and some outlast them. In a correct shop, that of the mail client is above a slow reply, and well
 // below the lease.
-func (s *shop) drawTimeouts(seed uint64) {
+func drawTimeouts(s *shop, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s.mailTimeout = min(oneOf(r, 25*time.Second, 30*time.Second, time.Minute, 90*time.Second), s.lease/2)
 	s.redisTimeout = oneOf(r, 2*time.Second, 5*time.Second, 30*time.Second, time.Minute)
