@@ -76,13 +76,19 @@ func countLines(logs map[string]string) (all []shapedLine) {
 	return all
 }
 
-// shortLine cuts the middle of a long line, because the message may follow a long prefix.
+// shortLine cuts the middle of a long line, because the message may follow a long prefix. It keeps the first
+// addresses of that part, which say whom the line is about.
 func shortLine(line string) string {
 	runes := []rune(strings.TrimSpace(line))
 	if len(runes) <= maxLogLine {
 		return string(runes)
 	}
-	return string(runes[:maxLogLine*2/3]) + " … " + string(runes[len(runes)-maxLogLine/3:])
+	const maxKept = 3
+	head := string(runes[:maxLogLine*2/3])
+	tail := string(runes[len(runes)-maxLogLine/3:])
+	shown := addresses(head + " " + tail)
+	cut := slices.DeleteFunc(addresses(line), func(a string) bool { return slices.Contains(shown, a) || len(a) > maxLogLine })
+	return strings.Join(slices.Concat([]string{head}, cut[:min(len(cut), maxKept)], []string{tail}), " … ")
 }
 
 // LogShapes returns the shapes of the most frequent lines of some logs, which are by name.
@@ -139,7 +145,7 @@ func NewLines(outputs []Output, faultFree []Record) (all []Logged) {
 			full := len(own) == maxLoggedOfShape || len(all) == maxLogged
 			if len(own) > 0 {
 				last := &all[own[len(own)-1]]
-				sameAddresses := slices.Equal(addresses(last.Text), addresses(line))
+				sameAddresses := slices.Equal(addresses(last.Text), addresses(shortLine(line)))
 				if full || last.At == out.At && sameAddresses {
 					last.Count++
 					continue

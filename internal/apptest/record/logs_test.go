@@ -73,3 +73,10 @@ func TestALineIsNewOnlyIfItsFixedWordsAre(t *testing.T) {
 		})
 	}
 }
+
+func TestAShortenedLineKeepsItsAddress(t *testing.T) {
+	for before := range 2 * maxLogLine {
+		line := strings.Repeat("x", before) + " ann@example.com " + strings.Repeat("y", 2*maxLogLine-before)
+		require.Equal(t, 1, strings.Count(shortLine(line), "ann@example.com"), before)
+	}
+}
