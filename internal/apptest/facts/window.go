@@ -75,11 +75,15 @@ func (r *Run) window(recipient string, from int64, own Case, processes []string)
 	return w
 }
 
-// injections are the instants at which faults of steps, services or processes began, in order.
+// injections are the instants at which faults of steps, services or processes began, and the rejection that
+// follows a long one, in order.
 func (r *Run) injections() []int64 {
 	times := Map(r.Cases, func(c Case) int64 { return c.From })
 	for _, chain := range r.Chains() {
 		times = append(times, chain.Faults[0].From)
+	}
+	if probe, rejected := r.ProbeRejection(); rejected {
+		times = append(times, probe.From)
 	}
 	if len(times) > 0 { // the signals are part of these
 		return slices.Sorted(slices.Values(times))

@@ -240,3 +240,12 @@ func TestWhatFollowedALossEndsAtTheNextFault(t *testing.T) {
 		})
 	}
 }
+
+func TestTheRejectionAfterALongOutageIsTheNextFault(t *testing.T) {
+	l, r := tell(1, Settings{}, probed(nil, func(*story) {}))
+	run := facts.ModelOf(l).Read((*facts.Record)(&r))
+	rejection, _ := run.ProbeRejection()
+	inOutage := facts.Attempt{From: run.Cases[0].To}
+	require.Equal(t, rejection.From, run.WindowOfLoss(customer(2), []facts.Attempt{inOutage}).Until)
+	require.False(t, run.WindowOfLoss(customer(3), []facts.Attempt{rejection}).Ends())
+}
