@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -215,20 +216,35 @@ func (r *runner) bareQueue(ctx context.Context, name string) (_ *bareQueue, err 
 	if err := r.stack.RabbitMQ().CreateVhost(ctx, name); err != nil {
 		return nil, err
 	}
-	q := &bareQueue{name: name, url: r.stack.RabbitMQ().URLs(name)[0]}
-	if q.conn, err = amqp091.Dial(q.url); err != nil {
+	q, err := dialQueue(r.stack.RabbitMQ().URLs(name)[0], name)
+	if err != nil {
 		return nil, err
 	}
-	if q.channel, err = q.conn.Channel(); err == nil {
-		_, err = q.channel.QueueDeclare(name, true, false, false, false, amqp091.Table{"x-queue-type": "quorum"})
-	}
-	if err == nil {
-		err = q.channel.Confirm(false)
-	}
-	if err != nil {
+	if _, err := q.channel.QueueDeclare(name, true, false, false, false, amqp091.Table{"x-queue-type": "quorum"}); err != nil {
 		return nil, errors.Join(err, q.conn.Close())
 	}
 	return q, nil
+}
+
+// dialQueue opens a channel with publisher confirms. It declares nothing.
+func dialQueue(url, name string) (*bareQueue, error) {
+	conn, err := amqp091.Dial(url)
+	if err != nil {
+		return nil, err
+	}
+	channel, err := conn.Channel()
+	if err == nil {
+		err = channel.Confirm(false)
+	}
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return &bareQueue{name: name, url: url, conn: conn, channel: channel}, nil
+}
+
+// inspect asks the broker for the numbers of consumers and of undelivered messages.
+func (q *bareQueue) inspect() (amqp091.Queue, error) {
+	return q.channel.QueueDeclarePassive(q.name, true, false, false, false, nil)
 }
 
 func (q *bareQueue) close() error {
@@ -241,11 +257,16 @@ const maxUnconfirmed = 500
 
 // publish publishes n messages and returns when each of them is confirmed.
 func (q *bareQueue) publish(ctx context.Context, n int) error {
+	message := amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: []byte(baselineEvent)}
+	return q.publishAll(ctx, slices.Repeat([]amqp091.Publishing{message}, max(0, n)))
+}
+
+func (q *bareQueue) publishAll(ctx context.Context, messages []amqp091.Publishing) error {
+	n := len(messages)
 	var open []*amqp091.DeferredConfirmation
 	for i := 0; i < n || len(open) > 0; {
 		if i < n && len(open) < maxUnconfirmed {
-			c, err := q.channel.PublishWithDeferredConfirmWithContext(ctx, "", q.name, true, false,
-				amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: []byte(baselineEvent)})
+			c, err := q.channel.PublishWithDeferredConfirmWithContext(ctx, "", q.name, true, false, messages[i])
 			if err != nil {
 				return err
 			}

@@ -56,6 +56,11 @@ func markdown(r *Result, page, name string) (string, error) {
 		"shippedExperiment": r.shippedExperiment, "splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
 		"unlimitedFigures": r.unlimitedFigures, "backlogNoise": r.backlogNoise, "planningRates": r.planningRates,
 		"verdict": verdict, "origin": r.origin, "grouped": grouped, "overLateConfirmations": r.overLateConfirmations,
+		"queueSampling": r.queueSampling, "queueRate": QueueRate.rate,
+		"queueConnections": QueueRate.connections, "chunkConnections": QueueRate.chunkConnections,
+		"drainConnections": func() Spread {
+			return spreadOver(r.Drains, func(d drain) float64 { return float64(orZero(d.Sample).Connections) })
+		},
 		"firstPage": func() string { return url.PathEscape(name) },
 		"file": func(ending string) string {
 			return url.PathEscape(strings.TrimSuffix(name, filepath.Ext(name)) + ending)

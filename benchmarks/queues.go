@@ -4,55 +4,103 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 )
 
-// queueTime limits the measurement of a full queue.
-const queueTime = 3 * time.Second
-
-// queuesSection measures the throughput of one queue for each pair of settings, with
-// bare consumers and with the system's workers.
+// queuesSection measures the throughput of both queues at each prefetch, with bare consumers and with the system's workers.
 func (r *runner) queuesSection(ctx context.Context) (err error) {
-	q, err := r.bareQueue(ctx, r.name("bare"))
+	bare, err := r.bareQueue(ctx, r.name("bare"))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, q.close()) }()
-	for _, consumers := range r.size.consumers {
-		for _, prefetch := range r.size.prefetch {
-			r.say("queues: prefetch %d, %d consumers", prefetch, consumers)
-			rate := QueueRate{Prefetch: prefetch, Consumers: consumers}
-			for range r.size.repeats {
-				bare, err := q.rate(ctx, consumers, prefetch, r.size.queued)
-				if err != nil {
-					return err
-				}
-				rate.Baseline = append(rate.Baseline, bare)
+	defer func() { err = errors.Join(err, bare.close()) }()
+	r.result.TicketQueue, err = r.measurePrefetch(ctx, bare, ticketLane)
+	if err != nil {
+		return err
+	}
+	r.result.Queues, err = r.measurePrefetch(ctx, bare, marketingLane)
+	return err
+}
+
+// measurePrefetch lets the cells take turns, so that a slow minute of the machine affects them alike.
+func (r *runner) measurePrefetch(ctx context.Context, bare *bareQueue, l lane) (cells []QueueRate, err error) {
+	for _, prefetch := range r.size.prefetch {
+		cells = append(cells, QueueRate{Prefetch: prefetch, Consumers: l.consumers})
+	}
+	for range r.size.queueRepeats {
+		for i := range cells {
+			if err := r.sampleCell(ctx, bare, l, &cells[i]); err != nil {
+				return nil, fmt.Errorf("%s at prefetch %d: %w", l.queue(), cells[i].Prefetch, err)
 			}
-			if rate.System, err = r.workerRate(ctx, consumers, prefetch); err != nil {
-				return err
-			}
-			r.result.Queues = append(r.result.Queues, rate)
-			if consumers != ticketConsumers {
-				continue
-			}
-			env := map[string]string{"NOTIFYD_TICKET_CONSUMERS": fmt.Sprint(consumers), "NOTIFYD_TICKET_PREFETCH": fmt.Sprint(prefetch)}
-			if rate.System, err = r.ticketQueueRate(ctx, env); err != nil {
-				return err
-			}
-			r.result.TicketQueue = append(r.result.TicketQueue, rate)
 		}
 	}
+	return cells, nil
+}
+
+func (r *runner) sampleCell(ctx context.Context, bare *bareQueue, l lane, cell *QueueRate) error {
+	baseline, err := bare.rate(ctx, l.consumers, cell.Prefetch, r.size.queued)
+	if err != nil {
+		return err
+	}
+	sample, err := r.sampleQueue(ctx, l, l.pinned(cell.Prefetch))
+	if err != nil {
+		return err
+	}
+	if sample.Prefetch != cell.Prefetch {
+		return fmt.Errorf("the broker applied a prefetch of %d", sample.Prefetch)
+	}
+	cell.Baseline = append(cell.Baseline, baseline)
+	cell.Samples = append(cell.Samples, sample)
+	cell.System = cell.rate().Median
+	r.say("queues: %s, prefetch %d, %d connections, %s emails/s", l.queue(), cell.Prefetch, sample.Connections, number(sample.PerSecond))
 	return nil
+}
+
+// pinned returns settings with which each consumer sends one email at a time, whatever its prefetch. A prefetch of 1 allows no more.
+func (l lane) pinned(prefetch int) map[string]string {
+	prefix := "NOTIFYD_" + strings.ToUpper(l.name)
+	env := noRateLimit()
+	env[prefix+"_PREFETCH"] = fmt.Sprint(prefetch)
+	env[prefix+"_CONSUMERS"] = fmt.Sprint(l.consumers) // once it is set, the lane does not grow
+	env["NOTIFYD_MARKETING_PARALLEL"] = "1"
+	env["NOTIFYD_SLOW_SENDS"] = "1"
+	return env
+}
+
+func (q QueueRate) rate() Spread {
+	if len(q.Samples) == 0 {
+		return spreadOf(q.System)
+	}
+	return spreadOver(q.Samples, func(s queueSample) float64 { return s.PerSecond })
+}
+
+func (q QueueRate) connections() Spread {
+	return spreadOver(q.Samples, func(s queueSample) float64 { return float64(s.Connections) })
+}
+
+// chunkConnections is what the settings allowed a campaign, in a result without samples.
+func (q QueueRate) chunkConnections() int {
+	const marketingWorkers = 32
+	return min(q.Prefetch*q.Consumers, marketingWorkers)
+}
+
+// queueSampling says what a cell rests on, such as "3 × 5 s". It is "" for a result without samples.
+func (r *Result) queueSampling() string {
+	cells := slices.Concat(r.TicketQueue, r.Queues)
+	if len(cells) == 0 || len(cells[0].Samples) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d × %.0f s", len(cells[0].Samples), cells[0].Samples[0].Seconds)
 }
 
 // rate fills the queue to n messages and counts what bare consumers ack within a
 // second.
 func (q *bareQueue) rate(ctx context.Context, consumers, prefetch, n int) (_ float64, err error) {
-	left, err := q.channel.QueueDeclarePassive(q.name, true, false, false, false, nil)
+	left, err := q.inspect()
 	if err != nil {
 		return 0, err
 	}
@@ -78,23 +126,4 @@ func (q *bareQueue) rate(ctx context.Context, consumers, prefetch, n int) (_ flo
 		}
 	}
 	return float64(count) / time.Duration(max(1, last-began)).Seconds(), nil
-}
-
-// workerRate counts the emails of a campaign that the system's workers send after its hand-over.
-func (r *runner) workerRate(ctx context.Context, consumers, prefetch int) (_ float64, err error) {
-	env := noRateLimit()
-	maps.Copy(env, map[string]string{
-		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(consumers), "NOTIFYD_MARKETING_PREFETCH": fmt.Sprint(prefetch),
-	})
-	s, err := r.start(ctx, systemConfig{name: "queue", env: env})
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, s.stop(ctx)) }()
-	if err := s.queueFlood(ctx, r.size.queuedEmails); err != nil {
-		return 0, err
-	}
-	rate := s.marketingRate()
-	err = await(ctx, pollEvery/10, queueTime, func() (bool, error) { return s.stored() >= s.submitted, nil })
-	return rate(), err
 }

@@ -151,7 +151,7 @@ const shippedMarketingConsumers = 2
 func (r *Result) requiredRows() []requiredRow {
 	return append(r.shippedExperiment().Rows,
 		throughputRow("Ticket", r.TicketQueue, ticketConsumers),
-		throughputRow("Marketing", r.Queues, shippedMarketingConsumers),
+		r.marketingRow(),
 		r.deadLetterRow())
 }
 
@@ -165,25 +165,43 @@ func (r *Result) requiredOrigins() (runs []Later) {
 	return runs
 }
 
-// throughputRow has a queue's rate at each prefetch. A quick run lacks the shipped number of consumers,
-// and shows its largest.
+// marketingRow says what a result without samples has measured in place of the prefetch.
+func (r *Result) marketingRow() requiredRow {
+	row := throughputRow("Marketing", r.Queues, shippedMarketingConsumers)
+	if len(r.Queues) == 0 || r.queueSampling() != "" {
+		return row
+	}
+	var connections []string
+	for _, q := range withConsumers(r.Queues, shippedMarketingConsumers) {
+		connections = append(connections, strconv.Itoa(q.chunkConnections()))
+	}
+	row.What = fmt.Sprintf("A campaign's chunks over up to %s SMTP connections", strings.Join(connections, " / "))
+	row.Against = ""
+	return row
+}
+
+// withConsumers falls back on the largest number of consumers, because a quick run of an earlier release lacks the shipped one.
+func withConsumers(rates []QueueRate, consumers int) []QueueRate {
+	if !slices.ContainsFunc(rates, func(q QueueRate) bool { return q.Consumers == consumers }) {
+		consumers = rates[len(rates)-1].Consumers
+	}
+	return slices.DeleteFunc(slices.Clone(rates), func(q QueueRate) bool { return q.Consumers != consumers })
+}
+
+// throughputRow has a queue's rate at each prefetch.
 func throughputRow(queue string, rates []QueueRate, consumers int) requiredRow {
 	if len(rates) == 0 {
 		return requiredRow{What: queue + " queue's throughput", Section: "queues"}
 	}
-	if !slices.ContainsFunc(rates, func(q QueueRate) bool { return q.Consumers == consumers }) {
-		consumers = rates[len(rates)-1].Consumers
-	}
+	rates = withConsumers(rates, consumers)
 	var prefetch, system, baseline []string
 	for _, q := range rates {
-		if q.Consumers == consumers {
-			prefetch = append(prefetch, strconv.Itoa(q.Prefetch))
-			system = append(system, number(q.System))
-			baseline = append(baseline, number(spreadOf(q.Baseline...).Median))
-		}
+		prefetch = append(prefetch, strconv.Itoa(q.Prefetch))
+		system = append(system, number(q.System))
+		baseline = append(baseline, number(spreadOf(q.Baseline...).Median))
 	}
 	return requiredRow{
-		What:     fmt.Sprintf("%s queue at prefetch %s, %d consumers", queue, strings.Join(prefetch, " / "), consumers),
+		What:     fmt.Sprintf("%s queue at prefetch %s, %d consumers", queue, strings.Join(prefetch, " / "), rates[0].Consumers),
 		Measured: strings.Join(system, " / ") + " emails/s",
 		Against:  strings.Join(baseline, " / ") + " messages/s if consumers only ack",
 		Section:  "queues",

@@ -37,7 +37,7 @@ func TestFirstPageHasTheRequiredMeasurementsBeforeAnyGoal(t *testing.T) {
 		"Separate pools without the rate limit had p50 29 ms, p95 76 ms",
 		"| Separate pools | **p50 220 ms, p95 5 s** | p95 < 5 s: **missed** |",
 		"Ticket queue's throughput | not measured |",
-		"prefetch 1 / 50, 2 consumers | **695 / 1730 emails/s** |",
+		"up to 2 / 32 SMTP connections | **695 / 1730 emails/s** |",
 		"(other run) | **p50 3.04 s, p95 3.04 s** | 3 s, the sum of the delays (1 s + 2 s) |",
 		"an older commit",
 		"**misses 1 of the 1 measured**: [the second page](doc-details.md)", // 32 ms is 1.39 times the idle p95

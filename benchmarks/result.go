@@ -111,6 +111,9 @@ type QueueRate struct {
 	Consumers int       `json:"consumers"`
 	Baseline  []float64 `json:"baseline_per_second"`
 	System    float64   `json:"system_per_second"`
+	// Samples have System as their median. Results of earlier releases have none, and measured marketing with a
+	// campaign's chunks, where the two settings only limited the connections.
+	Samples []queueSample `json:"samples,omitempty"`
 }
 
 // Marketing is the throughput of whole campaigns.

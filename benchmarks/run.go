@@ -38,6 +38,7 @@ type size struct {
 	goalRepeats  int // of the ratios that are goals
 	longRepeats  int // of measurements that take a minute or more
 	burstRepeats int
+	queueRepeats int
 	repeats      int // of every other measurement
 	tickets      int // per repeat
 	flood        int // marketing emails of a campaign
@@ -45,13 +46,13 @@ type size struct {
 	baseline     int // emails of each baseline of a campaign, and of a campaign beside the peer
 	deadDelays   []time.Duration
 
-	prefetch, consumers []int
-	queued              int   // messages in the queue that bare consumers empty
-	queuedEmails        int   // emails in the queue that the system empties
-	queuedTickets       int   // the same for tickets
-	besideTickets       int   // that arrive from the start of an upload
-	burst               int   // customers
-	events              []int // in Kafka ahead of the tickets
+	prefetch      []int
+	queueSample   time.Duration
+	queued        int   // messages in the queue that bare consumers empty
+	queuedEmails  int   // emails in the system's queue; see sampleQueue
+	besideTickets int   // that arrive from the start of an upload
+	burst         int   // customers
+	events        []int // in Kafka ahead of the tickets
 	// sectionBound limits the time of one section, runBound that of all.
 	sectionBound, runBound time.Duration
 }
@@ -60,15 +61,15 @@ var (
 	fullSize = size{
 		goalRepeats: 5, longRepeats: 1, burstRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
-		prefetch:   []int{1, 10, 50}, consumers: []int{1, 2, 8}, queued: 15_000, queuedEmails: 3000,
-		queuedTickets: 1000, besideTickets: 500, burst: 5000, events: []int{2000, 20_000},
+		prefetch:   []int{1, 10, 50}, queueRepeats: 3, queueSample: 5 * time.Second, queued: 15_000, queuedEmails: 8000,
+		besideTickets: 500, burst: 5000, events: []int{2000, 20_000},
 		sectionBound: 15 * time.Minute, runBound: 90 * time.Minute,
 	}
 	quickSize = size{
 		goalRepeats: 2, longRepeats: 1, burstRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
-		prefetch:   []int{1, 50}, consumers: []int{1, 8}, queued: 12_000, queuedEmails: 1500,
-		queuedTickets: 500, besideTickets: 100, burst: 500, events: []int{2000},
+		prefetch:   []int{1, 50}, queueRepeats: 1, queueSample: 2 * time.Second, queued: 12_000, queuedEmails: 4000,
+		besideTickets: 100, burst: 500, events: []int{2000},
 		sectionBound: 4 * time.Minute, runBound: 20 * time.Minute,
 	}
 )
@@ -79,6 +80,7 @@ const MaxRepeats = 100
 // repeated returns the size with n repeats of each measurement, and with the time for them.
 func (s size) repeated(n int) size {
 	s.goalRepeats, s.longRepeats, s.burstRepeats, s.repeats = n, n, n, n
+	s.queueRepeats = n
 	s.sectionBound, s.runBound = time.Duration(n)*s.sectionBound, time.Duration(n)*s.runBound
 	return s
 }
