@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,8 @@ type burstCase struct {
 	Consumers int       `json:"consumers,omitempty"`
 	System    burstRuns `json:"system"`
 	River     burstRuns `json:"river"`
+	// LargestDomainPercent is 0 in results of earlier releases, where no two recipients shared a domain.
+	LargestDomainPercent int `json:"largest_domain_percent,omitempty"`
 }
 
 // burstRun is one burst. Its times count from the start of the burst.
@@ -121,6 +124,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		return s.stop(ctx)
 	}
 	for i, c := range cases {
+		cases[i].LargestDomainPercent = domainPercents[0]
 		rules := takes(time.Duration(c.EmailMillis) * time.Millisecond)
 		var rest time.Duration
 		if c.EmailMillis > 0 {
@@ -148,12 +152,26 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 // drawBurst draws Poisson arrivals, scaled so that the last is due after n/burstRate seconds.
 func drawBurst(seed uint64, purpose string, n int) (schedule, error) {
 	tickets, err := drawTicketsAt(seed, purpose, n, burstRate)
+	random := rand.New(rand.NewPCG(seed, 0))
 	for i, t := range tickets {
 		tickets[i].At = time.Duration(float64(t.At) / float64(tickets[n-1].At) * float64(time.Duration(n)*time.Second/burstRate))
-		// Emails to one slow domain would be postponed.
-		tickets[i].Op.recipient = fmt.Sprintf("%s@customer%d.test", purpose, i)
+		tickets[i].Op.recipient = fmt.Sprintf("%s-%d@%s", purpose, i, drawDomain(random, i))
 	}
 	return tickets, err
+}
+
+// domainPercents are the shares of the large mailbox providers. Every other customer has a domain of its own.
+var domainPercents = []int{45, 15, 10, 5, 5}
+
+func drawDomain(random *rand.Rand, customer int) string {
+	drawn := random.IntN(100)
+	for i, percent := range domainPercents {
+		if drawn < percent {
+			return fmt.Sprintf("provider%d.test", i)
+		}
+		drawn -= percent
+	}
+	return fmt.Sprintf("customer%d.test", customer)
 }
 
 func (r *runner) warmBurst(ctx context.Context, s ticketSender, warm schedule, rest time.Duration, tickets schedule) (burstRun, error) {

@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,24 @@ func TestBurstIsDueWithinTenSeconds(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, tickets, 5000)
 	require.Equal(t, 10*time.Second, tickets[4999].At)
+}
+
+func TestRecipientsOfABurstShareDomainsButNoAddress(t *testing.T) {
+	t.Parallel()
+	tickets, err := drawBurst(1, "burst", fullSize.burst)
+	require.NoError(t, err)
+	addresses := map[string]bool{}
+	domains := map[string]int{}
+	largest := 0
+	for _, ticket := range tickets {
+		addresses[ticket.Op.recipient] = true
+		_, domain, _ := strings.Cut(ticket.Op.recipient, "@")
+		domains[domain]++
+		largest = max(largest, domains[domain])
+	}
+	require.Equal(t, len(tickets), len(addresses))
+	require.InDelta(t, 0.45, float64(largest)/float64(len(tickets)), 0.02)
+	require.Greater(t, len(domains), 500)
 }
 
 func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {

@@ -13,7 +13,7 @@ type Peer struct {
 	System []Work `json:"system"`
 	// River has one entry for each number of kept connections.
 	River []PeerSetting `json:"river"`
-	// Killed is the system, then the peer.
+	// Killed is the system under at-most-once, the peer, and the system under at-least-once.
 	Killed []Killed `json:"killed"`
 }
 
@@ -34,6 +34,8 @@ type Killed struct {
 	// Unknown is how many emails the sender lists as UNKNOWN. Undelivered of them did not arrive.
 	Unknown     int `json:"unknown"`
 	Undelivered int `json:"unknown_undelivered"`
+	// Policy is empty for the peer, and in results of earlier releases, which measured only at-most-once.
+	Policy string `json:"policy,omitempty"`
 }
 
 // sender is a running program that sends campaigns to a mail server of its own.
@@ -77,19 +79,28 @@ func (r *runner) peerSection(ctx context.Context) error {
 			r.say("peer: River with %d connections, %s emails/s", setting.Connections, number(work.PerSecond()))
 		}
 	}
-	shortLease := systemConfig{sendDeadline: 4 * time.Second, lease: 6 * time.Second, delays: []time.Duration{time.Second, 2 * time.Second}}
-	for _, s := range []struct {
-		name  string
-		start startSender
-	}{{"notifyd", r.unlimited(shortLease)}, {"River with go-mail", river(out.Best().Connections)}} {
+	for _, s := range []struct{ name, policy string }{{"notifyd", "at-most-once"}, {"River with go-mail", ""}, {"notifyd", "at-least-once"}} {
 		r.say("peer: %s is killed in a campaign", s.name)
-		killed, err := r.measureKills(ctx, s.name, s.start)
+		start := river(out.Best().Connections)
+		if s.policy != "" {
+			start = r.withShortLease(s.policy)
+		}
+		killed, err := r.measureKills(ctx, s.name, start)
 		if err != nil {
 			return fmt.Errorf("%s, killed: %w", s.name, err)
 		}
+		killed.Policy = s.policy
 		out.Killed = append(out.Killed, killed)
 	}
 	return nil
+}
+
+// withShortLease takes over the emails of a killed process as soon as the peer does.
+func (r *runner) withShortLease(policy string) startSender {
+	return r.unlimited(systemConfig{
+		sendDeadline: 4 * time.Second, lease: 6 * time.Second, delays: []time.Duration{time.Second, 2 * time.Second},
+		env: map[string]string{"NOTIFYD_MARKETING_POLICY": policy},
+	})
 }
 
 const (

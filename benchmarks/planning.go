@@ -11,6 +11,7 @@ import (
 func (r *Result) planningRates() string {
 	var senders []string
 	lowest := map[string]float64{}
+	fellBehind := map[string]bool{}
 	for _, c := range slices.Concat(r.Burst, r.SlowBurst) {
 		if len(c.System) == 0 || c.Consumers != 0 {
 			continue
@@ -23,10 +24,17 @@ func (r *Result) planningRates() string {
 			senders = append(senders, c.name())
 		}
 		lowest[c.name()] = rate
+		if c.backlog() != "" {
+			fellBehind[c.name()] = true
+		}
 	}
 	var rates []string
 	for _, sender := range senders {
-		rates = append(rates, fmt.Sprintf("%s tickets/s for %s", number(lowest[sender]), sender))
+		rate := fmt.Sprintf("%s tickets/s for %s", number(lowest[sender]), sender)
+		if !fellBehind[sender] {
+			rate = "at least " + rate
+		}
+		rates = append(rates, rate)
 	}
 	return strings.Join(rates, ", ")
 }

@@ -52,12 +52,14 @@ func TestFirstPageHasTheRequiredMeasurementsBeforeAnyGoal(t *testing.T) {
 func TestTheRateToPlanWithIsTheLowestOfTheBursts(t *testing.T) {
 	t.Parallel()
 	burst := func(notifyds int, seconds float64) burstCase {
-		return burstCase{Notifyds: notifyds, System: burstRuns{{Tickets: make(Samples, 1000), LastSeconds: seconds}}}
+		return burstCase{Notifyds: notifyds, System: burstRuns{{Tickets: make(Samples, 1000), DueSeconds: 2, LastSeconds: seconds}}}
 	}
 	tuned := burst(1, 50)
 	tuned.Consumers = 2
 	r := &Result{Burst: []burstCase{burst(0, 2), burst(1, 5), tuned}, SlowBurst: []burstCase{burst(0, 2.5), burst(1, 4), {Notifyds: 3}}}
 	require.Equal(t, "400 tickets/s for monolithd, 200 tickets/s for 1 notifyd", r.planningRates())
+	r.SlowBurst = nil
+	require.Equal(t, "at least 500 tickets/s for monolithd, 200 tickets/s for 1 notifyd", r.planningRates(), "monolithd has kept up")
 	require.Empty(t, (&Result{}).planningRates())
 }
 
