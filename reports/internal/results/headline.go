@@ -115,15 +115,18 @@ func quorumQueues(variants []reports.Scenario) reading {
 }
 
 func lostAfterKills(variants []reports.Scenario) reading {
-	var lost, kills int
+	var lost, kills, copies int
 	for _, v := range variants {
 		lost += v.Counts.Lost
 		kills += v.Kills
+		copies += v.Counts.Duplicates
 	}
 	if kills == 0 {
 		return reading{}
 	}
-	return reading{fmt.Sprintf("%d lost after %d kills", lost, kills), "none allowed", float64(lost)}
+	figure := fmt.Sprintf("%d lost after %d kills; duplicate emails and SMS: %d", lost, kills, copies)
+	tieBreak := float64(copies) / float64(copies+1) // below 1, so that one loss is worse than any number of duplicates
+	return reading{figure, "no loss; duplicates only under `at-least-once`", float64(lost) + tieBreak}
 }
 
 func attemptsWhenRejected(variants []reports.Scenario) reading {

@@ -22,13 +22,12 @@ type page struct {
 	Sections []section
 }
 
-// line is one criterion or variant. It has a cell for each set of servers, with a row for each run.
+// line is one variant. It has a cell for each set of servers, with a row for each run.
 type line struct {
 	ID, What string
 	Cells    [][]row
 }
 
-func (p page) Criteria() []line  { return p.lines(section.Criteria) }
 func (p page) Specified() []line { return p.lines(section.Specified) }
 func (p page) Others() []line    { return p.lines(section.Others) }
 
@@ -52,6 +51,14 @@ func (p page) Noted() (rows []row) {
 		rows = append(rows, s.variants()...)
 	}
 	return slices.DeleteFunc(rows, func(r row) bool { return r.Note == "" })
+}
+
+// FailedCriteria are the results of criteria that were run, and have not passed.
+func (p page) FailedCriteria() (rows []row) {
+	for _, s := range p.Sections {
+		rows = append(rows, s.Criteria()...)
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return r.Run == nil || r.Verdict == verify.Pass })
 }
 
 // Runs are in the order of their numbers.

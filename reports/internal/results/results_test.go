@@ -61,7 +61,8 @@ func TestTheSetsOfServersShareTheTables(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, page, "| variant | Postgres 16.4, RabbitMQ 4.0.5, Kafka 4.3.1 | Postgres 15.18, RabbitMQ 4.0.5, Kafka 4.3.1 |")
 	require.Contains(t, page, "| 9 of 9 passed | 8 of 8 passed | – |")
-	require.Equal(t, 2, strings.Count(page, "**pass:** figure of AC6"), "a run that is named twice is shown once")
+	require.Equal(t, 2, strings.Count(page, "| 0123abcd |"), "a run that is named twice is shown once")
+	require.NotContains(t, page, "figure of AC", "a criterion that has passed needs no diagnostics")
 	require.Contains(t, page, "| **T6.7** lost-reply/at-most-once | **pass** in run 1: 330 delivered; UNKNOWN: 78; none lost | **pass** in run 2: 330 ")
 	require.Contains(t, page, "| shutdown/at-most-once | – | **pass** in run 2: ")
 	require.Contains(t, page, "on 2026-12-30 and 2026-12-31, at commit 0123abcd.")
@@ -99,7 +100,8 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 	require.NoError(t, err)
 	table := strings.Split(strings.Split(page, "\n\n")[2], "\n")[2:]
 	want := []string{
-		"duplicates: 2 in 595 emails (none allowed)", "1 of 2 queues (all)", "1 lost after 26 kills (none allowed)", "attempts per email: 3.5 (exactly 4)",
+		"duplicates: 2 in 595 emails (none allowed)", "1 of 2 queues (all)",
+		"1 lost after 26 kills; duplicate emails and SMS: 2 (no loss; duplicates only under `at-least-once`)", "attempts per email: 3.5 (exactly 4)",
 		"attempts per email: 1 (exactly 1)", "p95: 211 ms (below 5 s)", "–", "CPU: 4.6 % of a core (below 30 %)",
 	}
 	require.Len(t, table, len(want))
@@ -111,6 +113,16 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 	page, err = pageOf(t, withMeasurement(complete("c", "16.4"), 5, p95, -1), second)
 	require.NoError(t, err)
 	require.Contains(t, page, "| p95: ∞ (below 5 s) |")
+}
+
+func TestALossIsWorseThanDuplicates(t *testing.T) {
+	t.Parallel()
+	badness := func(c reports.Counts) float64 {
+		return lostAfterKills([]reports.Scenario{{Kills: 1, Counts: c}}).badness
+	}
+	require.IsIncreasing(t, []float64{
+		badness(reports.Counts{Duplicates: 102}), badness(reports.Counts{Duplicates: 105}), badness(reports.Counts{Lost: 1}),
+	})
 }
 
 func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
@@ -150,6 +162,7 @@ func TestALaterPassHidesNoFailure(t *testing.T) {
 	require.ErrorIs(t, err, errNotAllPassed)
 	require.Contains(t, page, "| 8 of 9 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
 	require.Contains(t, page, "makes one email. | **invalid** |")
+	require.Contains(t, page, "run 1, **invalid:** figure of AC1")
 	require.Regexp(t, `\*\*fail\*\* in run 1: [^|]*\[finding\]\(#notes\)<br>\*\*pass\*\* in run 2`, page)
 	require.Contains(t, page, `nothing-lost: a \| \<b\>`)
 }
