@@ -136,7 +136,7 @@ func CrashPoints() []CrashPoint {
 	add("worker", "notifyd", pastLease,
 		CrashPoint{Name: "worker.after-delivery", most: 3, Policies: everyPolicy(), Between: "message delivered → row claimed"},
 		CrashPoint{Name: "worker.after-claim", most: 2, Policies: everyPolicy(), Between: "row claimed → email rendered"},
-		CrashPoint{Name: "worker.after-render", most: 2, Policies: everyPolicy(), Between: "rendered email stored → connected"},
+		CrashPoint{Name: "worker.after-render", most: 2, Policies: everyPolicy(), Between: "rendered email stored → MAIL FROM"},
 	)
 	for _, stage := range []struct {
 		stage   script.Stage

@@ -44,6 +44,8 @@ func TestDocsListEveryCheck(t *testing.T) {
 func TestDocsListEveryScenario(t *testing.T) {
 	t.Parallel()
 	var text string
+	crashes := docgen.Header("scenario", "crash points", "variants", "further checks", "further settings")
+	crashSettings := assignments(crashSystem().Env)
 	for _, s := range All(Draw{}) {
 		require.NotEmpty(t, s.Title, s.Name)
 		runBy := "make chaos-all"
@@ -57,6 +59,14 @@ func TestDocsListEveryScenario(t *testing.T) {
 			variants = append(variants, v.Name())
 		}
 		own := slices.DeleteFunc(slices.Clone(s.Checks), func(name string) bool { return slices.Contains(everyEmail(), name) })
+		if s.OnDemand && s.System.CrashPoints {
+			settings := assignments(s.System.Env)
+			require.Subset(t, settings, crashSettings, s.Name)
+			settings = slices.DeleteFunc(settings, func(setting string) bool { return slices.Contains(crashSettings, setting) })
+			_, part, _ := strings.Cut(s.Title, ": ")
+			crashes += docgen.Row(docgen.Code(s.Name), part, docgen.Code(variants...), docgen.Code(own...), docgen.Code(settings...))
+			continue
+		}
 		text += fmt.Sprintf("\n## %s\n\n> %s\n\n", s.Name, s.Title)
 		item := func(label string, names ...string) {
 			if len(names) > 0 {
@@ -70,6 +80,7 @@ func TestDocsListEveryScenario(t *testing.T) {
 		item("Settings", assignments(s.System.Env)...)
 	}
 	docgen.Block(t, "../docs/reference/scenarios.md", "scenarios", text)
+	docgen.Block(t, "../docs/reference/scenarios.md", "crashes", crashes+"\nAll of them set "+docgen.Code(crashSettings...)+".\n")
 }
 
 func assignments(env map[string]string) (all []string) {
