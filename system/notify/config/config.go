@@ -325,10 +325,13 @@ func (c Config) checkAddresses(bad report) {
 	}
 }
 
-// ackWithin is how long a delivery may stay unacked: five minutes less than RabbitMQ's default
-// consumer_timeout (rabbitmq.com/docs/consumers). After that, RabbitMQ closes the channel and
-// delivers all its messages again.
+// ackWithin limits one attempt, whose delivery stays unacked if its successor cannot be published. It is five minutes
+// less than RabbitMQ's default consumer_timeout (rabbitmq.com/docs/consumers).
 const ackWithin = 25 * time.Minute
+
+// maxPrefetchWait is how long the marketing rate may need for a full prefetch. A lane replaces each delivery that has
+// waited for 9 minutes, so beyond this it would replace more of them than it sends.
+const maxPrefetchWait = 25 * time.Minute
 
 // maxGrowth leaves room below RabbitMQ's default of 2,047 channels for a connection.
 const maxGrowth = 1000
@@ -342,9 +345,9 @@ func checkMaxConsumers(bad report, lane string, consumers, maxConsumers int) {
 func (c Config) checkLanes(bad report) {
 	checkMaxConsumers(bad, "TICKET", c.TicketConsumers, c.TicketMaxConsumers)
 	checkMaxConsumers(bad, "URGENT", c.UrgentConsumers, c.UrgentMaxConsumers)
-	if ahead := c.MarketingConsumers * c.MarketingPrefetch; c.MarketingRate > 0 && float64(ahead) > c.MarketingRate*ackWithin.Seconds() {
-		bad("MARKETING_RATE", "is %g a second: %sMARKETING_CONSUMERS × %sMARKETING_PREFETCH = %d deliveries would wait for longer than %s, and RabbitMQ ends a channel that does not ack for 30 minutes; a smaller prefetch helps",
-			c.MarketingRate, Prefix, Prefix, ahead, ackWithin)
+	if ahead := c.MarketingConsumers * c.MarketingPrefetch; c.MarketingRate > 0 && float64(ahead) > c.MarketingRate*maxPrefetchWait.Seconds() {
+		bad("MARKETING_RATE", "is %g a second: %sMARKETING_CONSUMERS × %sMARKETING_PREFETCH = %d deliveries would wait for longer than %s, so most would be postponed before their turn; raise the rate, or lower the prefetch",
+			c.MarketingRate, Prefix, Prefix, ahead, maxPrefetchWait)
 	}
 	if c.ProviderRate > 0 && c.ProviderRate < 0.01 {
 		bad("PROVIDER_RATE", "is %g a second, must be 0.01 at least; for a limit per day set %sPROVIDER_DAILY_QUOTA", c.ProviderRate, Prefix)
@@ -401,7 +404,7 @@ func (c Config) checkPromises(bad report) {
 		bad("LEASE", "is %s, must be above %sSEND_DEADLINE + %sLEASE_MARGIN = %s", c.Lease, Prefix, Prefix, c.SendDeadline+c.LeaseMargin)
 	}
 	if c.SendDeadline+c.DotTimeout > ackWithin {
-		bad("DOT_TIMEOUT", "is %s, with %sSEND_DEADLINE it must be at most %s: RabbitMQ ends a channel that does not ack for 30 minutes", c.DotTimeout, Prefix, ackWithin)
+		bad("DOT_TIMEOUT", "is %s, with %sSEND_DEADLINE it must be at most %s, so that an attempt ends within RabbitMQ's default consumer_timeout", c.DotTimeout, Prefix, ackWithin)
 	}
 	if c.BackupAfter > 0 && c.BackupAfter < failover.MinBackupAfter {
 		bad("BACKUP_AFTER", "is %s, must be at least %s", c.BackupAfter, failover.MinBackupAfter)
