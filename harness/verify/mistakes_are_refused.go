@@ -7,7 +7,7 @@ const refusal = "refusal"
 
 var mistakesAreRefused = rule{
 	name:      "mistakes-are-refused",
-	statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, also when it is repeated, and so is the unsubscribe link.",
+	statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, even when it is repeated, and so is the unsubscribe link.",
 	rare:      true, // one customer in twenty makes one
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {

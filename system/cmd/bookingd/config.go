@@ -24,7 +24,7 @@ type config struct {
 	DatabaseURL      string        `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the bookings and the outbox; through a transaction pooler only with RELAY_DATABASE_URL"`
 	Pool             int32         `env:"POOL" envDefault:"16" doc:"maximum database connections, without the relay's"`
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one database statement"`
-	RequestTimeout   time.Duration `env:"REQUEST_TIMEOUT" envDefault:"10s" doc:"time limit of one request, also if the client disconnects"`
+	RequestTimeout   time.Duration `env:"REQUEST_TIMEOUT" envDefault:"10s" doc:"time limit of one request, even if the client disconnects"`
 
 	HTTPAddr  string        `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"bookings, health and metrics"`
 	HTTPToken string        `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send to read or change bookings; empty: only programs on this machine may"`

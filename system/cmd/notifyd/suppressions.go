@@ -165,7 +165,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	reason := delivery.ReasonImported
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
-		Long: "Every valid address is suppressed, also if other lines are invalid. Those are named, and the command exits with 1.\n" +
+		Long: "Every valid address is suppressed, even if other lines are invalid. Those are named, and the command exits with 1.\n" +
 			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the recipient has unsubscribed.\n" +
 			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",

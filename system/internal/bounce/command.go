@@ -35,7 +35,7 @@ func Command(program string) *cobra.Command {
 		Short: "Pass a bounce or complaint email from standard input to the running service",
 		Long: "URL is the service's WEBHOOK_ADDR. The command is made for an alias of a mail server, and needs no variables.\n" +
 			"It sends the password in --password-file, or else that in " + variable + ", if any.\n" +
-			"It exits with 0 also if the email is no report, and with 75 after any failure, so that the mail server tries again.",
+			"It exits with 0 even if the email is no report, and with 75 after any failure, so that the mail server tries again.",
 		Example: `  bounces: "|/usr/local/bin/` + program + ` bounce http://127.0.0.1:8082"    in /etc/aliases`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password := os.Getenv(variable)
