@@ -31,6 +31,8 @@ func whichOrders(r *facts.Run, found []finding) string {
 		return ""
 	case n == len(orders):
 		return fmt.Sprintf("Every order is affected: %d of %d.", n, n)
+	case n == 1 && areSeveralEmailsToOneRecipient(found):
+		return fmt.Sprintf("1 of %d orders is affected: these emails are for the same customer.", len(orders))
 	case n == 1:
 		return fmt.Sprintf("1 of %d orders is affected.", len(orders))
 	case affected[0] == len(orders)-n:
@@ -39,6 +41,13 @@ func whichOrders(r *facts.Run, found []finding) string {
 	numbers := facts.Map(affected, func(i int) string { return fmt.Sprint(facts.CustomerNumber(orders[i].Email)) })
 	inARow := either(affected[n-1]-affected[0] == n-1, ", one after the other", "")
 	return fmt.Sprintf("%d of %d orders are affected%s: customers %s.", n, len(orders), inARow, Some(numbers))
+}
+
+func areSeveralEmailsToOneRecipient(found []finding) bool {
+	first := found[0].mail
+	hasOtherSubject := slices.ContainsFunc(found, func(f finding) bool { return f.mail.Name != first.Name })
+	hasOtherRecipient := slices.ContainsFunc(found, func(f finding) bool { return f.mail.Recipient != first.Recipient })
+	return hasOtherSubject && !hasOtherRecipient
 }
 
 // uncounted says that a finding about avoidable copies leaves out the unavoidable ones of its run. It is "" without those.
