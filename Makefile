@@ -219,7 +219,7 @@ sdks: ## run the providers' official SDKs against the fakes; writes docs/sdks.md
 inbox-examples: build ## run the pytest and Playwright tests of examples/inbox, which also test the web page
 	@examples/inbox/run.sh $(ARGS)
 
-pictures: build ## take the screenshots of docs/img/ from the demo, the fake and a chaos run (RUN=runs/latest)
+pictures: build ## take the screenshots of docs/img/ from the demo, the fake, the support page and a chaos run (RUN=runs/latest)
 	@bash reports/pictures/run.sh "$(RUN)"
 
 clean: ## remove what the commands above made here (runs/, bin/ and dist/)

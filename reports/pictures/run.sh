@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Takes the screenshots of docs/img/ from real runs: run.sh [FOLDER OF A CHAOS RUN]
-# Needs bin/mailproof, curl, Node with npm, and Chromium ($CHROMIUM names another executable).
+# Needs bin/mailproof, Postgres, curl, Node with npm, and Chromium ($CHROMIUM names another executable).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 chaos=${1:-runs/latest}
@@ -9,8 +9,8 @@ fail() { echo "pictures: $1" >&2; exit 1; }
 [ -f "$chaos/summary.json" ] || fail "$chaos holds no run: run \"make chaos\", or name one with RUN=FOLDER"
 chromium=$(command -v "${CHROMIUM:-chromium}") || fail "Chromium is missing: install it, or set CHROMIUM"
 
-dir=$(mktemp -d) fake=
-trap 'rm -rf "$dir"; [ -z "$fake" ] || kill "$fake"' EXIT
+dir=$(mktemp -d) fake= system=
+trap 'for pid in $fake $system; do kill "$pid" || true; done; wait; rm -rf "$dir"' EXIT
 npm install --prefix "$dir" --no-audit --no-fund --silent puppeteer-core@24
 cp reports/pictures/shoot.mjs "$dir"
 
@@ -30,4 +30,19 @@ for to in bob eve+fault-dot-451-x1 ann+fault-stored-drop-x1; do
   curl -s --retry 1 --retry-all-errors -T "$dir/ticket.eml" "smtp://$(address smtp)/shop.test" --mail-from shop@shop.test --mail-rcpt "$to@shop.test"
 done
 
-node "$dir/shoot.mjs" "$chromium" "file://$dir/runs/demo/latest/buggy/index.html" "file://$dir/chaos/index.html" "$(address page)"
+# The support page shows a ticket that was sent.
+"$mailproof" up --monolith --out "$dir/up" >"$dir/up.log" 2>&1 &
+system=$!
+until grep -qs '^support' "$dir/up.log"; do
+  kill -0 "$system" || fail "$(cat "$dir/up.log")"
+  sleep 0.2
+done
+support=$(awk '$1 == "support" {print $2}' "$dir/up.log")
+order='{"id":"1042","recipient":"eve@shop.test","event":"Hamlet"}'
+deadline=$((SECONDS + 60))
+until [[ $(curl -sd "$order" "${support%support/}orders") == *'"email":"sent"'* ]]; do
+  ((SECONDS < deadline)) || fail "the ticket for the support page was not sent"
+  sleep 1
+done
+
+node "$dir/shoot.mjs" "$chromium" "file://$dir/runs/demo/latest/buggy/index.html" "file://$dir/chaos/index.html" "$(address page)" "$support?q=1042"
