@@ -57,3 +57,18 @@ func (h *History) FollowsHeldReply(a Attempt) bool {
 	}
 	return a.From < h.held.To || h.held.takenOver
 }
+
+// endOfHang is when the first attempt ended that hung after a long wait for a reply, 0 if none did. A client that reads
+// its replies out of step hangs until its next timeout. Only then does it show whether the later emails are late or lost.
+func (r *Run) endOfHang() int64 {
+	if r.held == nil {
+		return 0
+	}
+	for _, a := range r.Attempts {
+		end := cmp.Or(a.To, min(r.Closed, a.From+LongestAttempt.Nanoseconds()))
+		if a.From > r.held.From && Since(end, a.From) > r.Within {
+			return end
+		}
+	}
+	return 0
+}

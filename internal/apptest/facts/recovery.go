@@ -30,6 +30,9 @@ func (r *Record) brokenUntil() int64 {
 	if r.Flood != nil {
 		return r.Flood.From
 	}
+	if r.Backoff > 0 { // its only rule is that of the retry probe, which follows the recovery
+		return r.Repaired
+	}
 	first, _ := r.Touched()
 	return max(r.Repaired, first.From)
 }

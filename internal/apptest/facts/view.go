@@ -46,7 +46,7 @@ type View struct {
 	// Retries are those of the missing emails. Unqueued is true if one of these has none.
 	Retries      []Retry
 	Unqueued     bool
-	AwaitedUntil int64 // a circuit breaker that dead addresses have opened usually closes within a minute
+	AwaitedUntil int64 // beyond within: for a circuit breaker that dead addresses have opened, or see [Run.endOfHang]
 }
 
 // Doubt is what the sender of an email that has arrived may not know.
@@ -132,6 +132,9 @@ func (r *Run) view() View {
 	r.addRetries(&v)
 	if at, _, circles := r.DeadProgress(); v.Missing && at > 0 && !circles {
 		v.Active, v.AwaitedUntil = at, at+(65*time.Second).Nanoseconds()
+	}
+	if end := r.endOfHang(); v.Missing && end > 0 {
+		v.AwaitedUntil = end + r.Within.Nanoseconds()
 	}
 	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
 	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever

@@ -55,6 +55,16 @@ func TestAHeldReplyExcusesOnlyCopiesAfterALongWait(t *testing.T) {
 	}
 }
 
+func TestTheEmailsBehindAClientThatIsOutOfStepAreAwaited(t *testing.T) {
+	l, r := tell(1, Settings{}, heldFor(time.Minute, func(s *story) {
+		hung := s.confirm(4)
+		hung.Stored = false
+		hung.To = s.pass(2 * time.Minute)
+	}))
+	v := facts.ModelOf(l).View((*facts.Record)(&r))
+	require.Equal(t, l.Settings.Within, facts.Since(v.AwaitedUntil, r.Closed))
+}
+
 func (s *story) longOutage() {
 	s.outage()
 	s.Fault = faults.ServiceLongOutage
@@ -109,6 +119,15 @@ func TestAMissingRetryCountsOnlyAgainstItsControl(t *testing.T) {
 	require.Contains(t, strings.Join(Conclude(l, []Record{r}).NotTested, "\n"), NoRetryControl)
 	l.Baseline = []record.Known{{ID: string(retriesStop), Faults: []string{r.Fault}}}
 	require.Len(t, Baseline(l, []Record{r}), 1, "an entry stays if it was not tested")
+}
+
+func TestARetriedProbeLeavesNothingUntested(t *testing.T) {
+	l, r := tell(1, Settings{}, probed(nil, func(s *story) {
+		s.Orders[2].From = s.Repaired + 1
+		s.Orders[2].To = s.Repaired + 2
+		s.confirm(3)
+	}))
+	require.NotContains(t, strings.Join(Conclude(l, []Record{r}).NotTested, "\n"), r.Fault)
 }
 
 func TestOnlyARunThatRetriesIsAControl(t *testing.T) {
