@@ -66,6 +66,7 @@ dist: ## write archives and a .deb into dist/ (PLATFORMS="linux/arm64 darwin/amd
 RUN_SEED := $(or $(SEED),$(shell echo $$((RANDOM << 15 | RANDOM))))
 
 define simulate-crashes
+@[[ "$(RUN_SEED)" =~ ^(0|[1-9][0-9]*)$$ ]] || { echo "SEED must be a whole number without leading zeros, such as 42" >&2; exit 2; }
 @$(GO) test -c -vet=off -o $(BIN)/simulate-crashes ./system/sim
 @set -o pipefail; $(BIN)/simulate-crashes -test.run '^TestSeveralCustomers$$' -test.cpu 1 -seed $(RUN_SEED) $(1) | sed -E '/^(PASS|FAIL|--- FAIL: .*)$$/d'
 endef
@@ -83,6 +84,7 @@ endif
 
 .PHONY: simulate-crashes
 simulate-crashes: ## kill processes and reorder events with simulated servers, as "make chaos" does first (FOR=20s, SEED=n)
+	@[[ "$(or $(FOR),20s)" =~ ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$$ && "$(or $(FOR),20s)" =~ [1-9] ]] || { echo "FOR must be a positive duration with its unit, such as 20s or 2m" >&2; exit 2; }
 	$(call simulate-crashes,-for $(or $(FOR),20s) -schedule "$$SCHEDULE" $(ARGS))
 
 chaos-all: build ## run all scenarios except random-input and the crash table; an interrupted run can be resumed

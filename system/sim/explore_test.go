@@ -151,7 +151,7 @@ const replayRuns = 20
 func replay(t *testing.T, text string) {
 	s, err := parseSchedule(text)
 	if err != nil {
-		t.Fatalf("SCHEDULE is not as a failure prints it: %v", err)
+		t.Fatalf("SCHEDULE must be the JSON text that a failure prints: %v", err)
 	}
 	var res result
 	for range replayRuns {
