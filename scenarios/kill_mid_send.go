@@ -17,6 +17,11 @@ const (
 	undeliveredPerKill = 8
 )
 
+// withEightWorkers keeps the ticket lane from growing in a backlog, so that undeliveredPerKill holds for each single kill.
+func withEightWorkers() map[string]string {
+	return map[string]string{"NOTIFYD_TICKET_CONSUMERS": "8"}
+}
+
 // killMidSend is T6.2: SIGKILL of the mail service while the mail server holds one of its sessions at
 // each stage, and at random moments. Messages that were not acked must be delivered again (AC3), and
 // only the policy may allow a duplicate.

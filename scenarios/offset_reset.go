@@ -13,6 +13,8 @@ import (
 // offsetReset is CASE-3: the bridge's offsets are reset to the beginning, so every event arrives again,
 // hundreds of them after their email was sent. No email may be sent again.
 func offsetReset() Scenario {
+	system := fast()
+	system.Env = withEightWorkers()
 	return Scenario{
 		Name:        "offset-reset",
 		Title:       "Kafka offsets are reset to the beginning: every event comes again",
@@ -21,7 +23,7 @@ func offsetReset() Scenario {
 		Minimums:    evidence.Minimums{Confirmed: 500, Faults: 2},
 		Undelivered: func(Variant, Plan) int { return undeliveredPerKill }, // the bridge's process is killed once
 		Checks:      append(everyEmail(), "absorbed"),
-		System:      fast(),
+		System:      system,
 		Load:        Load{Baseline: 20, Bookings: 520, PerSecond: 30},
 		FaultNames:  []string{"rewind", "old-events"},
 		Faults: func(env *Env) []faults.Fault {

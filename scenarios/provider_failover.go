@@ -42,7 +42,8 @@ func providerFailover(variants ...Variant) Scenario {
 		FaultNames: []string{faultProviderFails, "killed-after-storing", "killed-before-storing", "mail-service-killed"},
 		Faults:     failoverFaults,
 	}
-	s.System.Backup, s.System.Env = true, map[string]string{}
+	s.System.Backup = true
+	s.System.Env = withEightWorkers()
 	Schedule{Reconcile: ByLog}.reconciled(&s)
 	return s
 }

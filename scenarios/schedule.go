@@ -332,7 +332,9 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
 	system := fast()
-	system.Proxies, system.MailServices, system.Backup = s.breaksAServer(), 2, s.Backup
+	system.Proxies = s.breaksAServer()
+	system.MailServices = 2
+	system.Backup = s.Backup
 	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
 	system.Monolith, system.WakeUps, system.Login, system.OAuth, system.Env = s.Monolith, s.WakeUps, s.Login, s.OAuth, map[string]string{}
 	if s.OneSender {
