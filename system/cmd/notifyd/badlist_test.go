@@ -18,8 +18,15 @@ func TestBadAddressesPageOnlyAsAShareOfTheirCampaign(t *testing.T) {
 	t.Parallel()
 	const bad = 51
 	var rules []smtp.Rule
+	replies := []struct {
+		code           int
+		enhanced, text string
+	}{{550, "5.1.1", "No such user"}, {450, "4.1.2", "Recipient address rejected: Domain not found"}, {452, "4.2.2", "Mailbox full"}}
 	for i := range 2 * bad {
-		rules = append(rules, smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).Text("No such user").To(reader(i)).Rule())
+		reply := replies[i%len(replies)]
+		rule := smtp.On(smtp.StageRcpt, smtp.Reply).Code(reply.code).Text(reply.text).To(reader(i)).Rule()
+		rule.Action.Enhanced = reply.enhanced
+		rules = append(rules, rule)
 	}
 	posted := make(chan string, 4*bad)
 	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -47,3 +47,19 @@ func TestWhichRejectionsAreVerdictsOnAnAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichTemporaryRejectionsBlameTheAddress(t *testing.T) {
+	t.Parallel()
+	for stored, want := range map[string]bool{
+		"transient at rcpt: 450 4.1.2: Recipient address rejected: Domain not found": true,
+		"transient at rcpt: 450 4.1.8: Sender address rejected: Domain not found":    false,
+		"transient at rcpt: 452 4.3.1: Insufficient system storage":                  false,
+		"transient at rcpt: 450 4.2.0: Greylisted":                                   false,
+
+		mailboxFull: true,
+		policyDown:  false,
+		refused:     false,
+	} {
+		require.Equal(t, want, BlamesAddress(stored, "anna@example.test"), stored)
+	}
+}

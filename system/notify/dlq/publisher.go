@@ -97,7 +97,7 @@ func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && 
 
 // isBadAddressOfCampaign reports a DEAD row that pages nobody by itself: package campaignwatch judges their share.
 func isBadAddressOfCampaign(r delivery.Row) bool {
-	return r.Status == delivery.Dead && r.CampaignID != nil && outage.IsVerdictOnAddress(Reason(r), r.Recipient)
+	return r.Status == delivery.Dead && r.CampaignID != nil && outage.BlamesAddress(Reason(r), r.Recipient)
 }
 
 // Alert returns the alert for an email whose state an operator must see. Finding
