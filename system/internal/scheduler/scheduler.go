@@ -70,6 +70,7 @@ type Provider struct {
 	fastestDial time.Duration
 
 	peersConnectedUntil time.Duration // see peerRedialsWithin
+	peersVouchedUntil   time.Duration // see peerDialVouchesFor
 
 	reportedFailed bool
 	reportedUsage  UsageChanged

@@ -55,6 +55,9 @@ func (p *Provider) PeersChanged(peers Peers) {
 	if peers.Open < p.peers.Open {
 		p.noteFreedConnection()
 	}
+	if peers.Open > p.peers.Open {
+		p.peersVouchedUntil = p.s.now + peerDialVouchesFor
+	}
 	if peers.Open > 0 {
 		p.peersConnectedUntil = Never
 	} else {

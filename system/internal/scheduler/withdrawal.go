@@ -13,6 +13,9 @@ const (
 	probeKeptFor = 5 * time.Second
 	// peerRedialsWithin is how long a working process may have no connection, because it has closed them for this one.
 	peerRedialsWithin = 10 * time.Second
+	// peerDialVouchesFor is how long a new connection shows that a process with little traffic works. It is under the
+	// minute of the alert, so a connection from before an outage of all raises none.
+	peerDialVouchesFor = 50 * time.Second
 )
 
 // reach is a link's failures to connect or to log in, since it last did. The zero value is none.
@@ -36,6 +39,8 @@ type Reachability struct {
 	CutOff bool // it can connect or log in to none of them
 	// Fault is why this process cannot reach the first one, while another process seems to. A stated limit is no fault.
 	Fault error
+	// FailedAt changes with each new failure.
+	FailedAt time.Duration
 	// WantsEmail: it is withdrawn, and a probe is due for which a login is not enough.
 	WantsEmail bool
 }
@@ -44,12 +49,13 @@ type Reachability struct {
 func (l *Lane) Reachability() Reachability {
 	r := Reachability{CutOff: l.isCutOff(), WantsEmail: l.wantsEmail()}
 	k := l.links[0]
-	peerIsConnected := l.s.now < k.Provider.peersConnectedUntil
+	peerIsConnected := l.s.now < max(k.Provider.peersConnectedUntil, k.Provider.peersVouchedUntil)
 	// A connection says nothing about a failure that comes only with a recipient.
 	peerSeemsToWork := l.withdrawn || (peerIsConnected && k.reach.result.concernsEverybody())
 	mayBeOwnLimit := k.reach.result == NoConnection && slices.ContainsFunc(k.Provider.links, (*Link).hasConnection)
 	if k.reach.unreachable && peerSeemsToWork && !mayBeOwnLimit && !k.reach.result.isLimit() {
 		r.Fault = k.reach.cause
+		r.FailedAt = k.reach.failedAt
 	}
 	return r
 }

@@ -30,6 +30,9 @@ const (
 	answerTime = 2 * time.Second
 	// alertAfter is how long a fault of this process alone lasts before its alert.
 	alertAfter = time.Minute
+	// staleAfter is more than the time between two failed probes. A lane that needs an email for a probe may get none,
+	// and its last failure then says nothing about the present.
+	staleAfter = 45 * time.Second
 	// incidentGap is how long it must be absent before it raises another one.
 	incidentGap = 10 * time.Minute
 )
@@ -72,7 +75,8 @@ type lane struct {
 	Lane
 	state           scheduler.Reachability
 	cutOff, faulty  spell
-	paused, emptied bool // its intakes, and then the lane itself
+	untried         spell // since its last failure
+	paused, emptied bool  // its intakes, and then the lane itself
 }
 
 // spell measures for how long a condition has held.
@@ -106,7 +110,9 @@ func (w *Watch) Run(ctx context.Context) {
 func (w *Watch) round(ctx context.Context) {
 	own := map[string]laneEntry{}
 	for _, l := range w.lanes {
+		lastFailure := l.state.FailedAt
 		l.state = l.Reachability()
+		l.untried.note(l.state.FailedAt == lastFailure)
 		l.cutOff.note(l.state.CutOff)
 		l.faulty.note(l.state.Fault != nil)
 		own[l.Name] = laneEntry{CutOff: l.state.CutOff, BudgetPeer: l.Budget.PeerName()}
@@ -118,7 +124,7 @@ func (w *Watch) round(ctx context.Context) {
 		} else if l.paused {
 			w.resume(l)
 		}
-		if l.faulty.hasLasted(alertAfter) {
+		if l.faulty.hasLasted(alertAfter) && !l.untried.hasLasted(staleAfter) {
 			w.alert(ctx, l)
 		}
 	}

@@ -126,3 +126,26 @@ func TestAWithdrawnMonolithReadsOneRowForEachProbe(t *testing.T) {
 	require.LessOrEqual(t, w.attemptsOf(1, span{20 * sec, 50 * sec}), 2)
 	require.Greater(t, w.attemptsOf(1, span{90 * sec, 120 * sec}), 20, "it has resumed")
 }
+
+// Only an email can probe this fault, and none comes after its end.
+func TestAProcessThatHasNotTriedAgainIsNotNamed(t *testing.T) {
+	w := run(t, loadDefaults(t), schedule{
+		Processes: 2, Policy: delivery.AtLeastOnce,
+		Customers:  []group{steadyTickets(500*ms, 10*sec), loginCodes("code", 2*time.Minute, sec, 1)},
+		Behaviours: []behaviour{notAllowed.of(1, 0, 15*sec)},
+	})
+	require.Empty(t, w.cutOffInstances())
+}
+
+// The broker deals out several messages in a row, so the healthy process often has no connection.
+func TestInATrickleOnlyAProcessThatFailsAloneIsNamed(t *testing.T) {
+	named := func(faults ...behaviour) []string {
+		s := schedule{Processes: 2, Backup: true, Policy: delivery.AtLeastOnce, Customers: []group{steadyTickets(2*sec, 3*time.Minute)}, Behaviours: faults}
+		return run(t, loadDefaults(t), s).cutOffInstances()
+	}
+	sessionsEnd := behaviour{Action: resets, Stage: atMail}
+	for name, fault := range processFaults {
+		require.Equal(t, []string{"process2"}, named(fault.of(2, 10*sec, forever)), name)
+		require.Empty(t, named(fault.of(0, 10*sec, forever), sessionsEnd.of(0, 10*sec, forever)), name)
+	}
+}
