@@ -293,7 +293,7 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 // story saves the schedule that fails, shrunk unless the flags keep it, and returns what happened in it.
 func (f searchFlags) story(ctx context.Context, s *search.Search, found *search.Found, show *progress) (string, error) {
 	if f.keepsLate && found.Result.Findings[0].Limit {
-		show.line("it missed a time limit, so it is not shrunk: less load tends to cure that")
+		show.line("its finding depends on timing, so it is not shrunk: less load tends to cure that")
 		story, err := found.Save(filepath.Join(s.Dir, "found"))
 		return visible.Text(story), err
 	}
