@@ -54,7 +54,8 @@ var (
 	sendingStopped = usually("sending stopped, and %s did not arrive",
 		"A lock or a claim was left behind. Let it expire.",
 		"The worker does not connect again after an error, or an error has ended its loop. Let it go on, or end so that it is started again.",
-		"The worker waits for something that does not come. Put one time limit around the whole send, connecting included.")
+		"The worker waits for something that does not come. Put one time limit around the whole send, connecting included.",
+		"A connection is used again after a timeout, so its late reply is taken for that of the next command. Close it after any timeout.")
 	retryQueued = proved("%s had not arrived while a retry was still queued",
 		"Wait longer to see the retry, or shorten its delay for the test. A timer in memory and the clock of a broker ignore the fake clock.")
 	halfDone = proved("%s failed with a write committed, and got no email",
@@ -81,6 +82,7 @@ var (
 	sentDespiteCancellation = usually("the application sent %s despite a cancellation",
 		"The order is checked only when its email is queued. Check it just before each attempt, also for a retry and for each email of a batch.",
 		"The email is read before the cancellation, and written back after it. Change its state only if it is still what was read: UPDATE … WHERE state = 'pending'.",
+		"The cancellation is only broadcast, or kept in memory, so a sender that starts later misses it. Store it with the order.",
 		"The cancellation needs longer to reach the sender. Raise grace.")
 	remindedDespiteCancellation = proved("the application sent %s despite a cancellation",
 		"Leave cancelled orders out when the reminders are selected, and look again just before each is sent. If this one is meant, let expect list it with its subject.").counting("reminder")

@@ -50,7 +50,7 @@ func outwaitedControl(r *facts.Run, d facts.Delivery) bool {
 }
 
 // NoRetryControl is why a missing retry says nothing about the recovery.
-const NoRetryControl = "such an email was not seen to be retried in rejected-once"
+const NoRetryControl = "even without an outage, a rejected email was not seen to be retried: see --only rejected-once"
 
 // whyRetryUnshown is "" for a run that has no probe, or whose probe has an answer.
 func whyRetryUnshown(r *facts.Run) string {
