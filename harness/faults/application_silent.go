@@ -71,7 +71,7 @@ func keepSilent(ctx context.Context, r *armed) (Witness, error) {
 			return Witness{
 				Text: fmt.Sprintf("a connection got no response for %.0f s, until all other emails had arrived", silence.Lasted.Seconds()), Count: 1,
 				Note: fmt.Sprintf("The sender still waited after %.0f s, when mailproof let the silent connection respond. "+
-					"It held up no other email, but whether it has a timeout was not seen.", silence.Lasted.Seconds()),
+					"The other emails had arrived by then. Whether it has a timeout was not seen.", silence.Lasted.Seconds()),
 			}, nil
 		}
 		if missing == 0 || silence.Lasted >= limit {
