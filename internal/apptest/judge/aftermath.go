@@ -117,7 +117,8 @@ func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
 			return fmt.Sprintf("%s went on trying the mail server, and sent nothing%s (attempts or connections: %d)", c.Process, until, n)
 		}
-		text := c.Process + " began no further attempt or connection at the mail server" // it may still have written to an open one
+		// It may still have written to a connection that was open.
+		text := c.Process + " began no further attempt or connection at the mail server"
 		if r.Unconnected > 0 { // nothing shows who has tried those
 			text += ", except perhaps connections that were refused"
 		}
