@@ -230,6 +230,9 @@ func (w *Worker) transmit(c *claimed, leaseEnd time.Time) result {
 	if err != nil && c.watch.sending.Err() != nil {
 		res = interrupted(res, context.Cause(c.watch.sending))
 	}
+	if err != nil && c.watch.leaseRanOut() {
+		res = afterLease(res)
+	}
 	res.took = w.cfg.Now().Sub(began)
 	w.cfg.Metrics.Send(w.lane, res.outcome, res.took.Seconds())
 	if err == nil {

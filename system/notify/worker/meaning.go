@@ -189,6 +189,20 @@ func interrupted(res result, cause error) result {
 	return res
 }
 
+// afterLease is the result of a dialogue during which the lease has run out. This process was paused or cut off, so a
+// missing reply says nothing about the provider, and must trip no circuit breaker.
+func afterLease(res result) result {
+	f, _ := mail.FailureOf(res.err)
+	switch {
+	case f.Code != 0:
+	case res.outcome == transient:
+		res.kind = noSession
+	case res.outcome == ambiguous:
+		res.kind = undecided
+	}
+	return res
+}
+
 // mayBeOfRecipient reports that the provider knew the recipient when it refused.
 func mayBeOfRecipient(f mail.Failure) bool {
 	switch f.Stage {

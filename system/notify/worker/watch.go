@@ -29,20 +29,41 @@ type watch struct {
 
 	mu         sync.Mutex
 	background sync.WaitGroup
+	// heldUntil is the end of the lease. An extension that comes after it does not move it.
+	heldUntil time.Time
 }
 
 func (w *Worker) newWatch(ctx context.Context, c *claimed) *watch {
-	a := &watch{w: w, c: c}
+	a := &watch{w: w, c: c, heldUntil: c.held.until}
 	a.sending, a.cancel = context.WithCancelCause(ctx)
 	a.watching, a.end = context.WithCancel(ctx)
 	interval := c.held.until.Sub(c.held.since) / 3
 	a.extender = time.AfterFunc(interval, func() {
 		a.inBackground(func() {
-			for w.extend(a.watching, c) && retry.Sleep(a.watching, interval) == nil {
+			for w.extend(a.watching, c) {
+				a.noteExtension(c.held)
+				if retry.Sleep(a.watching, interval) != nil {
+					return
+				}
 			}
 		})
 	})
 	return a
+}
+
+func (a *watch) noteExtension(lease held) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if lease.since.Before(a.heldUntil) {
+		a.heldUntil = lease.until
+	}
+}
+
+// leaseRanOut reports that the row has been without a lease at some time during the dialogue.
+func (a *watch) leaseRanOut() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.w.cfg.Now().Before(a.heldUntil)
 }
 
 func (a *watch) inBackground(f func()) {
