@@ -64,7 +64,8 @@ func TestABrokenProcessDoesNotSlowTheOtherAndIsNamed(t *testing.T) {
 				Behaviours: []behaviour{slowLogin, slowDot(150 * ms), fault.of(2, 0, forever)},
 			}
 			runBoth(t, name+"/"+setUp, s, func(t *testing.T, w *world) {
-				require.GreaterOrEqual(t, w.arrivedBy(55*sec)-w.arrivedBy(25*sec), 30*10, "of 11 a second\n%s", w.timeline(nil))
+				// Emails leave a silent primary in bunches, so a short window would depend on where its ends fall.
+				require.GreaterOrEqual(t, w.arrivedBy(90*sec), 90*10, "of 11 a second\n%s", w.timeline(nil))
 				require.Less(t, w.longestWait(contract.TicketConfirmation), 15*sec)
 				require.Equal(t, []string{"process2"}, w.cutOffInstances())
 			})
