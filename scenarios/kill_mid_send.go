@@ -58,6 +58,8 @@ func killMidSend() Scenario {
 		},
 	}
 	s.System.Env = withoutSweeper()
+	// A kill costs each claimed email an attempt, so delivery is guaranteed only with more attempts than kills.
+	s.System.MaxAttempts = s.Minimums.Injections["kill-while-held"] + randomKills + 1
 	return s
 }
 
