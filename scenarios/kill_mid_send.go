@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,9 @@ func killMidSend() Scenario {
 	s.System.Env = withoutSweeper()
 	// A kill costs each claimed email an attempt, so delivery is guaranteed only with more attempts than kills.
 	s.System.MaxAttempts = s.Minimums.Injections["kill-while-held"] + randomKills + 1
+	for len(s.System.RetryDelays) < s.System.MaxAttempts-1 {
+		s.System.RetryDelays = append(s.System.RetryDelays, slices.Max(s.System.RetryDelays))
+	}
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,7 +134,7 @@ func (s *shop) attempt(id uuid.UUID, reply string) {
 	switch {
 	case reply == "":
 		_, err = s.store.Accepted(ctx, id, token, "id")
-	case storedReply.MatchString(reply):
+	case strings.HasPrefix(reply, "permanent at "):
 		_, err = s.store.Permanent(ctx, id, token, delivery.Refusal{Err: reply})
 	default:
 		_, err = s.store.Transient(ctx, id, token, delivery.Refusal{Err: reply, Free: reply == refused})
