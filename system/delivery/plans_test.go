@@ -14,11 +14,23 @@ import (
 	"mailproof/system/pgsession"
 )
 
+// keepPlans turns autovacuum off for every table, because an ANALYZE discards the plans that these
+// tests examine. They must not run in parallel either: DDL in any database can overflow the
+// server's queue of invalidations, which discards all plans of a session.
+func keepPlans(t *testing.T, pool *pgxpool.Pool) {
+	t.Helper()
+	var statements string
+	require.NoError(t, pool.QueryRow(t.Context(), `
+		SELECT string_agg(format('ALTER TABLE %s SET (autovacuum_enabled = false)', relid::regclass), '; ')
+		FROM pg_stat_user_tables`).Scan(&statements))
+	_, err := pool.Exec(t.Context(), statements)
+	require.NoError(t, err)
+}
+
 // A session that has run its statements on a table of a few rows does not read the
 // whole table once it has grown: with the settings of pgsession.PreferIndexes it never does,
 // without them it does, or this test would show nothing.
 func TestPlansOfASmallTableAreGoodForALargeOne(t *testing.T) {
-	t.Parallel()
 	for _, before := range []int{0, 3, 30, 100, 1000} {
 		assert.Less(t, readAfterGrowth(t, true, before), 500, "after %d finished emails", before)
 	}
@@ -30,11 +42,7 @@ func TestPlansOfASmallTableAreGoodForALargeOne(t *testing.T) {
 func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 	t.Helper()
 	b := newBench(t, AtMostOnce)
-	// No ANALYZE may come to help.
-	for _, table := range []string{"notifications", "notification_mails"} {
-		_, err := b.pool.Exec(t.Context(), "ALTER TABLE "+table+" SET (autovacuum_enabled = false)")
-		require.NoError(t, err)
-	}
+	keepPlans(t, b.pool)
 	cfg := b.pool.Config()
 	cfg.MaxConns = 1
 	if steady {
@@ -113,12 +121,9 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 
 // The same for the statements of a batch of cancellations and requests.
 func TestPlansOfABatchAreGoodAfterGrowth(t *testing.T) {
-	t.Parallel()
 	for _, before := range []int{0, 3, 100} {
 		b := eventsBench(t, AtMostOnce)
-		for _, table := range []string{"notifications", "notification_requests", "cancelled_bookings", "cancellation_holds"} {
-			b.exec("ALTER TABLE " + table + " SET (autovacuum_enabled = false)")
-		}
+		keepPlans(t, b.pool)
 		cfg := b.pool.Config()
 		cfg.MaxConns = 1
 		pgsession.PreferIndexes(cfg.ConnConfig.RuntimeParams)
