@@ -25,9 +25,11 @@ type Listener struct {
 	address net.Addr
 	reopen  string // the address with its port, for Reopen
 
+	next chan accepted
+	done chan struct{} // closed by Close
+
 	mu     sync.Mutex
-	l      net.Listener // nil while shut
-	opened chan struct{}
+	open   *listening // nil while shut
 	closed bool
 	conns  map[*Conn]struct{} // the open ones
 	bodies int64              // bytes that they have read of requests' bodies
@@ -35,20 +37,68 @@ type Listener struct {
 	maxBodies int64
 }
 
+// listening is the time from Open or Reopen until Shut.
+type listening struct {
+	sockets  []*net.TCPListener
+	shutting chan struct{}
+}
+
+type accepted struct {
+	conn *net.TCPConn
+	err  error
+}
+
 // Open listens on a TCP address. The host "localhost" is 127.0.0.1, and also ::1 if that is available.
 func Open(addr string) (*Listener, error) {
-	l, err := listen(addr)
+	sockets, err := listen(addr)
 	if err != nil {
 		return nil, err
 	}
-	reopen := l.Addr().String()
-	if _, ok := l.(*dualStack); ok {
+	reopen := sockets[0].Addr().String()
+	if len(sockets) > 1 {
 		reopen = strings.Replace(reopen, "127.0.0.1", "localhost", 1)
 	}
-	return &Listener{
-		reopen:       reopen,
-		WriteTimeout: 30 * time.Second, address: l.Addr(), l: l, opened: make(chan struct{}), conns: map[*Conn]struct{}{}, maxBodies: maxBodies,
-	}, nil
+	g := &Listener{
+		WriteTimeout: 30 * time.Second, address: sockets[0].Addr(), reopen: reopen,
+		next: make(chan accepted), done: make(chan struct{}), conns: map[*Conn]struct{}{}, maxBodies: maxBodies,
+	}
+	g.start(sockets)
+	return g, nil
+}
+
+func (g *Listener) start(sockets []*net.TCPListener) {
+	g.open = &listening{sockets: sockets, shutting: make(chan struct{})}
+	for _, l := range sockets {
+		go g.acceptFrom(l, g.open.shutting)
+	}
+}
+
+// acceptFrom keeps the pace of Accept until the socket is being shut. It then empties the backlog at once.
+func (g *Listener) acceptFrom(l *net.TCPListener, shutting <-chan struct{}) {
+	for {
+		conn, err := l.AcceptTCP()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		select {
+		case g.next <- accepted{conn, err}:
+		case <-shutting:
+			if err == nil {
+				go g.keepForAccept(conn)
+			}
+		}
+		if err != nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
+func (g *Listener) keepForAccept(conn *net.TCPConn) {
+	select {
+	case g.next <- accepted{conn: conn}:
+	case <-g.done:
+		_ = conn.Close()
+	}
 }
 
 // Addr is the host and port that was listened on first.
@@ -58,24 +108,14 @@ func (g *Listener) Addr() net.Addr { return g.address }
 // only once it is closed, with net.ErrClosed.
 func (g *Listener) Accept() (net.Conn, error) {
 	for {
-		g.mu.Lock()
-		l, opened, closed := g.l, g.opened, g.closed
-		g.mu.Unlock()
-		if closed {
+		select {
+		case <-g.done:
 			return nil, net.ErrClosed
-		}
-		if l == nil {
-			<-opened
-			continue
-		}
-		c, err := l.Accept()
-		switch {
-		case err == nil:
-			return g.admit(c.(*net.TCPConn)), nil
-		case errors.Is(err, net.ErrClosed): // shut or closed meanwhile: look again
-		default: // most likely too many open files
-			g.closeLongest(anyConn)
-			time.Sleep(10 * time.Millisecond)
+		case a := <-g.next:
+			if a.err == nil {
+				return g.admit(a.conn), nil
+			}
+			g.closeLongest(anyConn) // most likely there are too many open files
 		}
 	}
 }
@@ -113,15 +153,26 @@ func (g *Listener) closeLongest(mayGo func(*Conn) bool) bool {
 	return longest != nil
 }
 
-// Shut closes the socket: the kernel refuses new connections.
+// Shut closes the socket: the kernel refuses new connections. On Linux, Accept still returns those that
+// were established before.
 func (g *Listener) Shut() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.l == nil || g.closed {
+	return g.closeSockets()
+}
+
+func (g *Listener) closeSockets() (err error) {
+	if g.open == nil {
 		return nil
 	}
-	err := g.l.Close()
-	g.l = nil
+	close(g.open.shutting)
+	for _, l := range g.open.sockets {
+		if !g.closed {
+			err = errors.Join(err, awaitEmptyBacklog(l))
+		}
+		err = errors.Join(err, l.Close())
+	}
+	g.open = nil
 	return err
 }
 
@@ -129,16 +180,14 @@ func (g *Listener) Shut() error {
 func (g *Listener) Reopen() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.l != nil || g.closed {
+	if g.open != nil || g.closed {
 		return nil
 	}
-	l, err := listen(g.reopen)
+	sockets, err := listen(g.reopen)
 	if err != nil {
 		return fmt.Errorf("listening again on %s: %w", g.address, err)
 	}
-	g.l = l
-	close(g.opened)
-	g.opened = make(chan struct{})
+	g.start(sockets)
 	return nil
 }
 
@@ -150,11 +199,6 @@ func (g *Listener) Close() error {
 		return nil
 	}
 	g.closed = true
-	close(g.opened)
-	if g.l == nil {
-		return nil
-	}
-	err := g.l.Close()
-	g.l = nil
-	return err
+	close(g.done)
+	return g.closeSockets()
 }

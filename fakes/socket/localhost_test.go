@@ -12,7 +12,7 @@ func TestLocalhostIsShutAndReopenedOnBothAddresses(t *testing.T) {
 	l, err := Open("localhost:0")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
-	if _, ok := l.l.(*dualStack); !ok {
+	if len(l.open.sockets) < 2 {
 		t.Skip("needs IPv6")
 	}
 	for _, addr := range []string{l.Addr().String(), strings.Replace(l.Addr().String(), "127.0.0.1", "[::1]", 1)} {
