@@ -45,3 +45,24 @@ func TestOnlyATimelyExtensionKeepsALeaseFromRunningOut(t *testing.T) {
 		require.Equal(t, want, a.leaseRanOut(), "extended after %d s", asked)
 	}
 }
+
+// timingOut is a sender whose deadline ends before the server has replied to MAIL.
+type timingOut struct{ *world }
+
+func (s timingOut) Send(context.Context, mail.Message, func() error) (string, error) {
+	s.now = s.now.Add(s.slow)
+	return "", &mail.TransientError{Failure: mail.Failure{Stage: mail.StageMail, Unavailable: true, Err: context.DeadlineExceeded}}
+}
+
+func TestATimeoutCountsAgainstTheProviderOnlyWithinTheLease(t *testing.T) {
+	t.Parallel()
+	for took, want := range map[time.Duration]scheduler.Result{30 * time.Second: scheduler.Unavailable, time.Minute: scheduler.Nothing} {
+		w := newWorld(t)
+		w.slow = took
+		worker := w.worker()
+		leaseEnd := w.now.Add(45 * time.Second)
+		c := &claimed{job: &job{}, row: row(), sender: timingOut{w}, provider: worker.providers[worker.cfg.Providers[0].Name]}
+		c.watch = &watch{w: worker, sending: t.Context(), heldUntil: leaseEnd}
+		require.Equal(t, want, meanings[worker.transmit(c, leaseEnd).kind].result, "after %s", took)
+	}
+}
