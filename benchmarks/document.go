@@ -56,7 +56,7 @@ func markdown(r *Result, page, name string) (string, error) {
 		"shippedExperiment": r.shippedExperiment, "splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
 		"unlimitedFigures": r.unlimitedFigures, "backlogNoise": r.backlogNoise, "planningRates": r.planningRates,
 		"verdict": verdict, "origin": r.origin, "grouped": grouped, "overLateConfirmations": r.overLateConfirmations,
-		"queueSampling": r.queueSampling, "queueRate": QueueRate.rate,
+		"queueSampling": r.queueSampling, "queueRate": QueueRate.rate, "contains": strings.Contains,
 		"queueConnections": QueueRate.connections, "chunkConnections": QueueRate.chunkConnections,
 		"drainConnections": func() Spread {
 			return spreadOver(r.Drains, func(d drain) float64 { return float64(orZero(d.Sample).Connections) })

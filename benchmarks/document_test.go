@@ -53,6 +53,20 @@ func TestTheReadmeQuotesThePublishedLatency(t *testing.T) {
 	require.Contains(t, readFile(t, "../README.md"), want, "copy the figure into README.md")
 }
 
+func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
+	t.Parallel()
+	r, err := Read("../docs/benchmarks/m06-notification.json")
+	require.NoError(t, err)
+	byPolicy := map[string]Killed{}
+	for _, killed := range r.Peer.Killed {
+		byPolicy[killed.Policy] = killed
+	}
+	require.Zero(t, byPolicy["at-most-once"].Duplicates)
+	want := fmt.Sprintf("it sent %d duplicates, and our `at-least-once` sent %d. Our `at-most-once` sent none, but left %d emails undelivered.",
+		byPolicy[""].Duplicates, byPolicy["at-least-once"].Duplicates, byPolicy["at-most-once"].Undelivered)
+	require.Contains(t, readFile(t, "../README.md"), want, "copy the figures into README.md")
+}
+
 func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
 	t.Parallel()
 	r, err := Read("../docs/benchmarks/m06-notification.json")

@@ -45,7 +45,7 @@ same run, the same work done by bare clients, and writes a document with the
 specification's measurements. A second page, NAME-details.md, has the other figures.
 All raw samples are in the JSON next to it, from which --render writes both again.
 
-On two cores a run takes 30 to 45 minutes, and a third of that with --quick. Nothing else
+On two cores a run takes 30 to 60 minutes, and a third of that with --quick. Nothing else
 should run meanwhile: the document says how busy the machine was. Each section is
 saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 
