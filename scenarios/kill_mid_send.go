@@ -45,7 +45,7 @@ func killMidSend() Scenario {
 		// minimum.
 		Load:       Load{Baseline: 30, Bookings: 2500, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
-		Cost:       0.8, // each kill is a new start
+		Cost:       1, // each kill is a new start: two variants at once overload two slow cores
 		Quiesce:    90 * time.Second,
 		FaultNames: []string{"kill-while-held", "kill-at-random"},
 		Faults: func(env *Env) []faults.Fault {
