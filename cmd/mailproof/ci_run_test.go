@@ -15,11 +15,12 @@ import (
 )
 
 // standIn replaces each program that .ci/run calls. It notes the call, and fails if that matches $FAILS, or
-// if the property-based tests would draw a new seed.
+// if the property-based tests would draw a new seed. A call that matches $SLOW takes a second, and notes its end too.
 const standIn = `#!/usr/bin/env bash
 call="${0##*/} $*"
 echo "$call" >>calls
 [ "$RAPID_SEED" = 1 ] || exit 9
+if [[ $call == $SLOW ]]; then sleep 1; echo "the slow step has ended" >>calls; fi
 case $call in
 "mailproof gate --seed 1") mkdir -p runs/gate; ln -s "$GATE_RUN" runs/gate/latest; exit "$GATE_EXIT" ;;
 "mailproof gate"*) exit "$REPEAT_EXIT" ;;
@@ -92,6 +93,17 @@ func TestCIFailsIfAnyStepDoes(t *testing.T) {
 			require.Equal(t, 1, exit, output)
 			require.Equal(t, 1, strings.Count(output, "FAILED"), output)
 			require.Equal(t, reachesGate, strings.Contains(calls, "mailproof gate"), calls)
+		})
+	}
+}
+
+// A RabbitMQ cluster does not start within its timeout beside ten busy processes on two slow cores.
+func TestCIEndsItsBackgroundStepsBeforeItStartsBrokers(t *testing.T) {
+	for _, pattern := range []string{"make lint ONLY*", "make*cases*"} {
+		t.Run(pattern, func(t *testing.T) {
+			output, calls, exit := runCI(t, "SLOW="+pattern)
+			require.Zero(t, exit, output)
+			require.Regexp(t, `(?s)the slow step has ended\n.*make test-long.*mailproof gate`, calls)
 		})
 	}
 }
