@@ -43,7 +43,7 @@ func killMidSend() Scenario {
 		System: fast(),
 		// Each kill waits for an email: the kills take longer than the 300 emails of the
 		// minimum.
-		Load:       Load{Baseline: 30, Bookings: 2500, PerSecond: 18, UntilFaultsEnd: true},
+		Load:       Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
 		Cost:       1, // each kill is a new start: two variants at once overload two slow cores
 		Quiesce:    90 * time.Second,

@@ -116,6 +116,19 @@ func TestKillsCoverEveryStageAtLeastTwentyTimes(t *testing.T) {
 	}
 }
 
+// A fault may wait for the next email, so a slow machine must not run out of bookings before the faults time out.
+func TestBookingsOutlastTheFaults(t *testing.T) {
+	t.Parallel()
+	for _, s := range All(Draw{}) {
+		if !s.Load.UntilFaultsEnd || s.FaultTimeout != 0 {
+			continue
+		}
+		t.Run(s.Name, func(t *testing.T) {
+			require.Greater(t, float64(s.Load.Bookings)/s.Load.PerSecond, faultTimeout.Seconds())
+		})
+	}
+}
+
 func TestScenariosAreWellFormed(t *testing.T) {
 	t.Parallel()
 	for _, real := range []bool{false, true} {

@@ -37,7 +37,7 @@ func providerFailover(variants ...Variant) Scenario {
 		},
 		Checks:     append(everyEmail(), failsOverAndReturns),
 		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 2500, PerSecond: 18, UntilFaultsEnd: true},
+		Load:       Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     40 * time.Second,
 		FaultNames: []string{faultProviderFails, "killed-after-storing", "killed-before-storing", "mail-service-killed"},
 		Faults:     failoverFaults,
