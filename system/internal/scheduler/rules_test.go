@@ -145,6 +145,22 @@ func TestAFewEmailsOfADomainInDoubtAreNotPostponed(t *testing.T) {
 	}
 }
 
+func TestEmailsOfADomainInDoubtArePostponedAfterAMinute(t *testing.T) {
+	w := newWorld(t)
+	cfg := laneConfig(primary)
+	cfg.Keep = 8
+	cfg.RetryDelay = sec
+	l := w.addLane(cfg)
+	w.offerMany(l, "bad#@small.test", witnessesToTrip)
+	w.run(100*ms, failing(Lost, primary))
+	w.offerMany(l, "unanswered#@small.test", 8)
+	unanswered := func(_, _ string) Result { return Nothing }
+	w.run(59*sec, unanswered)
+	require.Zero(t, w.postponed())
+	w.run(2*sec, unanswered)
+	require.Positive(t, w.postponed())
+}
+
 func TestATrippedDomainIsProbedWithItsNewestEmail(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
