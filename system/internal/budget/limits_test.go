@@ -101,3 +101,21 @@ func TestEarlyThrottlesDoNotLeaveTheRateTooLow(t *testing.T) {
 		})
 	}
 }
+
+// Under a limit per minute, the rate can grow far within a few tickets before one is throttled.
+func TestALimitStaysConfirmedWhileTheProviderAcceptsThatRate(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		accepted  float64
+		confirmed int
+	}{
+		"the same rate":    {0.5, 4},
+		"a higher rate":    {1, 0},
+		"mostly idle time": {0.2, 0},
+		"too few requests": {0, 0},
+	} {
+		p := pace{Limit: 0.51, Patience: time.Minute, Progress: 1.81, Confirmed: 3, Accepted: sample}
+		p.cut(time.Hour, closure{Highest: 1, Latest: c.accepted})
+		assert.Equal(t, c.confirmed, p.Confirmed, name)
+	}
+}

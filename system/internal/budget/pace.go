@@ -80,7 +80,7 @@ func (p *pace) cut(now instant, c closure) {
 		}
 		next.Limit = min(max(p.rate(), taken), most)
 	}
-	if p.Limit > 0 && p.Progress < 1.75 {
+	if p.isConfirmedBy(c) {
 		next.Confirmed = p.Confirmed + 1
 		// A closure should cost few requests in 200, and little of the time.
 		enough := max(time.Minute, seconds(200/next.Limit), 40*c.Lasted)
@@ -94,6 +94,16 @@ func (p *pace) cut(now instant, c closure) {
 	}
 	next.Limit, next.Patience = max(next.Limit, slowest), min(next.Patience, mostPatience)
 	*p = next
+}
+
+// isConfirmedBy reports that a closure came near the limit. Under a limit per minute, a few requests pass far above it.
+// So a confirmed limit also stands if it matches the rate that the provider has accepted.
+func (p pace) isConfirmedBy(c closure) bool {
+	if p.Limit == 0 {
+		return false
+	}
+	matchesAccepted := c.Latest >= 0.75*p.Limit && c.Latest <= p.Limit/headroom
+	return p.Progress < 1.75 || (p.Confirmed > 0 && matchesAccepted)
 }
 
 // grow counts an accepted request that the rate held back, gap after the request before it.
