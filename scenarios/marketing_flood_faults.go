@@ -71,11 +71,11 @@ func drawFloodFaults(t *rapid.T, r *rand.Rand, s Schedule) (all []Scheduled) {
 	kinds := slices.DeleteFunc(floodKills(), func(name string) bool { return !s.Allows(name) })
 	kills := rapid.IntRange(2, 3).Draw(t, "kills")
 	part := floodFaultsWithin / time.Duration(kills)
-	// Replies are late around the first kill, so it hits the send of a ticket for certain.
-	first := between(time.Second, part/2)
+	// The first kill hits each ticket that has reached the mail server since replies became late. It waits for no
+	// state, because the changes of rows can arrive seconds late behind those of the campaign.
 	all = []Scheduled{
-		{Name: "reply-late", After: first, Lasts: Duration(lateReply)},
-		{Name: "mail-service-killed", After: first + Duration(lateReply/2), When: "SENDING"},
+		{Name: "reply-late", After: between(time.Second, part/2), Lasts: Duration(lateReply)},
+		{Name: "mail-service-killed", While: "reply-late", After: Duration(lateReply * 4 / 5)},
 	}
 	for i := 1; i < kills; i++ {
 		all = append(all, Scheduled{Name: rapid.SampledFrom(kinds).Draw(t, "kill"), After: Duration(time.Duration(i)*part) + between(part/4, part), When: "SENDING"})

@@ -36,6 +36,18 @@ func TestEachSeedDrawsKillsLostRepliesAndOvertaking(t *testing.T) {
 	}
 }
 
+// The changes of rows, which When waits for, can arrive seconds late behind those of the campaign.
+func TestTheFirstKillOfTheFloodComesWhileRepliesAreLate(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(10) {
+		s := drawFloodSchedule(idempotentHTTP(), seed)
+		kill := s.Faults[slices.IndexFunc(s.Faults, func(f Scheduled) bool { return f.Name == "mail-service-killed" })]
+		require.Empty(t, kill.When)
+		require.Equal(t, "reply-late", kill.While)
+		require.NoError(t, s.problem())
+	}
+}
+
 func TestWhoRunsWhichVariantOfTheFlood(t *testing.T) {
 	t.Parallel()
 	flood := func(chosen []Scenario) []string {
