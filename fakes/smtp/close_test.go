@@ -2,6 +2,7 @@ package smtp_test
 
 import (
 	"io"
+	"net"
 	"strings"
 	"testing"
 
@@ -19,4 +20,16 @@ func TestCloseIsOrderlyDespiteUnreadCommands(t *testing.T) {
 	c.expect("421")
 	_, err := c.br.ReadByte()
 	require.ErrorIs(t, err, io.EOF)
+}
+
+// The race detector fails this test if Close waits for the sessions while another one can still begin.
+func TestCloseWhileAClientConnects(t *testing.T) {
+	for range 200 {
+		srv, err := smtp.Start(smtp.Options{})
+		require.NoError(t, err)
+		client, err := net.Dial("tcp", srv.Addr())
+		require.NoError(t, err)
+		require.NoError(t, srv.Close())
+		require.NoError(t, client.Close())
+	}
 }

@@ -37,6 +37,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"sync"
 	"time"
 
@@ -358,14 +359,16 @@ func (s *Server) Close() error {
 	s.holds.Close()
 	s.pauses.Close()
 	s.bounces.Close()
+	// Shutdown waits only for the sessions that Serve has counted, so Serve must have returned.
+	err := errors.Join(httpErr, s.eachPort((*socket.Listener).Close))
+	for range s.ports {
+		if served := <-s.served; !errors.Is(served, net.ErrClosed) {
+			err = errors.Join(err, served)
+		}
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	err := s.smtp.Shutdown(ctx)
-	err = errors.Join(httpErr, err, s.eachPort((*socket.Listener).Close))
-	for range s.ports {
-		err = errors.Join(err, <-s.served)
-	}
-	return errors.Join(err, s.files.firstError())
+	return errors.Join(err, s.smtp.Shutdown(ctx), s.files.firstError())
 }
 
 func (s *Server) enter(c *conn) bool {
