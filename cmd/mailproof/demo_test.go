@@ -36,8 +36,8 @@ func entriesOf(t *testing.T, dir string) []string {
 	return all
 }
 
+// This test is not parallel, because the demo counts an email as lost after [demoWithin] of real time.
 func TestTheDemoFindsBothBugsAndPassesTheFixedShop(t *testing.T) {
-	t.Parallel()
 	dir, tmp := t.TempDir(), t.TempDir()
 	var out strings.Builder
 	require.NoError(t, demoIn(t, dir, tmp, &out, "--mails", "6", "--seed", "1").Run(), &out)

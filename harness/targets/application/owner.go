@@ -7,8 +7,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/prometheus/procfs"
 )
@@ -69,25 +67,6 @@ func (s *System) holder(files []string) (p *Process, child int) {
 		}
 	}
 	return nil, 0
-}
-
-// socketsAt names the TCP sockets that are bound to an address, as the open files of a process do.
-// There can be several: the kernel gives the same port to connections with different servers.
-func socketsAt(address string) (sockets []string) {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil
-	}
-	fs, err := procfs.NewDefaultFS()
-	if err != nil {
-		return nil
-	}
-	for _, line := range tcpSockets(fs) {
-		if line.Inode != 0 && strconv.FormatUint(line.LocalPort, 10) == port && strings.HasSuffix(line.LocalAddr.String(), host) {
-			sockets = append(sockets, "socket:["+strconv.FormatUint(line.Inode, 10)+"]")
-		}
-	}
-	return sockets
 }
 
 // FailedConnections counts the connections that the application could not open, as the kernel does
