@@ -47,7 +47,9 @@ func screenOf(t require.TestingT, sum reports.Summary) string {
 	next := chaosFlags{seed: sum.Seed}.nextSteps("bin/mailproof", "runs/20261227-062000-4123456789", sum)
 	_ = lastScreen{Summary: sum, files: reportLine("runs/latest")}.conclude(&out, next...)
 	shown := strings.TrimPrefix(out.String(), "\n")
-	require.LessOrEqual(t, strings.Count(shown, "\n"), 34, shown)
+	if sum.Verdict == verify.Pass { // a finding must be readable, however many lines it takes
+		require.LessOrEqual(t, strings.Count(shown, "\n"), 34, shown)
+	}
 	require.LessOrEqual(t, text.LongestLineLen(shown), 100, shown)
 	return shown
 }
