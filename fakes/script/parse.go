@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"mailproof/fakes/internal/textfile"
+	"mailproof/internal/jsonc"
 )
 
 // ParseRules reads rules as JSON: one rule, a list of rules, or an object with
@@ -42,7 +43,7 @@ func ParseFile(data []byte) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	f := File{text: strictJSON(text)}
+	f := File{text: jsonc.Strict(text)}
 	if len(bytes.TrimSpace(f.text)) == 0 {
 		return File{}, errors.New("no rules: the input is empty")
 	}

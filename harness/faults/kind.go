@@ -115,7 +115,7 @@ type Params struct {
 	// ID names its rules and customers. No other fault of the run has it.
 	ID    string
 	Lasts time.Duration
-	// Until ends the loss of RabbitMQ's nodes when it returns, in place of Lasts. May be nil.
+	// Until ends the loss of RabbitMQ's nodes, or a fault that takes a Share, when it returns, in place of Lasts. May be nil.
 	Until func(context.Context) error
 	// Share of the emails that a fault of the mail server affects; 0 means all.
 	Share float64

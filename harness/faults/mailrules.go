@@ -48,16 +48,19 @@ func Throttle(api MailServer, limit int, window time.Duration) *MailRules {
 }
 
 // During applies the rules for lasts.
-func (r *MailRules) During(lasts time.Duration) Outage {
+func (r *MailRules) During(lasts time.Duration) Outage { return r.until(For(lasts)) }
+
+// until applies the rules until end returns.
+func (r *MailRules) until(end func(context.Context) error) Outage {
 	return Outage{
 		Title: r.Title, Target: r.Target(), Only: r.Only, Cleanup: r.Remove,
 		Inject: func(ctx context.Context) (Witness, error) {
 			if err := r.Inject(ctx); err != nil {
 				return Witness{}, err
 			}
-			over := sleep(ctx, lasts)
-			if err := r.Remove(ctx); err != nil || !over {
-				return Witness{}, errors.Join(err, ctx.Err())
+			waiting := end(ctx)
+			if err := errors.Join(r.Remove(ctx), waiting); err != nil {
+				return Witness{}, err
 			}
 			return r.Witness(ctx)
 		},

@@ -53,7 +53,7 @@ func ruled(b script.Builder) maker {
 		if p.Share > 0 {
 			rule = rule.Chance(p.Share)
 		}
-		return (&MailRules{Server: s.Mail, Rules: []script.Rule{rule.Rule()}}).During(p.Lasts)
+		return (&MailRules{Server: s.Mail, Rules: []script.Rule{rule.Rule()}}).until(p.meanwhile())
 	}
 }
 

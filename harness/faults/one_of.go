@@ -26,7 +26,7 @@ func oneOf(all ...script.Builder) maker {
 		return Outage{Target: rules.target, Cleanup: rules.Remove, Inject: func(ctx context.Context) (Witness, error) {
 			err := rules.Inject(ctx)
 			if err == nil {
-				err = cmp.Or(For(p.Lasts)(ctx), rules.Remove(ctx))
+				err = cmp.Or(p.meanwhile()(ctx), rules.Remove(ctx))
 			}
 			if rules.Rules[0].Action.Stage == resendapi.StageWebhook {
 				return affectedWebhooks(ctx, s.Webhooks.api, rules.Rules), err

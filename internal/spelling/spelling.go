@@ -11,7 +11,8 @@ import (
 func Nearest(word string, known iter.Seq[string]) string {
 	var near []string
 	for name := range known {
-		a, b := strings.ToLower(word), name
+		a := strings.ToLower(word)
+		b := strings.ToLower(name)
 		for a != "" && b != "" && a[0] == b[0] {
 			a, b = a[1:], b[1:]
 		}
