@@ -112,6 +112,8 @@ const (
 	ParamReportsReplays = "reports_replays"
 	// ParamSMSPolicy is for SMS what [Meta.Policy] is for emails.
 	ParamSMSPolicy = "sms_policy"
+	// ParamMarketingPolicy is for campaigns what [Meta.Policy] is for tickets. The default is at-most-once.
+	ParamMarketingPolicy = "marketing_policy"
 	// ParamSuppresses is set if the system may send no marketing to an address that has bounced.
 	ParamSuppresses = "suppresses"
 	// ParamBackup is "true" if the system has a backup provider.
@@ -375,10 +377,22 @@ type Final struct {
 	// Usage of the system's processes over the faults phase: CPU seconds and
 	// wall seconds per process name.
 	Usage map[string]Usage `json:"usage,omitempty"`
+	// Settings are those of the processes that differ from the defaults, without addresses, names and credentials.
+	Settings []Setting `json:"settings,omitempty"`
+	// MaxHeld is how many claims one process can hold at once with these settings, by lane: ticket, urgent,
+	// transactional, marketing, sms and urgent-sms. Without it, a kill excuses no undelivered email.
+	MaxHeld map[string]int `json:"max_held,omitempty"`
 
 	// Wall is the same instant as T on the wall clock; the recorder fills it in.
 	Wall time.Time `json:"wall,omitzero"`
 	At   int64     `json:"-"` // the record's T
+}
+
+// Setting is a variable of the system's processes.
+type Setting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Default string `json:"default"`
 }
 
 // Names of what [Final.Counted] counts.

@@ -199,7 +199,8 @@ func StartPipeline(ctx context.Context, cfg PipelineConfig) (*Pipeline, error) {
 		return nil, err
 	}
 	return start(ctx, cfg, false, func(p *Pipeline) error {
-		p.topic, p.vhost = contract.TopicBookingEvents+"."+cfg.Name, cfg.Name
+		p.topic = cfg.topic()
+		p.vhost = cfg.Name
 		if err := errors.Join(p.cfg.writeTemplates(), p.makeOwn(ctx)); err != nil {
 			return err
 		}
@@ -323,7 +324,7 @@ func (p *Pipeline) makePrograms(ctx context.Context) error {
 	}
 	var errs []error
 	for i := range p.cfg.BookingdCount {
-		errs = append(errs, p.add("bookingd", i+1, first.Bookingd, []string{"serve"}, p.bookingdEnv()))
+		errs = append(errs, p.add("bookingd", i+1, first.Bookingd, []string{"serve"}, p.withServers(p.bookingdEnv(), "BOOKINGD_", bookingDB)))
 	}
 	var booking []func() string
 	for _, prog := range p.programs {
@@ -331,7 +332,7 @@ func (p *Pipeline) makePrograms(ctx context.Context) error {
 	}
 	p.bookings = newClient(booking)
 	for i := range p.cfg.NotifydCount {
-		errs = append(errs, p.add("notifyd", i+1, first.Notifyd, []string{"run"}, p.notifydEnv()))
+		errs = append(errs, p.add("notifyd", i+1, first.Notifyd, []string{"run"}, p.withServers(p.notifydEnv(), "NOTIFYD_", notifyDB)))
 	}
 	return errors.Join(errs...)
 }
@@ -411,12 +412,32 @@ func environ(env map[string]string) []string {
 	return out
 }
 
+// withServers adds the addresses of Postgres and the brokers to the variables of a service.
+func (p *Pipeline) withServers(env map[string]string, prefix, database string) map[string]string {
+	env[prefix+"DATABASE_URL"] = p.serviceURL(p.databaseURL(database))
+	env[prefix+"KAFKA_BROKERS"] = each(p.cfg.Stack.Kafka().Brokers(), p.cfg.AddrOf)
+	if database == notifyDB {
+		env[prefix+"AMQP_URLS"] = each(p.cfg.Stack.RabbitMQ().URLs(p.vhost), p.serviceURL)
+	}
+	return env
+}
+
+// Variables returns what [StartPipeline] would set in every bookingd or notifyd, except for the addresses of
+// Postgres and the brokers. It needs no Stack.
+func (c PipelineConfig) Variables() map[string]string {
+	p := &Pipeline{cfg: c.withDefaults(), topic: c.topic()}
+	env := p.bookingdEnv()
+	maps.Copy(env, p.notifydEnv())
+	maps.Copy(env, c.Env)
+	return env
+}
+
+func (c PipelineConfig) topic() string { return contract.TopicBookingEvents + "." + c.Name }
+
 func (p *Pipeline) bookingdEnv() map[string]string {
 	env := map[string]string{
-		"BOOKINGD_DATABASE_URL":  p.serviceURL(p.databaseURL(bookingDB)),
-		"BOOKINGD_KAFKA_BROKERS": each(p.cfg.Stack.Kafka().Brokers(), p.cfg.AddrOf),
-		"BOOKINGD_KAFKA_TOPIC":   p.topic,
-		"BOOKINGD_HTTP_ADDR":     "127.0.0.1:0",
+		"BOOKINGD_KAFKA_TOPIC": p.topic,
+		"BOOKINGD_HTTP_ADDR":   "127.0.0.1:0",
 
 		"BOOKINGD_MAIL_EVENTS_TOPIC": p.MailTopic(),
 		"BOOKINGD_MAIL_EVENTS_GROUP": "booking." + p.cfg.Name,
@@ -428,13 +449,10 @@ func (p *Pipeline) bookingdEnv() map[string]string {
 func (p *Pipeline) notifydEnv() map[string]string {
 	c := p.cfg
 	env := map[string]string{
-		"NOTIFYD_DATABASE_URL":  p.serviceURL(p.databaseURL(notifyDB)),
-		"NOTIFYD_AMQP_URLS":     each(c.Stack.RabbitMQ().URLs(p.vhost), p.serviceURL),
-		"NOTIFYD_KAFKA_BROKERS": each(c.Stack.Kafka().Brokers(), c.AddrOf),
-		"NOTIFYD_KAFKA_TOPIC":   p.topic,
-		"NOTIFYD_KAFKA_GROUP":   "notify." + c.Name,
-		"NOTIFYD_SMTP_ADDR":     c.SMTPAddr,
-		"NOTIFYD_HTTP_ADDR":     "127.0.0.1:0",
+		"NOTIFYD_KAFKA_TOPIC": p.topic,
+		"NOTIFYD_KAFKA_GROUP": "notify." + c.Name,
+		"NOTIFYD_SMTP_ADDR":   c.SMTPAddr,
+		"NOTIFYD_HTTP_ADDR":   "127.0.0.1:0",
 
 		"NOTIFYD_MAIL_EVENTS_TOPIC": p.MailTopic(),
 	}

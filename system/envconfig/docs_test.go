@@ -39,6 +39,18 @@ func TestDocsListEverySetting(t *testing.T) {
 	}
 }
 
+// The harness lists the settings of a run that differ from these.
+func TestDocsGiveTheHarnessEveryDefault(t *testing.T) {
+	var lines []string
+	for _, s := range services {
+		for _, tag := range tags(t, s.dir, s.config) {
+			name, _, _ := strings.Cut(tag.Get("env"), ",")
+			lines = append(lines, fmt.Sprintf(`  "%s_%s": {"default": %q, "secret": %t}`, strings.ToUpper(s.name), name, tag.Get("envDefault"), tag.Get("secret") != ""))
+		}
+	}
+	docgen.File(t, repository+"/internal/settings/defaults.json", "{\n"+strings.Join(lines, ",\n")+"\n}\n")
+}
+
 var requirementCode = regexp.MustCompile(`\b(M6|A1|A2|OB|TRAP|CASE)-\w`)
 
 func settingsTable(t *testing.T, prefix string, variables []reflect.StructTag) string {
