@@ -29,7 +29,7 @@ type Outcome struct {
 func Checkers() []Checker {
 	return []Checker{
 		wellFormedHistory, assurance,
-		nothingLost, enoughDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
+		nothingLost, enoughDelivered, campaignDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
 		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent, untouchedOnTime,

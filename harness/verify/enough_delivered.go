@@ -4,7 +4,7 @@ package verify
 // scenario states how many its faults can explain.
 var enoughDelivered = rule{
 	name:      "enough-delivered",
-	statement: "As many emails are delivered as the scenario states. These are all that were confirmed and not cancelled, except the number that its faults may leave undelivered.",
+	statement: "As many emails are delivered as the scenario states. These are all that were confirmed and not cancelled, except the number that its faults may leave undelivered. Under at-most-once, a kill also excuses each email that was SENDING then and whose claim recorded no outcome, up to its lane's maximum plus SLOW_SENDS.",
 	check: func(e *Evidence, r *report) {
 		owed, delivered := e.owed()
 		r.looked(owed)
@@ -53,5 +53,6 @@ func (e *Evidence) owed() (owed, delivered int) {
 // due is how many of them must be delivered.
 func (e *Evidence) due() int {
 	owed, _ := e.owed()
-	return max(0, owed-e.Meta.Minimums.Undelivered)
+	held := e.heldAtKills(func(m *Mail) bool { return !isMarketing(m) })
+	return max(0, owed-held-e.Meta.Minimums.Undelivered)
 }

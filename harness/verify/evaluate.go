@@ -55,6 +55,7 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 	res.Outcomes = e.Outcomes(func(m *Mail) bool { return m.Campaign == "" })
 	res.Marketing = e.Outcomes(func(m *Mail) bool { return m.Campaign != "" })
 	chosen, strangers := choose(h.Meta.Invariants, more)
+	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = e.cancelledButSent(chosen)
 	for _, c := range chosen {
 		if c.Name() != wellFormedHistory.name {
 			evaluateOne(e, c, &res)

@@ -467,6 +467,12 @@ func goldens() []golden {
 				}
 			}, edit: func(w *world) { w.meta.Minimums.Undelivered = 1 },
 		},
+		{
+			invariant: "campaign-delivered", name: "given up without a kill", mode: hold, text: "1 marketing emails were not delivered", build: func(w *world) {
+				w.mail("b0").delivered()
+				w.campaign("spring", evidence.OpOK, "r1")[0].arrives().claimed(worker).try(lostBeforeStored).unknown()
+			}, edit: func(w *world) { w.meta.Invariants = []string{"campaign-delivered"} },
+		},
 		// on-time
 		{invariant: "on-time", name: "waits while nothing is broken", mode: hold, text: "of the 30 tickets that no fault delays took 6.", build: func(w *world) {
 			for i := range 30 {

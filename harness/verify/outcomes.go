@@ -25,6 +25,8 @@ type Outcomes struct {
 	// Duplicates are the copies after the first. Forbidden of them are not allowed by the policy.
 	Duplicates int `json:"duplicates"`
 	Forbidden  int `json:"forbidden_duplicates"`
+	// CancelledButSent is how many of Delivered a cancellation should have stopped. Only [Evaluate] counts them.
+	CancelledButSent int `json:"cancelled_but_sent,omitempty"`
 	// LostReplies are the attempts that the provider read whole, and whose sender got no reply.
 	LostReplies int `json:"lost_replies"`
 	// Latency is of the delivered messages, from the time at which each was due.
@@ -37,7 +39,7 @@ func (o Outcomes) Plus(p Outcomes) Outcomes {
 		Confirmed: o.Confirmed + p.Confirmed, Delivered: o.Delivered + p.Delivered, Cancelled: o.Cancelled + p.Cancelled,
 		Alerted: o.Alerted + p.Alerted, Lost: o.Lost + p.Lost, Pending: o.Pending + p.Pending, Discarded: o.Discarded + p.Discarded,
 		SMS: o.SMS + p.SMS, Duplicates: o.Duplicates + p.Duplicates, Forbidden: o.Forbidden + p.Forbidden,
-		LostReplies: o.LostReplies + p.LostReplies,
+		LostReplies: o.LostReplies + p.LostReplies, CancelledButSent: o.CancelledButSent + p.CancelledButSent,
 	}
 }
 

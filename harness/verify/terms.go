@@ -73,7 +73,7 @@ func (e *Evidence) server(m *Mail) string {
 func (e *Evidence) policy(m *Mail) string {
 	switch {
 	case m.Campaign != "":
-		return "at-most-once"
+		return cmp.Or(e.Meta.Params[evidence.ParamMarketingPolicy], "at-most-once")
 	case m.SMS():
 		return cmp.Or(e.Meta.Params[evidence.ParamSMSPolicy], "at-most-once")
 	}

@@ -1,0 +1,30 @@
+package verify
+
+var campaignDelivered = rule{
+	name:      "campaign-delivered",
+	statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
+	needs:     needsWAL,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		var undelivered int
+		var example string
+		e.mails(func(m *Mail) {
+			if !isMarketing(m) {
+				return
+			}
+			r.looked(1)
+			if !e.missed(m) {
+				return
+			}
+			undelivered++
+			if _, held := e.killedHolder(m); !held {
+				example = m.Key
+			}
+		})
+		if excused := e.heldAtKills(isMarketing); undelivered > excused {
+			r.breach(example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
+		}
+	},
+}
+
+func isMarketing(m *Mail) bool { return m.Campaign != "" }
