@@ -15,6 +15,7 @@ const (
 	chartWidth = 960.0
 	plotLeft   = 58.0
 	plotRight  = 948.0
+	plotTop    = 58.0
 	plotBottom = 236.0
 	firstRow   = 264.0
 	rowHeight  = 18.0
@@ -42,6 +43,9 @@ type chart struct {
 	Alt           string // for screen readers
 	HasMissing    bool
 	HasDuplicated bool
+	Limit         *tick  // of the p95 of all tickets; nil if there is none
+	Campaign      string // path of its progress
+	CampaignKey   string
 }
 
 type band struct {
@@ -62,22 +66,30 @@ type bar struct {
 	Label      string
 }
 
-func drawChart(h *evidence.History, all []mailLife) chart {
+// drawChart takes the limit of all tickets' p95 in milliseconds, or 0.
+func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
 	if len(all) == 0 || len(h.Phases) == 0 {
 		return chart{}
 	}
 	start, end := h.Phases[0].At, h.End
+	if from, to, ok := h.Phase("faults"); ok && limit > 0 { // the wait for the last leases would take half of the width
+		start, end = from, to
+	}
 	x := func(t int64) float64 {
 		share := float64(t-start) / float64(max(1, end-start))
 		return plotLeft + (plotRight-plotLeft)*min(1, max(0, share))
 	}
-	lo, hi := yRange(all)
+	lo, hi := yRange(all, limit)
 	y := func(ms float64) float64 {
 		share := (math.Log10(max(ms, lo)) - math.Log10(lo)) / (math.Log10(hi) - math.Log10(lo))
-		return plotBottom - (plotBottom-lossRow-18)*min(1, share)
+		return plotBottom - (plotBottom-plotTop)*min(1, share)
 	}
 	c := chart{Drawn: true, X: timeTicks(end-start, x, start), Y: latencyTicks(lo, hi, y)}
 	c.drawMails(all, x, y)
+	if limit > 0 {
+		c.Limit = &tick{milliseconds(limit), round1(y(limit))}
+		c.drawCampaign(h, x)
+	}
 	c.drawBands(h, x)
 	for i, p := range h.Phases {
 		at := x(p.At)
@@ -125,6 +137,9 @@ func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
 		if f.Outcome == evidence.Skipped || f.Start == 0 {
 			continue
 		}
+		if c.Campaign != "" && shownByCampaignChart(f) {
+			continue
+		}
 		from, to := x(f.Start), x(max(f.Start, f.End))
 		b := band{Label: f.Name, X: round1(from), W: round1(max(2, to-from)), Y: row, TextX: round1(to + 6)}
 		if to > chartWidth/2 {
@@ -136,9 +151,12 @@ func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
 	c.Height = row + 4
 }
 
-// yRange is the decade-aligned range of the finite latencies.
-func yRange(all []mailLife) (lo, hi float64) {
+// yRange is the decade-aligned range of the finite latencies and their limit.
+func yRange(all []mailLife, limit float64) (lo, hi float64) {
 	lo, hi = math.Inf(1), 0
+	if limit > 0 {
+		lo, hi = limit, limit
+	}
 	for _, m := range all {
 		if l := m.latency(); !math.IsInf(l, 1) {
 			lo, hi = min(lo, max(l, 1)), max(hi, l)

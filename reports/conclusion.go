@@ -8,7 +8,7 @@ import (
 	"mailproof/harness/verify"
 )
 
-// Conclusion says in sentences what the run has shown.
+// Conclusion says in sentences what the run has shown. They follow its [Summary.Assertions].
 func (s Summary) Conclusion() []string {
 	if s.NotRun != "" {
 		return []string{"No variant was run: " + s.NotRun}
@@ -18,9 +18,12 @@ func (s Summary) Conclusion() []string {
 		sentences = append(sentences, s.verdicts())
 	}
 	if own, marketing := withOutcomes(s).totals(); own.Confirmed+marketing.Confirmed > 0 {
-		sentences = append(sentences, s.exposure(own, marketing), harm(own.Plus(marketing))+s.unknownSentence())
+		sentences = append(sentences, s.exposure(own, marketing))
+		if text := s.price(own.Plus(marketing)); text != "" {
+			sentences = append(sentences, text)
+		}
 	}
-	if sc := s.slowestFlood(); sc.Flood != nil {
+	if sc := s.slowestFlood(); sc.Flood != nil && s.leadingP95() == nil {
 		sentences = append(sentences, floodSentence(sc))
 	}
 	if s.Search != nil && s.Search.Left {
@@ -70,56 +73,35 @@ func (s Summary) exposure(own, marketing verify.Outcomes) string {
 		kills += sc.Kills
 		counted = counted && sc.Outcomes.Confirmed >= sc.Counts.Confirmed
 	}
-	text, and := quantity(own.Confirmed-own.SMS, "email", "emails"), " and "
-	if own.SMS > 0 && marketing.Confirmed > 0 {
-		and = ", "
-	}
+	text := "Delivered: " + quantity(own.Delivered, "email", "emails")
 	if own.SMS > 0 {
-		text += and + number(own.SMS) + " SMS"
+		text += " and SMS"
 	}
 	if marketing.Confirmed > 0 {
-		text += " and " + quantity(marketing.Confirmed, "marketing email", "marketing emails")
+		text += ", and " + quantity(marketing.Delivered, "marketing email", "marketing emails")
 	}
 	replies := own.LostReplies + marketing.LostReplies
 	if !counted || kills+replies == 0 {
-		return "The system confirmed " + text + "."
+		return text + "."
 	}
-	return fmt.Sprintf("%s went through %s and %s.", text, quantity(kills, "kill", "kills"), quantity(replies, "lost reply", "lost replies"))
+	return fmt.Sprintf("%s, with %s and %s.", text, quantity(kills, "kill", "kills"), quantity(replies, "lost reply", "lost replies"))
 }
 
-func harm(o verify.Outcomes) string {
-	text := "None was lost"
-	if o.Lost > 0 {
-		text = quantity(o.Lost, "was lost", "were lost")
+// price names what the assertions allow and a customer or an operator still notices. It is empty if there is nothing.
+func (s Summary) price(o verify.Outcomes) string {
+	var sentences []string
+	add := func(n int, one, many, rest string) {
+		if n > 0 {
+			sentences = append(sentences, quantity(n, one, many)+" "+rest)
+		}
 	}
-	parts := []string{text}
-	if o.Alerted > 0 {
-		parts = append(parts, quantity(o.Alerted, "waits", "wait")+" for an operator")
-	}
-	if o.Pending > 0 {
-		parts = append(parts, quantity(o.Pending, "was", "were")+" still pending")
-	}
-	if o.Discarded > 0 {
-		parts = append(parts, "the provider discarded "+number(o.Discarded))
-	}
-	text = strings.Join(parts, "; ") + ". "
-	switch arrived := quantity(o.Duplicates, "duplicate", "duplicates") + " arrived"; {
-	case o.Duplicates == 0:
-		return text + "None arrived twice."
-	case o.Forbidden == 0:
-		return text + arrived + ", which at-least-once allows."
-	default:
-		return text + arrived + "; the policy forbids " + number(o.Forbidden) + "."
-	}
-}
-
-// unknownSentence follows [harm]; it is empty if the system knows the outcome of every message.
-func (s Summary) unknownSentence() string {
 	own, marketing := s.unknown()
-	if own+marketing == 0 {
-		return ""
-	}
-	return " " + quantity(own+marketing, "is", "are") + " UNKNOWN to the sender."
+	add(o.Alerted, "undelivered message waits", "undelivered messages wait", "for an operator.")
+	add(o.Pending, "was", "were", "still pending.")
+	add(o.Discarded, "was", "were", "discarded by the provider.")
+	add(own+marketing, "is", "are", "UNKNOWN to the sender.")
+	add(o.Duplicates-o.Forbidden, "duplicate", "duplicates", "arrived under at-least-once, which is that policy's price.")
+	return strings.Join(sentences, " ")
 }
 
 // floodLimits are the checks that limit the p95 of all tickets behind a flood.

@@ -69,11 +69,16 @@ func mails(h *evidence.History) []mailLife {
 func FromHistory(h *evidence.History, s *Scenario) {
 	if h.Final != nil {
 		s.Queues = h.Final.Queues
+		s.Settings = h.Final.Settings
 	}
 	s.Faults = make([]FaultResult, 0, len(h.Faults))
 	for _, f := range h.Faults {
 		s.Faults = append(s.Faults, FaultResult{Name: f.Name, Outcome: f.Outcome, Witness: f.Witness, Count: f.Count, Reason: f.Reason})
 	}
 	s.Kills, s.anyKill = kills.Count(h), kills.Any(h)
-	s.chart = drawChart(h, mails(h))
+	if s.limitsAllTickets() {
+		s.chart = drawChart(h, withoutCancelled(h, mails(h)), s.P95.Limit)
+	} else {
+		s.chart = drawChart(h, mails(h), 0)
+	}
 }

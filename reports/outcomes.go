@@ -116,7 +116,10 @@ func (s Scenario) withKills() string { return kills.Phrase(s.killed()) }
 
 // p95Meaning is short, so that the legend fits the last screen.
 func p95Meaning(s Summary) string {
-	const limit = " It has no limit: 5 s applies only to emails that no fault delays."
+	limit := " It has no limit: 5 s applies only to emails that no fault delays."
+	if s.leadingP95() != nil {
+		limit = " The p95 that has a limit stands above."
+	}
 	if slices.ContainsFunc(s.Scenarios, Scenario.killed) {
 		return "p95: of the delivered; " + killMark + " with kills." + limit
 	}

@@ -53,8 +53,10 @@ func TestConclusionAddsAllVariantsAndNamesTheSlowestFlood(t *testing.T) {
 		{Verdict: verify.Fail, Outcomes: o, Kills: 26, Flood: &Flood{Waiting: 51_000, Tickets: Latency{N: 9, P95: 45}}},
 		{Verdict: verify.Fail, Outcomes: o, Kills: 4, Flood: &Flood{Waiting: 52_000, Tickets: Latency{N: 9, P95: 999.7}}},
 	}}
-	require.Regexp(t, `2 failed.* 2,000 emails and 20 SMS .* 30 kills and 80 lost replies\. 6 were lost\. 10 duplicates .* forbids 4\..* 52,000 .* 1000 ms`,
+	require.Regexp(t, `2 failed.* 2,014 emails and SMS.* 30 kills and 80 lost replies\. 6 duplicates .* at-least-once.* 52,000 .* 1000 ms`,
 		strings.Join(s.Conclusion(), " "))
+	require.Equal(t, "4", s.Assertions()[0].Value, "forbidden duplicates")
+	require.Equal(t, "6", s.Assertions()[1].Value, "lost")
 }
 
 func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {

@@ -27,8 +27,12 @@ type page struct {
 	Lead      *Scenario // whose chart opens the page; nil if none has one
 }
 
-// lead chooses the variant with the worst verdict, and of those the one with the most kills and duplicates.
+// lead chooses the variant whose p95 of all tickets the assertions show. Without one, it chooses the variant with
+// the worst verdict, and of those the one with the most kills and duplicates.
 func lead(s Summary) (best *Scenario) {
+	if sc := s.leadingP95(); sc != nil && sc.chart.Limit != nil {
+		return sc
+	}
 	events := func(sc *Scenario) []int { return []int{min(sc.Kills, 1), sc.Kills + sc.Outcomes.Duplicates} }
 	for i := range s.Scenarios {
 		switch sc := &s.Scenarios[i]; {
@@ -140,7 +144,7 @@ func headline(s Summary) string {
 	}
 	switch s.Verdict {
 	case verify.Pass:
-		return "No email was lost. None arrived twice, unless its sender could not know that it had arrived."
+		return "No email was lost, and none arrived twice where its policy forbids that."
 	case verify.SkippedRun:
 		return "Nothing failed, but not everything could be tested here."
 	case verify.Invalid:
@@ -156,6 +160,8 @@ func headline(s Summary) string {
 		return "A guarantee was broken: " + quantity(all.Lost, "message was", "messages were") + " lost."
 	case all.Forbidden > 0:
 		return "A guarantee was broken: " + quantity(all.Forbidden, "forbidden duplicate", "forbidden duplicates") + " arrived."
+	case all.CancelledButSent > 0:
+		return "A guarantee was broken: " + quantity(all.CancelledButSent, "cancelled message was", "cancelled messages were") + " sent."
 	default:
 		return "A guarantee was broken. The findings say which, and on which email."
 	}

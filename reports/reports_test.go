@@ -216,12 +216,12 @@ func TestTableFits(t *testing.T) {
 }
 
 func TestChartDrawsEachMailOnce(t *testing.T) {
-	c := drawChart(sample(), mails(sample()))
+	c := drawChart(sample(), mails(sample()), 0)
 	require.Equal(t, 1, strings.Count(c.Delivered, "M"))
 	require.Equal(t, 1, strings.Count(c.Duplicated, "M"))
 	require.Equal(t, 2, strings.Count(c.Missing, "l5 5"))
 	require.Len(t, c.Bands, 1)
 	require.Len(t, c.Kills, 1)
 	require.Positive(t, c.Bands[0].W)
-	require.False(t, drawChart(&evidence.History{}, nil).Drawn)
+	require.False(t, drawChart(&evidence.History{}, nil, 0).Drawn)
 }

@@ -84,6 +84,10 @@ type Scenario struct {
 	Kills int `json:"kills,omitempty"`
 	// Flood is nil unless tickets were delivered behind a full flood.
 	Flood *Flood `json:"flood,omitempty"`
+	// P95 is nil unless a check has compared the tickets' p95 with a limit.
+	P95 *TicketP95 `json:"ticket_p95,omitempty"`
+	// Settings are those that differ from the defaults. Runs up to 2d12db98 did not record them.
+	Settings []evidence.Setting `json:"settings,omitempty"`
 	// Invariants that evaluated it, with how many pieces of evidence each looked at.
 	Invariants []Checked             `json:"invariants"`
 	Queues     []evidence.QueueState `json:"queues,omitempty"`

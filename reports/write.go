@@ -2,6 +2,7 @@ package reports
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -100,6 +101,7 @@ func markdownReport(s Summary) ([]byte, error) {
 	s = readable(s)
 	var b strings.Builder
 	fmt.Fprintf(&b, "# mailproof: %s\n\n", s.Verdict)
+	markdownAssertions(&b, s)
 	for _, sentence := range s.Conclusion() {
 		b.WriteString(Markdown(oneLine(sentence)) + "\n")
 	}
@@ -149,6 +151,9 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 	}
 	for _, f := range sc.Faults {
 		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, faultOutcome(f), Markdown(witness(f)))
+	}
+	for _, setting := range sc.Settings {
+		fmt.Fprintf(b, "- setting %s (default: %s)\n", Markdown(setting.Name+"="+setting.Value), Markdown(cmp.Or(setting.Default, "not set")))
 	}
 	for _, m := range sc.Measured {
 		fmt.Fprintf(b, "- %s: %s\n", measurementName(m), Markdown(measured(sc, m)))

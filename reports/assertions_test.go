@@ -1,0 +1,53 @@
+package reports
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+)
+
+func TestAssertionsCountMarketingAndHideNoMissedLimit(t *testing.T) {
+	t.Parallel()
+	s := Summary{Scenarios: []Scenario{
+		{Name: "untouched", Outcomes: verify.Outcomes{Confirmed: 9, Duplicates: 7}, P95: &TicketP95{Tickets: 9, Only: "that no fault touched", P95: 4000, Limit: 5000}},
+		{Name: "whole", Marketing: verify.Outcomes{Confirmed: 9, Duplicates: 1, Forbidden: 1, CancelledButSent: 3}, P95: &TicketP95{Tickets: 1200, P95: 700, Limit: 5000}},
+	}}
+	require.Equal(t, []Assertion{
+		{"duplicates where none is allowed", "1", "0", false},
+		{"lost: missing without an alert", "0", "0", true},
+		{"cancelled but sent", "3", "0", false},
+		{"p95 of all 1,200 tickets of whole", "700 ms", "below 5 s", true},
+	}, s.Assertions())
+
+	s.Scenarios[0].P95.P95 = -1
+	require.Equal(t, Assertion{"p95 of the 9 tickets that no fault touched", "∞", "below 5 s", false}, s.Assertions()[3])
+	require.Empty(t, Summary{Scenarios: []Scenario{{}}}.Assertions(), "a run without emails has shown nothing")
+}
+
+func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
+	t.Parallel()
+	h := sample()
+	h.Final = &evidence.Final{Settings: []evidence.Setting{{Name: "NOTIFYD_MAX_ATTEMPTS", Value: "27", Default: "4"}}}
+	h.Ops = append(h.Ops, evidence.Op{Name: "campaign", Campaign: &evidence.Campaign{Keys: []string{"campaign:a", "campaign:b"}}})
+	h.Attempts = append(h.Attempts, evidence.Attempt{Key: "campaign:a", Stored: true, DotAt: h.End})
+	s := Summary{Verdict: verify.Pass, Scenarios: []Scenario{
+		{Name: "kills", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 300, Delivered: 300, Duplicates: 201}},
+		{Name: "whole", Verdict: verify.Pass, Marketing: verify.Outcomes{Confirmed: 58_536, Delivered: 2986, Cancelled: 55_550}, P95: &TicketP95{Tickets: 4, P95: 700, Limit: 5000}},
+	}}
+	FromHistory(sample(), &s.Scenarios[0])
+	FromHistory(h, &s.Scenarios[1])
+	require.NotContains(t, strings.Join(s.Conclusion(), " "), "58,536", "cancelled emails met no fault")
+
+	dir := write(t, s)
+	for _, file := range []string{"summary.md", "index.html"} {
+		require.Regexp(t, `(?s)none is allowed.*cancelled but sent.*below 5 s.*201 duplicates arrived under at-least-once.*NOTIFYD_MAX_ATTEMPTS\D+27\D+4`, read(t, dir, file))
+	}
+	firstChart, _, _ := strings.Cut(read(t, dir, "index.html"), "</figure>")
+	for _, part := range []string{`class="campaign"`, `class="kill"`, "limit of the p95: 5 s", "from 0 to 1 of 2"} {
+		require.Contains(t, firstChart, part)
+	}
+}
