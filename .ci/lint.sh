@@ -37,7 +37,8 @@ imports() {
   "$GO" list -f '{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}' ./... | grep ' mailproof/' | awk '
     $2 == "mailproof/internal/testwait" { if ($1 != "mailproof/harness/infra/infratest") print $1 " must not import " $2 ", except in its tests"; next }
     $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
-    $1 ~ /^mailproof\/(system\/duration|internal\/spelling)$/ { print $1 " must not import " $2 ": other folders import it" }
+    $1 ~ /^mailproof\/(system\/duration|internal\/(spelling|jsonc))$/ { print $1 " must not import " $2 ": other folders import it" }
+    $2 == "mailproof/internal/jsonc" && $1 !~ /^mailproof\/system/ { next }
     $2 == "mailproof/system/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }

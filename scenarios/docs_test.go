@@ -85,7 +85,9 @@ func TestDocsListEveryScenario(t *testing.T) {
 
 func assignments(env map[string]string) (all []string) {
 	for name, value := range env {
-		all = append(all, name+"="+value)
+		if value != "" { // else the default applies
+			all = append(all, name+"="+value)
+		}
 	}
 	slices.Sort(all)
 	return all
@@ -107,9 +109,12 @@ func TestDocsShowAScheduleThatCanRun(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/contributing/schedule-format.md")
 	require.NoError(t, err)
-	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindSubmatch(page)
-	require.NotNil(t, example)
-	schedule, err := parseSchedule("docs/contributing/schedule-format.md", example[1])
-	require.NoError(t, err)
-	require.NotEmpty(t, schedule.Faults)
+	examples := regexp.MustCompile("(?s)```jsonc?\n(.*?)```").FindAllSubmatch(page, -1)
+	require.NotEmpty(t, examples)
+	for _, example := range examples {
+		schedule, err := parseSchedule("docs/contributing/schedule-format.md", example[1])
+		require.NoError(t, err)
+		require.NotEmpty(t, schedule.Faults)
+		require.Empty(t, schedule.Warnings())
+	}
 }

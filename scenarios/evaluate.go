@@ -41,7 +41,7 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
 		Outcomes: checked.Outcomes, Marketing: checked.Marketing,
-		Measured: found.Measured, Headline: found.headline, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
+		Measured: found.Measured, Headline: found.headline, P95: found.p95, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
 	}
 	if checked.Marketing.Confirmed >= floodMails {
 		result.Flood = floodFigure(e)

@@ -11,17 +11,7 @@ import (
 	"mailproof/harness/faults"
 )
 
-const (
-	randomKills = 4
-	// undeliveredPerKill is how many emails a kill may leave UNKNOWN and undelivered
-	// under policy at-most-once: those that its eight workers had claimed and not sent.
-	undeliveredPerKill = 8
-)
-
-// withEightWorkers keeps the ticket lane from growing in a backlog, so that undeliveredPerKill holds for each single kill.
-func withEightWorkers() map[string]string {
-	return map[string]string{"NOTIFYD_TICKET_CONSUMERS": "8"}
-}
+const randomKills = 4
 
 // killMidSend is T6.2: SIGKILL of the mail service while the mail server holds one of its sessions at
 // each stage, and at random moments. Messages that were not acked must be delivered again (AC3), and
@@ -33,14 +23,8 @@ func killMidSend() Scenario {
 		Proves:   []string{"AC3", "M6-10", "M6-16", "OB-04"},
 		Variants: []Variant{atLeastOnce(), atMostOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawKills(rng(0, "", "")))}},
-		Undelivered: func(v Variant, _ Plan) int {
-			if v.Policy != "at-most-once" {
-				return 0
-			}
-			return undeliveredPerKill * (len(drawKills(rng(0, "", ""))) + randomKills)
-		},
-		Checks: everyEmail(),
-		System: fast(),
+		Checks:   everyEmail(),
+		System:   fast(),
 		// Each kill waits for an email: the kills take longer than the 300 emails of the
 		// minimum.
 		Load:       Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},

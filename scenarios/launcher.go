@@ -283,17 +283,8 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 			return nil, err
 		}
 	}
-	cfg := targets.PipelineConfig{
-		Stack: l.stack, Name: fmt.Sprintf("c%d", number), LogDir: spec.Dir, Binaries: binaries,
-		Policy: spec.Variant.Policy, RetryDelays: spec.System.RetryDelays, MaxAttempts: spec.System.MaxAttempts,
-		SendDeadline: spec.System.SendDeadline, ReplyDeadline: spec.System.ReplyDeadline, Lease: spec.System.Lease,
-		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,
-		ReconcileEvery: spec.System.ReconcileEvery,
-		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
-		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: l.envOf(spec.System), Record: spec.Record, Release: spec.Variant.Release,
-		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates, WakeUps: spec.System.WakeUps,
-	}
-	if err := errors.Join(c.startServer(&cfg), c.startSMS(&cfg)); err != nil {
+	cfg, err := l.configure(c, fmt.Sprintf("c%d", number), binaries)
+	if err != nil {
 		return nil, err
 	}
 	if err := c.startSystem(ctx, cfg); err != nil {
@@ -329,6 +320,23 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		running.InTransit = c.inTransit
 	}
 	return running, nil
+}
+
+// configure starts the variant's fake providers, and returns the configuration of a system that uses them.
+func (l *InfraLauncher) configure(c *variantInfra, name string, binaries targets.Binaries) (targets.PipelineConfig, error) {
+	spec := c.spec
+	cfg := targets.PipelineConfig{
+		Stack: l.stack, Name: name, LogDir: spec.Dir, Binaries: binaries,
+		Policy: spec.Variant.Policy, RetryDelays: spec.System.RetryDelays, MaxAttempts: spec.System.MaxAttempts,
+		SendDeadline: spec.System.SendDeadline, ReplyDeadline: spec.System.ReplyDeadline, Lease: spec.System.Lease,
+		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,
+		ReconcileEvery: spec.System.ReconcileEvery,
+		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
+		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: l.envOf(spec.System), Record: spec.Record, Release: spec.Variant.Release,
+		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates, WakeUps: spec.System.WakeUps,
+	}
+	err := errors.Join(c.startServer(&cfg), c.startSMS(&cfg))
+	return cfg, err
 }
 
 // envOf lets the command line override the scenario, because a planted defect may need the sweeper off.
@@ -446,7 +454,7 @@ func (c *variantInfra) followLogs(ctx context.Context) error {
 	for _, db := range c.target.Databases() {
 		log, err := wal.Start(ctx, wal.Config{
 			Database: db.Name, URL: db.URL, Tables: db.Tables, Drop: []string{"rendered"}, Identity: "id",
-			Sink: c.changes.add,
+			Sink: c.changes.add, Late: c.spec.System.readsLogLate,
 		})
 		if err != nil {
 			return err

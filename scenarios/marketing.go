@@ -35,6 +35,7 @@ type marketing struct {
 	keys       []string
 	pace       time.Duration // that a call takes at least; 0: as fast as it goes
 	sendAfter  time.Time     // zero: at once
+	timeout    time.Duration // of a call
 
 	stopReading context.CancelFunc
 	reading     sync.WaitGroup
@@ -43,7 +44,7 @@ type marketing struct {
 // newMarketing draws a campaign of n recipients. prefix is the beginning of their
 // addresses.
 func newMarketing(env *Env, id, prefix string, n int) *marketing {
-	m := &marketing{env: env, id: id, stopReading: func() {}}
+	m := &marketing{env: env, id: id, timeout: handOverTimeout, stopReading: func() {}}
 	m.target, _ = env.Target.(campaigner)
 	if m.target == nil {
 		return m
@@ -92,7 +93,7 @@ func (m *marketing) stop(ctx context.Context) error {
 
 func (m *marketing) operate(ctx context.Context, name string, about evidence.Campaign, do func(context.Context, *evidence.Campaign) evidence.OpOutcome) error {
 	caller := m.env.customer()
-	caller.timeout = handOverTimeout
+	caller.timeout = m.timeout
 	return caller.operate(ctx, evidence.Op{Name: name, Key: "campaign:" + m.id}, func(ctx context.Context, o *evidence.Op) {
 		c := about
 		o.Outcome, o.Campaign = do(ctx, &c), &c

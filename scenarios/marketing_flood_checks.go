@@ -83,6 +83,8 @@ func checkTicketLatency(c *checking) {
 	}
 	_, first := floodCalls(c.History)
 	alone := c.ticketLatency(from, first)
+	inFlood := c.ticketLatency(asked.Return, math.MaxInt64)
+	c.assertP95(inFlood.sent, ac6, "behind the waiting campaign")
 	for _, m := range []struct {
 		when  string
 		of    ticketLatencies
@@ -90,7 +92,7 @@ func checkTicketLatency(c *checking) {
 	}{
 		{"alone", alone, floodSamples},
 		{"during the hand-over", c.ticketLatency(first, asked.Return), handOverSamples},
-		{"in the flood", c.ticketLatency(asked.Return, math.MaxInt64), floodSamples},
+		{"in the flood", inFlood, floodSamples},
 	} {
 		c.looked(m.of.sent.N())
 		c.measureLatency("tickets "+m.when+", to SENT", m.of.sent)

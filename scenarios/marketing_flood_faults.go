@@ -18,7 +18,7 @@ import (
 	"mailproof/loadgen"
 )
 
-// The variants of marketing-flood that test the whole promise at once: while 50,000 marketing emails
+// The variants of marketing-flood with faults: while 50,000 marketing emails
 // wait, workers are killed, replies are lost, and cancellations overtake their confirmations.
 
 const (
@@ -38,7 +38,7 @@ const (
 func floodFaultVariants() []Variant { return []Variant{idempotentHTTP(), atMostOnce()} }
 
 func floodKills() []string {
-	return []string{"mail-service-killed", "killed-after-storing", "killed-before-storing"}
+	return []string{"mail-service-killed", faultKilledAfterStoring, faultKilledBeforeStoring}
 }
 
 // drawFloodSchedule returns nil for the variant that has no fault beside the flood.
@@ -129,14 +129,7 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 	withFlood(scenario)
 	scenario.Checks = append(scenario.Checks, faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
 	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
-	// Under at-most-once a kill may stop the emails that the workers had claimed, and no others.
-	kills := 0
-	for _, f := range s.Faults {
-		kills += btoi(slices.Contains(floodKills(), f.Name))
-	}
-	scenario.Undelivered = func(v Variant, p Plan) int {
-		return btoi(!v.Deduplicating)*kills*(ticketWorkers+slowSends+btoi(s.HasOwnMessages())*requestWorkers) + p.mayExpire()
-	}
+	scenario.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
 	var lasts time.Duration
 	for _, c := range s.Customers {
 		lasts = max(lasts, c.At.D())
@@ -227,6 +220,7 @@ func checkUntouchedStayFast(c *checking) {
 	c.looked(untouched.sent.N())
 	c.measureLatency("all tickets, to accepted", all.accepted)
 	c.measureLatency(untouchedLatency, untouched.sent)
+	c.assertP95(untouched.sent, ac6, "that no fault touched")
 	p95 := untouched.sent.Quantile(0.95)
 	c.runner.headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
 		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + c.withKills()

@@ -58,10 +58,16 @@ func TestWhoRunsWhichVariantOfTheFlood(t *testing.T) {
 		require.NoError(t, err)
 		return chosen
 	}
-	require.Equal(t, []string{"idempotent-http"}, flood(selected(ShortOf(6)...)))
-	require.Equal(t, []string{"at-most-once"}, flood(selected(ShortOf(7)...)))
-	require.Len(t, flood(GateScenarios(All(Draw{}), Criteria())), 3)
-	require.Equal(t, []string{"idempotent-http", "at-most-once"}, flood(selected("combined")))
+	for seed := range uint64(2) {
+		short := selected(ShortOf(seed)...)
+		require.NotContains(t, list(short), floodName)
+		require.Equal(t, wholeFloodName, short[0].Name)
+		require.Equal(t, []string{"at-most-once"}, policies(short[0]))
+		require.Equal(t, beforeAll, placesOf(short)[0].turn())
+	}
+	require.Equal(t, []string{"at-least-once"}, flood(GateScenarios(All(Draw{}), Criteria())))
+	require.Equal(t, []string{wholeFloodName}, list(selected("combined")))
+	require.Equal(t, []string{"at-most-once", "idempotent-http"}, policies(selected("combined")[0]))
 	require.Equal(t, []string{"at-least-once"}, flood(selected("ac6")))
 	require.Len(t, flood(selected()), 3)
 	require.Equal(t, []string{"smtp-rejects-all", refusedName}, list(selected("ac8")))

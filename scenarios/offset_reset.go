@@ -13,19 +13,16 @@ import (
 // offsetReset is CASE-3: the bridge's offsets are reset to the beginning, so every event arrives again,
 // hundreds of them after their email was sent. No email may be sent again.
 func offsetReset() Scenario {
-	system := fast()
-	system.Env = withEightWorkers()
 	return Scenario{
-		Name:        "offset-reset",
-		Title:       "Kafka offsets are reset to the beginning: every event comes again",
-		Proves:      []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
-		Variants:    []Variant{atMostOnce()}, // no duplicate has an excuse here
-		Minimums:    evidence.Minimums{Confirmed: 500, Faults: 2},
-		Undelivered: func(Variant, Plan) int { return undeliveredPerKill }, // the bridge's process is killed once
-		Checks:      append(everyEmail(), "absorbed"),
-		System:      system,
-		Load:        Load{Baseline: 20, Bookings: 520, PerSecond: 30},
-		FaultNames:  []string{"rewind", "old-events"},
+		Name:       "offset-reset",
+		Title:      "Kafka offsets are reset to the beginning: every event comes again",
+		Proves:     []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
+		Variants:   []Variant{atMostOnce()}, // no duplicate has an excuse here
+		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
+		Checks:     append(everyEmail(), "absorbed"),
+		System:     fast(),
+		Load:       Load{Baseline: 20, Bookings: 520, PerSecond: 30},
+		FaultNames: []string{"rewind", "old-events"},
 		Faults: func(env *Env) []faults.Fault {
 			// Late in the load, so that most emails have been sent, and while some
 			// are still being made.

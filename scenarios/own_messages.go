@@ -139,7 +139,7 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	if expires && !slices.Contains(scenario.Checks, "expiry-is-honoured") {
 		scenario.Checks = append(scenario.Checks, "expiry-is-honoured")
 	}
-	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper {
+	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
 	}
 	// As for tickets, which of them a fault may keep from their recipients is for the other checks.

@@ -139,7 +139,13 @@ func TestScenariosAreWellFormed(t *testing.T) {
 			if strings.HasPrefix(s.Name, "schedule-") {
 				continue // as the search runs it
 			}
-			require.GreaterOrEqual(t, s.Load.Baseline+s.Load.Bookings, s.Minimums.Confirmed, s.Name)
+			customers := s.Load.Baseline + s.Load.Bookings
+			if s.Name == wholeFloodName { // its schedule has them
+				var plan Plan
+				s.Adjust(&plan, nil)
+				customers = len(plan.DuringFaults)
+			}
+			require.GreaterOrEqual(t, customers, s.Minimums.Confirmed, s.Name)
 			if s.FaultsOf == nil {
 				least := 300 // 15 emails lie above a p95, 100 are every third
 				if strings.Contains(s.Name, limitsName) {
@@ -172,7 +178,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 74+3*len(targets.Releases()), "without those on demand")
+	require.Len(t, cells(), 76+3*len(targets.Releases()), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))
@@ -182,7 +188,7 @@ func TestSelect(t *testing.T) {
 	require.Len(t, cells(OnMonolith(nil)...), 14)
 	_, err := Select(all, []string{"t6.9"})
 	require.ErrorContains(t, err, `"t6.9"`)
-	require.ErrorContains(t, err, "lost-reply")
+	require.ErrorContains(t, err, "--list")
 	_, err = Select(all, []string{"duplicate-events/at-most-once"})
 	require.ErrorContains(t, err, "at-least-once")
 }

@@ -31,10 +31,7 @@ func providerFailover(variants ...Variant) Scenario {
 		Name:   "provider-failover",
 		Title:  "the primary provider loses replies, goes down and returns, while the mail service is killed",
 		Proves: []string{"OB-01", "OB-04", "OB-07"}, Variants: variants,
-		Minimums: evidence.Minimums{Confirmed: 300, Faults: kills + 1},
-		Undelivered: func(v Variant, _ Plan) int {
-			return kills * undeliveredPerKill * btoi(v.Policy == atMostOnce().Policy)
-		},
+		Minimums:   evidence.Minimums{Confirmed: 300, Faults: kills + 1},
 		Checks:     append(everyEmail(), failsOverAndReturns),
 		System:     fast(),
 		Load:       Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
@@ -43,7 +40,7 @@ func providerFailover(variants ...Variant) Scenario {
 		Faults:     failoverFaults,
 	}
 	s.System.Backup = true
-	s.System.Env = withEightWorkers()
+	s.System.Env = map[string]string{}
 	Schedule{Reconcile: ByLog}.reconciled(&s)
 	return s
 }

@@ -135,8 +135,9 @@ func notifydDefaults() System {
 	s := System{
 		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
 		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, ServiceTime: providerTime,
-		Env: unset("NOTIFYD_", "LEASE_MARGIN", "SWEEPER_GRACE", "TICKET_PREFETCH"),
+		Env: unset("NOTIFYD_", "LEASE_MARGIN", "SWEEPER_GRACE", "TICKET_PREFETCH", "KAFKA_SESSION_TIMEOUT", "STALE_AFTER"),
 	}
+	maps.Copy(s.Env, unset("BOOKINGD_", "MAIL_EVENTS_SESSION_TIMEOUT"))
 	maps.Copy(s.Env, unset("NOTIFYD_", retryVariables...))
 	return s
 }

@@ -166,13 +166,16 @@ func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary
 	return sum
 }
 
-// runAll runs every variant. Those that mostly wait run during the whole time, and the others
+// runAll runs every variant. After those that go first, those that mostly wait run during the whole time, and the others
 // in parallel, as far as the machine has room. Then come those that need the whole machine, and
 // last those with faults in the shared servers.
 func (r *Runner) runAll(ctx context.Context, places []place, run func(p place, loadEnded func())) {
 	turns := map[turn][]place{}
 	for _, p := range places {
 		turns[p.turn()] = append(turns[p.turn()], p)
+	}
+	for _, p := range turns[beforeAll] {
+		run(p, func() {})
 	}
 	var waiting sync.WaitGroup
 	for _, p := range turns[throughout] {
@@ -192,7 +195,8 @@ func (r *Runner) runAll(ctx context.Context, places []place, run func(p place, l
 type turn int
 
 const (
-	throughout turn = iota
+	beforeAll turn = iota
+	throughout
 	withOthers
 	alone
 	exclusive
@@ -200,6 +204,8 @@ const (
 
 func (p place) turn() turn {
 	switch s := p.scenario; {
+	case s.first:
+		return beforeAll
 	case s.Exclusive:
 		return exclusive
 	case s.Alone:

@@ -15,9 +15,10 @@ import (
 
 // Parameters of the history that only this package reads.
 const (
-	paramTitle   = "title"
-	paramVariant = "cell" // the variant's name, where that is not the policy
-	paramWaiting = "marketing-waiting"
+	paramTitle    = "title"
+	paramVariant  = "cell" // the variant's name, where that is not the policy
+	paramWaiting  = "marketing-waiting"
+	paramP95Limit = "p95-limit"
 )
 
 // runnerFile holds what only the runner can know, beside the history.
@@ -33,7 +34,8 @@ type runnerFindings struct {
 	// depends on the machine, so it is found once the history is whole.
 	Missed []missedLimit `json:"missed_limits,omitempty"`
 
-	headline string // see [reports.Scenario.Headline]; a check sets it
+	headline string             // see [reports.Scenario.Headline]; a check sets it
+	p95      *reports.TicketP95 // a check sets it too
 }
 
 // missedLimit is a time limit that ran from From and was still missed at To.

@@ -25,12 +25,14 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/internal/spelling"
 )
 
 // Scenario is one way to break the system, under one or more policies.
@@ -44,7 +46,8 @@ type Scenario struct {
 	Variants []Variant
 	Minimums evidence.Minimums
 	// Undelivered says how many confirmed emails of this plan the faults may leave
-	// undelivered; all others must arrive. nil: none.
+	// undelivered; all others must arrive. nil: none. What a killed process held under
+	// at-most-once is excused in addition.
 	Undelivered func(v Variant, p Plan) int
 	// Checks names everything that must hold: checkers of package verify, and those of
 	// [scenarioChecks].
@@ -93,8 +96,10 @@ type Scenario struct {
 	// or nil. May be nil.
 	Drawn func(v Variant, seed uint64) *Schedule
 
-	schedule *Schedule // that Drawn returned
-	waiting  int       // marketing emails that must wait while tickets are measured
+	schedule *Schedule     // that Drawn returned
+	waiting  int           // marketing emails that must wait while tickets are measured
+	p95Limit time.Duration // of all tickets; 0 means none
+	first    bool          // it runs alone, before all others
 }
 
 // Variant is one combination of policy and server.
@@ -186,6 +191,7 @@ type System struct {
 	Connections int
 
 	bounceEmails bool   // the SMTP server posts its bounces to the mail service
+	readsLogLate bool   // the write-ahead log is read after the load, from which it would take CPU time
 	overLimit    string // what a connection above Connections gets
 }
 
@@ -278,6 +284,7 @@ type Draw struct {
 // All is every scenario, in the order in which they are run.
 func All(d Draw) []Scenario {
 	return append(slices.Concat([]Scenario{
+		wholeFlood(),
 		lostReply(),
 		reconcileLog(),
 		reconcileWebhook(),
@@ -317,19 +324,19 @@ func All(d Draw) []Scenario {
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }
 
-// Short names the scenarios of "make chaos": T6.1 to T6.8, and those that find defects which no
+// Short names the scenarios of "make chaos": T6.1 to T6.8 with whole-flood as T6.6, and those that find defects which no
 // other scenario finds. The search that follows them has the faults of lost-commit-reply.
 func Short() []string {
 	return []string{
-		"duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "marketing-flood", "lost-reply", "dlq-replay",
+		wholeFloodName, "duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "lost-reply", "dlq-replay",
 		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "provider-limits-short", "provider-failover",
 	}
 }
 
-// ShortOf is [Short] with the one variant of marketing-flood, and of provider-failover, that the seed chooses.
+// ShortOf is [Short] with whole-flood under at-most-once, and the one variant of provider-failover that the seed chooses.
 func ShortOf(seed uint64) []string {
-	names, variants := Short(), floodFaultVariants()
-	names[slices.Index(names, floodName)] = floodName + "/" + variants[seed%uint64(len(variants))].Name()
+	names := Short()
+	names[slices.Index(names, wholeFloodName)] += "/" + atMostOnce().Name()
 	names[slices.Index(names, "provider-failover")] += "/" + []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
 	return names
 }
@@ -358,7 +365,7 @@ func Select(all []Scenario, names []string) ([]Scenario, error) {
 		name, policy, narrowed := strings.Cut(n, "/")
 		i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("no scenario is called %q; there are %s, and ac1 to ac8 and combined for the variants of a criterion", name, strings.Join(list(all), ", "))
+			return nil, unknownScenario(n, all)
 		}
 		if !narrowed {
 			wanted[name] = nil
@@ -386,6 +393,14 @@ func Select(all []Scenario, names []string) ([]Scenario, error) {
 		chosen = append(chosen, s)
 	}
 	return chosen, nil
+}
+
+func unknownScenario(given string, all []Scenario) error {
+	if strings.HasPrefix(filepath.Ext(given), ".json") {
+		return fmt.Errorf("no scenario is called %q; to run a file, use --schedule", given)
+	}
+	name, _, _ := strings.Cut(given, "/")
+	return fmt.Errorf("no scenario is called %q%s (chaos --list shows all)", name, spelling.Suggest(name, slices.Values(list(all))))
 }
 
 // earlierNames are also taken on the command line: the requirements' ids, and names

@@ -31,7 +31,7 @@ type Schedule struct {
 	Customers []Booking   `json:"customers"`
 	Marketing int         `json:"marketing,omitempty"` // emails of a campaign, submitted at the start
 	Faults    []Scheduled `json:"faults"`
-	// BehindMarketing is for 50,000 marketing emails or more. Customers and faults then begin when that
+	// BehindMarketing is for 50,000 marketing emails or more, and makes that the default. Customers and faults then begin when that
 	// many wait, and the run has the checks of marketing-flood.
 	BehindMarketing bool `json:"behind_marketing,omitempty"`
 	// Reconcile says where the system looks up emails that are UNKNOWN: [ByLog], [ByList], or "" for
@@ -47,6 +47,17 @@ type Schedule struct {
 	WakeUps bool `json:"wake_ups,omitempty"`
 	// Notifications are what other services ask for meanwhile.
 	Notifications []Notification `json:"notifications,omitempty"`
+	// DefaultSettings runs the services as they ship, instead of with short timers.
+	DefaultSettings bool `json:"default_settings,omitempty"`
+	// WholeCampaign sends the campaign to its end, under the variant's policy and at the system's own rate. Without
+	// it, the campaign is stopped after the last customer. It makes 50,000 the default of Marketing.
+	WholeCampaign bool `json:"whole_campaign,omitempty"`
+	// P95Limit is for all tickets that are not cancelled, whatever faults they meet. 0 means 5 s beside
+	// a whole campaign, and otherwise no such limit.
+	P95Limit Duration `json:"p95_limit,omitzero"`
+
+	generated     *generatedCustomers // in place of Customers
+	ignoredFields []string            // the warnings about its file
 }
 
 // Scheduled is a fault of [ScheduledFaults], and when it begins.
@@ -62,12 +73,27 @@ type Scheduled struct {
 	// While names an earlier fault of the schedule, the nearest of that name. After then counts from
 	// the moment when that begins. See [Schedule.Nests].
 	While string `json:"while,omitempty"`
+	// Progress is the share of a whole campaign that must have been delivered before the fault begins. After
+	// then counts from that moment.
+	Progress float64 `json:"progress,omitempty"`
+	// AtTicket lets the fault wait for the next send of a ticket, and hit that one. A kill takes the process
+	// that sends it. It is for reply-lost, killed-before-storing and killed-after-storing.
+	AtTicket bool `json:"at_ticket,omitempty"`
 }
 
 func (f Scheduled) String() string {
 	text := fmt.Sprintf("%s at %.1f s", f.Name, f.After.D().Seconds())
 	if f.While != "" {
 		text = fmt.Sprintf("%s %.1f s into %s", f.Name, f.After.D().Seconds(), f.While)
+	}
+	if f.Progress > 0 {
+		text = fmt.Sprintf("%s at %.3g %% of the campaign", f.Name, 100*f.Progress)
+		if f.After > 0 {
+			text += fmt.Sprintf(" plus %.1f s", f.After.D().Seconds())
+		}
+	}
+	if f.AtTicket {
+		text += ", at a ticket"
 	}
 	if f.When != "" {
 		text += ", when an email is " + f.When
@@ -76,7 +102,7 @@ func (f Scheduled) String() string {
 		text += fmt.Sprintf(", for %.1f s", f.Lasts.D().Seconds())
 	}
 	if f.Share > 0 {
-		text += fmt.Sprintf(", to %.0f %% of the emails", 100*f.Share)
+		text += fmt.Sprintf(", to %.3g %% of the emails", 100*f.Share)
 	}
 	return text
 }
@@ -222,7 +248,7 @@ func (s Schedule) problem() error {
 	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
 		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
 	}
-	if err := cmp.Or(s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem()); err != nil {
+	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -232,10 +258,10 @@ func (s Schedule) problem() error {
 		if f.Share < 0 || f.Share > 1 {
 			return fmt.Errorf("fault %d (%s): share is %g, and must be from 0 to 1", i+1, f.Name, f.Share)
 		}
-		if err := s.faultProblem(f.Name); err != nil {
+		if err := s.faultProblem(f); err != nil {
 			return err
 		}
-		if err := s.nestingProblem(i); err != nil {
+		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f)); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
@@ -251,6 +277,9 @@ func (s Schedule) stepsProblem() error {
 			return fmt.Errorf("customer %q: monolithd has no field overtaken", b.ID)
 		}
 		for _, step := range b.Then {
+			if deeds := []Deed{Confirm, Cancel, Reopen, Ask, ConfirmAgain, CancelAgain, ConfirmElsewhere}; !slices.Contains(deeds, step.Do) {
+				return fmt.Errorf("customer %q: no step is called %q; there are %v", b.ID, step.Do, deeds)
+			}
 			if s.Monolith && !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) {
 				return fmt.Errorf("customer %q: monolithd has no step %s; it has %s, %s and %s", b.ID, step.Do, Confirm, Cancel, Ask)
 			}
@@ -331,19 +360,8 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	if err := s.problem(); err != nil {
 		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
-	system := fast()
-	system.Proxies = s.breaksAServer()
-	system.MailServices = 2
-	system.Backup = s.Backup
-	system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
-	system.Monolith, system.WakeUps, system.Login, system.OAuth, system.Env = s.Monolith, s.WakeUps, s.Login, s.OAuth, map[string]string{}
-	if s.OneSender {
-		system.MailServices = 1
-	}
-	system.BookingServices, system.bounceEmails = system.MailServices, s.has(faultReports)
-	if s.NoSweeper {
-		system.Env = withoutSweeper()
-	}
+	s = s.withCampaign().WithSeed(s.Seed)
+	system := s.system()
 	scenario := Scenario{
 		Name: name, Title: s.String(), Seed: s.Seed, Variants: []Variant{scheduledVariants()[s.Variant]},
 		Minimums: evidence.Minimums{Confirmed: 1, Faults: len(s.Faults)},
@@ -355,7 +373,14 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		Expect:      40 * time.Second,
 		Exclusive:   s.Exclusive(),
 	}
-	if s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe) {
+	if s.DefaultSettings {
+		// An email counts as stalled after twice the longest retry delay.
+		scenario.Quiesce += 2 * slices.Max(system.RetryDelays)
+		scenario.Expect += system.Lease
+	} else if s.WholeCampaign {
+		system.SweepGrace = time.Minute
+		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
+	} else if s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe) {
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
 		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
 		if !s.NoSweeper {
@@ -373,11 +398,14 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		scenario.Checks = append(scenario.Checks, "commands-are-true")
 	}
 	if s.Marketing > 0 {
-		scenario.FaultNames, scenario.Checks = []string{faultFlood}, append(scenario.Checks, "stop-is-honoured")
+		scenario.FaultNames = []string{faultFlood}
+	}
+	if s.Marketing > 0 && !s.WholeCampaign {
+		scenario.Checks = append(scenario.Checks, "stop-is-honoured")
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
-		if f.Name == faultDomain {
+		if f.Name == faultDomain && !s.DefaultSettings {
 			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
 		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
@@ -390,12 +418,45 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	s.withOwnMessages(&scenario)
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
 	s.behindMarketing(&scenario)
+	s.withWholeCampaign(&scenario)
+	s.withP95Limit(&scenario)
 	return scenario, nil
+}
+
+// system returns the configuration that the schedule asks for, without what its faults and its marketing need.
+func (s Schedule) system() (system System) {
+	switch {
+	case !s.DefaultSettings:
+		system = fast()
+		system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
+		system.Env = map[string]string{}
+	case s.Monolith:
+		system = monolithdDefaults()
+	default:
+		system = notifydDefaults()
+	}
+	system.ServiceTime = 0
+	system.Proxies = s.breaksAServer()
+	system.Backup = s.Backup
+	system.Monolith = s.Monolith
+	system.WakeUps = s.WakeUps
+	system.Login = s.Login
+	system.OAuth = s.OAuth
+	system.MailServices = 2
+	if s.OneSender {
+		system.MailServices = 1
+	}
+	system.BookingServices = system.MailServices
+	system.bounceEmails = s.has(faultReports)
+	if s.NoSweeper {
+		maps.Copy(system.Env, withoutSweeper())
+	}
+	return system
 }
 
 // String describes the schedule in one line.
 func (s Schedule) String() string {
-	words := []string{fmt.Sprintf("%d customers", len(s.Customers))}
+	words := []string{s.describeCustomers()}
 	if len(s.Notifications) > 0 {
 		words = append(words, fmt.Sprintf("%d notifications", len(s.Notifications)))
 	}

@@ -42,14 +42,21 @@ func ScheduledFaults(monolith bool) (names []string) {
 }
 
 // faultProblem says why the schedule cannot have this fault.
-func (s Schedule) faultProblem(name string) error {
+func (s Schedule) faultProblem(f Scheduled) error {
+	name := f.Name
+	canAim := slices.Contains(ticketFaults(), name)
 	all := ScheduledFaults(s.Monolith)
 	switch k := scheduledKind(name); {
+	case name == "lose-250":
+		return fmt.Errorf("the fault %s belongs to the scenarios; a schedule calls it %q", name, faultReplyLost)
 	case k.Name == "":
-		if meant := spelling.Nearest(name, slices.Values(all)); meant != "" {
-			return fmt.Errorf("no fault is called %q; did you mean %q?", name, meant)
-		}
-		return fmt.Errorf("no fault is called %q; there are %s", name, strings.Join(all, ", "))
+		return fmt.Errorf("no fault is called %q in a schedule%s (docs/reference/faults.md has all)", name, spelling.Suggest(name, slices.Values(all)))
+	case f.AtTicket && !canAim:
+		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(ticketFaults(), ", "))
+	case f.AtTicket:
+		return nil
+	case canAim && !s.Allows(name):
+		return fmt.Errorf(`under the variant %s, the fault %s needs "at_ticket": true`, s.Variant, name)
 	case !slices.Contains(all, name):
 		return fmt.Errorf("the fault %s needs the pipeline, and this schedule runs on monolithd", name)
 	case !s.Allows(name):

@@ -2,17 +2,17 @@ package scenarios
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"reflect"
 	"strings"
 	"unicode/utf8"
 
-	"mailproof/internal/spelling"
+	"mailproof/internal/jsonc"
 )
 
 // MaxScheduleSize limits a schedule file, in bytes. It is enough for 20,000 customers.
@@ -39,7 +39,7 @@ func parseSchedule(name string, body []byte) (s Schedule, err error) {
 	if err != nil {
 		return s, fmt.Errorf("schedule %s: %w", name, err)
 	}
-	return s, nil
+	return s.withCampaign(), nil
 }
 
 func (s *Schedule) decode(body []byte) error {
@@ -53,17 +53,30 @@ func (s *Schedule) decode(body []byte) error {
 	case bytes.IndexByte(body, 0) >= 0 || !utf8.Valid(body):
 		return errors.New("it is no UTF-8 text: save it as UTF-8")
 	}
-	err := json.Unmarshal(body, s)
+	body = jsonc.Strict(body)
+	form, err := s.unmarshal(body)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return atLine(body, syntax.Offset, fmt.Errorf("this is no JSON: %w", syntax))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return atLine(body, wrong.Offset, wrongType(wrong))
 	}
-	if at, mistake := firstMistake(body); mistake != nil {
-		return atLine(body, at, mistake)
+	var mistake error
+	s.ignoredFields, mistake = checkFields(body, form)
+	return cmp.Or(mistake, err)
+}
+
+// unmarshal reads customers as a list or in their short form, and returns the type of the file.
+func (s *Schedule) unmarshal(body []byte) (reflect.Type, error) {
+	var peek struct{ Customers json.RawMessage }
+	if json.Unmarshal(body, &peek) != nil || !bytes.HasPrefix(peek.Customers, []byte("{")) {
+		return reflect.TypeFor[Schedule](), json.Unmarshal(body, s)
 	}
-	return err
+	var short shortSchedule
+	err := json.Unmarshal(body, &short)
+	*s = Schedule(short.scheduleFields)
+	s.generated = short.Customers
+	return reflect.TypeFor[shortSchedule](), err
 }
 
 // atLine names the line of the byte before offset.
@@ -79,42 +92,9 @@ func wrongType(e *json.UnmarshalTypeError) error {
 	if e.Field == "" {
 		return fmt.Errorf("a schedule is %s, found %s", want, e.Value)
 	}
-	return fmt.Errorf("%s must be %s, found %s", e.Field, want, e.Value)
-}
-
-// firstMistake finds in valid JSON what package json reports without a place, or not at all: a
-// wrong duration, and a misspelt field. Other unknown fields are notes.
-func firstMistake(body []byte) (offset int64, err error) {
-	known := fieldTypes(Schedule{}, Scheduled{}, Booking{}, Step{}, Notification{})
-	in := json.NewDecoder(bytes.NewReader(body))
-	for token, end := in.Token(); end == nil; token, end = in.Token() {
-		field, _ := token.(string)
-		offset = in.InputOffset()
-		if !bytes.HasPrefix(bytes.TrimSpace(body[offset:]), []byte(":")) {
-			continue
-		}
-		switch known[strings.ToLower(field)] {
-		case reflect.TypeFor[Duration]():
-			if err := in.Decode(new(Duration)); err != nil {
-				return offset, fmt.Errorf("%s: %w", field, err)
-			}
-		case nil:
-			if meant := spelling.Nearest(field, maps.Keys(known)); meant != "" {
-				return offset, fmt.Errorf("no field is called %q; did you mean %q?", field, meant)
-			}
-			_ = in.Decode(new(json.RawMessage)) // valid JSON
-		}
+	field := strings.TrimPrefix(e.Field, "scheduleFields.")
+	if field == "customers" && e.Type.Kind() == reflect.Slice {
+		want = `a list, or an object such as {"count": 100, "per_second": 10}`
 	}
-	return 0, nil
-}
-
-func fieldTypes(structs ...any) map[string]reflect.Type {
-	all := map[string]reflect.Type{}
-	for _, s := range structs {
-		for f := range reflect.TypeOf(s).Fields() {
-			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			all[name] = f.Type
-		}
-	}
-	return all
+	return fmt.Errorf("%s must be %s, found %s", field, want, e.Value)
 }

@@ -31,6 +31,9 @@ func TestAScheduleAsEditorsSaveIt(t *testing.T) {
 	windows, err := LoadSchedule(scheduleFile(t, "\ufeff"+strings.ReplaceAll(smallSchedule, "\n", "\r\n")))
 	require.NoError(t, err)
 	require.Equal(t, plain, windows)
+	commented, err := LoadSchedule(scheduleFile(t, strings.NewReplacer("\n", " // a \"comment\"\n", "}]", ",},]").Replace(smallSchedule)))
+	require.NoError(t, err)
+	require.Equal(t, plain, commented)
 }
 
 func TestAMistakeInAScheduleIsNamed(t *testing.T) {
@@ -40,7 +43,7 @@ func TestAMistakeInAScheduleIsNamed(t *testing.T) {
 		"it is empty":                               " \n",
 		"save it as UTF-8":                          "\xff\xfe{\x00}\x00",
 		"line 1: a schedule is an object":           "[]",
-		"line 4: this is no JSON":                   with(`"0s"}`, `"0s",}`),
+		"line 4: this is no JSON":                   with(`"0s"}`, `"0s";}`),
 		"line 5: this is no JSON":                   strings.TrimSuffix(smallSchedule, "}"),
 		"line 5: faults.share must be a number":     with("0.5", `"half"`),
 		"line 5: lasts: duration":                   with(`"2s"`, "2"),

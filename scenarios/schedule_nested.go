@@ -45,7 +45,7 @@ func (s Schedule) nestingProblem(i int) error {
 		return fmt.Errorf("while is %q, and no fault before it has that name", f.While)
 	case s.Faults[at].While != "":
 		return fmt.Errorf("while is %q, which is itself inside another fault", f.While)
-	case !FaultNeeds(f.While, faults.NeedsDuration):
+	case !FaultNeeds(f.While, faults.NeedsDuration) || s.Faults[at].AtTicket:
 		return fmt.Errorf("while is %q, which has no duration", f.While)
 	case f.After >= s.Faults[at].Lasts:
 		return fmt.Errorf("after is %s, and %s lasts only %s", f.After.D(), f.While, s.Faults[at].Lasts.D())
@@ -55,13 +55,23 @@ func (s Schedule) nestingProblem(i int) error {
 
 // scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
 func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
-	if s.Marketing > 0 {
+	var campaign *campaignToEnd
+	if s.WholeCampaign {
+		campaign = &campaignToEnd{flooding: newFlooding(env, s.Marketing, 0)}
+		campaign.timeout = s.campaignTimeout() // the intake slows down for the tickets
+		all = append(all, campaign)
+	} else if s.Marketing > 0 {
 		all = append(all, newFlooding(env, s.Marketing, 0))
 	}
-	return append(all, s.inTime(env.States, func(i int, f Scheduled) faults.Outage {
-		return env.outage(f.Name, faults.Params{
-			ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound,
-		})
+	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
+		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound}
+		if f.AtTicket {
+			return env.atTicket(f.Name, p.ID)
+		}
+		if s.lastsAsTheCampaign(f) {
+			p.Until = campaign.ended
+		}
+		return env.outage(f.Name, p)
 	})...)
 }
 
@@ -72,7 +82,7 @@ type timed struct {
 }
 
 // inTime lets the outages that build returns begin as the schedule says.
-func (s Schedule) inTime(emails *states, build func(int, Scheduled) faults.Outage) []faults.Fault {
+func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int, Scheduled) faults.Outage) []faults.Fault {
 	all, locks := make([]faults.Fault, len(s.Faults)), map[string]*sync.Mutex{}
 	var before []timed // the latest nest
 	for _, nest := range s.Nests() {
@@ -80,6 +90,12 @@ func (s Schedule) inTime(emails *states, build func(int, Scheduled) faults.Outag
 		for n, i := range nest {
 			f := s.Faults[i]
 			begin := func(ctx context.Context, start time.Time) error {
+				if f.Progress > 0 {
+					if err := campaign.awaitProgress(ctx, f.Progress); err != nil {
+						return err
+					}
+					start = time.Now()
+				}
 				return waitFor(ctx, time.Until(start.Add(f.After.D())))
 			}
 			if n > 0 {

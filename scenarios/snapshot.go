@@ -66,6 +66,41 @@ func (x *variantRun) alertMayCome(final evidence.Final, waited time.Duration) bo
 	if waited >= grace || grace > snapshotBound {
 		return false
 	}
+	return lacksAlert(final)
+}
+
+// awaitSweeper waits for such an alert under the default settings, where the grace is too long for [variantRun.snapshot].
+func (x *variantRun) awaitSweeper(ctx context.Context) error {
+	system := x.scenario.System
+	if system.SweepEvery != 0 || system.SweepGrace <= snapshotBound {
+		return ctx.Err()
+	}
+	const defaultInterval = time.Minute
+	deadline := x.clock() + int64(system.SweepGrace+defaultInterval+sweepSlack)
+	for {
+		final, err := x.env.Target.Final(ctx)
+		if err != nil || !lacksAlert(final) || x.clock() >= deadline {
+			return err
+		}
+		x.showPending(map[string]string{"an UNKNOWN email": "waits for the sweeper's alert"})
+		if !pause(ctx, settleAgain) {
+			return ctx.Err()
+		}
+	}
+}
+
+// readLateLog catches up with the write-ahead log, if that was left unread during the load.
+func (x *variantRun) readLateLog(ctx context.Context) error {
+	if !x.scenario.System.readsLogLate || x.env.changes == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, x.scenario.FaultTimeout)
+	defer cancel()
+	_, err := x.env.changes.count(ctx)
+	return err
+}
+
+func lacksAlert(final evidence.Final) bool {
 	alerted := map[string]bool{}
 	for _, a := range final.Alerts {
 		alerted[a.Key] = alerted[a.Key] || a.Kind == "mail-unknown"

@@ -41,14 +41,7 @@ func upgrade() Scenario {
 	// Sessions are held until the process is killed.
 	s.System.SendDeadline, s.System.Lease, s.System.SweepGrace = 6*time.Second, 13*time.Second, 30*time.Second
 	s.System.DLQSyncEvery = time.Second
-	s.System.Env = withEightWorkers()
 	s.Load.PerSecond = 15
-	s.Undelivered = func(v Variant, _ Plan) int {
-		if v.Policy == "at-most-once" {
-			return undeliveredPerKill
-		}
-		return 0
-	}
 	s.Adjust = func(p *Plan, r *rand.Rand) {
 		withoutOldDefects(p.Baseline, r)
 		withoutOldDefects(p.DuringFaults, r)

@@ -192,6 +192,12 @@ func (x *variantRun) meta() *evidence.Meta {
 	if s.System.SMS {
 		meta.Params[evidence.ParamSMSPolicy] = x.variant.smsPolicy()
 	}
+	if policy := s.System.Env[marketingPolicy]; policy != "" {
+		meta.Params[evidence.ParamMarketingPolicy] = policy
+	}
+	if s.p95Limit > 0 {
+		meta.Params[paramP95Limit] = s.p95Limit.String()
+	}
 	if s.waiting > 0 {
 		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
 	}
@@ -335,10 +341,13 @@ func (x *variantRun) removeFaults(ctx context.Context) error {
 // this function what topics and queues still hold.
 func (x *variantRun) quiesce(ctx context.Context) error {
 	x.loadEnded()
+	if err := x.readLateLog(ctx); err != nil {
+		return err
+	}
 	waited := x.awaitIdle(ctx, x.quiesceBound(), x.everything)
 	x.stalled = waited.state == stalled
 	if x.rested = waited.state == idle; x.rested || ctx.Err() != nil {
-		return ctx.Err()
+		return x.awaitSweeper(ctx)
 	}
 	_ = x.journal.Note("%s after %s: %s", waited.state, x.quiesceBound(), waited.describe())
 	how, now := fmt.Sprintf("nothing has moved for %s", waited.still.Round(time.Second)), x.clock()
@@ -372,6 +381,7 @@ func (x *variantRun) save(ctx context.Context) error {
 	final, err := x.snapshot(ctx)
 	errs = append(errs, err)
 	final.Usage = x.usage.last
+	x.env.addSettings(&final)
 	// The ledger comes after the rest was read: a copy that arrived meanwhile
 	// must be in it.
 	records, err := x.env.Evidence(ctx)

@@ -27,6 +27,7 @@ import (
 
 type chaosFlags struct {
 	scenarios  []string
+	schedule   string
 	target     string
 	all        bool
 	resume     string
@@ -43,6 +44,8 @@ type chaosFlags struct {
 	verbose    bool
 	// simulated is what the simulation of "make chaos" has found.
 	simulated string
+	// warnings name what the run ignores.
+	warnings []string
 	// decide completes the summary before it is saved for the last time. May be nil.
 	decide func(*reports.Summary)
 	// atOnce replaces [variantsAtOnce] for variants that mostly wait.
@@ -65,7 +68,8 @@ func chaosCommand(binary string) *cobra.Command {
 server that fails on purpose, saves the evidence, and evaluates it. The report is
 runs/latest/index.html.
 
-Without --scenario it runs the most important scenarios; --all runs all except
+Without --scenario it runs the most important scenarios, and first whole-flood: 50,000 marketing
+emails beside tickets, with kills, lost replies and reordered cancellations. --all runs all except
 random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
 A scenario runs once under each of its policies: these are its variants. Several variants
 run in parallel. One that has no verdict in a parallel run, for example because it missed a
@@ -80,6 +84,8 @@ with the same seed.`,
   mailproof chaos --scenario kill-mid-send/at-most-once --seed 7
                                                 one variant, with the same workload and faults
   mailproof chaos --scenario ac5                the scenario that decides an acceptance criterion
+  mailproof chaos --schedule examples/schedules/whole-flood.jsonc
+                                                a scenario of your own
   mailproof chaos --target monolith             one program and one database: monolithd
   mailproof chaos --provider containers         the infrastructure in containers of a Docker engine
   mailproof chaos --list                        list the scenarios
@@ -95,6 +101,9 @@ Tests of the harness itself. Each must end as invalid:
 			if f.list {
 				return listScenarios(cmd.OutOrStdout(), scenarios.All(scenarios.Draw{RealDelays: f.realDelays}))
 			}
+			if cmd.Flags().Changed("schedule") {
+				return f.runSchedule(cmd, binary)
+			}
 			switch f.target {
 			case "pipeline":
 			case "monolith":
@@ -109,6 +118,7 @@ Tests of the harness itself. Each must end as invalid:
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.scenarios, "scenario", "s", nil, "scenario (kill-mid-send), one variant of it (kill-mid-send/at-most-once), or the scenario of a criterion (ac3); repeat the flag for several")
+	flags.StringVar(&f.schedule, "schedule", "", "run your own scenario: the customers and faults in this file")
 	flags.StringVar(&f.target, "target", "pipeline", "pipeline (bookingd and notifyd), or monolith: the scenarios of monolithd, which need Postgres alone")
 	flags.BoolVar(&f.all, "all", false, "every scenario that is not marked \"only when named\"")
 	flags.StringVar(&f.resume, "resume", "", "resume the interrupted run in this folder, with its flags and seed")
@@ -232,6 +242,7 @@ const variantsAtOnce = 4
 // runScenarios runs them on infrastructure of their own, writes the report, and returns
 // the run's folder, "" when nothing was run.
 func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer) (string, error) {
+	f.warnings = append(f.warnings, ignoredEnv(f.env, chosen)...)
 	return runChosen(ctx, binary, f, chosen, out, func(dir string, sum reports.Summary) error {
 		return report(out, f, binary, dir, sum)
 	})
@@ -250,6 +261,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	if err != nil {
 		return "", err
 	}
+	show.warn(f.warnings)
 	show.line("seed %d, evidence in %s", f.seed, dir)
 	show.line("the same again: %s", f.again(binary))
 	if f.resume == "" {

@@ -234,6 +234,21 @@ func (p *progress) Done(r reports.Scenario) {
 	default:
 		p.done++
 		p.lineLocked("[%d/%d] %s %s, %.0f s: %s", p.done, p.total, p.screen.paint(r.Verdict), id, r.Seconds, r.Line())
+		p.showAssertions(r)
+	}
+}
+
+// showAssertions prints at once the result of a variant that limits the p95 of all tickets, unless the last screen follows.
+func (p *progress) showAssertions(r reports.Scenario) {
+	if r.P95 == nil || r.P95.Only != "" || p.done == p.total {
+		return
+	}
+	sum := reports.Summary{Scenarios: []reports.Scenario{r}}
+	for _, a := range sum.Assertions() {
+		p.lineLocked("  %s", a)
+	}
+	for _, sentence := range sum.Conclusion()[1:] { // the first is the verdict
+		p.lineLocked("  %s", sentence)
 	}
 }
 

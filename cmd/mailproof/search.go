@@ -98,7 +98,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 				if !cmd.Flags().Changed("out") {
 					f.out = filepath.Dir(f.out) // beside the runs of chaos
 				}
-				return runSchedule(cmd.Context(), binary, f, cmd.OutOrStdout())
+				return runSchedule(cmd, binary, f, provider.Auto)
 			}
 			return runSearch(cmd.Context(), binary, f, cmd.OutOrStdout())
 		},
@@ -148,36 +148,6 @@ func (f searchFlags) scheduleCommand(binary, schedule string) string {
 	return strings.Join(append([]string{binary, "search"}, typed("--schedule", shellWord(schedule), "--overlay", f.overlay, "--env", f.env)...), " ")
 }
 
-// runSchedule runs the schedule of a file.
-func runSchedule(ctx context.Context, binary string, f searchFlags, out io.Writer) error {
-	schedule, err := scenarios.LoadSchedule(f.schedule)
-	if err != nil {
-		return usage(err)
-	}
-	scenario, err := schedule.Scenario("schedule")
-	if err != nil {
-		return usage(err)
-	}
-	run := chaosFlags{
-		seed: schedule.Seed, out: f.out, overlay: f.overlay, env: f.env, verbose: f.verbose,
-		command: func(...string) string { return f.scheduleCommand(binary, f.schedule) },
-	}
-	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error {
-		if !f.shrinkSchedule || sum.Verdict != verify.Fail {
-			return nil
-		}
-		s, result := search.New(on), sum.Scenarios[0]
-		s.Dir, s.Parallel = dir, schedulesAtOnce()
-		found := &search.Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}
-		show.step(shrinkingStep)
-		story, err := shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
-		show.line("%srun it again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
-		return err
-	}
-	_, err = runScenarios(ctx, binary, run, []scenarios.Scenario{scenario}, out)
-	return err
-}
-
 // runSearch is a run without scenarios.
 func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer) (err error) {
 	began := evidence.Now()
@@ -191,6 +161,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
+	show.warn(envWarnings(f.env, servicesOf(f.target)))
 	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
 	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	var code *countedCode

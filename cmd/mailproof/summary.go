@@ -23,7 +23,7 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary
 	if f.simulated != "" {
 		_, _ = fmt.Fprintf(out, "\n%s\n\nWith real servers:\n", f.simulated)
 	}
-	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose}
+	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose, warnings: f.warnings}
 	return last.conclude(out, f.nextSteps(binary, dir, sum)...)
 }
 

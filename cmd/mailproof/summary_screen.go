@@ -25,9 +25,10 @@ const (
 // lastScreen is what a run prints at its end.
 type lastScreen struct {
 	reports.Summary
-	files   string   // a line about the report
-	next    []string // "what for: command"
-	verbose bool     // every variant and its remarks, however long that is
+	files    string   // a line about the report
+	next     []string // "what for: command"
+	verbose  bool     // every variant and its remarks, however long that is
+	warnings []string // repeated from the start of the run
 }
 
 func (l lastScreen) print(out io.Writer) {
@@ -40,6 +41,8 @@ func (l lastScreen) print(out io.Writer) {
 	if t.width < screenWidth { // wrapped lines are no reason to show less
 		room += screenLines / 3
 	}
+	head := t.assertions(l.Summary)
+	room -= strings.Count(head, "\n")
 	var whole string
 	for n := shownFindings; n > 0; n-- {
 		below := strings.Join(slices.Concat(l.findings(t, n), l.closing(t)), "\n") + "\n"
@@ -47,7 +50,19 @@ func (l lastScreen) print(out io.Writer) {
 			break
 		}
 	}
-	_, _ = io.WriteString(out, "\n"+whole)
+	_, _ = io.WriteString(out, "\n"+head+whole)
+}
+
+// assertions returns the lines that a result begins with.
+func (s screen) assertions(sum reports.Summary) (lines string) {
+	for _, a := range sum.Assertions() {
+		line := visible.Text(a.String())
+		if s.width > 0 && s.width < screenWidth { // no room to align them
+			line = strings.Join(strings.Fields(line), " ")
+		}
+		lines += s.fit(line) + "\n"
+	}
+	return lines
 }
 
 // table returns the most detailed table that has room.
@@ -176,6 +191,9 @@ func (l lastScreen) closing(t screen) []string {
 		} else {
 			lines = append(lines, t.excerpt(sentence, findingLines))
 		}
+	}
+	for _, warning := range l.warnings {
+		lines = append(lines, t.fit("warning: "+visible.Text(warning)))
 	}
 	for _, step := range l.next {
 		lines = append(lines, commandLines(visible.Text(step)))

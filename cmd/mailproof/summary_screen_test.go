@@ -38,6 +38,9 @@ func passedRun(t require.TestingT, names []string) reports.Summary {
 				Marketing: verify.Outcomes{Confirmed: 4000, Cancelled: 4000}, Flood: &reports.Flood{Waiting: 52_000, Tickets: latency},
 			})
 		}
+		if s.Name == "whole-flood" {
+			sum.Scenarios[0].P95 = &reports.TicketP95{Tickets: 1100, P95: 700, Limit: 5000}
+		}
 	}
 	return sum
 }
@@ -59,6 +62,7 @@ func TestLastScreenOfMakeChaosHasEveryVariant(t *testing.T) {
 	sum := passedRun(t, scenarios.ShortOf(7))
 	shown := screenOf(t, sum)
 	require.Equal(t, len(sum.Scenarios), strings.Count(shown, "12.3 s†\n"), shown)
+	require.Regexp(t, `^✓ duplicates.*\n✓ lost.*\n✓ cancelled but sent.*\n✓ p95 of all.* 700 ms  limit: below 5 s\n`, shown)
 }
 
 func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {

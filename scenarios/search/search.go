@@ -132,7 +132,9 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 
 // alone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
 // not beside other schedules too.
-func alone(s scenarios.Schedule) bool { return s.Marketing >= fullFlood || s.Exclusive() }
+func alone(s scenarios.Schedule) bool {
+	return s.Marketing >= fullFlood || s.WholeCampaign || s.Exclusive()
+}
 
 // one runs a schedule unless end has passed, and records the result. If that has no verdict, it returns
 // why, and the caller passes this as first to repeat the schedule. Then it runs alone, also after end,

@@ -55,11 +55,13 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 		change(&c)
 		all = append(all, c)
 	}
-	if s.Marketing > 0 {
-		with(func(c *scenarios.Schedule) { c.Marketing = 0 })
-	}
-	if s.Marketing > smallFlood {
-		with(func(c *scenarios.Schedule) { c.Marketing = smallFlood })
+	for _, smaller := range []int{0, smallFlood} {
+		if s.Marketing > smaller && !s.WholeCampaign { // whose faults and customers depend on its length
+			with(func(c *scenarios.Schedule) {
+				c.Marketing = smaller
+				c.BehindMarketing = false
+			})
+		}
 	}
 	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return scenarios.FaultNeeds(f.Name, faults.NeedsReports) }) {
 		with(func(c *scenarios.Schedule) { c.Reconcile = "" })

@@ -119,7 +119,13 @@ func figure(sc reports.Scenario) string {
 	if sc.Kills > 0 {
 		parts = append(parts, fmt.Sprintf("kills: %d", sc.Kills))
 	}
-	if f := sc.Flood; f != nil {
+	if sc.Marketing.Confirmed > 0 {
+		parts = append(parts, fmt.Sprintf("marketing: %d of %d delivered", sc.Marketing.Delivered, sc.Marketing.Confirmed))
+	}
+	if assertions := (reports.Summary{Scenarios: []reports.Scenario{sc}}).Assertions(); sc.P95 != nil && len(assertions) > 0 {
+		p95 := assertions[len(assertions)-1]
+		parts = append(parts, fmt.Sprintf("%s: %s (%s)", p95.Name, p95.Value, p95.Limit))
+	} else if f := sc.Flood; f != nil {
 		latency := fmt.Sprintf("delivered tickets' p95 behind %d marketing emails: %.0f ms", f.Waiting, f.Tickets.P95)
 		if sc.Kills > 0 {
 			latency += " (it has no limit with kills)"

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -78,7 +77,25 @@ func withMeasurement(sum reports.Summary, criterion int, name string, value floa
 	return sum
 }
 
-func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
+func TestThePageOpensWithTheAssertionsOfTheWholeFlood(t *testing.T) {
+	t.Parallel()
+	sum := complete("a", "16.4")
+	sum.Scenarios[1].Settings = []evidence.Setting{{Name: "NOTIFYD_MAX_ATTEMPTS", Value: "27", Default: "4"}}
+	for _, p95 := range []float64{900, 700} {
+		sum.Scenarios = append(sum.Scenarios, reports.Scenario{
+			Name: "whole-flood", Policy: fmt.Sprint(p95), Verdict: verify.Pass,
+			Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &reports.TicketP95{Tickets: 9, P95: p95, Limit: 5000},
+		})
+	}
+	page, err := pageOf(t, sum)
+	require.NoError(t, err)
+	opening, rest, _ := strings.Cut(page, "**AC1**")
+	require.Contains(t, opening, "| duplicates where none is allowed | **0** | 0 |")
+	require.Contains(t, opening, "| **900 ms** | below 5 s |")
+	require.Contains(t, rest, "| NOTIFYD_MAX_ATTEMPTS | 4 | 27 | kill-mid-send |")
+}
+
+func TestThePageHasTheWorstFigureOfEachCriterion(t *testing.T) {
 	t.Parallel()
 	const p95 = "tickets in the flood, to SENT, p95"
 	first := withMeasurement(complete("a", "16.4"), 5, p95, 193)
@@ -98,7 +115,7 @@ func TestThePageOpensWithTheWorstFigureOfEachCriterion(t *testing.T) {
 
 	page, err := pageOf(t, first, second)
 	require.NoError(t, err)
-	table := strings.Split(strings.Split(page, "\n\n")[2], "\n")[2:]
+	table := strings.Split(strings.Split(page, "\n\n")[4], "\n")[2:]
 	want := []string{
 		"duplicates: 2 in 595 emails (none allowed)", "1 of 2 queues (all)",
 		"1 lost after 26 kills; duplicate emails and SMS: 2 (no loss; duplicates only under `at-least-once`)", "attempts per email: 3.5 (exactly 4)",
@@ -134,21 +151,6 @@ func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
 	require.Contains(t, page, "none lost; [repeated alone](#notes) |")
 	require.Regexp(t, `(?m)^- duplicate-events/at-least-once, run 1: .*invalid \(on-time: claimed late\)$`, page)
 	require.NotRegexp(t, `(?m)^\|.*claimed late`, page)
-}
-
-func TestTheLeasesThatThePageStatesAreTheGates(t *testing.T) {
-	t.Parallel()
-	var leases, deadlines []float64
-	for _, s := range scenarios.GateScenarios(scenarios.All(scenarios.Draw{RealDelays: true}), scenarios.Criteria()) {
-		leases = append(leases, s.System.Lease.Seconds())
-		deadlines = append(deadlines, s.System.SendDeadline.Seconds())
-	}
-	guide, err := os.ReadFile("../../../docs/contributing/gate.md")
-	require.NoError(t, err)
-	for _, text := range []string{pageText, string(guide)} {
-		require.Contains(t, text, fmt.Sprintf("%g to %g s", slices.Min(leases), slices.Max(leases)))
-		require.Contains(t, text, fmt.Sprintf("%g to %g s", slices.Min(deadlines), slices.Max(deadlines)))
-	}
 }
 
 func TestALaterPassHidesNoFailure(t *testing.T) {

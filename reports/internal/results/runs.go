@@ -146,7 +146,10 @@ func scenarioID(index int) string { return fmt.Sprintf("T6.%d", index+1) }
 func specifiedScenarios() (chosen []scenarios.Scenario) {
 	all := scenarios.All(scenarios.Draw{})
 	for _, name := range specified {
-		chosen = append(chosen, all[slices.IndexFunc(all, func(s scenarios.Scenario) bool { return s.Name == name })])
+		s := all[slices.IndexFunc(all, func(s scenarios.Scenario) bool { return s.Name == name })]
+		// T6.6 has no faults. The variants that draw some are shown among the other scenarios.
+		s.Variants = slices.DeleteFunc(s.Variants, func(v scenarios.Variant) bool { return s.Drawn != nil && s.Drawn(v, 1) != nil })
+		chosen = append(chosen, s)
 	}
 	return chosen
 }

@@ -1,0 +1,39 @@
+//go:build linux
+
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/scenarios"
+)
+
+func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
+	t.Parallel()
+	env := []string{"NOTIFYD_TICKET_PREFECH=50", "MONOLITHD_LEASE=1m", "NOTIFYD_LEASE=1m", "NOTIFYD_SMTP_STARTTLS=true", "GOGC=50"}
+	warnings := ignoredEnv(env, []scenarios.Scenario{{}})
+	require.Len(t, warnings, 2)
+	require.Contains(t, warnings[0], `did you mean "NOTIFYD_TICKET_PREFETCH"?`)
+	require.Contains(t, warnings[1], "MONOLITHD_LEASE")
+
+	var out strings.Builder
+	require.NoError(t, report(&out, chaosFlags{warnings: warnings}, "mailproof", t.TempDir(), passedRun(t, []string{"lost-reply"})))
+	require.Contains(t, out.String(), "warning: --env NOTIFYD_TICKET_PREFECH", "the last screen repeats it")
+}
+
+func TestChaosRefusesFlagsThatAScheduleWouldIgnore(t *testing.T) {
+	t.Parallel()
+	code, out := exitOf(t, "chaos", "--schedule", "mine.json", "--all")
+	require.Equal(t, 64, code)
+	require.Contains(t, out, "leave out --all")
+}
+
+func TestTheWholeFloodsResultIsPrintedAtOnce(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	newProgress(&out, scenarios.All(scenarios.Draw{})).Done(passedRun(t, scenarios.ShortOf(7)).Scenarios[0])
+	require.Regexp(t, `(?s)whole-flood/at-most-once.*cancelled but sent +0.*p95 of all 1,100 tickets +700 ms +limit: below 5 s`, out.String())
+}

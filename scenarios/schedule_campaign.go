@@ -1,0 +1,181 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"mailproof/harness/faults"
+)
+
+// withCampaign gives a flood without a size its 50,000 emails.
+func (s Schedule) withCampaign() Schedule {
+	wantsFlood := s.BehindMarketing || s.WholeCampaign
+	if wantsFlood && s.Marketing == 0 && !s.Monolith {
+		s.Marketing = floodMails
+	}
+	return s
+}
+
+func (s Schedule) campaignProblem() error {
+	switch {
+	case s.WholeCampaign && s.Monolith:
+		return errors.New("monolithd takes no marketing, so it has no whole_campaign")
+	case s.WholeCampaign && s.BehindMarketing:
+		return errors.New("behind_marketing stops the campaign, and whole_campaign sends it to its end: choose one")
+	case s.DefaultSettings && s.BehindMarketing:
+		return errors.New("behind_marketing slows marketing down so that it keeps waiting; with default_settings, use whole_campaign")
+	}
+	return nil
+}
+
+func (s Schedule) progressProblem(f Scheduled) error {
+	switch {
+	case f.Progress < 0 || f.Progress >= 1:
+		return fmt.Errorf("progress is %g, and must be a share below 1, such as 0.5", f.Progress)
+	case f.Progress > 0 && !s.WholeCampaign:
+		return errors.New(`progress needs "whole_campaign"`)
+	case f.Progress > 0 && f.While != "":
+		return errors.New("progress and while both say when it begins: choose one")
+	}
+	return nil
+}
+
+// lastsAsTheCampaign reports a fault that ends with the campaign.
+func (s Schedule) lastsAsTheCampaign(f Scheduled) bool {
+	return s.WholeCampaign && f.Lasts == 0 && !f.AtTicket && FaultNeeds(f.Name, faults.NeedsShare)
+}
+
+// A campaign is expected to be sent at usualCampaignRate emails a second on two cores. The timeouts allow for
+// minCampaignRate.
+const usualCampaignRate, minCampaignRate = 500, 25
+
+func (s Schedule) campaignTimeout() time.Duration {
+	return faultTimeout + time.Duration(s.Marketing)*time.Second/minCampaignRate
+}
+
+// withWholeCampaign changes the scenario of a schedule as [Schedule.WholeCampaign] asks.
+func (s Schedule) withWholeCampaign(scenario *Scenario) {
+	if !s.WholeCampaign {
+		return
+	}
+	system := &scenario.System
+	system.Env[marketingPolicy] = scenario.Variants[0].Policy
+	system.readsLogLate = !slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.When != "" })
+	scenario.Alone = true
+	scenario.Expect += time.Duration(s.Marketing) * time.Second / usualCampaignRate
+	scenario.FaultTimeout = s.campaignTimeout()
+	if s.openEnded() {
+		scenario.Load.UntilFaultsEnd = true
+		scenario.Minimums.Confirmed = int(math.Ceil(s.generated.PerSecond * minOpenLoad.Seconds()))
+		scenario.Adjust = func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.generated.draw(s.Seed) }
+		scenario.Undelivered = func(_ Variant, p Plan) int { return len(p.DuringFaults) }
+	}
+	if s.openEnded() && s.generated.Overtake > 0 { // the load may end before the first of these customers
+		scenario.Checks = append(scenario.Checks, cancellationsOvertake)
+	}
+	// Other faults can make an email DEAD or EXPIRED, which the other checks judge.
+	mayStopEmails := func(f Scheduled) bool { return f.Name != faultReplyLost && !slices.Contains(floodKills(), f.Name) }
+	if !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages() {
+		scenario.Undelivered = nil
+		scenario.Checks = append(scenario.Checks, "campaign-delivered")
+	}
+}
+
+const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
+
+// campaignToEnd is a campaign that nobody stops. As a fault, it lasts until each of its emails has been claimed.
+type campaignToEnd struct {
+	*flooding
+	stored atomic.Int64 // by the mail server
+}
+
+func (c *campaignToEnd) Inject(ctx context.Context) error {
+	c.Start(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		attempts := c.env.Mail.Subscribe(ctx)
+		go func() {
+			prefix := "campaign:" + c.id + ":"
+			for a := range attempts {
+				if a.Stored && strings.HasPrefix(a.Key, prefix) {
+					c.stored.Add(1)
+				}
+			}
+		}()
+		if err := c.submit(ctx); err != nil {
+			return err
+		}
+		return c.awaitEnd(ctx)
+	})
+	return nil
+}
+
+func (c *campaignToEnd) Remove(ctx context.Context) error { return c.Task.Remove(ctx) }
+
+func (c *campaignToEnd) Progress() (made, of int) {
+	if ended, _ := c.Task.Progress(); ended > 0 {
+		return len(c.keys), len(c.keys)
+	}
+	return int(c.stored.Load()), len(c.keys)
+}
+
+// campaignStall is how long the customers go on beside a campaign that does not move. The checks then judge its rest.
+const campaignStall = 2 * time.Minute
+
+// awaitEnd asks the database only while the mail server gets nothing, because counting the rows takes CPU time.
+func (c *campaignToEnd) awaitEnd(ctx context.Context) error {
+	moved := time.Now()
+	for before := c.stored.Load(); pause(ctx, 2*pollEvery); {
+		if now := c.stored.Load(); now != before {
+			before = now
+			moved = time.Now()
+		} else if time.Since(moved) > campaignStall || c.allClaimed(ctx) {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+func (c *campaignToEnd) allClaimed(ctx context.Context) bool {
+	pending, err := c.env.Target.Pending(ctx)
+	for what, states := range pending {
+		if strings.HasPrefix(what, "campaign:"+c.id+",") && strings.Contains(states, "PENDING") {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// awaitProgress returns when the mail server has stored this share of the campaign.
+func (c *campaignToEnd) awaitProgress(ctx context.Context, share float64) error {
+	const every = 20 * time.Millisecond
+	for {
+		ended, _ := c.Task.Progress()
+		stored := c.stored.Load()
+		switch {
+		case float64(stored) >= share*float64(len(c.keys)):
+			return nil
+		case ended > 0:
+			return fmt.Errorf("the campaign ended with %d of %d emails delivered, before the fault was due", stored, len(c.keys))
+		case !pause(ctx, every):
+			return ctx.Err()
+		}
+	}
+}
+
+// ended is a [faults.Params.Until].
+func (c *campaignToEnd) ended(ctx context.Context) error {
+	select {
+	case <-c.Done():
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

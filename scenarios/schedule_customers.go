@@ -1,0 +1,120 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+)
+
+// generatedCustomers is the short form of [Schedule.Customers] in a file.
+type generatedCustomers struct {
+	// Count is 0 for customers who keep coming until the campaign and the faults have ended.
+	Count     int     `json:"count,omitempty"`
+	PerSecond float64 `json:"per_second"`
+	// Cancel and Overtake are separate shares of all customers. The first cancel soon after their confirmation.
+	// The cancellation of the others reaches notifyd before their confirmation.
+	Cancel   float64 `json:"cancel,omitempty"`
+	Overtake float64 `json:"overtake,omitempty"`
+}
+
+const (
+	maxCustomers = 100_000
+	// The limits of their rate, per second.
+	minCustomerRate, maxCustomerRate = 0.01, 1000
+	// The limits of the time for which customers without a count come.
+	minOpenLoad, maxOpenLoad = 30 * time.Second, time.Hour
+)
+
+func (s Schedule) customersProblem() error {
+	g := s.generated
+	switch {
+	case g == nil:
+		return nil
+	case g.Count < 0 || g.Count > maxCustomers:
+		return fmt.Errorf("customers: count is %d, and must be from 1 to %d", g.Count, maxCustomers)
+	case g.Count == 0 && !s.WholeCampaign:
+		return errors.New(`customers: count is missing; only with "whole_campaign" can they come until the campaign has ended`)
+	case g.PerSecond < minCustomerRate || g.PerSecond > maxCustomerRate:
+		return fmt.Errorf("customers: per_second is %g, and must be from %g to %d", g.PerSecond, minCustomerRate, maxCustomerRate)
+	case g.Cancel < 0 || g.Overtake < 0 || g.Cancel+g.Overtake > 1:
+		return fmt.Errorf("customers: cancel is %g and overtake is %g; they are shares such as 0.1, and together at most 1", g.Cancel, g.Overtake)
+	case g.Overtake > 0 && s.Monolith:
+		return errors.New("customers: monolithd has no events, so no cancellation can overtake")
+	case g.Count == 0 && len(s.Notifications) > 0:
+		return errors.New("customers: count is missing, and notifications need it")
+	case g.Count > 0 && portion(g.Cancel, g.Count)+portion(g.Overtake, g.Count) > g.Count:
+		return fmt.Errorf("customers: %d are too few for both cancel and overtake", g.Count)
+	}
+	return nil
+}
+
+// openEnded reports that customers keep coming until the campaign and the faults have ended.
+func (s Schedule) openEnded() bool { return s.generated != nil && s.generated.Count == 0 }
+
+// portion returns a share of n, and at least one unless the share is 0.
+func portion(share float64, n int) int {
+	const roundingError = 1e-6
+	return max(int(share*float64(n)+roundingError), btoi(share > 0))
+}
+
+// draw needs values that [Schedule.customersProblem] accepts.
+func (g generatedCustomers) draw(seed uint64) []Booking {
+	n := g.Count
+	if n == 0 {
+		n = min(maxCustomers, int(math.Ceil(g.PerSecond*maxOpenLoad.Seconds())))
+	}
+	r := rng(seed, "schedule", "customers")
+	customers, _ := drawBookings(r, n, g.PerSecond, "guest") // it only refuses a negative count or a rate of zero
+	drawAddresses(r, customers)
+	overtaken := portion(g.Overtake, n)
+	cancelling := min(n, overtaken+portion(g.Cancel, n))
+	for place, i := range r.Perm(n)[:cancelling] {
+		after := early(r, cancelWithin)
+		if place < overtaken {
+			customers[i].Overtaken = true
+			after = Duration(lateReply) // so that only the early cancellation can stop the email
+		}
+		customers[i].Then = []Step{{After: after, Do: Cancel}}
+	}
+	return customers
+}
+
+// WithSeed returns the schedule under another seed. Customers that its file gives as a count are drawn from
+// that seed, and are listed in Customers from then on.
+func (s Schedule) WithSeed(seed uint64) Schedule {
+	s.Seed = seed
+	if s.generated != nil && !s.openEnded() {
+		s.Customers = s.generated.draw(seed)
+		s.generated = nil
+	}
+	return s
+}
+
+// scheduleFields is a schedule without its methods.
+type scheduleFields Schedule
+
+// shortSchedule is the form of a file whose customers are an object instead of a list.
+type shortSchedule struct {
+	scheduleFields
+	Customers *generatedCustomers `json:"customers"`
+}
+
+// MarshalJSON writes a file for [LoadSchedule].
+func (s Schedule) MarshalJSON() ([]byte, error) {
+	if s.generated == nil {
+		return json.Marshal(scheduleFields(s))
+	}
+	return json.Marshal(shortSchedule{scheduleFields(s), s.generated})
+}
+
+func (s Schedule) describeCustomers() string {
+	switch {
+	case s.openEnded():
+		return fmt.Sprintf("%g customers a second", s.generated.PerSecond)
+	case s.generated != nil:
+		return fmt.Sprintf("%d customers", s.generated.Count)
+	}
+	return fmt.Sprintf("%d customers", len(s.Customers))
+}

@@ -1,0 +1,56 @@
+package scenarios
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"mailproof/harness/faults"
+)
+
+// Warnings name what the schedule or its file says, and a run does not do. They are no errors, because
+// schedules that earlier releases accepted must still run.
+func (s Schedule) Warnings() []string {
+	all := slices.Clone(s.ignoredFields)
+	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	s = s.withCampaign()
+	if s.BehindMarketing && s.Monolith {
+		warn("behind_marketing is ignored, because monolithd takes no marketing")
+	} else if s.BehindMarketing && s.Marketing < floodMails {
+		warn("behind_marketing is ignored: its checks need %d marketing emails, and marketing is %d", floodMails, s.Marketing)
+	}
+	if s.Login && s.HTTP() {
+		warn("login is ignored, because the variant %s has no SMTP server", s.Variant)
+	}
+	if s.NoSweeper && s.Monolith {
+		warn("no_sweeper is ignored, because monolithd cannot turn its sweeper off")
+	}
+	if s.DefaultSettings && s.Reconcile != "" {
+		warn("despite default_settings, reconcile shortens the timers of the reconciler")
+	}
+	for i, f := range s.Faults {
+		for _, text := range s.faultWarnings(f) {
+			warn("fault %d (%s): %s", i+1, f.Name, text)
+		}
+	}
+	return all
+}
+
+func (s Schedule) faultWarnings(f Scheduled) (all []string) {
+	takesDuration := FaultNeeds(f.Name, faults.NeedsDuration) && !f.AtTicket
+	takesShare := FaultNeeds(f.Name, faults.NeedsShare) && !f.AtTicket
+	if f.Lasts > 0 && !takesDuration {
+		all = append(all, "lasts is ignored, because this fault takes no duration")
+	}
+	if f.Lasts == 0 && takesDuration && !s.lastsAsTheCampaign(f) {
+		all = append(all, "lasts is missing, so it ends at once")
+	}
+	if f.Share > 0 && !takesShare {
+		all = append(all, "share is ignored, because this fault takes none")
+	}
+	if needed := scheduledKind(f.Name).Settings; s.DefaultSettings && len(needed) > 0 {
+		all = append(all, "despite default_settings, it sets "+strings.Join(slices.Sorted(maps.Keys(needed)), ", "))
+	}
+	return all
+}

@@ -1,0 +1,121 @@
+package scenarios
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+	"mailproof/loadgen"
+	"mailproof/reports"
+)
+
+func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
+	t.Parallel()
+	for _, v := range wholeFlood().Variants {
+		for seed := range uint64(50) {
+			s := wholeFlood().of(v, seed<<26+seed)
+			aimed := map[string]int{}
+			for _, f := range s.schedule.Faults {
+				require.Zero(t, f.After, "the clock places no fault")
+				aimed[f.Name] += btoi(f.AtTicket && f.Progress > 0)
+			}
+			for _, name := range ticketFaults() {
+				require.Positive(t, aimed[name], name)
+			}
+			require.GreaterOrEqual(t, aimed[faultKilledAfterStoring]+aimed[faultKilledBeforeStoring], 3)
+			require.Subset(t, s.Checks, Criteria()[8].By)
+			require.Nil(t, s.Undelivered)
+			require.Equal(t, 2, s.System.MailServices)
+			require.Empty(t, s.schedule.Warnings())
+		}
+	}
+}
+
+func TestTheWholeFloodIsAScheduleThatAUserCanWrite(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	drawn := wholeFlood().of(atMostOnce(), 7)
+	require.NoError(t, drawn.saveSchedule(dir))
+	saved, err := LoadSchedule(filepath.Join(dir, ScheduleFile))
+	require.NoError(t, err)
+	require.Equal(t, *drawn.schedule, saved)
+
+	example, err := LoadSchedule("../examples/schedules/whole-flood.jsonc")
+	require.NoError(t, err)
+	require.Empty(t, example.Warnings())
+	scenario, err := example.Scenario("example")
+	require.NoError(t, err)
+	require.Equal(t, drawn.Checks, scenario.Checks)
+	require.Equal(t, drawn.System, scenario.System)
+}
+
+func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		late, never, cancelled int // of 100 tickets
+		limit                  string
+		wantP95                float64
+		fails                  bool
+	}{
+		"five may be late or missing":         {late: 3, never: 2, limit: "5s", wantP95: 100},
+		"a kill and a lost reply excuse none": {late: 6, limit: "5s", wantP95: 8000, fails: true},
+		"a missing ticket takes for ever":     {never: 6, limit: "5s", wantP95: -1, fails: true},
+		"cancelled tickets do not count":      {never: 6, cancelled: 6, limit: "5s", wantP95: 100},
+		"a higher limit":                      {late: 6, limit: "10s", wantP95: 8000},
+		"the limit itself is too late":        {limit: "100ms", wantP95: 100, fails: true},
+	} {
+		var b floodBuilder
+		b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
+			Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{paramP95Limit: c.limit},
+		}})
+		b.add(evidence.Record{T: int64(time.Second), Kind: evidence.KindProcess, Process: &evidence.Process{Name: "notifyd-1", Event: "killed"}})
+		for i := range 100 {
+			key := fmt.Sprint("ticket:", i)
+			b.ticket(fmt.Sprint(i), time.Second, loadgen.Never)
+			switch {
+			case i < c.cancelled:
+				b.op(2*time.Second, time.Millisecond, &evidence.Op{Name: "cancel", Key: key})
+			case i < c.never:
+			case i < c.never+c.late:
+				b.attempt(key, 9*time.Second, time.Second)
+				b.records[len(b.records)-1].Attempt.Fault = "stored:drop"
+			default:
+				b.attempt(key, 1100*time.Millisecond, time.Minute) // the time of the reply does not count
+			}
+		}
+		var runner runnerFindings
+		found := runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast)
+		require.Len(t, found, btoi(c.fails), name)
+		require.True(t, !c.fails || found[0].Verdict == verify.Fail, name)
+		require.Equal(t, c.wantP95, runner.p95.P95, name)
+		require.Equal(t, 100-c.cancelled, runner.p95.Tickets, name)
+	}
+}
+
+func TestAGateSavedWithTheFormerCombinedTestIsJudgedByIt(t *testing.T) {
+	t.Parallel()
+	sum := passedGate(t)
+	for i := range sum.Scenarios {
+		if s := &sum.Scenarios[i]; s.Name == wholeFloodName {
+			s.Name = floodName
+			s.Invariants = nil
+			for _, name := range formerCombined().By {
+				s.Invariants = append(s.Invariants, reports.Checked{Name: name, Looked: 1})
+			}
+		}
+	}
+	require.Equal(t, verify.Invalid, DecideGate(sum, Criteria(), again).Verdict, "a new gate needs the whole flood")
+
+	saved := DecideGate(sum, append(slices.Clone(Criteria()[:8]), formerCombined()), again)
+	require.Equal(t, verify.Pass, saved.Verdict)
+	sum.Gate = &saved
+	second, err := decideGateAgain(sum)
+	require.NoError(t, err)
+	require.Equal(t, saved, *second)
+}
