@@ -14,10 +14,14 @@ import (
 func TestDocsShowTheExamplesThatRun(t *testing.T) {
 	for _, example := range []struct{ page, block, language, file string }{
 		{"docs/fakes/smtp-server.md", "go-test", "go", "fakes/smtp/example_retry_test.go"},
+		{"docs/fakes/resend-api.md", "go-test", "go", "fakes/resendapi/example_retry_test.go"},
 		{"docs/fakes/replace-mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
 		{"docs/fakes/replace-mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
 	} {
-		code := strings.TrimPrefix(read(t, example.file), "package smtp_test\n\n")
+		code := read(t, example.file)
+		if example.language == "go" {
+			_, code, _ = strings.Cut(code, "\n\n") // the reader has a package clause of their own
+		}
 		docgen.Block(t, filepath.Join(repository, example.page), example.block, "```"+example.language+"\n"+code+"```")
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"mailproof/fakes/smtp"
 )
 
-func TestTicketSurvivesA451(t *testing.T) {
-	srv := smtp.New(t, smtp.On(smtp.StageDot, smtp.Reply).Code(451).First(1))
+func TestRetryAfterALost250SendsTwice(t *testing.T) {
+	// Store the first attempt, and close the connection instead of replying 250.
+	srv := smtp.New(t, smtp.On(smtp.StageStored, smtp.Drop).First(1))
 
 	for range 3 { // stands for your application, which retries
 		ticket := []byte("Subject: Your ticket\r\n\r\nRow 7\r\n")
@@ -17,7 +18,7 @@ func TestTicketSurvivesA451(t *testing.T) {
 		}
 	}
 
-	if v := srv.Verdict("ann@shop.test: Your ticket"); v.Copies != 1 || v.Attempts != 2 {
-		t.Errorf("want one copy after two attempts, got %+v", v)
+	if v := srv.Verdict("ann@shop.test: Your ticket"); v.Copies != 2 || v.Attempts != 2 {
+		t.Errorf("want two copies after two attempts, got %+v", v)
 	}
 }
