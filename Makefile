@@ -20,7 +20,8 @@ RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
 PKGS  ?= ./system/cmd/notifyd ./harness/infra/processes ./internal/apptest ./cmd/mailproof ./harness/targets/... ./system/amqp ./system/delivery ./system/outbox ./...
 # Tests wait for servers much of their time, so more run than there are cores. "make lint" runs go vet.
 TESTFLAGS ?= -p 4 -timeout 20m -vet=off
-run-tests = GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
+# The property-based tests draw the same cases here as in CI, unless SEED or RAPID_SEED says otherwise.
+run-tests = RAPID_SEED="$(or $(SEED),$(RAPID_SEED),1)" GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
 
 # Servers in containers need no packages on this machine. Some tests always need them, and the scenario
 # "recovery" needs Postgres's client programs.
