@@ -132,7 +132,7 @@ var releasedPaths = strings.Fields(`
 	docs/fakes-smtp-clients.md docs/reference/mailproof-yaml.md docs/requirements.md docs/runbooks/README.md
 	docs/runbooks/campaigns.md docs/runbooks/dlq-replay.md docs/runbooks/kafka-offset-reset.md docs/runbooks/parked-events.md
 	docs/runbooks/reconcile-unknown.md docs/sdks.md docs/search.md docs/sms.md docs/statement-plans.md docs/unsubscribe.md
-	docs/your-own-system.md`)
+	docs/test/search-for-failures.md docs/your-own-system.md`)
 
 func isRedirect(t *testing.T, page string) bool {
 	t.Helper()

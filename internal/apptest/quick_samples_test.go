@@ -69,7 +69,7 @@ func (s samples) replayQuick(t *testing.T, name string, jobs int) (ran []string)
 	return ran
 }
 
-// The test logs the figures of docs/test/quick-test.md.
+// The test logs the figures of docs/test/run-in-ci.md#a-quick-test-for-each-pull-request.
 func TestLongNightlyQuickTimeFindsMoreThanTheFixedFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("judges all saved records: make test-long")
