@@ -89,6 +89,28 @@ func (d *draft) noteGaps() {
 	if d.hasBroker() && !d.hasWorker() {
 		d.doubts = append(d.doubts, "The application may use a broker or a job queue, but no worker was found. If it queues its emails, add the worker to processes.")
 	}
+	for _, broker := range brokerSigns {
+		seen := d.uses(broker.libraries) || broker.word.MatchString(strings.Join(d.names(), " ")+d.read(d.mainComposeFile()))
+		if seen && !slices.Contains(d.services, broker.service) {
+			d.doubts = append(d.doubts, fmt.Sprintf("The application may use %s, which this file leaves out. If it needs it, add %s to services, and %s to env.",
+				broker.name, broker.service, broker.variables))
+		}
+	}
+}
+
+// brokerSigns show that an application uses a broker: a client library, or a word in a setting's name or in the compose file.
+var brokerSigns = []struct {
+	name, service, variables, libraries string
+	word                                *regexp.Regexp
+}{
+	{"RabbitMQ", RabbitMQ, "$RABBITMQ_URL", `[\w-]*(amqp|rabbit)[\w-]*|(aio-)?pika|bunny|sneakers|lapin`, regexp.MustCompile(`(?i)rabbit|amqp`)},
+	{"Kafka", Kafka, "$KAFKA_BROKERS and $KAFKA_TOPIC", `[\w-]*kafka[\w-]*|karafka|franz-go|sarama`, regexp.MustCompile(`(?i)kafka`)},
+}
+
+// mainComposeFile names the compose file without the one that changes it.
+func (d *draft) mainComposeFile() string {
+	file, _, _ := strings.Cut(d.composeFile(), ":")
+	return file
 }
 
 func (d *draft) hasBroker() bool {

@@ -92,3 +92,24 @@ func TestDraftNamesAMissingDatabaseAndAMissingWorker(t *testing.T) {
 		require.Equal(t, c.noWorker, strings.Contains(text, "no worker was found"), name)
 	}
 }
+
+func TestDraftNamesTheBrokersThatItLeavesOut(t *testing.T) {
+	const rabbit, kafka = "add rabbitmq to services", "add kafka to services"
+	for _, c := range []struct {
+		files         texts
+		rabbit, kafka bool
+	}{
+		{texts{"pom.xml": "<artifactId>spring-boot-starter-amqp</artifactId>\n<artifactId>spring-kafka</artifactId>"}, true, true},
+		{texts{"go.mod": "require github.com/twmb/franz-go v1.0.0"}, false, true},
+		{texts{"requirements.txt": "pika==1.3"}, true, false},
+		{texts{"application.yml": "host: ${RABBIT_HOST}"}, true, false},
+		{texts{"compose.yaml": "services:\n  bus:\n    image: apache/kafka:4"}, false, true},
+		{texts{"requirements.txt": "pika==1.3", ".env": "AMQP_URL=amqp://localhost"}, false, false}, // it is in services
+		{texts{"package.json": `{"dependencies": {"pikaday": "1"}}`}, false, false},
+	} {
+		text, _ := draftOf(t, c.files)
+		text = strings.ReplaceAll(text, "\n# ", " ")
+		require.Equal(t, c.rabbit, strings.Contains(text, rabbit), text)
+		require.Equal(t, c.kafka, strings.Contains(text, kafka), text)
+	}
+}

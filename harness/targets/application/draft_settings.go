@@ -146,7 +146,7 @@ func (d *draft) schemesOf(name string) map[string]string {
 
 // images lists the services in the compose file.
 func (d *draft) images() (kinds []string) {
-	file, _, _ := strings.Cut(d.composeFile(), ":")
+	file := d.mainComposeFile()
 	var project struct {
 		Services map[string]struct{ Image string }
 	}
