@@ -100,3 +100,15 @@ func TestResultOfAnotherVersionIsRejected(t *testing.T) {
 	_, err := Read(path)
 	require.ErrorContains(t, err, "schema")
 }
+
+func TestARunOfSomeSectionsKnowsWhichItDiscards(t *testing.T) {
+	t.Parallel()
+	const published = "../docs/benchmarks/m06-notification.md"
+	dropped := func(cfg Config) []string { return (&runner{cfg: cfg}).droppedSections() }
+	hops := []string{"hops"}
+	require.Contains(t, dropped(Config{Out: published, Only: hops}), "burst")
+	require.NotContains(t, dropped(Config{Out: published, Only: hops}), "hops")
+	require.Empty(t, dropped(Config{Out: published, Only: hops, Merge: true}))
+	require.Empty(t, dropped(Config{Out: published}))
+	require.Empty(t, dropped(Config{Out: filepath.Join(t.TempDir(), "new.md"), Only: hops}))
+}

@@ -109,3 +109,20 @@ func (r *Result) take(section string, from *Result) {
 		r.Limited = from.Limited
 	}
 }
+
+// droppedSections are those of the existing document that a run of only some sections would discard.
+func (r *runner) droppedSections() (names []string) {
+	if r.cfg.Merge || len(r.cfg.Only) == 0 {
+		return nil
+	}
+	existing, err := Read(r.resultPath())
+	if err != nil {
+		return nil
+	}
+	for _, s := range existing.Sections {
+		if !slices.Contains(r.cfg.Only, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}

@@ -167,6 +167,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 			return err
 		}
 	}
+	if dropped := r.droppedSections(); len(dropped) > 0 {
+		r.say("warning: this run removes the sections %s from %s; to keep them, press Ctrl-C now and add --merge", strings.Join(dropped, ", "), cfg.Out)
+	}
 	if machine.Busy() {
 		r.say("%.0f %% of the cores are in use by other programs: the document will say so", machine.BusyPercent)
 	}

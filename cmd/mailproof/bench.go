@@ -38,8 +38,9 @@ const benchDocument = "docs/benchmarks/m06-notification.md"
 func benchCommand(binary string) *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
-		Use:   "bench",
-		Short: "Measure the system, each figure against its baseline",
+		Use:        "bench",
+		SuggestFor: []string{"benchmark", "benchmarks"},
+		Short:      "Measure the system, each figure against its baseline",
 		Long: `Starts Postgres, three RabbitMQ nodes and Kafka, measures the system and, in the
 same run, the same work done by bare clients, and writes a document with the
 specification's measurements. A second page, NAME-details.md, has the other figures.
@@ -52,11 +53,28 @@ saved when it ends; Ctrl-C keeps what was saved and stops all servers.
 Exit codes: 0 all was measured, 2 interrupted, 4 something was not measured (the
 document says what), 64 an invalid command line.
 
-Sections: ` + strings.Join(benchmarks.Sections(), ", ") + `.
+Sections:
+  hops           an idle ticket's latency, hop by hop
+  backlog        tickets behind 50,000 marketing emails
+  latency        tickets with separate and with shared lanes
+  tickets        the throughput of tickets from a filled queue
+  peer           a campaign, beside River
+  beside         tickets while a campaign's list is uploaded
+  limits         tickets and marketing under a provider's rate limit
+  burst          a burst of tickets, beside River
+  slow-burst     the same with a slow mail server
+  events         tickets behind floods of cancellations and reminders
+  marketing      the throughput of whole campaigns
+  queues         the throughput of one queue, by prefetch
+  dead           the time until a rejected email is a dead letter
+  recovery       the longest time without a delivery in a saved chaos run
+  processes      a campaign through one notifyd and three
+  architectures  the pipeline beside the monolith
+  scale          a campaign of 500,000
 The last three run only when --only names them.`,
 		Example: `  mailproof bench                                     default sections, into ` + benchDocument + `
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
-  mailproof bench --only hops                         one section
+  mailproof bench --only hops --out runs/bench/a.md   one section, elsewhere
   mailproof bench --only limits --merge               one section; the document keeps the others
   mailproof bench --from runs/latest                  recovery from this chaos run
   mailproof bench --render docs/benchmarks/m06-notification.json
