@@ -104,6 +104,9 @@ Tests of the harness itself. Each must end as invalid:
 			if cmd.Flags().Changed("schedule") {
 				return f.runSchedule(cmd, binary)
 			}
+			if len(f.scenarios) > 0 {
+				f.scenarios = strings.Split(strings.Join(f.scenarios, ","), ",")
+			}
 			switch f.target {
 			case "pipeline":
 			case "monolith":
@@ -117,7 +120,7 @@ Tests of the harness itself. Each must end as invalid:
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.scenarios, "scenario", "s", nil, "scenario (kill-mid-send), one variant of it (kill-mid-send/at-most-once), or the scenario of a criterion (ac3); repeat the flag for several")
+	flags.StringArrayVarP(&f.scenarios, "scenario", "s", nil, "scenario (kill-mid-send), one variant of it (kill-mid-send/at-most-once), or the scenario of a criterion (ac3); separate several with commas")
 	flags.StringVar(&f.schedule, "schedule", "", "run your own scenario: the customers and faults in this file")
 	flags.StringVar(&f.target, "target", "pipeline", "pipeline (bookingd and notifyd), or monolith: the scenarios of monolithd, which need Postgres alone")
 	flags.BoolVar(&f.all, "all", false, "every scenario that is not marked \"only when named\"")
@@ -128,7 +131,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.StringVar(&f.out, "out", "runs", "folder of all runs")
 	flags.StringArrayVar(&f.disabled, "disable-fault", nil, "self-test: run without this fault; the run must be invalid")
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
-	flags.StringVar(&f.provider, "provider", provider.Auto, "processes, containers (by a Docker engine), or auto: containers only where the servers are missing")
+	providerFlag(cmd, &f.provider)
 	flags.Var((*duration.Flag)(&f.search), "search", "after the scenarios, search for this long, as \"mailproof search\" does")
 	flags.StringVar(&f.simulated, "simulated", "", "the summary of a simulation, to repeat above that of this run; \"make chaos\" sets it")
 	verboseFlag(cmd, &f.verbose)
@@ -139,6 +142,14 @@ Tests of the harness itself. Each must end as invalid:
 // systemFlags change the system under test.
 func systemFlags(cmd *cobra.Command, overlay *string, env *[]string) {
 	cmd.Flags().StringVar(overlay, "overlay", "", "build the system under test with this \"go build -overlay\" file (a mutant)")
+	envFlag(cmd, env)
+}
+
+func providerFlag(cmd *cobra.Command, name *string) {
+	cmd.Flags().StringVar(name, "provider", provider.Auto, "processes, containers (by a Docker engine), or auto: containers only where the servers are missing")
+}
+
+func envFlag(cmd *cobra.Command, env *[]string) {
 	cmd.Flags().StringArrayVar(env, "env", nil, "NAME=value for the processes of the system under test, such as NOTIFYD_SWEEPER=off")
 }
 

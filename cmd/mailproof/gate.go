@@ -12,16 +12,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/harness/infra/provider"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
 type gateFlags struct {
-	seed    uint64
-	out     string
-	only    []string
-	short   bool
-	verbose bool
+	seed     uint64
+	out      string
+	only     []string
+	short    bool
+	provider string
+	env      []string
+	verbose  bool
 }
 
 func gateCommand(binary string) *cobra.Command {
@@ -68,6 +71,8 @@ gate.busy in summary.json.`,
 	flags.StringVar(&f.out, "out", filepath.Join("runs", "gate"), "folder of the gate's runs")
 	flags.StringSliceVar(&f.only, "only", nil, "criteria to decide, such as AC5,AC7 (default: all)")
 	flags.BoolVar(&f.short, "short", false, "shortened retry delays: AC4 and AC8 are then skipped")
+	providerFlag(cmd, &f.provider)
+	envFlag(cmd, &f.env)
 	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
@@ -76,7 +81,11 @@ func (f gateFlags) again(binary string, ids ...string) string {
 	if len(ids) == 0 {
 		ids = f.only
 	}
-	return strings.Join(append([]string{binary, "gate"}, typed("--only", strings.Join(ids, ","), "--short", f.short, "--seed", f.seed)...), " ")
+	if f.provider == provider.Auto {
+		f.provider = ""
+	}
+	flags := typed("--only", strings.Join(ids, ","), "--short", f.short, "--provider", f.provider, "--env", f.env, "--seed", f.seed)
+	return strings.Join(append([]string{binary, "gate"}, flags...), " ")
 }
 
 func gate(ctx context.Context, binary string, f gateFlags, out io.Writer) error {
@@ -86,7 +95,11 @@ func gate(ctx context.Context, binary string, f gateFlags, out io.Writer) error 
 	}
 	f.only = idsOf(criteria, len(f.only) > 0)
 	chosen := scenarios.GateScenarios(scenarios.All(scenarios.Draw{RealDelays: !f.short}), criteria)
-	run := chaosFlags{seed: f.seed, out: f.out, realDelays: !f.short, verbose: f.verbose}
+	run := chaosFlags{seed: f.seed, out: f.out, realDelays: !f.short, provider: f.provider, env: f.env, verbose: f.verbose}
+	if err := run.validate(); err != nil {
+		return usage(err)
+	}
+	run.warnings = ignoredEnv(f.env, chosen)
 	chaosAgain := run
 	run.command = func(variants ...string) string {
 		if len(variants) == 0 {

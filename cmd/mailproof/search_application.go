@@ -50,6 +50,9 @@ func (f searchFlags) applicationCommand(binary, path string, flags ...any) strin
 // searchApplication searches the application of a file, or runs it with one schedule.
 func (f searchFlags) searchApplication(ctx context.Context, binary, path string, out io.Writer) error {
 	c, err := f.test.config(binary, path)
+	if err != nil && strings.HasPrefix(filepath.Ext(path), ".json") {
+		err = fmt.Errorf("%w; to run a scenario of the notification system: %s chaos --schedule %s", err, binary, shellWord(path))
+	}
 	var given apptest.Schedule
 	if err == nil && f.schedule != "" {
 		given, err = record.LoadSchedule(f.schedule)

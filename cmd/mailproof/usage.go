@@ -32,9 +32,9 @@ func usage(err error) error {
 
 // markUsage makes a command and its subcommands return a usageError for wrong flags and arguments.
 func markUsage(c *cobra.Command) {
-	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(inWords(err)) })
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(suggestFlag(c, inWords(err))) })
 	if fits := c.Args; fits != nil {
-		c.Args = func(c *cobra.Command, args []string) error { return usage(fits(c, args)) }
+		c.Args = func(c *cobra.Command, args []string) error { return usage(suggestCommand(c, args, fits(c, args))) }
 	}
 	// cobra checks required flags later, where its error cannot be marked.
 	before := c.PreRunE
