@@ -194,7 +194,7 @@ func (e *Evidence) costNothing(c claim) bool {
 const slowAttempt = int64(time.Second)
 
 // domainPausedAfter is how many recipients of a domain must fail before a sender may postpone other emails to it.
-const domainPausedAfter = 5
+const domainPausedAfter = 3
 
 // postponed says what delayed other emails to the recipient's domain, where the claim led
 // to no attempt and the row does not count one; else "".
