@@ -69,6 +69,4 @@
 // If entries that wait for reasons of their own fill a lane's window, some are postponed, so that the emails behind them
 // in the queue get their turn (overflow.go). So are all of them after six retry delays, and any entry after MaxWait. A
 // slow domain is such a reason if it takes three times as long as the others (latency.go), or has had no success for 5 s.
-// The entries of a domain in which only three or four recipients have failed stay for up to a minute, unless there are
-// more than Keep of them.
 package scheduler

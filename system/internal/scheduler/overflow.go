@@ -13,8 +13,6 @@ const (
 	failingDomainKeptFor = 5 * time.Second
 	// keptFor is how many retry delays either kind of entry may stay. Otherwise the sweeper would think that its message is lost.
 	keptFor = 6
-	// doubtLasts is how long after its first failure a domain may be in doubt: see [Link.isInDoubt].
-	doubtLasts = time.Minute
 	// maxPostponing limits the claims that are made only to postpone, because a kill leaves their outcome unknown.
 	maxPostponing = 8
 )
@@ -36,10 +34,7 @@ const (
 // emails behind them would use. In an outage nothing moves before MaxWait, and the backlog stays in its queue.
 func (l *Lane) postponeOverflow() {
 	l.postpone(l.links[0], l.waiting, func(e *Entry) bool {
-		if l.s.now >= e.offeredAt+l.MaxWait {
-			return true
-		}
-		return l.s.reachedOrSetTimer(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]) && !e.awaitsProof(l.links[0])
+		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.reachedOrSetTimer(e.dueAt+keptFor*l.RetryDelay) && e.isInTheWay(l.links[0]))
 	})
 	for _, k := range l.links {
 		b := &k.health.breaker
@@ -66,34 +61,12 @@ func (e *Entry) isInTheWay(k *Link) bool {
 	return !k.permits(e) || st.notBefore > max(k.s.now, st.refusedAt+inTheWayFor) || k.holdsForSlowDomain(e)
 }
 
-// isInDoubt reports that the breaker of the entry's domain has tripped, but on too few failures to justify a claim
-// that only postpones.
-func (k *Link) isInDoubt(e *Entry) bool {
-	b := k.health.domains[e.Domain]
-	return k.health.isTrippedForDomain(e) && len(b.witnesses) < witnessesToGiveBack && !k.s.reachedOrSetTimer(b.since+doubtLasts)
-}
-
-// keptInDoubt counts the entries that stay for the probes of their domains. If they exceed Keep, none does.
-func (k *Link) keptInDoubt() (n int) {
-	for _, e := range k.Lane.waiting {
-		if k.isInDoubt(e) {
-			n++
-		}
-	}
-	if n > k.Lane.Keep {
-		return 0
-	}
-	return n
-}
-
-func (e *Entry) awaitsProof(k *Link) bool { return k.isInDoubt(e) && k.keptInDoubt() > 0 }
-
-// postponeMost keeps the entries in doubt, the first ones, and the newest for the next probe.
+// postponeMost keeps the first entries, and the newest for the next probe.
 func (l *Lane) postponeMost(k *Link) {
 	newest := slices.MaxFunc(l.waiting, func(a, b *Entry) int { return cmp.Compare(a.requestedAt, b.requestedAt) })
-	l.postpone(k, l.waiting[l.Keep-k.keptInDoubt():], func(e *Entry) bool {
+	l.postpone(k, l.waiting[l.Keep:], func(e *Entry) bool {
 		isKept := e == newest && l.Keep > 0
-		return !isKept && !e.awaitsProof(k) && (e.otherHealthyLink(k) == nil || l.s.reachedOrSetTimer(e.dueAt+inTheWayFor))
+		return !isKept && (e.otherHealthyLink(k) == nil || l.s.reachedOrSetTimer(e.dueAt+inTheWayFor))
 	})
 }
 

@@ -122,45 +122,6 @@ func TestATroubledDomainHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-func TestAFewEmailsOfADomainInDoubtAreNotPostponed(t *testing.T) {
-	for _, delay := range []time.Duration{sec, retryDelay} {
-		w := newWorld(t)
-		cfg := laneConfig(primary)
-		cfg.Keep = 8
-		cfg.RetryDelay = delay
-		l := w.addLane(cfg)
-		w.offerMany(l, "bad#@small.test", witnessesToTrip)
-		w.run(100*ms, failing(Lost, primary))
-		w.offerMany(l, "bad#@large.test", 40)
-		w.offerMany(l, "unanswered#@small.test", 6)
-		w.run(9*sec, func(provider, recipient string) Result {
-			if strings.HasPrefix(recipient, "unanswered") {
-				return Nothing
-			}
-			return failing(Lost, primary)(provider, recipient)
-		})
-		require.Positive(t, w.postponed())
-		require.LessOrEqual(t, len(l.waiting), l.Keep+1)
-		require.Zero(t, w.count(func(o outcome) bool { return o.provider == "" && strings.HasSuffix(o.recipient, "@small.test") }))
-	}
-}
-
-func TestEmailsOfADomainInDoubtArePostponedAfterAMinute(t *testing.T) {
-	w := newWorld(t)
-	cfg := laneConfig(primary)
-	cfg.Keep = 8
-	cfg.RetryDelay = sec
-	l := w.addLane(cfg)
-	w.offerMany(l, "bad#@small.test", witnessesToTrip)
-	w.run(100*ms, failing(Lost, primary))
-	w.offerMany(l, "unanswered#@small.test", 8)
-	unanswered := func(_, _ string) Result { return Nothing }
-	w.run(59*sec, unanswered)
-	require.Zero(t, w.postponed())
-	w.run(2*sec, unanswered)
-	require.Positive(t, w.postponed())
-}
-
 func TestATrippedDomainIsProbedWithItsNewestEmail(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
