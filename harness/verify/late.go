@@ -112,24 +112,44 @@ func (e *Evidence) reachedLimit(c claim) bool {
 // case it fails on every machine.
 func (r *report) breachUnlessSlow(e *Evidence, m *Mail, a *evidence.Attempt, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if c := ownClaim(e.claims(m), a); c != nil && c.next != stSent && a.DotAt > 0 {
-		if name, at := e.crash(a, a.To, min(c.end, c.At+e.Meta.Lease.Nanoseconds())); name != "" {
-			r.missed(e, a.To, at, m.Key, "%s; %s was killed %s after it, and had not recorded it yet", text, name, time.Duration(at-a.To).Round(time.Millisecond))
-			return
-		}
-		// The sender waits from when it wrote the dot, and a busy mail server reads that later.
-		// The outcome may be committed long after the attempt's end, which adds nothing to the wait.
-		gaveUp := c.end
-		if gaveUp > a.To+int64(dotTolerance) {
-			gaveUp = a.To
-		}
-		waited := gaveUp - e.requested(*c) + sameInstant
-		if c.settled != nil && c.next != stSending && waited >= max(e.sendLimit(), e.replyDeadline.Nanoseconds()) {
-			r.missed(e, c.At, c.end, m.Key, "%s; the sender's time for the attempt was over", text)
-			return
-		}
+	if limit, cause := e.lateCause(m, a); cause != "" {
+		r.missed(e, limit.From, limit.To, m.Key, "%s; %s", text, cause)
+		return
 	}
 	r.breach(m.Key, "%s%s", text, e.stoppedDuring(m, a))
+}
+
+// tooBusyToJudge reports that [report.breachUnlessSlow] would not fail the system for attempt a.
+func (e *Evidence) tooBusyToJudge(m *Mail, a *evidence.Attempt) bool {
+	limit, cause := e.lateCause(m, a)
+	if cause == "" {
+		return false
+	}
+	v, _ := MissedLimit(e.History, limit.From, limit.To)
+	return v != Fail
+}
+
+// lateCause says why the outcome of attempt a was not recorded, and how long the system had for it; "" means no cause.
+func (e *Evidence) lateCause(m *Mail, a *evidence.Attempt) (limit evidence.Span, cause string) {
+	c := ownClaim(e.claims(m), a)
+	if c == nil || c.next == stSent || a.DotAt == 0 {
+		return evidence.Span{}, ""
+	}
+	if name, at := e.crash(a, a.To, min(c.end, c.At+e.Meta.Lease.Nanoseconds())); name != "" {
+		after := time.Duration(at - a.To).Round(time.Millisecond)
+		return evidence.Span{From: a.To, To: at}, fmt.Sprintf("%s was killed %s after it, and had not recorded it yet", name, after)
+	}
+	// The sender waits from when it wrote the dot, and a busy mail server reads that later.
+	// The outcome may be committed long after the attempt's end, which adds nothing to the wait.
+	gaveUp := c.end
+	if gaveUp > a.To+int64(dotTolerance) {
+		gaveUp = a.To
+	}
+	waited := gaveUp - e.requested(*c) + sameInstant
+	if c.settled != nil && c.next != stSending && waited >= max(e.sendLimit(), e.replyDeadline.Nanoseconds()) {
+		return evidence.Span{From: c.At, To: c.end}, "the sender's time for the attempt was over"
+	}
+	return evidence.Span{}, ""
 }
 
 // AfterTimeouts turns each failure of an email whose attempt timed out into a missed time limit.

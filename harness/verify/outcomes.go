@@ -25,6 +25,8 @@ type Outcomes struct {
 	// Duplicates are the copies after the first. Forbidden of them are not allowed by the policy.
 	Duplicates int `json:"duplicates"`
 	Forbidden  int `json:"forbidden_duplicates"`
+	// Undecided of them are neither allowed nor forbidden: the machine was too busy to tell.
+	Undecided int `json:"undecided_duplicates,omitempty"`
 	// CancelledButSent is how many of Delivered a cancellation should have stopped. Only [Evaluate] counts them.
 	CancelledButSent int `json:"cancelled_but_sent,omitempty"`
 	// LostReplies are the attempts that the provider read whole, and whose sender got no reply.
@@ -39,7 +41,7 @@ func (o Outcomes) Plus(p Outcomes) Outcomes {
 		Confirmed: o.Confirmed + p.Confirmed, Delivered: o.Delivered + p.Delivered, Cancelled: o.Cancelled + p.Cancelled,
 		Alerted: o.Alerted + p.Alerted, Lost: o.Lost + p.Lost, Pending: o.Pending + p.Pending, Discarded: o.Discarded + p.Discarded,
 		SMS: o.SMS + p.SMS, Duplicates: o.Duplicates + p.Duplicates, Forbidden: o.Forbidden + p.Forbidden,
-		LostReplies: o.LostReplies + p.LostReplies, CancelledButSent: o.CancelledButSent + p.CancelledButSent,
+		LostReplies: o.LostReplies + p.LostReplies, Undecided: o.Undecided + p.Undecided, CancelledButSent: o.CancelledButSent + p.CancelledButSent,
 	}
 }
 
@@ -106,12 +108,16 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 		return
 	}
 	allowed, copies := 0, m.Copies()
+	undecided := 0
 	forgotten := e.excusing("forgotten-send", func(f *evidence.Fault) bool { return slices.Contains(f.Keys, m.Key) }) != nil // by a restore
 	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
 		if forgotten && i == 1 || e.hasCause(m, copies[i-1], copies[i]) {
 			allowed++
+		} else if e.tooBusyToJudge(m, copies[i-1]) {
+			undecided++
 		}
 	}
 	o.Duplicates += stored - 1
-	o.Forbidden += stored - 1 - allowed
+	o.Undecided += undecided
+	o.Forbidden += stored - 1 - allowed - undecided
 }

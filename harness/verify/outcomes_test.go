@@ -80,6 +80,32 @@ func TestOutcomesPutEachMessageInItsColumn(t *testing.T) {
 	}
 }
 
+// The sender is killed two seconds after the reply, and has not recorded it.
+func TestADuplicateIsForbiddenOnlyIfItsCheckFails(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		policy               string
+		busyCores            float64
+		want                 verify.Verdict
+		forbidden, undecided int
+	}{
+		"an idle machine":    {"at-least-once", 0, verify.Fail, 1, 0},
+		"a busy machine":     {"at-least-once", 1.8, verify.Invalid, 0, 1},
+		"against the policy": {"at-most-once", 1.8, verify.Fail, 1, 0},
+	} {
+		w := newWorld(c.policy, "plain")
+		w.mail("b0").delivered() // shows how fast an outcome is recorded
+		m := w.mail("b1").confirmed().claimed("notifyd-1.w1").try()
+		w.pass(2*time.Second).process("notifyd-1", "killed")
+		m.after(simLease).claimed("notifyd-2.w1").try().sent()
+		w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &evidence.Machine{Seconds: 60, Cores: 2, Others: 60 * c.busyCores}})
+		res := w.rest().evaluate()
+		require.Equal(t, c.want, res.Verdict, "%s: %s", name, explain(res))
+		require.Equal(t, c.forbidden, res.Outcomes.Forbidden, name)
+		require.Equal(t, c.undecided, res.Outcomes.Undecided, name)
+	}
+}
+
 func TestOutcomesMeasureADelayedRequestFromItsTime(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-most-once", "plain")
