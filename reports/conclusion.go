@@ -100,7 +100,8 @@ func (s Summary) price(o verify.Outcomes) string {
 	add(o.Pending, "was", "were", "still pending.")
 	add(o.Discarded, "was", "were", "discarded by the provider.")
 	add(own+marketing, "is", "are", "UNKNOWN to the sender.")
-	add(o.Duplicates-o.Forbidden, "duplicate", "duplicates", "arrived under at-least-once, which is that policy's price.")
+	add(o.Duplicates-o.Forbidden-o.Undecided, "duplicate", "duplicates", "arrived under at-least-once, which is that policy's price.")
+	add(o.Undecided, "duplicate", "duplicates", "arrived that the machine was too busy to judge.")
 	return strings.Join(sentences, " ")
 }
 

@@ -187,6 +187,8 @@ func duplicates(o verify.Outcomes) string {
 	switch {
 	case o.Duplicates == 0:
 		return "0"
+	case o.Forbidden == 0 && o.Undecided > 0:
+		return number(o.Undecided) + " of " + number(o.Duplicates) + " undecided"
 	case o.Forbidden == 0:
 		return number(o.Duplicates) + " allowed"
 	case o.Forbidden == o.Duplicates:

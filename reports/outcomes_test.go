@@ -59,6 +59,15 @@ func TestConclusionAddsAllVariantsAndNamesTheSlowestFlood(t *testing.T) {
 	require.Equal(t, "6", s.Assertions()[1].Value, "lost")
 }
 
+func TestUndecidedDuplicatesAreNeitherAllowedNorForbidden(t *testing.T) {
+	t.Parallel()
+	o := verify.Outcomes{Confirmed: 10, Delivered: 10, Duplicates: 5, Undecided: 2}
+	s := Summary{Scenarios: []Scenario{{Verdict: verify.Invalid, Outcomes: o}}}
+	require.Contains(t, strings.Join(s.Conclusion(), " "), "2 duplicates arrived that the machine was too busy to judge")
+	require.Contains(t, strings.Join(s.Conclusion(), " "), "3 duplicates arrived under at-least-once")
+	require.Equal(t, "2 of 5 undecided", duplicates(o))
+}
+
 func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
 	t.Parallel()
 	for _, victim := range []string{"service", "server", "none"} {
