@@ -110,6 +110,17 @@ func (p Plan) operations() int {
 	return n
 }
 
+// maxLoad is how long customers come at most while faults go on, unless [Load.Bookings] last longer.
+const maxLoad = 20 * time.Minute
+
+// reserve is the number of customers who come after the Bookings, if the faults have not ended by then.
+func (l Load) reserve() int {
+	if !l.UntilFaultsEnd {
+		return 0
+	}
+	return max(0, int(l.PerSecond*maxLoad.Seconds())-l.Bookings)
+}
+
 // drawPlan draws arrivals with exponential gaps. It depends on the seed, the
 // scenario and the load only, so that all policies of a scenario see the same
 // workload.
@@ -119,12 +130,12 @@ func drawPlan(seed uint64, scenario string, l Load) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	bookings, err := drawBookings(r, l.Bookings, l.PerSecond, "guest")
+	bookings, err := drawBookings(r, l.Bookings+l.reserve(), l.PerSecond, "guest")
 	if err != nil {
 		return Plan{}, err
 	}
-	drawAddresses(rng(seed, scenario, "workload addresses"), bookings)
-	drawCancels(rng(seed, scenario, "workload cancels"), bookings, l.Cancels)
+	drawAddresses(rng(seed, scenario, "workload addresses"), bookings[:l.Bookings])
+	drawCancels(rng(seed, scenario, "workload cancels"), bookings[:l.Bookings], l.Cancels)
 	return Plan{Baseline: baseline, DuringFaults: bookings}, nil
 }
 

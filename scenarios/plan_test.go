@@ -116,17 +116,15 @@ func TestKillsCoverEveryStageAtLeastTwentyTimes(t *testing.T) {
 	}
 }
 
-// A fault may wait for the next email, so a slow machine must not run out of bookings before the faults time out.
+// A fault may wait for the next email, so a slow machine must not run out of bookings.
 func TestBookingsOutlastTheFaults(t *testing.T) {
 	t.Parallel()
-	for _, s := range All(Draw{}) {
-		if !s.Load.UntilFaultsEnd || s.FaultTimeout != 0 {
-			continue
-		}
-		t.Run(s.Name, func(t *testing.T) {
-			require.Greater(t, float64(s.Load.Bookings)/s.Load.PerSecond, faultTimeout.Seconds())
-		})
-	}
+	load := Load{Bookings: 100, PerSecond: 2, Cancels: 10}
+	fixed := mustPlan(t, 1, "upgrade", load).DuringFaults
+	load.UntilFaultsEnd = true
+	bookings := mustPlan(t, 1, "upgrade", load).DuringFaults
+	require.InEpsilon(t, maxLoad.Seconds(), bookings[len(bookings)-1].At.D().Seconds(), 0.1)
+	require.Equal(t, fixed, bookings[:len(fixed)], "a seed keeps its first customers")
 }
 
 func TestScenariosAreWellFormed(t *testing.T) {

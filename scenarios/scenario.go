@@ -68,7 +68,7 @@ type Scenario struct {
 	FaultsUntilSettled bool
 	// FaultsOf narrows FaultNames to those of one variant. May be nil.
 	FaultsOf func(v Variant) []string
-	// FaultTimeout bounds the faults phase beyond its workload; 0 means 3 min.
+	// FaultTimeout bounds each step of the faults, beyond a workload of fixed length; 0 means 3 min.
 	FaultTimeout time.Duration
 	// Unavailable returns why a variant cannot run here; it is then skipped. May be nil.
 	Unavailable func(ctx context.Context, v Variant) error
@@ -208,7 +208,8 @@ type Load struct {
 	// seconds after they confirmed.
 	Cancels int
 	// UntilFaultsEnd ends the arrivals when the last fault has ended
-	// and the minimum is reached: Bookings is then only their bound.
+	// and the minimum is reached. If the Bookings run out before that, further
+	// customers come at the same rate, until the load has lasted for 20 minutes.
 	UntilFaultsEnd bool
 }
 

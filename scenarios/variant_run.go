@@ -25,8 +25,10 @@ const (
 	// baselineBound is how long an undisturbed system may take to settle the
 	// baseline's emails.
 	baselineBound = 30 * time.Second
-	// faultTimeout bounds the faults phase beyond its workload.
+	// faultTimeout bounds each step of the faults.
 	faultTimeout = 3 * time.Minute
+	// minimumTimeout bounds the wait for the minimum of confirmed bookings after the faults.
+	minimumTimeout = 3 * time.Minute
 	// removeBound and saveBound bound what is done even after an interrupt.
 	removeBound = 2 * time.Minute
 	saveBound   = 2 * time.Minute
@@ -297,7 +299,9 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 	go func() {
 		defer close(enough)
 		<-injected
-		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && pause(driving, pollEvery) {
+		waiting, cancel := context.WithTimeout(driving, minimumTimeout)
+		defer cancel()
+		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && pause(waiting, pollEvery) {
 			continue
 		}
 	}()
@@ -306,15 +310,41 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 	<-enough
 }
 
+// awaitFaults waits until all faults have ended, or until one step has timed out: the others may wait for it.
 func (x *variantRun) awaitFaults(ctx context.Context) {
-	bound := cmp.Or(x.scenario.FaultTimeout, faultTimeout)
-	bounded, cancel := context.WithTimeout(ctx, bound)
-	defer cancel()
+	timeout := cmp.Or(x.scenario.FaultTimeout, faultTimeout)
 	for _, f := range x.runs {
-		if err := f.Wait(bounded); err != nil {
-			x.findings.find(verify.Invalid, "faults", "", fmt.Sprintf("the fault ends within %s: %v", bound, err))
+		if err := x.awaitFault(ctx, f, timeout); err != nil {
+			x.findings.find(verify.Invalid, "faults", "", fmt.Sprintf("each step of the faults ends within %s: %v", timeout, err))
+			return
 		}
 	}
+}
+
+// awaitFault begins the timeout anew after each step of any fault, because f may be waiting for its turn.
+func (x *variantRun) awaitFault(ctx context.Context, f *faults.Run, timeout time.Duration) error {
+	steps := x.stepsMade()
+	deadline := time.Now().Add(timeout)
+	for {
+		poll, cancel := context.WithTimeout(ctx, pollEvery)
+		err := f.Wait(poll)
+		cancel()
+		if made := x.stepsMade(); made > steps {
+			steps = made
+			deadline = time.Now().Add(timeout)
+		}
+		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+func (x *variantRun) stepsMade() (steps int) {
+	for _, f := range x.runs {
+		_, made, _, _ := f.Progress()
+		steps += made
+	}
+	return steps
 }
 
 // removeFaults removes every fault that is still in place, the last one first. It is called as a phase
