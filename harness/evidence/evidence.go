@@ -241,6 +241,9 @@ type Fault struct {
 	Witness string `json:"witness"`
 	Count   int    `json:"count"`            // how often it took effect
 	Reason  string `json:"reason,omitempty"` // of a skip
+	// Unfinished says that it was removed before its last step, or that its witness could not be read.
+	// The run is then invalid.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Keys of the emails that it affected, when it affects single ones.
 	Keys []string `json:"keys,omitempty"`
 	// Held are the times for which it held a session that had not named its email yet.

@@ -154,6 +154,20 @@ func (r *Run) Wait(ctx context.Context) error {
 	}
 }
 
+// isAtWork reports a [Background] fault that has steps left.
+func (r *Run) isAtWork() bool {
+	c, ok := r.fault.(Background)
+	if !ok {
+		return false
+	}
+	select {
+	case <-c.Done():
+		return false
+	default:
+		return true
+	}
+}
+
 // Progress of a series; ok is false for any other fault.
 func (r *Run) Progress() (name string, made, of int, ok bool) {
 	c, isBackground := r.fault.(Background)
@@ -170,6 +184,7 @@ func (r *Run) Remove(ctx context.Context) error {
 		return nil
 	}
 	r.removed = true
+	r.record.Unfinished = r.isAtWork()
 	err := guard(r.fault.Name()+": remove", func() error { return r.fault.Remove(ctx) })
 	r.record.End = r.clock()
 	if err != nil {
@@ -190,6 +205,7 @@ func (r *Run) Witness(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
+		r.record.Unfinished = true
 		r.record.Reason = join(r.record.Reason, "checking its effect: "+err.Error())
 		return onlyPanic(err)
 	}
@@ -204,6 +220,8 @@ func (r *Run) Record() evidence.Fault {
 	if s, ok := r.fault.(Spanned); ok && r.begun {
 		if from, to := s.Span(); from > 0 {
 			record.Start, record.End = from, max(from, to)
+		} else if r.removed {
+			record.Start = record.End // its turn never came, so it must excuse nothing
 		}
 	}
 	return record

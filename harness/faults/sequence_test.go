@@ -41,6 +41,7 @@ func TestOutagesComeInSequence(t *testing.T) {
 	require.Equal(t, []string{"one", "settled", "two", "settled"}, order)
 	one, two := runs[0].Record(), runs[1].Record()
 	require.Equal(t, evidence.Installed, one.Outcome)
+	require.False(t, one.Unfinished)
 	require.Equal(t, "seen one", one.Witness)
 	require.Less(t, one.Start, one.End)
 	require.Less(t, one.End, two.Start, "the record's span is the act's, not that of Inject and Remove")
@@ -93,6 +94,10 @@ func TestOutageBeforeItsTurn(t *testing.T) {
 	require.NoError(t, second.Witness(t.Context()))
 	require.Empty(t, second.Record().Witness)
 	require.Equal(t, evidence.Installed, second.Record().Outcome, "without a witness the run is invalid")
+	require.True(t, first.Record().Unfinished)
+	require.True(t, second.Record().Unfinished)
+	require.Less(t, first.Record().Start, first.Record().End)
+	require.Equal(t, second.Record().Start, second.Record().End, "it was never in place")
 }
 
 // The record spans Strike alone: Ready comes before, Restore after.

@@ -75,7 +75,9 @@ func checkFaults(e *Evidence, invalid harnessFinding) {
 			invalid("", "it is not known whether fault %s on %s took hold", f.Name, f.Target)
 		case evidence.Installed:
 			installed++
-			if f.Witness == "" {
+			if f.Unfinished {
+				invalid("", "fault %s on %s did not finish", f.Name, f.Target)
+			} else if f.Witness == "" {
 				invalid("", "fault %s on %s was injected, and nothing shows that it took effect", f.Name, f.Target)
 			} else if f.Count == 0 {
 				invalid("", "fault %s on %s was injected and took effect 0 times", f.Name, f.Target)

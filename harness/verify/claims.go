@@ -164,6 +164,9 @@ func (e *Evidence) heldUntilGivenUp(c claim) *evidence.Fault {
 			}
 		}
 	}
+	if e.reachedLimit(c) {
+		return e.cutShortDuring(c.At, c.end)
+	}
 	return nil
 }
 
@@ -174,7 +177,7 @@ func (e *Evidence) connectionRefused(c claim) *evidence.Fault {
 		return nil
 	}
 	return e.faultOf(c.mail.provider(), func(f *evidence.Fault) bool {
-		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= c.end && s.To >= c.At })
+		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= c.end && s.To >= c.At })
 	})
 }
 

@@ -17,6 +17,10 @@ var enoughDelivered = rule{
 			r.missed(e, late[0].At, late[0].end, "", text+"; attempts of %d others timed out", owed, due, delivered, len(late))
 			return
 		}
+		if n := e.awaitingReplay(); n > 0 && delivered+n+len(e.givenUpAfterTimeout()) >= due {
+			r.find(Invalid, "", text+"; the scenario did not finish its steps, and left %d DEAD without a replay", owed, due, delivered, n)
+			return
+		}
 		r.breach("", text, owed, due, delivered)
 	},
 }

@@ -131,7 +131,7 @@ func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Se
 			return true
 		}
 	}
-	return e.namedByFault(m) || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
+	return e.namedByFault(m) || e.cutShortDuring(from, to) != nil || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
 }
 
 // DelayedBy reports whether the fault may delay the email: see [evidence.Fault.Delays].
@@ -165,6 +165,6 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 // before that the emails which had waited for it came first.
 func (e *Evidence) afterOutage(m *Mail, from, to int64) bool {
 	return e.faultOf(m.provider(), func(f *evidence.Fault) bool {
-		return slices.ContainsFunc(f.Refused, func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
+		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
 	}) != nil
 }

@@ -109,7 +109,7 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	}
 	allowed, copies := 0, m.Copies()
 	undecided := 0
-	forgotten := e.excusing("forgotten-send", func(f *evidence.Fault) bool { return slices.Contains(f.Keys, m.Key) }) != nil // by a restore
+	forgotten := e.excusing(forgottenSend, func(f *evidence.Fault) bool { return cutShort(f) || slices.Contains(f.Keys, m.Key) }) != nil // by a restore
 	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
 		if forgotten && i == 1 || e.hasCause(m, copies[i-1], copies[i]) {
 			allowed++

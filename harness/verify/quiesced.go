@@ -19,6 +19,10 @@ func checkQuiesced(e *Evidence, r *report) {
 			return
 		}
 		left := e.unfinished(m)
+		if e.LeftBroken() {
+			r.find(Invalid, m.Key, "%s", left.why)
+			return
+		}
 		if !left.stalled {
 			r.find(Undecided, m.Key, "%s", left.why)
 			return
@@ -45,6 +49,8 @@ func (e *Evidence) unfinished(m *Mail) unfinished {
 	}
 	last := e.lastSign(m)
 	switch quiet := bound - e.stallAfter(); {
+	case e.LeftBroken():
+		return unfinished{false, "still waiting, because the scenario did not repair what it had broken: " + why}
 	case last >= quiet:
 		return unfinished{false, "still moving at the time limit: " + why}
 	case e.drainedSince(quiet):

@@ -72,6 +72,9 @@ func (e *Evidence) messageLost(m *Mail, from, to int64) string {
 	if f := e.excusing(evidence.LostMessage, overlaps(from, to)); f != nil {
 		return f.Name
 	}
+	if f := e.cutShortDuring(from, to); f != nil {
+		return f.Name
+	}
 	if e.namedByFault(m) {
 		return "a fault that names it"
 	}

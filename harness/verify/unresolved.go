@@ -214,7 +214,7 @@ func (e *Evidence) excusing(what evidence.Excuse, applies func(f *evidence.Fault
 
 func (e *Evidence) installed(applies func(f *evidence.Fault) bool) *evidence.Fault {
 	for i := range e.Faults {
-		if f := &e.Faults[i]; f.Outcome == evidence.Installed && applies(f) {
+		if f := &e.Faults[i]; mayHaveActed(f) && applies(f) {
 			return f
 		}
 	}
