@@ -226,6 +226,10 @@ func checkReader(c *checking, m *verify.Mail) {
 	breach := func(format string, args ...any) {
 		c.find(c.failUnlessBehind(len(m.Rows) == 1 && unfinished(m.State())), m.Key, fmt.Sprintf(format, args...))
 	}
+	if len(m.Rows) == 0 && !m.Confirmed() {
+		c.find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
+		return
+	}
 	if len(m.Rows) != 1 {
 		breach("it has %d rows", len(m.Rows))
 		return

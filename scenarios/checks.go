@@ -125,6 +125,9 @@ func (c *checking) find(v verify.Verdict, key, text string) {
 // failUnlessBehind is the verdict for a wrong final state. behind says that more work could make it
 // right, which proves nothing about a system that was still busy.
 func (c *checking) failUnlessBehind(behind bool) verify.Verdict {
+	if behind && c.LeftBroken() {
+		return verify.Invalid
+	}
 	if behind && c.Final != nil && c.Final.Busy {
 		return verify.Undecided
 	}

@@ -100,7 +100,7 @@ func checkRecovery(c *checking) {
 			until = injected[i+1].Start
 		}
 		if _, ok := firstIn(delivered, f.End, until); !ok {
-			c.missed(f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
+			c.missedAfter(f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
 				f.Name, f.Target, sinceStart(c.History, f.End), time.Duration(until-f.End).Seconds()))
 		} else if n := undeliveredSince(c.Evidence, f.End); n > 0 { // what was delivered was already on its way
 			c.find(verify.Fail, "", fmt.Sprintf("%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
@@ -154,7 +154,7 @@ func checkReadiness(c *checking) {
 	}
 	c.looked(looked)
 	for process, p := range last {
-		if p.Event == "unready" {
+		if p.Event == "unready" && !c.LeftBroken() {
 			c.missed(p.At, c.End, fmt.Sprintf("%s was not ready at the end: %s", process, p.Detail))
 		}
 	}

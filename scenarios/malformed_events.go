@@ -160,7 +160,7 @@ func checkMalformedEvents(c *checking) {
 		}
 	}
 	if len(seen) != events {
-		c.find(c.failUnlessBehind(len(seen) < events), "", fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
+		c.find(c.wrongCount("malformed-events", len(seen), events), "", fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
 	}
 	for place, n := range seen {
 		if n > 1 {
@@ -168,6 +168,6 @@ func checkMalformedEvents(c *checking) {
 		}
 	}
 	if deadLetters := len(c.Final.DLQ); deadLetters != messages {
-		c.find(c.failUnlessBehind(deadLetters < messages), "", fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
+		c.find(c.wrongCount("malformed-events", deadLetters, messages), "", fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

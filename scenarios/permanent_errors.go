@@ -253,10 +253,14 @@ func recipientOf(m *verify.Mail) string {
 
 // checkResponse compares one email with what it must be, and returns how often it was claimed.
 func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
-	breach := func(behind bool, format string, args ...any) {
-		c.find(c.failUnlessBehind(behind), m.Key, f.name+": "+fmt.Sprintf(format, args...))
-	}
 	seen, claims := f.attempts(c.Meta.MaxAttempts)
+	breach := func(behind bool, format string, args ...any) {
+		v := c.failUnlessBehind(behind)
+		if len(m.Attempts) <= seen && c.outlastedFaults(m) {
+			v = verify.Invalid
+		}
+		c.find(v, m.Key, f.name+": "+fmt.Sprintf(format, args...))
+	}
 	if n := len(m.Attempts); n != seen {
 		breach(n < seen, "the server saw %d attempts, %d are right", n, seen)
 	}

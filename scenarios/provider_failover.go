@@ -98,7 +98,7 @@ func checkFailsOverAndReturns(c *checking) {
 				c.missed(outage.From, outage.To, "the backup carried no email while the primary was down")
 			}
 			if afterwards == 0 {
-				c.missed(outage.To, c.End, fmt.Sprintf("the primary carried no new email within %s of its return", returnLimit))
+				c.missedAfter(f, outage.To, c.End, fmt.Sprintf("the primary carried no new email within %s of its return", returnLimit))
 			}
 		}
 	}

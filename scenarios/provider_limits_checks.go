@@ -155,7 +155,7 @@ func checkQuotaReturns(c *checking) {
 		stored []int64
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
-			c.find(verify.Fail, "", fmt.Sprintf("no %s arrived after the quota had returned", lane.name))
+			c.find(c.invalidIfStepMissing(faultFlood, verify.Fail), "", fmt.Sprintf("no %s arrived after the quota had returned", lane.name))
 			continue
 		}
 		first := slices.Min(lane.stored)

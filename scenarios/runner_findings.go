@@ -61,6 +61,11 @@ func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
 		v, why := verify.MissedLimit(e.History, m.From, m.To)
 		all = append(all, verify.Finding{Invariant: m.Invariant, Verdict: v, Key: m.Key, Text: m.Text + why, Limit: true})
 	}
+	for i := range all {
+		if all[i].Invariant == "comes-to-rest" && e.LeftBroken() {
+			all[i].Verdict = verify.Invalid
+		}
+	}
 	for i := range all[:min(len(all), verify.MaxTimelines)] {
 		if f := &all[i]; f.Key != "" && e.Meta != nil {
 			f.Timeline = e.Timeline(f.Key)

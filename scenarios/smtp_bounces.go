@@ -139,7 +139,11 @@ func checkOnlyBadAddressesSuppressed(c *checking) {
 		case bad[to] && len(m.Attempts) > 0:
 			c.find(verify.Fail, key, "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
 		case !bad[to] && len(m.Attempts) == 0:
-			c.find(c.failUnlessBehind(true), key, "the campaign left out "+to+", which had no hard bounce and no complaint")
+			v := c.failUnlessBehind(true)
+			if !m.Confirmed() {
+				v = verify.Invalid // the campaign was never acknowledged
+			}
+			c.find(v, key, "the campaign left out "+to+", which had no hard bounce and no complaint")
 		}
 	}
 }

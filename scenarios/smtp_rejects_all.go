@@ -79,7 +79,11 @@ func checkExactAttempts(c *checking) {
 	c.looked(len(confirmed))
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
 		if n := attempts[key]; n != c.Meta.MaxAttempts {
-			c.find(c.failUnlessBehind(n < c.Meta.MaxAttempts), key, fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts))
+			v := c.failUnlessBehind(n < c.Meta.MaxAttempts)
+			if n < c.Meta.MaxAttempts && c.outlastedFaults(c.Mails[key]) {
+				v = verify.Invalid
+			}
+			c.find(v, key, fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts))
 		}
 	}
 	if emails := len(c.Final.Rows); emails > 0 {

@@ -1,0 +1,134 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+)
+
+// withSteps is a sequence of steps that take so long. Its Bookings alone would last for 10 s.
+func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
+	s := small()
+	s.Load = Load{Bookings: 20, PerSecond: 2, UntilFaultsEnd: true}
+	s.FaultTimeout = 30 * time.Second
+	s.Checks = append(s.Checks, "faults-under-load")
+	s.Faults = func(*Env) []faults.Fault {
+		var steps []faults.Outage
+		for i, length := range lengths {
+			steps = append(steps, faults.Outage{Title: fmt.Sprint("step-", i), Inject: func(ctx context.Context) (faults.Witness, error) {
+				return faults.Witness{Text: "seen", Count: 1}, waitFor(ctx, length)
+			}})
+		}
+		return faults.Sequence(launcher.clock, nil, steps...)
+	}
+	return s
+}
+
+func TestEachStepOfASequenceHasItsOwnTimeoutAndCustomers(t *testing.T) {
+	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
+	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), nil)
+	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
+	require.InDelta(t, 150, only(t, sum).Counts.Confirmed, 40, "the load ends with the last step")
+}
+
+func TestEachStepOfOneFaultHasItsOwnTimeout(t *testing.T) {
+	s := small()
+	s.FaultTimeout = 30 * time.Second
+	s.Faults = func(*Env) []faults.Fault {
+		put := func(context.Context, int) (string, error) { return "events", nil }
+		return []faults.Fault{faults.NewInputs("inputs", 25*time.Second, 3, put)}
+	}
+	sum, _ := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, s, nil)
+	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
+}
+
+func TestAStepThatTimesOutIsInvalidUnlessTheSystemFailsToo(t *testing.T) {
+	for name, c := range map[string]struct {
+		launcher *fakeLauncher
+		want     verify.Verdict
+	}{
+		"a correct system": {&fakeLauncher{settle: time.Second}, verify.Invalid},
+		"a loss":           {&fakeLauncher{}, verify.Fail},
+		"a duplicate":      {&fakeLauncher{settle: time.Second, adjust: func(f *fakeTarget) { f.twice = true }}, verify.Fail},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), nil)
+			require.Equal(t, c.want, sum.Verdict, "%v", only(t, sum).Findings)
+			h := loadVariant(t, dir)
+			for _, f := range h.Faults {
+				require.Equal(t, f.Name != "step-0", f.Unfinished, f.Name)
+			}
+			from, to, _ := h.Phase("faults")
+			require.InDelta(t, 31, seconds(to-from), 1, "nobody waits for the steps behind it")
+		})
+	}
+}
+
+func TestScenarioChecksBlameTheSystemOnlyAfterTheirStepHasFinished(t *testing.T) {
+	t.Parallel()
+	step := func(name string, finished bool) evidence.Fault {
+		return evidence.Fault{Name: name, End: sec, Outcome: evidence.Installed, Witness: "seen", Count: 1, Unfinished: !finished}
+	}
+	campaignWithoutRows := func(finished bool) *evidence.History {
+		o := evidence.Op{Name: "campaign", Outcome: evidence.OpUnknown, Campaign: &evidence.Campaign{
+			ID: campaignAfterBounces, Recipients: []string{"ann@customers.test"}, Keys: []string{"campaign:ann"},
+		}}
+		if finished {
+			o.Outcome = evidence.OpOK
+		}
+		return &evidence.History{Ops: []evidence.Op{o}, Final: &evidence.Final{}}
+	}
+	// One email is accepted at its first attempt, and should have been rejected.
+	accepted := func(finished bool) *evidence.History {
+		h := down(0, 0, 1)
+		h.Ops[0].Recipient = phoneNumber(failsAlwaysNumber, 1)
+		h.Attempts[0].Stored = true
+		h.Attempts[0].To = 2 * sec
+		h.Phases = []evidence.Phase{{Name: "heal", At: sec}}
+		if finished {
+			h.Phases[0].At = 3 * sec
+		}
+		return h
+	}
+	for check, history := range map[string]func(finished bool) *evidence.History{
+		everyReader:      campaignWithoutRows,
+		bouncesSuppress:  campaignWithoutRows,
+		"exact-attempts": accepted,
+		stillTried:       accepted,
+		"parked-and-alerted": func(finished bool) *evidence.History {
+			return &evidence.History{Faults: []evidence.Fault{step("malformed-events", finished)}, Final: &evidence.Final{}}
+		},
+		quotaReturns: func(finished bool) *evidence.History {
+			steps := []evidence.Fault{step(faults.ProviderQuota, true), step(faultFlood, finished)}
+			return &evidence.History{Faults: steps, Final: &evidence.Final{Alerts: make([]evidence.Alert, 1)}}
+		},
+		"recovers-without-restart": func(finished bool) *evidence.History {
+			h := infraRun()
+			h.Attempts = slices.DeleteFunc(h.Attempts, func(a evidence.Attempt) bool { return a.DotAt > 20*sec })
+			if !finished {
+				h.Ops = slices.DeleteFunc(h.Ops, func(o evidence.Op) bool { return o.Intended > 20*sec })
+			}
+			return h
+		},
+	} {
+		t.Run(check, func(t *testing.T) {
+			verdict := func(finished bool) verify.Verdict {
+				worst := verify.Pass
+				for _, f := range runChecks(history(finished), nil, check) {
+					worst = verify.Worse(worst, f.Verdict)
+				}
+				return worst
+			}
+			require.Equal(t, verify.Fail, verdict(true))
+			require.Equal(t, verify.Invalid, verdict(false))
+		})
+	}
+}
