@@ -107,12 +107,12 @@ func TestDocsListEveryMutant(t *testing.T) {
 
 func TestDocsShowAScheduleThatCanRun(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/contributing/schedule-format.md")
+	page, err := os.ReadFile("../docs/harness/write-a-scenario.md")
 	require.NoError(t, err)
 	examples := regexp.MustCompile("(?s)```jsonc?\n(.*?)```").FindAllSubmatch(page, -1)
 	require.NotEmpty(t, examples)
 	for _, example := range examples {
-		schedule, err := parseSchedule("docs/contributing/schedule-format.md", example[1])
+		schedule, err := parseSchedule("docs/harness/write-a-scenario.md", example[1])
 		require.NoError(t, err)
 		require.NotEmpty(t, schedule.Faults)
 		require.Empty(t, schedule.Warnings())

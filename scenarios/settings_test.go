@@ -76,5 +76,5 @@ func TestDocsListTheSettingsOfTheGate(t *testing.T) {
 	for _, s := range slices.SortedFunc(maps.Keys(users), byName) {
 		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", s.Name, s.Default, strings.ReplaceAll(s.Value, ",", ", "), strings.Join(users[s], ", "))
 	}
-	docgen.Block(t, "../docs/contributing/gate.md", "settings", table)
+	docgen.Block(t, "../docs/harness/gate.md", "settings", table)
 }

@@ -154,7 +154,7 @@ func TestEachFolderHasAnIndexOfItsPages(t *testing.T) {
 	t.Parallel()
 	for _, page := range pages(t) {
 		folder := path.Dir(page)
-		if slices.Contains([]string{"docs/test", "docs/fakes", "docs/system", "docs/contributing"}, folder) {
+		if slices.Contains([]string{"docs/harness", "docs/test", "docs/fakes", "docs/system", "docs/contributing"}, folder) {
 			index := folder + "/README.md"
 			require.Contains(t, append(links(index, read(t, index)), index+"#"), page+"#", "add a line to %s", index)
 		}

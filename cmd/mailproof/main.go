@@ -115,16 +115,18 @@ func interruptible(stderr *os.File) (context.Context, func()) {
 func rootCommand(binary string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "mailproof",
-		Short: "Find out which emails your application loses or duplicates when something breaks",
-		Long: `mailproof tests your application: it breaks the mail server, kills workers and
-interrupts the database, then shows which emails are lost or arrive twice.
+		Short: "Break a system that sends email, and find out what its customers receive",
+		Long: `mailproof is a fault-injection harness for email. It breaks the mail server, kills
+workers and interrupts databases and brokers, then shows which emails are lost,
+late or arrive twice.
 
+  mailproof chaos   break the notification system that comes with mailproof
+  mailproof gate    decide its acceptance criteria, for CI
   mailproof demo    see a first finding in a built-in shop
   mailproof init    write mailproof.yaml for the application in this folder
-  mailproof test    inject the faults and report the findings
+  mailproof test    inject the faults into that application
 
-"mailproof inbox" replaces Mailpit in your own tests, with faults. "mailproof
-chaos" tests the notification system that comes with mailproof.
+"mailproof inbox" replaces Mailpit in your own tests, with faults.
 
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid,
 4 harness error, 64 an invalid command line or file (nothing was started), 130
@@ -147,10 +149,10 @@ stopped immediately by a second Ctrl-C.`,
 // groupCommands arranges the help like the folders of the manual.
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ id, title, commands string }{
-		{"test", "Test your application", "demo init setup test search check"},
+		{"harness", "Break and measure the notification system", "chaos gate bench search crash-table fuzz mutants check setup"},
+		{"system", "Run the notification system", "up"},
 		{"fakes", "Fake mail servers", "inbox fake compare"},
-		{"system", "Run and break the notification system", "up chaos"},
-		{"contributing", "Work on mailproof", "bench crash-table fuzz gate mutants"},
+		{"test", "Test your own application", "demo init test"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title + " (docs/" + group.id + "/):"})
 		for _, cmd := range root.Commands() {
