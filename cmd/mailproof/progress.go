@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"mailproof/fakes/visible"
+	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -188,6 +189,10 @@ func (p *progress) variants() string { return fmt.Sprintf("%d of %d variants don
 
 // Server shows the state of a server that is starting.
 func (p *progress) Server(server, state string) {
+	if server == provider.Containers { // it announces its images, whose pull may take minutes
+		p.line("%s %s", server, state)
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.servers[server] = state; strings.HasPrefix(state, "ready") {

@@ -55,7 +55,7 @@ func ensureServers(ctx context.Context, o setup.Options, tests bool, files []str
 	if tests {
 		services = []string{"tests"}
 	} else if len(files) == 0 {
-		return setup.Ensure(ctx, o)
+		return suggestContainers(setup.Ensure(ctx, o))
 	}
 	for _, path := range files {
 		file, err := application.Load(path)
@@ -65,6 +65,13 @@ func ensureServers(ctx context.Context, o setup.Options, tests bool, files []str
 		services = append(services, file.Services...)
 	}
 	return setup.EnsureServices(ctx, o, services)
+}
+
+func suggestContainers(err error) error {
+	if !errors.Is(err, setup.ErrMissing) {
+		return err
+	}
+	return fmt.Errorf("%w\nwith a Docker engine, chaos and gate need no installed server:\n  MAILPROOF_PROVIDER=containers make chaos", err)
 }
 
 // usedWriter notes whether anything was written.

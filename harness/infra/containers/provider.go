@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/testcontainers/testcontainers-go"
@@ -86,13 +87,18 @@ func (Provider) Start(ctx context.Context, spec infra.Spec) (_ infra.Stack, err 
 	if s.engine, err = testcontainers.NewDockerClientWithOpts(ctx); err != nil {
 		return nil, fmt.Errorf("no container engine responds: %w", err)
 	}
-	if s.network, err = network.New(ctx); err != nil {
-		return nil, fmt.Errorf("make a network for the containers: %w", err)
+	images := imagesOf(spec)
+	spec.Progress("containers", "use the images "+strings.Join(images, ", "))
+	if err := s.start(ctx, spec); err != nil {
+		return nil, errors.Join(err, s.explainMissing(ctx, images))
 	}
-	return s, s.start(ctx, spec)
+	return s, nil
 }
 
-func (s *Stack) start(ctx context.Context, spec infra.Spec) error {
+func (s *Stack) start(ctx context.Context, spec infra.Spec) (err error) {
+	if s.network, err = network.New(ctx); err != nil {
+		return fmt.Errorf("make a network for the containers: %w", err)
+	}
 	e := &environment{stack: s, logs: spec.LogDir}
 	starting, ctx := errgroup.WithContext(ctx)
 	server := func(wanted bool, name string, start func(context.Context) error) {

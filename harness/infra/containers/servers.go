@@ -1,11 +1,9 @@
 package containers
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
-	"os"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -35,7 +33,7 @@ func startPostgres(ctx context.Context, e *environment) (*postgres.Server, error
 	const home = "/var/lib/postgresql/mailproof"
 	const data = home + "/data"
 	n, err := e.add(ctx, server{
-		name: "postgres", image: cmp.Or(os.Getenv("MAILPROOF_POSTGRES_IMAGE"), "postgres:16"), user: "postgres", port: inside, onHost: port,
+		name: "postgres", image: postgresImage(), user: "postgres", port: inside, onHost: port,
 		stopSignal: "SIGINT", // fast shutdown
 		env:        map[string]string{"MAILPROOF_PASSWORD": s.Password},
 		files:      map[string]string{folder + "/postgresql.conf": lines(config)},
@@ -106,7 +104,7 @@ func (e *environment) addRabbit(ctx context.Context, c *rabbitmq.Cluster, i, onH
 	config := append([]string{fmt.Sprintf("listeners.tcp.1 = 0.0.0.0:%d", inside)}, c.Config()...)
 	config = append(config, c.Formation(i)...)
 	return e.add(ctx, server{
-		name: rabbitName(i), image: cmp.Or(os.Getenv("MAILPROOF_RABBITMQ_IMAGE"), "rabbitmq:4.0"), user: "rabbitmq", port: inside, onHost: onHost,
+		name: rabbitName(i), image: rabbitMQImage(), user: "rabbitmq", port: inside, onHost: onHost,
 		stopSignal: "SIGTERM",
 		env: map[string]string{
 			"HOME":                          home,
@@ -156,7 +154,7 @@ func startKafka(ctx context.Context, e *environment) (*kafka.Broker, error) {
 		return strings.Join(quoted, " ")
 	}
 	n, err := e.add(ctx, server{
-		name: "kafka", image: cmp.Or(os.Getenv("MAILPROOF_KAFKA_IMAGE"), "apache/kafka:4.1.0"), user: "nobody", port: inside, onHost: port,
+		name: "kafka", image: kafkaImage(), user: "nobody", port: inside, onHost: port,
 		stopSignal: "SIGTERM",
 		files: map[string]string{
 			properties: lines(kafka.Properties(kafka.Listeners{

@@ -1,0 +1,55 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/infra/setup"
+)
+
+func TestSetupThatCannotInstallNamesTheContainers(t *testing.T) {
+	t.Parallel()
+	err := suggestContainers(setup.ErrMissing)
+	require.ErrorIs(t, err, setup.ErrMissing)
+	require.ErrorContains(t, err, "MAILPROOF_PROVIDER=containers make chaos")
+	require.EqualError(t, suggestContainers(errors.New("other")), "other")
+}
+
+func TestAFailedPullNamesItsImageAndTheRemedy(t *testing.T) {
+	t.Parallel()
+	host, err := os.Hostname()
+	require.NoError(t, err)
+	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch path := r.URL.Path; {
+		case strings.HasSuffix(path, "/images/create"): // the pull breaks halfway
+			fmt.Fprint(w, `{"error":"no space left on device"}`)
+		case strings.Contains(path, "/images/"), strings.HasSuffix(path, "/containers/create"):
+			http.Error(w, `{"message":"No such image"}`, http.StatusNotFound)
+		case strings.HasSuffix(path, "/networks"):
+			fmt.Fprint(w, `[{"Name":"bridge"}]`)
+		default:
+			fmt.Fprintf(w, `{"Id":"1","Name":%q,"OSType":"linux"}`, host)
+		}
+	}))
+	defer engine.Close()
+
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "chaos", "--target", "monolith", "--provider", "containers", "--out", t.TempDir())
+	cmd.Env = append(os.Environ(), asMailproof+"=1", "DOCKER_HOST=tcp://"+engine.Listener.Addr().String(),
+		"TESTCONTAINERS_RYUK_DISABLED=true", "MAILPROOF_POSTGRES_IMAGE=postgres:99")
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "containers use the images postgres:99\n")
+	require.Contains(t, string(out), "docker pull postgres:99\n")
+	require.Contains(t, string(out), "MAILPROOF_PROVIDER=processes")
+}

@@ -1,0 +1,52 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/testcontainers/testcontainers-go"
+
+	"mailproof/harness/infra"
+)
+
+func postgresImage() string { return cmp.Or(os.Getenv("MAILPROOF_POSTGRES_IMAGE"), "postgres:16") }
+func rabbitMQImage() string { return cmp.Or(os.Getenv("MAILPROOF_RABBITMQ_IMAGE"), "rabbitmq:4.0") }
+func kafkaImage() string    { return cmp.Or(os.Getenv("MAILPROOF_KAFKA_IMAGE"), "apache/kafka:4.1.0") }
+
+// imagesOf returns the images that a start needs, that of testcontainers' reaper first.
+func imagesOf(spec infra.Spec) (images []string) {
+	if config := testcontainers.ReadConfig().Config; !config.RyukDisabled {
+		//lint:ignore SA1019 its successor is in an internal package
+		images = append(images, path.Join(config.HubImageNamePrefix, testcontainers.ReaperDefaultImage))
+	}
+	if spec.Postgres {
+		images = append(images, postgresImage())
+	}
+	if spec.RabbitMQ {
+		images = append(images, rabbitMQImage())
+	}
+	if spec.Kafka {
+		images = append(images, kafkaImage())
+	}
+	return images
+}
+
+// explainMissing returns an error with the remedy if the engine lacks some of the images after a failed start.
+// testcontainers-go names no image in its own error, and drops the cause of a pull that breaks halfway.
+func (s *Stack) explainMissing(ctx context.Context, images []string) error {
+	var pulls []string
+	for _, image := range images {
+		if _, err := s.engine.ImageInspect(ctx, image); err != nil {
+			pulls = append(pulls, "\n  docker pull "+image)
+		}
+	}
+	if len(pulls) == 0 || ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("images are missing; these commands get them, or show why they cannot be pulled:%s\n"+
+		`or install the servers with "mailproof setup", and set MAILPROOF_PROVIDER=processes`, strings.Join(pulls, ""))
+}
