@@ -77,7 +77,12 @@ func (l lastScreen) table(t screen, room int) (table string) {
 		}
 		var b strings.Builder
 		reports.Table(&b, reports.Summary{Scenarios: rows}, t.colours, t.width)
-		if table = b.String() + "\n"; l.verbose || strings.Count(table, "\n") <= room {
+		table = b.String()
+		lines := strings.Count(table, "\n")
+		if l.verbose || lines < room {
+			return table + "\n"
+		}
+		if lines == room { // a row for each variant is worth more than the empty line
 			break
 		}
 	}
@@ -118,6 +123,7 @@ func fold(variants []reports.Scenario, kind string) []reports.Scenario {
 	for _, sc := range variants {
 		row.Outcomes, row.Marketing = row.Outcomes.Plus(sc.Outcomes), row.Marketing.Plus(sc.Marketing)
 		row.Kills += sc.Kills
+		row.P95 = cmp.Or(row.P95, sc.P95) // the legend says whether a p95 has a limit
 		row.Counts.Unknown += sc.Counts.Unknown
 		if sc.Counts.Campaign != nil {
 			row.Counts.Campaign.Unknown += sc.Counts.Campaign.Unknown

@@ -84,6 +84,7 @@ func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {
 			sum.Search.Command = "bin/mailproof search --schedule runs/search/20261227-062000-4123456789/found/schedule.json"
 		}
 		shown, confirmed := screenOf(t, sum), 0
+		require.NotContains(t, strings.Join(strings.Fields(shown), " "), "has no limit")
 		unknown := 0
 		for _, cells := range row.FindAllStringSubmatch(strings.ReplaceAll(shown, ",", ""), -1) {
 			n, _ := strconv.Atoi(cells[1])
