@@ -50,6 +50,6 @@ func TestAFailedPullNamesItsImageAndTheRemedy(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "containers use the images postgres:99\n")
-	require.Contains(t, string(out), "docker pull postgres:99\n")
+	require.Regexp(t, `"docker\s+pull\s+postgres:99"`, string(out))
 	require.Contains(t, string(out), "MAILPROOF_PROVIDER=processes")
 }

@@ -35,18 +35,18 @@ func imagesOf(spec infra.Spec) (images []string) {
 	return images
 }
 
-// explainMissing returns an error with the remedy if the engine lacks some of the images after a failed start.
+// explainMissing adds the remedy to the error of a start, if the engine lacks some of the images.
 // testcontainers-go names no image in its own error, and drops the cause of a pull that breaks halfway.
-func (s *Stack) explainMissing(ctx context.Context, images []string) error {
-	var pulls []string
+func (s *Stack) explainMissing(ctx context.Context, images []string, failure error) error {
+	var missing []string
 	for _, image := range images {
 		if _, err := s.engine.ImageInspect(ctx, image); err != nil {
-			pulls = append(pulls, "\n  docker pull "+image)
+			missing = append(missing, image)
 		}
 	}
-	if len(pulls) == 0 || ctx.Err() != nil {
-		return nil
+	if len(missing) == 0 || ctx.Err() != nil {
+		return failure
 	}
-	return fmt.Errorf("images are missing; these commands get them, or show why they cannot be pulled:%s\n"+
-		`or install the servers with "mailproof setup", and set MAILPROOF_PROVIDER=processes`, strings.Join(pulls, ""))
+	return fmt.Errorf(`%w; the engine lacks %s: "docker pull %s" shows why; without containers, run "mailproof setup" and set MAILPROOF_PROVIDER=processes`,
+		failure, strings.Join(missing, ", "), missing[0])
 }

@@ -90,7 +90,7 @@ func (Provider) Start(ctx context.Context, spec infra.Spec) (_ infra.Stack, err 
 	images := imagesOf(spec)
 	spec.Progress("containers", "use the images "+strings.Join(images, ", "))
 	if err := s.start(ctx, spec); err != nil {
-		return nil, errors.Join(err, s.explainMissing(ctx, images))
+		return nil, s.explainMissing(ctx, images, err)
 	}
 	return s, nil
 }
