@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"flag"
 	"io"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -231,9 +233,10 @@ func TestReadyzReachesAUnixSocket(t *testing.T) {
 
 func TestTheDefaultHostHasBothLoopbackAddresses(t *testing.T) {
 	probe, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
+	if errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL) {
 		t.Skip("needs IPv6")
 	}
+	require.NoError(t, err)
 	require.NoError(t, probe.Close())
 	printed := startInbox(t, "-s", "localhost:0", "-l", "localhost:0")
 	ports := regexp.MustCompile(`127\.0\.0\.1(:\d+)`).FindAllStringSubmatch(printed, -1)

@@ -5,13 +5,16 @@
 package testns
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"syscall"
 	"testing"
 )
 
-const denied = "this test needs namespaces, which the kernel denies (%v). " +
+const denial = "this test needs namespaces, which the kernel denies"
+
+const denied = denial + " (%v). " +
 	`On Ubuntu, run "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0"; elsewhere, "bin/mailproof doctor" names the remedy`
 
 // Require ends the test unless this process may make network and mount namespaces.
@@ -37,6 +40,21 @@ func RequireFor(t testing.TB, id uint32) {
 		probe.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: id, Gid: id}}
 	}
 	run(t, probe)
+}
+
+// RunTests runs a test binary with an environment of its own, usually as another user. If [Require] skips a test there,
+// this one is skipped too. No probe can tell that beforehand: AppArmor may allow unshare(1) what it denies the binary.
+func RunTests(t testing.TB, tests *exec.Cmd) {
+	t.Helper()
+	tests.Args = append(tests.Args, "-test.v")
+	tests.Env = append(tests.Env, "REQUIRE_NAMESPACES="+os.Getenv("REQUIRE_NAMESPACES"))
+	out, err := tests.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if bytes.Contains(out, []byte(denial)) {
+		t.Skipf(denied, "to the user who runs it")
+	}
 }
 
 func run(t testing.TB, probe *exec.Cmd) {

@@ -35,10 +35,9 @@ func runAs(t *testing.T, id uint32, tests string, env ...string) {
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "test"), self, 0o755))
 	test := exec.CommandContext(t.Context(), "./test", "-test.run="+tests)
-	test.Dir, test.Env = dir, append(env, "REQUIRE_NAMESPACES=1", "PATH=/usr/local/bin:/usr/bin:/bin")
+	test.Dir, test.Env = dir, append(env, "PATH=/usr/local/bin:/usr/bin:/bin")
 	test.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: id, Gid: id, Groups: []uint32{otherGroup}}}
-	out, err := test.CombinedOutput()
-	require.NoError(t, err, string(out))
+	testns.RunTests(t, test)
 }
 
 func TestFolderWorksForAUserWhoIsNotRoot(t *testing.T) {

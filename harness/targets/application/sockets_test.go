@@ -3,6 +3,7 @@
 package application
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -23,9 +24,10 @@ func TestSocketsAtFindsTheClientUntilItCloses(t *testing.T) {
 			defer func() { require.NoError(t, server.Close()) }()
 			to := server.Addr().(*net.TCPAddr).AddrPort()
 			client, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-			if err != nil {
-				t.Skipf("needs this protocol: %v", err)
+			if family == syscall.AF_INET6 && errors.Is(err, syscall.EAFNOSUPPORT) {
+				t.Skip("needs IPv6")
 			}
+			require.NoError(t, err)
 			var address syscall.Sockaddr = &syscall.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
 			if family == syscall.AF_INET6 {
 				address = &syscall.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}
