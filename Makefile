@@ -13,15 +13,10 @@ export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null))
 export CGO_ENABLED := 0
 # Results name their commit, also where GOFLAGS keeps Go from recording it.
 COMMIT = $(if $(filter -buildvcs=false,$(GOFLAGS)),$(shell test -e .git && git describe --always --exclude '*' --dirty=+modified 2>/dev/null))
-# The race detector needs a C compiler; a machine with only Go runs without it,
-# and the first line of "make test" says so.
-RACE  := $(shell command -v $${CC:-gcc} >/dev/null 2>&1 && echo -race)
-# The packages that wait longest start first, so that the others are built and run meanwhile.
-PKGS  ?= ./system/cmd/notifyd ./harness/infra/processes ./internal/apptest ./cmd/mailproof ./harness/targets/... ./system/amqp ./system/delivery ./system/outbox ./...
-# Tests wait for servers much of their time, so more run than there are cores. "make lint" runs go vet.
-TESTFLAGS ?= -p 4 -timeout 20m -vet=off
+# "make lint" runs go vet.
+TESTFLAGS ?= -timeout 20m -vet=off
 # The property-based tests draw the same cases here as in CI, unless SEED or RAPID_SEED says otherwise.
-run-tests = RAPID_SEED="$(or $(SEED),$(RAPID_SEED),1)" GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(PKGS)" $(TESTFLAGS)
+run-tests = RAPID_SEED="$(or $(SEED),$(RAPID_SEED),1)" GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(or $(PKGS),$(2) ./...)" $(TESTFLAGS) $(ARGS)
 
 # Servers in containers need no packages on this machine. Some tests always need them, and the scenario
 # "recovery" needs Postgres's client programs.
@@ -33,7 +28,7 @@ endif
 
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-.PHONY: docs help demo deps build install uninstall dist test test-long cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
+.PHONY: docs help demo deps build install uninstall dist test test-unit test-long test-properties cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
 
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
@@ -92,15 +87,22 @@ chaos-all: build ## run all scenarios except random-input and the crash table; a
 	@$(SETUP)
 	@$(BIN)/mailproof chaos --all $(CHAOS_ARGS)
 
-test: build ## run unit and integration tests on real servers
+test: build ## run unit and integration tests on real servers (PKGS=./system/mail, SEED=n, RACE=1)
 	@$(BIN)/mailproof setup --tests
-	@$(if $(RACE),,echo "no C compiler here: the tests run without the race detector";) true
 	@$(call run-tests,short)
 
-test-long: RACE :=
+test-unit: ## run the packages of "make test" that need no server; installs nothing
+	@$(call run-tests,unit)
+
+test-properties: build ## run only the property-based tests, with new seeds (SEEDS=5, SEED=n)
+	@$(BIN)/mailproof setup --tests
+	@$(GO) -C .ci build -o ../$(BIN)/ci/ ./properties
+	@GO="$(GO)" $(BIN)/ci/properties -seed $(RUN_SEED) -seeds $(or $(SEEDS),5) $(ARGS) $(or $(PKGS),./...)
+
+# The packages that wait longest start first, so that the others are built and run meanwhile.
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
 	@$(BIN)/mailproof setup --tests
-	@$(call run-tests,long) $(ARGS)
+	@$(call run-tests,long,./harness/infra/processes ./internal/apptest ./cmd/mailproof ./system/delivery)
 
 cases: build ## run the sample applications live against their expected verdicts (CASES="smoke dual-write", SEED=n)
 	@GO="$(GO)" bash .ci/cases.sh "$(CASES)" $(if $(SEED),-seed $(SEED)) $(ARGS)

@@ -1,12 +1,25 @@
 #!/usr/bin/env bash
-# The test runs of "make test" (short) and "make test-long" (long), as one stream of JSON for gotestsum.
-# Usage: test.sh short|long PACKAGES [flags of go test]
+# The test runs of "make test-unit" (unit), "make test" (short) and "make test-long" (long), as one stream of JSON
+# for gotestsum. RACE=1 turns the race detector on.
+# Usage: test.sh unit|short|long PACKAGES [flags of go test]
 set -uo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
-length=$1
+suite=$1
 read -ra patterns <<<"$2"
-shift 2
+flags=("${@:3}")
+failed=0
+
+# Every server runs under a guardian, which TestMain must set up, by itself or through teststack.
+tier_of() { # directory
+  if ! grep -qE '^\s+"mailproof/harness/infra/(guardian|teststack)"$' "$1"/*_test.go; then
+    echo unit
+  elif grep -qE '\b(RabbitMQ|Kafka): +true|\bRabbitNodes:' "$1"/*_test.go; then
+    echo brokers
+  else
+    echo servers
+  fi
+}
 
 # The race detector makes code five to ten times slower, and has nothing to find in one goroutine.
 concurrent() { # directory
@@ -16,30 +29,71 @@ concurrent() { # directory
     grep -qE '^\s*go \w|"sync(/atomic)?"$|/sync/|/httptest"|AfterFunc' "$1"/*.go
 }
 
-packages=$("$GO" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' "${patterns[@]}") || exit
-plain=() raced=()
-while read -r package dir; do
-  if [ -z "$package" ] || { [ "$length" = long ] && ! grep -q '^func TestLong' "$dir"/*_test.go; }; then
-    continue
-  elif [ -n "${RACE:-}" ] && concurrent "$dir"; then
-    raced+=("$package")
-  else
-    plain+=("$package")
-  fi
-done <<<"$packages"
+# The packages with the most test code start first, so that no core is idle while the last one runs.
+largest_first() { # directories
+  local dir
+  for dir; do echo "$(cat "$dir"/*_test.go | wc -c) $dir"; done | sort -rn | cut -d ' ' -f 2-
+}
 
-# The long tests are left out, not skipped, so that the summary lists only what this machine cannot run.
-selection=(-short -skip=^TestLong) failed=0
-if [ "$length" = long ]; then selection=(-run=^TestLong); fi
+# Runs a command of go on the packages in $dirs, with the race detector for those that get it.
+go_on_dirs() { # command, flags
+  local dir plain=() raced=()
+  for dir in "${dirs[@]}"; do
+    if [ "${RACE:-0}" != 0 ] && concurrent "$dir"; then raced+=("$dir"); else plain+=("$dir"); fi
+  done
+  if ((${#plain[@]})); then
+    "$GO" "$@" "${plain[@]}" || failed=1
+  fi
+  if ((${#raced[@]})); then
+    # These packages compute much and share no memory of ours. race_on_test.go of notifyd has the same flags.
+    local uninstrumented=(-gcflags=regexp/...=-race=false -gcflags=compress/...=-race=false)
+    # Without this setting, each process that has the race detector sleeps for a second when it ends.
+    CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" "$1" -race "${uninstrumented[@]}" "${@:2}" "${raced[@]}" || failed=1
+  fi
+}
+
+select_tier() { # tier
+  local dir chosen=()
+  for dir in "${all[@]}"; do
+    if [ "$(tier_of "$dir")" = "$1" ]; then chosen+=("$dir"); fi
+  done
+  mapfile -t dirs < <(largest_first "${chosen[@]}")
+}
+
 # Go's cache of test results does not see what a child process compiles or runs, so no package uses it.
-selection+=(-count=1)
-if ((${#plain[@]})); then
-  "$GO" test -json "${selection[@]}" "$@" "${plain[@]}" || failed=1
+# The long tests are left out, not skipped, so that the summary lists only what this machine cannot run.
+short_tests() { # packages at a time
+  go_on_dirs test -json -count=1 -short -skip=^TestLong -p "$1" "${flags[@]}"
+}
+
+listed=$("$GO" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' "${patterns[@]}") || exit
+mapfile -t all < <(grep . <<<"$listed")
+
+# Tests wait much of their time, so more run than a small machine has cores.
+if [ "$suite" = long ]; then
+  dirs=()
+  for dir in "${all[@]}"; do
+    if grep -q '^func TestLong' "$dir"/*_test.go; then dirs+=("$dir"); fi
+  done
+  go_on_dirs test -json -count=1 -run=^TestLong -p 4 "${flags[@]}"
+  exit $failed
 fi
-if ((${#raced[@]})); then
-  # These packages compute much and share no memory of ours. race_on_test.go of notifyd has the same flags.
-  uninstrumented=(-gcflags=regexp/...=-race=false -gcflags=compress/...=-race=false)
-  # Without this setting, each process that has the race detector sleeps for a second when it ends.
-  CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" test -json -race "${uninstrumented[@]}" "${selection[@]}" "$@" "${raced[@]}" || failed=1
+
+select_tier unit
+if [ "$suite" = unit ] && ((${#dirs[@]} == 0)); then
+  echo "no package of \"${patterns[*]}\" has tests that run without servers: use \"make test\"" >&2
+  exit 2
 fi
+short_tests 4
+if [ "$suite" = unit ]; then exit $failed; fi
+
+select_tier servers
+short_tests 4
+
+# A broker can miss its timeouts beside a compiler. So first compile the tests, and the programs with crash points
+# that they build.
+select_tier brokers
+go_on_dirs list -export -test >/dev/null
+go_on_dirs list -export -tags failpoint >/dev/null
+short_tests 2
 exit $failed

@@ -4,11 +4,11 @@
 # These work, or end in a mailproof command that prints how to run it in mailproof's image.
 native := help build install uninstall clean fmt public-names mailpit simulate simulate-census simulate-crashes demo chaos gate search fuzz
 # These need the source and Go, which that image lacks.
-in-go-image := test test-long cases generated chaos-all mutants crash-table results bench bench-quick
+in-go-image := test test-unit test-long test-properties cases generated chaos-all mutants crash-table results bench bench-quick
 
 SETUP := true
 
-variables := PKGS ARGS SEED FOR CASES SCENARIO RUNS
+variables := PKGS ARGS SEED SEEDS RACE FOR CASES SCENARIO RUNS
 given := $(strip $(foreach v,$(variables),$(if $(filter command,$(origin $(v))),$(v)='$(subst ','\'',$($(v)))')))
 go-image := docker run --rm -it --init --privileged --shm-size=1g -e YES=1 -v "$$PWD:/src" -w /src golang:1.26-bookworm
 

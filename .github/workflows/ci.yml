@@ -24,8 +24,6 @@ env:
   REQUIRE_NAMESPACES: "1"
   # A change is judged with the seed of .ci/run. Scheduled and manual runs try a new one: their id, which "Re-run" keeps.
   RUN_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
-  # The same for the property-based tests.
-  RAPID_SEED: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && github.run_id || 1 }}
 jobs:
   test:
     name: lint and tests
@@ -56,7 +54,7 @@ jobs:
       - name: set kernel.apparmor_restrict_unprivileged_userns=0
         run: bash .ci/allow-namespaces.sh
       - run: make lint
-      - run: make test
+      - run: make test RACE=1
       - run: make test-long ARGS=-skip=^TestLongNightly
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: make test-long ARGS=-run=^TestLongNightly
@@ -89,6 +87,56 @@ jobs:
             runs/gate/
             !runs/gate/latest
           if-no-files-found: warn
+          retention-days: 14
+
+  scenarios:
+    name: ${{ matrix.name }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: properties
+            command: make test-properties SEEDS=20 SEED="$RUN_SEED"
+          - name: chaos
+            command: make chaos SEED="$RUN_SEED"
+          - name: upgrade
+            command: bash .ci/upgrade.sh --seed "$RUN_SEED"
+          - name: crash-table
+            command: make crash-table SEED="$RUN_SEED"
+          - name: mutants
+            command: make mutants ARGS="--seed $RUN_SEED"
+    container:
+      image: debian:12.11
+      options: --shm-size=1g --privileged --init
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: tools
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
+      - uses: actions/checkout@v6.0.2
+        with:
+          # The last release is built from the history.
+          fetch-depth: 0
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make deps
+      - run: ${{ matrix.command }}
+      - name: evidence
+        if: failure()
+        uses: actions/upload-artifact@v7.0.1
+        with:
+          name: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
+          path: |
+            runs/
+            !runs/**/latest
+          if-no-files-found: ignore
           retention-days: 14
 
   simulate:

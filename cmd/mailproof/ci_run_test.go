@@ -25,7 +25,7 @@ case $call in
 "mailproof gate --seed 1") mkdir -p runs/gate; ln -s "$GATE_RUN" runs/gate/latest; exit "$GATE_EXIT" ;;
 "mailproof gate"*) exit "$REPEAT_EXIT" ;;
 "only-installed.sh "*) exec "$@" ;;
-"make test") printf 'a package\n\n=== Skipped\none\n\nDONE 7 tests\n' ;;
+"make test RACE=1") printf 'a package\n\n=== Skipped\none\n\nDONE 7 tests\n' ;;
 esac
 [[ $call != $FAILS ]]
 `
@@ -40,7 +40,7 @@ func runCI(t *testing.T, env ...string) (output, calls string, exit int) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, sub), 0o755))
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".ci/run"), script, 0o644))
-	for _, name := range []string{"bin/make", "bin/mailproof", "bin/chromium", "bin/npm", "examples/inbox/run.sh", ".ci/only-installed.sh"} {
+	for _, name := range []string{"bin/make", "bin/mailproof", "bin/chromium", "bin/npm", "bin/gcc", "examples/inbox/run.sh", ".ci/only-installed.sh"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(standIn), 0o755))
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(dir, ".ci/run"))
@@ -71,7 +71,7 @@ func TestCIRepeatsOnlyWhatABusyMachineMadeInvalid(t *testing.T) {
 			require.NoError(t, reports.Write(run, reports.Summary{Gate: &reports.Gate{Busy: c.busy}}))
 			output, calls, exit := runCI(t, "GATE_RUN="+run, "GATE_EXIT="+c.gateExit, "REPEAT_EXIT="+c.repeatExit)
 			require.Equal(t, c.exit, exit, output)
-			want := "only-installed.sh make test\nmake test\n"
+			want := "only-installed.sh make test RACE=1\nmake test RACE=1\n"
 			if c.repeatExit != "" {
 				want += "mailproof gate --seed 1 --only AC4,COMBINED\n"
 				require.Regexp(t, `\d+ s +gate +INVALID`, output)
@@ -86,7 +86,7 @@ func TestCIRepeatsOnlyWhatABusyMachineMadeInvalid(t *testing.T) {
 func TestCIFailsIfAnyStepDoes(t *testing.T) {
 	for pattern, reachesGate := range map[string]bool{
 		"make lint SKIP*": false, "make lint ONLY*": false, "make build": false, "mailproof setup*": false,
-		"make*cases*": true, "run.sh*": true, "make test-long*": true, "make test": true,
+		"make*cases*": true, "run.sh*": true, "make test-long*": true, "make test RACE=1": true,
 	} {
 		t.Run(pattern, func(t *testing.T) {
 			output, calls, exit := runCI(t, "FAILS="+pattern)

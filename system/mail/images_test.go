@@ -34,6 +34,9 @@ func TestStoredRequestsRenderAsInC6dccd07(t *testing.T) {
 // python runs a script that has the email as m, and returns what it prints. A defect of the email fails the test.
 func python(t *testing.T, email []byte, script string) string {
 	t.Helper()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
 	const parse = `
 import email, email.policy, sys
 m = email.message_from_bytes(sys.stdin.buffer.read(), policy=email.policy.default)
