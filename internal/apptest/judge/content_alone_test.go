@@ -41,7 +41,7 @@ func (l *letter) post() {
 	from := len(l.Rows)
 	l.send(l.to, l.subject, "")
 	for _, a := range l.Rows[from:] {
-		l.Contents[a.ID] = record.ContentOf([]byte(raw + "--b--\r\n"))
+		l.Contents[a.ID] = contentOf(raw + "--b--\r\n")
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *story) post(d draft) {
 	from := len(s.Rows)
 	s.send(d.to, d.subject, "")
 	for _, a := range s.Rows[from:] {
-		s.Contents[a.ID] = record.ContentOf([]byte(raw + "--b--\r\n"))
+		s.Contents[a.ID] = contentOf(raw + "--b--\r\n")
 	}
 }
 
@@ -526,7 +526,7 @@ func TestDirectEvidenceWinsOverAComparison(t *testing.T) {
 				s.each(func(n int) {
 					send := func(raw string) {
 						s.send(customer(n), "Order", "")
-						s.Contents[s.Rows[len(s.Rows)-1].ID] = record.ContentOf([]byte("Subject: Order\r\n" + raw))
+						s.Contents[s.Rows[len(s.Rows)-1].ID] = contentOf("Subject: Order\r\n" + raw)
 					}
 					send(c.usual)
 					if s.broken() && n == 4 {

@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +63,7 @@ func TestAReminderFailsOnlyIfItIsThatOfTheCancelledOrder(t *testing.T) {
 			for n := 1; n <= customers; n++ {
 				own := strings.NewReplacer("#", fmt.Sprint(n))
 				a := s.send(customer(n), own.Replace(subject), own.Replace(text))
-				s.Contents[a.ID] = record.ContentOf([]byte(own.Replace("Subject: " + subject + "\r\n\r\n" + text)))
+				s.Contents[a.ID] = contentOf(own.Replace("Subject: " + subject + "\r\n\r\n" + text))
 			}
 			if s.broken() && then != nil {
 				then(s)
@@ -73,7 +72,7 @@ func TestAReminderFailsOnlyIfItIsThatOfTheCancelledOrder(t *testing.T) {
 	}
 	listed := func(s *story) { s.Unlisted = []record.Line{{Recipient: customer(3), Name: "Tomorrow: order 3"}} }
 	notice := func(s *story) {
-		s.Contents[s.Rows[len(s.Rows)-6].ID] = record.ContentOf([]byte("Subject: Tomorrow: order 3\r\n\r\nOrder 3 is cancelled"))
+		s.Contents[s.Rows[len(s.Rows)-6].ID] = contentOf("Subject: Tomorrow: order 3\r\n\r\nOrder 3 is cancelled")
 	}
 	plots{
 		"it names the order":          {"fail unexpected=1", reminded("Tomorrow: order #", "See you", nil)},
@@ -176,8 +175,6 @@ func TestAFaultThatWasNotInjectedHidesNoDuplicate(t *testing.T) {
 
 // pending may show that a missing email is still to come, which makes it UNDECIDED. It never makes a run pass.
 func TestPendingHidesNoFinding(t *testing.T) {
-	paths, err := filepath.Glob(savedRecords + "*.json.gz")
-	require.NoError(t, err)
 	harmed := func(l Learned, r Record) (customers []string) {
 		for _, c := range Judge(l, r).Causes {
 			for _, m := range c.Emails {
@@ -187,15 +184,14 @@ func TestPendingHidesNoFinding(t *testing.T) {
 		return customers
 	}
 	compared := 0
-	for _, path := range paths {
-		s := fixture.ReadCase(t, path)
+	eachSavedCase(t, func(path string, s fixture.Saved) {
 		for _, r := range facts.Filter(s.Records, func(r Record) bool { return r.Pending != nil }) {
 			without := r
 			without.Pending = nil
 			require.Subset(t, harmed(s.Learned, r), harmed(s.Learned, without), "%s: %s", path, r.Fault)
 			compared++
 		}
-	}
+	})
 	require.Positive(t, compared)
 }
 

@@ -165,8 +165,8 @@ func TestEachExemptionHasAStory(t *testing.T) {
 			reached[name]++
 		})
 	}
-	for _, c := range contentStories {
-		reach(tell(1, Settings{}, c.plot))
+	for _, j := range judgedContentStories() {
+		maps.Copy(reached, j.exempted)
 	}
 	for _, c := range companyStories {
 		reach(tellWithSingle(1, c.change))

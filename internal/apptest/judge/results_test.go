@@ -22,13 +22,10 @@ const savedRecords = "testdata/records/"
 
 // Baselines hold the ids and places, so a change of them in results.txt needs a line in the changelog.
 func TestSavedRecordsKeepTheirResults(t *testing.T) {
-	paths, err := filepath.Glob(savedRecords + "*.json.gz")
-	require.NoError(t, err)
 	got := ""
-	for _, path := range paths {
-		s := fixture.ReadCase(t, path)
+	eachSavedCase(t, func(path string, s fixture.Saved) {
 		got += pin(strings.TrimSuffix(filepath.Base(path), ".json.gz"), Conclude(s.Learned, s.Records))
-	}
+	})
 	requireGolden(t, "testdata/results.txt", got)
 }
 

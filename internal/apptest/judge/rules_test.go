@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -167,19 +166,14 @@ func TestEachRuleAndEachDefectHasItsEvidence(t *testing.T) {
 	}
 	unsent, _ := tell(1, Settings{}, queued)
 	require.Equal(t, "loss queued-not-sent", reach(judgeAll(facts.ModelOf(unsent), unsent, nil).runs[0]))
-	for _, c := range contentStories {
-		l, r := tell(1, Settings{}, c.plot)
-		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&r)))
-		reach(judgeRun(facts.ModelOf(l), (*facts.Record)(&l.Runs[0])))
+	for _, j := range judgedContentStories() {
+		reach(j)
 	}
-	paths, err := filepath.Glob(savedRecords + "*")
-	require.NoError(t, err)
-	for _, path := range paths {
-		s := fixture.ReadCase(t, path)
+	eachSavedCase(t, func(_ string, s fixture.Saved) {
 		for _, j := range judgeAll(facts.ModelOf(s.Learned), s.Learned, s.Records).runs {
 			reach(j)
 		}
-	}
+	})
 	all := IDs()
 	for _, r := range rules {
 		all = append(all, r.name)

@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -45,7 +46,7 @@ func (s *story) send(to, subject, text string) *facts.Attempt {
 			ID: id, Session: from, Transport: "smtp", Sender: "shop@shop.test", Recipient: recipient, Subject: subject,
 			From: from, DotAt: dot, To: end, Stored: true, ReplyWritten: true, Code: 250,
 		})
-		s.Contents[id] = record.ContentOf([]byte("Subject: x\r\n\r\n" + text))
+		s.Contents[id] = contentOf("Subject: x\r\n\r\n" + text)
 	}
 	return &s.Rows[len(s.Rows)-1]
 }
@@ -138,8 +139,14 @@ type plots map[string]struct {
 func (all plots) judge(t *testing.T, settings Settings) {
 	for name, c := range all {
 		t.Run(name, func(t *testing.T) {
+			var previous []Record
 			for seed := range uint64(5) {
 				l, r := tell(seed, settings, c.plot)
+				runs := append(slices.Clone(l.Runs), r)
+				if reflect.DeepEqual(runs, previous) {
+					continue // most plots draw nothing
+				}
+				previous = runs
 				require.NoError(t, Unclear(l))
 				require.Empty(t, Conclude(l, nil).Faults)
 				require.Equal(t, c.want, fixture.Counts(Judge(l, r)), "seed %d", seed)
