@@ -29,7 +29,19 @@ import (
 	"mailproof/system/internal/polling"
 )
 
-var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
+// A service migrates the empty database once, and each test gets a copy.
+var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
+	cfg, err := Load(map[string]string{Prefix + "DATABASE_URL": url, Prefix + "SMTP_ADDR": "127.0.0.1:1"})
+	if err != nil {
+		return err
+	}
+	s, err := New(cfg, slog.Default())
+	if err != nil {
+		return err
+	}
+	defer s.pool.Close()
+	return s.prepare(ctx)
+}}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 

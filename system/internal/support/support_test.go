@@ -33,7 +33,14 @@ import (
 	"mailproof/system/pgsession"
 )
 
-var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}
+var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
+	pool, err := pgxpool.New(ctx, url)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	return delivery.Migrate(ctx, pool)
+}}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 
@@ -67,7 +74,6 @@ func migrated(tb testing.TB) (db *pgxpool.Pool, databaseURL string) {
 	db, err := pgxpool.New(tb.Context(), databaseURL)
 	require.NoError(tb, err)
 	tb.Cleanup(db.Close)
-	require.NoError(tb, delivery.Migrate(tb.Context(), db))
 	require.NoError(tb, migrations.Up(tb.Context(), db))
 	require.NoError(tb, parked.Migrate(tb.Context(), databaseURL))
 	return db, databaseURL
