@@ -102,7 +102,7 @@ test-properties: build ## run only the property-based tests, with new seeds (SEE
 # The packages that wait longest start first, so that the others are built and run meanwhile.
 test-long: build ## run the tests that "make test" skips: exhaustive searches, whole applications, server failures
 	@$(BIN)/mailproof setup --tests
-	@$(call run-tests,long,./harness/infra/processes ./internal/apptest ./cmd/mailproof ./system/delivery)
+	@$(call run-tests,long,./harness/infra/processes ./internal/apptest ./cmd/mailproof ./system/delivery ./system/sim/sending)
 
 cases: build ## run the sample applications live against their expected verdicts (CASES="smoke dual-write", SEED=n)
 	@GO="$(GO)" bash .ci/cases.sh "$(CASES)" $(if $(SEED),-seed $(SEED)) $(ARGS)

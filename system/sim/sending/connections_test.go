@@ -72,7 +72,10 @@ func (w *world) mostAtOnce() (most int) {
 	return most
 }
 
-func TestABurstUsesAConnectionLimitAndLetsCodesThrough(t *testing.T) {
+func TestLongABurstUsesAConnectionLimitAndLetsCodesThrough(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for _, c := range []struct {
 		limit, processes int
 		emailTime        time.Duration
@@ -164,7 +167,10 @@ func TestNoDeliveryStaysUnackedInAnOutageOfAnHour(t *testing.T) {
 }
 
 // Tickets need a third of the limit, and a campaign wants more than all of it. The first 20 s are for finding the limit.
-func TestAConnectionLimitIsUsedToFourFifths(t *testing.T) {
+func TestLongAConnectionLimitIsUsedToFourFifths(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	const perSecond, from, until = 10, 20 * sec, 2 * time.Minute
 	steady := tickets(int(until/(300*ms)), 5)
 	steady.Every = 300 * ms

@@ -132,7 +132,25 @@ func TestSimulate(t *testing.T) {
 		sim.runOne(*oneSchedule)
 		return
 	}
-	const fixedSeeds = 100
+	sim.search(20)
+}
+
+func TestLongFixedSeedsTestEachProperty(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	sim := newSimulation(t)
+	sim.search(100)
+	if t.Failed() {
+		return
+	}
+	for _, p := range properties {
+		require.Positive(t, sim.applied[p], "%q had nothing to decide", p)
+	}
+}
+
+// search tries the schedules of the first seeds, or with -for those of new ones.
+func (sim *simulation) search(fixedSeeds int) {
 	seed := 1
 	more := func() bool { return seed <= fixedSeeds }
 	began := time.Now()
@@ -153,18 +171,13 @@ func TestSimulate(t *testing.T) {
 			default:
 				reported++
 				fmt.Println(sim.report(seed, j))
-				t.Fail()
+				sim.t.Fail()
 			}
 		}
 	}
 	fmt.Print(sim.statistics(time.Since(began)))
 	if *allowKnownRate {
 		sim.checkRate()
-	}
-	if *searchFor == 0 && !t.Failed() {
-		for _, p := range properties {
-			require.Positive(t, sim.applied[p], "%q had nothing to decide", p)
-		}
 	}
 }
 

@@ -56,7 +56,10 @@ func TestABrokenProcessLeavesItsCodesToAnIdleOne(t *testing.T) {
 	}
 }
 
-func TestABrokenProcessDoesNotSlowTheOtherAndIsNamed(t *testing.T) {
+func TestLongABrokenProcessDoesNotSlowTheOtherAndIsNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for name, fault := range processFaults {
 		for setUp, withBackup := range map[string]bool{"alone": false, "with a backup": true} {
 			s := schedule{
