@@ -119,3 +119,15 @@ func TestALimitStaysConfirmedWhileTheProviderAcceptsThatRate(t *testing.T) {
 		assert.Equal(t, c.confirmed, p.Confirmed, name)
 	}
 }
+
+func TestTheLatestRateIsMeasuredAtAnySpeed(t *testing.T) {
+	t.Parallel()
+	const end = 10 * time.Second
+	for _, perCell := range []int{1, 20, 200} {
+		var h history
+		for at := time.Duration(0); at < end; at += cellWidth {
+			h = h.add(at, perCell, cellWidth)
+		}
+		assert.InEpsilon(t, float64(perCell)/cellWidth.Seconds(), h.latest(end), 0.01)
+	}
+}

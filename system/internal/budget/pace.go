@@ -170,15 +170,21 @@ func (h history) highest(end instant) (rate float64) {
 	return rate
 }
 
-// latest returns the rate of the last requests before end, 0 if there were too few.
+// latest returns the rate of the last requests before end, 0 if there were too few. It counts all of the last second.
 func (h history) latest(end instant) float64 {
 	n := 0
+	span := time.Second
 	for _, c := range slices.Backward(h) {
-		if n += c.N; n >= sample {
-			return float64(n) / max(end-c.At, time.Second).Seconds()
+		if n >= sample && end-c.At > time.Second {
+			break
 		}
+		n += c.N
+		span = max(span, end-c.At)
 	}
-	return 0
+	if n < sample {
+		return 0
+	}
+	return float64(n) / span.Seconds()
 }
 
 // peak returns the most requests within about a second, of the last seconds before end.
