@@ -208,7 +208,12 @@ func (p *Place) Done(r Reply) {
 		b.limited, b.hold = true, max(b.hold, e.at+r.hold())
 		b.throttles, b.lastReply = b.throttles+1, cmp.Or(r.Text, b.lastReply)
 	}
+	isOrdinary := r.Kind == Accepted && !r.Again && r.Segments <= 1 && b.view.ClosedAt == 0 // it changes nobody's turn
 	switch {
+	case b.limited && isOrdinary:
+		e.storeBy = e.at + replyDelay
+		b.events = append(b.events, e)
+		time.AfterFunc(replyDelay, b.kickIfEventsAreDue)
 	case b.limited:
 		b.events = append(b.events, e)
 		b.kick()

@@ -16,6 +16,10 @@ const (
 	// storeTimeout is the longest that a ticket waits for the budget's statement. After a failure the
 	// process decides alone for aloneFor.
 	storeTimeout, aloneFor = time.Second, 5 * time.Second
+	// replyDelay is how long an ordinary reply waits for a write that it can share.
+	replyDelay = cellWidth
+	// maxLag limits the burst that makes up for a slow statement.
+	maxLag = 200 * time.Millisecond
 )
 
 // link is this process's connection to the stored state.
@@ -24,6 +28,7 @@ type link struct {
 	read    bool          // at least once
 	offset  time.Duration // the database's clock minus this process's
 	retryAt time.Duration // after a failure
+	lag     time.Duration // how long the last step took, up to maxLag
 }
 
 // kick makes drive look at the lines and the events. The caller holds b.mu.
@@ -37,6 +42,20 @@ func (b *Budget) kick() {
 	case b.kicks <- struct{}{}:
 	default:
 	}
+}
+
+func (b *Budget) kickIfEventsAreDue() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.eventsAreDue() {
+		b.kick()
+	}
+}
+
+// eventsAreDue reports that the events need a write of their own. The caller holds b.mu.
+func (b *Budget) eventsAreDue() bool {
+	now := b.clock()
+	return slices.ContainsFunc(b.events, func(e event) bool { return e.storeBy <= now })
 }
 
 // drive gives places and records events until nobody waits. One goroutine does it for the whole
@@ -65,17 +84,14 @@ type plan struct {
 	changed bool
 	limited bool // the process's own history is in it
 	events  int  // so many of the process's events are in it
-	given   []grant
+	given   []*Place
+	gap     time.Duration // the time since the last request, divided among the given places
 	wait    time.Duration // until the next place may be free
-}
-
-type grant struct {
-	place *Place
-	gap   time.Duration
 }
 
 // step makes one plan hold, and returns the time until the next is needed.
 func (b *Budget) step() time.Duration {
+	began := b.clock()
 	for {
 		if !b.shared.read {
 			b.exchange(nil)
@@ -86,6 +102,7 @@ func (b *Budget) step() time.Duration {
 			next = nil
 		}
 		if b.exchange(next) {
+			b.shared.lag = min(b.clock()-began, maxLag)
 			b.carryOut(p)
 			return p.wait
 		}
@@ -114,14 +131,20 @@ func (b *Budget) plan() plan {
 	if b.competesForConnections() {
 		p.wait = ticketPoll
 	}
+	sinceLast := now - s.Last
 	for class := range classes {
 		b.serve(&p, class, &own)
 	}
-	p.changed = p.events > 0 || len(p.given) > 0
+	p.gap = sinceLast / time.Duration(max(len(p.given), 1))
+	p.changed = b.eventsAreDue() || len(p.given) > 0
 	_, announced := s.Peers[b.name]
 	needsEntry := s.limited(b.cfg.Limits) || own.Open > 0 || own.Blocked || announced
 	if needsEntry && s.announce(b.name, own) {
 		p.changed = true
+	}
+	if !p.changed && p.events > 0 { // they wait for the next write
+		p.events = 0
+		p.state = b.view
 	}
 	return p
 }
@@ -138,8 +161,8 @@ func (b *Budget) serve(p *plan, class Class, own *peer) {
 			}
 			return
 		}
-		p.given = append(p.given, grant{place, now - s.Last})
-		s.take(now, class, b.cfg.Limits)
+		p.given = append(p.given, place)
+		s.take(now, class, b.cfg.Limits, b.shared.lag)
 	}
 	own.Waiting[class] = 0
 }
@@ -169,19 +192,19 @@ func (b *Budget) carryOut(p plan) {
 	b.view = p.state
 	b.offset = b.shared.offset
 	b.limited = len(b.events) > 0 || b.view.limited(b.cfg.Limits) || now < b.hold
-	for _, g := range p.given {
-		class := g.place.event.class
-		waited := now-g.place.asked > b.patienceOf(class)
-		e := event{class: class, began: now, gap: g.gap, counted: true, waited: waited}
-		i := slices.Index(b.lines[class], g.place)
+	for _, place := range p.given {
+		class := place.event.class
+		waited := now-place.asked > b.patienceOf(class)
+		e := event{class: class, began: now, gap: p.gap, counted: true, waited: waited}
+		i := slices.Index(b.lines[class], place)
 		if i < 0 || now < b.hold { // it has left the line, or a Retry-After has come meanwhile
 			e.at = now
 			b.events = append(b.events, e)
 			continue
 		}
 		b.lines[class] = slices.Delete(b.lines[class], i, i+1)
-		g.place.event = e
-		close(g.place.given)
+		place.event = e
+		close(place.given)
 	}
 }
 

@@ -15,10 +15,16 @@ type memory struct {
 	rows  map[string]Row
 	calls int
 	err   error
+	// writeTime is what the write of a version takes in addition. It may be nil.
+	writeTime   func(version int64) time.Duration
+	lockedUntil time.Time
 }
 
 func (m *memory) Swap(_ context.Context, key string, version int64, data []byte) (Row, bool, error) {
 	time.Sleep(time.Millisecond)
+	if data != nil {
+		defer m.awaitWrite()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.calls++
@@ -31,8 +37,19 @@ func (m *memory) Swap(_ context.Context, key string, version int64, data []byte)
 		row = Row{Version: version + 1, Data: data}
 		m.rows[key] = row
 	}
+	if swapped && m.writeTime != nil {
+		m.lockedUntil = time.Now().Add(m.writeTime(row.Version))
+	}
 	row.Now = time.Duration(time.Now().UnixNano()) + time.Hour // no process has this clock
 	return row, swapped, nil
+}
+
+// awaitWrite waits for the write in progress, as its own statement and those that compete with it do.
+func (m *memory) awaitWrite() {
+	m.mu.Lock()
+	wait := time.Until(m.lockedUntil)
+	m.mu.Unlock()
+	time.Sleep(wait)
 }
 
 func newMemory() *memory { return &memory{rows: map[string]Row{}} }
@@ -102,6 +119,7 @@ type trial struct {
 	noMarketing bool
 	workers     int // for marketing; default 32
 	seed        uint64
+	store       *memory       // default: a new one
 	from, until time.Duration // what is measured
 
 	mu                  sync.Mutex
@@ -162,7 +180,8 @@ func (t *trial) run(ctx context.Context, processes int) {
 	ctx, cancel := context.WithTimeout(ctx, t.until)
 	defer cancel()
 	var all sync.WaitGroup
-	store, tickets := newMemory(), make(chan time.Time, 1<<16)
+	store := cmp.Or(t.store, newMemory())
+	tickets := make(chan time.Time, 1<<16)
 	for range processes {
 		b := New(Config{Limits: t.limits, Store: store})
 		for range 8 {

@@ -16,6 +16,9 @@ const (
 	// slack is how late a place may be taken without delaying the next ones. At a high rate, one
 	// statement takes several places.
 	slack = 30 * time.Millisecond
+	// batchEvery is how long requests that wait for a high rate collect turns, which one write then takes. Together
+	// with slack it fits into the headroom of a limit per second.
+	batchEvery = 50 * time.Millisecond
 	// headStart lets the process with the longest waiting request take the next place.
 	headStart = 15 * time.Millisecond
 	// A ticket waits for its turn at most ticketTurn after the request before it, as long as tickets
@@ -151,6 +154,9 @@ func (s *state) quotaUsed(l Limits) bool {
 // may also be the time to look again.
 func (s *state) earliest(now instant, class Class, l Limits, me string, own peer) instant {
 	at := max(s.Hold, s.turn(class, l))
+	if at == s.Next && s.isBatchOver(now) {
+		at += s.batchDelay(l)
+	}
 	if s.ClosedAt > 0 {
 		at = max(at, s.ProbeAt[class])
 	}
@@ -178,10 +184,22 @@ func (s *state) earliest(now instant, class Class, l Limits, me string, own peer
 	return at
 }
 
-// take records that a request begins.
-func (s *state) take(now instant, class Class, l Limits) {
+// isBatchOver reports that the last requests have taken all turns that were free for their process.
+func (s *state) isBatchOver(now instant) bool {
+	if s.Last == now { // the batch is being planned
+		return s.Next > now
+	}
+	return s.Next+headStart > s.Last
+}
+
+// batchDelay is how long after its turn the first request of a batch begins. It is 0 up to 20 requests a second.
+func (s *state) batchDelay(l Limits) time.Duration { return max(0, batchEvery-s.interval(l)) }
+
+// take records that a request begins. The turns that have passed during lag, a wait for the store, are not lost.
+func (s *state) take(now instant, class Class, l Limits, lag time.Duration) {
 	interval := s.interval(l)
-	s.Next = min(max(s.Next, now-slack)+interval, now+(ticketsAhead+2)*interval)
+	oldestTurn := now - slack - s.batchDelay(l) - lag
+	s.Next = min(max(s.Next, oldestTurn)+interval, now+(ticketsAhead+2)*interval)
 	s.Last = now
 	if s.ClosedAt > 0 {
 		s.ProbeAt[class] = now + s.probeGap(class, 0)
@@ -212,6 +230,7 @@ type event struct {
 	Reply
 	class     Class
 	began, at instant
+	storeBy   instant           // until then it waits for a write that it can share; by this process's clock
 	gap       time.Duration     // since the request before it
 	waited    bool              // a limit held it back
 	counted   bool              // by [state.take]
