@@ -136,7 +136,7 @@ func (o Operator) Inspect(ctx context.Context, r Request) (*Case, error) {
 }
 
 // Discard marks dead emails as given up. Their rows stay DEAD, lists leave them
-// out, and their dead letters are removed. A replay that names the email undoes it, until
+// out, and their dead letters are removed as after a replay. A replay that names the email undoes it, until
 // the content is deleted after the retention. The report is nil if nothing was done.
 func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 	f, err := r.selection()
@@ -155,7 +155,7 @@ func (o Operator) Discard(ctx context.Context, r Request) (*Report, error) {
 	}
 	failpoint.At(fpDiscarded)
 	var syncErr error
-	report.DeadLetters, syncErr = o.Sync(ctx, nil)
+	report.DeadLetters, syncErr = o.syncIfShort(ctx, report.Discarded, nil)
 	return report, errors.Join(err, syncErr)
 }
 

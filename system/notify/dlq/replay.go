@@ -39,7 +39,7 @@ type replay struct {
 // row PENDING and audit committed → wake-up message confirmed → dead letter removed.
 // After a crash in between, the dead letter is still there, and the next [Syncer.Sync]
 // does the rest. So a replay may be repeated. An email that was sent meanwhile is not
-// DEAD, and is not sent again (AC7).
+// DEAD, and is not sent again (AC7). In a long queue, the dead letter stays until the next [Syncer.Round].
 //
 // It includes the emails that were dead when it began, so it replays none twice. The report is nil
 // if nothing was done.
@@ -67,7 +67,7 @@ func (o Operator) Replay(ctx context.Context, r Request) (*Report, error) {
 	// Also if no email was replayed: of two replays at once, each may have held the
 	// dead letters of emails that the other one replayed.
 	var syncErr error
-	p.report.DeadLetters, syncErr = o.Sync(ctx, p.published)
+	p.report.DeadLetters, syncErr = o.syncIfShort(ctx, p.report.Replayed, p.published)
 	failpoint.At(fpReplaySynced)
 	return p.report, errors.Join(err, syncErr)
 }

@@ -105,6 +105,23 @@ func (s Syncer) Round(ctx context.Context, unreadable int) (int, error) {
 	return tally.Unreadable, err
 }
 
+// fetchesPerEmail is how many dead letters a replay or a discard fetches at most for each of its emails, beyond one batch.
+const fetchesPerEmail = 10
+
+// syncIfShort ends a replay or a discard that has changed so many emails. RabbitMQ hands out dead letters only one by
+// one and in order, so a long queue is left to the next [Syncer.Round], and the tally is zero.
+func (s Syncer) syncIfShort(ctx context.Context, changed int, published map[uuid.UUID]bool) (Tally, error) {
+	deadLetters, err := s.Queue.Count(ctx)
+	if err != nil {
+		return Tally{}, err
+	}
+	if deadLetters > browseBatch+fetchesPerEmail*changed {
+		s.Log.Info("dead-letter queue is long, left to the periodic sync", "dead_letters", deadLetters)
+		return Tally{}, nil
+	}
+	return s.Sync(ctx, published)
+}
+
 // Sync goes through the whole queue once. published holds rows whose wake-up
 // message the caller has just published: they need no other one.
 func (s Syncer) Sync(ctx context.Context, published map[uuid.UUID]bool) (Tally, error) {
