@@ -30,6 +30,7 @@ func Pool(ctx context.Context, url, name string, most int32, limit time.Duration
 	settings := map[string]string{"statement_timeout": ms, "idle_in_transaction_session_timeout": ms}
 	PreferIndexes(settings)
 	c.AfterConnect = setUnlessShared(&c.ConnConfig.Config, settings)
+	c.PrepareConn = isUsable
 	AvoidReadOnly(&c.ConnConfig.Config)
 	pool, err := pgxpool.NewWithConfig(ctx, c)
 	if err != nil {

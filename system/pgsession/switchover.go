@@ -1,0 +1,34 @@
+package pgsession
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/internal/readonly"
+)
+
+const (
+	// readOnlyLifetime is how long a pool uses a connection that was read-only from its start. The URL may lead to the
+	// new primary soon, and until then reads work.
+	readOnlyLifetime = 2 * time.Second
+	// readOnlyUntil is the key of that deadline among a connection's custom data.
+	readOnlyUntil = "pgsession.readOnlyUntil"
+)
+
+// isUsable keeps a pool from reading the old primary after a switchover, which no failed write may ever reveal.
+// It costs no statement: Postgres reports a change with its next reply, and the pool pings an idle connection first.
+func isUsable(_ context.Context, conn *pgx.Conn) (bool, error) {
+	data := conn.PgConn().CustomData()
+	readOnly := readonly.Check(conn.PgConn()) != nil
+	until, usedBefore := data[readOnlyUntil].(time.Time)
+	if usedBefore {
+		return !readOnly || time.Now().Before(until), nil
+	}
+	if readOnly {
+		until = time.Now().Add(readOnlyLifetime)
+	}
+	data[readOnlyUntil] = until
+	return true, nil
+}
