@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"mailproof/system/internal/readonly"
 	"mailproof/system/pgsession"
 	"mailproof/system/retry"
 )
@@ -214,7 +215,10 @@ func (s *session) unpublished(ctx context.Context, without []string) ([]row, err
 			return err
 		}
 		rows, err = pgx.CollectRows(rs, scanRow)
-		return err
+		if err != nil {
+			return err
+		}
+		return readonly.Check(s.conn.PgConn()) // the old primary gets no events, so no write would fail
 	})
 	return rows, err
 }
