@@ -52,14 +52,16 @@ func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error)
 // It always returns one result for each request. After an error, those that may not be applied are zero.
 func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	results := make([]Cancelling, len(all))
-	for _, c := range all {
+	keys := make([]string, len(all))
+	for i, c := range all {
+		keys[i] = c.DedupeKey
 		if err := c.validate(); err != nil {
 			return results, fmt.Errorf("cancel: %w", err)
 		}
 	}
 	plan := rounds.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
 	for _, round := range plan.Rounds {
-		applied, err := applyAroundLocks(ctx, s, rounds.Pick(all, round), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
+		applied, err := applyAroundLocks(ctx, s, rounds.Pick(all, round), rounds.Pick(keys, round), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
 			return s.cancelBookings(ctx, some)
 		})
 		for i, position := range round {

@@ -5,6 +5,9 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/internal/lockwait"
+	"mailproof/system/internal/rounds"
 )
 
 // Batches of requests and cancellations take their locks in one order:
@@ -16,58 +19,106 @@ import (
 // Claims of several rows, the sweeper and retention skip what is locked, so they are part of no cycle.
 // A person in psql, or an earlier release, keeps to no order. So a batch also waits only briefly for a lock.
 
-// sqlLimitLockWait outlasts a concurrent statement, and ends before Postgres looks for a deadlock, by default after 1 s.
+const (
+	// batchLockTimeout outlasts a concurrent statement, and ends before Postgres looks for a deadlock, by default after 1 s.
+	batchLockTimeout = "200ms"
+	// searchLockTimeout is for the parts of a batch that has waited already. It is the shortest that Postgres allows.
+	searchLockTimeout = "1ms"
+)
+
 const sqlLimitLockWait = `-- limit_lock_wait
-SELECT set_config('lock_timeout', '200ms', true)`
+SELECT set_config('lock_timeout', $1, true)`
 
 // applyAroundLocks applies independent items, so that one that must wait for a lock does not hold up the others.
-// apply returns a result for each item that it gets.
+// keys are their dedupe keys. apply returns a result for each item that it gets.
 //
 // All items share one transaction. If that has to wait, it is rolled back and halved, until the items that wait are
-// alone. These are applied last, and wait as long as ctx allows. After an error, the items that are known to be
-// applied have their results, and the others have zero values.
+// alone. These are applied last, and wait as long as ctx allows, unless it is [lockwait.Brief]. If the time runs out, a
+// [lockwait.Error] has the keys of all that still wait. After an error, the items that are known to be applied have
+// their results, and the others have zero values.
 //
 // Inside a caller's transaction, the caller's limits hold and nothing is halved.
-func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, apply func(*Store, []I) ([]R, error)) ([]R, error) {
+func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, keys []string, apply func(*Store, []I) ([]R, error)) ([]R, error) {
 	if len(items) == 0 {
 		return nil, nil
 	}
-	results := make([]R, len(items))
-	type span struct{ from, to int }
-	var withoutTimeout []span
-	withTimeout := []span{{0, len(items)}}
-	if _, inTransaction := s.db.(pgx.Tx); inTransaction || len(items) == 1 {
-		withoutTimeout, withTimeout = withTimeout, nil
+	b := lockingBatch[I, R]{store: s, items: items, apply: apply, results: make([]R, len(items))}
+	if _, inTransaction := s.db.(pgx.Tx); inTransaction {
+		err := b.applyAndWait(0, len(items))
+		return b.results, err
 	}
-	for len(withTimeout) > 0 {
-		next := withTimeout[0]
-		withTimeout = withTimeout[1:]
-		applied, err := applyWithLockTimeout(ctx, s, items[next.from:next.to], apply)
-		switch {
-		case err == nil:
-			copy(results[next.from:], applied)
-		case !isLockTimeout(err):
-			return results, err
-		case next.to-next.from == 1:
-			withoutTimeout = append(withoutTimeout, next)
-		default:
-			middle := (next.from + next.to) / 2
-			withTimeout = append(withTimeout, span{next.from, middle}, span{middle, next.to})
-		}
+	err := b.applyAll(ctx)
+	if len(b.locked) == 0 || !lockwait.TimedOut(err) {
+		return b.results, err
 	}
-	for _, next := range withoutTimeout {
-		applied, err := apply(s, items[next.from:next.to])
-		if err != nil {
-			return results, err
-		}
-		copy(results[next.from:], applied)
+	if len(b.locked) > 1 {
+		err = fmt.Errorf("%d keys wait for locks: %w", len(b.locked), err)
 	}
-	return results, nil
+	return b.results, &lockwait.Error[string]{Items: rounds.Pick(keys, b.locked), Err: err}
 }
 
-func applyWithLockTimeout[I, R any](ctx context.Context, s *Store, items []I, apply func(*Store, []I) ([]R, error)) (results []R, err error) {
+// lockingBatch is one call of applyAroundLocks.
+type lockingBatch[I, R any] struct {
+	store *Store
+	items []I
+	apply func(*Store, []I) ([]R, error)
+
+	results []R   // one for each item
+	locked  []int // the positions of the items that are left to wait alone
+	lockErr error // the lock timeout of the last of them
+}
+
+func (b *lockingBatch[I, R]) applyAll(ctx context.Context) error {
+	mayWait := !lockwait.IsBrief(ctx)
+	if mayWait && len(b.items) == 1 {
+		b.locked = []int{0} // it holds up no other item, so it needs no search
+	} else if err := b.applyUnlocked(ctx, 0, len(b.items), batchLockTimeout); err != nil {
+		return err
+	}
+	if !mayWait {
+		return b.lockErr
+	}
+	for len(b.locked) > 0 {
+		if err := b.applyAndWait(b.locked[0], b.locked[0]+1); err != nil {
+			return err
+		}
+		b.locked = b.locked[1:]
+	}
+	return nil
+}
+
+// applyUnlocked applies those of items[from:to] that need not wait, and adds the others to b.locked.
+func (b *lockingBatch[I, R]) applyUnlocked(ctx context.Context, from, to int, timeout string) error {
+	applied, err := applyWithLockTimeout(ctx, b.store, timeout, b.items[from:to], b.apply)
+	switch {
+	case err == nil:
+		copy(b.results[from:], applied)
+		return nil
+	case !isLockTimeout(err):
+		return err
+	case to-from == 1:
+		b.locked = append(b.locked, from)
+		b.lockErr = err
+		return nil
+	}
+	middle := (from + to) / 2
+	if err := b.applyUnlocked(ctx, from, middle, searchLockTimeout); err != nil {
+		return err
+	}
+	return b.applyUnlocked(ctx, middle, to, searchLockTimeout)
+}
+
+func (b *lockingBatch[I, R]) applyAndWait(from, to int) error {
+	applied, err := b.apply(b.store, b.items[from:to])
+	if err == nil {
+		copy(b.results[from:], applied)
+	}
+	return err
+}
+
+func applyWithLockTimeout[I, R any](ctx context.Context, s *Store, timeout string, items []I, apply func(*Store, []I) ([]R, error)) (results []R, err error) {
 	err = s.atomically(ctx, func(s *Store) error {
-		if _, err := s.db.Exec(ctx, sqlLimitLockWait); err != nil {
+		if _, err := s.db.Exec(ctx, sqlLimitLockWait, timeout); err != nil {
 			return err
 		}
 		results, err = apply(s, items)

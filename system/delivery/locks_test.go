@@ -64,8 +64,18 @@ func TestRetentionDoesNotWaitForTheKeyOfARequest(t *testing.T) {
 
 	batch, retention := b.begin(), b.begin()
 	must(b.On(batch).Request(t.Context(), invoice("locked"), time.Now(), false))(t)
-	must(retention.Exec(t.Context(), sqlLimitLockWait))(t)
+	must(retention.Exec(t.Context(), sqlLimitLockWait, batchLockTimeout))(t)
 	require.EqualValues(t, 2, must(b.On(retention).DeleteFinished(t.Context(), 0, 10))(t))
 	require.NoError(t, batch.Commit(t.Context()))
 	require.EqualValues(t, 1, must(b.On(retention).DeleteFinished(t.Context(), 0, 10))(t))
+}
+
+func TestARepeatedInsertDoesNotWaitForItsLockedRow(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	id := b.ticket("b1")
+	must(b.begin().Exec(t.Context(), `UPDATE notifications SET recipient = lower(recipient)`))(t)
+	repeat := b.begin()
+	must(repeat.Exec(t.Context(), sqlLimitLockWait, batchLockTimeout))(t)
+	require.Equal(t, id, must(b.On(repeat).Insert(t.Context(), []NewRow{ticket("b1")}))(t)[0].ID)
 }

@@ -174,7 +174,8 @@ const (
 
 // sqlInsert: absent → PENDING (EXPIRED for an event that came too late). Ordered by key, so that
 // two batches cannot deadlock. A booking's row has its send_after also in next_attempt_at, because the hold
-// of an earlier release overwrites the first.
+// of an earlier release overwrites the first. A known key is left out, because its conflict would wait for
+// any open transaction that has updated the row.
 const sqlInsert = `-- insert
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload,
@@ -186,6 +187,7 @@ FROM unnest($2::uuid[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text
    $10::text[], $11::bool[], $12::int[], $13::timestamptz[], $14::timestamptz[]) WITH ORDINALITY
   AS u(id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient,
    payload, stale, generation, send_after, expires_at, place)
+WHERE (SELECT true FROM notifications known WHERE known.dedupe_key = u.dedupe_key) IS NULL
 ORDER BY u.dedupe_key, u.place
 ON CONFLICT DO NOTHING
 RETURNING n.id`

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/lockwait"
 	"mailproof/system/pgsession"
 	"mailproof/system/retry"
 )
@@ -111,17 +113,27 @@ func (h Handler) isolate(ctx context.Context, records []*kgo.Record) ([]failure,
 	if len(records) == 1 {
 		return []failure{{records[0], err}}, nil
 	}
+	if locked, others := splitLocked(records, err); len(locked) > 0 {
+		if len(others) == 0 {
+			return locked, nil
+		}
+		failed, err := h.isolate(lockwait.Brief(ctx), others) // one wait for each attempt
+		return append(locked, failed...), err
+	}
 	half := len(records) / 2
 	first, err := h.isolate(ctx, records[:half])
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(first, func(f failure) bool { return lockwait.TimedOut(f.err) }) {
+		ctx = lockwait.Brief(ctx)
 	}
 	second, err := h.isolate(ctx, records[half:])
 	return append(first, second...), err
 }
 
 func (h Handler) works(ctx context.Context, failed error) error {
-	if timedOut(failed) {
+	if lockwait.TimedOut(failed) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, worksWithin)
 		defer cancel()
@@ -129,12 +141,20 @@ func (h Handler) works(ctx context.Context, failed error) error {
 	return retry.Safely(func() error { return h.Works(ctx) })
 }
 
-func timedOut(err error) bool {
-	pg, ok := errors.AsType[interface {
-		error
-		SQLState() string
-	}](err)
-	return errors.Is(err, context.DeadlineExceeded) || ok && pg.SQLState() == "57014" // statement_timeout
+// splitLocked separates the records that err names as waiting for locks. Both parts keep their order.
+func splitLocked(records []*kgo.Record, err error) (locked []failure, others []*kgo.Record) {
+	named, ok := errors.AsType[*lockwait.Error[*kgo.Record]](err)
+	if !ok {
+		return nil, records
+	}
+	for _, r := range records {
+		if slices.Contains(named.Items, r) {
+			locked = append(locked, failure{r, err})
+		} else {
+			others = append(others, r)
+		}
+	}
+	return locked, others
 }
 
 func (h Handler) park(ctx context.Context, failed []failure) error {

@@ -15,6 +15,7 @@
 //     (A2-12, TRAP-2-5, TRAP-2-6).
 //   - Nothing that a cancellation names is claimed once its batch has begun, also if the
 //     cancellation then fails, waits for a lock or is parked (package holds).
+//   - The events of rows that stay locked are retried and parked together.
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
@@ -117,10 +118,11 @@ type Bridge struct {
 	messages map[uuid.UUID]amqp.Message
 	// clock is what the database answered at askedAt.
 	clock, askedAt time.Time
+	locks          locks
 }
 
 func New(cfg Config) *Bridge {
-	return &Bridge{cfg: cfg, messages: map[uuid.UUID]amqp.Message{}}
+	return &Bridge{cfg: cfg, messages: map[uuid.UUID]amqp.Message{}, locks: locks{waiting: map[*kgo.Record]bool{}}}
 }
 
 // batch holds the records of one poll by what they ask for. Their order does not matter, also when a
@@ -130,7 +132,7 @@ type batch struct {
 	mails    []mailEvent
 	texts    []mailEvent
 	requests []requestEvent
-	cancels  []contract.Event
+	cancels  []cancelEvent
 }
 
 type mailEvent struct {
@@ -142,6 +144,7 @@ type mailEvent struct {
 // publishes the wake-up messages. Handle may be repeated.
 func (b *Bridge) Handle(ctx context.Context, records []*kgo.Record) error {
 	failpoint.At(fpAfterPoll)
+	ctx = b.locks.limitWait(ctx)
 	now, err := b.now(ctx)
 	if err != nil {
 		return err
@@ -197,7 +200,7 @@ func (b *Bridge) classify(records []*kgo.Record, now time.Time) batch {
 		case err != nil:
 			out.parked = append(out.parked, putAside(r, err.Error()))
 		case !e.EventType.CreatesMail():
-			out.cancels = append(out.cancels, e)
+			out.cancels = append(out.cancels, cancelEvent{Event: e, record: r})
 		default:
 			if err := b.addTicket(&out, r, e, now); err != nil {
 				out.parked = append(out.parked, putAside(r, err.Error()))
@@ -271,6 +274,7 @@ func putAside(r *kgo.Record, reason string) parking {
 
 // Park puts one record aside, with an alert.
 func (b *Bridge) Park(ctx context.Context, r *kgo.Record, reason string) error {
+	b.locks.noteParked(r, b.cfg.Timeout)
 	return b.park(ctx, putAside(r, reason))
 }
 
@@ -391,6 +395,7 @@ func (b *Bridge) logStored(row delivery.NewRow, f delivery.Inserted) {
 // Finish publishes the wake-up messages of the batch and marks their rows as published. It
 // returns an error only when ctx ends.
 func (b *Bridge) Finish(ctx context.Context) error {
+	clear(b.locks.waiting)
 	if len(b.messages) == 0 {
 		return nil
 	}

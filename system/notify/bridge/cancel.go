@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/alerts"
@@ -11,17 +13,25 @@ import (
 	"mailproof/system/notify/logging"
 )
 
+type cancelEvent struct {
+	contract.Event
+	record *kgo.Record
+}
+
 // cancelAll applies each cancellation to the keys of its channels, and to the booking's other rows. The new
 // emails of the batch wait for it. A row that it settles needs no message.
-func (b *Bridge) cancelAll(ctx context.Context, events []contract.Event) error {
+func (b *Bridge) cancelAll(ctx context.Context, events []cancelEvent) error {
 	if len(events) == 0 {
 		return nil
 	}
 	var requests []delivery.CancelRequest
 	var eventIDs []string
+	recordsOfKey := map[string][]*kgo.Record{}
 	for _, e := range events {
 		for _, channel := range e.TicketChannels() {
-			requests = append(requests, cancelRequest(e, channel))
+			request := cancelRequest(e.Event, channel)
+			requests = append(requests, request)
+			recordsOfKey[request.DedupeKey] = append(recordsOfKey[request.DedupeKey], e.record)
 			eventIDs = append(eventIDs, e.EventID)
 		}
 	}
@@ -44,7 +54,7 @@ func (b *Bridge) cancelAll(ctx context.Context, events []contract.Event) error {
 			}
 		}
 	}
-	return errors.Join(err, b.raise(ctx, unknown...))
+	return errors.Join(b.locks.nameRecords(err, recordsOfKey), b.raise(ctx, unknown...))
 }
 
 func cancelRequest(e contract.Event, channel contract.Channel) delivery.CancelRequest {

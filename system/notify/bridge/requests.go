@@ -49,8 +49,11 @@ func (b *Bridge) applyRequests(ctx context.Context, requests []requestEvent) err
 		return nil
 	}
 	events := make([]contract.RequestEvent, len(requests))
+	recordsOfKey := map[string][]*kgo.Record{}
 	for i, r := range requests {
 		events[i] = r.event
+		key := contract.RequestKey(r.event.Notification.Key)
+		recordsOfKey[key] = append(recordsOfKey[key], r.record)
 	}
 	applyEach := b.cfg.ApplyEach
 	if applyEach == nil {
@@ -58,7 +61,7 @@ func (b *Bridge) applyRequests(ctx context.Context, requests []requestEvent) err
 	}
 	refusals, err := applyEach(ctx, events, b.cfg.StaleAfter)
 	if err != nil {
-		return err
+		return b.locks.nameRecords(err, recordsOfKey)
 	}
 	var refused []parking
 	for i, reason := range refusals {
