@@ -124,13 +124,20 @@ func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUI
 // Claimable reads up to limits[t] rows of each type t that ClaimBatch would take, without a lock and without those
 // in except. The rows have only their ID, Type, Recipient, CreatedAt and SendAfter.
 func (s *Store) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
+	return s.claimable(ctx, limits, except, nil)
+}
+
+func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID, from map[contract.MailType]lowerBounds) ([]Row, error) {
 	var types []string
 	var most []int
+	var dueFrom, leasesFrom []time.Time
 	for t, limit := range limits {
 		types = append(types, string(t))
 		most = append(most, limit)
+		dueFrom = append(dueFrom, from[t].dueSince)
+		leasesFrom = append(leasesFrom, from[t].lockedUntil)
 	}
-	res, _ := s.db.Query(ctx, sqlClaimable, most, s.cfg.Lease, s.resendable, types, binary(except)) // CollectRows returns its error
+	res, _ := s.db.Query(ctx, sqlClaimable, most, s.cfg.Lease, s.resendable, types, binary(except), dueFrom, leasesFrom) // CollectRows returns its error
 	rows, err := pgx.CollectRows(res, func(found pgx.CollectableRow) (r Row, err error) {
 		err = found.Scan(&r.ID, &r.Type, &r.Recipient, &r.CreatedAt, &r.SendAfter)
 		return r, err

@@ -62,14 +62,16 @@ func TestNoStatementScansTheTable(t *testing.T) {
 		case "count_due":
 			return waiting // it counts them
 		case "counts":
-			return 2*waiting + 2*dead + 2*leases + 2*unknown + 1
+			return 2*waiting + 2*leases + 2*unknown + 1
+		case "count_dead":
+			return dead
 		case "list_dead_where":
 			return dead // a filter on the error's text has no index
 		case "lease_over", "lease_over_batch", "overdue_lease", "claimed":
 			// Those that another policy or a grace leaves alone; and the planner may
 			// find a single row by the index of all leases, which is as short.
 			return 2*leases + 2*batch
-		case "claim_batch", "due", "claimable":
+		case "claim_batch", "due", "claimable", "claimable_since":
 			if rows < 500_000 { // the due rows of a small table are sorted
 				return waiting + leases
 			}
@@ -135,7 +137,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.EndUnsendable(ctx, []uuid.UUID{r.pending, r.sent}))(t)
 	require.NoError(t, s.MarkUnacked(ctx, []uuid.UUID{r.pending, r.sent}))
 	must(s.ExistingKeys(ctx, []string{"ticket:1", "absent"}))(t)
-	must(s.Claimable(ctx, map[contract.MailType]int{contract.TicketConfirmation: batch}, []uuid.UUID{uuid.New()}))(t)
+	must(s.NewCursor().Claimable(ctx, map[contract.MailType]int{contract.TicketConfirmation: batch}, []uuid.UUID{uuid.New()}))(t)
 	must(s.Due(ctx, contract.TicketConfirmation, batch))(t)
 	must(s.ClaimBatch(ctx, contract.TicketConfirmation, batch, uuid.New()))(t)
 	require.NoError(t, s.GiveBack(ctx, uuid.New()))

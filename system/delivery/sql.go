@@ -254,13 +254,15 @@ const picked = `WITH due AS (
 )`
 
 // sqlClaimable reads what claim_batch would claim, for each type in $4 up to its limit in $1, without the ids in $5.
+// $6 and $7 are the [lowerBounds] of each type.
 // The subqueries hide the lengths of the arrays. Otherwise Postgres plans each call anew, which costs more than the read.
 const sqlClaimable = `-- claimable
-SELECT found.* FROM unnest((SELECT $4::text[]), (SELECT $1::int[])) asked(type, most), LATERAL (
-  (SELECT ` + claimable + ` AND ` + takeover + `
+SELECT found.* FROM unnest((SELECT $4::text[]), (SELECT $1::int[]), (SELECT $6::timestamptz[]), (SELECT $7::timestamptz[]))
+  asked(type, most, due_since, locked_until), LATERAL (
+  (SELECT ` + claimable + ` AND n.locked_until >= asked.locked_until AND ` + takeover + `
   ORDER BY n.locked_until LIMIT asked.most)
   UNION ALL
-  (SELECT ` + claimable + ` AND ` + waiting + ` AND ` + dueSince + ` <= ` + clock + ` AND ` + due + `
+  (SELECT ` + claimable + ` AND ` + waiting + ` AND ` + dueSince + ` BETWEEN asked.due_since AND ` + clock + ` AND ` + due + `
   ORDER BY ` + dueSince + ` LIMIT asked.most)
   LIMIT asked.most
 ) found`

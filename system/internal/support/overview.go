@@ -135,11 +135,12 @@ func (p *page) addPiles(ctx context.Context, o *overview) error {
 }
 
 func (p *page) addLanes(ctx context.Context, o *overview) error {
+	all, err := p.store.CountEach(ctx, p.Lanes)
+	if err != nil {
+		return err
+	}
 	for _, t := range p.Lanes {
-		counts, err := p.store.Count(ctx, t)
-		if err != nil {
-			return err
-		}
+		counts := all[t]
 		l := lane{Name: laneNames[t], Pause: p.Pause(t), Counts: counts, Later: counts.Waiting - counts.Due}
 		o.Lanes, o.Calm = append(o.Lanes, l), o.Calm && l.Pause == ""
 		waited := l.OldestDue
