@@ -2,12 +2,25 @@ package monolith
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"mailproof/system/internal/readonly"
 )
 
 // wake lets the loop look for emails.
 func (s *Service) wake() { s.loop.Wake() }
+
+// poll lets it also look for those that a wake-up misses: see [delivery.Cursor].
+func (s *Service) poll() {
+	s.cursor.Rewind()
+	s.wake()
+}
+
+// listenCheckEvery is the time without a notification after which the listener tests its server.
+const listenCheckEvery = 5 * time.Second
 
 // listen wakes the workers at each notification, until ctx ends.
 func (s *Service) listen(ctx context.Context) {
@@ -19,11 +32,37 @@ func (s *Service) listen(ctx context.Context) {
 			return err
 		}
 		defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // nothing is lost with it
-		_, err = conn.Exec(ctx, "LISTEN "+channel)
+		if err := s.subscribe(ctx, conn); err != nil {
+			return err
+		}
+		s.wake() // for the notifications before LISTEN
 		for err == nil {
-			s.wake() // at first for the notifications before LISTEN
-			_, err = conn.WaitForNotification(ctx)
+			err = s.awaitNotification(ctx, conn, listenCheckEvery)
 		}
 		return err
 	})
+}
+
+// subscribe fails on a server that only reads: after a switchover, no notification comes there. It may be repeated.
+func (s *Service) subscribe(ctx context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	if _, err := conn.Exec(ctx, "LISTEN "+channel); err != nil {
+		return err
+	}
+	return readonly.Check(conn.PgConn())
+}
+
+// awaitNotification wakes the workers at the next notification. If none comes in time, it tests the server.
+func (s *Service) awaitNotification(ctx context.Context, conn *pgx.Conn, timeout time.Duration) error {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err := conn.WaitForNotification(waiting)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return s.subscribe(ctx, conn)
+	}
+	if err == nil {
+		s.wake()
+	}
+	return err
 }

@@ -60,6 +60,7 @@ type Service struct {
 	bounces  *bounce.Service
 	broker   *broker // nil: Postgres notifies the workers
 	loop     *polling.Loop
+	cursor   *delivery.Cursor
 	sending  atomic.Bool // the sender has started
 	process  uuid.UUID   // the owner of its reservation
 	// Emails that belong to no order.
@@ -117,9 +118,10 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.metrics.Start(contract.TicketConfirmation.Lane(), nil)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.retry = retry.Retrier{Backoff: retry.Default(), Timeout: cfg.StatementTimeout, Log: log, Count: s.metrics}
+	s.cursor = s.emails.NewCursor()
 	s.loop = polling.New(polling.Config{
 		Workers: cfg.Workers, MaxWorkers: cfg.maxWorkers(), SlowSends: cfg.SlowSends, Types: cfg.types(),
-		Claimable: s.emails.Claimable, ClaimEach: s.claimEach, Reserve: s.reserve, Retry: s.retry,
+		Claimable: s.cursor.Claimable, ClaimEach: s.claimEach, Reserve: s.reserve, Retry: s.retry,
 	})
 	s.outages = &outage.Watch{DB: pool, Log: log}
 	s.alerts = alerts.New(s.outages.Filter(s.emails), log, s.metrics, cfg.AlertWebhook)
@@ -225,7 +227,7 @@ func (s *Service) Run(ctx context.Context) error {
 		} else {
 			background(func() { s.listen(ctx) })
 		}
-		wake := func(context.Context) error { s.wake(); return nil }
+		wake := func(context.Context) error { s.poll(); return nil }
 		background(func() { retry.Rounds(ctx, s.cfg.Poll, wake, nil) })
 		background(func() {
 			retry.Rounds(ctx, s.cfg.Sweep, s.sweeper.Round, func(err error) { s.log.Warn("sweep failed, the next one continues", "error", err) })
