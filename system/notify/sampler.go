@@ -84,11 +84,11 @@ func (s *sampler) sample(ctx context.Context, source string, take func(context.C
 }
 
 func (s *sampler) rows(ctx context.Context) error {
-	for _, t := range contract.MailTypes() { // also of a lane that this process lacks: no other one may have it
-		c, err := s.store.Count(ctx, t)
-		if err != nil {
-			return err
-		}
+	counts, err := s.store.CountEach(ctx, contract.MailTypes()) // also of a lane that this process lacks: no other one may have it
+	if err != nil {
+		return err
+	}
+	for t, c := range counts {
 		for gauge, v := range map[string]float64{
 			metrics.MailsWaiting: float64(c.Waiting), metrics.MailsDue: float64(c.Due), metrics.OldestDue: c.OldestDue.Seconds(),
 			metrics.MailsSending: float64(c.Sending), metrics.LeasesExpired: float64(c.LeasesExpired),
