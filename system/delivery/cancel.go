@@ -52,16 +52,15 @@ func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error)
 // It always returns one result for each request. After an error, those that may not be applied are zero.
 func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	results := make([]Cancelling, len(all))
-	keys := make([]string, len(all))
-	for i, c := range all {
-		keys[i] = c.DedupeKey
+	for _, c := range all {
 		if err := c.validate(); err != nil {
 			return results, fmt.Errorf("cancel: %w", err)
 		}
 	}
 	plan := rounds.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
 	for _, round := range plan.Rounds {
-		applied, err := applyAroundLocks(ctx, s, rounds.Pick(all, round), rounds.Pick(keys, round), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
+		requests := rounds.Pick(all, round)
+		applied, err := applyAroundLocks(ctx, s, requests, bookingsProbe(requests), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
 			return s.cancelBookings(ctx, some)
 		})
 		for i, position := range round {

@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -30,19 +31,20 @@ const sqlLimitLockWait = `-- limit_lock_wait
 SELECT set_config('lock_timeout', $1, true)`
 
 // applyAroundLocks applies independent items, so that one that must wait for a lock does not hold up the others.
-// keys are their dedupe keys. apply returns a result for each item that it gets.
+// apply returns a result for each item that it gets.
 //
-// All items share one transaction. If that has to wait, it is rolled back and halved, until the items that wait are
-// alone. These are applied last, and wait as long as ctx allows, unless it is [lockwait.Brief]. If the time runs out, a
+// All items share one transaction. If that has to wait, it is rolled back, and probe finds the items whose rows are
+// locked. If the rest meets another kind of lock, it is halved until the items that wait are alone.
+// Those that wait are applied last, and wait as long as ctx allows, unless it is [lockwait.Brief]. If the time runs out, a
 // [lockwait.Error] has the keys of all that still wait. After an error, the items that are known to be applied have
 // their results, and the others have zero values.
 //
 // Inside a caller's transaction, the caller's limits hold and nothing is halved.
-func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, keys []string, apply func(*Store, []I) ([]R, error)) ([]R, error) {
+func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, probe lockProbe, apply func(*Store, []I) ([]R, error)) ([]R, error) {
 	if len(items) == 0 {
 		return nil, nil
 	}
-	b := lockingBatch[I, R]{store: s, items: items, apply: apply, results: make([]R, len(items))}
+	b := lockingBatch[I, R]{store: s, items: items, probe: probe, apply: apply, results: make([]R, len(items))}
 	if _, inTransaction := s.db.(pgx.Tx); inTransaction {
 		err := b.applyAndWait(0, len(items))
 		return b.results, err
@@ -54,28 +56,29 @@ func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, keys [
 	if len(b.locked) > 1 {
 		err = fmt.Errorf("%d keys wait for locks: %w", len(b.locked), err)
 	}
-	return b.results, &lockwait.Error[string]{Items: rounds.Pick(keys, b.locked), Err: err}
+	return b.results, &lockwait.Error[string]{Items: rounds.Pick(probe.keys, b.locked), Err: err}
 }
 
 // lockingBatch is one call of applyAroundLocks.
 type lockingBatch[I, R any] struct {
 	store *Store
 	items []I
+	probe lockProbe
 	apply func(*Store, []I) ([]R, error)
 
 	results []R   // one for each item
 	locked  []int // the positions of the items that are left to wait alone
-	lockErr error // the lock timeout of the last of them
+	lockErr error // the lock timeout of the whole batch
 }
 
 func (b *lockingBatch[I, R]) applyAll(ctx context.Context) error {
 	mayWait := !lockwait.IsBrief(ctx)
 	if mayWait && len(b.items) == 1 {
 		b.locked = []int{0} // it holds up no other item, so it needs no search
-	} else if err := b.applyUnlocked(ctx, 0, len(b.items), batchLockTimeout); err != nil {
+	} else if err := b.applyUnlocked(ctx); err != nil {
 		return err
 	}
-	if !mayWait {
+	if !mayWait && len(b.locked) > 0 {
 		return b.lockErr
 	}
 	for len(b.locked) > 0 {
@@ -87,25 +90,53 @@ func (b *lockingBatch[I, R]) applyAll(ctx context.Context) error {
 	return nil
 }
 
-// applyUnlocked applies those of items[from:to] that need not wait, and adds the others to b.locked.
-func (b *lockingBatch[I, R]) applyUnlocked(ctx context.Context, from, to int, timeout string) error {
-	applied, err := applyWithLockTimeout(ctx, b.store, timeout, b.items[from:to], b.apply)
+// applyUnlocked applies the items that need not wait, and adds the others to b.locked.
+func (b *lockingBatch[I, R]) applyUnlocked(ctx context.Context) error {
+	applied, err := applyWithLockTimeout(ctx, b.store, batchLockTimeout, b.items, b.apply)
+	if err == nil {
+		b.results = applied
+	}
+	if !isLockTimeout(err) {
+		return err
+	}
+	b.lockErr = err
+	lockedKeys, err := b.probe.lockedKeys(ctx, b.store.db)
+	if err != nil {
+		return fmt.Errorf("find the locked rows: %w", err)
+	}
+	var others []int
+	for position, key := range b.probe.keys {
+		if slices.Contains(lockedKeys, key) {
+			b.locked = append(b.locked, position)
+		} else {
+			others = append(others, position)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	return b.applyOrHalve(ctx, others)
+}
+
+func (b *lockingBatch[I, R]) applyOrHalve(ctx context.Context, positions []int) error {
+	applied, err := applyWithLockTimeout(ctx, b.store, searchLockTimeout, rounds.Pick(b.items, positions), b.apply)
 	switch {
 	case err == nil:
-		copy(b.results[from:], applied)
+		for i, position := range positions {
+			b.results[position] = applied[i]
+		}
 		return nil
 	case !isLockTimeout(err):
 		return err
-	case to-from == 1:
-		b.locked = append(b.locked, from)
-		b.lockErr = err
+	case len(positions) == 1:
+		b.locked = append(b.locked, positions[0])
 		return nil
 	}
-	middle := (from + to) / 2
-	if err := b.applyUnlocked(ctx, from, middle, searchLockTimeout); err != nil {
+	half := len(positions) / 2
+	if err := b.applyOrHalve(ctx, positions[:half]); err != nil {
 		return err
 	}
-	return b.applyUnlocked(ctx, middle, to, searchLockTimeout)
+	return b.applyOrHalve(ctx, positions[half:])
 }
 
 func (b *lockingBatch[I, R]) applyAndWait(from, to int) error {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/lockwait"
 )
 
 // A batch that waits for its lowest key must hold no higher one. Inside a caller's transaction, no lock timeout hides a wrong order.
@@ -78,4 +79,20 @@ func TestARepeatedInsertDoesNotWaitForItsLockedRow(t *testing.T) {
 	repeat := b.begin()
 	must(repeat.Exec(t.Context(), sqlLimitLockWait, batchLockTimeout))(t)
 	require.Equal(t, id, must(b.On(repeat).Insert(t.Context(), []NewRow{ticket("b1")}))(t)[0].ID)
+}
+
+func TestABatchNamesItsKeysThatWaitForAnyKindOfLock(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	b.request(invoice("locked"))
+	locker := b.begin()
+	for _, key := range []string{"locked", "uncommitted"} {
+		must(b.On(locker).Request(t.Context(), invoice(key), time.Now(), false))(t)
+	}
+	requests := []NewRequest{{Request: invoice("uncommitted")}, {Request: invoice("locked")}, {Request: invoice("free")}}
+	results, err := b.RequestEach(lockwait.Brief(t.Context()), requests, time.Now())
+	var named *lockwait.Error[string]
+	require.ErrorAs(t, err, &named)
+	require.Equal(t, []string{"request:locked", "request:uncommitted"}, named.Items, "the probe finds the first, and halving the second")
+	require.True(t, results[2].State.New)
 }

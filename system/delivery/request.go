@@ -82,7 +82,8 @@ type RequestResult struct {
 // It always returns one result for each request. After an error, those that may not be stored are zero.
 func (s *Store) RequestEach(ctx context.Context, all []NewRequest, now time.Time) ([]RequestResult, error) {
 	keys := keysOfRequests(all)
-	results, err := applyAroundLocks(ctx, s, all, keys, func(s *Store, some []NewRequest) (results []RequestResult, err error) {
+	probe := lockProbe{sql: sqlLockedRequests, keys: keys}
+	results, err := applyAroundLocks(ctx, s, all, probe, func(s *Store, some []NewRequest) (results []RequestResult, err error) {
 		err = s.atomically(ctx, func(s *Store) error {
 			results, err = s.storeRequests(ctx, some, now)
 			return err
@@ -200,7 +201,8 @@ func (s *Store) CancelRequested(ctx context.Context, key string) (out Requested,
 // It always returns one state for each key. After an error, those that may not be cancelled are zero.
 func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Requested, error) {
 	keys = dedupeKeys(keys)
-	states, err := applyAroundLocks(ctx, s, keys, keys, func(s *Store, some []string) (states []Requested, err error) {
+	probe := lockProbe{sql: sqlLockedCancellations, keys: keys}
+	states, err := applyAroundLocks(ctx, s, keys, probe, func(s *Store, some []string) (states []Requested, err error) {
 		err = s.atomically(ctx, func(s *Store) error {
 			states, err = s.cancelRequests(ctx, some)
 			return err

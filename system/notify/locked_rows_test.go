@@ -91,6 +91,7 @@ func TestTheEventsOfLockedRowsAreRetriedAndParkedTogether(t *testing.T) {
 	require.NoError(t, handler.Process(s.ctx, recordsOf(t, append(cancellations[1:], sale)...)))
 	require.Equal(t, attempts, waits[noLockTimeout])
 	require.Equal(t, attempts*kinds, waits["200ms"])
+	require.Less(t, waits["1ms"], len(locked), "no search by trial")
 	ticket, err := s.store.ByKey(s.ctx, sale.DedupeKey)
 	require.NoError(t, err)
 	require.Equal(t, delivery.Pending, ticket.Status)
