@@ -8,6 +8,9 @@
 // It reads only committed records: those of an aborted transaction reach no handler, and an open
 // transaction holds up its partition.
 //
+// It is a member only while its handler can work. It leaves the group when it stops, and when it has lacked one of the
+// handler's servers for 30 s; its batch then stays uncommitted.
+//
 // No record stops the others: see [Handler].
 package kafka
 
@@ -25,6 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/handover"
 	"mailproof/system/retry"
 )
 
@@ -72,6 +76,9 @@ type Config struct {
 	Committed func()
 	Retry     retry.Retrier // waits for Kafka
 	Log       *slog.Logger
+	// Ping returns nil if this process reaches the handler's servers. It is called every few seconds, also during a
+	// batch, and limits its own time. Without it, only a batch that is held up shows an outage.
+	Ping func(context.Context) error
 }
 
 // Consumer hands the records of a topic to a handler.
@@ -88,6 +95,15 @@ type Consumer struct {
 	uncommitted bool
 	// lastBatchTook includes the commit. Only Run uses it.
 	lastBatchTook time.Duration
+
+	leaveAfter time.Duration // [handover.After], except in tests
+	// waitingSince is since when it has lacked the handler's servers, in Unix nanoseconds; 0: it has not left for that.
+	waitingSince atomic.Int64
+	// giveUp ends the present membership.
+	giveUp func(cause error)
+	// unfinished is set while the Finish of the last batch has not succeeded. Only Run uses it.
+	unfinished bool
+	adviseOnce sync.Once
 
 	mu sync.Mutex
 	// committed are the partitions of a new topic that have an offset of this process; nil: the
@@ -106,7 +122,7 @@ func NewConsumer(cfg Config) *Consumer {
 	cfg.MemberVariable = cmp.Or(cfg.MemberVariable, "name")
 	cfg.Handler.Retry = cfg.Retry
 	cfg.Retry.Timeout = pingLimit
-	return &Consumer{cfg: cfg, ready: make(chan struct{}), advised: make(chan struct{})}
+	return &Consumer{cfg: cfg, ready: make(chan struct{}), advised: make(chan struct{}), leaveAfter: handover.After}
 }
 
 // Ready is closed when this member has joined its group for the first time.
@@ -127,25 +143,28 @@ func (c *Consumer) Health() error {
 	return nil
 }
 
-// Busy returns how long the present batch has been processed; 0: there is none.
+// Busy returns how long the present batch has been processed, or how long the consumer has waited outside its group for
+// the handler's servers; 0: it does neither.
 func (c *Consumer) Busy() time.Duration {
-	if began := c.began.Load(); began != 0 {
+	if began := cmp.Or(c.began.Load(), c.waitingSince.Load()); began != 0 {
 		return time.Since(time.Unix(0, began))
 	}
 	return 0
 }
 
-// Run consumes until ctx ends, and returns nil then. An error means that the
-// configuration is unusable. A missing topic is waited for.
-func (c *Consumer) Run(ctx context.Context) error {
+// consume joins the group, and leaves it when ctx ends. An error means that the configuration is unusable.
+func (c *Consumer) consume(ctx context.Context) error {
+	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
 	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.WithContext(requests),
 		kgo.SeedBrokers(c.cfg.Brokers...),
 		kgo.ConsumerGroup(c.cfg.Group),
 		kgo.ConsumeTopics(c.cfg.Topic),
 		kgo.InstanceID(c.cfg.Member),
 		kgo.ClientID(c.cfg.Member),
 		kgo.SessionTimeout(c.cfg.SessionTimeout),
-		kgo.HeartbeatInterval(min(c.cfg.SessionTimeout/3, 3*time.Second)),
+		kgo.HeartbeatInterval(min(c.cfg.SessionTimeout/3, heartbeatEvery)),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -174,7 +193,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 		return fmt.Errorf("kafka client: %w", err)
 	}
 	defer func() {
-		if !leave(client, leaveLimit) {
+		if !leave(staticMember{client: client, cfg: &c.cfg, abort: abort}, leaveLimit) {
 			c.cfg.Log.Warn("the Kafka group was not left in time, the broker will notice by itself", "group", c.cfg.Group)
 		}
 	}()
@@ -182,7 +201,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 		return nil // ctx ended
 	}
 	c.awaitTopic(ctx, client)
-	go func() { defer close(c.advised); c.advise(ctx, client) }()
+	go c.adviseOnce.Do(func() { defer close(c.advised); c.advise(ctx, client) })
 	defer func() { <-c.advised }()
 	for failures := 0; ctx.Err() == nil; {
 		if c.poll(ctx, client) {
@@ -273,7 +292,11 @@ func (c *Consumer) process(ctx context.Context, records []*kgo.Record) error {
 	if len(events) == 0 {
 		return nil
 	}
-	return c.cfg.Handler.Process(ctx, events)
+	handler := c.cfg.Handler
+	if handler.Finish != nil {
+		handler.Finish = c.finish
+	}
+	return handler.Process(ctx, events)
 }
 
 // readAnew subscribes to the topic again, because it was deleted: the client would never read a
