@@ -30,6 +30,10 @@
 // before its next batch. What it had in flight when it was paused may still
 // reach the broker late, as a duplicate.
 //
+// A relay asks for the lock only while Kafka answers it. It gives the lock up when Kafka has not answered for 30 s, or
+// when a batch fails and Kafka has accepted nothing since its start. It closes its producer first, and the next term
+// begins with the oldest unpublished event, so the events of a key keep their order.
+//
 // # Crash points
 //
 //	written, not committed      neither the row nor what caused it exists

@@ -50,13 +50,6 @@ func (r row) record() *kgo.Record {
 	}
 }
 
-// keptByClient reports whether the client returns the error for ever. It asks Kafka for a producer
-// id until it gets one, or a non-retriable error. After somebody has granted the missing right,
-// only a new client asks again.
-func keptByClient(err error) bool {
-	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.UnknownServerError)
-}
-
 // ownFault reports whether the failure lies in the record itself, so that
 // trying again cannot help. Everything else (timeouts, lost connections, too
 // few replicas, a missing topic, missing rights, a wrong clock) is the broker's or the

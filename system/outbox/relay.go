@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/handover"
 	"mailproof/system/kafka"
 	"mailproof/system/retry"
 )
@@ -41,8 +43,6 @@ const (
 	// reconnectAfter is the wait after a session that could not be opened or
 	// was lost.
 	reconnectAfter = 500 * time.Millisecond
-	// brokerCheck is how often a broker that failed is asked whether it is back.
-	brokerCheck = 500 * time.Millisecond
 )
 
 // Relay publishes the outbox of one database. Of several relays one leads, the
@@ -51,6 +51,9 @@ type Relay struct {
 	cfg     Config
 	leading atomic.Bool
 	m       counters
+	reach   reach
+	// resignAfter is [handover.After], except in tests.
+	resignAfter time.Duration
 	// beforeMark is called between acknowledgement and mark; tests end a relay
 	// there. An error ends the term without marking.
 	beforeMark func() error
@@ -65,7 +68,9 @@ func NewRelay(cfg Config) (*Relay, error) {
 	if err := kgo.ValidateOpts(producerOpts(&cfg)...); err != nil {
 		return nil, fmt.Errorf("outbox relay: producer: %w", err)
 	}
-	return &Relay{cfg: cfg, beforeMark: func() error { return nil }}, nil
+	return &Relay{
+		cfg: cfg, reach: reach{answersAgain: make(chan struct{}, 1)}, resignAfter: handover.After, beforeMark: func() error { return nil },
+	}, nil
 }
 
 // Leading reports whether this relay holds the lock, as far as it knows.
@@ -75,6 +80,21 @@ func (r *Relay) Leading() bool { return r.leading.Load() }
 // acknowledgements of its last batch, marks them and gives the lock back. It
 // returns nil after ctx ended, or an error that no waiting can repair.
 func (r *Relay) Run(ctx context.Context) error {
+	// The client's own retries would pause for seconds, and delay the end of an outage.
+	prober, err := kgo.NewClient(append(producerOpts(&r.cfg), kgo.RequestRetries(0))...)
+	if err != nil {
+		return fmt.Errorf("outbox producer: %w", err)
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer prober.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() { r.watchKafka(ctx, prober) })
+	return r.runTerms(ctx)
+}
+
+func (r *Relay) runTerms(ctx context.Context) error {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		err := retry.Safely(func() error { return r.connectAndLead(ctx) })
 		if r.leading.Swap(false) {
@@ -86,6 +106,12 @@ func (r *Relay) Run(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
+		if errors.Is(err, errKafkaUnavailable) {
+			r.cfg.Log.WarnContext(ctx, "outbox relay gives up its lock", "relay", r.cfg.Instance, "error", err)
+			// Each relay that stands by asks for the lock meanwhile.
+			_ = retry.Sleep(ctx, max(2*r.cfg.StandbyInterval, r.cfg.BackoffUnit))
+			continue
+		}
 		r.m.lost.Add(1)
 		if retry.LogWorthy(failures) {
 			r.cfg.Log.WarnContext(ctx, "outbox relay has no database session, retrying", "relay", r.cfg.Instance, "failures", failures, "error", err)
@@ -95,7 +121,7 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// connectAndLead opens a session, waits for the lock, and publishes until the session is lost.
+// connectAndLead opens a session, waits for the lock, and publishes until the session or Kafka is lost.
 func (r *Relay) connectAndLead(ctx context.Context) error {
 	s, err := openSession(ctx, &r.cfg)
 	if err != nil {
@@ -111,14 +137,21 @@ func (r *Relay) connectAndLead(ctx context.Context) error {
 	return r.lead(ctx, s)
 }
 
-// standBy returns once the session holds the lock, or ctx has ended.
+// standBy returns once the session holds the lock, or ctx has ended. It asks for the lock only while Kafka answers.
 func (r *Relay) standBy(ctx context.Context, s *session) error {
 	for ctx.Err() == nil {
-		ok, err := s.tryLock(ctx)
-		if err != nil || ok {
+		if r.reach.answers.Load() {
+			if ok, err := s.tryLock(ctx); err != nil || ok {
+				return err
+			}
+		} else if err := s.ping(ctx); err != nil {
 			return err
 		}
-		_ = retry.Sleep(ctx, r.cfg.StandbyInterval)
+		select {
+		case <-ctx.Done():
+		case <-r.reach.answersAgain:
+		case <-time.After(r.cfg.StandbyInterval):
+		}
 	}
 	return nil
 }
@@ -175,6 +208,9 @@ func (l *leader) step(ctx context.Context) error {
 	}
 	if err := l.settleLate(ctx); err != nil {
 		return err
+	}
+	if cause := l.reach.outage.Load(); cause != nil && time.Since(l.accepted) > l.resignAfter {
+		return fmt.Errorf("%w: %w", errKafkaUnavailable, *cause)
 	}
 	var stuck []string
 	for _, b := range l.late {
@@ -475,10 +511,8 @@ func (l *leader) handleFailure(ctx context.Context, b *batch) error {
 		if err := l.s.failed(ctx, []row{r}, cause, retry.Backoff{}); err != nil {
 			return err
 		}
-		if err := l.awaitBroker(ctx, l.cfg.backoff().Step(r.attempts+1)); err != nil || !keptByClient(cause) {
-			return err
-		}
-		return fmt.Errorf("outbox producer: %w", cause)
+		// The next term also has a new client. This one keeps some errors for ever, such as a refused producer id.
+		return fmt.Errorf("%w: %w", errKafkaUnavailable, cause)
 	}
 	log.WarnContext(ctx, "event rejected by Kafka", "rejections", r.rejections+1)
 	dead, err := l.s.rejected(ctx, r, cause)
@@ -487,27 +521,6 @@ func (l *leader) handleFailure(ctx context.Context, b *batch) error {
 	}
 	failpoint.At(fpAfterDead)
 	return l.alertDead(ctx)
-}
-
-// awaitBroker waits one backoff unit, then until the broker answers a ping, at most for limit. It
-// ends the backoff early, because the backoff only protects a failing broker.
-func (l *leader) awaitBroker(ctx context.Context, limit time.Duration) error {
-	end := time.Now().Add(limit)
-	if err := l.s.pause(ctx, min(l.cfg.BackoffUnit, limit)); err != nil {
-		return err
-	}
-	for ctx.Err() == nil && time.Now().Before(end) {
-		ping, cancel := context.WithTimeout(ctx, l.cfg.PingInterval)
-		err := l.client.Ping(ping)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if err := l.s.pause(ctx, brokerCheck); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (l *leader) runMaintenance(ctx context.Context) error {

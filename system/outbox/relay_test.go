@@ -30,7 +30,6 @@ import (
 	"go.uber.org/goleak"
 
 	"mailproof/harness/infra"
-	"mailproof/harness/infra/ports"
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 )
@@ -525,25 +524,25 @@ func refuse(req *kmsg.ProduceRequest, cause *kerr.Error) kmsg.Response {
 }
 
 // LAB-T4 with the outbox: the order is committed while the broker is dead, for
-// longer than MaxRejections tries; when it is back the event goes out.
+// MaxRejections tries; when it is back the event goes out.
 func TestDeadBrokerNeverKillsAnEvent(t *testing.T) {
 	t.Parallel()
-	port, err := new(ports.Chooser).Next() // one that the kernel gives to nobody meanwhile
-	require.NoError(t, err)
-	e := &env{url: servers.NewDatabase(t), broker: fmt.Sprintf("127.0.0.1:%d", port)}
-	cfg := fast(e.url, e.broker, "r")
-	cfg.MaxRejections = 1
-	cfg.ProduceTimeout, cfg.DeliveryTimeout = 500*time.Millisecond, time.Second
-	_, _ = start(t, cfg)
+	e := newEnv(t)
+	r, kafka := e.behindProxy(t)
+	r.resignAfter = 24 * time.Hour
+	r.cfg.MaxRejections = 1
+	r.cfg.ProduceTimeout, r.cfg.DeliveryTimeout = 500*time.Millisecond, time.Second
+	run(t, r)
+	testwait.Until(t, r.Leading, "the relay leads")
+	kafka.Refuse(true)
+	kafka.Reset()
 	id := e.write(t, event(topic, "a", "1"))
-	e.awaitEvent(t, id, "given up twice", func(s state) bool { return s.Attempts >= 2 })
+	e.awaitEvent(t, id, "given up", func(s state) bool { return s.Attempts >= r.cfg.MaxRejections })
 	s := e.state(t, id)
 	require.Zero(t, s.Rejections)
 	require.False(t, s.Dead)
 
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.SeedTopics(1, topic))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	kafka.Refuse(false)
 	e.awaitEvent(t, id, "published when the broker is back", published)
 }
 

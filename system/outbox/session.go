@@ -310,21 +310,6 @@ func (s *session) await(ctx context.Context, d time.Duration) error {
 	return fmt.Errorf("relay session: wait for a notification: %w", err)
 }
 
-// pause waits for d and keeps the session alive meanwhile.
-func (s *session) pause(ctx context.Context, d time.Duration) error {
-	for end := time.Now().Add(d); ctx.Err() == nil; {
-		left := time.Until(end)
-		if left <= 0 {
-			return nil
-		}
-		_ = retry.Sleep(ctx, min(left, s.cfg.PingInterval)) // the loop sees the end of ctx
-		if err := s.ping(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // close ends the session; the server frees the lock with it.
 func (s *session) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
