@@ -40,14 +40,19 @@ func (w *Worker) giveBack(ctx context.Context, d *amqp.Delivery) error {
 	if !d.Redelivered && d.DeliveryCount == 0 {
 		return nil
 	}
+	if err := w.publishCopy(ctx, d); err != nil {
+		return err
+	}
+	return w.ack(d)
+}
+
+// publishCopy puts a new message for the row of d into the lane's queue.
+func (w *Worker) publishCopy(ctx context.Context, d *amqp.Delivery) error {
 	message := wakeup.WithBody(w.cfg.Type, d.Body, "", 0)
 	for _, name := range []string{contract.HeaderAttempt, contract.HeaderEventID, contract.HeaderDueSince} {
 		if value, ok := d.Headers[name]; ok {
 			message.Headers[name] = value
 		}
 	}
-	if err := w.cfg.Messages.Publish(ctx, message); err != nil {
-		return err
-	}
-	return w.ack(d)
+	return w.cfg.Messages.Publish(ctx, message)
 }
