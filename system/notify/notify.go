@@ -6,7 +6,8 @@
 //	                        └──── sweeper ◀───────┘
 //
 // The consumers start only when Postgres answers and has its tables; the log names
-// what is missing. On SIGTERM the consumers stop taking messages first, running
+// what is missing. A process that lacks a server for 30 s leaves its work to the others.
+// On SIGTERM the consumers stop taking messages first, running
 // attempts are finished within the drain time, and the publishers stop last.
 //
 // It must not hold rules about emails: those are in the packages that it connects.
@@ -162,6 +163,7 @@ type service struct {
 	requests           *request.Service
 	schedules          []schedule.Config // of the lanes of requests
 	lanes              []*lane
+	supervisor         *lanes.Supervisor
 	precedence         worker.Precedence
 	budget             *budget.Budget
 	account            *worker.Account
@@ -271,6 +273,8 @@ func (s *service) runPipeline(ctx context.Context) error {
 	for _, o := range s.smsOrigins {
 		g.Go(func() error { o.budget.Run(ctx, s.alerts, s.metrics); return nil })
 	}
+	s.supervisor.Suspend(ctx)
+	g.Go(func() error { s.supervisor.Run(ctx); return nil })
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
@@ -341,7 +345,7 @@ func (s *service) announce(ctx context.Context) {
 		return
 	case <-s.bridgeConsumer.Ready():
 	}
-	for !s.lanesUp() {
+	for !s.lanesUp() || !s.supervisor.Active() {
 		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			return
 		}
@@ -440,6 +444,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.schedules = schedules
 	s.requests = newRequests(requests, pool, s.store)
 	s.bridgeConsumer = s.newBridge(requests)
+	s.supervisor = &lanes.Supervisor{Probe: s.probeForLanes, BridgeHealth: s.bridgeConsumer.Health, Retry: s.retry, Log: log}
 	if cfg.PublishesMailEvents() {
 		if s.relay, err = s.newRelay(); err != nil {
 			s.close()
@@ -568,7 +573,7 @@ func (s *service) addLane(l laneSpec) error {
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
 	consumers := l.Connect(w, func(duty string) amqp.Config { return s.amqp(duty, t) }, s.marketingStore.ByIDs)
-	lanes.Standby(s.accounts.Standby, w, consumers)
+	s.supervisor.Lanes = append(s.supervisor.Lanes, lanes.Standby(s.accounts.Standby, w, consumers))
 	s.lanes = append(s.lanes, &lane{mailType: t, providers: providers, worker: w, consumers: consumers})
 	return nil
 }

@@ -86,10 +86,15 @@ func (s Size) Connect(
 }
 
 // Standby adds a lane and the consumers from [Size.Connect] to the watch that may withdraw it.
-func Standby(watch *standby.Watch, w *worker.Worker, consumers []*amqp.Consumer) {
+// It returns the lane for a [Supervisor].
+func Standby(watch *standby.Watch, w *worker.Worker, consumers []*amqp.Consumer) Lane {
+	lane := Lane{worker: w}
 	intakes := make([]standby.Intake, len(consumers))
 	for i, c := range consumers {
-		intakes[i] = c
+		shared := &sharedIntake{consumer: c}
+		intakes[i] = shared
+		lane.intakes = append(lane.intakes, shared)
 	}
 	w.Standby(watch, intakes...)
+	return lane
 }

@@ -35,6 +35,7 @@ const firstWorkers = 2
 //   - The chunk is delivered again. The delivery limit then counts for each email alone.
 //   - Only emails that wait for a slow mail server are left.
 //   - It was kept for [keepChunk].
+//   - The lane is suspended.
 type Chunks struct {
 	w    *Worker
 	rows func(context.Context, []uuid.UUID) ([]delivery.Row, error)
@@ -149,27 +150,40 @@ func (c *Chunks) start(ctx, keep context.Context, p *progress) {
 
 // split publishes a message for each of the rows that may need one, and acks the chunk.
 func (c *Chunks) split(ctx context.Context, d *amqp.Delivery, ids []uuid.UUID) error {
-	var rows []delivery.Row
-	if len(ids) > 0 {
-		err := c.w.cfg.Retry.Do(ctx, "read the rows of a chunk", nil, func(ctx context.Context) (err error) {
-			rows, err = c.rows(ctx, ids)
-			return err
-		})
-		if err != nil {
-			return err
-		}
+	messages, err := c.messagesOf(ctx, ids)
+	if err != nil {
+		return err
 	}
-	var messages []amqp.Message
+	if err := c.w.cfg.Messages.Publish(ctx, messages...); err != nil {
+		return err
+	}
+	return c.w.ack(d)
+}
+
+// messagesOf returns the messages that replace a chunk. A suspended lane cannot read the rows, so each gets one.
+func (c *Chunks) messagesOf(ctx context.Context, ids []uuid.UUID) (messages []amqp.Message, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	var rows []delivery.Row
+	s := c.w.suspension.Load()
+	err = c.w.cfg.Retry.Do(ctx, "read the rows of a chunk", s.givesUp, func(ctx context.Context) (err error) {
+		rows, err = c.rows(ctx, ids)
+		return err
+	})
+	if err != nil && s.givesUp(err) {
+		for _, id := range ids {
+			messages = append(messages, wakeup.WithBody(c.w.cfg.Type, wakeup.OnlyID(id), "", 0))
+		}
+		return messages, nil
+	}
 	for _, r := range rows {
 		// In the other final states, a dead letter or an alert may be missing.
 		if r.Status != delivery.Sent && r.Status != delivery.Cancelled {
 			messages = append(messages, wakeup.Message(r))
 		}
 	}
-	if err := c.w.cfg.Messages.Publish(ctx, messages...); err != nil {
-		return err
-	}
-	return c.w.ack(d)
+	return messages, err
 }
 
 // take puts a token into tokens, unless ctx ends first.

@@ -108,7 +108,7 @@ func (w *Worker) Next(ctx context.Context, claim ClaimNext, leave func()) (found
 	defer giveUp()
 	j.claim = func(ctx context.Context) (won delivery.Claim, lease held, err error) {
 		if found {
-			return w.claim(ctx, j.id)
+			return w.claim(ctx, j)
 		}
 		err = w.cfg.Retry.Do(ctx, "claim", nil, func(ctx context.Context) (err error) {
 			won, lease.since, err = claim(ctx)

@@ -20,11 +20,11 @@ const filterFor = 10 * time.Second
 // returns the others. The messages of the ended rows may be acked: their alerts and dead letters exist.
 // After any error it returns all ids, and leaves them to their claims.
 func (w *Worker) filter(ctx context.Context, ids ...uuid.UUID) []uuid.UUID {
-	if w.cfg.EndUnsendable == nil {
+	if w.cfg.EndUnsendable == nil || w.suspension.Load().active.Load() {
 		return ids
 	}
 	var settled []delivery.Row
-	err := w.cfg.Retry.Do(ctx, "cancel", nil, func(ctx context.Context) (err error) {
+	err := w.cfg.Retry.Do(ctx, "cancel", w.suspension.Load().givesUp, func(ctx context.Context) (err error) {
 		settled, err = w.cfg.EndUnsendable(ctx, ids)
 		return err
 	})

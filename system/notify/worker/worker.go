@@ -30,12 +30,12 @@
 //     an email lasts as long as its worker waits for the reply.
 //   - What is known at the end of the drain time is recorded.
 //   - While Postgres or RabbitMQ is unavailable the delivery is kept: never acked,
-//     never requeued (AC8, TRAP-M6-2).
+//     never requeued (AC8, TRAP-M6-2). Only a lane that is suspended returns those that it has not claimed, once.
 //   - A message whose handling panics, or fails while Postgres works, is put aside
 //     with an alert, and the others continue. Its row stays as it is, so that the
 //     policy decides as after a crash.
-//   - Every branch ends in an ack, a crash, the end of the process, or the withdrawal of a lane
-//     that cannot send while another process can (M6-18, TRAP-M6-11).
+//   - Every branch ends in an ack, a crash, the end of the process, or the suspension or withdrawal of a lane
+//     that cannot send (M6-18, TRAP-M6-11).
 //
 // It must not import the SMTP client, Kafka or the database driver.
 package worker
@@ -184,6 +184,7 @@ type Worker struct {
 	dialling   context.Context // has the values for its dials
 	state      scheduler.LaneChanged
 
+	suspension  atomic.Pointer[suspension]
 	unacked     unackedSet
 	lastSettled atomic.Pointer[time.Time] // see needsFilter
 
@@ -223,11 +224,12 @@ func New(cfg Config) *Worker {
 		w.dispatcher.router = router
 		router.Follow = w.order
 	}
+	w.suspension.Store(newSuspension())
 	w.stopping, w.Stop = context.WithCancel(context.Background())
 	return w
 }
 
-// Handle handles one delivery. It returns without an ack only when ctx ends or the lane is withdrawn: then
+// Handle handles one delivery. It returns without an ack only when ctx ends or the lane is withdrawn or suspended: then
 // the broker delivers it again.
 func (w *Worker) Handle(ctx context.Context, d *amqp.Delivery) {
 	w.handle(ctx, &job{d: d, leavesAtOnce: w.laneConfig.MaxSize < unlimited})
@@ -287,7 +289,7 @@ func (w *Worker) decodeAndRun(ctx context.Context, j *job) error {
 	if millis, ok := j.d.Headers[contract.HeaderDueSince].(int64); ok {
 		j.facts.Age = time.Since(time.UnixMilli(millis))
 	}
-	j.claim = func(ctx context.Context) (delivery.Claim, held, error) { return w.claim(ctx, id) }
+	j.claim = func(ctx context.Context) (delivery.Claim, held, error) { return w.claim(ctx, j) }
 	return w.run(ctx, w.stopping, j)
 }
 
@@ -306,6 +308,9 @@ func decode(body []byte) (contract.Message, uuid.UUID, error) {
 
 // run takes the turns that the scheduler gives an email, until its delivery is acked. The end of waiting ends only a wait.
 func (w *Worker) run(ctx, waiting context.Context, j *job) error {
+	if w.suspension.Load().active.Load() {
+		return w.giveBack(ctx, j.d)
+	}
 	j.began = time.Now()
 	askAgain := w.askRouter()
 	w.offer(ctx, j)
@@ -322,10 +327,13 @@ func (w *Worker) run(ctx, waiting context.Context, j *job) error {
 			return ctx.Err()
 		case <-waiting.Done():
 			return waiting.Err()
+		case <-w.suspension.Load().begun:
+			w.leave(j)
+			return w.giveBack(ctx, j.d)
 		case <-askAgain:
 			askAgain = w.askRouter()
 		case turn := <-j.turns:
-			if turn.Return {
+			if turn.Return || w.suspension.Load().active.Load() {
 				return w.giveBack(ctx, j.d)
 			}
 			again, err := w.claimAndSend(ctx, j, turn)
@@ -370,13 +378,13 @@ func growStack() { runtime.KeepAlive(new([20 << 10]byte)) }
 // claim claims the row. The lease is counted from before the statement, so it
 // ends here no later than in the database. Every repetition carries the same claim
 // id: the database may have committed a claim whose answer was lost.
-func (w *Worker) claim(ctx context.Context, id uuid.UUID) (delivery.Claim, held, error) {
+func (w *Worker) claim(ctx context.Context, j *job) (delivery.Claim, held, error) {
 	var claim delivery.Claim
 	var asked time.Time
 	claimID := uuid.New()
-	err := w.cfg.Retry.Do(ctx, "claim", noRow, func(ctx context.Context) (err error) {
+	err := w.repeatClaim(ctx, j, func(ctx context.Context) (err error) {
 		asked = w.cfg.Now()
-		claim, err = w.cfg.Store.Claim(ctx, id, claimID)
+		claim, err = w.cfg.Store.Claim(ctx, j.id, claimID)
 		return err
 	})
 	return claim, held{since: asked, until: asked.Add(claim.LeaseLeft)}, err

@@ -1,0 +1,55 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"mailproof/system/retry"
+)
+
+// bridgeHeldUp is the age of a batch of events from which Postgres may answer pings, and yet refuse to write.
+const bridgeHeldUp = 5 * time.Second
+
+const (
+	// connectTime is how long a probe waits for RabbitMQ, so that an ordinary start logs no failure.
+	connectTime = 3 * time.Second
+	connectPoll = 20 * time.Millisecond
+)
+
+// pingForBridge returns nil if this process reaches the servers that its bridge needs.
+func (s *service) pingForBridge(ctx context.Context) error {
+	if err := awaitRabbitMQ(ctx, s.publisher.Connected); err != nil {
+		return err
+	}
+	return s.pingDatabase(ctx)
+}
+
+// probeForLanes returns nil if the lanes have their servers. Without RabbitMQ they have nothing to return, but must
+// wait for the bridge afterwards. Without only the publisher they go on, because emptying the queues may be the repair.
+func (s *service) probeForLanes(ctx context.Context) error {
+	if err := awaitRabbitMQ(ctx, func() bool { return s.publisher.Connected() || s.lanesUp() }); err != nil {
+		return err
+	}
+	if s.bridgeConsumer.Busy() > bridgeHeldUp {
+		return s.canWrite(s.pool, s.store)(ctx)
+	}
+	return s.pingDatabase(ctx)
+}
+
+func awaitRabbitMQ(ctx context.Context, connected func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	for !connected() {
+		if retry.Sleep(ctx, connectPoll) != nil {
+			return errors.New("not connected to RabbitMQ")
+		}
+	}
+	return nil
+}
+
+func (s *service) pingDatabase(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
+	defer cancel()
+	return s.pool.Ping(ctx)
+}
