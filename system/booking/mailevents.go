@@ -68,7 +68,7 @@ func NewMailEvents(cfg MailEventsConfig, reg prometheus.Registerer) *MailEvents 
 		MemberVariable: "BOOKINGD_INSTANCE",
 		SessionTimeout: cfg.SessionTimeout, Committed: func() { failpoint.At(fpCommitted) },
 		Handler: kafka.Handler{Handle: m.handleRecords, Works: m.works, Park: m.park},
-		Retry:   retry.Retrier{Backoff: retry.Default(), Log: cfg.Log}, Log: cfg.Log,
+		Retry:   retry.Retrier{Backoff: retry.Default(), Log: cfg.Log}, Log: cfg.Log, Ping: m.ping,
 	})
 	reg.MustRegister(m.consumed, m.lag, observe.Busy("booking_mail_events_batch_seconds", m.consumer.Busy))
 	return m
@@ -125,6 +125,12 @@ func (m *MailEvents) handleRecords(ctx context.Context, records []*kgo.Record) e
 	}
 	failpoint.At(fpWritten)
 	return nil
+}
+
+func (m *MailEvents) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
+	defer cancel()
+	return m.cfg.Mails.Pool.Ping(ctx)
 }
 
 // works tests the database: it stores a dummy event and rolls back.

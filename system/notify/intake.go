@@ -38,7 +38,7 @@ func (s *service) newBridge(requests request.Config) *kafka.Consumer {
 	}
 	consumer := kafka.NewConsumer(kafka.Config{
 		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Topic: s.cfg.KafkaTopic, Group: s.cfg.KafkaGroup, Member: "notifyd-" + s.cfg.Instance,
-		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention,
+		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention, Ping: s.pingForBridge,
 		SessionTimeout: s.cfg.KafkaSessionTimeout, Committed: b.Committed, Retry: s.retry, Log: s.log,
 		Handler: kafka.Handler{Begin: s.holdCancelled, Handle: handle, Works: s.bridgeWorks, Park: b.Park, Finish: finish},
 	})

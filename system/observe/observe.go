@@ -68,7 +68,7 @@ func (p *pool) Collect(ch chan<- prometheus.Metric) {
 // Busy exports how long a Kafka consumer has been processing its present batch.
 func Busy(name string, busy func() time.Duration) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: name, Help: "How long the consumer has been processing the present batch of events; alert above 60.",
+		Name: name, Help: "How long the consumer has been processing the present batch of events, or waiting outside its group for a server; alert above 60.",
 	}, func() float64 { return busy().Seconds() })
 }
 
