@@ -89,6 +89,9 @@ func drawFloodFaults(t *rapid.T, r *rand.Rand, s Schedule) (all []Scheduled) {
 
 // of returns the scenario that one variant runs: see [Scenario.Drawn].
 func (s Scenario) of(v Variant, seed uint64) Scenario {
+	if s.systemOf != nil {
+		s.System = s.systemOf(v)
+	}
 	if s.Drawn == nil {
 		return s
 	}

@@ -100,6 +100,8 @@ type Scenario struct {
 	waiting  int           // marketing emails that must wait while tickets are measured
 	p95Limit time.Duration // of all tickets; 0 means none
 	first    bool          // it runs alone, before all others
+	// systemOf replaces System for one variant. May be nil.
+	systemOf func(v Variant) System
 }
 
 // Variant is one combination of policy and server.
@@ -111,7 +113,7 @@ type Variant struct {
 	HTTP bool
 	// Release is the commit of an earlier release whose services run at the start; "": today's.
 	Release   string
-	procedure string // of the scenario recovery
+	procedure string // of the scenarios recovery and handover
 }
 
 func (v Variant) Name() string {
@@ -321,6 +323,7 @@ func All(d Draw) []Scenario {
 		offsetReset(),
 		upgrade(),
 		recovery(),
+		handover(),
 		RandomInput(0),
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }

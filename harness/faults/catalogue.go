@@ -331,6 +331,11 @@ var catalogue = []Kind{
 		Name: "started-before-parts", Text: "the services are started before Postgres, RabbitMQ and Kafka",
 		Harm: ev.Breaking(ev.Down, ev.Postgres, ev.RabbitMQ, ev.Kafka), Used: InScenarios, Unready: true,
 	},
+	{Name: "instance-stopped", Text: "one of two instances gets SIGTERM, and is not started again", Harm: ev.Breaking(ev.Stopped), Used: InScenarios},
+	{
+		Name: "instance-loses-server", Text: "a server refuses one of two instances from its start, or falls silent for it later",
+		Harm: ev.Breaking(ev.Mixed), Used: InScenarios,
+	},
 
 	// An upgrade of the notification system.
 	{

@@ -1,0 +1,184 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+)
+
+const (
+	peerTakesOver = "peer-takes-over"
+
+	faultInstanceStopped = "instance-stopped"
+	faultInstanceCutOff  = "instance-loses-server"
+
+	// The longest waits that the manual promises: after a clean stop, and beside an instance that lacks a server.
+	stopHandoverLimit   = 10 * time.Second
+	outageHandoverLimit = time.Minute
+
+	// handoverCustomers is the size of each group of customers. In one run of 4,096, a group has none in the
+	// partitions of the instance that fails.
+	handoverCustomers = 12
+)
+
+// handoverCase is what happens to the second of two instances of a program.
+type handoverCase struct {
+	program string
+	stops   bool // cleanly and for good; otherwise it lacks server
+	server  evidence.Server
+	// fromStart lets the server refuse it from its start. Otherwise the server falls silent while it holds work.
+	fromStart bool
+}
+
+func handoverCases() (all []handoverCase) {
+	for _, p := range []struct {
+		program string
+		servers []evidence.Server
+	}{
+		{"bookingd", []evidence.Server{evidence.Postgres, evidence.Kafka}},
+		{"notifyd", []evidence.Server{evidence.Postgres, evidence.Kafka, evidence.RabbitMQ, evidence.MailServer}},
+		{"monolithd", []evidence.Server{evidence.Postgres, evidence.RabbitMQ, evidence.MailServer}},
+	} {
+		all = append(all, handoverCase{program: p.program, stops: true})
+		for _, server := range p.servers {
+			all = append(all, handoverCase{program: p.program, server: server, fromStart: true}, handoverCase{program: p.program, server: server})
+		}
+	}
+	return all
+}
+
+func (c handoverCase) name() string {
+	server := strings.ReplaceAll(strings.ToLower(string(c.server)), " ", "-")
+	switch {
+	case c.stops:
+		return c.program + "-stops"
+	case c.fromStart:
+		return c.program + "-starts-without-" + server
+	}
+	return c.program + "-loses-" + server
+}
+
+func (c handoverCase) fault() string {
+	if c.stops {
+		return faultInstanceStopped
+	}
+	return faultInstanceCutOff
+}
+
+// system has the default settings of the services, also those that the harness otherwise shortens.
+func (c handoverCase) system() System {
+	s := System{
+		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
+		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, OwnTemplates: true,
+		Env: map[string]string{
+			"NOTIFYD_KAFKA_SESSION_TIMEOUT": "45s", "BOOKINGD_MAIL_EVENTS_SESSION_TIMEOUT": "45s",
+			"NOTIFYD_TICKET_PREFETCH": "10", "NOTIFYD_LEASE_MARGIN": "5s",
+		},
+	}
+	switch c.program {
+	case "bookingd":
+		s.BookingServices = 2
+	case "notifyd":
+		s.MailServices = 2
+	case "monolithd":
+		s.MailServices = 2
+		s.Monolith = true
+		s.WakeUps = c.server == evidence.RabbitMQ
+		s.Lease = time.Minute
+		s.MaxAttempts = 5
+		s.RetryDelays = append(s.RetryDelays, 15*time.Minute)
+	}
+	return s
+}
+
+func handoverLimit(fault string) time.Duration {
+	if fault == faultInstanceStopped {
+		return stopHandoverLimit
+	}
+	return outageHandoverLimit
+}
+
+// handover has a variant for each of the [handoverCases]. They have few customers and mostly wait, so several run at once.
+func handover() Scenario {
+	cases := map[Variant]handoverCase{}
+	s := Scenario{
+		Name:       "handover",
+		Title:      "of two instances with default settings, one stops for good or lacks one of its servers, and the other takes over",
+		Proves:     []string{"A2-03", "A2-10"},
+		Minimums:   evidence.Minimums{Confirmed: handoverCustomers},
+		Checks:     append(everyEmail(), peerTakesOver),
+		System:     handoverCase{}.system(),
+		systemOf:   func(v Variant) System { return cases[v].system() },
+		Load:       Load{Baseline: handoverCustomers, PerSecond: 5},
+		FaultNames: []string{faultInstanceStopped, faultInstanceCutOff},
+		FaultsOf:   func(v Variant) []string { return []string{cases[v].fault()} },
+		Faults: func(env *Env) []faults.Fault {
+			return faults.Sequence(evidence.Now, nil, handoverOutage(env, cases[env.Variant]))
+		},
+		Quiesce: 90 * time.Second, // the second message of an email may wait in the retry queue of one minute
+		Expect:  time.Minute,
+	}
+	for _, c := range handoverCases() {
+		v := Variant{Policy: atLeastOnce().Policy, procedure: c.name()}
+		cases[v] = c
+		s.Variants = append(s.Variants, v)
+	}
+	return s
+}
+
+func checkPeerTakesOver(c *checking) {
+	for _, f := range injectedFaults(c.History) {
+		var longest time.Duration
+		for _, key := range c.Keys {
+			m := c.Mails[key]
+			switch request := firstAcknowledged(m); {
+			case request == nil:
+			case request.Name == evidence.OpNotify:
+				checkReminderIsStopped(c, f, m)
+			case request.Call >= f.Start:
+				longest = max(longest, checkTicketIsTakenOver(c, f, m, request.Return))
+			}
+		}
+		c.measure("longest wait of a ticket", longest.Seconds(), "s", "from its confirmation to the mail server, during "+f.Name)
+	}
+}
+
+// checkTicketIsTakenOver returns how long the ticket has waited during the fault.
+func checkTicketIsTakenOver(c *checking, f evidence.Fault, m *verify.Mail, confirmed int64) time.Duration {
+	c.looked(1)
+	limit := handoverLimit(f.Name)
+	deadline := confirmed + int64(limit)
+	arrived := acceptedAt(m)
+	isReportedLate := slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
+		return Deed(o.Name) == Ask && o.Answer == "pending" && o.Call > deadline
+	})
+	switch {
+	case arrived == 0 || arrived > f.End:
+		arrived = f.End
+		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was not delivered during %s on %s", f.Name, f.Target))
+	case arrived > deadline:
+		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket waited for %.1f s, and the limit is %s", seconds(arrived-confirmed), limit))
+	case isReportedLate:
+		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was delivered, and still reported as pending %s after its confirmation", limit))
+	}
+	return time.Duration(arrived - confirmed)
+}
+
+func checkReminderIsStopped(c *checking, f evidence.Fault, m *verify.Mail) {
+	c.looked(1)
+	arrived := acceptedAt(m)
+	i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return Deed(o.Name) == Cancel && o.Outcome == evidence.OpOK })
+	switch {
+	case arrived == 0:
+	case i < 0 || arrived < m.Ops[i].Return+int64(handoverLimit(f.Name)):
+		c.find(verify.Invalid, m.Key, "the booking was not cancelled early enough before its reminder")
+	default:
+		cancelled := m.Ops[i].Return
+		c.missedFor(m.Key, cancelled, arrived, fmt.Sprintf("the reminder was sent %.1f s after its booking was cancelled", seconds(arrived-cancelled)))
+	}
+}

@@ -1,0 +1,249 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/faults/proxy"
+	"mailproof/harness/targets"
+)
+
+const (
+	// takeWorkTime is what an instance gets to take the outbox's lock or its partitions. No event can end that wait,
+	// because one that lacks a server must take nothing.
+	takeWorkTime = 3 * time.Second
+	// reminderMargin is for the steps between the request of a reminder and its cancellation.
+	reminderMargin = 25 * time.Second
+	// handoverPace is the time between two customers, and between two looks at their emails.
+	handoverPace = 250 * time.Millisecond
+)
+
+// routes has the setting that names each server, and its protocol.
+var routes = map[evidence.Server]struct {
+	setting  string
+	protocol proxy.Protocol
+}{
+	evidence.Postgres:   {"DATABASE_URL", proxy.Postgres},
+	evidence.Kafka:      {"KAFKA_BROKERS", proxy.Kafka},
+	evidence.RabbitMQ:   {"AMQP_URLS", proxy.RabbitMQ},
+	evidence.MailServer: {"SMTP_ADDR", proxy.Bytes},
+}
+
+var loopbackAddress = regexp.MustCompile(`(127\.[\d.]+|localhost):\d+`)
+
+// configurable is a process with settings of its own.
+type configurable interface {
+	faults.Stoppable
+	Setting(name string) string
+	Set(name, value string)
+}
+
+// handingOver is one run of a [handoverCase].
+type handingOver struct {
+	handoverCase
+	env       *Env
+	desk      targets.Desk
+	customers *clients
+	victim    configurable
+	peer      faults.Stoppable // gets the customers' requests
+	proxy     *proxy.Proxy     // between the victim and its server
+	reminders []targets.Notification
+}
+
+func handoverOutage(env *Env, c handoverCase) faults.Outage {
+	victim, ok := env.Process(c.program + "-2").(configurable)
+	if !ok {
+		return faults.Outage{Title: c.fault(), Unavailable: errors.New("the target has no second process with settings of its own")}
+	}
+	h := &handingOver{
+		handoverCase: c, env: env, desk: env.Site().Desk, customers: newClients(env.Target, evidence.Now, env.Record),
+		victim: victim, peer: env.stoppable(c.program + "-1"),
+	}
+	o := faults.Outage{Title: c.fault(), Target: victim.Name(), Processes: []string{victim.Name()}, Prepare: h.prepare, Inject: h.inject}
+	if c.stops {
+		return o
+	}
+	o.Harm = evidence.Breaking(evidence.Stalled, c.server)
+	if c.fromStart {
+		o.Harm = evidence.Breaking(evidence.Down, c.server)
+	}
+	o.Unavailable = h.reroute()
+	o.Cleanup = h.repair
+	o.Restore = func(ctx context.Context) (string, error) { return "", h.repair(ctx) }
+	return o
+}
+
+// reroute gives the victim a proxy of its own, from its next start to the end of the variant.
+func (h *handingOver) reroute() (err error) {
+	route := routes[h.server]
+	setting := h.victim.Setting(route.setting)
+	servers := loopbackAddress.FindAllString(setting, -1)
+	if len(servers) == 0 {
+		return fmt.Errorf("%s of %s names no server on loopback", route.setting, h.victim.Name())
+	}
+	h.proxy, err = proxy.Start(route.protocol, servers...)
+	if err != nil {
+		return err
+	}
+	closeEnv := h.env.Close
+	h.env.Close = func(ctx context.Context) error { return errors.Join(closeEnv(ctx), h.proxy.Close()) }
+	h.victim.Set(route.setting, loopbackAddress.ReplaceAllStringFunc(setting, func(server string) string {
+		addr, _ := h.proxy.Addr(server)
+		return addr
+	}))
+	return nil
+}
+
+// prepare leaves the victim stopped if the fault begins with its start, and otherwise with its share of the work.
+func (h *handingOver) prepare(ctx context.Context) error {
+	if err := stopCleanly(ctx, h.victim); err != nil {
+		return err
+	}
+	if !h.fromStart {
+		if err := h.victim.Restart(ctx); err != nil {
+			return err
+		}
+		if err := h.offerWork(ctx); err != nil {
+			return err
+		}
+	}
+	return h.requestReminders(ctx)
+}
+
+// offerWork lets the victim take what it will. bookingd's outbox is free only while the peer restarts.
+func (h *handingOver) offerWork(ctx context.Context) error {
+	if h.program != "bookingd" {
+		return faults.For(takeWorkTime)(ctx)
+	}
+	if err := stopCleanly(ctx, h.peer); err != nil {
+		return err
+	}
+	pause(ctx, takeWorkTime)
+	if err := h.peer.Restart(ctx); err != nil {
+		return err
+	}
+	return faults.For(takeWorkTime)(ctx)
+}
+
+func stopCleanly(ctx context.Context, p faults.Stoppable) error {
+	if err := p.Terminate(ctx); err != nil {
+		return err
+	}
+	return errorOf(p.AwaitEnd(ctx))
+}
+
+// requestReminders gives each booking of the baseline a reminder that falls due after the hand-over.
+func (h *handingOver) requestReminders(ctx context.Context) error {
+	for _, b := range h.env.Plan.Baseline {
+		b.Reminder = Duration(handoverLimit(h.fault()) + reminderMargin)
+		n := b.reminder().asked(b.ID)
+		h.reminders = append(h.reminders, n)
+		o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms}
+		if err := h.customers.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { h.desk.Remind(ctx, o, n) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inject keeps the fault in place until the peer has done all the work, or has missed its limit.
+func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
+	if err := h.breakVictim(ctx); err != nil {
+		return faults.Witness{}, err
+	}
+	first := h.sellTickets(ctx, "during") // before the cancellations, which must get past a ticket that is stuck
+	for _, b := range h.env.Plan.Baseline {
+		if err := h.customers.step(ctx, b, Cancel, 1); err != nil {
+			return faults.Witness{}, err
+		}
+	}
+	if h.awaitTickets(ctx, first) {
+		h.awaitTickets(ctx, h.sellTickets(ctx, "after")) // the victim must not take the work back
+	}
+	for _, n := range h.reminders {
+		awaitUntil(ctx, n.Terms.SendAfter.Add(ac6), func() bool {
+			state, err := h.desk.State(ctx, n.DedupeKey())
+			return err == nil && !unfinished(state)
+		})
+	}
+	return h.witness(), ctx.Err()
+}
+
+func (h *handingOver) breakVictim(ctx context.Context) error {
+	switch {
+	case h.stops:
+		return stopCleanly(ctx, h.victim)
+	case h.fromStart:
+		h.proxy.Refuse(true)
+		if err := h.victim.Begin(ctx); err != nil {
+			return err
+		}
+		return h.offerWork(ctx)
+	}
+	h.proxy.Stall(true)
+	return nil
+}
+
+func (h *handingOver) sellTickets(ctx context.Context, group string) []Booking {
+	bookings := make([]Booking, handoverCustomers)
+	for i := range bookings {
+		id := fmt.Sprintf("%s-%d-%d", group, h.env.Seed, i+1)
+		bookings[i] = Booking{ID: id, Recipient: id + "@customers.test", At: Duration(time.Duration(i) * handoverPace)}
+	}
+	h.customers.drive(ctx, evidence.Now(), bookings, nil)
+	return bookings
+}
+
+// awaitTickets reports whether the customers were told in time that their tickets were sent.
+func (h *handingOver) awaitTickets(ctx context.Context, bookings []Booking) (inTime bool) {
+	inTime = awaitUntil(ctx, time.Now().Add(handoverLimit(h.fault())), func() bool {
+		return !slices.ContainsFunc(bookings, func(b Booking) bool {
+			status, err := h.env.Target.(reporting).ReportedStatus(ctx, b.ID)
+			return err != nil || status == "pending"
+		})
+	})
+	for _, b := range bookings {
+		_ = h.customers.step(ctx, b, Ask, 1) // the history has its outcome
+	}
+	return inTime
+}
+
+func awaitUntil(ctx context.Context, deadline time.Time, done func() bool) bool {
+	for !done() {
+		if time.Now().After(deadline) || !pause(ctx, handoverPace) {
+			return false
+		}
+	}
+	return true
+}
+
+func (h *handingOver) witness() faults.Witness {
+	name := h.victim.Name()
+	switch {
+	case h.stops:
+		return faults.Witness{Text: name + " ended after SIGTERM, and was not started again", Count: 1}
+	case h.fromStart && h.victim.Running():
+		return faults.Witness{Text: fmt.Sprintf("%s ran while its address of %s refused all connections", name, h.server), Count: 1}
+	case h.proxy.Stalled() > 0:
+		return faults.Witness{Text: fmt.Sprintf("%d messages between %s and %s never arrived", h.proxy.Stalled(), name, h.server), Count: 1}
+	}
+	return faults.Witness{}
+}
+
+func (h *handingOver) repair(ctx context.Context) error {
+	h.proxy.Reset()
+	h.proxy.Stall(false)
+	h.proxy.Refuse(false)
+	if !h.fromStart {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
+	defer cancel()
+	return h.victim.AwaitReady(ctx)
+}
