@@ -21,6 +21,7 @@ import (
 	"mailproof/system/internal/accounts"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/expiry"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/outage"
@@ -151,7 +152,7 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.worker.SetLimits(memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}), smscap.Caps{})
 	s.worker.Standby(s.accounts.Standby, s.loop)
 	s.sweeper = sweeper.New(sweeper.Config{
-		Store: s.emails, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
+		Store: expiry.Store{Store: s.emails, Pool: pool, Raiser: s.alerts}, Messages: messages, Dead: dead, Alerts: s.alerts, Metrics: s.metrics, Log: log,
 		Grace: cfg.Lease, Batch: 500, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, PublishTimeout: cfg.StatementTimeout,
 	})
 	if len(cfg.AMQPURLs) > 0 {

@@ -24,7 +24,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -37,6 +36,7 @@ import (
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/campaignwatch"
+	"mailproof/system/internal/expiry"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/lanes"
@@ -579,29 +579,7 @@ func (s *service) addLane(l laneSpec) error {
 }
 
 // sweeperStore implements the sweeper's Store.
-type sweeperStore struct {
-	*delivery.Store
-	pool   *pgxpool.Pool
-	alerts *alerts.Raiser
-}
-
-// Expire ends rows and raises their alerts, both or neither.
-func (n sweeperStore) Expire(ctx context.Context, limit int) (rows []delivery.Row, err error) {
-	var announceAlerts func()
-	err = pgx.BeginFunc(ctx, n.pool, func(tx pgx.Tx) error {
-		inside := n.Store.On(tx)
-		if rows, err = inside.Expire(ctx, limit); err != nil {
-			return err
-		}
-		announceAlerts, err = n.alerts.RaiseIn(ctx, inside, sweeper.AlertsOf(rows)...)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("expire: %w", err)
-	}
-	announceAlerts()
-	return rows, nil
-}
+type sweeperStore struct{ expiry.Store }
 
 func (s *service) sweeper() *sweeper.Sweeper {
 	swept := []sweeper.Lane{
@@ -612,7 +590,7 @@ func (s *service) sweeper() *sweeper.Sweeper {
 		swept = append(swept, sweeper.Lane{Type: t, Prefetch: s.cfg.TicketPrefetch})
 	}
 	return sweeper.New(sweeper.Config{
-		Store: sweeperStore{Store: s.store, pool: s.pool, alerts: s.alerts}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
+		Store: sweeperStore{expiry.Store{Store: s.store, Pool: s.pool, Raiser: s.alerts}}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
 		Grace: s.cfg.SweeperGrace, Batch: s.cfg.SweeperBatch, Rate: s.cfg.SweeperRate,
 		Retention: s.cfg.Retention, Lanes: swept, Timeout: s.cfg.StatementTimeout,
 		// Two confirm timeouts leave time to repeat a publish once.

@@ -67,7 +67,7 @@ func (n sweeperStore) DeleteFinished(ctx context.Context, keep time.Duration, li
 	if err != nil || finished >= int64(limit) {
 		return finished, err
 	}
-	refused, err := smscap.Caps{DB: n.pool}.DeleteRefused(ctx, keep, limit-int(finished))
+	refused, err := smscap.Caps{DB: n.Pool}.DeleteRefused(ctx, keep, limit-int(finished))
 	return finished + refused, err
 }
 
