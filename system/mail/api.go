@@ -66,6 +66,7 @@ func (a *api) connect(provider string, agents []string) error {
 		a.agents <- name
 	}
 	a.transport = &http.Transport{
+		Proxy:       http.ProxyFromEnvironment,
 		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
 		MaxConnsPerHost: len(agents), MaxResponseHeaderBytes: maxAnswer, Protocols: new(http.Protocols),
 		// Some servers answer twice, and net/http takes the second answer for that

@@ -51,7 +51,7 @@ func NewHTTPLog(addr string, onePerAttempt bool) (*HTTPLog, error) {
 func logClient(interval time.Duration) *http.Client {
 	return &http.Client{
 		Transport: &politeTransport{
-			Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 1, IdleConnTimeout: 10 * time.Second},
+			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableCompression: true, MaxIdleConnsPerHost: 1, IdleConnTimeout: 10 * time.Second},
 			limit:     rate.NewLimiter(rate.Every(interval), 1),
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
