@@ -171,7 +171,8 @@ func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (
 	}
 	for _, t := range whole.Tags {
 		if t.Name == l.cfg.Tag {
-			return t.Value == l.cfg.ValueOf(row.DedupeKey), nil
+			// Another installation on the account may use the same key.
+			return t.Value == l.cfg.ValueOf(row.DedupeKey) && !address.AreOthers(m.To, row.Recipient), nil
 		}
 	}
 	// The email may have been rendered before tags were added, or the answer omits them. Ignoring

@@ -60,6 +60,7 @@ func TestListShowsWhatTheProviderHas(t *testing.T) {
 	postMail(t, api, "ticket:lost", "lost@x.test")
 	postMail(t, api, "ticket:other", "Twice@x.test")
 	postMail(t, api, "ticket:idn", "anna@xn--bcher-kva.test")
+	postMail(t, api, "ticket:shared", "joanna@x.test")
 	for i := range 250 {
 		postMail(t, api, fmt.Sprint("filler:", i), fmt.Sprintf("c%d@x.test", i))
 	}
@@ -75,6 +76,7 @@ func TestListShowsWhatTheProviderHas(t *testing.T) {
 		"never arrived":                 {claimedAt(claimed, "ticket:lost", "lost@x.test"), late, Absent},
 		"never arrived, it may still":   {claimedAt(claimed, "ticket:lost", "lost@x.test"), early, Open},
 		"another email to the same one": {claimedAt(claimed, "ticket:twice", "twice@x.test"), late, Absent},
+		"its key, to another recipient": {claimedAt(claimed, "ticket:shared", "anna@x.test"), late, Absent},
 		"its own, written otherwise":    {claimedAt(claimed, "ticket:other", "twice@X.test"), early, Found},
 		"its own, as punycode":          {claimedAt(claimed, "ticket:idn", "Anna@Bücher.test"), late, Found},
 	} {

@@ -43,8 +43,8 @@ func (h *Handler) suppress(ctx context.Context, key string, means meaning, e eve
 
 // recipient is empty unless the event names exactly one, as each email of ours has.
 func (e event) recipient() string {
-	var to []string
-	if json.Unmarshal(e.Data.To, &to) != nil || len(to) != 1 {
+	to := e.mailboxes()
+	if len(to) != 1 {
 		return ""
 	}
 	parsed, err := netmail.ParseAddress(to[0])
@@ -52,4 +52,17 @@ func (e event) recipient() string {
 		return ""
 	}
 	return parsed.Address
+}
+
+// mailboxes reads the field "to", a list or a single one.
+func (e event) mailboxes() []string {
+	var list []string
+	if json.Unmarshal(e.Data.To, &list) == nil {
+		return list
+	}
+	var single string
+	if json.Unmarshal(e.Data.To, &single) == nil {
+		return []string{single}
+	}
+	return nil
 }

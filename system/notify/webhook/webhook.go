@@ -20,6 +20,8 @@
 //     that comes before the outcome of the attempt is known.
 //   - Duplicates and any order are harmless: SENT is final, and a bounce is one
 //     event and one report however often it arrives.
+//   - An event about another recipient changes nothing. Resend posts the events of a whole
+//     account, where another installation may use the same keys.
 //   - Absence is never concluded: an event that did not come proves nothing.
 //
 // It must not send emails, and must not import a mail client.
@@ -46,6 +48,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/address"
 	"mailproof/system/internal/arrival"
 	"mailproof/system/notify/logging"
 )
@@ -184,7 +187,7 @@ type event struct {
 	Data struct {
 		EmailID string `json:"email_id"`
 		Tags    tags   `json:"tags"`
-		// To is read only when it is needed: see [event.recipient].
+		// To may have any form: see [event.mailboxes].
 		To json.RawMessage `json:"to"`
 		// One of them in an event of that type.
 		Bounce     reason `json:"bounce"`
@@ -267,12 +270,7 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 		h.done(w, Ignored, http.StatusOK, "webhook ignored: unknown email or event type", at...)
 		return
 	}
-	// First, and whatever the state of the row: a complaint may come after it was deleted.
-	if err := h.suppress(ctx, key, means, e); err != nil {
-		h.done(w, Failing, http.StatusServiceUnavailable, "webhook not recorded, the provider will repeat it", append(at, "error", err)...)
-		return
-	}
-	row, res, err := h.settle(ctx, key, e.Data.EmailID)
+	row, res, err := h.apply(ctx, key, means, e)
 	if err == nil && means.reported != "" && (res == Found || res == Known) {
 		if err = h.report(ctx, row, means, e); err == nil && means.returned {
 			res = Bounced
@@ -285,6 +283,8 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 	switch {
 	case err != nil:
 		h.done(w, Failing, http.StatusServiceUnavailable, "webhook not recorded, the provider will repeat it", append(at, "error", err)...)
+	case res == Ignored:
+		h.done(w, res, http.StatusOK, "webhook changes no email: none has this key and recipient", at...)
 	case res == NotYet:
 		h.done(w, res, http.StatusServiceUnavailable, "webhook comes before the attempt has ended", at...)
 	default:
@@ -330,15 +330,28 @@ func (h *Handler) recordCopy(ctx context.Context, row delivery.Row, means meanin
 	return nil
 }
 
-// settle makes a row SENT whose copy the provider has.
-func (h *Handler) settle(ctx context.Context, key, providerID string) (delivery.Row, Result, error) {
+// apply suppresses the address and settles the row, unless the event is about somebody else.
+func (h *Handler) apply(ctx context.Context, key string, means meaning, e event) (delivery.Row, Result, error) {
 	row, err := h.cfg.Store.ByKey(ctx, key)
-	if errors.Is(err, delivery.ErrNoRow) {
-		return row, Ignored, nil
-	}
-	if err != nil {
+	hasNoRow := errors.Is(err, delivery.ErrNoRow)
+	if err != nil && !hasNoRow {
 		return row, Failing, err
 	}
+	if address.AreOthers(e.mailboxes(), row.Recipient) {
+		return row, Ignored, nil
+	}
+	// First, and whatever the state of the row: a complaint may come after it was deleted.
+	if err := h.suppress(ctx, key, means, e); err != nil {
+		return row, Failing, err
+	}
+	if hasNoRow {
+		return row, Ignored, nil
+	}
+	return h.settle(ctx, row, e.Data.EmailID)
+}
+
+// settle makes a row SENT whose copy the provider has.
+func (h *Handler) settle(ctx context.Context, row delivery.Row, providerID string) (delivery.Row, Result, error) {
 	if row.Status == delivery.Unknown {
 		out, err := h.cfg.Store.Found(ctx, row.ID, providerID)
 		if err != nil {
