@@ -102,7 +102,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	for _, c := range s.cfg.Checks {
 		parts[c.Name] = "ok"
 		if err := c.Ask(ctx); err != nil {
-			status, parts[c.Name] = http.StatusServiceUnavailable, err.Error()
+			status = http.StatusServiceUnavailable
+			parts[c.Name] = s.http.Reason(r, err)
 		}
 	}
 	httpserver.JSON(w, status, withOldNames(parts))

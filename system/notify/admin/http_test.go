@@ -216,3 +216,13 @@ func TestFailuresHaveTheirStatus(t *testing.T) {
 	require.NotContains(t, body, "secret")
 	require.Contains(t, body, `"replayed":1`, "what was done before the failure")
 }
+
+func TestReadinessGivesNoReasonWithoutTheToken(t *testing.T) {
+	get := serve(t, Config{HTTP: httpserver.Config{Token: "0123456789abcdef"}, Checks: []Check{
+		{Name: "database", Ask: func(context.Context) error { return errors.New("user=shop") }},
+	}})
+	status, body := get("/readyz")
+	require.Equal(t, http.StatusServiceUnavailable, status)
+	require.Contains(t, body, "database")
+	require.NotContains(t, body, "shop")
+}
