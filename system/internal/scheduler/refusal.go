@@ -87,6 +87,9 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 // weighSuccess also takes an accepted email as proof against the providers that have deferred it.
 func (k *Link) weighSuccess(a *attempt) {
 	k.health.succeed(a)
+	if a.reply.Result == Accepted {
+		k.Lane.sentAt = max(k.Lane.sentAt, a.began)
+	}
 	for _, other := range k.Lane.links {
 		if f := a.entry.standings[other.index].deferral; f != nil && other != k && a.reply.Result == Accepted {
 			other.health.fail(a.entry, *f)

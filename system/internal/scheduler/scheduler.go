@@ -50,6 +50,7 @@ type Lane struct {
 	waiting    []*Entry
 	entries    int           // those that wait, and those that are claimed
 	busySince  time.Duration // since when it has had entries
+	sentAt     time.Duration // see [Reachability]
 	postponing int
 	stopped    bool
 	reported   LaneChanged

@@ -37,27 +37,45 @@ type withdrawal struct {
 // Reachability says whether a lane can reach its providers.
 type Reachability struct {
 	CutOff bool // it can connect or log in to none of them
-	// Fault is why this process cannot reach the first one, while another process seems to. A stated limit is no fault.
+	// Fault is why this process cannot reach the first one, while another process may. A stated limit is no fault.
 	Fault error
 	// FailedAt changes with each new failure.
 	FailedAt time.Duration
+	// FailingSince is when the first failure of Fault began.
+	FailingSince time.Duration
+	// PeerIsConnected: another process on the same account gets past the stage of Fault.
+	PeerIsConnected bool
+	// SentAt is when the lane's latest accepted attempt began; 0: it has had none.
+	SentAt time.Duration
 	// WantsEmail: it is withdrawn, and a probe is due for which a login is not enough.
 	WantsEmail bool
 }
 
 // Reachability is a query, which may be made outside a step.
 func (l *Lane) Reachability() Reachability {
-	r := Reachability{CutOff: l.isCutOff(), WantsEmail: l.wantsEmail()}
+	r := Reachability{CutOff: l.isCutOff(), WantsEmail: l.wantsEmail(), SentAt: l.sentAt}
 	k := l.links[0]
 	peerIsConnected := l.s.now < max(k.Provider.peersConnectedUntil, k.Provider.peersVouchedUntil)
 	// A connection says nothing about a failure that comes only with a recipient.
-	peerSeemsToWork := l.withdrawn || (peerIsConnected && k.reach.result.concernsEverybody())
+	r.PeerIsConnected = peerIsConnected && k.reach.result.concernsEverybody()
+	peerMayWork := l.withdrawn || r.PeerIsConnected
 	mayBeOwnLimit := k.reach.result == NoConnection && slices.ContainsFunc(k.Provider.links, (*Link).hasConnection)
-	if k.reach.unreachable && peerSeemsToWork && !mayBeOwnLimit && !k.reach.result.isLimit() {
+	if k.reach.unreachable && peerMayWork && !mayBeOwnLimit && !k.reach.result.isLimit() {
 		r.Fault = k.reach.cause
 		r.FailedAt = k.reach.failedAt
+		r.FailingSince = k.reach.since
 	}
 	return r
+}
+
+// CutOffLane returns a lane that can reach none of its providers, or nil. It is a query too.
+func (s *Scheduler) CutOffLane() *Lane {
+	for _, l := range s.lanes {
+		if l.isCutOff() {
+			return l
+		}
+	}
+	return nil
 }
 
 // SetWithdrawn makes a lane return its waiting entries and all that follow, or ends that.

@@ -27,6 +27,9 @@ type entry struct {
 type laneEntry struct {
 	CutOff     bool   `json:",omitempty"`
 	BudgetPeer string // its name among the peers of the lane's budget
+	// SentAt is when its latest accepted attempt began, by the database's clock. It is 0 without one, and nil in the
+	// entry of an earlier release. Only the alert depends on it.
+	SentAt *time.Duration `json:",omitempty"`
 }
 
 // roster is this process's copy of the row. Each process reads it in every round, but writes its entry only while a lane
@@ -38,6 +41,8 @@ type roster struct {
 	version int64
 	entries map[string]entry
 	readAt  time.Time
+	// clockAtRead is the database's clock at readAt.
+	clockAtRead time.Duration
 }
 
 // exchange reads the entries of the peers, and writes that of this process if anybody needs it.
@@ -79,6 +84,7 @@ func (r *roster) read(row budget.Row) {
 	maps.DeleteFunc(r.entries, func(_ string, e entry) bool { return (row.Now - e.Seen).Abs() > entryLife })
 	r.version = row.Version
 	r.readAt = time.Now()
+	r.clockAtRead = row.Now
 }
 
 func (r *roster) isNeeded() bool {

@@ -52,6 +52,7 @@ type Lane struct {
 	Intakes      []Intake
 	Budget       *budget.Budget // of its primary provider
 	Reachability func() scheduler.Reachability
+	Epoch        time.Time // the times in its reachability count from here
 	SetWithdrawn func(bool)
 }
 
@@ -114,8 +115,7 @@ func (w *Watch) round(ctx context.Context) {
 		l.state = l.Reachability()
 		l.untried.note(l.state.FailedAt == lastFailure)
 		l.cutOff.note(l.state.CutOff)
-		l.faulty.note(l.state.Fault != nil)
-		own[l.Name] = laneEntry{CutOff: l.state.CutOff, BudgetPeer: l.Budget.PeerName()}
+		own[l.Name] = laneEntry{CutOff: l.state.CutOff, BudgetPeer: l.Budget.PeerName(), SentAt: new(w.sentAt(l))}
 	}
 	_ = w.roster.exchange(ctx, own) // the workers report an unavailable database, and what is known of the peers expires
 	for _, l := range w.lanes {
@@ -124,6 +124,7 @@ func (w *Watch) round(ctx context.Context) {
 		} else if l.paused {
 			w.resume(l)
 		}
+		l.faulty.note(w.failsAlone(l))
 		if l.faulty.hasLasted(alertAfter) && !l.untried.hasLasted(staleAfter) {
 			w.alert(ctx, l)
 		}

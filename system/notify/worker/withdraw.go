@@ -15,11 +15,12 @@ import (
 func (w *Worker) Standby(watch *standby.Watch, intakes ...standby.Intake) {
 	watch.Add(standby.Lane{
 		Name: w.lane, Intakes: intakes, Budget: w.providers[w.laneConfig.Providers[0]].Account.budget,
-		Reachability: w.reachability, SetWithdrawn: w.setWithdrawn,
+		Reachability: w.reachability, Epoch: w.dispatcher.began, SetWithdrawn: w.setWithdrawn,
 	})
 }
 
 func (w *Worker) reachability() scheduler.Reachability {
+	w.registerInOutage()
 	w.dispatcher.mu.Lock()
 	defer w.dispatcher.mu.Unlock()
 	if w.waiting == nil {
@@ -28,7 +29,25 @@ func (w *Worker) reachability() scheduler.Reachability {
 	return w.waiting.Reachability()
 }
 
-// setWithdrawn is called only for a lane that was cut off, so it has had a delivery.
+// registerInOutage registers a lane that has had no delivery once another lane of its account is cut off. It then shares
+// the verdict of their breaker, and does not tell the other processes that it could take their emails.
+func (w *Worker) registerInOutage() {
+	d := w.dispatcher
+	d.mu.Lock()
+	cutOff := d.scheduler.CutOffLane()
+	isNeeded := cutOff != nil && w.waiting == nil
+	d.mu.Unlock()
+	if !isNeeded {
+		return
+	}
+	d.step(func() {
+		if w.waiting == nil { // a delivery may have come meanwhile
+			w.register(cutOff.Owner.(*Worker).dialling)
+		}
+	})
+}
+
+// setWithdrawn is called only for a lane that was cut off, so it is registered.
 func (w *Worker) setWithdrawn(withdrawn bool) {
 	w.dispatcher.step(func() { w.waiting.SetWithdrawn(withdrawn) })
 }
