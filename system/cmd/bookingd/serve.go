@@ -116,14 +116,14 @@ func handler(server *httpserver.Server, s *booking.Service, reg *prometheus.Regi
 	mux.Handle("/", server.Private(bookings))
 	// A database that is unavailable must not hide what else there is to scrape.
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { state(w, nil) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { state(w, ready(r.Context())) })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { state(server, w, r, nil) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { state(server, w, r, ready(r.Context())) })
 	return mux
 }
 
-func state(w http.ResponseWriter, err error) {
+func state(server *httpserver.Server, w http.ResponseWriter, r *http.Request, err error) {
 	if err != nil {
-		httpserver.JSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not ready", "reason": err.Error()})
+		httpserver.JSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not ready", "reason": server.Reason(r, err)})
 		return
 	}
 	httpserver.JSON(w, http.StatusOK, map[string]string{"status": "ok"})
