@@ -67,6 +67,13 @@ type Config struct {
 	// Remembers is how long the handler recognises an event that it has seen. A topic that keeps
 	// events longer causes a warning at the start. 0: for ever.
 	Remembers time.Duration
+	// MinRetention is how long an unread event stays useful. A topic that may delete events sooner
+	// causes a warning at the start. 0: no retention is too short.
+	MinRetention time.Duration
+	// Deleted, which may be nil, hears that a partition starts after the group's next offset, so that
+	// Kafka has deleted the records between them unread. next is -1 if the group may have no offset.
+	// It is repeated until it succeeds, before any later record is handled.
+	Deleted func(ctx context.Context, partition int32, next, start int64) error
 	// SessionTimeout: a process that is silent for longer loses its partitions.
 	// Default 45 s, Kafka's own.
 	SessionTimeout time.Duration
@@ -279,6 +286,9 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 		c.lastBatchTook = c.Busy()
 		c.began.Store(0)
 	}()
+	if err := c.reportDeleted(ctx, client, fetches); err != nil {
+		return true // ctx ended
+	}
 	if err := c.process(ctx, records); err != nil {
 		return true // ctx ended: not committed, read again
 	}

@@ -52,7 +52,7 @@ func consumeEvents(t *testing.T, broker *kfake.Cluster) (*Consumer, *logText) {
 	log := slog.New(slog.NewTextHandler(text, nil))
 	c := NewConsumer(Config{
 		Brokers: broker.ListenAddrs(), Topic: "events", Group: "g", Member: "m", MemberVariable: "X_INSTANCE", Remembers: 48 * time.Hour,
-		Log: log, Retry: retry.Retrier{Backoff: retry.Default(), Log: log},
+		MinRetention: 24 * time.Hour, Log: log, Retry: retry.Retrier{Backoff: retry.Default(), Log: log},
 		Handler: Handler{Handle: func(context.Context, []*kgo.Record) error { return nil }},
 	})
 	done := make(chan error, 1)
@@ -93,6 +93,31 @@ func TestUnsafeSettingsOfTheTopicAreLogged(t *testing.T) {
 			<-consumer.advised
 			require.Equal(t, c.loses, log.has("only one broker"))
 			require.Equal(t, c.repeats, log.has("keeps events longer"))
+		})
+	}
+}
+
+func TestSettingsThatDeleteUnreadEventsAreLogged(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]string{
+		"cleanup.policy=delete":         "",
+		"cleanup.policy=compact":        "is compacted",
+		"cleanup.policy=compact,delete": "is compacted",
+		"retention.ms=-1":               "",
+		"retention.ms=86400000":         "",
+		"retention.ms=3600000":          "is short",
+		"retention.bytes=1000000":       "limited by size",
+	} {
+		t.Run(setting, func(t *testing.T) {
+			t.Parallel()
+			name, value, _ := strings.Cut(setting, "=")
+			broker := fakeKafka(t, kfake.NumBrokers(1))
+			require.NoError(t, broker.CreateTopic("events", 1, map[string]string{name: value}))
+			consumer, log := consumeEvents(t, broker)
+			<-consumer.advised
+			for _, warning := range []string{"is compacted", "is short", "limited by size"} {
+				require.Equal(t, warning == want, log.has(warning), warning)
+			}
 		})
 	}
 }
