@@ -11,6 +11,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/unread"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/observe"
@@ -32,6 +33,7 @@ type sampler struct {
 	pool    *pgxpool.Pool
 	depth   *sweeper.BrokerDepth // not shared with the sweeper, because its calls block each other
 	lag     observe.Lag
+	unread  *unread.Watch
 	types   []contract.MailType
 	// panicked is called after a panic.
 	panicked func(ctx context.Context, task string, err error)
@@ -44,9 +46,14 @@ func newSampler(s *service) *sampler {
 			Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic,
 			ClientID: "notifyd-" + s.cfg.Instance + "-lag",
 		},
+		unread:   s.unreadWatch(),
 		types:    s.laneTypes(),
 		panicked: s.failed,
 	}
+}
+
+func (s *service) unreadWatch() *unread.Watch {
+	return &unread.Watch{DB: s.pool, Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Raise: s.alerts.Raise}
 }
 
 func (s *sampler) close() {
@@ -67,7 +74,12 @@ func (s *sampler) round(ctx context.Context) {
 	s.sample(ctx, "database", s.rows, metrics.MailsWaiting, metrics.MailsDue, metrics.OldestDue, metrics.MailsSending, metrics.LeasesExpired,
 		metrics.MailsUnknown, metrics.OldestUnknown, metrics.MailsDead, metrics.DeadUnpublished, metrics.ParkedEvents)
 	s.sample(ctx, "rabbitmq", s.queues, metrics.QueueMessages, metrics.QueueConsumers)
-	s.sample(ctx, "kafka", s.events, metrics.KafkaLag)
+	var partitions []observe.Partition
+	s.sample(ctx, "kafka", func(ctx context.Context) (err error) {
+		partitions, err = s.events(ctx)
+		return err
+	}, metrics.KafkaLag, metrics.KafkaCommitted)
+	s.sample(ctx, "database", func(ctx context.Context) error { return s.unread.Sample(ctx, partitions) })
 }
 
 func (s *sampler) sample(ctx context.Context, source string, take func(context.Context) error, gauges ...string) {
@@ -122,13 +134,15 @@ func (s *sampler) queues(ctx context.Context) error {
 	return nil
 }
 
-func (s *sampler) events(ctx context.Context) error {
+func (s *sampler) events(ctx context.Context) ([]observe.Partition, error) {
 	partitions, err := s.lag.Ask(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, p := range partitions {
-		s.metrics.Sample(metrics.KafkaLag, float64(p.Lag), strconv.Itoa(int(p.Partition)))
+		label := strconv.Itoa(int(p.Partition))
+		s.metrics.Sample(metrics.KafkaLag, float64(p.Lag), label)
+		s.metrics.Sample(metrics.KafkaCommitted, float64(p.Committed), label)
 	}
-	return nil
+	return partitions, nil
 }

@@ -115,6 +115,9 @@ func Partitions(ctx context.Context, admin *kadm.Client, group, topic string) ([
 		return nil, fmt.Errorf("committed offsets of group %s: %w", group, err)
 	}
 	starts, err := admin.ListStartOffsets(ctx, topic)
+	if err == nil {
+		err = starts.Error()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("oldest offsets of topic %s: %w", topic, err)
 	}

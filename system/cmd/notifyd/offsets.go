@@ -86,6 +86,12 @@ func printOffsets(out io.Writer, g offsets.Group, partitions []observe.Partition
 		lag += p.Lag
 	}
 	fmt.Fprintf(w, "group %s of topic %s: %s, %s behind\n", g.Group, g.Topic, words.Count(members, "member"), words.Count(int(lag), "event"))
+	for _, p := range partitions {
+		if 0 <= p.Committed && p.Committed < p.Start {
+			fmt.Fprintf(w, "partition %d: Kafka deleted the events at offsets %d to %d unread; re-emit them: docs/runbooks/README.md#eventsdeleted\n",
+				p.Partition, p.Committed, p.Start-1)
+		}
+	}
 	if err := w.Flush(); err != nil {
 		return fmt.Errorf("print: %w", err)
 	}

@@ -64,6 +64,8 @@ const (
 	MailOutage Kind = "mail-outage"
 	// InstanceCutOff: one process has been unable to connect or log in for a minute, while another seems to work.
 	InstanceCutOff Kind = "instance-cut-off"
+	// EventsDeleted: Kafka has deleted events before the bridge read them.
+	EventsDeleted Kind = "events-deleted"
 )
 
 func Kinds() []string {
@@ -72,7 +74,7 @@ func Kinds() []string {
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
 		CampaignFailing,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
-		MailOutage, InstanceCutOff,
+		MailOutage, InstanceCutOff, EventsDeleted,
 	} {
 		out = append(out, string(k))
 	}

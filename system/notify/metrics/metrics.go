@@ -118,6 +118,7 @@ func New() *Set {
 	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one in q.notify.campaign covers up to 250 emails", "queue")
 	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "sampled: consumers of a queue, of all processes", "queue")
 	s.sampled[KafkaLag] = s.gauge(KafkaLag, "sampled: events that the bridge's group has not committed", "partition")
+	s.sampled[KafkaCommitted] = s.gauge(KafkaCommitted, "sampled: the offset that the bridge's group has committed, or -1; it must move while there is lag", "partition")
 	s.Registry.MustRegister(s.sendSeconds, s.holdSeconds, s.mailSeconds,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.registerOldNames()
@@ -223,6 +224,7 @@ const (
 	QueueMessages   = "queue_messages"
 	QueueConsumers  = "queue_consumers"
 	KafkaLag        = "kafka_lag_events"
+	KafkaCommitted  = "kafka_committed_offset"
 )
 
 func (s *Set) gauge(name, help string, labels ...string) *prometheus.GaugeVec {

@@ -35,7 +35,7 @@ type Target struct {
 }
 
 // ErrMembers is returned while processes belong to the group. notifyd is a static
-// member: it remains one until its session ends, also after it has stopped.
+// member: one that was killed remains one until its session ends.
 var ErrMembers = errors.New("the group still has members: stop every notifyd, then wait for NOTIFYD_KAFKA_SESSION_TIMEOUT")
 
 // Show returns the partitions in order, and the number of members.
