@@ -3,6 +3,12 @@
 # Adjust the others to your traffic.
 # Severity page: emails are not sent, or one will be lost unless somebody acts.
 # Severity ticket: nothing is lost, but somebody must decide.
+#
+# increase() misses what a process counts before its first scrape. So a rule on a counter takes the first of three values:
+#   1. all of a new series, unless its process is old, as after a failed scrape;
+#   2. all of a series whose process has restarted;
+#   3. its increase.
+# The two rules on shares of marketing emails need only the third.
 groups:
   - name: mailproof
     rules:
@@ -53,6 +59,27 @@ groups:
         annotations:
           summary: "{{ $value }} booking events wait in Kafka, and notifyd does not read them fast enough."
           runbook: docs/runbooks/README.md#bridgeisbehind
+      - alert: PartitionStalled
+        expr: >-
+          max by (partition) (notifyd_kafka_lag_events) > 0
+          and max by (partition) (notifyd_kafka_committed_offset) == max by (partition) (notifyd_kafka_committed_offset offset 1m)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} events wait in partition {{ $labels.partition }}, and none has been read for 5 minutes."
+          runbook: docs/runbooks/README.md#partitionstalled
+      - alert: EventsDeleted
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="events-deleted"} > 0 unless notifyd_alerts_total{kind="events-deleted"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="events-deleted"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="events-deleted"}[15m])
+          ) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Kafka deleted events before notifyd read them. Their emails are neither sent nor cancelled until you re-emit them."
+          runbook: docs/runbooks/README.md#eventsdeleted
       - alert: LaneHasNoConsumers
         expr: max by (queue) (notifyd_queue_consumers{queue!="q.notify.dlq"}) == 0
         for: 1m
@@ -68,7 +95,13 @@ groups:
           summary: "The mail server rejects an instance or is unavailable. Unless another instance can send, {{ $labels.lane }} emails wait; none is lost. The table alerts has the reason."
           runbook: docs/runbooks/README.md#lanepaused
       - alert: MailOutage
-        expr: sum(increase(notifyd_alerts_total{kind="mail-outage"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="mail-outage"} > 0 unless notifyd_alerts_total{kind="mail-outage"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="mail-outage"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="mail-outage"}[15m])
+          ) > 0
         labels: {severity: page}
         annotations:
           summary: "Emails to several recipients have failed, and none was accepted for a minute. They may become DEAD. The table alerts has the last reply."
@@ -88,13 +121,25 @@ groups:
           summary: "The backup provider has failed, and may not take over. The table alerts has the reason."
           runbook: docs/runbooks/README.md#backupproviderfailed
       - alert: UrgentEmailWaits
-        expr: sum(increase(notifyd_alerts_total{kind="urgent-waiting"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="urgent-waiting"} > 0 unless notifyd_alerts_total{kind="urgent-waiting"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="urgent-waiting"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="urgent-waiting"}[15m])
+          ) > 0
         labels: {severity: page}
         annotations:
           summary: "An urgent email has waited for a minute, for a provider or for its reply."
           runbook: docs/runbooks/README.md#urgentemailwaits
       - alert: InstanceCutOff
-        expr: sum by (instance) (increase(notifyd_alerts_total{kind="instance-cut-off"}[15m])) > 0
+        expr: |-
+          sum by (instance) (
+            (notifyd_alerts_total{kind="instance-cut-off"} > 0 unless notifyd_alerts_total{kind="instance-cut-off"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="instance-cut-off"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="instance-cut-off"}[15m])
+          ) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot connect or log in to its provider. Stop any rollout."
@@ -108,19 +153,37 @@ groups:
           summary: "{{ $value }} {{ $labels.lane }} emails wait for a slow mail server, so further emails may wait too. None is lost."
           runbook: docs/runbooks/README.md#mailserverslow
       - alert: EmailsFailingPermanently
-        expr: sum(increase(notifyd_dead_letters_total{cause!="bad-address"}[5m])) > 50
+        expr: |-
+          sum(
+            (notifyd_dead_letters_total{cause!="bad-address"} > 0 unless notifyd_dead_letters_total{cause!="bad-address"} offset 5m
+              unless on (job, instance) time() - process_start_time_seconds > 300)
+            or (notifyd_dead_letters_total{cause!="bad-address"} > 0 and on (job, instance) changes(process_start_time_seconds[5m]) > 0)
+            or increase(notifyd_dead_letters_total{cause!="bad-address"}[5m])
+          ) > 50
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} emails failed permanently within 5 minutes. Check the last deployment."
           runbook: docs/runbooks/README.md#emailsfailingpermanently
       - alert: CampaignFailing
-        expr: sum(increase(notifyd_alerts_total{kind="campaign-failing"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="campaign-failing"} > 0 unless notifyd_alerts_total{kind="campaign-failing"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="campaign-failing"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="campaign-failing"}[15m])
+          ) > 0
         labels: {severity: page}
         annotations:
           summary: "Over 10 % of a campaign's emails have failed permanently. The table alerts names the campaign."
           runbook: docs/runbooks/README.md#campaignfailing
       - alert: MailDead
-        expr: sum(increase(notifyd_alerts_total{kind="mail-dead"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="mail-dead"} > 0 unless notifyd_alerts_total{kind="mail-dead"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="mail-dead"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="mail-dead"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An email failed permanently: no attempts left, or the mail server rejected it."
@@ -132,13 +195,25 @@ groups:
           summary: "For {{ $value }} s, it has been unknown whether an email was sent."
           runbook: docs/runbooks/README.md#mailunknown
       - alert: MailExpired
-        expr: sum(increase(notifyd_alerts_total{kind="mail-expired"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="mail-expired"} > 0 unless notifyd_alerts_total{kind="mail-expired"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="mail-expired"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="mail-expired"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An email was not sent, because its event was too old or its campaign had ended. The table alerts names it."
           runbook: docs/runbooks/README.md#mailexpired
       - alert: EventParked
-        expr: sum(increase(notifyd_alerts_total{kind="event-parked"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="event-parked"} > 0 unless notifyd_alerts_total{kind="event-parked"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="event-parked"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="event-parked"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An event was parked: it is malformed, or it fails again and again. If it is a cancellation, the emails of its booking wait for you."
@@ -150,43 +225,85 @@ groups:
           summary: "A service has been processing the same Kafka events for {{ $value }} s. Its log and its /readyz name the cause."
           runbook: docs/runbooks/README.md#consumerstuck
       - alert: MessagePutAside
-        expr: sum(increase(notifyd_alerts_total{kind=~"message-failed|message-undecodable"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind=~"message-failed|message-undecodable"} > 0 unless notifyd_alerts_total{kind=~"message-failed|message-undecodable"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind=~"message-failed|message-undecodable"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind=~"message-failed|message-undecodable"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A RabbitMQ message could not be handled, and was put into the dead-letter queue. The table alerts has the reason."
           runbook: docs/runbooks/README.md#messageputaside
       - alert: Panicked
-        expr: sum by (task) (increase(notifyd_panics_total[15m])) > 0
+        # The series of a task begins with its first panic, however old the process is.
+        expr: |-
+          sum by (task) (
+            (notifyd_panics_total > 0 unless last_over_time(notifyd_panics_total[1d] offset 15m))
+            or (notifyd_panics_total > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_panics_total[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A defect in notifyd ended a message, a request or a round of {{ $labels.task }}. The log has the stack."
           runbook: docs/runbooks/README.md#panicked
       - alert: QueueConflict
-        expr: sum(increase(notifyd_alerts_total{kind="queue-conflict"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="queue-conflict"} > 0 unless notifyd_alerts_total{kind="queue-conflict"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="queue-conflict"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="queue-conflict"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A queue in RabbitMQ has other arguments than notifyd declares. Emails continue. Delete the queue when it is empty: it is declared again."
           runbook: docs/runbooks/README.md#queueconflict
       - alert: TicketMailReturned
-        expr: sum by (event) (increase(notifyd_provider_reports_total{lane="ticket",event!="complained"}[15m])) > 0
+        expr: |-
+          sum by (event) (
+            (notifyd_provider_reports_total{lane="ticket",event!="complained"} > 0 unless notifyd_provider_reports_total{lane="ticket",event!="complained"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_provider_reports_total{lane="ticket",event!="complained"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_provider_reports_total{lane="ticket",event!="complained"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} ticket emails were accepted and then {{ $labels.event }}. These customers have no ticket."
           runbook: docs/runbooks/README.md#ticketmailreturned
       - alert: MessagesReturned
-        expr: sum by (lane) (increase(notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"}[15m])) > 0
+        expr: |-
+          sum by (lane) (
+            (notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"} > 0 unless notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_provider_reports_total{lane=~"urgent|transactional|sms|urgent-sms",event!="complained"}[15m])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} messages of lane {{ $labels.lane }} were accepted and then not delivered. The table provider_reports has the reasons."
           runbook: docs/runbooks/README.md#messagesreturned
       - alert: ReportsNotRecorded
-        expr: sum by (result) (increase(notifyd_webhooks_total{result=~"refused|unreadable"}[1h])) > 0
+        expr: |-
+          sum by (result) (
+            (notifyd_webhooks_total{result=~"refused|unreadable"} > 0 unless notifyd_webhooks_total{result=~"refused|unreadable"} offset 1h
+              unless on (job, instance) time() - process_start_time_seconds > 3600)
+            or (notifyd_webhooks_total{result=~"refused|unreadable"} > 0 and on (job, instance) changes(process_start_time_seconds[1h]) > 0)
+            or increase(notifyd_webhooks_total{result=~"refused|unreadable"}[1h])
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} webhooks or bounce emails were {{ $labels.result }} within an hour. Bounces and complaints may be missing. The log has the reason."
           runbook: docs/runbooks/README.md#reportsnotrecorded
       - alert: SMSCapReached
-        expr: sum(increase(notifyd_alerts_total{kind="sms-cap"}[15m])) > 0
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="sms-cap"} > 0 unless notifyd_alerts_total{kind="sms-cap"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="sms-cap"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="sms-cap"}[15m])
+          ) > 0
         labels: {severity: page}
         annotations:
           summary: "A cap refuses SMS, which become DEAD. The table alerts names the cap. Look for abuse before you raise it."
@@ -212,19 +329,37 @@ groups:
           summary: "{{ $value }} recipients marked marketing as spam within a day, more than 0.08 %. Stop the campaign: the provider may stop all emails, tickets too."
           runbook: docs/runbooks/README.md#marketingcomplaints
       - alert: StaleEvents
-        expr: sum(increase(notifyd_bridge_events_total{result="stale"}[5m])) > 10
+        expr: |-
+          sum(
+            (notifyd_bridge_events_total{result="stale"} > 0 unless notifyd_bridge_events_total{result="stale"} offset 5m
+              unless on (job, instance) time() - process_start_time_seconds > 300)
+            or (notifyd_bridge_events_total{result="stale"} > 0 and on (job, instance) changes(process_start_time_seconds[5m]) > 0)
+            or increase(notifyd_bridge_events_total{result="stale"}[5m])
+          ) > 10
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} events were too old, so their emails were not sent. Check whether Kafka offsets were reset."
           runbook: docs/runbooks/README.md#staleevents
       - alert: ManyDuplicateEvents
-        expr: sum(increase(notifyd_bridge_events_total{result="duplicate"}[5m])) > 1000
+        expr: |-
+          sum(
+            (notifyd_bridge_events_total{result="duplicate"} > 0 unless notifyd_bridge_events_total{result="duplicate"} offset 5m
+              unless on (job, instance) time() - process_start_time_seconds > 300)
+            or (notifyd_bridge_events_total{result="duplicate"} > 0 and on (job, instance) changes(process_start_time_seconds[5m]) > 0)
+            or increase(notifyd_bridge_events_total{result="duplicate"}[5m])
+          ) > 1000
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} events arrived again, and caused no emails. Check whether Kafka offsets were reset."
           runbook: docs/runbooks/README.md#manyduplicateevents
       - alert: SweeperRescues
-        expr: sum by (cause) (increase(notifyd_sweeper_rescues_total[15m])) > 10
+        expr: |-
+          sum by (cause) (
+            (notifyd_sweeper_rescues_total > 0 unless notifyd_sweeper_rescues_total offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_sweeper_rescues_total > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_sweeper_rescues_total[15m])
+          ) > 10
         labels: {severity: ticket}
         annotations:
           summary: "Only the sweeper recovered {{ $value }} emails ({{ $labels.cause }}). If there was no outage, look for a defect."
@@ -246,8 +381,19 @@ groups:
         annotations:
           summary: "Workers wait for database connections, {{ $value }} s per second in total."
           runbook: docs/runbooks/README.md#databasepoolexhausted
+      - alert: SamplesFailing
+        expr: sum by (instance, source) (increase(notifyd_sample_failures_total[3m])) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read its gauges from {{ $labels.source }}, so the rules on them may stay silent."
+          runbook: docs/runbooks/README.md#samplesfailing
       - alert: ServiceDown
-        expr: up{job=~"bookingd|notifyd"} == 0 or absent(notifyd_limit_seconds) == 1
+        # Delete the last line of the expression if you run no bookingd.
+        expr: >-
+          up{job=~"bookingd|notifyd"} == 0
+          or on (job) label_replace(absent(notifyd_limit_seconds), "job", "notifyd", "", "")
+          or on (job) label_replace(absent(outbox_relay_leading), "job", "bookingd", "", "")
         for: 1m
         labels: {severity: page}
         annotations:

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"time"
 
-	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
@@ -80,7 +79,9 @@ func (s *Service) webhooks(ctx context.Context) (run func(context.Context) error
 	}
 	mux := http.NewServeMux()
 	s.bounces.Routes(mux, server)
-	s.metrics.StartWebhooks([]string{contract.TicketConfirmation.Lane()}, append(webhook.Results(), bounce.Unreadable), webhook.Events())
+	for _, t := range s.cfg.types() {
+		s.metrics.StartWebhooks([]string{t.Lane()}, append(webhook.Results(), bounce.Unreadable), webhook.Events())
+	}
 	return func(ctx context.Context) error { return server.Run(ctx, mux, 2*time.Second) }, server.Addr(), nil
 }
 
