@@ -1,4 +1,4 @@
-# mailproof: start with "make demo". The main commands are "make chaos", "make bench", "make gate" and "make test".
+# mailproof: the main commands are "make chaos", "make bench", "make gate" and "make test".
 #
 # These four first look at what this machine has. What is missing they name, with the
 # size, and ask before they install it; YES=1 or CI=true answer yes.
@@ -18,8 +18,7 @@ TESTFLAGS ?= -timeout 20m -vet=off
 # The property-based tests draw the same cases here as in CI, unless SEED or RAPID_SEED says otherwise.
 run-tests = RAPID_SEED="$(or $(SEED),$(RAPID_SEED),1)" GO="$(GO)" RACE="$(RACE)" $(GO) tool gotestsum --format pkgname --raw-command -- bash .ci/test.sh $(1) "$(or $(PKGS),$(2) ./...)" $(TESTFLAGS) $(ARGS)
 
-# Servers in containers need no packages on this machine. Some tests always need them, and the scenario
-# "recovery" needs Postgres's client programs.
+# Servers in containers need no packages on this machine. Some tests always need them.
 SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
 
 ifneq ($(filter-out linux,$(shell $(GO) env GOOS 2>/dev/null)),)
@@ -30,14 +29,21 @@ CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEE
 
 .PHONY: docs help demo deps build install uninstall dist test test-unit test-long test-properties cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
 
+HARNESS    := chaos gate bench chaos-all search simulate-crashes crash-table fuzz mutants results
+TESTS      := test test-unit test-long test-properties
+INSTALLING := demo deps build install uninstall dist clean
+help-group = printf '\n%s:\n' '$(1)'; for target in $(2); do awk -F':.*\#\# ' -v target=$$target '$$1 == target {printf "  make %-19s %s\n", $$1, $$2}' Makefile; done
+
 help: ## show this text
 	@echo "mailproof: shows from evidence which emails are lost or duplicated when something breaks"
+	@$(call help-group,The harness,$(HARNESS))
+	@$(call help-group,Tests,$(TESTS))
+	@$(call help-group,Try and install,$(INSTALLING))
+	@$(call help-group,Work on mailproof,$(filter-out $(HARNESS) $(TESTS) $(INSTALLING),$(shell grep -o '^[a-z-]*:' Makefile | uniq | tr -d :)))
 	@echo
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-	@echo
-	@echo "  make chaos SCENARIO=lost-reply SEED=42      one scenario, the same run again"
-	@echo "  make chaos ARGS=--list                what there is"
-	@echo "  YES=1 make chaos                      install what is missing without asking"
+	@echo "  make chaos SCENARIO=lost-reply SEED=42  one scenario, the same run again"
+	@echo "  make chaos ARGS=--list                  what there is"
+	@echo "  YES=1 make chaos                        install what is missing without asking"
 
 demo: build ## see a finding in 20 s, without servers: a buggy shop fails, and the fixed one passes
 	@$(BIN)/mailproof demo
@@ -115,9 +121,9 @@ generated: build ## test "mailproof test" with generated applications (FOR=10m, 
 fresh: ## run the README's commands in a minimal Debian 12, as root (WORKFLOW=1: the steps of ci.yml)
 	@GO="$(GO)" bash .ci/fresh.sh
 
-gate: build ## decide on the acceptance criteria AC1 to AC8 and the combined test, one line each
+gate: build ## decide on the acceptance criteria AC1 to AC8 and the combined test, one line each (ONLY=AC5,AC7)
 	@$(SETUP)
-	@$(BIN)/mailproof gate $(if $(SEED),--seed $(SEED)) $(ARGS)
+	@$(BIN)/mailproof gate $(foreach id,$(ONLY),--only $(id)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 # The gate runs six of the specification's eight failure scenarios. A run that fails is recorded too.
 results: OUT := runs/results/$(shell date -u +%Y%m%d-%H%M%S)
