@@ -72,27 +72,19 @@ func (c handoverCase) fault() string {
 
 // system has the default settings of the services, also those that the harness otherwise shortens.
 func (c handoverCase) system() System {
-	s := System{
-		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
-		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, OwnTemplates: true,
-		Env: map[string]string{
-			"NOTIFYD_KAFKA_SESSION_TIMEOUT": "45s", "BOOKINGD_MAIL_EVENTS_SESSION_TIMEOUT": "45s",
-			"NOTIFYD_TICKET_PREFETCH": "10", "NOTIFYD_LEASE_MARGIN": "5s",
-		},
-	}
+	s := notifydDefaults()
 	switch c.program {
 	case "bookingd":
 		s.BookingServices = 2
 	case "notifyd":
 		s.MailServices = 2
 	case "monolithd":
+		s = monolithdDefaults()
 		s.MailServices = 2
-		s.Monolith = true
 		s.WakeUps = c.server == evidence.RabbitMQ
-		s.Lease = time.Minute
-		s.MaxAttempts = 5
-		s.RetryDelays = append(s.RetryDelays, 15*time.Minute)
 	}
+	s.ServiceTime = 0
+	s.OwnTemplates = true
 	return s
 }
 
