@@ -26,20 +26,20 @@ func TestWorkersSideBySide(t *testing.T) {
 	for _, policy := range []Policy{AtLeastOnce, AtMostOnce} {
 		t.Run(string(policy), func(t *testing.T) {
 			t.Parallel()
-			newTurmoil(t, policy).run()
+			newTurmoil(t, policy).runWithSeed()
 		})
 		t.Run(string(policy)+" in groups", func(t *testing.T) {
 			t.Parallel()
 			w := newTurmoil(t, policy)
 			w.group = NewBatchingStore(w.Store, time.Minute, 1)
-			w.run()
+			w.runWithSeed()
 		})
 	}
 	t.Run("as the tickets' lane", func(t *testing.T) {
 		t.Parallel()
 		w := newTurmoil(t, AtMostOnce)
 		w.group = NewLowLatencyStore(w.Store, time.Minute)
-		w.run()
+		w.runWithSeed()
 	})
 }
 
@@ -110,7 +110,7 @@ func (w *turmoil) Accepted(ctx context.Context, id uuid.UUID, token int64, provi
 	return w.Store.Accepted(ctx, id, token, providerID)
 }
 
-func (w *turmoil) run() {
+func (w *turmoil) runWithSeed() {
 	// It shares the seed of the property-based tests, for which 0 means a new one.
 	seed := cmp.Or(flag.Lookup("rapid.seed").Value.(flag.Getter).Get().(uint64), rand.Uint64())
 	w.t.Logf("-rapid.seed=%d", seed)
