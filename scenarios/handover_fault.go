@@ -154,6 +154,7 @@ func (h *handingOver) requestReminders(ctx context.Context) error {
 
 // inject keeps the fault in place until the peer has done all the work, or has missed its limit.
 func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
+	began := evidence.Now()
 	if err := h.breakVictim(ctx); err != nil {
 		return faults.Witness{}, err
 	}
@@ -172,7 +173,11 @@ func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
 			return err == nil && !unfinished(state)
 		})
 	}
-	return h.witness(), ctx.Err()
+	seen := h.witness()
+	if h.server == evidence.MailServer { // its ledger cannot show the attempts that ended at the proxy
+		seen.Refused = []evidence.Span{{From: began, To: evidence.Now()}}
+	}
+	return seen, ctx.Err()
 }
 
 func (h *handingOver) breakVictim(ctx context.Context) error {
