@@ -33,13 +33,13 @@ func TestAFailedPullNamesItsImageAndTheRemedy(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		switch path := r.URL.Path; {
 		case strings.HasSuffix(path, "/images/create"): // the pull breaks halfway
-			fmt.Fprint(w, `{"error":"no space left on device"}`)
+			_, _ = fmt.Fprint(w, `{"error":"no space left on device"}`)
 		case strings.Contains(path, "/images/"), strings.HasSuffix(path, "/containers/create"):
 			http.Error(w, `{"message":"No such image"}`, http.StatusNotFound)
 		case strings.HasSuffix(path, "/networks"):
-			fmt.Fprint(w, `[{"Name":"bridge"}]`)
+			_, _ = fmt.Fprint(w, `[{"Name":"bridge"}]`)
 		default:
-			fmt.Fprintf(w, `{"Id":"1","Name":%q,"OSType":"linux"}`, host)
+			_, _ = fmt.Fprintf(w, `{"Id":"1","Name":%q,"OSType":"linux"}`, host)
 		}
 	}))
 	defer engine.Close()
