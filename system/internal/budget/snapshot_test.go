@@ -40,7 +40,9 @@ func TestAHighRateNeedsNeitherManyNorQuickWrites(t *testing.T) {
 						}
 						run.run(t.Context(), processes)
 						sent := float64(run.accepted) / (run.until - run.from).Seconds()
+						run.store.mu.Lock()
 						writes := float64(run.store.rows[""].Version) / run.until.Seconds()
+						run.store.mu.Unlock()
 						t.Logf("%.0f emails and %.0f writes a second, %d throttled, p95 %s", sent, writes, run.throttled, run.p95())
 						assert.Greater(t, sent, 0.8*headroom*rate)
 						assert.Less(t, writes, sent/2)
