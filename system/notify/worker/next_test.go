@@ -38,7 +38,7 @@ func TestNextMakesOneAttempt(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				claim := func(ctx context.Context) (delivery.Claim, time.Time, error) {
 					c, err := w.Claim(ctx, rowID, rowID)
-					return c, w.now, err
+					return c, w.clock(), err
 				}
 				require.Equal(t, c.found, w.worker().Next(t.Context(), claim, func() {}))
 			})
@@ -58,7 +58,7 @@ func TestNextKeepsAWaitingEmailOnlyForAFewSeconds(t *testing.T) {
 		w.settled = settledAs(delivery.Failed, 0)
 		claim := func(ctx context.Context) (delivery.Claim, time.Time, error) {
 			c, err := w.Claim(ctx, rowID, rowID)
-			return c, w.now, err
+			return c, w.clock(), err
 		}
 		began := time.Now()
 		require.True(t, w.worker().Next(t.Context(), claim, func() {}))

@@ -50,7 +50,7 @@ func TestOnlyATimelyExtensionKeepsALeaseFromRunningOut(t *testing.T) {
 type timingOut struct{ *world }
 
 func (s timingOut) Send(context.Context, mail.Message, func() error) (string, error) {
-	s.now = s.now.Add(s.slow)
+	s.advance(s.slow)
 	return "", &mail.TransientError{Failure: mail.Failure{Stage: mail.StageMail, Unavailable: true, Err: context.DeadlineExceeded}}
 }
 

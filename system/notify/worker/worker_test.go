@@ -76,13 +76,26 @@ func (w *world) step(name string) error {
 	return nil
 }
 
+// clock is also read by the worker's background goroutines.
+func (w *world) clock() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.now
+}
+
+func (w *world) advance(d time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.now = w.now.Add(d)
+}
+
 func (w *world) Claim(_ context.Context, id, claimID uuid.UUID) (delivery.Claim, error) {
 	require.Equal(w.t, rowID, id)
 	w.claimIDs = append(w.claimIDs, claimID)
 	if err := w.step("claim"); err != nil {
 		return delivery.Claim{}, err
 	}
-	w.now = w.now.Add(w.slowAsk)
+	w.advance(w.slowAsk)
 	if w.noRow > 0 {
 		w.noRow--
 		if w.noRow == 0 {
@@ -191,9 +204,7 @@ func (w *world) Send(ctx context.Context, m mail.Message, beforeCommit func() er
 	if err := w.step("send " + string(m.Bytes)); err != nil {
 		return "", &mail.AmbiguousError{Failure: mail.Failure{Err: err}}
 	}
-	if w.slow != 0 { // a watcher may read the time
-		w.now = w.now.Add(w.slow)
-	}
+	w.advance(w.slow)
 	if err := beforeCommit(); err != nil {
 		return "", &mail.TransientError{Failure: mail.Failure{Stage: mail.StageDot, Err: err}}
 	}
@@ -264,7 +275,7 @@ func (w *world) worker() *Worker {
 		Type: contract.TicketConfirmation, RetryDelays: delays, SlowSends: 8, From: "shop@example.test",
 		Store: w, Works: w.works, Sender: w, Render: w.render, Messages: wakeUps, Alerts: w,
 		Dead:  dlq.Publisher{Store: w, Messages: wakeUps, Alerts: w, Retry: retry, Count: m},
-		Retry: retry, Metrics: m, Log: log, Pause: quick, Limit: w.limit, Now: func() time.Time { return w.now },
+		Retry: retry, Metrics: m, Log: log, Pause: quick, Limit: w.limit, Now: w.clock,
 	})
 }
 
