@@ -40,7 +40,7 @@ func runCI(t *testing.T, env ...string) (output, calls string, exit int) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, sub), 0o755))
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".ci/run"), script, 0o644))
-	for _, name := range []string{"bin/make", "bin/mailproof", "bin/chromium", "bin/npm", "bin/gcc", "examples/inbox/run.sh", ".ci/only-installed.sh"} {
+	for _, name := range []string{"bin/make", "bin/mailproof", "bin/chromium", "bin/npm", "bin/gcc", "bin/promtool", "examples/inbox/run.sh", ".ci/only-installed.sh"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(standIn), 0o755))
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(dir, ".ci/run"))
