@@ -100,3 +100,22 @@ func timesInjected(s reports.Scenario, fault string) (n int) {
 	}
 	return n
 }
+
+// formerCombined is the combined test of the gates that 34a8cde4 to 2d12db98 saved.
+func formerCombined() Criterion {
+	return Criterion{
+		ID: combinedID, Text: "kills, lost replies and cancellations that arrive before their confirmation, behind 50k marketing emails: nothing lost, nothing twice",
+		Scenario: floodName, variants: policies(Scenario{Variants: floodFaultVariants()}),
+		By: []string{
+			"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst,
+		},
+		Figure: results.combined,
+	}
+}
+
+func savedWithFormerCombined(saved *reports.Gate) bool {
+	ofFormerFlood := func(variant string) bool { return strings.HasPrefix(variant, floodName+"/") }
+	return saved != nil && slices.ContainsFunc(saved.Criteria, func(c reports.Criterion) bool {
+		return c.ID == combinedID && slices.ContainsFunc(c.Variants, ofFormerFlood)
+	})
+}

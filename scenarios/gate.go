@@ -114,12 +114,12 @@ func Criteria() []Criterion {
 			RealDelays: true, Figure: results.idling,
 		},
 		{
-			ID: combinedID, Text: "kills, lost replies and cancellations that arrive before their confirmation, behind 50k marketing emails: nothing lost, nothing twice",
-			Scenario: floodName, variants: policies(Scenario{Variants: floodFaultVariants()}),
+			ID: combinedID, Text: "with default settings, 50k marketing emails are sent through kills, lost replies and cancellations that overtake: nothing lost, nothing twice, nothing cancelled sent, p95 of all tickets < 5 s",
+			Scenario: wholeFloodName,
 			By: []string{
-				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst,
+				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", allTicketsFast, cancellationsOvertake,
 			},
-			Figure: results.combined,
+			Figure: results.wholeFlood,
 		},
 	}
 }
@@ -179,6 +179,7 @@ func GateScenarios(all []Scenario, criteria []Criterion) []Scenario {
 			continue
 		}
 		s := all[i]
+		s.first = false // in a gate, it uses the time in which AC4 waits for its retries
 		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool {
 			return !slices.ContainsFunc(parts, func(c Criterion) bool { return c.restsOn(s.Name, v.Name()) })
 		})
@@ -227,6 +228,9 @@ func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string)
 	for _, c := range criteria {
 		if c.ID == combinedID && savedWithout(sum.Gate, c.ID) {
 			continue
+		}
+		if c.ID == combinedID && savedWithFormerCombined(sum.Gate) {
+			c = formerCombined()
 		}
 		if sum.Format == 0 { // the gate of formats 1 and 2 had one scenario for each criterion
 			c.Also = ""

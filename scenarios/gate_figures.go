@@ -56,6 +56,19 @@ func (r results) perPolicy() string {
 	return strings.Join(parts, "; ")
 }
 
+func (r results) wholeFlood() string {
+	parts := make([]string, len(r.list))
+	for i, result := range r.list {
+		all := result.Outcomes.Plus(result.Marketing)
+		parts[i] = fmt.Sprintf("%s %d duplicates, %d lost, %d cancelled but sent", result.Policy, all.Duplicates, all.Lost, all.CancelledButSent)
+		if p := result.P95; p != nil {
+			parts[i] += fmt.Sprintf(", p95 of all %d tickets %s (< 5 s)", p.Tickets, milliseconds(p.P95))
+		}
+		parts[i] += fmt.Sprintf(", %d of %d marketing emails delivered, %d SIGKILLs", result.Marketing.Delivered, result.Marketing.Confirmed, result.Kills)
+	}
+	return strings.Join(parts, "; ")
+}
+
 func (r results) combined() string {
 	parts := make([]string, len(r.list))
 	for i, result := range r.list {

@@ -90,7 +90,7 @@ func TestAGateWhoseVariantsPassedPasses(t *testing.T) {
 	require.Equal(t, []string{"duplicate-events-at-least-once/queues.txt"}, criterion(t, g, "AC2").Evidence)
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, criterion(t, g, "AC3").Variants)
 	require.Equal(t, []string{"marketing-flood/at-least-once"}, criterion(t, g, "AC6").Variants)
-	require.Equal(t, []string{"marketing-flood/idempotent-http", "marketing-flood/at-most-once"}, criterion(t, g, combinedID).Variants)
+	require.Equal(t, []string{"whole-flood/at-most-once", "whole-flood/idempotent-http"}, criterion(t, g, combinedID).Variants)
 }
 
 // What befalls a variant decides exactly the criteria that rest on it.
@@ -134,10 +134,10 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 			finds(fail, stillTried)(s)
 		}), map[string]verify.Verdict{"AC5": fail}, deadAtOnce},
 		{"another's ticket", edit("duplicate-events", finds(fail, "content-and-recipient")), map[string]verify.Verdict{"AC1": fail}, "content-and-recipient"},
-		{"twice in the combined test", edit("marketing-flood/at-most-once", finds(fail, "duplicates-explained")), map[string]verify.Verdict{combinedID: fail}, "duplicates-explained"},
-		{"a check of AC6 in the combined test", edit("marketing-flood/idempotent-http", finds(fail, "flood-is-accepted")), map[string]verify.Verdict{combinedID: fail}, "flood-is-accepted"},
+		{"twice in the combined test", edit("whole-flood/at-most-once", finds(fail, "duplicates-explained")), map[string]verify.Verdict{combinedID: fail}, "duplicates-explained"},
+		{"a check of AC6 in the combined test", edit("whole-flood/idempotent-http", finds(fail, "flood-is-accepted")), map[string]verify.Verdict{combinedID: fail}, "flood-is-accepted"},
 		{"a check of the combined test in AC6", edit("marketing-flood/at-least-once", finds(fail, "duplicates-explained")), map[string]verify.Verdict{"AC6": fail}, "duplicates-explained"},
-		{"half of the combined test is missing", gone("marketing-flood/idempotent-http"), map[string]verify.Verdict{combinedID: invalid}, "no variant marketing-flood/idempotent-http"},
+		{"half of the combined test is missing", gone("whole-flood/idempotent-http"), map[string]verify.Verdict{combinedID: invalid}, "no variant whole-flood/idempotent-http"},
 		{"a variant is missing", gone("dlq-replay/at-least-once"), map[string]verify.Verdict{"AC7": invalid}, "the run holds no variant dlq-replay/at-least-once"},
 		{"one variant of two is missing", gone("kill-mid-send/at-most-once"), map[string]verify.Verdict{"AC3": invalid}, "the run holds no variant kill-mid-send/at-most-once"},
 		{"a shared variant is missing", gone("smtp-rejects-all/at-least-once"), map[string]verify.Verdict{"AC4": invalid, "AC8": invalid}, ""},
@@ -277,7 +277,7 @@ func TestCriteriaAreBusyOnlyIfNothingElseIsWrong(t *testing.T) {
 		"another failed while it's busy": {changes{ranBusy, finds(verify.Fail, "nothing-lost")}, nil},
 	} {
 		sum := passedGate(t)
-		editVariant(&sum, "marketing-flood/at-most-once", missedLimit)
+		editVariant(&sum, "whole-flood/at-most-once", missedLimit)
 		for _, change := range c.replay {
 			editVariant(&sum, "dlq-replay", change)
 		}

@@ -65,8 +65,9 @@ func TestWhoRunsWhichVariantOfTheFlood(t *testing.T) {
 		require.Equal(t, []string{"at-most-once"}, policies(short[0]))
 		require.Equal(t, beforeAll, placesOf(short)[0].turn())
 	}
-	require.ElementsMatch(t, []string{"at-least-once", "idempotent-http", "at-most-once"}, flood(GateScenarios(All(Draw{}), Criteria())))
-	require.Equal(t, []string{"idempotent-http", "at-most-once"}, flood(selected("combined")))
+	require.Equal(t, []string{"at-least-once"}, flood(GateScenarios(All(Draw{}), Criteria())))
+	require.Equal(t, []string{wholeFloodName}, list(selected("combined")))
+	require.Equal(t, []string{"at-most-once", "idempotent-http"}, policies(selected("combined")[0]))
 	require.Equal(t, []string{"at-least-once"}, flood(selected("ac6")))
 	require.Len(t, flood(selected()), 3)
 	require.Equal(t, []string{"smtp-rejects-all", refusedName}, list(selected("ac8")))

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
+	"mailproof/reports"
 )
 
 func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
@@ -27,9 +29,7 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 				require.Positive(t, aimed[name], name)
 			}
 			require.GreaterOrEqual(t, aimed[faultKilledAfterStoring]+aimed[faultKilledBeforeStoring], 3)
-			require.Subset(t, s.Checks, []string{
-				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", allTicketsFast, cancellationsOvertake,
-			})
+			require.Subset(t, s.Checks, Criteria()[8].By)
 			require.Nil(t, s.Undelivered)
 			require.Equal(t, 2, s.System.MailServices)
 			require.Empty(t, s.schedule.Warnings())
@@ -96,4 +96,26 @@ func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
 		require.Equal(t, c.wantP95, runner.p95.P95, name)
 		require.Equal(t, 100-c.cancelled, runner.p95.Tickets, name)
 	}
+}
+
+func TestAGateSavedWithTheFormerCombinedTestIsJudgedByIt(t *testing.T) {
+	t.Parallel()
+	sum := passedGate(t)
+	for i := range sum.Scenarios {
+		if s := &sum.Scenarios[i]; s.Name == wholeFloodName {
+			s.Name = floodName
+			s.Invariants = nil
+			for _, name := range formerCombined().By {
+				s.Invariants = append(s.Invariants, reports.Checked{Name: name, Looked: 1})
+			}
+		}
+	}
+	require.Equal(t, verify.Invalid, DecideGate(sum, Criteria(), again).Verdict, "a new gate needs the whole flood")
+
+	saved := DecideGate(sum, append(slices.Clone(Criteria()[:8]), formerCombined()), again)
+	require.Equal(t, verify.Pass, saved.Verdict)
+	sum.Gate = &saved
+	second, err := decideGateAgain(sum)
+	require.NoError(t, err)
+	require.Equal(t, saved, *second)
 }

@@ -34,9 +34,9 @@ func gateCommand(binary string) *cobra.Command {
 		Short: "Decide the acceptance criteria and the combined test, one line each",
 		Long: `Runs the scenarios that decide the acceptance criteria AC1 to AC8 on real
 infrastructure, each once, and prints one line per criterion: verdict, figure, and where
-the evidence is. A last line, COMBINED, has the whole promise at once: while 50,000
-marketing emails wait, workers are killed, replies are lost and cancellations arrive
-before their confirmation, under idempotent-http and under at-most-once.
+the evidence is. A last line, COMBINED, has the whole promise at once: with default settings,
+50,000 marketing emails are sent while workers are killed, replies are lost and cancellations
+arrive before their confirmation, under at-most-once and under idempotent-http.
 
 AC4 and AC8 need the real retry delays of 10 s, 1 min and 5 min. That scenario runs in
 parallel with all others, so a gate takes about eight minutes on two cores.
