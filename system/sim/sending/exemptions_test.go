@@ -23,7 +23,7 @@ var exemptions = []struct {
 	holds func(wait) bool
 }{
 	{"a forced provider", wait.otherIsForced},
-	{"a final verdict", wait.hasVerdict},
+	{"a permanent rejection", wait.hasVerdict},
 	{"an unresolved attempt", wait.isUnresolved},
 	{"its own retry delay", wait.inRetryDelay},
 	{"a probe's backoff", wait.inBackoff},

@@ -9,6 +9,8 @@ import (
 )
 
 // The recorded rate of schedules that violate a property other than safety. docs/system/delays.md describes them.
+// It comes from "make simulate FOR=30m SEED=800000001": 13 missed the target, 19 raised a false alarm, and one made
+// too many attempts.
 const recordedFailures, recordedSchedules = 33, 20_937
 
 // allowedFailures adds a margin to the expected number: a quarter, because the recorded rate is itself a sample, and
