@@ -58,29 +58,79 @@ func TestDocsListEveryScenario(t *testing.T) {
 		for _, v := range s.Variants {
 			variants = append(variants, v.Name())
 		}
-		own := slices.DeleteFunc(slices.Clone(s.Checks), func(name string) bool { return slices.Contains(everyEmail(), name) })
 		if s.OnDemand && s.System.CrashPoints {
 			settings := assignments(s.System.Env)
 			require.Subset(t, settings, crashSettings, s.Name)
 			settings = slices.DeleteFunc(settings, func(setting string) bool { return slices.Contains(crashSettings, setting) })
 			_, part, _ := strings.Cut(s.Title, ": ")
-			crashes += docgen.Row(docgen.Code(s.Name), part, docgen.Code(variants...), docgen.Code(own...), docgen.Code(settings...))
+			crashes += docgen.Row(docgen.Code(s.Name), part, docgen.Code(variants...), docgen.Code(furtherChecks(s.Checks)...), docgen.Code(settings...))
 			continue
 		}
 		text += fmt.Sprintf("\n## %s\n\n> %s\n\n", s.Name, s.Title)
-		item := func(label string, names ...string) {
-			if len(names) > 0 {
-				text += fmt.Sprintf("- **%s:** %s\n", label, docgen.Code(names...))
-			}
-		}
-		item("Run by", runBy)
-		item("Variants", variants...)
-		item("Faults", s.FaultNames...)
-		item("Further checks", own...)
-		item("Settings", assignments(s.System.Env)...)
+		text += listItem("Run by", runBy)
+		text += describeVariants(s)
 	}
 	docgen.Block(t, "../docs/reference/scenarios.md", "scenarios", text)
 	docgen.Block(t, "../docs/reference/scenarios.md", "crashes", crashes+"\nAll of them set "+docgen.Code(crashSettings...)+".\n")
+}
+
+func listItem(label string, names ...string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("- **%s:** %s\n", label, docgen.Code(names...))
+}
+
+func furtherChecks(checks []string) []string {
+	return slices.DeleteFunc(slices.Clone(checks), func(name string) bool { return slices.Contains(everyEmail(), name) })
+}
+
+// describeVariants lists together the variants that have the same description.
+func describeVariants(s Scenario) (text string) {
+	var descriptions []string
+	variants := map[string][]string{}
+	for _, v := range s.Variants {
+		description := describeVariant(s, v)
+		if variants[description] == nil {
+			descriptions = append(descriptions, description)
+		}
+		variants[description] = append(variants[description], v.Name())
+	}
+	for _, description := range descriptions {
+		text += listItem("Variants", variants[description]...)
+		for line := range strings.Lines(description) {
+			if len(descriptions) > 1 {
+				text += "  "
+			}
+			text += line
+		}
+	}
+	return text
+}
+
+// describeVariant lists faults, checks and settings. A variant that draws a schedule has those of its schedules, and
+// not the scenario's own.
+func describeVariant(s Scenario, v Variant) string {
+	if s.Drawn == nil || s.Drawn(v, 1) == nil {
+		return listItem("Faults", s.FaultNames...) +
+			listItem("Further checks", furtherChecks(s.Checks)...) +
+			listItem("Settings", assignments(s.System.Env)...)
+	}
+	const seeds = 30
+	var faultNames, checks []string
+	inEverySeed := assignments(s.of(v, 1).System.Env)
+	for seed := range uint64(seeds) {
+		drawn := s.of(v, seed+1)
+		faultNames = append(faultNames, drawn.FaultNames...)
+		checks = append(checks, furtherChecks(drawn.Checks)...)
+		settings := assignments(drawn.System.Env)
+		inEverySeed = slices.DeleteFunc(inEverySeed, func(setting string) bool { return !slices.Contains(settings, setting) })
+	}
+	slices.Sort(faultNames)
+	slices.Sort(checks)
+	return listItem("Faults are drawn from", slices.Compact(faultNames)...) +
+		listItem("Further checks", slices.Compact(checks)...) +
+		listItem("Settings", inEverySeed...)
 }
 
 func assignments(env map[string]string) (all []string) {
