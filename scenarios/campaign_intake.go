@@ -37,7 +37,7 @@ const (
 func campaignIntake() Scenario {
 	s := Scenario{
 		Name:     "campaign-intake",
-		Title:    "two callers hand one campaign over while the mail service is killed",
+		Title:    "two callers hand one campaign over while notifyd is killed",
 		Proves:   []string{"AC3", "M6-01", "M6-16", "C-14"},
 		Variants: []Variant{atLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: 3},
@@ -256,6 +256,6 @@ func checkCutOff(c *checking) {
 	c.looked(calls)
 	c.measure("calls for the campaign", float64(calls), "", fmt.Sprintf("%d of them cut off by a kill", cut))
 	if cut == 0 {
-		c.find(verify.Invalid, "", fmt.Sprintf("none of %d calls was open when the mail service was killed", calls))
+		c.find(verify.Invalid, "", fmt.Sprintf("none of %d calls was open when notifyd was killed", calls))
 	}
 }

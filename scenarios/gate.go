@@ -108,7 +108,7 @@ func Criteria() []Criterion {
 			},
 		},
 		{
-			ID: "AC8", Text: "no hot loop: with SMTP down the mail service uses < 30 % CPU and redeliveries follow the delays",
+			ID: "AC8", Text: "no hot loop: with SMTP down notifyd uses < 30 % CPU and redeliveries follow the delays",
 			Scenario: "smtp-rejects-all", By: []string{noHotLoop, "retry-discipline", "nothing-lost"},
 			Also: refusedName, AlsoBy: []string{idleWhileRefused, "nothing-lost"},
 			RealDelays: true, Figure: results.idling,

@@ -44,14 +44,14 @@ func (r results) measured(name string) float64 {
 // once says what happened to the emails.
 func (r results) once() string {
 	n := r.first().Counts
-	return fmt.Sprintf("%d emails delivered, %d had to be; %d duplicates, %d lost", n.Delivered, n.Due, n.Duplicates, n.Lost)
+	return fmt.Sprintf("%d emails delivered, %d required; %d duplicates, %d lost", n.Delivered, n.Due, n.Duplicates, n.Lost)
 }
 
 func (r results) perPolicy() string {
 	parts := make([]string, len(r.list))
 	for i, result := range r.list {
 		n := result.Counts
-		parts[i] = fmt.Sprintf("%s %d delivered, %d had to be, %d duplicates, %d UNKNOWN, %d lost", result.Policy, n.Delivered, n.Due, n.Duplicates, n.Unknown, n.Lost)
+		parts[i] = fmt.Sprintf("%s %d delivered, %d required, %d duplicates, %d UNKNOWN, %d lost", result.Policy, n.Delivered, n.Due, n.Duplicates, n.Unknown, n.Lost)
 	}
 	return strings.Join(parts, "; ")
 }

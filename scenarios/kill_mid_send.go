@@ -19,7 +19,7 @@ const randomKills = 4
 func killMidSend() Scenario {
 	s := Scenario{
 		Name:     "kill-mid-send",
-		Title:    "the mail service is killed while it sends",
+		Title:    "notifyd is killed while it sends",
 		Proves:   []string{"AC3", "M6-10", "M6-16", "OB-04"},
 		Variants: []Variant{atLeastOnce(), atMostOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawKills(rng(0, "", "")))}},
@@ -29,7 +29,7 @@ func killMidSend() Scenario {
 		// minimum.
 		Load:       Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
-		Cost:       1, // each kill is a new start: two variants at once overload two slow cores
+		Cost:       1, // each kill is a new start: two variants at once can overload two cores
 		Quiesce:    90 * time.Second,
 		FaultNames: []string{"kill-while-held", "kill-at-random"},
 		Faults: func(env *Env) []faults.Fault {

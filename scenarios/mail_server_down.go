@@ -14,7 +14,7 @@ import (
 func mailServerDown() Scenario {
 	return Scenario{
 		Name:       "mail-server-down",
-		Title:      "the mail server refuses connections for longer than all retry delays, and the mail service is killed meanwhile",
+		Title:      "the mail server refuses connections for longer than all retry delays, and notifyd is killed meanwhile",
 		Proves:     []string{"M6-01", "M6-10"},
 		Variants:   []Variant{atLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 2},

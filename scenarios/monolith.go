@@ -22,7 +22,8 @@ func onMonolith() []Scenario {
 	}
 	for i := range all {
 		s := &all[i]
-		s.Name, s.Title = monolithPrefix+s.Name, "monolithd: "+s.Title
+		s.Name = monolithPrefix + s.Name
+		s.Title = "monolithd: " + strings.ReplaceAll(s.Title, "notifyd", "monolithd")
 		s.System.Monolith = true
 		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool { return v.HTTP })
 	}

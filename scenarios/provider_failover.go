@@ -29,7 +29,7 @@ func providerFailover(variants ...Variant) Scenario {
 	const kills = 4
 	s := Scenario{
 		Name:   "provider-failover",
-		Title:  "the primary provider loses replies, goes down and returns, while the mail service is killed",
+		Title:  "the primary provider loses replies, goes down and returns, while notifyd is killed",
 		Proves: []string{"OB-01", "OB-04", "OB-07"}, Variants: variants,
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: kills + 1},
 		Checks:     append(everyEmail(), failsOverAndReturns),

@@ -44,7 +44,7 @@ func providerLimits() []Scenario {
 	short := underProviderLimit("-short", "Amazon SES accepts 14 emails a second, and 2,000 marketing emails wait", faults.ProviderRate, limitedCampaign)
 	short.Waits = true
 
-	three := underProviderLimit("-three", "three mail services share the 14 emails a second of Amazon SES", faults.ProviderRate, limitedCampaign)
+	three := underProviderLimit("-three", "three notifyd share the 14 emails a second of Amazon SES", faults.ProviderRate, limitedCampaign)
 	three.System.MailServices = 3
 
 	resend := underProviderLimit("-resend", "Resend accepts 5 requests a second", faults.ProviderRequests, limitedCampaign)

@@ -31,7 +31,7 @@ const (
 // and an operator sends some of the returned tickets again.
 func smtpBounces() Scenario {
 	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
-	s := infraScenario("smtp-bounces", "accepted emails bounce while the mail service and Postgres are killed; a campaign follows",
+	s := infraScenario("smtp-bounces", "accepted emails bounce while notifyd and Postgres are killed; a campaign follows",
 		append([]string{faultSMTPBounces, campaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Proves = []string{"A2-14"}
 	s.Checks = append(everyEmail(), bouncesAreReported, reportsAreRecorded, bouncesSuppress, "commands-are-true")

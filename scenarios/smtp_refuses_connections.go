@@ -20,7 +20,7 @@ func smtpRefusesConnections() Scenario {
 	const outage = 20 * time.Second
 	return Scenario{
 		Name:       refusedName,
-		Title:      "the mail server refuses connections, and the mail service waits without using the CPU",
+		Title:      "the mail server refuses connections, and notifyd waits without using the CPU",
 		Proves:     []string{"AC8", "M6-10"},
 		Variants:   []Variant{atLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},

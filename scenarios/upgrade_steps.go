@@ -76,11 +76,11 @@ func (u upgrading) bothSend(ctx context.Context) (string, error) {
 			}
 		}
 		if min(stored["notifyd-1"], stored["notifyd-2"]) < sentAfterStep {
-			return false, fmt.Errorf("each mail service must deliver %d emails after the step, and they delivered %v", sentAfterStep, stored)
+			return false, fmt.Errorf("each notifyd must deliver %d emails after the step, and they delivered %v", sentAfterStep, stored)
 		}
 		return true, nil
 	})
-	return fmt.Sprintf("; then each mail service delivered %d emails or more", sentAfterStep), err
+	return fmt.Sprintf("; then each notifyd delivered %d emails or more", sentAfterStep), err
 }
 
 // migrated migrates the tables as soon as the old release has emails in every state at one moment.

@@ -97,7 +97,7 @@ func TestCIFailsIfAnyStepDoes(t *testing.T) {
 	}
 }
 
-// A RabbitMQ cluster does not start within its timeout beside ten busy processes on two slow cores.
+// A RabbitMQ cluster does not start within its timeout beside ten busy processes on two cores.
 func TestCIEndsItsBackgroundStepsBeforeItStartsBrokers(t *testing.T) {
 	for _, pattern := range []string{"make lint ONLY*", "make*cases*"} {
 		t.Run(pattern, func(t *testing.T) {

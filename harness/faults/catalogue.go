@@ -254,70 +254,70 @@ var catalogue = []Kind{
 
 	// Processes of the notification system.
 	{
-		Name: "booking-service-killed", Text: "a booking service gets SIGKILL and is started again",
+		Name: "booking-service-killed", Text: "a bookingd gets SIGKILL and is started again",
 		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: NeedsPipeline, Group: GroupKills, Certain: true, Interrupts: BookingService,
 		Make: func(s Site, _ Params) Outage { return Killed(s.Front) },
 	},
 	{
-		Name: "mail-service-killed", Text: "a mail service gets SIGKILL and is started again",
+		Name: "mail-service-killed", Text: "a notifyd or monolithd gets SIGKILL and is started again",
 		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Group: GroupKills, Certain: true, Interrupts: MailService,
 		Make: func(s Site, _ Params) Outage { return Killed(s.Sender) },
 	},
 	{
-		Name: "killed-before-storing", Text: "a mail service is killed while it waits for the reply to DATA",
+		Name: "killed-before-storing", Text: "a notifyd or monolithd is killed while it waits for the reply to DATA",
 		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageData),
 	},
 	{
-		Name: "killed-after-storing", Text: "a mail service is killed while it waits for the reply; the mail server has stored the email",
+		Name: "killed-after-storing", Text: "a notifyd or monolithd is killed while it waits for the reply; the mail server has stored the email",
 		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageStored),
 	},
 	{
-		Name: "kill-while-held", Text: "a mail service is killed again and again, at each stage of an SMTP session",
+		Name: "kill-while-held", Text: "a notifyd or monolithd is killed again and again, at each stage of an SMTP session",
 		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
 	},
 	{
-		Name: "kill-at-random", Text: "a mail service is killed at random moments",
+		Name: "kill-at-random", Text: "a notifyd or monolithd is killed at random moments",
 		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
 	},
 	{
-		Name: "mail-service-paused", Text: "a mail service is paused, as by a long garbage collection",
+		Name: "mail-service-paused", Text: "a notifyd or monolithd is paused, as by a long garbage collection",
 		Harm: ev.Breaking(ev.Paused), Used: InSchedules, Needs: NeedsDuration, Group: GroupStalls, Certain: true,
 		Make: func(s Site, p Params) Outage { return Paused(s.Sender, p.Lasts) },
 	},
 	{
-		Name: "paused-before-dot", Text: "a mail service is paused while it waits for the reply to DATA",
+		Name: "paused-before-dot", Text: "a notifyd or monolithd is paused while it waits for the reply to DATA",
 		Harm: ev.Breaking(ev.Paused), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupLease, Make: pausedBeforeDot,
 	},
 	{
-		Name: "pause-while-held", Text: "a mail service is paused before its final dot, until another one has delivered the email",
+		Name: "pause-while-held", Text: "a notifyd or monolithd is paused before its final dot, until another one has delivered the email",
 		Harm: ev.Breaking(ev.Paused), Used: InScenarios,
 	},
 	{
-		Name: "mail-service-stopped", Text: "a mail service gets SIGTERM and is started again",
+		Name: "mail-service-stopped", Text: "a notifyd or monolithd gets SIGTERM and is started again",
 		Harm: ev.Breaking(ev.Stopped), Used: InSchedules, Group: GroupStalls, Certain: true, Interrupts: MailService,
 		Make: func(s Site, _ Params) Outage { return stopping(s.Sender, ends) },
 	},
 	{
-		Name: "bookingd-terminated", Text: "a booking service gets SIGTERM and is started again",
+		Name: "bookingd-terminated", Text: "a bookingd gets SIGTERM and is started again",
 		Harm: ev.Breaking(ev.Stopped), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupNested, Certain: true, Interrupts: BookingService,
 		Make: func(s Site, _ Params) Outage { return stopping(s.Front, ends) },
 	},
 	{
-		Name: "terminated-while-sending", Text: "a mail service gets SIGTERM while three emails wait for their reply",
+		Name: "terminated-while-sending", Text: "a notifyd gets SIGTERM while three emails wait for their reply",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return Drained(s.Mail, p, 3) })
 		},
 	},
 	{
-		Name: "terminated-in-stall", Text: "a mail service gets SIGTERM while its database does not respond",
+		Name: "terminated-in-stall", Text: "a notifyd gets SIGTERM while its database does not respond",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return terminatedInStall(s.Proxies.Postgres, s.Proxies.Kafka, p) })
 		},
 	},
 	{
-		Name: "terminated-twice", Text: "a mail service gets a second SIGTERM while an email waits for its reply",
+		Name: "terminated-twice", Text: "a notifyd gets a second SIGTERM while an email waits for its reply",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return StoppedAtOnce(s.Mail, p) })
@@ -347,19 +347,19 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Changed), Used: InScenarios,
 	},
 	{
-		Name: "notifyd-replaced", Text: "a mail service of an earlier release gets SIGTERM, and today's is started",
+		Name: "notifyd-replaced", Text: "a notifyd of an earlier release gets SIGTERM, and today's is started",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 	},
 	{
-		Name: "bookingd-replaced", Text: "a booking service of an earlier release gets SIGTERM, and today's is started",
+		Name: "bookingd-replaced", Text: "a bookingd of an earlier release gets SIGTERM, and today's is started",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 	},
 	{
-		Name: "last-bookingd-replaced", Text: "the last booking service of an earlier release gets SIGTERM, and today's is started",
+		Name: "last-bookingd-replaced", Text: "the last bookingd of an earlier release gets SIGTERM, and today's is started",
 		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
 	},
 	{
-		Name: "killed-and-replaced", Text: "the last mail service of an earlier release is killed while it waits for replies, and today's is started",
+		Name: "killed-and-replaced", Text: "the last notifyd of an earlier release is killed while it waits for replies, and today's is started",
 		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
 	},
 	{
@@ -628,7 +628,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupInTurn, Make: postgresRefuses,
 	},
 	{
-		Name: "mail-database-stalled", Text: "the same as postgres-stalled for the mail service alone; customers go on booking",
+		Name: "mail-database-stalled", Text: "the same as postgres-stalled for notifyd alone; customers go on booking",
 		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupNested, Make: mailDatabaseStalls,
 	},
 	{
@@ -663,7 +663,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsDesk, Group: GroupByHand, Make: cancellationsRejected,
 	},
 	{
-		Name: "status-rejected", Text: "Postgres rejects the status of one email in the booking service until its event is parked; an operator repairs that, and replays the event",
+		Name: "status-rejected", Text: "Postgres rejects the status of one email in bookingd until its event is parked; an operator repairs that, and replays the event",
 		Harm: ev.Breaking(ev.Rejects, ev.Postgres), Used: InSchedules, Needs: NeedsPipeline | NeedsDesk, Group: GroupDamage,
 		Make: damaged(targets.StatusInsert(), repairAndReplay),
 	},

@@ -13,7 +13,7 @@ const cancelBound = 20 * time.Second
 
 var cancelIsHonoured = rule{
 	name:      "cancel-is-honoured",
-	statement: "No attempt begins after the mail service has received a cancellation: the order of the commits and of the topic says when that was. That includes a cancellation which has failed, is parked, or is in the Kafka batch of the request, and each message that it names: ticket, SMS, reminder, request or second sending. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
+	statement: "No attempt begins after notifyd or monolithd has received a cancellation: the order of the commits and of the topic says when that was. That includes a cancellation which has failed, is parked, or is in the Kafka batch of the request, and each message that it names: ticket, SMS, reminder, request or second sending. An email whose cancellation precedes its confirmation on the topic gets no attempt. An email that an acknowledged cancellation found unsent ends CANCELLED, or stays UNKNOWN with the cancellation recorded. Unless a fault delays the cancellation, no attempt begins more than 20 s after it was acknowledged.",
 	needs:     needsWAL,
 	rare:      true, // a schedule may have no cancellation
 	check: func(e *Evidence, r *report) {

@@ -58,7 +58,7 @@ func reEmitCommand(out io.Writer) *cobra.Command {
 		Use:   "re-emit [BOOKING…]",
 		Short: "Publish the event of a booking's present state again, because the first one was lost",
 		Long: "The event has a new event_id and the same dedupe key. If the first event did arrive, the second changes nothing.\n" +
-			"--unanswered selects the cancelled bookings for which the mail service has not reported what happened to the email.",
+			"--unanswered selects the cancelled bookings for which notifyd has not reported what happened to the email.",
 		Example: `  bookingd re-emit b1 b2
   bookingd re-emit --unanswered --older-than 5m --dry-run`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
