@@ -135,15 +135,23 @@ func (f *flooding) Available() error { return f.available() }
 
 // Inject begins to hand the campaign over.
 func (f *flooding) Inject(ctx context.Context) error {
+	f.begin(ctx, func(ctx context.Context) error {
+		f.readDepths(ctx)
+		pause(ctx, f.beside)
+		return nil
+	})
+	return nil
+}
+
+// begin submits the campaign in the background. The fault lasts until then returns.
+func (f *flooding) begin(ctx context.Context, then func(context.Context) error) {
 	submitted := make(chan struct{})
 	f.Start(ctx, func(ctx context.Context) error {
 		err := f.submit(ctx)
 		if close(submitted); err != nil {
 			return err
 		}
-		f.readDepths(ctx)
-		pause(ctx, f.beside)
-		return nil
+		return then(ctx)
 	})
 	if f.first {
 		select {
@@ -151,7 +159,6 @@ func (f *flooding) Inject(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	return nil
 }
 
 func (f *flooding) submit(ctx context.Context) error {

@@ -50,7 +50,8 @@ type Schedule struct {
 	// DefaultSettings runs the services as they ship, instead of with short timers.
 	DefaultSettings bool `json:"default_settings,omitempty"`
 	// WholeCampaign sends the campaign to its end, under the variant's policy and at the system's own rate. Without
-	// it, the campaign is stopped after the last customer. It makes 50,000 the default of Marketing.
+	// it, the campaign is stopped after the last customer. It makes 50,000 the default of Marketing. Customers and
+	// faults begin once the campaign is accepted.
 	WholeCampaign bool `json:"whole_campaign,omitempty"`
 	// P95Limit is for all tickets that are not cancelled, whatever faults they meet. 0 means 5 s beside
 	// a whole campaign, and otherwise no such limit.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"mailproof/fakes/ledger"
 	"mailproof/harness/faults"
 )
 
@@ -93,28 +94,46 @@ const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
 // campaignToEnd is a campaign that nobody stops. As a fault, it lasts until each of its emails has been claimed.
 type campaignToEnd struct {
 	*flooding
-	stored atomic.Int64 // by the mail server
+	stored  atomic.Int64 // by the mail server
+	backlog int          // when the customers began
+}
+
+// newCampaignToEnd lets customers and faults begin once the campaign is accepted. Beside tickets, the upload would slow
+// down to about the rate of sending, and no ticket would meet a backlog.
+func newCampaignToEnd(env *Env, s Schedule) *campaignToEnd {
+	c := &campaignToEnd{flooding: newFlooding(env, s.Marketing, 0)}
+	c.first = true
+	c.timeout = s.campaignTimeout()
+	return c
 }
 
 func (c *campaignToEnd) Inject(ctx context.Context) error {
-	c.Start(ctx, func(ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		attempts := c.env.Mail.Subscribe(ctx)
-		go func() {
-			prefix := "campaign:" + c.id + ":"
-			for a := range attempts {
-				if a.Stored && strings.HasPrefix(a.Key, prefix) {
-					c.stored.Add(1)
-				}
-			}
-		}()
-		if err := c.submit(ctx); err != nil {
-			return err
-		}
-		return c.awaitEnd(ctx)
-	})
+	counting, stopCounting := context.WithCancel(ctx)
+	go c.countStored(c.env.Mail.Subscribe(counting))
+	c.begin(ctx, c.awaitEnd)
+	c.backlog = len(c.keys) - int(c.stored.Load())
+	go func() {
+		<-c.Done()
+		stopCounting()
+	}()
 	return nil
+}
+
+func (c *campaignToEnd) countStored(attempts <-chan ledger.Attempt) {
+	prefix := "campaign:" + c.id + ":"
+	for a := range attempts {
+		if a.Stored && strings.HasPrefix(a.Key, prefix) {
+			c.stored.Add(1)
+		}
+	}
+}
+
+func (c *campaignToEnd) Witness(ctx context.Context) (faults.Witness, error) {
+	w, err := c.flooding.Witness(ctx)
+	if w.Text != "" {
+		w.Text += fmt.Sprintf("; %d were waiting when the customers began", c.backlog)
+	}
+	return w, err
 }
 
 func (c *campaignToEnd) Remove(ctx context.Context) error { return c.Task.Remove(ctx) }

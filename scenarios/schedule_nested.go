@@ -57,8 +57,7 @@ func (s Schedule) nestingProblem(i int) error {
 func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	var campaign *campaignToEnd
 	if s.WholeCampaign {
-		campaign = &campaignToEnd{flooding: newFlooding(env, s.Marketing, 0)}
-		campaign.timeout = s.campaignTimeout() // the intake slows down for the tickets
+		campaign = newCampaignToEnd(env, s)
 		all = append(all, campaign)
 	} else if s.Marketing > 0 {
 		all = append(all, newFlooding(env, s.Marketing, 0))

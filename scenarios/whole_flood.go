@@ -53,10 +53,10 @@ func drawWholeFlood(v Variant, seed uint64) *Schedule {
 	return &s
 }
 
-// drawProgress returns a moment in the i-th of n equal parts of the campaign. It spares both ends, so that the
-// fault and the recovery from it meet the full load.
+// drawProgress returns a moment in the i-th of n equal parts of the campaign. It spares the start, which is sent
+// during the upload, and the end, so that the recovery from the fault meets the full load.
 func drawProgress(r *rand.Rand, i, n int) float64 {
-	const from, to = 0.05, 0.85
+	const from, to = 0.25, 0.85
 	progress := from + (to-from)*(float64(i)+r.Float64())/float64(n)
 	return math.Round(100*progress) / 100
 }
