@@ -5,6 +5,8 @@ import (
 	"fmt"
 	netmail "net/mail"
 	"strings"
+
+	"mailproof/system/internal/address"
 )
 
 // ErrAddress marks an address that no email can be sent to (AC5).
@@ -14,8 +16,20 @@ var ErrAddress = errors.New("malformed email address")
 // event or an envelope, and returns it unchanged. It accepts what RFC 5321
 // 4.1.2 allows as a mailbox, but no quoted local part (nobody has one, and each
 // hop reads them in its own way) and nothing that could end a line or the angle
-// brackets of a command. The error names no address: it is logged.
+// brackets of a command. It also refuses invisible characters, and punctuation
+// that was copied with the address. The error names no address: it is logged.
 func ParseAddress(addr string) (string, error) {
+	if _, err := parseAddrSpec(addr); err != nil {
+		return "", err
+	}
+	if err := address.CheckCharacters(addr); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrAddress, err)
+	}
+	return addr, nil
+}
+
+// parseAddrSpec checks only the syntax. That is enough for a sender, which the operator has chosen.
+func parseAddrSpec(addr string) (string, error) {
 	local, domain, ok := cutLast(addr, '@')
 	bad := strings.IndexFunc(addr, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`<>",;:\()[]`, r) })
 	switch {

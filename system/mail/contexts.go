@@ -12,22 +12,26 @@ var paddedLink = regexp.MustCompile(`^\s*([A-Za-z][A-Za-z0-9+.-]*://\S+)\s*$`)
 // trimLink removes the white space around a value that is one link, such as a line read from a file.
 func trimLink(s string) string { return paddedLink.ReplaceAllString(s, "$1") }
 
-// contextFuncs are called by the actions that [fitToContext] has changed.
-var contextFuncs = map[string]any{
-	"inText":     func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
-	"inPre":      func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>") },
-	"inURL":      trimming("\n"),
-	"atURLStart": func(value any) any { return allowCID(trimming("\n\t ")(value)) }, // html/template would take a blank for a part of the scheme
-	"inSrcset":   allowCID,
+// contextFuncs are called by the actions that [fitToContext] has changed. No file can call them: it is parsed without.
+func (r rules) contextFuncs() map[string]any {
+	return map[string]any{
+		"inText":     func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>\n") },
+		"inPre":      func(escaped string) string { return strings.ReplaceAll(escaped, "\n", "<br>") },
+		"inURL":      trimLineEnds,
+		"atURLStart": r.allowScheme,
+		"inSrcset":   allowCID,
+
+		"refuse":            func(cause, value string) (string, error) { return value, r.flaw(cause) },
+		"refusePlaceholder": r.refusing(placeholder),
+		"refuseQuerySyntax": r.refusing(querySyntax),
+	}
 }
 
-func trimming(cutset string) func(any) any {
-	return func(value any) any {
-		if s, ok := value.(string); ok {
-			return strings.Trim(s, cutset)
-		}
-		return value
+func trimLineEnds(value any) any {
+	if s, ok := value.(string); ok {
+		return strings.Trim(s, "\n")
 	}
+	return value
 }
 
 // showsLineEnds finds HTML in which a line end after <br> may show as a second break.
@@ -35,15 +39,15 @@ var showsLineEnds = regexp.MustCompile(`(?i)<pre[\s>]|white-space(-collapse)?\s*
 
 // fitToContext makes the line breaks of a value <br> in text, and drops those around it in a URL.
 // The list must be escaped already: html/template shows an action's context only by the escapers that it adds.
-func fitToContext(nodes *parse.ListNode, source string) {
+func fitToContext(nodes *parse.ListNode, source string, actions map[parse.Pos]string) {
 	inText := "inText"
 	if showsLineEnds.MatchString(source) {
 		inText = "inPre"
 	}
 	eachAction(nodes, "", func(n *parse.ActionNode, _ string) {
+		addFlawChecks(n, actions[n.Pos], source)
 		insert := func(at int, name string) {
-			call := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: []parse.Node{parse.NewIdentifier(name).SetPos(n.Pos)}}
-			n.Pipe.Cmds = slices.Insert(n.Pipe.Cmds, at, call)
+			n.Pipe.Cmds = slices.Insert(n.Pipe.Cmds, at, callNode(n.Pos, name))
 		}
 		for i, cmd := range n.Pipe.Cmds {
 			switch cmd.Args[0].String() {
@@ -52,6 +56,9 @@ func fitToContext(nodes *parse.ListNode, source string) {
 				return
 			case "_html_template_urlfilter":
 				insert(i, "atURLStart")
+				return
+			case "_html_template_jsstrescaper", "_html_template_jsvalescaper":
+				eachNode(n, disarm("js"))
 				return
 			case "_html_template_srcsetescaper":
 				insert(i, "inSrcset")

@@ -2,10 +2,7 @@ package mail
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	htmltemplate "html/template"
-	"strconv"
 	"strings"
 
 	"mailproof/system/contract"
@@ -71,45 +68,4 @@ func mapValue(value any, change func(string) any) any {
 		return null("")
 	}
 	return value
-}
-
-// templateFuncs replaces index and printf: Go's own put "<no value>" and "%!d(string=…)" into the email.
-func templateFuncs() map[string]any {
-	return map[string]any{
-		"join": joinTexts, "optional": optionalField, "index": indexField, "printf": printFields, guardFunc: asText,
-		"print": ofTexts(fmt.Sprint), "println": ofTexts(fmt.Sprintln),
-		"html": ofTexts(htmltemplate.HTMLEscaper), "js": ofTexts(htmltemplate.JSEscaper), "urlquery": ofTexts(htmltemplate.URLQueryEscaper),
-	}
-}
-
-func optionalField(object map[string]any, name string) any {
-	if value, ok := object[name]; ok {
-		return value
-	}
-	return ""
-}
-
-func indexField(value any, keys ...any) (any, error) {
-	for _, key := range keys {
-		name := fmt.Sprint(key)
-		object, _ := value.(map[string]any)
-		items, _ := value.(list)
-		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < len(items) {
-			value = items[i]
-		} else if value = object[name]; value == nil {
-			return nil, fmt.Errorf("the field %.100q is missing", name)
-		}
-	}
-	return value, nil
-}
-
-func printFields(format string, args ...any) (string, error) {
-	if err := checkText(args...); err != nil {
-		return "", fmt.Errorf("a value %w", err)
-	}
-	out := fmt.Sprintf(format, args...)
-	if strings.Contains(out, "%!") && !strings.Contains(fmt.Sprint(args...), "%!") {
-		return "", errors.New("the format does not fit its values; a number is text, so use %s")
-	}
-	return out, nil
 }

@@ -43,12 +43,16 @@ func parseReplyTo(s string) (mailbox, error) {
 	return m, nil
 }
 
+func trimInvisible(s string) string { return strings.TrimFunc(s, address.IsInvisible) }
+
 func parseMailbox(s string) (mailbox, error) {
-	name, address := "", strings.TrimSpace(s)
+	name := ""
+	address := trimInvisible(s)
 	if before, after, ok := cutLast(address, '<'); ok && strings.HasSuffix(after, ">") {
-		name, address = strings.TrimSpace(before), strings.TrimSpace(strings.TrimSuffix(after, ">"))
+		name = strings.TrimSpace(before)
+		address = trimInvisible(strings.TrimSuffix(after, ">"))
 	}
-	if _, err := ParseAddress(address); err != nil {
+	if _, err := parseAddrSpec(address); err != nil {
 		return mailbox{}, fmt.Errorf("%w; write hello@shop.test or My Shop <hello@shop.test>", err)
 	}
 	if strings.HasPrefix(name, `"`) || strings.HasPrefix(name, "=?") {

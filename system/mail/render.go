@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"mime"
 	netmail "net/mail"
 	"net/url"
@@ -27,6 +28,9 @@ type RendererConfig struct {
 	UnsubscribeURL string
 	Signer         LinkSigner // nil: the links to unsubscribe have no signature
 	Templates      *Templates // nil: the built-in ones
+	// Log gets a warning for each message that is rendered with a flaw, such as a dead link, for which
+	// [Templates.Check] refuses a new one. It may be nil.
+	Log *slog.Logger
 }
 
 // Renderer makes the bytes of an email. The same input gives the same bytes: the
@@ -38,6 +42,7 @@ type Renderer struct {
 	unsubscribeAt          *url.URL
 	signer                 LinkSigner
 	templates              *Templates
+	log                    *slog.Logger
 }
 
 // NewRenderer checks the sender and the address to unsubscribe at.
@@ -48,6 +53,7 @@ func NewRenderer(cfg RendererConfig) (*Renderer, error) {
 	}
 	_, domain, _ := cutLast(address, '@')
 	r := &Renderer{from: address, fromName: name, domain: domain, templates: cfg.Templates, signer: cfg.Signer}
+	r.log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	r.fromHeader = (&netmail.Address{Name: name, Address: address}).String()
 	if r.unsubscribeAt, err = unsubscribeURL(cfg.UnsubscribeURL, domain); err != nil {
 		return nil, fmt.Errorf("renderer: %w", err)
@@ -101,6 +107,7 @@ func (in Rendering) WantedLocale() string {
 func (r *Renderer) Render(in Rendering) (Message, error) { return r.render(in, r.compose) }
 
 func (r *Renderer) render(in Rendering, compose func(Rendering, parts) ([]byte, error)) (Message, error) {
+	in.To = in.recipient()
 	body, err := r.body(in, compose)
 	if err != nil {
 		return Message{}, &PermanentError{Failure{Stage: StageRender, Err: err}}
@@ -149,11 +156,24 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	if err != nil {
 		return parts{}, fmt.Errorf("template %s: %w", in.Template, err)
 	}
-	p, err := tr.execute(fields)
+	p, err := r.execute(tr, fields, in.DedupeKey)
 	p.name, p.unsubscribe = name, unsubscribe
 	if err == nil && in.ResendNote {
 		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
 		p = tr.withNote(p, locale)
+	}
+	return p, err
+}
+
+// execute renders a message that is already accepted, so a flaw is only logged: see [rules].
+func (r *Renderer) execute(tr *translation, fields map[string]any, dedupeKey string) (parts, error) {
+	p, flaw := tr.execute(fields)
+	if flaw == nil {
+		return p, nil
+	}
+	p, err := tr.lenient.execute(fields)
+	if err == nil {
+		r.log.Warn("message rendered with a flaw", "dedupe_key", dedupeKey, "error", flaw)
 	}
 	return p, err
 }

@@ -14,6 +14,7 @@ import (
 // CheckRequest returns why a message that a service asks for cannot be rendered, or nil. It reads To,
 // Channel, Template, Locale, Fields, Name, ReplyTo and Attachments. The error names the field, and no recipient.
 func (t *Templates) CheckRequest(in Rendering) error {
+	in.To = in.recipient()
 	if err := in.checkRecipient(); err != nil {
 		return fmt.Errorf("to: %w", err)
 	}
@@ -28,6 +29,9 @@ func (t *Templates) CheckRequest(in Rendering) error {
 	x, err := in.extras()
 	if err != nil {
 		return err
+	}
+	if err := address.CheckCharacters(x.replyTo.address); err != nil {
+		return fmt.Errorf("reply_to: %w: %w", ErrAddress, err)
 	}
 	p, err := t.check(in.Channel, in.Template, in.Locale, in.Fields)
 	if err != nil {
@@ -67,6 +71,14 @@ func (t *Templates) of(c contract.Channel) *Templates {
 		return t.SMS()
 	}
 	return t
+}
+
+// recipient is To without what a paste has left around an address.
+func (in Rendering) recipient() string {
+	if in.Channel == contract.SMS {
+		return in.To
+	}
+	return address.Trim(in.To)
 }
 
 func (in Rendering) checkRecipient() (err error) {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"mailproof/system/internal/address"
 )
 
 // ResendConfig describes one account of Resend.
@@ -65,7 +67,7 @@ func (s *ResendSender) Send(ctx context.Context, m Message, beforeCommit func() 
 }
 
 func checkRequest(m Message) error {
-	if _, err := ParseAddress(m.To); err != nil {
+	if _, err := ParseAddress(address.Trim(m.To)); err != nil {
 		return fmt.Errorf("recipient: %w", err)
 	}
 	if err := checkKey(m.IdempotencyKey); err != nil {

@@ -208,6 +208,7 @@ func (s *SMTPSender) Send(ctx context.Context, m Message, beforeCommit func() er
 
 // send takes a free place, unless it is given one.
 func (s *SMTPSender) send(ctx context.Context, place *slot, m Message, beforeCommit func() error) (id string, err error) {
+	m.To = address.Trim(m.To) // an earlier release stored it as it was pasted
 	if err := checkMessage(m); err != nil {
 		return "", err
 	}
@@ -329,7 +330,7 @@ func (p *slot) quit() {
 
 // checkMessage rejects an email that no server could accept.
 func checkMessage(m Message) error {
-	if _, err := ParseAddress(m.From); err != nil {
+	if _, err := parseAddrSpec(m.From); err != nil {
 		return &PermanentError{Failure{Stage: StageMail, Err: fmt.Errorf("sender: %w", err)}}
 	}
 	if _, err := ParseAddress(m.To); err != nil {

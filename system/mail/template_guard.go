@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"text/template/parse"
 )
 
@@ -78,10 +77,9 @@ func eachAction(nodes *parse.ListNode, within string, visit func(n *parse.Action
 
 func guardAction(n *parse.ActionNode, name string) {
 	call := func(value ...parse.Node) *parse.CommandNode {
-		return &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: append([]parse.Node{
-			parse.NewIdentifier(guardFunc).SetPos(n.Pos),
-			&parse.StringNode{NodeType: parse.NodeString, Pos: n.Pos, Quoted: strconv.Quote(name), Text: name},
-		}, value...)}
+		command := callNode(n.Pos, guardFunc, name)
+		command.Args = append(command.Args, value...)
+		return command
 	}
 	switch last := n.Pipe.Cmds[len(n.Pipe.Cmds)-1].Args; {
 	case len(n.Pipe.Decl) > 0: // prints nothing

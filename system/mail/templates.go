@@ -42,14 +42,18 @@ func loadTemplates(folder string) (*Templates, error) {
 	if err != nil {
 		return nil, err
 	}
+	schemes, err := readSchemes(folder)
+	if err != nil {
+		return nil, err
+	}
 	t := &Templates{byName: map[string]map[string]*translation{}}
 	t.sms = &Templates{byName: map[string]map[string]*translation{}}
 	var problems []error
 	for _, f := range files {
 		if f.sms {
-			problems = append(problems, t.sms.add(f))
+			problems = append(problems, t.sms.add(f, schemes))
 		} else {
-			problems = append(problems, t.add(f))
+			problems = append(problems, t.add(f, schemes))
 		}
 	}
 	if err := errors.Join(problems...); err != nil {
@@ -95,7 +99,7 @@ func chooseFiles(folder string) ([]templateFile, error) {
 	return append(files, own...), err
 }
 
-func (t *Templates) add(f templateFile) error {
+func (t *Templates) add(f templateFile, schemes []string) error {
 	loose := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "-")) }
 	for name := range t.byName {
 		if name != f.template && loose(name) == loose(f.template) {
@@ -106,8 +110,11 @@ func (t *Templates) add(f templateFile) error {
 		t.byName[f.template] = map[string]*translation{}
 	}
 	locales := t.byName[f.template]
-	locales[f.locale] = cmp.Or(locales[f.locale], &translation{})
-	return locales[f.locale].parse(f)
+	locales[f.locale] = cmp.Or(locales[f.locale], newTranslation(schemes))
+	if err := locales[f.locale].parse(f); err != nil {
+		return err
+	}
+	return locales[f.locale].lenient.parse(f)
 }
 
 // checkAtStart finds what would make every email of a template fail. The fields of a ticket are
@@ -131,10 +138,10 @@ func checkAtStart(name string, tr *translation, campaign bool) error {
 			}
 		}
 	}
-	if _, err := tr.execute(fields); err != nil {
+	if _, err := tr.lenient.execute(fields); err != nil {
 		return err
 	}
-	if _, err := tr.execute(newView(Rendering{BookingID: "b1"}).ofTicket()); err != nil {
+	if _, err := tr.lenient.execute(newView(Rendering{BookingID: "b1"}).ofTicket()); err != nil {
 		return fmt.Errorf("%w (for a booking that has only its id)", err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	htmltemplate "html/template"
-	"io"
 	"regexp"
 	"strings"
 	texttemplate "text/template"
@@ -22,18 +21,31 @@ type translation struct {
 	files  []parsedFile
 	sms    bool   // text is the whole SMS
 	note   string // its own words for [Rendering.ResendNote]
+	rules  rules
+	// lenient has the same files under lenient rules. Its own is nil.
+	lenient *translation
+}
+
+func newTranslation(schemes []string) *translation {
+	return &translation{
+		rules:   rules{schemes: schemes},
+		lenient: &translation{rules: rules{schemes: schemes, lenient: true}},
+	}
 }
 
 func (tr *translation) parse(f templateFile) error {
 	// html/template parses with text/template, and changes the trees later: HTML is inspected here too.
-	text, err := texttemplate.New(f.path).Funcs(templateFuncs()).Option("missingkey=error").Parse(f.source)
+	text, err := texttemplate.New(f.path).Funcs(tr.rules.funcs()).Option("missingkey=error").Parse(f.source)
 	if err != nil {
 		return plainError(err)
+	}
+	for _, t := range text.Templates() {
+		eachNode(t.Root, quoteLongConstants)
 	}
 	entries := []string{f.path}
 	switch {
 	case f.html:
-		tr.markup, err = parseMarkup(f, text)
+		tr.markup, err = tr.rules.parseMarkup(f, text)
 	case f.sms:
 		tr.text, tr.sms = text, true
 		if text.Tree == nil || parse.IsEmptyTree(text.Root) {
@@ -79,42 +91,9 @@ func checkTextFile(f templateFile, text *texttemplate.Template) error {
 	return nil
 }
 
-// conditionalComment finds the marks around HTML for Outlook. html/template removes comments, and with
-// these it would remove the layout.
-var conditionalComment = regexp.MustCompile(`<!--\[if [\w !&|().]+\]>(<!-- ?-->|<!-->)?|(<!-- ?)?<!\[endif\]-->`)
-
-func parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Template, error) {
-	if text.Tree == nil || parse.IsEmptyTree(text.Root) {
-		return nil, fmt.Errorf("%s:1: shows nothing; write the HTML without a {{define}} around it, or remove the file", f.path)
-	}
-	source := conditionalComment.ReplaceAllStringFunc(f.source, func(mark string) string { return fmt.Sprintf("{{keep %q}}", mark) })
-	keep := map[string]any{"keep": func(mark string) htmltemplate.HTML { return htmltemplate.HTML(mark) }} // no file can call it: it was parsed without
-	markup, err := htmltemplate.New(f.path).Funcs(templateFuncs()).Funcs(keep).Funcs(contextFuncs).Option("missingkey=error").Parse(source)
-	if err != nil {
-		return nil, plainError(err)
-	}
-	for _, t := range markup.Templates() {
-		f.guard(t.Tree)
-	}
-	// The first execution decides how each field is escaped, whatever the data is.
-	bad, ok := errors.AsType[*htmltemplate.Error](markup.Execute(io.Discard, map[string]any{}))
-	switch {
-	case !ok:
-		for _, t := range markup.Templates() {
-			if t.Tree != nil {
-				fitToContext(t.Tree.Root, f.source)
-			}
-		}
-		return markup, nil
-	case bad.ErrorCode == htmltemplate.ErrEndContext:
-		return nil, fmt.Errorf("%s:%d: the file ends inside a tag, a quotation or a comment", f.path, 1+strings.Count(strings.TrimRight(f.source, "\n"), "\n"))
-	}
-	return nil, plainError(bad)
-}
-
 var (
 	missingKey   = regexp.MustCompile(`executing ".*" at <(.*)>: map has no entry for key (".*")$`)
-	guardCall    = regexp.MustCompile(`executing ".*" at <` + guardFunc + ` .*>: error calling ` + guardFunc + `: `)
+	guardCall    = regexp.MustCompile(`executing ".*" at <.*>: error calling (` + guardFunc + `|refuse\w*): `)
 	unknownField = regexp.MustCompile(`function "(\w+)" not defined$`)
 )
 

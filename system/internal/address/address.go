@@ -15,7 +15,7 @@ import (
 // Canonical is an address in lower case, with composed accents and its domain in Unicode.
 // Dots and +tags stay: only the recipient's server knows what they mean.
 func Canonical(address string) string {
-	address = contract.NormaliseRecipient(address)
+	address = contract.NormaliseRecipient(Trim(address))
 	if local, domain, ok := strings.Cut(address, "@"); ok && (strings.Contains(domain, "xn--") || !isASCII(domain)) {
 		if shown, err := idna.Lookup.ToUnicode(domain); err == nil {
 			address = local + "@" + shown

@@ -21,6 +21,8 @@ var (
 	inCSS    = regexp.MustCompile(`(?i)url\(\s*["']?\s*cid:([^\s"')]*)`)
 	inSrcset = regexp.MustCompile(`(?i)(?:^|,)\s*cid:([^\s,]*)`)
 
+	conditional = regexp.MustCompile(`(?i)<!--\[if`)
+
 	byAttribute = map[string]*regexp.Regexp{
 		"src": inURL, "href": inURL, "xlink:href": inURL, "background": inURL, "poster": inURL, "style": inCSS, "srcset": inSrcset,
 	}
@@ -47,7 +49,7 @@ func Referenced(markup string) (ids []string) {
 		}
 	}
 	// A rendered template has no comments but Outlook's conditional ones, whose content is HTML.
-	z := html.NewTokenizer(strings.NewReader(strings.ReplaceAll(markup, "<!--[if", "<![if")))
+	z := html.NewTokenizer(strings.NewReader(conditional.ReplaceAllString(markup, "<![if")))
 	for inStyle := false; z.Next() != html.ErrorToken; {
 		token := z.Token()
 		if inStyle && token.Type == html.TextToken {

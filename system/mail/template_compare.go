@@ -1,0 +1,65 @@
+package mail
+
+import (
+	"errors"
+	"fmt"
+	"math/big"
+	"regexp"
+	"strings"
+	"text/template/parse"
+)
+
+// comparisons has the results of [rules.compare] for which each function is true.
+var comparisons = map[string][]int{"lt": {-1}, "le": {-1, 0}, "gt": {1}, "ge": {0, 1}}
+
+// maxNumberLength and the three digits of an exponent bound the cost of a comparison.
+const maxNumberLength = 1000
+
+var (
+	decimal = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?$`)
+	// quantity is a text whose alphabetical order is not the one meant: 1,200 or $95 or 90.00 EUR or 1/2/2026.
+	quantity = regexp.MustCompile(`^[-+−]?([A-Z]{0,2}\p{Sc}|[A-Z]{3}\pZ)?\pZ?-?\.?\p{Nd}[\p{Nd}.,'’\pZ]*([eE][-+]?\d+|\p{Sc}|%|\pL{1,3})?$` +
+		`|^\d\d?[/-]\d\d?[/-]\d{4}$`)
+)
+
+// compare orders two numbers by their exact values, and other texts, such as names and ISO dates, by their bytes.
+func (r rules) compare(a, b any) (int, error) {
+	const notNumbers = "both values must be plain numbers such as 1200.50, without a unit or a thousands separator"
+	x, aIsNumber := parseDecimal(a)
+	y, bIsNumber := parseDecimal(b)
+	if aIsNumber && bIsNumber {
+		return x.Cmp(y), nil
+	}
+	s, aIsText := a.(string)
+	t, bIsText := b.(string)
+	if !aIsText || !bIsText {
+		return 0, errors.New(notNumbers)
+	}
+	order := strings.Compare(s, t)
+	if quantity.MatchString(strings.TrimSpace(s)) || quantity.MatchString(strings.TrimSpace(t)) {
+		return order, r.flaw(notNumbers)
+	}
+	return order, nil
+}
+
+// parseDecimal reads a field, a constant or a length. The constant 0.1 is one tenth, not the float64 next to it.
+func parseDecimal(value any) (*big.Rat, bool) {
+	text := strings.TrimSpace(fmt.Sprint(value))
+	if checkText(value) != nil || len(text) > maxNumberLength || !decimal.MatchString(text) {
+		return nil, false
+	}
+	return new(big.Rat).SetString(text)
+}
+
+// quoteLongConstants keeps the digits of a compared constant that a float64 would lose.
+func quoteLongConstants(call *parse.CommandNode) {
+	const float64Digits = 15
+	if comparisons[call.Args[0].String()] == nil {
+		return
+	}
+	for i, arg := range call.Args {
+		if n, ok := arg.(*parse.NumberNode); ok && len(n.Text) > float64Digits && decimal.MatchString(n.Text) {
+			call.Args[i] = stringNode(n.Pos, n.Text)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package mail
+
+import (
+	"strconv"
+	"text/template/parse"
+)
+
+// eachNode visits the nodes of type N in a tree.
+func eachNode[N parse.Node](node parse.Node, visit func(N)) {
+	if n, ok := node.(N); ok {
+		visit(n)
+	}
+	for _, child := range childrenOf(node) {
+		eachNode(child, visit)
+	}
+}
+
+func childrenOf(node parse.Node) (children []parse.Node) {
+	switch n := node.(type) {
+	case *parse.ListNode:
+		return n.Nodes
+	case *parse.CommandNode:
+		return n.Args
+	case *parse.ActionNode:
+		return []parse.Node{n.Pipe}
+	case *parse.ChainNode:
+		return []parse.Node{n.Node}
+	case *parse.IfNode:
+		return childrenOf(&n.BranchNode)
+	case *parse.WithNode:
+		return childrenOf(&n.BranchNode)
+	case *parse.RangeNode:
+		return childrenOf(&n.BranchNode)
+	case *parse.BranchNode:
+		children = []parse.Node{n.Pipe, n.List}
+		if n.ElseList != nil {
+			children = append(children, n.ElseList)
+		}
+	case *parse.TemplateNode:
+		if n.Pipe != nil {
+			children = append(children, n.Pipe)
+		}
+	case *parse.PipeNode:
+		for _, command := range n.Cmds {
+			children = append(children, command)
+		}
+	}
+	return children
+}
+
+func stringNode(pos parse.Pos, text string) *parse.StringNode {
+	return &parse.StringNode{NodeType: parse.NodeString, Pos: pos, Quoted: strconv.Quote(text), Text: text}
+}
+
+// callNode calls a function with constant texts.
+func callNode(pos parse.Pos, function string, texts ...string) *parse.CommandNode {
+	args := []parse.Node{parse.NewIdentifier(function).SetPos(pos)}
+	for _, text := range texts {
+		args = append(args, stringNode(pos, text))
+	}
+	return &parse.CommandNode{NodeType: parse.NodeCommand, Pos: pos, Args: args}
+}
