@@ -107,7 +107,7 @@ func (noMessages) Publish(_ context.Context, m []amqp.Message) []error { return 
 func New(cfg Config, log *slog.Logger) (*Service, error) {
 	sender, senderErr := cfg.sender()
 	templates, templatesErr := mail.LoadTemplates(cfg.Templates)
-	renderer, rendererErr := mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, Templates: templates})
+	renderer, rendererErr := mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, Templates: templates, Log: log})
 	pool, poolErr := pgsession.Pool(context.Background(), cfg.DatabaseURL, "monolithd-"+cfg.Instance, cfg.Pool, cfg.StatementTimeout)
 	if err := errors.Join(senderErr, templatesErr, rendererErr, poolErr); err != nil {
 		return nil, err

@@ -21,3 +21,14 @@ func TestOwnTicketFromANamedSender(t *testing.T) {
 	require.Equal(t, "hello@myshop.test", got.Sender)
 	require.Equal(t, "See you at the Final", got.Subject)
 }
+
+func TestTicketWithAFlawIsSentWithAWarning(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	markup := `<a href="{{printf "myshop://%s" .BookingID}}">Open</a>`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ticket-confirmed.en.html"), []byte(markup), 0o644))
+	s := startShop(t, map[string]string{"TEMPLATES": dir})
+	s.order("o1", "ann")
+	s.awaitEmail("o1", "sent")
+	require.Regexp(t, `"WARN".*"ticket:o1".*\.BookingID.*scheme`, s.log.String())
+}

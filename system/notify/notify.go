@@ -388,7 +388,7 @@ func errorUnless(ok bool, why string) error {
 
 func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, error) {
 	links := &unsubscribe.Links{Keys: cfg.UnsubscribeKeys(), Unsigned: cfg.UnsubscribeUnsigned}
-	renderer, err := newRenderer(cfg, links)
+	renderer, err := newRenderer(cfg, links, log)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -73,12 +74,12 @@ func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
 	return failover.CheckLogins(ctx, out, cfg.EnvelopeSender(from), logins(cfg)...)
 }
 
-func newRenderer(cfg config.Config, links mail.LinkSigner) (*mail.Renderer, error) {
+func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
 	templates, err := mail.LoadTemplates(cfg.Templates)
 	if err != nil {
 		return nil, fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 	}
-	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates})
+	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates, Log: log})
 }
 
 // render makes an email's bytes from its row.
@@ -92,7 +93,7 @@ func (s *service) render() func(delivery.Row) ([]byte, error) {
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the
 // templates, and the settings of the transport. It opens no connection.
 func Check(cfg config.Config) error {
-	_, rendererErr := newRenderer(cfg, nil)
+	_, rendererErr := newRenderer(cfg, nil, nil)
 	sender, err := newSender(cfg, contract.TicketConfirmation, 1)
 	if err == nil {
 		err = sender.Close()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 	"time"
@@ -64,6 +65,7 @@ func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name strin
 	r, err := mail.NewRenderer(mail.RendererConfig{
 		From:           cmp.Or(os.Getenv(config.Prefix+"MAIL_FROM"), "tickets@example.test"),
 		UnsubscribeURL: os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"), Templates: templates,
+		Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)),
 	})
 	if err != nil {
 		return "", err
@@ -143,6 +145,10 @@ func (p preview) readData(stdin io.Reader) ([]byte, error) {
 }
 
 func (p preview) render(r *mail.Renderer, in mail.Rendering) (string, error) {
+	if p.format == "eml" {
+		m, err := r.Render(in)
+		return strings.ReplaceAll(string(m.Bytes), "\r\n", "\n"), err
+	}
 	content, err := r.Content(in)
 	switch {
 	case err != nil:
@@ -153,9 +159,6 @@ func (p preview) render(r *mail.Renderer, in mail.Rendering) (string, error) {
 		return "", fmt.Errorf("%s has no .html file in this locale: the email is plain text", in.Template)
 	case p.format == "html":
 		return content.HTML, nil
-	case p.format == "eml":
-		m, err := r.Render(in)
-		return strings.ReplaceAll(string(m.Bytes), "\r\n", "\n"), err
 	}
 	return "", fmt.Errorf("--format is %q, must be text, html or eml", p.format)
 }
