@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
 type Status string
@@ -130,11 +131,14 @@ func (r Request) Validate() error {
 	if goesBy(r.Channels, contract.Email) && strings.TrimSpace(r.Recipient) == "" {
 		return &InvalidError{"recipient", "must not be empty"}
 	}
+	if len(r.Recipient) > maxText { // it is stored as it was written
+		return &InvalidError{"recipient", unusable(r.Recipient)}
+	}
 	if len(r.Seats) > maxSeats {
 		return &InvalidError{"seats", fmt.Sprintf("must not be more than %d", maxSeats)}
 	}
 	texts := []struct{ field, value string }{
-		{"recipient", r.Recipient}, {"name", r.Name}, {"locale", r.Locale}, {"event", r.Event},
+		{"recipient", address.Trim(r.Recipient)}, {"name", r.Name}, {"locale", r.Locale}, {"event", r.Event},
 	}
 	for _, seat := range r.Seats {
 		texts = append(texts, struct{ field, value string }{"seats", seat})

@@ -104,3 +104,10 @@ func TestKeysDoNotCollide(t *testing.T) {
 		require.NotEqual(t, contract.TicketKey(a, ga), contract.TicketKey(b, gb))
 	})
 }
+
+func TestPastedAddressIsAccepted(t *testing.T) {
+	t.Parallel()
+	for _, recipient := range []string{"\tann@example.test\r\n", "an\u200bn@example.test"} {
+		require.NoError(t, Request{Recipient: recipient}.Validate())
+	}
+}

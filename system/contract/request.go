@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Request asks for one notification: the body of POST /notifications, and part of a [RequestEvent].
@@ -79,7 +80,14 @@ func (r Request) Validate() error {
 	if err := CheckChannels([]Channel{cmp.Or(r.Channel, Email)}); err != nil {
 		return fmt.Errorf("channel %w", err)
 	}
-	for _, f := range [][2]string{{"to", r.To}, {"template", r.Template}, {"locale", cmp.Or(r.Locale, "en")}, {"booking_id", cmp.Or(r.BookingID, "none")}} {
+	// A pasted address may end in a line break. To stays as it was written, because its digest is stored.
+	to := strings.TrimFunc(r.To, func(c rune) bool { return unicode.In(c, unicode.White_Space, unicode.Cf) })
+	for _, c := range to {
+		if unicode.IsControl(c) {
+			return fmt.Errorf("to holds a control character, %U", c)
+		}
+	}
+	for _, f := range [][2]string{{"to", to}, {"template", r.Template}, {"locale", cmp.Or(r.Locale, "en")}, {"booking_id", cmp.Or(r.BookingID, "none")}} {
 		if err := checkID(f[1]); err != nil {
 			return fmt.Errorf("%s %w", f[0], err)
 		}

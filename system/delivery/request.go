@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
 // A request adds no transition: its row is made by insert, and stopped by cancel. Table
@@ -164,7 +165,7 @@ func (s *Store) insertRequests(ctx context.Context, all []NewRequest, now time.T
 		key := contract.RequestKey(r.Key)
 		rows[i] = NewRow{
 			DedupeKey: key, EventID: key, BookingID: r.BookingID, Generation: max(r.Generation, 1),
-			Type: r.Type(), Channel: r.Type().Channel(), Recipient: r.To, Payload: payload,
+			Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Payload: payload,
 			SendAfter: later(&now, r.SendAfter), ExpiresAt: r.ExpiresAt, Stale: one.Expired,
 		}
 	}

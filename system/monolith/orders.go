@@ -13,6 +13,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/address"
 	"mailproof/system/internal/arrival"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/pgsession"
@@ -140,7 +141,7 @@ func (s *Service) place(ctx context.Context, db delivery.DB, id string, details 
 	}
 	notify := s.broker == nil && s.loop.Emails() == 0 // a busy process wakes only itself
 	tag, err := db.Exec(ctx, placeSQL, id, details,
-		emailID, key(id), "order:"+id, contract.TicketConfirmation, contract.Email, details.Recipient, s.cfg.MaxAttempts, notify)
+		emailID, key(id), "order:"+id, contract.TicketConfirmation, contract.Email, address.Trim(details.Recipient), s.cfg.MaxAttempts, notify)
 	if err != nil {
 		return false, err
 	}

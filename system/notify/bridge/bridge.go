@@ -43,6 +43,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/failpoint"
+	"mailproof/system/internal/address"
 	"mailproof/system/internal/holds"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
@@ -250,7 +251,7 @@ func (b *Bridge) newRow(e contract.Event, now time.Time) (delivery.NewRow, error
 	return delivery.NewRow{
 		DedupeKey: e.DedupeKey, BookingID: e.BookingID, EventID: e.EventID,
 		Type: contract.TicketConfirmation, Channel: contract.Email,
-		Recipient: e.Data.Recipient, Payload: payload, Generation: e.Generation,
+		Recipient: address.Trim(e.Data.Recipient), Payload: payload, Generation: e.Generation,
 		Stale: now.Sub(e.OccurredAt) > b.cfg.StaleAfter,
 	}, nil
 }

@@ -96,7 +96,7 @@ func (w *world) Insert(_ context.Context, rows []delivery.NewRow) ([]delivery.In
 		}
 		have, ok := w.rows[r.DedupeKey]
 		if !ok {
-			have = &delivery.Row{ID: uuid.New(), DedupeKey: r.DedupeKey, Status: delivery.Pending, Generation: r.Generation}
+			have = &delivery.Row{ID: uuid.New(), DedupeKey: r.DedupeKey, Status: delivery.Pending, Generation: r.Generation, Recipient: r.Recipient}
 			if r.Stale {
 				have.Status = delivery.Expired
 			}
@@ -434,4 +434,15 @@ func onlyKeys(m map[string]int) map[string]int {
 		out[k] = 1
 	}
 	return out
+}
+
+func TestPastedAddressIsStoredBare(t *testing.T) {
+	t.Parallel()
+	w := newWorld()
+	require.NoError(t, w.process(t, []*kgo.Record{
+		event(t, 1, contract.BookingConfirmed, "b1", recipient("\u202aann@example.test\u202c\n")),
+		event(t, 2, contract.BookingConfirmed, "b2", recipient("\u200b")),
+	}))
+	require.Equal(t, "ann@example.test", w.rows["ticket:b1"].Recipient)
+	require.NotEmpty(t, w.rows["ticket:b2"].Recipient, "it would count as erased")
 }

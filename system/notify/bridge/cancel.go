@@ -8,6 +8,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/address"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/logging"
@@ -60,7 +61,7 @@ func (b *Bridge) cancelAll(ctx context.Context, events []cancelEvent) error {
 func cancelRequest(e contract.Event, channel contract.Channel) delivery.CancelRequest {
 	request := delivery.CancelRequest{
 		BookingID: e.BookingID, DedupeKey: e.DedupeKey, Generation: e.Generation,
-		Type: contract.TicketConfirmation, Channel: channel, Recipient: e.Data.To(channel),
+		Type: contract.TicketConfirmation, Channel: channel, Recipient: address.Trim(e.Data.To(channel)),
 	}
 	if channel == contract.SMS {
 		request.Type = contract.TextMessage
