@@ -112,17 +112,6 @@ func TestImportJudgesAMemberByAllItsValues(t *testing.T) {
 	}
 }
 
-func TestCampaignOnlyWarnsOfColumnsThatWereNeverARefusal(t *testing.T) {
-	t.Parallel()
-	for column, cell := range map[string]string{"Consent": "no", "Newsletter": "false", "Opt-in": "0", "Subscription": "blocked", "Opt-out date": "2026-01-02"} {
-		r := list("email," + column + "\na@x.test," + cell)
-		receipt, err := Check(r, nil)
-		assert.NoError(t, err)
-		assert.Equal(t, 1, receipt.Read)
-		assert.Contains(t, fmt.Sprint(r.Report.Warnings), fmt.Sprintf("%q may say that the recipient wants no marketing", column))
-	}
-}
-
 func TestImportKnowsAStatusByItsValuesAlone(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

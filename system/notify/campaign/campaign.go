@@ -196,6 +196,8 @@ type Receipt struct {
 	Known    int    `json:"known"`
 	// Suppressed addresses get no email; each counts once. Their rows are CANCELLED.
 	Suppressed int `json:"suppressed,omitempty"`
+	// OptedOut lines are skipped, because the list marks them so. They count as Read, and get no row.
+	OptedOut int `json:"opted_out,omitempty"`
 }
 
 // Send accepts the emails of one call. After nil each of them has a row and, unless it
@@ -219,7 +221,8 @@ func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	receipt := in.receipt
 	s.cfg.Metrics.Campaign("new", receipt.New)
 	s.cfg.Metrics.Campaign("known", receipt.Known)
-	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known, "suppressed", receipt.Suppressed)
+	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known, "suppressed", receipt.Suppressed,
+		"opted_out", receipt.OptedOut)
 	if err != nil && receipt.Read == 0 {
 		log.Warn("campaign not accepted", "error", err)
 		return receipt, err
@@ -318,6 +321,7 @@ func (in *intake) run(ctx context.Context) error {
 		})
 		pace.giveWay(carry, done)
 	}
+	in.count(lines.countOptedOut)
 	// The error of a batch is more useful than the end of the lines.
 	if err := group.Wait(); err != nil {
 		return err

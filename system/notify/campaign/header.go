@@ -233,7 +233,7 @@ func (t *table) useColumns(to int, r Request) error {
 	c.fields = make([]field, len(c.names))
 	for _, name := range c.names {
 		c.keys = append(c.keys, key(name))
-		c.status = append(c.status, readerOf(name))
+		c.status = append(c.status, campaignReaderOf(name))
 	}
 	c.fields[to], c.status[to] = fieldTo, nil
 	if r.onlyAddresses {
@@ -256,10 +256,14 @@ func (t *table) useColumns(to int, r Request) error {
 	if err := c.useOwnFields(r.templates.Fields(r.Template)); err != nil {
 		return err
 	}
+	t.warnOfSecondSeparator()
 	var ignored []string
 	for i, name := range c.names {
 		if c.fields[i] == unused && c.own[i] == "" && name != "" {
 			ignored = append(ignored, name)
+			if c.status[i] == nil {
+				t.flags = append(t.flags, flagColumn{index: i})
+			}
 		}
 	}
 	if len(ignored) > 0 {

@@ -41,7 +41,7 @@ const (
 	maxBatchBytes = 1 << 20
 )
 
-// format returns the next recipient as it is written. After a [LineError] that is no
+// format returns the next recipient as it is written. After [errOptedOut], or a [LineError] that is no
 // [lastLine], it can go on.
 type format func() (Line, error)
 
@@ -56,6 +56,9 @@ type lines struct {
 	notes   *notes
 	read    format
 	seen    bool // a recipient, valid or not
+
+	optedOut       int // the lines that were skipped
+	templateFields []string
 }
 
 func openLines(r Request, n *notes) (*lines, error) {
@@ -63,7 +66,7 @@ func openLines(r Request, n *notes) (*lines, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &lines{request: r, notes: n}
+	l := &lines{request: r, notes: n, templateFields: r.templates.Fields(r.Template)}
 	object := parse
 	if r.onlyAddresses {
 		object = r.parseAddress
@@ -90,6 +93,11 @@ var errNoRecipients = fmt.Errorf("%w: the list has no recipients", ErrInvalid)
 // next returns a valid recipient, or io.EOF, a [LineError], [ErrInvalid] or [ErrBody].
 func (l *lines) next() (Line, error) {
 	one, err := l.read()
+	for errors.Is(err, errOptedOut) {
+		l.seen = true
+		l.optedOut++
+		one, err = l.read()
+	}
 	if errors.Is(err, io.EOF) && !l.seen {
 		return one, errNoRecipients
 	}
@@ -104,6 +112,12 @@ func (l *lines) next() (Line, error) {
 		l.warn(one)
 	}
 	return one, nil
+}
+
+// countOptedOut adds the skipped lines to a receipt, once the reading has ended.
+func (l *lines) countOptedOut(r *Receipt) {
+	r.Read += l.optedOut
+	r.OptedOut = l.optedOut
 }
 
 // batch returns the next lines. With the last ones it also returns why they end, see next.
@@ -172,6 +186,7 @@ func (l *lines) warn(one Line) {
 	if strings.ContainsRune(d.Name+d.Headline+d.Text, '\ufffd') {
 		l.notes.line(one.number, "a letter was lost when the list was saved (U+FFFD)")
 	}
+	l.warnOfMissingMarks(one)
 	if d.Locale == "" {
 		return
 	}

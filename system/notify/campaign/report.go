@@ -88,6 +88,9 @@ func check(ctx context.Context, r Request, now time.Time, suppressions Suppressi
 	receipt.New = counts.all.count - counts.existing.count
 	receipt.Known = receipt.Read - receipt.New
 	receipt.Suppressed = counts.suppressed.count
+	if l != nil {
+		l.countOptedOut(&receipt)
+	}
 	switch {
 	case !errors.Is(err, io.EOF):
 		return receipt, err

@@ -2,6 +2,7 @@ package campaign
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -25,7 +26,7 @@ var (
 	leftColumn       = oneOf(`(is)?unsubscribed optout optedout abgemeldet`)
 	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet newsletter (email)?(marketing|newsletter)?(consent|opt(ed)?in)`)
 	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado) subscription`)
-	// bindingColumn are those of the above that can make a campaign's row invalid. The others only warn,
+	// bindingColumn are those of the above that can make a campaign's row invalid. With the others it is skipped,
 	// because a list that a release has sent must stay valid.
 	bindingColumn = oneOf(`unsubtime cleantime unsubscribedat unsubscribedate abgemeldet(am)? (is)?(un)?subscribed opt(ed)?out
 		accepts(email)?marketing angemeldet \w*(status|statut|estado)`)
@@ -38,6 +39,25 @@ var (
 	// refusedCode is the status in a list of bounces: 550 or 5.1.1.
 	refusedCode = regexp.MustCompile(`^\s*5(\d\d|\.\d\.\d{1,3})\s*$`)
 )
+
+// Columns and values of databases and CRMs. They make no row invalid, for the same reason.
+var (
+	crmLeftColumn = oneOf(`(person|hs)?(has|is)?` + topic + `*(unsub(scribed?)?|opt(ed)?out|suppressed|bl[ao]cklisted)(of|from)?` + topic + `*(flag|c)?
+		(is)?(donot|dont)(allow|send)?(` + topic + `+|contact|market)(flag|c)? no(email|marketing|newsletter) dnc`)
+	crmLeftAtColumn     = oneOf(topic + `+(unsub(scribed?)?|opt(ed)?out)(at|on|date|time)`)
+	crmSubscribedColumn = oneOf(`(has|is)?` + topic + `*(subscribed|opt(ed)?in|consent(ed)?)(to|for)?` + topic + `*(flag|c)?
+		(buyer)?(accepts?|allows?|wants?|receives?|can|okto)` + topic + `+ ` + topic + `+(allowed|permission) (is)?(emailable|contactable|marketable)`)
+
+	// These two match the cell in lower case, not its key.
+	crmYesValue = oneOf(`t 1\.0+ 1(\.0+)?e\+?0+ on checked vrai verdadero`)
+	crmNoValue  = oneOf(`f 0\.0+ 0(\.0+)?e\+?0+ off unchecked faux falso`)
+
+	crmLeftValue       = oneOf(`donot(email|contact|allow)`)
+	crmSubscribedValue = oneOf(`allow`)
+)
+
+// topic is a word for what a reader agrees to. It names no other channel, such as SMS, calls or postal mail.
+const topic = `(all|bulk|global|emails?|marketing|newsletters?|promotions|promotional)`
 
 func oneOf(words string) *regexp.Regexp {
 	return regexp.MustCompile("^(" + strings.Join(strings.Fields(words), "|") + ")$")
@@ -52,23 +72,72 @@ func readerOf(column string) statusReader {
 	case leftAtColumn.MatchString(k):
 		return byTime
 	case leftColumn.MatchString(k):
-		return func(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
+		return byOptOut
 	case subscribedColumn.MatchString(k):
-		return func(cell string) consent { return yesOrNo(cell, subscribed, left, unclear) }
+		return byOptIn
 	case statusColumn.MatchString(k):
-		return byWord
+		return byStatus
 	}
 	return nil
 }
 
+// campaignReaderOf also knows the columns of CRMs. An import, which suppresses an address for good, asks about those.
+func campaignReaderOf(column string) statusReader {
+	if read := readerOf(column); read != nil {
+		return read
+	}
+	switch k := key(column); {
+	case crmLeftAtColumn.MatchString(k):
+		return byTime
+	case crmLeftColumn.MatchString(k):
+		return byOptOut
+	case crmSubscribedColumn.MatchString(k):
+		return byOptIn
+	}
+	return nil
+}
+
+func byOptOut(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
+
+func byOptIn(cell string) consent { return yesOrNo(cell, subscribed, left, unclear) }
+
 func yesOrNo(cell string, yes, no, empty consent) consent {
-	switch k := key(cell); {
-	case yesValue.MatchString(k):
-		return yes
-	case noValue.MatchString(k):
-		return no
-	case !filled(cell), k == "null":
+	if !filled(cell) || key(cell) == "null" || isMissingMark(cell) { // before parseBool: the key of \N is n
 		return empty
+	}
+	isYes, ok := parseBool(cell)
+	switch {
+	case !ok:
+		return byStatus(cell)
+	case isYes:
+		return yes
+	}
+	return no
+}
+
+func parseBool(cell string) (value, ok bool) {
+	k := key(cell)
+	if yesValue.MatchString(k) || crmYesValue.MatchString(lowerCell(cell)) {
+		return true, true
+	}
+	return false, noValue.MatchString(k) || crmNoValue.MatchString(lowerCell(cell))
+}
+
+// lowerCell also drops the separators of a file that was saved twice.
+func lowerCell(cell string) string { return strings.ToLower(strings.TrimRight(trim(cell), separators)) }
+
+func isCRMValue(cell string) bool {
+	lower := lowerCell(cell)
+	return crmYesValue.MatchString(lower) || crmNoValue.MatchString(lower) || matches(crmLeftValue, crmSubscribedValue)(cell)
+}
+
+// byStatus is [byWord] for a column that is known to be about consent.
+func byStatus(cell string) consent {
+	switch k := key(cell); {
+	case crmLeftValue.MatchString(k):
+		return left
+	case crmSubscribedValue.MatchString(k):
+		return subscribed
 	}
 	return byWord(cell)
 }
@@ -112,7 +181,11 @@ func checkLeft(statuses []status) error {
 	for _, s := range statuses {
 		switch s.says {
 		case subscribed:
-			return fmt.Errorf("%s, so this recipient is subscribed: remove the row", s)
+			err := fmt.Errorf("%s, so this recipient is subscribed: remove the row", s)
+			if !isCRMValue(s.cell) {
+				return err
+			}
+			doubt = cmp.Or(doubt, err)
 		case silent:
 		case left:
 			hasLeft = true
@@ -127,17 +200,23 @@ func checkLeft(statuses []status) error {
 	return doubt
 }
 
-// checkSubscribed refuses a reader who has left, and warns of each value that it does not know.
+// errOptedOut stands for a row that is valid, and gets no email.
+var errOptedOut = errors.New("the recipient has opted out")
+
+// checkSubscribed refuses a reader who has left, or returns [errOptedOut]. It warns of each value that it does not know.
 func checkSubscribed(statuses []status, n *notes, line int) error {
 	for _, s := range statuses {
-		if s.says == left && bindingColumn.MatchString(key(s.column)) {
+		if s.says == left && bindingColumn.MatchString(key(s.column)) && !isCRMValue(s.cell) {
 			return fmt.Errorf("column %q says that this recipient must get no marketing: remove the row", s.column)
 		}
 	}
 	for _, s := range statuses {
 		if s.says == left {
-			n.line(line, fmt.Sprintf("column %.60q may say that the recipient wants no marketing, and does not stop the email: if so, remove the row", s.column))
+			n.line(line, fmt.Sprintf("skipped: column %.60q says that the recipient wants no marketing", s.column))
+			return errOptedOut
 		}
+	}
+	for _, s := range statuses {
 		if s.says == unclear {
 			n.line(line, fmt.Sprintf("column %s, which is not known to mean subscribed, and does not stop the email", s))
 		}

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/contract"
+	"mailproof/system/internal/address"
 )
 
 const (
@@ -34,6 +35,7 @@ type table struct {
 	head    []row  // read ahead
 	headErr error  // what ended the head early
 	columns columns
+	flags   []flagColumn
 	buffer  *bufio.Reader // spares encoding/csv a new one for each row
 
 	onlyAddresses bool // see [AddressList]
@@ -88,7 +90,7 @@ func (t *table) readRow() (row, error) {
 			parts = append(parts, line)
 		}
 		text := strings.Join(parts, "\n")
-		if strings.ContainsFunc(text, func(r rune) bool { return !invisible(r) && r != '"' && !strings.ContainsRune(t.seps, r) }) {
+		if strings.ContainsFunc(text, func(r rune) bool { return !address.IsInvisible(r) && r != '"' && !strings.ContainsRune(t.seps, r) }) {
 			return row{number, text}, nil
 		}
 	}
@@ -155,6 +157,9 @@ func (t *table) nextRow() (row, error) {
 func (t *table) next() (Line, error) {
 	for {
 		r, err := t.nextRow()
+		if errors.Is(err, io.EOF) {
+			t.warnOfFlags()
+		}
 		if err != nil {
 			return Line{}, err
 		}
@@ -171,10 +176,10 @@ func (t *table) next() (Line, error) {
 		} else {
 			one.To, err = t.onlyCell(r)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, errOptedOut) {
 			return one, one.invalid(err)
 		}
-		return one, nil
+		return one, err
 	}
 }
 
@@ -206,6 +211,7 @@ func (t *table) fill(one *Line, r row) error {
 	if len(cells) > len(c.names) && slices.ContainsFunc(cells[len(c.names):], filled) {
 		return fmt.Errorf("%d cells, but the header has %d: put a cell that holds %q in quotes", len(cells), len(c.names), t.seps)
 	}
+	t.watchFlags(cells)
 	if err := t.checkStatus(cells, r.number); err != nil && strings.Contains(r.text, "@") { // else the missing address is the cause
 		return err
 	}
