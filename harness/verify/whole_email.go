@@ -67,6 +67,8 @@ func pairs(want *evidence.Email, a *evidence.Attempt) []pair {
 func decodedHeader(a *evidence.Attempt, name string) string {
 	value := strings.Join(a.Headers[name], "\n")
 	switch {
+	case name == "Subject" && value != a.Subject: // encoded by the sender, or by the mail API
+		return decode.Header(value)
 	case a.Transport != "smtp": // a mail API gets its fields as plain text
 	case name == "From" || name == "To":
 		if to, err := mail.ParseAddress(value); err == nil && to.Name != "" {
