@@ -6,15 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"mime"
-	"mime/multipart"
-	"net/textproto"
 	"path"
-	"slices"
-	"strings"
+
+	"mailproof/fakes/internal/dialect"
 )
 
-// write adds the attachment to an email. One without its content becomes a note that says why.
-func (a attachment) write(w *multipart.Writer) {
+// file is the attachment as an email has it. One without its content becomes a note that says why.
+func (a attachment) file() dialect.Attachment {
 	name, kind, content := a.Filename, a.ContentType, a.base64()
 	if _, _, err := mime.ParseMediaType(kind); err != nil {
 		kind = cmp.Or(mime.TypeByExtension(path.Ext(name)), "application/octet-stream")
@@ -26,19 +24,7 @@ func (a attachment) write(w *multipart.Writer) {
 		}
 		name, kind, content = name+" (not kept).txt", "text/plain; charset=utf-8", base64.StdEncoding.EncodeToString([]byte(note))
 	}
-	oneLine := strings.NewReplacer("\r", " ", "\n", " ")
-	h := textproto.MIMEHeader{
-		"Content-Type": {oneLine.Replace(kind)}, "Content-Transfer-Encoding": {"base64"},
-		"Content-Disposition": {mime.FormatMediaType("attachment", map[string]string{"filename": name})},
-	}
-	if a.ContentID != "" {
-		h.Set("Content-Disposition", mime.FormatMediaType("inline", map[string]string{"filename": name}))
-		h.Set("Content-Id", "<"+oneLine.Replace(strings.Trim(a.ContentID, "<>"))+">")
-	}
-	p, _ := w.CreatePart(h) // writing into a buffer does not fail
-	for line := range slices.Chunk([]byte(content), 76) {
-		_, _ = fmt.Fprintf(p, "%s\r\n", line)
-	}
+	return dialect.Attachment{Name: name, Type: kind, ID: a.ContentID, Base64: content}
 }
 
 // base64 returns the content, whichever of its forms the client chose. A string stays as it was sent, mistakes included.

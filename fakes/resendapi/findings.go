@@ -73,7 +73,9 @@ func (m *mail) contents() digest {
 	_, _ = fmt.Fprintf(h, "%q %q %q %q %q %d %d ", m.From, m.To, m.Cc, m.Bcc, m.Subject, len(m.HTML), len(m.Text))
 	_, _ = io.WriteString(h, m.HTML)
 	_, _ = io.WriteString(h, m.Text)
-	_, _ = h.Write(m.Template)
+	if m.Template != nil {
+		_, _ = h.Write(marshal(m.Template))
+	}
 	return digest(h.Sum(nil))
 }
 

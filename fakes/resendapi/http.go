@@ -1,16 +1,10 @@
 package resendapi
 
 import (
-	"bytes"
 	_ "embed" // the description of the API
 	"encoding/json"
 	"fmt"
-	"maps"
-	"mime/multipart"
-	"mime/quotedprintable"
 	"net/http"
-	"net/textproto"
-	"slices"
 	"strings"
 	"time"
 
@@ -82,50 +76,5 @@ func (s *Server) Mail(row int64) ([]byte, bool) {
 	if err != nil {
 		return nil, false
 	}
-	return m.mime(messageID(e.id), s.started.Add(e.at)), true
-}
-
-// mime writes the email as RFC 5322 has it.
-func (m *mail) mime(id string, at time.Time) []byte {
-	var b bytes.Buffer
-	head := func(name string, values ...string) {
-		if v := strings.Join(values, ", "); v != "" {
-			fmt.Fprintf(&b, "%s: %s\r\n", name, strings.NewReplacer("\r", " ", "\n", " ").Replace(v))
-		}
-	}
-	head("From", m.From)
-	head("To", m.To...)
-	head("Cc", m.Cc...)
-	head("Reply-To", m.ReplyTo...)
-	head("Subject", m.Subject)
-	head("Date", at.UTC().Format(time.RFC1123Z))
-	head("Message-ID", id)
-	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
-		head(name, m.Headers[name])
-	}
-	head("MIME-Version", "1.0")
-	w := multipart.NewWriter(&b)
-	head("Content-Type", `multipart/mixed; boundary="`+w.Boundary()+`"`)
-	b.WriteString("\r\n")
-	// Writing into a buffer does not fail.
-	part := func(kind, body string) {
-		if body == "" {
-			return
-		}
-		p, err := w.CreatePart(textproto.MIMEHeader{
-			"Content-Type": {kind + "; charset=utf-8"}, "Content-Transfer-Encoding": {"quoted-printable"},
-		})
-		if err == nil {
-			q := quotedprintable.NewWriter(p)
-			_, _ = q.Write([]byte(body))
-			_ = q.Close()
-		}
-	}
-	part("text/plain", m.Text)
-	part("text/html", m.HTML)
-	for _, a := range m.Attachments {
-		a.write(w)
-	}
-	_ = w.Close()
-	return b.Bytes()
+	return m.message().Email(messageID(e.id), s.started.Add(e.at)), true
 }

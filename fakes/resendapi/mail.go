@@ -91,7 +91,7 @@ type mail struct {
 	Tags        list[tag]        `json:"tags,omitempty"`
 	Attachments list[attachment] `json:"attachments,omitempty"`
 	ScheduledAt string           `json:"scheduled_at,omitempty"`
-	Template    json.RawMessage  `json:"template,omitempty"`
+	Template    *template        `json:"template,omitempty"`
 
 	raw       []byte        // as it was sent
 	rows      []*ledger.Row // one for each recipient
@@ -228,6 +228,9 @@ func (s *Server) check(m *mail, batch bool) *APIError {
 	if err := cmp.Or(checkAddresses(m, s.opt.AllowExampleDomains), s.opt.checkSender(m)); err != nil {
 		return err
 	}
+	if err := checkTemplate(m); err != nil {
+		return err
+	}
 	if err := checkContents(m); err != nil {
 		return err
 	}
@@ -243,7 +246,7 @@ func (s *Server) check(m *mail, batch bool) *APIError {
 }
 
 func missing(m *mail) *APIError {
-	templated := len(m.Template) > 0 && string(m.Template) != "null"
+	templated := m.Template != nil
 	for _, f := range []struct {
 		name   string
 		absent bool
@@ -290,7 +293,7 @@ func invalidAddress(field string) *APIError {
 }
 
 func checkContents(m *mail) *APIError {
-	headers := len(m.Subject)
+	headers := len(m.Subject) + len(m.templateID())
 	for _, t := range m.Tags {
 		headers += len(t.Name) + len(t.Value)
 		if t.Name == "" || len(t.Name) > maxTag || len(t.Value) > maxTag || !tagPattern.MatchString(t.Name) || !tagPattern.MatchString(t.Value) {

@@ -77,9 +77,9 @@ func (c *call) received(body []byte) (problem *APIError) {
 	c.mails, problem = parse(body, c.batch)
 	for i, m := range c.mails {
 		if onBody := c.s.opt.OnBody; onBody != nil {
-			onBody(httpcore.Hash(m.raw), m.mime("", c.s.wall()))
+			onBody(httpcore.Hash(m.raw), m.message().Email("", c.s.wall()))
 		}
-		m.rows = c.AddEmail(Attempt{Key: c.mailKey(i, m), Sender: bare(m.From), Subject: m.Subject}, m.raw, m.recipients())
+		m.rows = c.AddEmail(Attempt{Key: c.mailKey(i, m), Sender: bare(m.From), Subject: m.title()}, m.raw, m.recipients())
 	}
 	if len(c.mails) > 0 {
 		c.Sender = bare(c.mails[0].From)
@@ -89,7 +89,7 @@ func (c *call) received(body []byte) (problem *APIError) {
 		c.mails[0].rows = c.Rows
 	}
 	if c.Subject == "" && len(c.Recipients) > 0 {
-		c.Subject, c.Nth = c.s.core.CountAttempt("to:", c.Recipients, c.mails[0].Subject)
+		c.Subject, c.Nth = c.s.core.CountAttempt("to:", c.Recipients, c.mails[0].title())
 	}
 	return problem
 }

@@ -42,6 +42,42 @@ func named(name, address string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `" <` + address + ">"
 }
 
+// formatAddress writes "Name <address>" for a header. An API takes the name as plain text, which may need
+// encoding or quotes there.
+func formatAddress(s string) string {
+	s = strings.TrimSpace(s)
+	start := strings.LastIndexByte(s, '<')
+	if start <= 0 || !strings.HasSuffix(s, ">") {
+		return s
+	}
+	name, quoted := unquote(strings.TrimSpace(s[:start]))
+	if encoded := encodeWords(name); encoded != name {
+		return encoded + " " + s[start:]
+	}
+	if !quoted && strings.ContainsAny(name, `()<>[]:;@\,"`) {
+		return named(name, bare(s))
+	}
+	return s
+}
+
+func formatAddresses(list []string) string {
+	formatted := make([]string, len(list))
+	for i, address := range list {
+		formatted[i] = formatAddress(address)
+	}
+	return strings.Join(formatted, ", ")
+}
+
+var unescape = strings.NewReplacer(`\\`, `\`, `\"`, `"`)
+
+// unquote returns the text of a name, and whether it stood in quotes.
+func unquote(name string) (string, bool) {
+	if len(name) < 2 || name[0] != '"' || name[len(name)-1] != '"' {
+		return name, false
+	}
+	return unescape.Replace(name[1 : len(name)-1]), true
+}
+
 // maxListed is more addresses than any provider allows, so that a list need not be read to its end.
 const maxListed = 2000
 

@@ -3,12 +3,7 @@ package dialect
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
-	"fmt"
 	"maps"
-	"mime"
-	"mime/multipart"
-	"mime/quotedprintable"
 	"net/textproto"
 	"slices"
 	"strings"
@@ -44,6 +39,8 @@ type Message struct {
 type Attachment struct {
 	Name, Type, ID string
 	Data           []byte
+	// Base64 is the content as the client encoded it, in place of Data. It is written with its mistakes.
+	Base64 string
 }
 
 // header is how JSON APIs list the headers of an email.
@@ -96,8 +93,8 @@ func (m *Message) hasBody() bool {
 	return m.Text != "" || m.HTML != "" || m.template != "" || m.raw != nil
 }
 
-// title is the subject in the ledger, by which duplicates are recognised.
-func (m *Message) title() string {
+// Title is the subject in the ledger, by which duplicates are recognised.
+func (m *Message) Title() string {
 	switch {
 	case m.Subject != "":
 		return readable(m.Subject)
@@ -125,116 +122,29 @@ func (m *Message) complete() {
 			seen[a], m.recipients = true, append(m.recipients, a)
 		}
 	}
-	if m.template != "" {
-		m.addHeaders(header{"X-Mailproof-Template", m.template})
-		if len(m.data) > 0 {
-			m.Text = strings.TrimSpace(m.Text + "\n\n" + m.data.String())
-		}
-	}
-	if m.contents = m.raw; m.raw == nil {
-		m.contents = m.write()
-	}
-}
-
-// stamped is the email as it is stored.
-func (m *Message) stamped(id string, at time.Time) []byte {
+	m.showTemplate()
 	if m.raw != nil {
-		return m.raw
+		m.contents = m.raw
+		return
 	}
 	var b bytes.Buffer
-	writeHeader(&b, "Date", at.UTC().Format(time.RFC1123Z))
-	if m.Headers.Get("Message-Id") == "" {
-		writeHeader(&b, "Message-ID", id)
-	}
-	return append(b.Bytes(), m.contents...)
+	m.write(&b)
+	m.contents = b.Bytes()
 }
 
-var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
-
-func writeHeader(b *bytes.Buffer, name string, values ...string) {
-	if v := strings.Join(values, ", "); v != "" {
-		_, _ = fmt.Fprintf(b, "%s: %s\r\n", name, oneLine.Replace(v))
-	}
+// SetTemplate makes m an email from a template that the provider keeps.
+func (m *Message) SetTemplate(name string, data map[string]any) {
+	m.template = name
+	m.data = data
 }
 
-// isOwnHeader reports whether a client may add a header of this name.
-func isOwnHeader(name string) bool {
-	lower := strings.ToLower(name)
-	return name != "" && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c == ':' || c > '~' }) &&
-		lower != "content-type" && lower != "content-transfer-encoding" && lower != "mime-version"
-}
-
-// boundary cannot occur in quoted-printable or base64. It is fixed, so that the same email has the same hash.
-const boundary = "=_mailproof"
-
-// write writes the email without Date and Message-ID. Writing into a buffer does not fail.
-func (m *Message) write() []byte {
-	var b bytes.Buffer
-	writeHeader(&b, "From", m.From)
-	writeHeader(&b, "To", m.To...)
-	writeHeader(&b, "Cc", m.Cc...)
-	writeHeader(&b, "Bcc", m.Bcc...)
-	writeHeader(&b, "Reply-To", m.ReplyTo...)
-	writeHeader(&b, "Subject", m.Subject)
-	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
-		if isOwnHeader(name) {
-			writeHeader(&b, name, m.Headers[name]...)
-		}
+// showTemplate puts the name of a stored template into a header, and its data into the text.
+func (m *Message) showTemplate() {
+	if m.template == "" {
+		return
 	}
-	writeHeader(&b, "MIME-Version", "1.0")
-	if m.sms {
-		b.WriteString("Content-Type: text/plain; charset=utf-8\r\n\r\n" + m.Text)
-		return b.Bytes()
-	}
-	b.WriteString("Content-Type: multipart/mixed; boundary=\"" + boundary + "\"\r\n\r\n")
-	w := multipart.NewWriter(&b)
-	_ = w.SetBoundary(boundary)
-	m.writeTexts(w)
-	for _, a := range m.Attachments {
-		a.write(w)
-	}
-	_ = w.Close()
-	return b.Bytes()
-}
-
-func (m *Message) writeTexts(w *multipart.Writer) {
-	if m.Text != "" && m.HTML != "" {
-		const inner = "=_texts"
-		p, _ := w.CreatePart(textproto.MIMEHeader{"Content-Type": {`multipart/alternative; boundary="` + inner + `"`}})
-		w = multipart.NewWriter(p)
-		_ = w.SetBoundary(inner)
-		defer func() { _ = w.Close() }()
-	}
-	if m.Text != "" || m.HTML == "" {
-		writeText(w, "text/plain", m.Text)
-	}
-	if m.HTML != "" {
-		writeText(w, "text/html", m.HTML)
-	}
-}
-
-func writeText(w *multipart.Writer, kind, text string) {
-	p, _ := w.CreatePart(textproto.MIMEHeader{"Content-Type": {kind + "; charset=utf-8"}, "Content-Transfer-Encoding": {"quoted-printable"}})
-	q := quotedprintable.NewWriter(p)
-	_, _ = q.Write([]byte(text))
-	_ = q.Close()
-}
-
-func (a Attachment) write(w *multipart.Writer) {
-	h := textproto.MIMEHeader{"Content-Type": {"application/octet-stream"}, "Content-Transfer-Encoding": {"base64"}}
-	if _, _, err := mime.ParseMediaType(a.Type); err == nil {
-		h.Set("Content-Type", oneLine.Replace(a.Type))
-	}
-	disposition := "attachment"
-	if a.ID != "" {
-		disposition = "inline"
-		h.Set("Content-Id", "<"+oneLine.Replace(strings.Trim(a.ID, "<>"))+">")
-	}
-	h.Set("Content-Disposition", mime.FormatMediaType(disposition, map[string]string{"filename": a.Name}))
-	p, _ := w.CreatePart(h)
-	var line []byte
-	for data := range slices.Chunk(a.Data, 57) { // 76 characters
-		line = append(base64.StdEncoding.AppendEncode(line[:0], data), "\r\n"...)
-		_, _ = p.Write(line)
+	m.addHeaders(header{"X-Mailproof-Template", m.template})
+	if len(m.data) > 0 {
+		m.Text = strings.TrimSpace(m.Text + "\n\n" + m.data.String())
 	}
 }

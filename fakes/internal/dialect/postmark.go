@@ -85,7 +85,7 @@ func (e postmarkEmail) message() *Message {
 	}
 	m.addHeaders(e.Headers...)
 	for _, a := range e.Attachments {
-		m.Attachments = append(m.Attachments, Attachment{a.Name, a.ContentType, strings.TrimPrefix(a.ContentID, "cid:"), a.Content})
+		m.Attachments = append(m.Attachments, Attachment{Name: a.Name, Type: a.ContentType, ID: strings.TrimPrefix(a.ContentID, "cid:"), Data: a.Content})
 	}
 	return m
 }

@@ -98,7 +98,7 @@ func (r *request) complete(messages []*Message) *failure {
 func (r *request) record(s *send) {
 	r.messages, r.Test = s.messages, s.test
 	for _, m := range s.messages {
-		email := ledger.Attempt{Key: ledger.Clip(m.Headers.Get(r.set.opt.KeyHeader)), Sender: bare(m.From), Subject: m.title()}
+		email := ledger.Attempt{Key: ledger.Clip(m.Headers.Get(r.set.opt.KeyHeader)), Sender: bare(m.From), Subject: m.Title()}
 		if onBody := r.set.opt.OnBody; onBody != nil {
 			onBody(httpcore.Hash(m.contents), m.contents)
 		}

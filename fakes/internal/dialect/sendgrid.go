@@ -134,7 +134,7 @@ func (q *sendGridRequest) common() Message {
 		}
 	}
 	for _, a := range q.Attachments {
-		m.Attachments = append(m.Attachments, Attachment{a.Filename, a.Type, a.ContentID, a.Content})
+		m.Attachments = append(m.Attachments, Attachment{Name: a.Filename, Type: a.Type, ID: a.ContentID, Data: a.Content})
 	}
 	return m
 }

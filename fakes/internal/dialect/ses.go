@@ -109,7 +109,7 @@ type sesExtras struct {
 func (e sesExtras) addTo(m *Message) {
 	m.addHeaders(e.Headers...)
 	for _, a := range e.Attachments {
-		m.Attachments = append(m.Attachments, Attachment{a.FileName, a.ContentType, a.ContentID, a.RawContent})
+		m.Attachments = append(m.Attachments, Attachment{Name: a.FileName, Type: a.ContentType, ID: a.ContentID, Data: a.RawContent})
 	}
 }
 
