@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -48,6 +49,12 @@ var endpoints = map[string]func(c *call, id string) (any, *APIError){
 	"DELETE /webhooks/{id}":    (*call).deleteWebhook,
 }
 
+// unsupportedRoutes matches the parts of Resend's API that the fake does not have.
+var unsupportedRoutes = regexp.MustCompile(`^/(` +
+	`emails/(receiving|metrics)|emails/[^/]+/(attachments|share)|webhooks/[^/]+/[^/]+|api-keys|audiences|automations|` +
+	`broadcasts|contact-properties|contacts|domains|events|inboxes|logs|oauth|segments|suppressions|templates|topics|usage` +
+	`)(/|$)`)
+
 func (c *call) serveOther(path string) {
 	if c.Stop(c.At(StageOther)) {
 		return
@@ -64,6 +71,10 @@ func (c *call) serveOther(path string) {
 // endpoint calls the endpoint of a path and method, or says which of the two is
 // wrong.
 func (c *call) endpoint(path string) (any, *APIError) {
+	if unsupportedRoutes.MatchString(path) {
+		c.s.core.NoteUnknown(c.R.Method, c.R.URL.Path)
+		return nil, must(404, "not_found").ofFake()
+	}
 	id := ""
 	if parts := strings.Split(path, "/"); len(parts) > 2 && path != "/emails/batch" {
 		id, parts[2] = parts[2], "{id}"

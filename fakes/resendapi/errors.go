@@ -31,6 +31,12 @@ func (e *APIError) saying(format string, args ...any) *APIError {
 	return &APIError{e.Status, e.Name, fmt.Sprintf(format, args...)}
 }
 
+// limitOfFake ends the message of an error that Resend may not give, so that nobody changes a correct client for it.
+const limitOfFake = " This limit is the fake's; Resend may differ."
+
+// ofFake returns a copy of the error that ends with limitOfFake.
+func (e *APIError) ofFake() *APIError { return e.saying("%s%s", e.Message, limitOfFake) }
+
 // marshal writes JSON without the escapes for HTML, which Resend does not use
 // either. v must be encodable: all callers pass structs of this package.
 func marshal(v any) []byte {
@@ -105,7 +111,7 @@ func usual(status int) *APIError {
 	return &APIError{status, "application_error", http.StatusText(status)}
 }
 
-var errTooLarge = &APIError{http.StatusRequestEntityTooLarge, "validation_error", "The request body is too large."}
+var errTooLarge = &APIError{http.StatusRequestEntityTooLarge, "validation_error", "The request body is too large." + limitOfFake}
 
 // must is an error that the table is known to hold.
 func must(status int, name string) *APIError {

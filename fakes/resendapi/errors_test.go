@@ -193,3 +193,24 @@ func TestRateSaysWhenToComeAgain(t *testing.T) {
 	c.srv.Advance(3 * time.Second)
 	c.ok(c.send("ticket:2", "b@x.test"))
 }
+
+func TestLimitsOfTheFakeSayWhoseTheyAre(t *testing.T) {
+	c := start(t, Options{MaxBody: 2 * maxHeaders})
+	for name, x := range map[string]struct {
+		method, path, body string
+		status             int
+	}{
+		"phrase":          {"POST", "/emails", mailWith(`"scheduled_at":"next weekend"`), 422},
+		"long list":       {"POST", "/emails", mailWith(`"tags":[` + strings.Repeat("{},", maxElements) + `{}]`), 422},
+		"long subject":    {"POST", "/emails", mailWith(`"subject":"` + strings.Repeat("s", maxHeaders+1) + `"`), 422},
+		"large body":      {"POST", "/emails", mailWith(`"text":"` + strings.Repeat("t", 2*maxHeaders) + `"`), 413},
+		"file in a batch": {"POST", "/emails/batch", "[" + mailWith(`"attachments":[{"content":"AQL/"}]`) + "]", 422},
+		"event type":      {"POST", "/webhooks", `{"endpoint":"` + c.srv.URL + `","events":["email.new"]}`, 422},
+		"templates":       {"POST", "/templates", "{}", 404},
+		"received emails": {"GET", "/emails/receiving", "", 404},
+	} {
+		r := c.do(x.method, x.path, x.body)
+		require.Equal(t, x.status, r.status, name)
+		require.Contains(t, r.body, "is the fake's", name)
+	}
+}

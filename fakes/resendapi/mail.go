@@ -5,10 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -51,7 +49,7 @@ func decodeShort(b []byte, v any) error {
 		}
 	}
 	if commas >= maxElements {
-		return fmt.Errorf("a list has %d elements, the limit is %d", commas+1, maxElements)
+		return must(422, "validation_error").saying("A list has %d elements, the limit is %d.", commas+1, maxElements).ofFake()
 	}
 	return json.Unmarshal(b, v)
 }
@@ -207,6 +205,9 @@ func badJSON(err error) *APIError {
 	if err == nil {
 		return nil
 	}
+	if refused, ok := errors.AsType[*APIError](err); ok {
+		return refused
+	}
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) || strings.Contains(err.Error(), "unexpected end") {
 		return must(400, "validation_error").saying("The request body is not valid JSON: %s.", err)
@@ -234,8 +235,9 @@ func (s *Server) check(m *mail, batch bool) *APIError {
 	if err := checkContents(m); err != nil {
 		return err
 	}
-	if batch && (len(m.Attachments) > 0 || m.ScheduledAt != "") {
-		return must(422, "validation_error").saying("`attachments` and `scheduled_at` are not supported in a batch.")
+	if batch && len(m.Attachments) > 0 {
+		return must(422, "validation_error").saying("`attachments` are not supported in a batch. " +
+			"The refusal is the fake's: Resend may send the email without them.")
 	}
 	if m.ScheduledAt == "" {
 		return nil
@@ -307,7 +309,7 @@ func checkContents(m *mail) *APIError {
 		}
 	}
 	if headers > maxHeaders {
-		return must(422, "validation_error").saying("The subject, headers and tags have %d bytes, the limit is %d.", headers, maxHeaders)
+		return must(422, "validation_error").saying("The subject, headers and tags have %d bytes, the limit is %d.", headers, maxHeaders).ofFake()
 	}
 	total := 0
 	for _, a := range m.Attachments {
@@ -347,45 +349,4 @@ func valid(a string) bool {
 		return false
 	}
 	return !strings.ContainsFunc(a, func(r rune) bool { return r <= ' ' || r == 0x7f || r == '<' || r == '>' || r == ',' })
-}
-
-// parseSchedule reads ISO 8601, or "in 3 days".
-func (s *Server) parseSchedule(text string) (time.Duration, *APIError) {
-	at, err := s.parseTime(text)
-	if err != nil {
-		return 0, must(422, "validation_error").saying("Invalid `scheduled_at` field: %s.", err)
-	}
-	due := at.Sub(s.started)
-	switch now := s.engine.Now(); {
-	case due > now+maxSchedule:
-		return 0, must(422, "validation_error").saying("Invalid `scheduled_at` field: it is more than 30 days in the future.")
-	case due <= now:
-		return 0, must(422, "validation_error").saying("Invalid `scheduled_at` field: it is in the past.")
-	}
-	return due, nil
-}
-
-var (
-	inPattern = regexp.MustCompile(`(?i)^in (\d{1,4}|an?|one) (s|sec|second|min|minute|h|hour|day|week)s?$`)
-	unit      = map[string]time.Duration{
-		"s": time.Second, "sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute,
-		"h": time.Hour, "hour": time.Hour, "day": 24 * time.Hour, "week": 7 * 24 * time.Hour,
-	}
-)
-
-func (s *Server) parseTime(text string) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999-07", time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
-	}
-	m := inPattern.FindStringSubmatch(strings.TrimSpace(text))
-	if m == nil {
-		return time.Time{}, fmt.Errorf("%q is neither ISO 8601 nor of the form \"in 3 days\"", text)
-	}
-	n, err := strconv.Atoi(m[1])
-	if err != nil {
-		n = 1 // "in an hour"
-	}
-	return s.wall().Add(time.Duration(n) * unit[strings.ToLower(m[2])]), nil
 }

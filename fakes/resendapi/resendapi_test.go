@@ -304,6 +304,4 @@ func TestBatch(t *testing.T) {
 	many := "[" + strings.Repeat(mailTo("a@x.test")+",", 100) + mailTo("a@x.test") + "]"
 	require.Equal(t, 422, c.do("POST", "/emails/batch", many).status)
 	require.Equal(t, 422, c.do("POST", "/emails/batch", "["+mailTo("a@x.test")+"]", "x-batch-validation", "lax").status)
-	with := strings.Replace(mailTo("a@x.test"), `"subject"`, `"scheduled_at":"in 1 day","subject"`, 1)
-	require.Equal(t, 422, c.do("POST", "/emails/batch", "["+with+"]").status)
 }

@@ -11,14 +11,19 @@ import (
 	"mailproof/fakes/internal/httpcore"
 )
 
-// eventTypes are the events that a webhook can ask for. Those of contacts,
-// domains and suppressions are accepted and never happen here.
+// eventTypes are the events that a webhook can ask for. They are those of Node SDK 6.45.0.
+// Only those of [email.life] happen here.
 var eventTypes = []string{
 	"email.sent", "email.scheduled", "email.delivered", "email.delivery_delayed", "email.complained",
 	"email.bounced", "email.opened", "email.clicked", "email.received", "email.failed", "email.suppressed",
-	"contact.created", "contact.updated", "contact.deleted",
+	"contact.created", "contact.updated", "contact.deleted", "contact.topics.updated",
 	"domain.created", "domain.updated", "domain.deleted",
 	"suppression.added", "suppression.removed",
+	"topic.created", "topic.updated", "topic.deleted",
+	"inbox.created", "inbox.updated", "inbox.deleted", "inbox.email.received", "inbox.email.sent",
+	"inbox.thread.created", "inbox.thread.assigned", "inbox.thread.unassigned",
+	"inbox.thread.folder.updated", "inbox.thread.labels.updated",
+	"inbox.draft.created", "inbox.draft.updated", "inbox.draft.sent", "inbox.draft.deleted",
 }
 
 type hooks struct {
@@ -66,7 +71,7 @@ func (b webhookBody) check() *APIError {
 	if b.Events != nil {
 		for _, e := range *b.Events {
 			if !slices.Contains(eventTypes, e) {
-				return must(422, "validation_error").saying("Invalid `events` field: there is no event `%s`.", e)
+				return must(422, "validation_error").saying("Invalid `events` field: there is no event `%s`.", e).ofFake()
 			}
 		}
 		if len(*b.Events) == 0 {
@@ -107,7 +112,7 @@ func (k *hooks) add(endpoint string, events []string) (*webhook, *APIError) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed || len(k.all) >= webhooksMax {
-		return nil, must(422, "validation_error").saying("There cannot be more than %d webhooks.", webhooksMax)
+		return nil, must(422, "validation_error").saying("There cannot be more than %d webhooks.", webhooksMax).ofFake()
 	}
 	h := &webhook{
 		id: k.s.random.UUID(), secret: signingPrefix + base64.StdEncoding.EncodeToString(k.s.random.Bytes(24)),

@@ -330,3 +330,8 @@ func TestWebhookCRUD(t *testing.T) {
 	require.Equal(t, 422, c.do("PATCH", "/webhooks/"+other, `{"status":"off"}`).status)
 	require.Equal(t, 413, c.do("POST", "/webhooks", `{"endpoint":"`+strings.Repeat("x", 2<<20)+`"}`).status)
 }
+
+func TestWebhookTakesEventTypesThatNeverHappen(t *testing.T) {
+	c := start(t, Options{})
+	c.subscribe(takeWebhooks(t).URL, "contact.topics.updated", "topic.created", "inbox.thread.labels.updated")
+}
