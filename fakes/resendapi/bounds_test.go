@@ -43,7 +43,7 @@ func TestDeadReceiverHoldsBoundedEvents(t *testing.T) {
 	require.NoError(t, err)
 	defer dead.Close()
 	c := start(t, Options{})
-	c.ok(c.do("POST", "/webhooks", `{"endpoint":"http://`+dead.Addr().String()+`","events":["email.sent","email.delivered"]}`))
+	c.subscribe("http://"+dead.Addr().String(), "email.sent", "email.delivered")
 	batch := "[" + strings.Repeat(mailTo("ann@x.test")+",", 99) + mailTo("ann@x.test") + "]"
 	for range 60 { // 12,000 events
 		c.ok(c.do("POST", "/emails/batch", batch))

@@ -53,23 +53,27 @@ func (k *hooks) note(h *webhook, m *message, d Delivery) {
 
 // record is note for callers that hold the lock.
 func (k *hooks) record(h *webhook, m *message, d Delivery) {
-	d.ID, d.Webhook, d.Event, d.EmailID, d.Key, d.Attempt, d.Fault = m.id, h.id, m.event, m.email, m.key, m.attempt, m.fault
+	d.ID = m.id
+	d.Webhook = h.id
+	d.Event = m.event
+	d.EmailID = m.email.id
+	d.Key = m.email.key
+	d.Attempt = m.attempt
+	d.Fault = m.fault
 	d.URL, d.At = h.endpoint, k.s.wall()
 	k.sender.Record(h.queue.ctx, d)
 }
 
 // message is one event on its way to one webhook.
 type message struct {
-	id      string
-	event   string
-	body    []byte
-	due     time.Duration // on the movable clock
-	order   int64         // of entering the queue
-	attempt int
-	email   string // id
-	key     string
-	to      []string
-	from    string
+	id       string
+	event    string
+	email    *eventSource
+	to       *recipient
+	happened time.Duration // on the movable clock
+	due      time.Duration // of the next attempt, on the same clock
+	order    int64         // of entering the queue
+	attempt  int
 
 	asked     bool // the rules have been asked for this attempt
 	faults    []Action
@@ -78,7 +82,7 @@ type message struct {
 }
 
 // of reports whether cancelling or rescheduling the email affects the message.
-func (m *message) of(email string) bool { return m.email == email && m.event != "email.scheduled" }
+func (m *message) of(email string) bool { return m.email.id == email && m.event != "email.scheduled" }
 
 // deliveryQueue delivers the messages of one webhook by their time, one after
 // another.
@@ -220,13 +224,15 @@ func (q *deliveryQueue) deliver(m *message) {
 func (q *deliveryQueue) ask(m *message) bool {
 	s := q.k.s
 	m.fault = ""
-	if s.engine.QuietFor(m.to...) {
+	to := bare(m.to.address)
+	if s.engine.QuietFor(to) {
 		return true
 	}
 	subject := "webhook:" + m.id
 	now := s.engine.Now() // before the rule counts: whoever sees the count may move the clock past the delay
 	faults := s.engine.Decide(script.Event{
-		Stage: StageWebhook, Transport: "resend", Sender: m.from, Recipients: m.to, Key: m.key, Subject: subject, Nth: s.engine.CountAttempt(subject),
+		Stage: StageWebhook, Transport: "resend", Sender: bare(m.email.from), Recipients: []string{to}, Key: m.email.key,
+		Subject: subject, Nth: s.engine.CountAttempt(subject),
 		Header: func(name string) []string {
 			if strings.EqualFold(name, ":type") {
 				return []string{m.event}
@@ -260,14 +266,16 @@ func (q *deliveryQueue) ask(m *message) bool {
 // post makes one attempt and plans the next if it fails.
 func (q *deliveryQueue) post(url string, m *message, shift time.Duration, forge bool) {
 	s := q.k.s
-	at := strconv.FormatInt(s.wall().Add(-shift).Unix(), 10)
+	body := q.k.payload(m)
+	// The SDKs compare the timestamp with the receiver's clock, which has not moved with the fake's.
+	at := strconv.FormatInt(time.Now().Add(-shift).Unix(), 10)
 	secret := q.hook.secret
 	if forge {
 		secret = signingPrefix + "Zm9yZ2Vk"
 	}
-	status, err := q.k.sender.Post(q.ctx, url, m.body, map[string]string{
+	status, err := q.k.sender.Post(q.ctx, url, body, map[string]string{
 		"Content-Type": "application/json", "User-Agent": "Svix-Webhooks/1.0 (fake)",
-		"svix-id": m.id, "svix-timestamp": at, "svix-signature": sign(secret, m.id, at, m.body),
+		"svix-id": m.id, "svix-timestamp": at, "svix-signature": sign(secret, m.id, at, body),
 	})
 	d := Delivery{Status: status}
 	if err != nil {
@@ -294,64 +302,4 @@ func sign(secret, id, at string, body []byte) string {
 	_, _ = h.Write([]byte(id + "." + at + "."))
 	_, _ = h.Write(body)
 	return "v1," + base64.StdEncoding.EncodeToString(h.Sum(nil))
-}
-
-// bounced is what a webhook says about a bounce.
-type bounced struct {
-	Type       string   `json:"type"`
-	SubType    string   `json:"subType"`
-	Message    string   `json:"message"`
-	Diagnostic []string `json:"diagnosticCode"`
-}
-
-type reason struct {
-	Type    string `json:"type,omitempty"`
-	Message string `json:"message,omitempty"`
-	Reason  string `json:"reason,omitempty"`
-}
-
-// event is the envelope of a webhook.
-type event struct {
-	Type      string    `json:"type"`
-	CreatedAt string    `json:"created_at"`
-	Data      eventData `json:"data"`
-}
-
-type eventData struct {
-	EmailID    string            `json:"email_id"`
-	MessageID  string            `json:"message_id"`
-	CreatedAt  string            `json:"created_at"`
-	From       string            `json:"from"`
-	To         addresses         `json:"to"`
-	Subject    string            `json:"subject"`
-	Tags       map[string]string `json:"tags,omitempty"`
-	Bounce     *bounced          `json:"bounce,omitempty"`
-	Failed     *reason           `json:"failed,omitempty"`
-	Suppressed *reason           `json:"suppressed,omitempty"`
-}
-
-func (k *hooks) payload(e email, m *mail, p happening) []byte {
-	iso := func(d time.Duration) string { return k.s.started.Add(d).UTC().Format("2006-01-02T15:04:05.000Z") }
-	x := event{Type: p.event, CreatedAt: iso(p.due), Data: eventData{
-		EmailID: e.id, MessageID: messageID(e.id), CreatedAt: iso(e.at), From: m.From, To: m.To, Subject: m.Subject,
-	}}
-	for _, t := range m.Tags {
-		if x.Data.Tags == nil {
-			x.Data.Tags = map[string]string{}
-		}
-		x.Data.Tags[t.Name] = t.Value
-	}
-	switch p.event {
-	case "email.bounced":
-		kind := cmp.Or(e.outcome.bounce, "Permanent")
-		x.Data.Bounce = &bounced{
-			Type: kind, SubType: bounceTypes[kind], Message: "The recipient's mail server did not take the mail.",
-			Diagnostic: []string{"smtp; 550 5.1.1 no such mailbox"},
-		}
-	case "email.failed":
-		x.Data.Failed = &reason{Reason: "failed_by_script"}
-	case "email.suppressed":
-		x.Data.Suppressed = &reason{Type: "OnAccountSuppressionList", Message: "The recipient is on the account's suppression list."}
-	}
-	return marshal(x)
 }

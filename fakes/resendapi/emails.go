@@ -65,7 +65,11 @@ func (c *call) serveOther(path string) {
 		c.answer(refusal(e))
 		return
 	}
-	c.answer(answer{status: http.StatusOK, body: marshal(v)})
+	status := http.StatusOK
+	if c.R.Method == http.MethodPost && path == "/webhooks" {
+		status = http.StatusCreated
+	}
+	c.answer(answer{status: status, body: marshal(v)})
 }
 
 // endpoint calls the endpoint of a path and method, or says which of the two is

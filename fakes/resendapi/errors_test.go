@@ -134,8 +134,7 @@ func TestEveryErrorByRule(t *testing.T) {
 func TestFields(t *testing.T) {
 	c := start(t, Options{})
 	id := c.ok(c.send("k", "ann@x.test")).id(t)
-	var hook struct{ ID string }
-	require.NoError(t, json.Unmarshal([]byte(c.ok(c.do("POST", "/webhooks", `{"endpoint":"https://shop.test/hook","events":["email.sent"]}`)).body), &hook))
+	hook, _ := c.subscribe(takeWebhooks(t).URL, "email.sent")
 	later := c.ok(c.do("POST", "/emails", strings.Replace(mailTo("a@x.test"), `"subject"`, `"scheduled_at":"in 1 day","subject"`, 1))).id(t)
 	email := "id message_id to from created_at subject bcc cc reply_to last_event scheduled_at"
 	for _, x := range []struct{ name, method, path, body, fields, inside string }{
@@ -147,13 +146,15 @@ func TestFields(t *testing.T) {
 		{"POST /emails/{id}/cancel", "POST", "/emails/" + later + "/cancel", "", "object id", ""},
 		{"POST /webhooks", "POST", "/webhooks", `{"endpoint":"https://shop.test","events":["email.bounced"]}`, "object id signing_secret", ""},
 		{"GET /webhooks", "GET", "/webhooks", "", "object has_more data", "id created_at status endpoint events"},
-		{"GET /webhooks/{id}", "GET", "/webhooks/" + hook.ID, "", "object id created_at status endpoint events signing_secret", ""},
-		{"PATCH /webhooks/{id}", "PATCH", "/webhooks/" + hook.ID, `{"status":"disabled"}`, "object id", ""},
-		{"DELETE /webhooks/{id}", "DELETE", "/webhooks/" + hook.ID, "", "object id deleted", ""},
+		{"GET /webhooks/{id}", "GET", "/webhooks/" + hook, "", "object id created_at status endpoint events signing_secret", ""},
+		{"PATCH /webhooks/{id}", "PATCH", "/webhooks/" + hook, `{"status":"disabled"}`, "object id", ""},
+		{"DELETE /webhooks/{id}", "DELETE", "/webhooks/" + hook, "", "object id deleted", ""},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			var got map[string]any
-			require.NoError(t, json.Unmarshal([]byte(c.ok(c.do(x.method, x.path, x.body)).body), &got))
+			r := c.do(x.method, x.path, x.body)
+			require.Less(t, r.status, 300, r.body)
+			require.NoError(t, json.Unmarshal([]byte(r.body), &got))
 			require.Equal(t, sorted(x.fields), names(got))
 			if x.inside != "" {
 				list, ok := got["data"].([]any)

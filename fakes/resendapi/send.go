@@ -6,12 +6,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
-	"strings"
-	"time"
 
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/ledger"
-	"mailproof/fakes/script"
 )
 
 // send is POST /emails and POST /emails/batch.
@@ -309,7 +306,8 @@ func (c *call) rename(m *mail, id string) {
 // store keeps the n-th email and plans what becomes of it.
 func (c *call) store(n int, m *mail, id string) error {
 	now := c.s.engine.Now()
-	e := email{id: id, at: now, due: cmp.Or(m.scheduled, now), outcome: c.outcome(m)}
+	recipients := c.decideOutcomes(m)
+	e := email{id: id, at: now, due: cmp.Or(m.scheduled, now), outcome: overallOutcome(recipients)}
 	size, err := c.s.emails.put(e, m)
 	if err != nil {
 		return err
@@ -321,47 +319,6 @@ func (c *call) store(n int, m *mail, id string) error {
 	}
 	emails, rows := c.s.emails, httpcore.RowIDs(m.rows)
 	c.s.ledger.AddMessage(m.rows, int64(size), func() { emails.remove(id, rows) })
-	c.s.hooks.plan(e, m, c.mailKey(n, m))
+	c.s.hooks.plan(e, m, recipients, c.mailKey(n, m))
 	return nil
-}
-
-// outcome asks the rules, then the test addresses, what becomes of an email.
-func (c *call) outcome(m *mail) deliveryOutcome {
-	o := deliveryOutcome{kind: Deliver, after: c.s.opt.DeliverAfter}
-	to := m.recipients()
-	if !c.s.engine.QuietFor(to...) {
-		ev := c.Event(StageLifecycle)
-		ev.Recipients, ev.Sender = to, bare(m.From)
-		if faults := c.s.engine.Decide(ev); len(faults) > 0 {
-			st := faults[len(faults)-1]
-			c.Note(st)
-			return deliveryOutcome{st.Action.Kind, st.Action.For.Or(o.after), st.Action.Error}
-		}
-	}
-	for _, r := range to {
-		if kind, ok := testAddress(r); ok {
-			o.kind = kind
-			break
-		}
-	}
-	return o
-}
-
-// deliveryOutcome is what becomes of an email after it was sent.
-type deliveryOutcome struct {
-	kind   script.Kind // Deliver, Bounce …
-	after  time.Duration
-	bounce string // type of a bounce; "" for Permanent
-}
-
-// testAddress knows Resend's addresses for tests; a +label behind the name is
-// allowed.
-func testAddress(a string) (script.Kind, bool) {
-	local, host, _ := strings.Cut(strings.ToLower(a), "@")
-	if host != "resend.dev" {
-		return "", false
-	}
-	local, _, _ = strings.Cut(local, "+")
-	kind, ok := map[string]script.Kind{"delivered": Deliver, "bounced": Bounce, "complained": Complain, "suppressed": Suppress}[local]
-	return kind, ok
 }

@@ -29,7 +29,7 @@ const (
 	// webhooks), its head read. Match ":path" and ":method" as headers to tell
 	// them apart.
 	StageOther script.Stage = "other"
-	// StageLifecycle is asked once per kept email: what becomes of it.
+	// StageLifecycle is asked once for each recipient of a kept email: what becomes of that copy.
 	StageLifecycle script.Stage = "lifecycle"
 	// StageWebhook is asked before each attempt to deliver an event; the header
 	// ":type" is its type.

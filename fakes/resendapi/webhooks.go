@@ -217,28 +217,32 @@ func (c *call) deleteWebhook(id string) (any, *APIError) {
 	}{changed{"webhook", id}, true}, err
 }
 
-// plan queues the events of an email that was stored.
-func (k *hooks) plan(e email, m *mail, key string) {
+// plan queues the events of an email that was stored. Each recipient has its own.
+func (k *hooks) plan(e email, m *mail, recipients []recipient, key string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.all) == 0 {
 		return
 	}
-	to, from := m.recipients(), bare(m.From)
-	for _, p := range e.life() {
-		p.event = "email." + p.event
-		body := k.payload(e, m, p) // one for all webhooks, which may be 100
-		for _, h := range k.all {
-			if !h.wants(p.event) {
-				continue
-			}
-			m := &message{
-				id: "msg_" + hex.EncodeToString(k.s.random.Bytes(14))[:27], event: p.event, body: body, due: p.due,
-				email: e.id, key: key, to: to, from: from,
-			}
-			if !h.queue.push(m) {
-				k.record(h, m, Delivery{Error: fmt.Sprintf("not sent: %d events already wait for this webhook", queueMax)})
-			}
+	source := newEventSource(e, m, key)
+	for i := range recipients {
+		e.outcome = recipients[i].outcome
+		for _, p := range e.life() {
+			k.publish(message{event: "email." + p.event, email: source, to: &recipients[i], happened: p.due, due: p.due})
+		}
+	}
+}
+
+// publish queues a copy of the message for each webhook that wants it. The caller holds the lock.
+func (k *hooks) publish(m message) {
+	for _, h := range k.all {
+		if !h.wants(m.event) {
+			continue
+		}
+		own := m
+		own.id = "msg_" + hex.EncodeToString(k.s.random.Bytes(14))[:27]
+		if !h.queue.push(&own) {
+			k.record(h, &own, Delivery{Error: fmt.Sprintf("not sent: %d events already wait for this webhook", queueMax)})
 		}
 	}
 }
@@ -249,6 +253,7 @@ func (k *hooks) move(id string, by time.Duration) {
 		q.change(func(m *message) bool {
 			if m.of(id) {
 				m.due += by
+				m.happened += by
 			}
 			return true
 		})

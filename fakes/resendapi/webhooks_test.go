@@ -96,7 +96,8 @@ func (c *client) subscribe(url string, events ...string) (id, secret string) {
 		ID            string
 		SigningSecret string `json:"signing_secret"`
 	}
-	r := c.ok(c.do("POST", "/webhooks", fmt.Sprintf(`{"endpoint":%q,"events":%s}`, url, list)))
+	r := c.do("POST", "/webhooks", fmt.Sprintf(`{"endpoint":%q,"events":%s}`, url, list))
+	require.Equal(c.t, 201, r.status, r.body)
 	require.NoError(c.t, json.Unmarshal([]byte(r.body), &w))
 	return w.ID, w.SigningSecret
 }
@@ -202,7 +203,7 @@ func TestWebhookRetries(t *testing.T) {
 		require.False(t, c.srv.Deliveries()[i+1].At.Before(*d.Next), "not before its time")
 		require.Equal(t, first.id, again.id)
 		require.Equal(t, first.body, again.body)
-		require.NoError(t, verify(secret, again, c.srv.wall()))
+		require.NoError(t, verify(secret, again, time.Now()), "the receiver's clock has not moved")
 	}
 	logged(8)
 	require.Nil(t, c.srv.Deliveries()[7].Next, "given up")
@@ -334,4 +335,49 @@ func TestWebhookCRUD(t *testing.T) {
 func TestWebhookTakesEventTypesThatNeverHappen(t *testing.T) {
 	c := start(t, Options{})
 	c.subscribe(takeWebhooks(t).URL, "contact.topics.updated", "topic.created", "inbox.thread.labels.updated")
+}
+
+func TestEachRecipientHasItsOwnEvent(t *testing.T) {
+	e := takeWebhooks(t)
+	c := start(t, rules(On(StageLifecycle, Bounce).To("bob@*"), On(StageWebhook, Drop).To("cy@*")))
+	c.subscribe(e.URL, "email.delivered", "email.bounced", "email.suppressed")
+	body := mailWith(`"to":["ann@x.test","bob@x.test"],"cc":["cy@x.test","Ann <ann@x.test>"],"bcc":"suppressed@resend.dev"`)
+	id := c.ok(c.do("POST", "/emails", body)).id(t)
+	for _, want := range []string{
+		"email.delivered [ann@x.test]", "email.bounced [bob@x.test]", "email.suppressed [suppressed@resend.dev]",
+	} {
+		got := e.next(t)
+		require.Equal(t, want, fmt.Sprintf("%s %s", got.typ, got.data.To))
+		require.Equal(t, id, got.data.EmailID)
+	}
+	for _, row := range c.srv.Ledger() {
+		require.Equal(t, row.Recipient == "bob@x.test", row.Fault != "", row.Recipient)
+	}
+	var m Email
+	c.get("/emails/"+id, &m)
+	require.Equal(t, "bounced", m.LastEvent)
+}
+
+func TestEachRecipientHasItsOwnDraw(t *testing.T) {
+	c := start(t, rules(On(StageLifecycle, Bounce).Chance(0.5)))
+	var to []string
+	for i := range maxRecipients {
+		to = append(to, fmt.Sprintf("r%d@x.test", i))
+	}
+	c.ok(c.do("POST", "/emails", mailWith(`"to":`+string(marshal(to)))))
+	require.InDelta(t, maxRecipients/2, c.srv.Rules()[0].Injected, 15)
+}
+
+func TestEventHasTheTemplateTheHeadersAndTheNewTime(t *testing.T) {
+	e := takeWebhooks(t)
+	c := start(t, Options{})
+	c.subscribe(e.URL, "email.sent")
+	body := `{"to":"ann@x.test","template":{"id":"reset"},"headers":{"X-Order":"7"},"scheduled_at":"in 1 day"}`
+	id := c.ok(c.do("POST", "/emails", body)).id(t)
+	day := time.Now().UTC().AddDate(0, 0, 3).Format(time.DateOnly)
+	c.ok(c.do("PATCH", "/emails/"+id, `{"scheduled_at":"`+day+`T12:00:00Z"}`))
+	c.srv.Advance(4 * 24 * time.Hour)
+	got := e.next(t).body
+	require.Contains(t, got, `"template_id":"reset","headers":[{"name":"X-Order","value":"7"}]`)
+	require.Contains(t, got, `"created_at":"`+day+`T12:00:00.000Z"`)
 }

@@ -196,6 +196,9 @@ func (c *Call) Note(st script.Fault) {
 	note(c.Rows, st)
 }
 
+// NoteRow is [Call.Note] for a fault that concerns only one recipient.
+func NoteRow(row *ledger.Row, st script.Fault) { note([]*ledger.Row{row}, st) }
+
 func note(rows []*ledger.Row, st script.Fault) {
 	for _, r := range rows {
 		r.Update(func(a *ledger.Attempt) {
