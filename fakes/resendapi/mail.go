@@ -32,6 +32,9 @@ const maxElements = 1000
 
 // decodeShort decodes a list or an object, unless it has more than maxElements.
 func decodeShort(b []byte, v any) error {
+	if len(b) < maxElements { // too short to have more
+		return json.Unmarshal(b, v)
+	}
 	depth, commas, quoted := 0, 0, false
 	for i := 0; i < len(b); i++ { // b is valid JSON
 		switch c := b[i]; {

@@ -335,7 +335,14 @@ func (c *Call) readBody(limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.MultiReader(bytes.NewReader(begin), in))
+	const maxReserved = 64 << 10 // a client may announce more than it sends
+	body := bytes.NewBuffer(begin)
+	if c.R.ContentLength < 0 || c.R.ContentLength > maxReserved {
+		return io.ReadAll(io.MultiReader(body, in))
+	}
+	body.Grow(int(c.R.ContentLength) + bytes.MinRead)
+	_, err = body.ReadFrom(in)
+	return body.Bytes(), err
 }
 
 // injectInBody reads as much of the body as its rules ask for, and applies them.
