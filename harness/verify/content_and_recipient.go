@@ -22,7 +22,7 @@ var contentAndRecipient = rule{
 			for _, a := range m.Attempts {
 				r.looked(1)
 				switch {
-				case o.Recipient != "" && a.Recipient != "" && !strings.EqualFold(a.Recipient, o.Recipient):
+				case o.Recipient != "" && a.Recipient != "" && !strings.EqualFold(trimAddress(a.Recipient), trimAddress(o.Recipient)):
 					r.breach(m.Key, "attempt %d was made to %s, the customer is %s", a.ID, a.Recipient, o.Recipient)
 				case !m.sameChannel(a) && o.Email != nil:
 					r.breach(m.Key, "attempt %d went by %s, which is not the channel that was asked for", a.ID, a.Transport)

@@ -76,7 +76,7 @@ func noAddress(m *Mail) bool {
 		return !e164.MatchString(o.Recipient)
 	}
 	a, err := mail.ParseAddress(o.Recipient)
-	return err != nil || a.Address != o.Recipient
+	return err != nil || a.Address != o.Recipient || hasStrayCharacter(o.Recipient)
 }
 
 // lifetime is from the email's first operation to the end of the run.

@@ -23,7 +23,7 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		return
 	}
 	// A campaign may list one reader in several spellings.
-	if !slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return o.Recipient == a.Recipient }) {
+	if !slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return trimAddress(o.Recipient) == trimAddress(a.Recipient) }) {
 		r.breach(m.Key, "attempt %d was made to %s, the customer wrote %s", a.ID, a.Recipient, o.Recipient)
 		return
 	}
