@@ -15,6 +15,27 @@ import (
 
 const refusedFor = 8 * time.Second
 
+// disconnected ends three connections, each in another way, because clients handle a reply, an end of file and a reset
+// on different paths. Nothing is stored yet, so even a sender that prefers a loss to a duplicate must try again.
+func disconnected(s Site, p Params) Outage {
+	return arm(s, p, s.Application.disconnectRules(), nil)
+}
+
+// disconnectRules break SMTP at RCPT: a client may take a break at MAIL for a stale connection, as in [idleClosed].
+func (a *Application) disconnectRules() []script.Rule {
+	if a.HTTP {
+		return []script.Rule{
+			script.On(resendapi.StageHeaders, script.Drop).Times(2).Rule(),
+			script.On(resendapi.StageHeaders, script.Reset).Times(1).Rule(),
+		}
+	}
+	return []script.Rule{
+		script.On(smtp.StageMail, script.Reply).Code(421).Times(1).Rule(),
+		script.On(smtp.StageRcpt, script.Drop).Times(1).Rule(),
+		script.On(smtp.StageRcpt, script.Reset).Times(1).Rule(),
+	}
+}
+
 // idleClosed closes a connection after a reply. Only a second email shows that a connection is kept;
 // after the first, the close would meet the QUIT of a client that keeps none. It is done three times,
 // because the email may have been the last of its batch: over SMTP, once in each of [idleCloses].

@@ -79,9 +79,9 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{slowDown, NoteEach}, Make: onEachChannel(rateLimited),
 	},
 	{
-		Name: "disconnected", Text: "the mail server replies to up to three attempts with 421 (APIs: not at all) and closes the connection",
+		Name: "disconnected", Text: "the mail server ends up to three connections before the email's data: with a 421 (APIs: silently), silently, and with a reset",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnect, onlyTheUnanswered},
-		Make: onEachChannel(first(3, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop))),
+		Make: onEachChannel(disconnected),
 		Once: answered("the mail server closes the connection", 0, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
 	},
 	{

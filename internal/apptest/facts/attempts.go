@@ -34,6 +34,9 @@ func IsSMS(subject string) bool { return strings.HasPrefix(subject, application.
 // Misled reports whether a reply said that a stored email had failed.
 func Misled(a Attempt) bool { return a.HTTP() && a.Stored && a.Code >= 500 }
 
+// WasReset reports whether a fault has ended an attempt with a TCP reset.
+func WasReset(a Attempt) bool { return strings.HasSuffix(a.Fault, ":reset") }
+
 // FailedInBatch reports whether an email failed inside a reply with status 200.
 func FailedInBatch(a Attempt) bool {
 	return a.HTTP() && a.Code >= 400 && strings.HasPrefix(a.Reply, "200")

@@ -1,0 +1,29 @@
+package faults
+
+import (
+	"io"
+	netsmtp "net/smtp"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
+	"mailproof/harness/targets/application"
+)
+
+func TestDisconnectedEndsThreeConnectionsInThreeWays(t *testing.T) {
+	server := smtp.New(t)
+	site := Site{Application: &Application{System: &application.System{SMTP: server}}}
+	outage := disconnected(site, Params{ID: "disconnected"})
+	require.NoError(t, outage.Prepare(t.Context()))
+	send := func() error {
+		return netsmtp.SendMail(server.Addr(), nil, "shop@shop.test", []string{"ann@example.test"}, []byte("Subject: Order\r\n\r\nThanks"))
+	}
+	require.ErrorContains(t, send(), "421")
+	require.ErrorIs(t, send(), io.EOF)
+	require.ErrorIs(t, send(), syscall.ECONNRESET)
+	require.Zero(t, server.Totals().Stored)
+	require.NoError(t, send())
+	require.Equal(t, 3, outage.Later().Count)
+}
