@@ -120,3 +120,13 @@ func (r *Run) EndOfSender(a Attempt) (Event, bool) {
 	}
 	return signal, signal.Kind != ""
 }
+
+// StillRan reports whether the sender of an attempt was at work when a second one began: it made that one itself, or
+// it waited for its reply, and then got it.
+func (r *Run) StillRan(first, second Attempt) bool {
+	one := r.SenderOf(first)
+	other := r.SenderOf(second)
+	sameStart := one.Start > 0 && one.Process == other.Process && one.Start == other.Start
+	waited := second.From < first.To && r.GotReply(first)
+	return sameStart || waited
+}

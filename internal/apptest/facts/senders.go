@@ -97,6 +97,20 @@ func (r *Run) DialogueOf(a Attempt) []ledger.Line {
 	return Filter(c.Lines, func(l ledger.Line) bool { return from <= l.At && l.At <= to })
 }
 
+// lateGreeting is a little less than the shortest time for which silent-connection holds a connection.
+const lateGreeting = 250 * time.Millisecond
+
+// LateGreeting reports whether an attempt is the first of an SMTP connection that had to wait for the server's greeting.
+// An attempt begins at MAIL, so its own times do not show that wait.
+func (r *Run) LateGreeting(a Attempt) (opened int64, waited time.Duration, late bool) {
+	lines := r.DialogueOf(a)
+	if a.HTTP() || len(lines) < 2 || lines[0].Kind != ledger.LineOpened || lines[1].Kind != ledger.LineServer {
+		return 0, 0, false
+	}
+	waited = Since(lines[1].At, lines[0].At)
+	return lines[0].At, waited, waited >= lateGreeting
+}
+
 // beginOf is when the client began the request with which an attempt begins.
 func beginOf(c Connection, a Attempt) int64 {
 	begin := a.From

@@ -92,6 +92,8 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	}
 	end, ended := r.EndOfSender(first)
 	ended = ended && end.At <= second.From
+	stillRan := ended && end.Kind == facts.Terminated && r.StillRan(first, second)
+	ended = ended && !stillRan
 	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool {
 		return !a.Stored && a.Fault != "" && a.DotAt == 0 && facts.SameTransaction(a, first)
 	})
@@ -114,6 +116,8 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 		return because(noGracefulStop, "its sender got SIGTERM, and it was sent again")
 	case ended:
 		return because(repeated, "its sender ended, and it was sent again").formerly(batchRepeated)
+	case first.PeerGone && stillRan: // the signal may have ended the attempt, or a timeout
+		return because(repeated, "its sender got SIGTERM, closed the connection before the reply, and sent it again")
 	case first.PeerGone:
 		return because(shortTimeout, "the sender closed the connection before the reply, and the email was sent again")
 	case len(rejectedBeside) > 0:
@@ -132,7 +136,10 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 
 // describeSecondCopy is the detail of a duplicate whose cause is not known.
 func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
+	opened, _, heldUp := r.LateGreeting(second)
 	switch {
+	case heldUp && opened < first.From:
+		return "the later copy came on a connection that was opened before the other copy was sent, and had waited for its greeting"
 	case first.To == 0, second.From < first.To:
 		return "it was sent again before the earlier attempt had its reply"
 	case r.Happened(first.From, second.From, facts.Paused):

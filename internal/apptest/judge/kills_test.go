@@ -194,3 +194,32 @@ func TestThreadsThatShareABatchMustNoteAnEmailWhileAnotherIsHeld(t *testing.T) {
 		require.EqualValues(t, want, result.Causes[0].ID, "the other email is one of %s", holder)
 	}
 }
+
+func TestSIGTERMIsNotBlamedForACopyWhileItsSenderStillRan(t *testing.T) {
+	for name, c := range map[string]struct {
+		want defect
+		then func(*story)
+	}{
+		"the same start sends it": {repeated, func(s *story) { s.by("worker", "smtp", 3) }},
+		"the same start hangs up and sends it": {repeated, func(s *story) {
+			s.Rows[len(s.Rows)-1].PeerGone = true
+			s.by("worker", "smtp", 3)
+		}},
+		"another worker sends it before the reply": {twoSenders, func(s *story) {
+			s.by("other", "smtp", 3)
+			s.Rows[len(s.Rows)-2].To = s.pass(1)
+		}},
+		"the next start sends it": {noGracefulStop, func(s *story) {
+			s.restart()
+			s.by("worker", "smtp", 3)
+		}},
+	} {
+		result := Judge(tell(1, Settings{}, withWorker("smtp", func(s *story) {
+			s.by("worker", "smtp", 4)
+			s.by("worker", "smtp", 3)
+			s.event("worker", application.Terminated)
+			c.then(s)
+		})))
+		require.EqualValues(t, c.want, result.Causes[0].ID, name)
+	}
+}

@@ -57,6 +57,10 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	for i, a := range attempts {
 		kind := either(a.Stored, reports.MomentStored, reports.MomentNotStored)
 		if i < maxAttempts-1 || i == len(attempts)-1 {
+			if opened, waited, late := r.LateGreeting(a); late {
+				text := fmt.Sprintf("the connection of attempt %d is opened, and waits %.2f s for the greeting", i+1, waited.Seconds())
+				all = append(all, moment{at: opened, kind: reports.MomentEvent, text: text})
+			}
 			at, interrupted := outcomeAt(r, a)
 			if interrupted {
 				all = append(all, moment{at: a.From, kind: reports.MomentEvent, text: fmt.Sprintf("attempt %d begins", i+1)})
@@ -217,6 +221,8 @@ func describe(a facts.Attempt) string {
 		return outcome + "; the sender got no reply"
 	case a.ReplyWritten:
 		return outcome + ", reply " + facts.ShownReply(a)
+	case facts.WasReset(a):
+		return outcome + "; mailproof reset the connection without a reply"
 	case a.Fault != "":
 		return outcome + "; mailproof closed the connection without a reply"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/fakes/ledger"
 	"mailproof/internal/apptest/facts"
 )
 
@@ -94,4 +95,24 @@ func TestADuplicateAtResendDoesNotClaimThatTheFirstAttemptHadAKey(t *testing.T) 
 		s.by("worker", "resend", 4)
 	}))
 	require.Equal(t, "the two attempts did not share an Idempotency-Key", Judge(l, r).Causes[0].Emails[0].Detail)
+}
+
+func TestATimelineShowsThatTheLaterCopyHadWaitedForItsGreeting(t *testing.T) {
+	email := Judge(tell(1, Settings{}, withWorker("smtp", func(s *story) {
+		held := s.connect("worker", 0)
+		s.pass(time.Second)
+		s.by("worker", "smtp", 3)
+		c := &s.Connections[held-1]
+		c.Lines = append(c.Lines, ledger.Line{At: s.pass(1), Kind: ledger.LineServer, Text: "220 ready"})
+		s.on(held, "smtp", 3)
+		s.by("worker", "smtp", 4)
+	}))).Causes[0].Emails[0]
+	require.Len(t, email.Moments, 3)
+	require.Regexp(t, `attempt 2 .* 1\.01 s`, email.Moments[0].Text)
+	require.Contains(t, email.Detail, "had waited for its greeting")
+}
+
+func TestATimelineTellsAResetFromAClose(t *testing.T) {
+	require.Contains(t, describe(facts.Attempt{To: 1, Fault: "rcpt:reset"}), "reset the connection")
+	require.Contains(t, describe(facts.Attempt{To: 1, Fault: "rcpt:drop"}), "closed the connection")
 }
