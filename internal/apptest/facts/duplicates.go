@@ -37,6 +37,21 @@ func outcomeHidden(a Attempt) bool {
 	return replyLost || Misled(a)
 }
 
+// ReplyOrSenderLost reports whether a duplicate is unavoidable in the strict sense: the reply to the first attempt did
+// not reach its sender, or that sender ended before the second. [History.Unavoidable] excuses more.
+func (r *Run) ReplyOrSenderLost(first, second Attempt) bool {
+	if outcomeHidden(first) || first.PeerGone {
+		return true
+	}
+	end, ended := r.EndOfSender(first)
+	if !ended {
+		return false
+	}
+	// The event is noted when the process is gone. Another worker may be quicker than that.
+	notedLate := Since(end.At, second.From) <= RecordingTime && !r.StillRan(first, second)
+	return end.At <= second.From || notedLate
+}
+
 // Interrupted reports whether a kill or a pause kept the sender from recording the first attempt.
 func (h *History) Interrupted(first, second Attempt) bool {
 	if h.endedBefore[first.ID].Kind == Killed {

@@ -269,6 +269,7 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 		note(untried == "", "%d dead addresses in a row were tried, and then a good one.", d.Count)
 		note(untried != "", "Not tested: many dead addresses in a row (%s).", untried)
 	}
+	notes = append(notes, j.toleratedNotes()...)
 	notes = append(notes, j.interventions()...)
 	notes = append(notes, contentNotes(j.Run)...)
 	notes = append(notes, openNotes(j.Run)...)
