@@ -120,6 +120,8 @@ type tester struct {
 	supply   supply
 	stand    time.Duration // see [pace]
 	backoff  time.Duration // see [record.Record.Backoff]
+	// ordersLackClock is true if order does not get the fake clock in a long outage: see [tester.runAroundClash].
+	ordersLackClock bool
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
@@ -178,7 +180,11 @@ func (c Config) save(l Learned, r Record) error {
 // runToVerdict runs a fault, and whatever else its verdict needs.
 func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, error) {
 	t.stand = 0
-	r, err := t.runInSupply(ctx, f, hurried)
+	run := t.runInSupply
+	if f.Name == facts.LongOutage {
+		run = t.runAroundClash
+	}
+	r, err := run(ctx, f, hurried)
 	if err != nil {
 		return nil, err
 	}
@@ -448,7 +454,7 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 	remove = sync.OnceFunc(remove)
 	defer remove()
 	if f.alone > 0 {
-		return t.orderAlone(ctx, f.alone)
+		return t.orderAlone(ctx, f)
 	}
 	if f.floods() {
 		return t.flood(ctx, ended)

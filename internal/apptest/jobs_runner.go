@@ -32,6 +32,8 @@ type task struct {
 	Schedule *Schedule
 	// Service is set for the member of a [team].
 	Service string
+	// Customer is set for the single order of one of [otherKinds].
+	Customer int
 }
 
 // outcome of a task.
@@ -88,6 +90,9 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 	}
 	store := &r.machine.Snapshots
 	*store, store.Say = t.Snapshots, say
+	if t.Customer > 0 {
+		return outcome{Record: runOtherAlone(ctx, c, r.machine, t.Learned, t.Customer)}
+	}
 	if t.Fault == aloneRun {
 		return outcome{Record: runAlone(ctx, c, r.machine, t.Learned)}
 	}

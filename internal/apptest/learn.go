@@ -21,7 +21,7 @@ import (
 	"mailproof/internal/snapshot"
 )
 
-// Learn runs the application twice without a fault and once with a single order, and saves what it has learned in c.Dir.
+// Learn runs the application twice without a fault and then with single orders, and saves what it has learned in c.Dir.
 func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
 	s := &study{Config: c, machine: m}
 	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
@@ -39,6 +39,9 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 	}
 	if c.afterFirstRun == nil && len(s.Runs) > 1 {
 		s.Alone = new(runAlone(ctx, c, m, s.Learned))
+		for _, n := range otherKinds(s.Learned) {
+			s.OthersAlone = append(s.OthersAlone, runOtherAlone(ctx, c, m, s.Learned, n))
+		}
 	}
 	s.Servers, s.Baseline, s.OnlyStep = m.Servers(), c.Baseline, c.Step
 	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
@@ -211,12 +214,17 @@ func (s *study) second(ctx context.Context) (*facts.Record, error) {
 
 var errClash = errors.New("libfaketime clashes with another library")
 
-// runUnlessClash makes a first run, and ends it if libfaketime reports a clash. A program with
-// jemalloc, such as redis-cli, then hangs for ever.
+// runUnlessClash makes a first run.
 func (s *study) runUnlessClash(ctx context.Context) (*facts.Record, error) {
+	dir := filepath.Join(s.Config.Dir, facts.NoFault+"-1")
+	return unlessClash(ctx, dir, func(ctx context.Context) (*facts.Record, error) { return s.run(ctx, 1) })
+}
+
+// unlessClash ends a run if libfaketime reports a clash in the logs of its folder. A program with
+// jemalloc, such as redis-cli, then hangs for ever.
+func unlessClash(ctx context.Context, dir string, run func(context.Context) (*facts.Record, error)) (*facts.Record, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	dir := filepath.Join(s.Config.Dir, facts.NoFault+"-1")
 	go func() {
 		for wait(ctx, time.Second) {
 			if clashIn(dir) {
@@ -224,7 +232,7 @@ func (s *study) runUnlessClash(ctx context.Context) (*facts.Record, error) {
 			}
 		}
 	}()
-	r, err := s.run(ctx, 1)
+	r, err := run(ctx)
 	if err == nil && clashIn(dir) {
 		err = errClash
 	}

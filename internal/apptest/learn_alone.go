@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -19,7 +20,7 @@ const (
 	aloneIsDue = "alone: " // a progress after the first run, followed by the task of that run as JSON
 )
 
-// runAlone lets one customer order on a fresh system. Skipped says why if that shows nothing.
+// runAlone lets the first of the single orders be placed on a fresh system. Skipped says why if that shows nothing.
 func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) Record {
 	if c.File.Order == "" {
 		return Record{Skipped: "write order instead of workload"}
@@ -29,7 +30,23 @@ func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) 
 	for n > 1 && !t.model.IsCustomer(c.File.Address(n)) {
 		n--
 	}
-	r, err := t.run(ctx, &Fault{Name: aloneRun, alone: n}, hurried)
+	return t.runSingleOrder(ctx, &Fault{Name: aloneRun, alone: n})
+}
+
+// otherKinds has the $N of the customers who order alone after the first one.
+func otherKinds(l Learned) []int {
+	customers := facts.ModelOf(l).UnsampledKinds()
+	return customers[:min(len(customers), facts.MaxSingleOrders-1)]
+}
+
+// runOtherAlone is [runAlone] for one of [otherKinds].
+func runOtherAlone(ctx context.Context, c Config, m *application.Machine, l Learned, n int) Record {
+	f := &Fault{Name: aloneRun, alone: n, onlyCompared: true, dir: fmt.Sprintf("%s-%d", aloneRun, n)}
+	return newTester(c, m, l).runSingleOrder(ctx, f)
+}
+
+func (t *tester) runSingleOrder(ctx context.Context, f *Fault) Record {
+	r, err := t.run(ctx, f, hurried)
 	if err != nil {
 		return Record{Skipped: "the run with a single order failed: " + firstLine(err)}
 	}
@@ -40,8 +57,8 @@ func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) 
 }
 
 // orderAlone ends as soon as the customer's usual emails have arrived. If they take longer than the first run did,
-// they are awaited like those of a fault, unless this run is made beside the second one and will be repeated.
-func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
+// they are awaited like those of a fault, unless this run is only compared, or is made beside the second one and will be repeated.
+func (t *trial) orderAlone(ctx context.Context, f *Fault) (err error) {
 	first, m := t.tester.learned.Runs[0], t.tester.model
 	if i := slices.IndexFunc(first.Orders, func(o record.Order) bool { return o.Failed == "" }); i > 0 {
 		wait(ctx, 2*facts.Since(first.Orders[i].From, first.Began)) // the application takes orders only after a while
@@ -49,13 +66,13 @@ func (t *trial) orderAlone(ctx context.Context, n int) (err error) {
 	limited, cancel := context.WithTimeout(ctx, t.tester.withinOrStart())
 	defer cancel()
 	t.tester.Progress("waits for the email of a single order")
-	o := t.placeOrder(limited, n)
+	o := t.placeOrder(limited, f.alone)
 	if m.Delay > 0 {
 		err = t.makeDue(ctx)
 	}
 	t.await(ctx, facts.Since(first.Closed, first.Began)+m.Again, func() bool { return o.Failed != "" || m.Served(t.rows(), o.Email) != 0 })
 	err = cmp.Or(context.Cause(ctx), err)
-	if err != nil || len(t.tester.learned.Runs) < 2 || !m.LacksEmails(t.snapshot()) {
+	if err != nil || f.onlyCompared || len(t.tester.learned.Runs) < 2 || !m.LacksEmails(t.snapshot()) {
 		return err
 	}
 	t.update(func(r *facts.Record) { r.Ordered = o.To })
@@ -79,7 +96,7 @@ func (s *schedule) startAlone(ctx context.Context, encoded string, needed cost, 
 	})
 }
 
-// finishAlone makes that run now, unless it has got its emails beside the others.
+// finishAlone makes that run now, unless it has got its emails beside the others, and then those of [otherKinds].
 func (s *schedule) finishAlone(ctx context.Context) (err error) {
 	s.learned.Alone = s.singleRun
 	m := facts.ModelOf(s.learned)
@@ -90,6 +107,14 @@ func (s *schedule) finishAlone(ctx context.Context) (err error) {
 	}
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return err
+	}
+	for _, n := range otherKinds(s.learned) {
+		t := task{Fault: aloneRun, Customer: n, Learned: s.learned, Snapshots: s.copies}
+		o := s.first.do(ctx, t, func(text string) { s.report(text, s.Progress) })
+		if err := cmp.Or(context.Cause(ctx), o.err); err != nil {
+			return err
+		}
+		s.learned.OthersAlone = append(s.learned.OthersAlone, o.Record)
 	}
 	return record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
 }

@@ -193,7 +193,7 @@ func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
 	o, at := record.Order{Email: t.tester.File.Address(n), From: evidence.Now()}, 0
 	t.update(func(r *facts.Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
 	variables := t.tester.File.CustomerVariables(n)
-	if t.record.Fault == facts.LongOutage { // or the order would be hours old at once
+	if t.record.Fault == facts.LongOutage && !t.tester.ordersLackClock { // or the order would be hours old at once
 		maps.Copy(variables, t.tester.File.Extra)
 	}
 	o = t.runOrder(ctx, o, variables)

@@ -3,6 +3,8 @@ package apptest
 import (
 	"cmp"
 	"context"
+	"errors"
+	"path/filepath"
 	"time"
 
 	"mailproof/fakes/script"
@@ -15,6 +17,25 @@ import (
 
 // defaultOutage is for a file that sets none.
 const defaultOutage = 4 * time.Hour
+
+// runAroundClash runs [facts.LongOutage]. No other run gives libfaketime to order, so none has shown whether the two
+// work together. After a clash the run begins again, and customers order only while both clocks agree.
+func (t *tester) runAroundClash(ctx context.Context, f *Fault, how manner) (*facts.Record, error) {
+	run := func(ctx context.Context) (*facts.Record, error) { return t.runInSupply(ctx, f, how) }
+	r, err := unlessClash(ctx, filepath.Join(t.Dir, f.folder()), run)
+	if !errors.Is(err, errClash) {
+		return r, err
+	}
+	t.ordersLackClock = true
+	r, err = run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.NoMoreOrders = errClash.Error()
+	r.Notes = append(r.Notes, "In a first run, libfaketime clashed with another library. "+
+		"The fault was run again without libfaketime for order, so nobody ordered after the clock had been moved.")
+	return r, nil
+}
 
 // runOutage is the whole run of [facts.LongOutage]. One customer orders when it begins, so that the attempts without a
 // recipient are those of one order. Others order before it for their reminders, at its end, and after it.
@@ -54,7 +75,8 @@ func (t *trial) orderNext(ctx context.Context) bool {
 		return r.Ordered == 0 && t.place(ctx) == nil && t.snapshot().WorkloadFailed == ""
 	}
 	defer t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
-	tooLate := len(r.Steps) > 0 && t.tester.model.Delay > 0 // the steps might pass over the time for its email
+	// The steps might pass over the time for its email, and an order on the real clock would be hours old at once.
+	tooLate := len(r.Steps) > 0 && (t.tester.model.Delay > 0 || t.tester.ordersLackClock)
 	for n := len(r.Orders) + 1; !tooLate && !t.outOfOrders(n); n++ {
 		if o := t.placeOrder(ctx, n); t.tester.model.IsCustomer(o.Email) || len(shoppers{t}.Addresses()) == 0 {
 			return o.Failed == ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/internal/apptest/content"
+	"mailproof/internal/apptest/record"
 )
 
 // Version is one customer's email, split into values by the words that it shares with that of the single order.
@@ -48,7 +49,28 @@ func (m *Model) LacksEmails(single *Record) bool {
 	return o.Failed == "" && m.IsCustomer(o.Email) && len(m.EmailsOf(single)[o.Email]) < m.Due(o.Email)
 }
 
-// References is empty unless the single order got an email.
+func (m *Model) findAloneEmails(l record.Learned) {
+	if l.Alone == nil || len(l.Runs) < 2 {
+		return
+	}
+	for _, single := range RecordsOf(append([]record.Record{*l.Alone}, l.OthersAlone...)) {
+		if len(single.Orders) == 0 || single.Skipped != "" {
+			continue
+		}
+		if single.Swept > 0 {
+			single = single.Unswept()
+		}
+		own := m.EmailsOf(single)[single.Orders[0].Email]
+		m.AloneEmails = append(m.AloneEmails, Filter(own, func(e *Email) bool { return e.Content.Parts != nil })...)
+	}
+}
+
+// AloneCustomers has the $N of those who got an email when they ordered alone, in ascending order.
+func (m *Model) AloneCustomers() []int {
+	return distinct(Map(m.AloneEmails, func(e *Email) int { return CustomerNumber(e.Recipient) }))
+}
+
+// References is empty unless a single order got an email.
 func (r *Run) References() []Reference {
 	if r.references == nil && len(r.AloneEmails) > 0 {
 		r.references = slices.Clone(r.usualReferences())
@@ -82,10 +104,19 @@ func (m *Model) learnReferences() (all []Reference) {
 	return all
 }
 
-// similarToAlone has, for each email of the single order, the one of each customer that is most like it, and
+// similarToAlone is [Run.similarTo] for all single orders, in the order of [Model.AloneEmails].
+func (r *Run) similarToAlone() (all []map[int]*Email) {
+	for _, recipient := range slices.Compact(Map(r.AloneEmails, func(e *Email) string { return e.Recipient })) {
+		own := Filter(r.AloneEmails, func(e *Email) bool { return e.Recipient == recipient })
+		all = append(all, r.similarTo(own)...)
+	}
+	return all
+}
+
+// similarTo has, for each email of one single order, the one of each customer that is most like it, and
 // no closer to another of them.
-func (r *Run) similarToAlone() []map[int]*Email {
-	singles := Map(r.AloneEmails, func(e *Email) content.Pieces { return content.PiecesOf(e.Content.Parts) })
+func (r *Run) similarTo(emails []*Email) []map[int]*Email {
+	singles := Map(emails, func(e *Email) content.Pieces { return content.PiecesOf(e.Content.Parts) })
 	similar, least := Map(singles, func(content.Pieces) map[int]*Email { return map[int]*Email{} }), map[[2]int]int{}
 	for _, d := range r.Arrived() {
 		n := CustomerNumber(d.Email.Recipient)

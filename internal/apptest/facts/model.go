@@ -50,7 +50,7 @@ type Model struct {
 	Texts texts
 	// FaultFreeRuns are those without a fault, with their reminders.
 	FaultFreeRuns   []*Record
-	AloneEmails     []*Email // of the single order, if their content was kept
+	AloneEmails     []*Email // of the single orders, if their content was kept
 	UsualContent    func() *UsualContent
 	usualReferences func() []Reference
 	// Uneven are the emails that only one of the runs had.
@@ -117,12 +117,7 @@ func ModelOf(l record.Learned) *Model {
 	m.findNewcomers(l.Runs[0].Orders)
 	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
 	m.findOwners()
-	if a := (*Record)(cmp.Or(l.Alone, new(record.Record))); len(l.Runs) > 1 && len(a.Orders) > 0 && a.Skipped == "" {
-		if a.Swept > 0 {
-			a = a.Unswept()
-		}
-		m.AloneEmails = Filter(m.EmailsOf(a)[a.Orders[0].Email], func(e *Email) bool { return e.Content.Parts != nil })
-	}
+	m.findAloneEmails(l)
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
 	m.learnOpens(RecordsOf(l.Runs))
 	for _, r := range l.Runs {

@@ -44,6 +44,7 @@ func Conclude(l Learned, records []Record) reports.Application {
 	if l.Alone != nil && len(m.AloneEmails) == 0 {
 		result.NotTested = append(result.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
 	}
+	result.NotTested = union(result.NotTested, uncomparedKinds(m, l))
 	addCrashTable(&result, records)
 	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), all.unshownRetries(), notOpened(m))
 	result.Summary = all.summary(result)

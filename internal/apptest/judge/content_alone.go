@@ -36,7 +36,7 @@ var valueExemptions = exemptions[swap]{
 		varies := func(n int) bool { return len(missingIn(s.Usual[0][n], s.Usual[1][n].At(s.is))) > 0 }
 		randomFile := s.was.Value == "" && slices.ContainsFunc(s.customers, varies)
 		random := varies(slices.Min(s.customers)) && varies(slices.Max(s.customers)) || randomFile
-		return random || !s.spreads(s.Usual[0]) || !s.spreads(s.Usual[1])
+		return random || s.newInEachRun() || !s.spreads(s.Usual[0]) || !s.spreads(s.Usual[1])
 	}},
 	{"own-value-comes-first", ownComesFirst},
 }
@@ -64,11 +64,18 @@ func checkAlone(r *facts.Run) (all []finding) {
 			either(s.is.Type == content.InText, s.is.Field, "body"), s.is.Describe(), s.other, s.Recipient, alone)
 		return findingInMessage(r, &facts.Message{Attempt: e.Copies[0], Of: e}, because(leakedValue, detail))
 	}
+	describeSample := func(s swap) finding {
+		f := describe(s)
+		f.sampled = true
+		return f
+	}
+	var ofSamples []finding // they come last, because only the first finding of an email counts
 	for _, ref := range r.References() {
 		s := swap{Reference: ref, n: ref.N, customers: slices.Sorted(maps.Keys(ref.Usual[0]))}
-		all = slices.Concat(all, numberExemptions.findings(r, s.wrongNumbers(), describe), valueExemptions.findings(r, s.newValues(), describe))
+		all = append(all, numberExemptions.findings(r, s.wrongNumbers(), describe)...)
+		ofSamples = append(ofSamples, valueExemptions.findings(r, s.newValues(), describeSample)...)
 	}
-	return all
+	return append(all, ofSamples...)
 }
 
 // newValues has those of the single order's customer that replace another or add a file. One word stands for a phrase.
@@ -137,6 +144,22 @@ func (s swap) spreads(run map[int]facts.Version) bool {
 		all := s.holders(run, v)
 		return len(all) >= facts.Several || slices.Contains(all, s.N-1) || slices.Contains(all, s.N+1)
 	})
+}
+
+// newInEachRun reports whether nobody has in the second fault-free run what the customer has gained in the first. That
+// shows a random value in a kind of email which the first or the last customer does not get.
+func (s swap) newInEachRun() bool {
+	if len(s.Usual[0][slices.Min(s.customers)].At(s.is)) > 0 && len(s.Usual[0][slices.Max(s.customers)].At(s.is)) > 0 {
+		return false
+	}
+	for _, gained := range missingIn(s.Version, s.Usual[0][s.N].At(s.is)) {
+		for _, v := range s.Usual[1] {
+			if slices.ContainsFunc(v.Values, func(other facts.Value) bool { return other.Value == gained.Value }) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // ownComesFirst reports whether a text names its recipient before it names another: "Dear Buyer 18, your host is Buyer 2".

@@ -57,12 +57,13 @@ func (l *letter) batch() (all []string) {
 
 func (s *story) batchSize() int { return []int{5, 7, 4, 1}[s.run] }
 
-// tellWithSingle makes the two fault-free runs, the one with a fault, and the one with a single order.
+// tellWithSingle makes the two fault-free runs, the one with a fault, and those with a single order.
 func tellWithSingle(seed uint64, change func(*letter)) (Learned, Record) {
+	alone := singleShopper
 	plot := func(s *story) {
 		first, last := 1, shoppers
 		if s.run == singleRun {
-			first, last = singleShopper, singleShopper
+			first, last = alone, alone
 		}
 		for n := first; n <= last; n++ {
 			s.Orders = append(s.Orders, record.Order{Email: customer(n), From: s.pass(1), To: s.pass(1)})
@@ -79,6 +80,12 @@ func tellWithSingle(seed uint64, change func(*letter)) (Learned, Record) {
 	single := &story{Rand: rand.New(rand.NewPCG(seed, singleRun)), run: singleRun, Record: Record{Contents: map[int64]record.Content{}}}
 	plot(single)
 	l.Alone = &single.Record
+	others := facts.ModelOf(l).UnsampledKinds()
+	for _, alone = range others[:min(len(others), facts.MaxSingleOrders-1)] {
+		other := &story{Rand: single.Rand, run: singleRun, Record: Record{Contents: map[int64]record.Content{}}}
+		plot(other)
+		l.OthersAlone = append(l.OthersAlone, other.Record)
+	}
 	return l, r
 }
 

@@ -68,17 +68,26 @@ func checkRecipients(r *facts.Run) []finding {
 	})
 }
 
-// gainedCustomers finds emails with more customers in their envelope or headers than that of the single order.
+// gainedCustomers finds emails with more customers in their envelope or headers than that of any single order.
 func gainedCustomers(r *facts.Run) (gains []gain) {
 	others := func(v facts.Version, more ...string) []string {
 		all := strings.Fields(strings.ToLower(strings.Join(slices.AppendSeq(more, maps.Values(v.Content.Parts.Headers)), " ")))
 		return facts.Filter(slices.Compact(slices.Sorted(slices.Values(all))), func(a string) bool { return a != v.Recipient && facts.CustomerNumber(a) > 0 })
 	}
+	settled := map[*facts.Email]bool{} // a single order has as many, or it is among the gains
+	for _, ref := range r.References() {
+		for _, v := range ref.Current {
+			if len(others(v, v.With...)) <= len(others(ref.Version, ref.With...)) {
+				settled[v.Email] = true
+			}
+		}
+	}
 	for _, ref := range r.References() {
 		for _, n := range slices.Sorted(maps.Keys(ref.Current)) {
 			v, alone := ref.Current[n], Some(append([]string{ref.Recipient}, ref.With...))
 			reported := slices.ContainsFunc(r.Unexpected, func(e *facts.Email) bool { return slices.Contains(v.With, e.Recipient) })
-			if !reported && len(others(v, v.With...)) > len(others(ref.Version, ref.With...)) {
+			if !reported && !settled[v.Email] {
+				settled[v.Email] = true
 				detail := fmt.Sprintf("it is also addressed to %s; the email of a single order goes to %s", Some(others(v, v.With...)), alone)
 				gains = append(gains, gain{v.Copies[0], len(others(v)) > 0 || v.Content.Text != ref.Content.Text, detail})
 			}

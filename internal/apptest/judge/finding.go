@@ -40,6 +40,7 @@ type finding struct {
 	retry          *facts.Retry // of an absent email, if one is queued
 	evidence       string       // a sentence, for a finding that no email shows
 	byClock        bool         // a duplicate that the fake clock may have caused
+	sampled        bool         // its check sees only the customers who have ordered alone
 	// exemption is set, and nothing else, for a candidate that is no finding.
 	exemption string
 

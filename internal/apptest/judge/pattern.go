@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +14,26 @@ import (
 // patternOf counts what the emails of one finding have in common, and compares them with others. It names no cause.
 func (j *judgement) patternOf(found []finding) []string {
 	emails := facts.Filter(found, func(f finding) bool { return f.mail != nil })
-	return union(nil, whichOrders(j.Run, emails), j.uncounted(found), copyPatternOf(j.Run, emails).String(), j.compareRetries(found[0]), found[0].evidence)
+	return union(nil, extentOf(j.Run, emails), j.uncounted(found), copyPatternOf(j.Run, emails).String(), j.compareRetries(found[0]), found[0].evidence)
+}
+
+// extentOf is [whichOrders], unless a sample would pass for a count.
+func extentOf(r *facts.Run, found []finding) string {
+	samples := len(facts.Filter(found, isSampled))
+	switch samples {
+	case 0:
+		return whichOrders(r, found)
+	case len(found):
+		return fmt.Sprintf("Only %s could be compared; others may be affected.", nameCustomers(r.AloneCustomers()))
+	}
+	return fmt.Sprintf("%s Some values could be compared only for %s.", whichOrders(r, found), nameCustomers(r.AloneCustomers()))
+}
+
+func isSampled(f finding) bool { return f.sampled }
+
+// nameCustomers is "customer 18", or "customers 16, 18".
+func nameCustomers(numbers []int) string {
+	return either(len(numbers) == 1, "customer ", "customers ") + Some(facts.Map(numbers, strconv.Itoa))
 }
 
 // whichOrders says whether every order is affected, the last ones, or some. It is "" without orders.

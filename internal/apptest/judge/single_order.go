@@ -1,6 +1,8 @@
 package judge
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"mailproof/harness/verify"
@@ -41,6 +43,23 @@ func checkSingleOrder(r *facts.Run) (all []finding) {
 		all = append(all, f)
 	}
 	return all
+}
+
+// uncomparedKinds says for which kinds of email no single order has shown the right content, "" if there is none.
+func uncomparedKinds(m *facts.Model, l Learned) string {
+	if len(l.OthersAlone) == 0 {
+		return ""
+	}
+	left := m.UnsampledKinds()
+	if len(left) == 0 {
+		return ""
+	}
+	why := fmt.Sprintf("at most %d customers order alone", facts.MaxSingleOrders)
+	if len(m.AloneCustomers()) <= len(l.OthersAlone) {
+		failed, _ := facts.Find(l.OthersAlone, func(r Record) bool { return r.Skipped != "" })
+		why = cmp.Or(failed.Skipped, "a single order got no email in time")
+	}
+	return fmt.Sprintf("whether emails like those of %s depend on who else has ordered (%s)", nameCustomers(left), why)
 }
 
 // BlocksFaults reports whether something is wrong without a fault that would be blamed on each fault. What only a

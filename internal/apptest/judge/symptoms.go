@@ -42,6 +42,8 @@ func title(r *facts.Run, found []finding) string {
 	switch {
 	case s.text == severalCopies:
 		what = describeCopies(r, found)
+	case slices.ContainsFunc(found, isSampled):
+		what = fmt.Sprintf(s.text, "at least "+Emails(sum(found, anyFinding)))
 	case s.noun != "":
 		what = fmt.Sprintf(s.text, quantity(sum(found, anyFinding), s.noun))
 	}

@@ -59,6 +59,8 @@ type Learned struct {
 	Runs []Record `json:"runs"`
 	// Alone is the run with a single order. If there was none, its Skipped says why. Older records lack it.
 	Alone *Record `json:"alone,omitempty"`
+	// OthersAlone has such a run for each further kind of email. They are only compared, and not judged.
+	OthersAlone []Record `json:"others_alone,omitempty"`
 	// Plain is what the application does not work with; each run leaves it out.
 	Plain application.Plain `json:"plain"`
 	// Clock is true if the processes get a clock that can be moved.
