@@ -325,7 +325,7 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 			s.Records = append(s.Records, r)
 		}
 	}
-	runs := slices.Concat(s.Records, s.Learned.Runs)
+	runs := slices.Concat(s.Records, s.Learned.Runs, s.Learned.OthersAlone)
 	for _, r := range s.Records {
 		runs = append(runs, r.Continued...)
 	}

@@ -42,6 +42,9 @@ var unsavedCases = []testCase{
 	{prefix: "live.", file: "scheduler-sleeps-through-jump/rarely", verdict: verify.Undecided, faults: []string{"killed-before-storing: undecided lost=1"}},
 	{prefix: "live.", file: "outage-meets-empty-queue", verdict: verify.Fail, faults: []string{"service-restarted: fail lost=2" + excused}},
 	{prefix: "live.", file: "woken-by-orders", verdict: verify.Fail, faults: []string{"killed-before-storing: fail lost=1", "refused: fail lost=1"}},
+	{prefix: "live.", file: "greeting-cached", verdict: verify.Fail, says: "Only customers 16, 18 could be compared", faults: []string{"no-fault: fail unexpected=1"}},
+	{prefix: "live.", file: "broken-connection-ignored", verdict: verify.Fail, says: "not-retried", faults: []string{"disconnected: fail lost=2"}},
+	{prefix: "live.", file: "broken-connection-ignored/order-clashes", verdict: verify.Pass, says: "libfaketime clashed", faults: []string{"long-outage: pass.*"}},
 }
 
 // variedCases are correct applications, model-written without knowledge of the judge. Their emails differ in
