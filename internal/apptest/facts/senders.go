@@ -104,7 +104,8 @@ const lateGreeting = 250 * time.Millisecond
 // An attempt begins at MAIL, so its own times do not show that wait.
 func (r *Run) LateGreeting(a Attempt) (opened int64, waited time.Duration, late bool) {
 	lines := r.DialogueOf(a)
-	if a.HTTP() || len(lines) < 2 || lines[0].Kind != ledger.LineOpened || lines[1].Kind != ledger.LineServer {
+	greeted := len(lines) > 1 && lines[0].Kind == ledger.LineOpened && lines[1].Kind == ledger.LineServer
+	if a.HTTP() || !greeted {
 		return 0, 0, false
 	}
 	waited = Since(lines[1].At, lines[0].At)

@@ -67,3 +67,14 @@ func TestAToleratedDuplicateGetsANoteUnlessItsReplyOrItsSenderWasLost(t *testing
 		})
 	}
 }
+
+func TestAnOrderThatSendsAndIsKilledIsADeadSender(t *testing.T) {
+	for name, noted := range map[string]bool{"link-before-token": false, "dual-write.workload.fixed": true} {
+		saved := fixture.ReadCase(t, savedRecords+name+".json.gz")
+		var notes []string
+		for _, r := range saved.Records {
+			notes = append(notes, Judge(saved.Learned, r).Notes...)
+		}
+		require.Equal(t, noted, strings.Contains(strings.Join(notes, "\n"), "tolerated duplicate"), name)
+	}
+}
