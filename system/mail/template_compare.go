@@ -1,12 +1,14 @@
 package mail
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
 	"text/template/parse"
+	"time"
 )
 
 // comparisons has the results of [rules.compare] for which each function is true.
@@ -22,7 +24,8 @@ var (
 		`|^\d\d?[/-]\d\d?[/-]\d{4}$`)
 )
 
-// compare orders two numbers by their exact values, and other texts, such as names and ISO dates, by their bytes.
+// compare orders two numbers by their exact values, two RFC 3339 times by their instants, and other texts, such as
+// names and ISO dates, by their bytes.
 func (r rules) compare(a, b any) (int, error) {
 	const notNumbers = "both values must be plain numbers such as 1200.50, without a unit or a thousands separator"
 	x, aIsNumber := parseDecimal(a)
@@ -35,11 +38,39 @@ func (r rules) compare(a, b any) (int, error) {
 	if !aIsText || !bIsText {
 		return 0, errors.New(notNumbers)
 	}
+	if order, areTimes := compareTimes(s, t); areTimes {
+		return order, nil
+	}
 	order := strings.Compare(s, t)
 	if quantity.MatchString(strings.TrimSpace(s)) || quantity.MatchString(strings.TrimSpace(t)) {
 		return order, r.flaw(notNumbers)
 	}
+	if order*compareDigitCounts(s, t) < 0 {
+		return order, r.flaw("as text, 10 would come before 9; pass plain numbers, or pad them with zeros, as in 09:30")
+	}
 	return order, nil
+}
+
+func compareTimes(s, t string) (order int, areTimes bool) {
+	first, firstErr := time.Parse(time.RFC3339, s)
+	second, secondErr := time.Parse(time.RFC3339, t)
+	return first.Compare(second), firstErr == nil && secondErr == nil
+}
+
+// compareDigitCounts compares the lengths of the first numbers in which two texts differ. It returns 0 if they first
+// differ elsewhere.
+func compareDigitCounts(s, t string) int {
+	const digits = "0123456789"
+	common := 0
+	for common < min(len(s), len(t)) && s[common] == t[common] {
+		common++
+	}
+	start := len(strings.TrimRight(s[:common], digits))
+	count := func(text string) int { return len(text) - start - len(strings.TrimLeft(text[start:], digits)) }
+	if count(s) == 0 || count(t) == 0 {
+		return 0
+	}
+	return cmp.Compare(count(s), count(t))
 }
 
 // parseDecimal reads a field, a constant or a length. The constant 0.1 is one tenth, not the float64 next to it.
