@@ -47,12 +47,14 @@ var (
 	crmLeftAtColumn     = oneOf(topic + `+(unsub(scribed?)?|opt(ed)?out)(at|on|date|time)`)
 	crmSubscribedColumn = oneOf(`(has|is)?` + topic + `*(subscribed|opt(ed)?in|consent(ed)?)(to|for)?` + topic + `*(flag|c)?
 		(buyer)?(accepts?|allows?|wants?|receives?|can|okto)` + topic + `+ ` + topic + `+(allowed|permission) (is)?(emailable|contactable|marketable)`)
+	// crmStateColumn may also be a part of an address.
+	crmStateColumn = oneOf(topic + `*(contact|subscription|subscriber)?(state|status)`)
 
 	// These two match the cell in lower case, not its key.
 	crmYesValue = oneOf(`t 1\.0+ 1(\.0+)?e\+?0+ on checked vrai verdadero`)
 	crmNoValue  = oneOf(`f 0\.0+ 0(\.0+)?e\+?0+ off unchecked faux falso`)
 
-	crmLeftValue       = oneOf(`donot(email|contact|allow)`)
+	crmLeftValue       = oneOf(`donot(email|contact|allow) nonmarketing(contact)?`)
 	crmSubscribedValue = oneOf(`allow`)
 )
 
@@ -93,8 +95,21 @@ func campaignReaderOf(column string) statusReader {
 		return byOptOut
 	case crmSubscribedColumn.MatchString(k):
 		return byOptIn
+	case crmStateColumn.MatchString(k):
+		return byState
 	}
 	return nil
+}
+
+// byState says nothing of a value such as Ohio.
+func byState(cell string) consent {
+	if _, isBool := parseBool(cell); isBool {
+		return unclear
+	}
+	if byStatus(cell) == left {
+		return left
+	}
+	return silent
 }
 
 func byOptOut(cell string) consent { return yesOrNo(cell, left, subscribed, unmarked) }
@@ -200,13 +215,18 @@ func checkLeft(statuses []status) error {
 	return doubt
 }
 
+// isBinding reports that both the column and the value can make a campaign's row invalid.
+func (s status) isBinding() bool {
+	return bindingColumn.MatchString(key(s.column)) && readerOf(s.column) != nil && !isCRMValue(s.cell)
+}
+
 // errOptedOut stands for a row that is valid, and gets no email.
 var errOptedOut = errors.New("the recipient has opted out")
 
 // checkSubscribed refuses a reader who has left, or returns [errOptedOut]. It warns of each value that it does not know.
 func checkSubscribed(statuses []status, n *notes, line int) error {
 	for _, s := range statuses {
-		if s.says == left && bindingColumn.MatchString(key(s.column)) && !isCRMValue(s.cell) {
+		if s.says == left && s.isBinding() {
 			return fmt.Errorf("column %q says that this recipient must get no marketing: remove the row", s.column)
 		}
 	}
