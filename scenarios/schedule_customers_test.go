@@ -74,6 +74,7 @@ func TestAScheduleThatCannotDoWhatItSaysIsRefused(t *testing.T) {
 		"count is missing":                       `"customers": {"per_second": 5}`,
 		"count is 1000000":                       `"customers": {"count": 1000000, "per_second": 5}`,
 		"per_second is 0":                        `"customers": {"count": 5}`,
+		"frequency":                              `"customers": {"count": 5, "frequency": 4}`,
 		"cancel is 10":                           `"customers": {"count": 5, "per_second": 5, "cancel": 10}`,
 		"customers.count must be a whole number": `"customers": {"count": "many"}`,
 		"customers must be a list, or an object": `"customers": 100`,

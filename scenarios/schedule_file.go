@@ -36,6 +36,9 @@ func parseSchedule(name string, body []byte) (s Schedule, err error) {
 	if err = s.decode(body); err == nil {
 		err = s.problem()
 	}
+	if err != nil && len(s.ignoredFields) > 0 { // it may have been meant as the field that is missing
+		err = fmt.Errorf("%w (%s)", err, s.ignoredFields[0])
+	}
 	if err != nil {
 		return s, fmt.Errorf("schedule %s: %w", name, err)
 	}
