@@ -76,8 +76,13 @@ func TestNobodyListensIsAFailure(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	addr := l.Addr().String()
-	require.NoError(t, l.Close())
+	defer func() { require.NoError(t, l.Close()) }()
+	// A client's port refuses connections. That of a closed listener may not: a parallel test can take it, and a
+	// forked child keeps it open until its exec.
+	conn, err := net.Dial("tcp", l.Addr().String())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close()) }()
+	addr := conn.LocalAddr().String()
 	for _, programs := range [][]func() string{{listeningAt(addr)}, {listeningAt("")}} {
 		got := newClient(programs).post(t.Context(), "/bookings", nil)
 		require.Equal(t, evidence.OpFail, got.outcome)
