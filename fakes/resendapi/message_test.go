@@ -26,7 +26,7 @@ func (c *client) written(body string) []byte {
 	return raw
 }
 
-// headerOf reads an email with a parser that mends nothing.
+// headerOf reads an email with a strict parser.
 func headerOf(t *testing.T, raw []byte) netmail.Header {
 	t.Helper()
 	require.NotRegexp(t, `[^[:ascii:]]`, string(raw))
