@@ -109,8 +109,7 @@ func (e *Entry) Claimed(facts Facts) Reason {
 	facts.BoundTo = cmp.Or(facts.BoundTo, e.BoundTo) // only the attempt to change its provider may show that
 	e.Facts = facts
 	e.requestedAt = k.s.now - facts.Age
-	isFailing := k.health.isTrippedForDomain(e) && len(k.health.domains[e.Domain].witnesses) == witnessesToGiveBack
-	isHeld := isOtherDomain && !a.isProbe && (isFailing || k.hasItsShare(e))
+	isHeld := isOtherDomain && !a.isProbe && (k.health.isTrippedForDomain(e) || k.hasItsShare(e))
 	isWrongProbe := a.isProbe && e.isSparedProbes(k)
 	if isHeld || isWrongProbe || !k.permits(e) {
 		return k.reason(e)

@@ -8,8 +8,7 @@ import (
 
 const (
 	// witnessesToTrip is how many recipients, domains or dials must fail without a success between them.
-	// After witnessesToGiveBack, even an email that is claimed already waits.
-	witnessesToTrip, witnessesToGiveBack = 3, 5
+	witnessesToTrip = 3
 	// verdictLasts is when a breaker forgets its failures.
 	verdictLasts = 2 * time.Minute
 	// throttlesTripAfter is how long throttles must last to trip a breaker. Shorter runs belong to an ordinary day.
@@ -94,7 +93,7 @@ func (b *breaker) fail(now time.Duration, f failure, witness string) {
 		b.probedAt = now
 	}
 	isNew := witness != "" && !slices.Contains(b.witnesses, witness)
-	if len(b.witnesses) < witnessesToGiveBack && (isNew || f.result.concernsEverybody()) {
+	if len(b.witnesses) < witnessesToTrip && (isNew || f.result.concernsEverybody()) {
 		b.witnesses = append(b.witnesses, witness)
 	}
 	isBrief := f.result.isLimit() && now < b.since+throttlesTripAfter

@@ -258,10 +258,10 @@ func TestAnEntryOfATrippedDomainDoesNotLookLostToTheSweeper(t *testing.T) {
 	require.Empty(t, w.entries)
 }
 
-func TestAClaimIsGivenBackOnlyAfterFiveRecipientsOfItsDomainHaveFailed(t *testing.T) {
+func TestAClaimIsGivenBackOnlyAfterThreeRecipientsOfItsDomainHaveFailed(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
-	for i := range 6 {
+	for i := range 4 {
 		w.offer(l, Facts{}) // a chunk names no recipient
 		for len(w.turns) == 0 {
 			if len(w.dials) > 0 {
@@ -272,7 +272,7 @@ func TestAClaimIsGivenBackOnlyAfterFiveRecipientsOfItsDomainHaveFailed(t *testin
 		turn := w.turns[0]
 		w.sleep(ms)
 		w.claim(turn, Facts{Recipient: fmt.Sprint(i, "@one.test"), Domain: "one.test"})
-		require.Equal(t, i == 5, turn.record != nil, "email %d", i)
+		require.Equal(t, i == 3, turn.record != nil, "email %d", i)
 		if turn.record == nil {
 			w.reply(turn, Rejected)
 		}
