@@ -68,6 +68,15 @@ func (h *health) planLoginProbe() {
 	}
 }
 
+// postponeLoginProbe begins a new pause. A full link has no timer for its probe, and one that began at once would take the
+// connection that the link closes for another.
+func (k *Link) postponeLoginProbe() {
+	if b := &k.health.breaker; k.health.needsLoginProbe() {
+		b.probedAt = max(b.probedAt, k.s.now)
+		k.s.setTimer(b.probeAt(k.Lane))
+	}
+}
+
 // emailProbe is an entry that may probe a breaker.
 type emailProbe struct {
 	breaker *breaker

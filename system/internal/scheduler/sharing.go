@@ -138,6 +138,9 @@ func (k *Link) closeForOther(need Need) bool {
 	if len(k.idle) == 0 || !k.s.reachedOrSetTimer(k.idle[0].keptUntil) {
 		return false
 	}
+	if k.isFull() {
+		k.postponeLoginProbe()
+	}
 	k.idle[0].close()
 	for _, c := range k.dials {
 		k.s.do(Close{c})
