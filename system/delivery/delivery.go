@@ -348,9 +348,15 @@ func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int,
 			byEvent[*r.EventID] = r
 		}
 	}
+	madeBy := map[uuid.UUID]int{}
+	for i, inserted := range out {
+		if inserted.New {
+			madeBy[inserted.ID] = i
+		}
+	}
 	for _, i := range others {
 		r, ok := byKey[rows[i].DedupeKey]
-		clash := !ok
+		clash := !ok || madeBy[r.ID] > i // a later input got the key, so it was free
 		if clash {
 			r, ok = byEvent[rows[i].EventID]
 		}

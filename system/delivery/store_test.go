@@ -617,3 +617,16 @@ func TestCount(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Counts{}, others)
 }
+
+func TestAReusedEventIDClashesAlthoughALaterInputMakesTheRow(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtMostOnce)
+	first, reused, later := ticket("b1"), ticket("b2"), ticket("b2")
+	reused.EventID = first.EventID
+	b.insert(first)
+
+	got := b.insert(reused, later, reused)
+	require.True(t, got[0].Clash)
+	require.True(t, got[1].New)
+	require.Equal(t, Inserted{ID: got[1].ID, Status: Pending}, got[2])
+}
