@@ -384,7 +384,7 @@ func (cc *channelConsumer) consume(sess context.Context, conn *Connection) error
 func (cc *channelConsumer) open(conn *Connection) (*channelSession, error) {
 	s := &channelSession{conn: conn, tag: "c" + strconv.Itoa(cc.n), unacked: make(chan struct{}, 1)}
 	s.mode = cc.c.intake.follow(cc.n, s)
-	cfg := cc.config()
+	cfg := cc.c.cfg
 	if s.mode == takesOne {
 		cfg.Prefetch = 1
 	}

@@ -27,16 +27,6 @@ func (cc *channelConsumer) added() bool { return cc.resized != nil }
 
 func (cc *channelConsumer) needed() bool { return !cc.added() || int64(cc.n) < cc.c.size.Load() }
 
-// config gives an added consumer one delivery ahead, so that a backlog stays in the queue for
-// those that are added next.
-func (cc *channelConsumer) config() ConsumerConfig {
-	cfg := cc.c.cfg
-	if cc.added() {
-		cfg.Prefetch = min(cfg.Prefetch, cfg.Parallel+1)
-	}
-	return cfg
-}
-
 // consumeWhileNeeded consumes whenever cc is needed, until its channel fails or sess ends.
 func (cc *channelConsumer) consumeWhileNeeded(sess context.Context, conn *Connection) error {
 	if !cc.added() {

@@ -22,7 +22,7 @@ func TestResizeAddsConsumersAndRemovesThemWithoutLosingAnAck(t *testing.T) {
 	t.Parallel()
 	b := connect(t)
 	q := b.queue(nil)
-	const n = 30
+	const n = 50
 	b.put(q, ids(n)...)
 	started, done, release := newCollector(), newCollector(), make(chan struct{})
 	r := startConsumer(t, ConsumerConfig{
@@ -44,14 +44,14 @@ func TestResizeAddsConsumersAndRemovesThemWithoutLosingAnAck(t *testing.T) {
 	for range 3 {
 		started.next(t)
 	}
-	testwait.Until(t, func() bool { return b.ready(q) == n-16 }, "three more hold 2 each")
+	testwait.Until(t, func() bool { return b.ready(q) == n-40 }, "three more hold 10 each")
 
 	r.Resize(0)
 	testwait.Until(t, func() bool { return b.ready(q) == n-13 }, "they requeue what no handler has seen")
 	require.Empty(t, started.c)
 	require.True(t, r.Connected())
 	r.Resize(2)
-	testwait.Until(t, func() bool { return b.ready(q) == n-15 }, "one is added again although its handler still runs")
+	testwait.Until(t, func() bool { return b.ready(q) == n-23 }, "one is added again although its handler still runs")
 	r.Resize(0)
 	close(release)
 	seen := map[string]bool{}

@@ -23,7 +23,7 @@ const ackWithin = 50 * time.Millisecond
 type Size struct {
 	Type                          contract.MailType
 	Consumers, Prefetch, Parallel int
-	MaxConsumers                  int // in a burst; 0: the lane does not grow
+	MaxConsumers                  int // its workers in a burst; 0: the lane does not grow
 	AckWithin                     time.Duration
 }
 
@@ -56,6 +56,14 @@ func SizeOf(cfg config.Config, t contract.MailType) Size {
 // Workers is their highest number.
 func (s Size) Workers() int { return max(s.Consumers, s.MaxConsumers) * s.Parallel }
 
+// consumersFor returns the consumers of a lane that has grown to so many workers. Added workers share a consumer, and so
+// its acks. Each has one delivery ahead, so that a backlog stays in the queue for other processes.
+func (s Size) consumersFor(workers int) int {
+	added := max(0, workers-s.Consumers)
+	perConsumer := max(1, s.Prefetch/2)
+	return s.Consumers + (added+perConsumer-1)/perConsumer
+}
+
 // SlowSends returns the places for slow attempts, at most limit: those that fill the
 // prefetch windows would stop the lane.
 func (s Size) SlowSends(limit int) int {
@@ -69,11 +77,11 @@ func (s Size) Connect(
 ) []*amqp.Consumer {
 	single := amqp.ConsumerConfig{
 		Config: session("lane " + s.Type.Lane()), Queue: s.Type.Queue(), Consumers: s.Consumers, Prefetch: s.Prefetch,
-		Parallel: s.Parallel, MaxConsumers: s.MaxConsumers, AckWithin: s.AckWithin, Handle: w.Handle,
+		Parallel: s.Parallel, MaxConsumers: s.consumersFor(s.MaxConsumers), AckWithin: s.AckWithin, Handle: w.Handle,
 	}
 	if s.Type != contract.Marketing {
 		c := amqp.NewConsumer(single)
-		w.Grow(s.Consumers, s.Workers(), c.Resize)
+		w.Grow(s.Consumers, s.Workers(), func(workers int) { c.Resize(s.consumersFor(workers)) })
 		return []*amqp.Consumer{c}
 	}
 	chunks := worker.NewChunks(w, s.Workers(), rows)

@@ -15,3 +15,11 @@ func TestSlowSendsLeaveRoomInThePrefetchWindows(t *testing.T) {
 	require.Equal(t, 4, Size{Consumers: 2, Prefetch: 10, Parallel: 8}.SlowSends(32))
 	require.Equal(t, 1, Size{Consumers: 2, Prefetch: 4, Parallel: 4}.SlowSends(32))
 }
+
+func TestAddedWorkersShareAConsumer(t *testing.T) {
+	t.Parallel()
+	for workers, consumers := range map[int]int{0: 8, 8: 8, 9: 9, 13: 9, 14: 10, 32: 13, 128: 32} {
+		require.Equal(t, consumers, Size{Consumers: 8, Prefetch: 10}.consumersFor(workers), "%d workers", workers)
+	}
+	require.Equal(t, 32, Size{Consumers: 8, Prefetch: 1}.consumersFor(32), "each worker needs a delivery")
+}
