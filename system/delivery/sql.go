@@ -64,8 +64,8 @@ const (
 	// hasSender: an SMS needs the type of a lane that sends SMS.
 	hasSender = `(n.channel = 'EMAIL' OR n.type IN ('SMS', 'URGENT_SMS'))`
 
-	// cancellation is 'stored', 'held' or 'none'. A trigger repeats the question after a claim has waited
-	// for its lock, and for the workers of earlier releases (migration 00014).
+	// cancellation is 'stored', 'held' or 'none'. A trigger asks for it in each claim, once that has
+	// the row's lock (migration 00014).
 	cancellation = `CASE WHEN n.campaign_id IS NULL THEN cancellation_of(n.booking_id, n.generation, n.dedupe_key) ELSE 'none' END`
 
 	// onHold is for statements that read a whole backlog: the hashed subqueries spare most rows the call.
@@ -77,8 +77,9 @@ const (
 	// own, with the id of the caller's claim as $4.
 	own = `n.status = 'SENDING' AND n.claim_id = $4`
 
-	// sendable is required for a first claim and for a takeover. With = 'none', the planner would expect
-	// one row in 200, and sort the backlog.
+	// sendable is required for a first claim and for a takeover. A claim by id asks only for viable, and leaves the rest
+	// to the trigger. A statement with a LIMIT cannot, because held rows would fill it.
+	// With = 'none', the planner would expect one row in 200, and sort the backlog.
 	sendable = viable + ` AND ` + cancellation + ` NOT IN ('stored', 'held')`
 
 	// viable: the row itself allows another attempt. One with late_accepted has a 250 and needs none.
@@ -220,7 +221,7 @@ RETURNING ` + columns
 const sqlClaim = `-- claim
 UPDATE notifications n SET claim_id = $4, ` + setClaimed + `
 WHERE n.id = $1
-  AND ` + sendable + `
+  AND ` + viable + `
   AND (` + waiting + ` AND ` + due + `
     OR ` + takeover + `)
 RETURNING ` + columns + `, ` + claimedMail
@@ -280,7 +281,7 @@ SELECT n.id, n.token FROM notifications n WHERE n.status = 'SENDING' AND n.claim
 const sqlClaimGroup = `-- claim_group
 WITH asked AS (
   SELECT n.id FROM notifications n
-  WHERE ` + among + ` AND ` + sendable + `
+  WHERE ` + among + ` AND ` + viable + `
     AND (` + waitingByID + ` AND ` + due + `
       OR ` + takeover + `)
   FOR UPDATE OF n SKIP LOCKED
