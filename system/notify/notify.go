@@ -599,10 +599,11 @@ func (s *service) sweeper() *sweeper.Sweeper {
 }
 
 // newRelay publishes the mail events as the booking service publishes its own. They
-// are not urgent, so polling is enough.
+// are not urgent, so polling is enough, and batches can be large.
 func (s *service) newRelay() (*outbox.Relay, error) {
 	return outbox.NewRelay(outbox.Config{
 		DatabaseURL: s.cfg.DatabaseURL, Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Instance: "notifyd-" + s.cfg.Instance, Log: s.log,
+		BatchInterval: 500 * time.Millisecond,
 		OnDead: func(ctx context.Context, d outbox.Dead) error {
 			return s.alerts.Raise(ctx, alerts.Alert{
 				Kind: alerts.EventDead, Subject: d.Key, Occurrence: d.EventID.String(), EventID: d.EventID.String(), Detail: d.Err,

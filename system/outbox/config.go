@@ -43,6 +43,9 @@ type Config struct {
 	// BatchSize is how many rows are read, produced and marked together.
 	// Default 500.
 	BatchSize int
+	// BatchInterval is the least time between two batches while events keep coming, unless
+	// the first was full. An event after a quiet moment does not wait. Default 40 ms, at most PollInterval.
+	BatchInterval time.Duration
 	// PollInterval is how long an idle relay waits for a notification before it
 	// polls. Default 500 ms.
 	PollInterval time.Duration
@@ -90,6 +93,15 @@ func (c *Config) backoff() retry.Backoff {
 	return retry.Backoff{First: 2 * c.BackoffUnit, Max: 60 * c.BackoffUnit}
 }
 
+// intervalAfter returns the time from a batch of so many events to the next. Each batch has a fixed cost in Postgres, in
+// Kafka and in every consumer. A single event shows a quiet moment, and a full batch a backlog.
+func (c *Config) intervalAfter(events int) time.Duration {
+	if events == 1 || events == c.BatchSize {
+		return 0
+	}
+	return c.BatchInterval
+}
+
 func (c Config) withDefaults() Config {
 	setDefault(&c.LockID, 0x6f7574626f78)
 	setDefault(&c.Instance, "relay")
@@ -99,6 +111,8 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.QueryTimeout, 5*time.Second)
 	setDefault(&c.BatchSize, 500)
 	setDefault(&c.PollInterval, 500*time.Millisecond)
+	setDefault(&c.BatchInterval, 40*time.Millisecond)
+	c.BatchInterval = min(c.BatchInterval, c.PollInterval)
 	setDefault(&c.DeliveryTimeout, 30*time.Second)
 	setDefault(&c.ProduceTimeout, 10*time.Second)
 	setDefault(&c.MaxRejections, 10)

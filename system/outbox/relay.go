@@ -230,7 +230,12 @@ func (l *leader) step(ctx context.Context) error {
 	if l.s.silent() > l.cfg.SessionTimeout/2 {
 		return nil // the process was paused since it read the batch: read it again, which also checks the lock
 	}
-	return l.publish(ctx, rows)
+	next := time.Now().Add(l.cfg.intervalAfter(len(rows)))
+	if err := l.publish(ctx, rows); err != nil {
+		return err
+	}
+	_ = retry.Sleep(ctx, time.Until(next)) // the caller sees the end of ctx
+	return nil
 }
 
 // limit returns the rows that are produced together. A row that was rejected before is produced
