@@ -25,14 +25,17 @@ func AvoidReadOnly(c *pgconn.Config) {
 // PreferIndexes adds these parameters. Every statement of the services finds its rows
 // by an index (docs/statement-plans.md).
 //
-// A session keeps the plan of a statement that it has run a few times. One made while the table was
+// A session keeps the plan of a statement that it has run. One made while the table was
 // small reads the whole table, and goes on doing so when a campaign has brought 50,000 rows, until
 // the next ANALYZE, a minute later at best. Measured: a lane dropped from 1,500 to 180 emails per
 // second.
 //
 // jit: with enable_seqscan off, a plan that must read a table has a very high cost and
 // would be compiled before it reads ten rows.
+//
+// plan_cache_mode: otherwise each connection plans each statement five times, at the start of a burst.
 func PreferIndexes(params map[string]string) {
 	params["enable_seqscan"] = "off"
 	params["jit"] = "off"
+	params["plan_cache_mode"] = "force_generic_plan"
 }
