@@ -745,6 +745,33 @@ func TestNotificationSparesThePoll(t *testing.T) {
 	require.LessOrEqual(t, notifyCalls.n.Load(), int64(took/(20*time.Millisecond))+2)
 }
 
+func TestOnlyEventsThatKeepComingWaitForTheNextBeat(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	cfg := fast(e.url, e.broker, "r")
+	cfg.BatchSize = 3
+	cfg.BatchInterval = time.Hour
+	cfg.PollInterval = time.Hour
+	cfg.SessionTimeout = 2 * time.Hour
+	_, stop := start(t, cfg)
+	writeAtOnce := func(events int) uuid.UUID {
+		var id uuid.UUID
+		require.NoError(t, e.db(t).QueryRow(t.Context(), `
+			INSERT INTO outbox (event_id, topic, key, event_type, payload)
+			SELECT gen_random_uuid(), $1, 'a', 'Written', '{}' FROM generate_series(1, $2::int) RETURNING event_id`, topic, events).Scan(&id))
+		_, err := e.db(t).Exec(t.Context(), notifySQL)
+		require.NoError(t, err)
+		return id
+	}
+	e.awaitEvent(t, writeAtOnce(1), "the first event is published", published)
+	e.awaitEvent(t, writeAtOnce(3), "a single event has begun no beat", published)
+	e.awaitEvent(t, writeAtOnce(2), "a full batch has begun no beat", published)
+	waits := writeAtOnce(1)
+	time.Sleep(200 * time.Millisecond) // a busy machine can only hide a defect
+	stop()
+	require.False(t, e.state(t, waits).Published)
+}
+
 // While Kafka is away, notifications come that nobody waits for.
 func TestManyNotificationsCostOneLook(t *testing.T) {
 	t.Parallel()

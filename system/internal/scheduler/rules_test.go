@@ -437,3 +437,23 @@ func TestAnOutageThatBeginsWithLostRepliesEndsWithTheNextProbe(t *testing.T) {
 		require.Zero(t, w.postponed())
 	}
 }
+
+func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
+	w := newWorld(t)
+	k := w.addLane(laneConfig(primary)).links[0]
+	w.step(func() {
+		for !k.isFull() {
+			k.beginDial(true)
+		}
+	})
+	w.endDial(w.dials[0], Accepted)
+	w.sleep(ms)
+	w.step(func() { k.health.breaker.fail(w.now, failure{result: Unavailable, cause: errFailed, began: w.now}, "") })
+	w.sleep(2 * sec)
+
+	w.step(func() { k.Provider.PeersChanged(Peers{Need: needs[Urgent]}) })
+	w.step(func() {})
+	require.Empty(t, k.dials, "the connection is for the other process")
+	w.sleep(sec)
+	require.NotEmpty(t, k.dials)
+}
