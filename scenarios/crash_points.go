@@ -129,8 +129,8 @@ func CrashPoints() []CrashPoint {
 		CrashPoint{Name: "bridge.after-rows", Between: "rows inserted → alert for events that are too old"},
 		CrashPoint{Name: "bridge.after-insert", Between: "rows inserted → wake-up messages published"},
 		CrashPoint{Name: "bridge.after-cancel", Path: pathCancelled, Between: "cancellations applied → rows inserted"},
-		CrashPoint{Name: "bridge.after-publish", Between: "wake-up messages confirmed → rows marked as published"},
-		CrashPoint{Name: "bridge.after-stamp", Between: "rows marked as published → offsets committed"},
+		CrashPoint{Name: "bridge.after-publish", Between: "wake-up messages confirmed → earlier rows marked as published"},
+		CrashPoint{Name: "bridge.after-stamp", Between: "earlier rows marked as published → offsets committed"},
 		CrashPoint{Name: "bridge.after-commit", Between: "offsets committed → next poll"},
 	)
 	add("worker", "notifyd", pastLease,

@@ -346,7 +346,7 @@ SELECT dedupe_key,
                WHEN status = 'DEAD' THEN ', its dead letter is not confirmed'
                WHEN next_attempt_at > clock_timestamp() THEN ', due in ' || round(extract(epoch FROM next_attempt_at - clock_timestamp())::numeric, 1) || ' s'
                ELSE ', due' END
-       || CASE WHEN published_at IS NULL THEN ', never published' ELSE '' END
+       || CASE WHEN published_at IS NULL THEN ', not marked as published' ELSE '' END
        || coalesce(', last error: ' || left(last_error, 80), '')
 FROM notifications
 WHERE campaign_id IS NULL

@@ -6,12 +6,9 @@ import (
 	"time"
 )
 
-// hops are where an email can wait, in their order. The queue ends with the claim, so it includes the wait for a
-// connection and for the provider's rate.
+// hops are where an email can wait, in their order. The queue lasts from the stored row to the claim, so it includes the
+// waits for RabbitMQ to take the wake-up message, for a connection and for the provider's rate.
 var hops = [...]string{"in the outbox", "in Kafka and the bridge", "in the queue", "at the provider"}
-
-// wakeUpPublished is the column in which the bridge marks that RabbitMQ has a row's message.
-const wakeUpPublished = "published_at"
 
 // slowestHop returns the clause of a finding that says where the waits over limit spent the most time.
 func (e *Evidence) slowestHop(waits []wait, limit time.Duration) string {
@@ -42,12 +39,7 @@ func hopEnds(m *Mail, relayed map[string]int64, until int64) [len(hops)]int64 {
 	if len(m.Outbox) > 0 {
 		leftOutbox = min(relayed[m.Outbox[0].EventID], stored) // the relay marks an event only after Kafka has it
 	}
-	leftBridge := stored
-	marked := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.New[wakeUpPublished] != "" })
-	if marked >= 0 && len(m.Topic) > 0 && m.SendAfter.IsZero() {
-		leftBridge = min(m.Transitions[marked].At, claimed)
-	}
-	return [...]int64{leftOutbox, leftBridge, claimed, until}
+	return [...]int64{leftOutbox, stored, claimed, until}
 }
 
 // relayedAt returns when each event of an outbox was marked as published.

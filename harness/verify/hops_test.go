@@ -14,12 +14,12 @@ func TestALateEmailNamesItsSlowestHop(t *testing.T) {
 	const second = int64(time.Second)
 	// Each email is due at 0 and arrives after 10 s.
 	for name, c := range map[string]struct {
-		relayed, stored, woken, claimed int64
-		want                            string
+		relayed, stored, marked, claimed int64
+		want                             string
 	}{
 		"a slow relay":              {7, 8, 8, 9, "70 % of their time in the outbox"},
 		"a backlog of events":       {1, 7, 7, 9, "60 % of their time in Kafka and the bridge"},
-		"a late wake-up message":    {1, 2, 10, 9, "80 % of their time in Kafka and the bridge"},
+		"the bridge marks late":     {1, 2, 8, 9, "70 % of their time in the queue"},
 		"busy workers":              {1, 2, 2, 9, "70 % of their time in the queue"},
 		"the relay only marks late": {9, 1, 1, 9, "80 % of their time in the queue"},
 		"a slow mail server":        {1, 2, 2, 3, "70 % of their time at the provider"},
@@ -33,7 +33,7 @@ func TestALateEmailNamesItsSlowestHop(t *testing.T) {
 				Outbox: []*evidence.OutboxLeft{{EventID: "e1"}}, Topic: []*evidence.TopicRecord{{EventID: "e1"}},
 				Transitions: []Transition{
 					{Change: &evidence.Change{At: c.stored * second}},
-					{Change: &evidence.Change{At: c.woken * second, New: published}},
+					{Change: &evidence.Change{At: c.marked * second, New: published}},
 					{Change: &evidence.Change{At: c.claimed * second}, claim: true},
 				},
 			}},

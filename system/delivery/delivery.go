@@ -444,6 +444,15 @@ func (s *Store) MarkPublished(ctx context.Context, ids []uuid.UUID) error {
 	return nil
 }
 
+// MarkWaiting is MarkPublished for those of the rows that still wait. It leaves out locked rows, and those
+// that have got a send_after meanwhile, because they need another message.
+func (s *Store) MarkWaiting(ctx context.Context, ids []uuid.UUID) error {
+	if _, err := s.db.Exec(ctx, sqlMarkWaiting, binary(ids)); err != nil {
+		return fmt.Errorf("mark %d waiting rows as published: %w", len(ids), err)
+	}
+	return nil
+}
+
 // Outcome is the result of a transition.
 type Outcome struct {
 	// Applied is false when the caller no longer held the row: it treats its

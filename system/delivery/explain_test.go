@@ -124,6 +124,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	t.Helper()
 	ctx := t.Context()
 	must(s.Insert(ctx, []NewRow{ticket("new"), ticket("1"), ticket("2")}))(t)
+	require.NoError(t, s.MarkWaiting(ctx, []uuid.UUID{r.failed, r.sent}))
 	require.NoError(t, s.MarkPublished(ctx, []uuid.UUID{r.pending}))
 	must(s.Claim(ctx, r.sending, uuid.New()))(t)
 	must(s.Claim(ctx, r.over, uuid.New()))(t)

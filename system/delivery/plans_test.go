@@ -78,6 +78,7 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 		const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname LIKE 'notification%'`
 		require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
 		s := New(session, testConfig(AtMostOnce)).On(tx)
+		require.NoError(t, s.MarkWaiting(t.Context(), ids[:1]))
 		require.NoError(t, s.MarkPublished(t.Context(), ids))
 		asked := make([]claiming, len(ids))
 		for i, id := range ids {
@@ -116,6 +117,7 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 	var planned int
 	require.NoError(t, session.QueryRow(t.Context(), `SELECT max(custom_plans) FROM pg_prepared_statements WHERE statement LIKE '-- %'`).Scan(&planned))
 	require.LessOrEqual(t, planned, 5, "a statement is planned at each call")
+	require.Equal(t, steady, planned == 0, "with the settings, the first plan is kept")
 	return read
 }
 

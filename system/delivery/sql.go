@@ -204,6 +204,13 @@ const sqlMarkPublished = `-- stamp_published
 UPDATE notifications n SET published_at = ` + clock + `
 WHERE n.id = ANY(ARRAY(SELECT n.id FROM notifications n WHERE ` + among + ` AND ` + unannounced + ` ` + inLockOrder + `))`
 
+const sqlMarkWaiting = `-- stamp_waiting
+UPDATE notifications n SET published_at = ` + clock + `
+WHERE n.id = ANY(ARRAY(
+  SELECT n.id FROM notifications n
+  WHERE ` + among + ` AND ` + waitingByID + ` AND n.published_at IS NULL AND n.send_after IS NULL
+  FOR NO KEY UPDATE SKIP LOCKED))`
+
 // sqlScheduled notes the time in rescued_at, so that several processes publish one message.
 const sqlScheduled = `-- scheduled
 WITH due AS (

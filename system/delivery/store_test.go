@@ -630,3 +630,16 @@ func TestAReusedEventIDClashesAlthoughALaterInputMakesTheRow(t *testing.T) {
 	require.True(t, got[1].New)
 	require.Equal(t, Inserted{ID: got[1].ID, Status: Pending}, got[2])
 }
+
+func TestALateMarkRewritesOnlyRowsThatStillWait(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtMostOnce)
+	waits, claimed, locked, postponed := b.ticket("b1"), b.ticket("b2"), b.ticket("b3"), b.ticket("b4")
+	b.claim(claimed)
+	b.exec(`UPDATE notifications SET send_after = now() WHERE id = $1`, postponed)
+	must(b.begin().Exec(t.Context(), `SELECT FROM notifications WHERE id = $1 FOR UPDATE`, locked))(t)
+
+	require.NoError(t, b.MarkWaiting(t.Context(), []uuid.UUID{waits, claimed, locked, postponed}))
+	require.NotNil(t, b.get(waits).PublishedAt)
+	require.Equal(t, 1, b.number(`SELECT count(published_at) FROM notifications`))
+}

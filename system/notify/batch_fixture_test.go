@@ -79,7 +79,9 @@ func (s bridged) poll(records ...*kgo.Record) error {
 	if err := s.holdCancelled(s.ctx, records); err != nil {
 		return err
 	}
-	b := bridge.New(s.bridgeConfig(s.pool, s.store, s.requests))
+	cfg := s.bridgeConfig(s.pool, s.store, s.requests)
+	cfg.MarkWaiting = nil // this bridge has no later batch, and the rows show what it has published
+	b := bridge.New(cfg)
 	if err := b.Handle(s.ctx, records); err != nil {
 		return err
 	}

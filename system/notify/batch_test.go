@@ -290,5 +290,6 @@ func TestTheBridgeDoesNotWaitForTheWorkersConnections(t *testing.T) {
 	require.Error(t, s.bridgeWorks(s.ctx), "an event whose alert fails now must not be parked")
 
 	s.pool = s.bridgePool
-	require.Len(t, s.texts(t, `SELECT dedupe_key FROM notifications WHERE published_at IS NOT NULL OR status = 'CANCELLED'`), 4)
+	require.Len(t, s.texts(t, `SELECT dedupe_key FROM notifications WHERE status = 'CANCELLED'`), 2)
+	require.Equal(t, 2, s.published())
 }

@@ -61,7 +61,7 @@ func (s *service) bridgeConfig(pool *pgxpool.Pool, store *delivery.Store, reques
 	cfg := bridge.Config{
 		Store: store, Parker: bridge.Holds{Pool: pool}, Alerts: s.alerts, Messages: s.messages, Retry: s.retry,
 		Metrics: s.metrics, Log: s.log, StaleAfter: s.cfg.StaleAfter, Timeout: s.cfg.StatementTimeout, Requests: requests,
-		CancelEach: store.CancelEach, ApplyEach: requests.ApplyEach,
+		CancelEach: store.CancelEach, ApplyEach: requests.ApplyEach, MarkWaiting: store.MarkWaiting,
 	}
 	if s.cfg.SendsSMS() {
 		cfg.InsertSMS = store.InsertUnlessCancelled

@@ -95,7 +95,7 @@ func TestTheEventsOfLockedRowsAreRetriedAndParkedTogether(t *testing.T) {
 	ticket, err := s.store.ByKey(s.ctx, sale.DedupeKey)
 	require.NoError(t, err)
 	require.Equal(t, delivery.Pending, ticket.Status)
-	require.NotNil(t, ticket.PublishedAt)
+	require.Equal(t, 1, s.published())
 
 	require.NoError(t, handler.Process(s.ctx, recordsOf(t, cancellations[0])))
 	require.Equal(t, attempts, waits[noLockTimeout], "the next batch does not wait again")

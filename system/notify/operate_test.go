@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,9 +35,12 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 
 // broker accepts every message.
-type broker struct{}
+type broker struct{ published atomic.Int64 }
 
-func (broker) Publish(_ context.Context, msgs []amqp.Message) []error {
+func (s *service) published() int { return int(s.messages.Broker.(*broker).published.Load()) }
+
+func (b *broker) Publish(_ context.Context, msgs []amqp.Message) []error {
+	b.published.Add(int64(len(msgs)))
 	return make([]error, len(msgs))
 }
 
@@ -50,7 +54,7 @@ func newOperated(t *testing.T) *service {
 	const limit = 20 * time.Second
 	return &service{
 		pool: pool, bridgePool: pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}), metrics: m, log: log, retry: retrier(log, m, limit),
-		messages: wakeup.Publisher{Broker: broker{}, Backoff: retry.Default(), Log: log, Count: m},
+		messages: wakeup.Publisher{Broker: &broker{}, Backoff: retry.Default(), Log: log, Count: m},
 		cfg:      config.Config{ConfirmTimeout: limit, StatementTimeout: limit, StaleAfter: 24 * time.Hour, Retention: 8 * 24 * time.Hour},
 	}
 }

@@ -56,6 +56,7 @@ func (s *service) replay(ctx context.Context, r *kgo.Record) error {
 	}
 	cfg := s.bridgeConfig(s.pool, s.store, s.requests)
 	cfg.Parker, cfg.StaleAfter = refuse{bridge.Holds{Pool: s.pool}}, time.Duration(math.MaxInt64)
+	cfg.MarkWaiting = nil // no later batch would write the mark
 	b := bridge.New(cfg)
 	if err := b.Handle(ctx, []*kgo.Record{r}); err != nil {
 		return err

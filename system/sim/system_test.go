@@ -85,7 +85,7 @@ func (w *world) newProcess(n int) *process {
 		b := bridge.New(bridge.Config{
 			Store: store{p}, Parker: p, Alerts: p, Messages: messages, Retry: again, Metrics: count, Log: quiet,
 			Timeout: statementTimeout, StaleAfter: 1e6 * time.Hour,
-			CancelEach: store{p}.CancelEach, Requests: requests{p}, ApplyEach: requests{p}.ApplyEach,
+			CancelEach: store{p}.CancelEach, Requests: requests{p}, ApplyEach: requests{p}.ApplyEach, MarkWaiting: store{p}.MarkPublished,
 		})
 		h := kafka.Handler{Begin: store{p}.hold, Handle: b.Handle, Works: func(context.Context) error { return nil }, Park: b.Park, Finish: b.Finish, Retry: again}
 		p.run = func(ctx context.Context) {

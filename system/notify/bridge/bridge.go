@@ -1,8 +1,8 @@
 // Package bridge carries events from Kafka to the row store and RabbitMQ.
 //
 // For each batch the order is: hold what it cancels → apply the cancellations → insert the rows → publish
-// their wake-up messages (confirmed and mandatory) → mark the rows as published →
-// commit the offsets. After a crash between two steps the batch is read again: the
+// their wake-up messages (confirmed and mandatory) → mark the rows of earlier batches as published, if they still
+// wait → commit the offsets. After a crash between two steps the batch is read again: the
 // insert finds the rows, and only unmarked rows are published again (M6-18, A2-10,
 // TRAP-M6-7, TRAP-2-1). It guarantees:
 //
@@ -105,6 +105,8 @@ type Config struct {
 	// InsertSMS is [delivery.Store.InsertUnlessCancelled], because an earlier release leaves no tombstone for
 	// an SMS. It is nil where no SMS are sent.
 	InsertSMS func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
+	// MarkWaiting is [delivery.Store.MarkWaiting]. If it is nil, each batch marks its own rows through Store.
+	MarkWaiting func(ctx context.Context, ids []uuid.UUID) error
 	// CancelEach is [delivery.Store.CancelEach]. If it is nil, each cancellation is a call of Store.
 	CancelEach func(context.Context, []delivery.CancelRequest) ([]delivery.Cancelling, error)
 	// ApplyEach is Requests.Apply for a batch. It returns, for each event, nil or the reason to park it.
@@ -117,6 +119,7 @@ type Bridge struct {
 	cfg Config
 	// messages are the wake-up messages of the present batch by the id of their row.
 	messages map[uuid.UUID]amqp.Message
+	unmarked unmarked
 	// clock is what the database answered at askedAt.
 	clock, askedAt time.Time
 	locks          locks
@@ -374,7 +377,7 @@ func (b *Bridge) handleInserted(ctx context.Context, mails []mailEvent, found []
 				Kind: alerts.MailExpired, Subject: m.row.DedupeKey, Occurrence: "stale event", EventID: m.row.EventID,
 				Detail: fmt.Sprintf("the event is older than %s", b.cfg.StaleAfter),
 			})
-		case f.NeedsMessage():
+		case f.NeedsMessage() && !b.unmarked.has(f.ID):
 			b.messages[f.ID] = wakeup.Message(m.row.Inserted(f.ID))
 		}
 	}
@@ -393,7 +396,7 @@ func (b *Bridge) logStored(row delivery.NewRow, f delivery.Inserted) {
 	b.cfg.Log.Info("booking event stored", "result", result, logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventID, "state", string(f.Status))
 }
 
-// Finish publishes the wake-up messages of the batch and marks their rows as published. It
+// Finish publishes the wake-up messages of the batch, and marks rows as published. It
 // returns an error only when ctx ends.
 func (b *Bridge) Finish(ctx context.Context) error {
 	clear(b.locks.waiting)
@@ -416,21 +419,6 @@ func (b *Bridge) Finish(ctx context.Context) error {
 	b.cfg.Metrics.Bridge("published", len(ids))
 	clear(b.messages)
 	return nil
-}
-
-// markAttempts is how often the bridge tries to mark rows as published. A row without the mark
-// only gets one more wake-up message if its event is read again.
-const markAttempts = 3
-
-func (b *Bridge) markPublished(ctx context.Context, ids []uuid.UUID) error {
-	failures := 0
-	giveUp := func(error) bool { failures++; return failures == markAttempts }
-	err := b.cfg.Retry.Do(ctx, "mark rows as published", giveUp, func(ctx context.Context) error { return b.cfg.Store.MarkPublished(ctx, ids) })
-	if err != nil && ctx.Err() == nil {
-		b.cfg.Log.Warn("rows not marked as published, continuing", "rows", len(ids), "error", err)
-		return nil
-	}
-	return err
 }
 
 // Committed is the crash point after the offsets were committed.

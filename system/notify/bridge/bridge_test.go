@@ -187,22 +187,26 @@ func (w *world) Raise(_ context.Context, a ...alerts.Alert) error {
 	return nil
 }
 
-func (w *world) process(t *testing.T, records []*kgo.Record) error {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	w.cancel, w.steps, w.dead = cancel, nil, false
+func (w *world) newBridge() *Bridge {
 	m := metrics.New()
 	quick := retry.Backoff{First: time.Microsecond, Max: time.Microsecond}
 	log := slog.New(slog.DiscardHandler)
-	b := New(Config{
+	return New(Config{
 		Store: w, Parker: w, Alerts: w, Metrics: m, Log: log,
 		Messages:   wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m},
 		Retry:      retry.Retrier{Backoff: quick, Log: log, Count: m},
 		StaleAfter: 24 * time.Hour, Timeout: time.Minute,
 	})
+}
+
+func (w *world) process(t *testing.T, records []*kgo.Record) error {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	w.cancel, w.steps, w.dead = cancel, nil, false
+	b := w.newBridge()
 	return kafka.Handler{
-		Handle: b.Handle, Park: b.Park, Finish: b.Finish, Retry: retry.Retrier{Backoff: quick, Log: log},
+		Handle: b.Handle, Park: b.Park, Finish: b.Finish, Retry: b.cfg.Retry,
 		Works: func(context.Context) error {
 			if w.dead || len(w.failing) > 0 {
 				return errors.New("away")
