@@ -168,7 +168,8 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		}
 	}
 	if dropped := r.droppedSections(); len(dropped) > 0 {
-		r.say("warning: this run removes the sections %s from %s; to keep them, press Ctrl-C now and add --merge", strings.Join(dropped, ", "), cfg.Out)
+		r.say("warning: this run removes the sections %s from %s; to keep them, press Ctrl-C before the first section ends, and add --merge",
+			strings.Join(dropped, ", "), cfg.Out)
 	}
 	if machine.Busy() {
 		r.say("%.0f %% of the cores are in use by other programs: the document will say so", machine.BusyPercent)
@@ -197,6 +198,9 @@ func (r *runner) run(ctx context.Context, chosen []section) error {
 	var failed []error
 	for _, p := range chosen {
 		outcome := r.runSection(bounded, p)
+		if ctx.Err() != nil && len(r.droppedSections()) > 0 {
+			return context.Cause(ctx) // the warning has promised that an interrupt keeps them
+		}
 		r.result.Sections = append(r.result.Sections, outcome)
 		r.result.Run.Seconds = time.Since(began).Seconds()
 		if err := r.write(); err != nil {

@@ -65,3 +65,18 @@ func TestRunIsBounded(t *testing.T) {
 	require.ErrorContains(t, err, "the run took longer")
 	require.Nil(t, saved.Dead)
 }
+
+func TestAnInterruptAfterTheWarningKeepsTheOtherSections(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Out: filepath.Join(t.TempDir(), "doc.md"), Only: []string{"hops"}, Say: func(string) {}}
+	r := &runner{cfg: cfg, size: quickSize, result: &Result{}}
+	earlier := &Result{Sections: []SectionOutcome{{Name: "dead"}}, Dead: &Dead{Emails: 7}}
+	require.NoError(t, earlier.Save(r.resultPath()))
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	require.ErrorIs(t, r.run(ctx, []section{{"hops", hang}}), context.Canceled)
+	saved, err := Read(r.resultPath())
+	require.NoError(t, err)
+	require.Equal(t, earlier, saved)
+}
