@@ -319,24 +319,6 @@ func (b burstRuns) rate() Spread {
 	return spreadOver(b, func(r burstRun) float64 { return float64(len(r.Tickets)) / r.LastSeconds })
 }
 
-// keepsUp is the share of the arrival rate from which a sender counts as keeping up.
-const keepsUp = 0.9
-
-// backlog explains the p95 of a system that falls behind; "" if it keeps up.
-func (c burstCase) backlog() string {
-	if len(c.System) == 0 {
-		return ""
-	}
-	arrivals := float64(len(c.System[0].Tickets)) / c.System[0].DueSeconds
-	sustained := c.System.rate().Median
-	if sustained >= keepsUp*arrivals {
-		return ""
-	}
-	wait := spreadOver(c.System, func(r burstRun) float64 { return r.LastSeconds - r.DueSeconds }).Median
-	return fmt.Sprintf("With %s, the system sustains **%s tickets/s** on this machine while %s arrive, so the last ones wait %s s.",
-		c.name(), number(sustained), number(arrivals), number(wait))
-}
-
 // goal is for the system's p95.
 func (c burstCase) goal(section string) goal {
 	what := fmt.Sprintf("p95 in a burst: %s, mail server %d ms", c.name(), c.EmailMillis)

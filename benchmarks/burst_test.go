@@ -55,9 +55,7 @@ func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {
 	text, err := markdown(&Result{Burst: []burstCase{{Notifyds: 3, System: burstRuns{late}, River: burstRuns{run}}, {}}}, firstPage, "")
 	require.NoError(t, err)
 	require.Contains(t, text, "| 0 ms | 3 notifyd, default settings | 2 | 2 s, **late**, 7 retries | 5 s | 4 s | 0.4 |\n| 0 ms | River | 2 | 1.01 s | 5 s | 4 s | 0.4 |\n\n")
-	require.Contains(t, text, "sustains **0.4 tickets/s** on this machine while 2 arrive, so the last ones wait 4 s.")
-	run.LastSeconds = 1.05
-	require.Empty(t, burstCase{System: burstRuns{run}}.backlog(), "the limit of a sender that keeps up is not known")
+	require.NotContains(t, text, "0.4 tickets/s", "only the table has the rate")
 }
 
 func TestBurstShowsTheMonolithBesideRiver(t *testing.T) {

@@ -50,13 +50,12 @@ func markdown(r *Result, page, name string) (string, error) {
 		"memory": func(works []Work) Spread { return spreadOver(works, Work.PeakMB) },
 		"over":   func(a, b float64) string { return number(a / b) },
 
-		"burstName": burstCase.name, "burstRate": burstRuns.rate, "burstCPU": burstRuns.cpu, "backlogOfBurst": burstCase.backlog,
+		"burstName": burstCase.name, "burstRate": burstRuns.rate, "burstCPU": burstRuns.cpu,
 		"mainGoals": r.mainGoals, "tableGoals": r.tableGoals, "backlogGoal": r.backlogGoal, "missedGoals": r.missedGoals,
 		"requiredRows": r.requiredRows, "requiredOrigins": r.requiredOrigins,
-		"shippedExperiment": r.shippedExperiment, "splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
-		"unlimitedFigures": r.unlimitedFigures, "backlogNoise": r.backlogNoise, "planningRates": r.planningRates,
+		"splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,
 		"verdict": verdict, "origin": r.origin, "grouped": grouped, "overLateConfirmations": r.overLateConfirmations,
-		"queueSampling": r.queueSampling, "queueRate": QueueRate.rate, "contains": strings.Contains,
+		"queueSampling": r.queueSampling, "queueRate": QueueRate.rate,
 		"queueConnections": QueueRate.connections, "chunkConnections": QueueRate.chunkConnections,
 		"drainConnections": func() Spread {
 			return spreadOver(r.Drains, func(d drain) float64 { return float64(orZero(d.Sample).Connections) })

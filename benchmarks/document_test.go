@@ -31,13 +31,12 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 		text := readFile(t, filepath.Join(dir, "m06-notification"+ending))
 		require.Equal(t, text, readFile(t, "../docs/benchmarks/m06-notification"+ending),
 			"run: mailproof bench --render docs/benchmarks/m06-notification.json")
-		require.NotRegexp(t, "Not measured|is incomplete|NaN|%!|<no value>", text)
+		require.NotRegexp(t, "[Nn]ot measured|is incomplete|NaN|%!|<no value>", text)
 	}
-	for _, row := range slices.Concat(r.requiredRows(), r.splitExperiment().Rows, r.scarceExperiment().Rows) {
+	for _, row := range r.requiredRows() {
 		ran := slices.ContainsFunc(r.Sections, func(s SectionOutcome) bool { return s.Name == row.Section })
 		require.Equal(t, ran, row.Measured != "", row.What)
 	}
-	require.NotContains(t, readFile(t, filepath.Join(dir, "m06-notification-details.md")), "not measured")
 
 	require.NoError(t, r.Save(filepath.Join(dir, "again.json")))
 	again, err := Read(filepath.Join(dir, "again.json"))
@@ -89,7 +88,7 @@ func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	require.Equal(t, 4, strings.Count(details, "| not measured |"))
 	require.Contains(t, details, "`burst` is incomplete:** no peer.")
 	require.Contains(t, first, "`burst` is incomplete:** no peer.")
-	require.Equal(t, 9, strings.Count(first, "| not measured |"))
+	require.Equal(t, 7, strings.Count(first, "| not measured |"))
 	require.NotContains(t, first, ": met")
 }
 

@@ -132,7 +132,7 @@ func measured(s Spread, unit string) string {
 	return s.String() + unit
 }
 
-// backlog falls back on the section "latency", which includes the same measurement.
+// backlog falls back on the section "latency", which included the same measurement in earlier releases.
 func (r *Result) backlog() *Comparison {
 	if r.Backlog == nil && len(r.Latency) > 0 && r.Latency[0].EmailMillis == 0 {
 		return &r.Latency[0]

@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"mailproof/harness/targets"
 )
 
 // Layouts that goals and the first page are about.
 const (
-	idleLayout        = "idle"
-	shippedLayout     = "as it ships"
-	noRateLimitLayout = "no rate limit"
-	onePoolLayout     = "one pool"
-	oneQueueLayout    = "one queue"
+	idleLayout     = "idle"
+	shippedLayout  = "as it ships"
+	onePoolLayout  = "one pool"
+	oneQueueLayout = "one queue"
 )
 
 // layout is one way to run the system.
@@ -27,55 +28,65 @@ type layout struct {
 // noRateLimit lets marketing emails go as fast as the system can send them.
 func noRateLimit() map[string]string { return map[string]string{"NOTIFYD_MARKETING_RATE": "0"} }
 
-// backlogSection repeats the first layout of [runner.latencySection] often enough for a goal.
+// backlogSection measures tickets behind a flood in each layout, with a mail server that replies immediately.
 func (r *runner) backlogSection(ctx context.Context) error {
-	out, err := r.compare(ctx, 0, r.size.flood, []layout{{name: shippedLayout, repeats: r.size.goalRepeats}})
-	r.result.Backlog = &out
-	return err
+	layouts := []layout{
+		{name: shippedLayout, repeats: r.size.goalRepeats},
+		{name: onePoolLayout, mutant: "one-pool", repeats: r.size.goalRepeats},
+		// Its tickets wait for the whole flood, which takes minutes.
+		{name: oneQueueLayout, mutant: "one-queue", env: noRateLimit(), repeats: 1},
+	}
+	if targets.Installed() {
+		r.say("backlog: only the shipped layout is measured, because building the others %v", targets.ErrNoSource)
+		layouts = layouts[:1]
+	}
+	r.result.Backlog = &Comparison{Flood: r.size.flood}
+	return compareLayouts(ctx, r.result.Backlog, layouts, r.measureLayout)
 }
 
-// latencySection measures tickets behind a flood, layout by layout. The mail server first replies
-// immediately, then takes time for each email.
+// latencySection compares separate pools with a shared one where connections are scarce.
 func (r *runner) latencySection(ctx context.Context) error {
-	n := r.size.longRepeats
-	quick, err1 := r.compare(ctx, 0, r.size.flood, []layout{
-		{name: shippedLayout, repeats: n},
-		{name: noRateLimitLayout, env: noRateLimit(), repeats: n},
-		{name: onePoolLayout, mutant: "one-pool", repeats: n},
-		{name: oneQueueLayout, mutant: "one-queue", env: noRateLimit(), repeats: 1},
-	})
 	// 25 emails at a time in each of two consumers send at most 250 emails per second,
 	// far below what two cores can do: tickets wait for a connection, not for the CPU.
 	// The tickets' pool must be smaller than that, or sharing it would cost nothing.
 	parallel := map[string]string{"NOTIFYD_MARKETING_PARALLEL": "25", "NOTIFYD_TICKET_CONSUMERS": "8", "NOTIFYD_SLOW_SENDS": "1"}
-	slow, err2 := r.compare(ctx, slowEmail, r.size.slowFlood, []layout{
-		{name: shippedLayout, env: parallel, repeats: n},
-		{name: onePoolLayout, mutant: "one-pool", env: parallel, repeats: n},
-	})
-	r.result.Latency = []Comparison{quick, slow}
-	return errors.Join(err1, err2)
+	layouts := []layout{
+		{name: shippedLayout, env: parallel, repeats: r.size.repeats},
+		{name: onePoolLayout, mutant: "one-pool", env: parallel, repeats: r.size.repeats},
+	}
+	r.result.Latency = []Comparison{{EmailMillis: slowEmail.Milliseconds(), Flood: r.size.slowFlood}}
+	return compareLayouts(ctx, &r.result.Latency[0], layouts, r.measureLayout)
 }
 
-// compare measures each layout with the same mail server. A layout that fails does
-// not stop the others.
-func (r *runner) compare(ctx context.Context, emailTime time.Duration, flood int, layouts []layout) (Comparison, error) {
-	out := Comparison{EmailMillis: emailTime.Milliseconds(), Flood: flood, Layouts: []Layout{{Name: idleLayout}}}
-	var errs []error
+// measureRepeat adds one repeat of l to into, which is one of the layouts of c.
+type measureRepeat func(ctx context.Context, l layout, repeat int, c *Comparison, into *Layout) error
+
+// compareLayouts fills in the layouts of c. They take turns, so that a slow minute of the machine affects
+// them alike. A layout that fails is not repeated, and does not stop the others.
+func compareLayouts(ctx context.Context, c *Comparison, layouts []layout, measure measureRepeat) error {
+	c.Layouts = []Layout{{Name: idleLayout}}
+	rounds := 0
 	for _, l := range layouts {
-		measured := Layout{Name: l.name}
-		for i := range l.repeats {
-			r.say("latency: %s, %s for each email, %d of %d", l.name, emailTime, i+1, l.repeats)
-			if err := r.measureLayout(ctx, l, i, &out, &measured); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", l.name, err))
-				break
+		c.Layouts = append(c.Layouts, Layout{Name: l.name})
+		rounds = max(rounds, l.repeats)
+	}
+	flooded := c.Layouts[1:]
+	errs := make([]error, len(layouts))
+	for repeat := range rounds {
+		for i, l := range layouts {
+			if repeat >= l.repeats || errs[i] != nil {
+				continue
+			}
+			if err := measure(ctx, l, repeat, c, &flooded[i]); err != nil {
+				errs[i] = fmt.Errorf("%s: %w", l.name, err)
 			}
 		}
-		out.Layouts = append(out.Layouts, measured)
 	}
-	return out, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Comparison, into *Layout) (err error) {
+	r.say("tickets %s: %s, %d ms for each email, %d of %d", behind(c), l.name, c.EmailMillis, repeat+1, l.repeats)
 	rules := takes(time.Duration(c.EmailMillis) * time.Millisecond)
 	s, err := r.start(ctx, systemConfig{name: "latency", mutant: l.mutant, env: l.env, rules: rules})
 	if err != nil {
@@ -120,8 +131,8 @@ func (r *runner) measureLayout(ctx context.Context, l layout, repeat int, c *Com
 func (r *runner) besideSection(ctx context.Context) error {
 	out := &Comparison{Flood: 4 * r.size.flood, Layouts: []Layout{{Name: idleLayout}, {Name: shippedLayout}}}
 	r.result.Beside = out
-	for i := range r.size.goalRepeats {
-		r.say("beside: %d tickets and a campaign of %d, %d of %d", r.size.besideTickets, out.Flood, i+1, r.size.goalRepeats)
+	for i := range r.size.uploadRepeats {
+		r.say("beside: %d tickets and a campaign of %d, %d of %d", r.size.besideTickets, out.Flood, i+1, r.size.uploadRepeats)
 		if err := r.measureUpload(ctx, i, out); err != nil {
 			return err
 		}

@@ -36,7 +36,8 @@ type Result struct {
 	Beside      *Comparison `json:"beside,omitempty"`
 	TicketQueue []QueueRate `json:"ticket_queue,omitempty"`
 
-	// Backlog are tickets behind queued marketing emails, in the default layout.
+	// Backlog are tickets behind queued marketing emails, in each layout. Results of earlier releases have
+	// only the default layout here, and the others in Latency.
 	Backlog   *Comparison `json:"backlog,omitempty"`
 	Drains    []drain     `json:"drains,omitempty"`
 	Burst     []burstCase `json:"burst,omitempty"`

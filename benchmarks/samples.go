@@ -98,7 +98,7 @@ func spreadOf(figures ...float64) Spread {
 
 // String is the median with the range: "4.1 (3.9–4.6)".
 func (s Spread) String() string {
-	if math.IsNaN(s.Median) || s.Min == s.Max {
+	if math.IsNaN(s.Median) || number(s.Min) == number(s.Max) {
 		return number(s.Median)
 	}
 	return fmt.Sprintf("%s (%s–%s)", number(s.Median), number(s.Min), number(s.Max))

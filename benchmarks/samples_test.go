@@ -36,6 +36,7 @@ func TestSpread(t *testing.T) {
 	require.Equal(t, "2 (1–3)", spreadOf(3, 1, 2).String())
 	require.Equal(t, "1.5 (1–2) ms", spreadOf(1, 2).Millis())
 	require.Equal(t, "1.5 (0.9–2) s", spreadOf(900, 2000, 1500).Millis())
+	require.Equal(t, "10", spreadOf(10.001, 10.002).String())
 	require.Equal(t, "7", spreadOf(7).String())
 }
 

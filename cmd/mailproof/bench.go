@@ -55,8 +55,8 @@ document says what), 64 an invalid command line.
 
 Sections:
   hops           an idle ticket's latency, hop by hop
-  backlog        tickets behind 50,000 marketing emails
-  latency        tickets with separate and with shared lanes
+  backlog        tickets behind 50,000 marketing emails, with separate and shared lanes
+  latency        tickets with separate and shared pools, where connections are scarce
   tickets        the throughput of tickets from a filled queue
   peer           a campaign, beside River
   beside         tickets while a campaign's list is uploaded
