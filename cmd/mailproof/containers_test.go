@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,7 +23,9 @@ func TestSetupThatCannotInstallNamesTheContainers(t *testing.T) {
 	err := suggestContainers(setup.ErrMissing)
 	require.ErrorIs(t, err, setup.ErrMissing)
 	require.ErrorContains(t, err, "MAILPROOF_PROVIDER=containers make chaos")
-	require.EqualError(t, suggestContainers(errors.New("other")), "other")
+	require.ErrorContains(t, suggestContainers(errors.New("apt-get failed")), "MAILPROOF_PROVIDER=containers")
+	require.Equal(t, context.Canceled, suggestContainers(context.Canceled))
+	require.NoError(t, suggestContainers(nil))
 }
 
 func TestAFailedPullNamesItsImageAndTheRemedy(t *testing.T) {

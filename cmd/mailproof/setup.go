@@ -68,7 +68,7 @@ func ensureServers(ctx context.Context, o setup.Options, tests bool, files []str
 }
 
 func suggestContainers(err error) error {
-	if !errors.Is(err, setup.ErrMissing) {
+	if err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}
 	return fmt.Errorf("%w\nwith a Docker engine, chaos and gate need no installed server:\n  MAILPROOF_PROVIDER=containers make chaos", err)
