@@ -271,7 +271,7 @@ type Inserted struct {
 	ID        uuid.UUID
 	New       bool // this call made the row
 	Status    Status
-	Published bool // a message was confirmed by the broker before
+	Published bool // the row is marked as published
 	Scheduled bool // it has a send_after: [Store.Scheduled] returns it when it is due
 	// Clash is set when the event id belongs to a row with another dedupe key:
 	// one event asked for two emails, and this one has no row. The caller parks

@@ -320,7 +320,7 @@ func stopped(ctx context.Context, err error) error {
 }
 
 func (l *lane) run(ctx context.Context, drain time.Duration) error {
-	context.AfterFunc(ctx, l.worker.Stop)
+	context.AfterFunc(ctx, l.worker.Stop) // never unregistered, because this function may return before it has begun
 	consuming, running := errgroup.WithContext(ctx)
 	for _, c := range l.consumers {
 		consuming.Go(func() error { return c.Run(running, drain) })

@@ -111,7 +111,7 @@ func (l *Loop) Wake() {
 // Run sends emails until ctx ends, and returns when the attempts in progress are finished.
 // The context attempts ends them. The worker's store must claim with [Loop.Claim], and call [Loop.Sent].
 func (l *Loop) Run(ctx, attempts context.Context, w *worker.Worker) {
-	context.AfterFunc(ctx, w.Stop)
+	context.AfterFunc(ctx, w.Stop) // never unregistered, because this function may return before it has begun
 	w.Grow(max(l.cfg.Workers, min(backlogWorkers, l.cfg.MaxWorkers)), l.cfg.MaxWorkers, nil)
 	var handlers sync.WaitGroup
 	defer handlers.Wait()

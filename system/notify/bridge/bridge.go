@@ -312,8 +312,8 @@ func (b *Bridge) limited(ctx context.Context, f func(context.Context) error) err
 	return f(ctx)
 }
 
-// insert makes the missing rows. It notes a wake-up message for each row that waits and is
-// not marked as published.
+// insert makes the missing rows. It notes a wake-up message for each row that waits, unless
+// it is marked as published or this bridge has just published one.
 func (b *Bridge) insert(ctx context.Context, mails []mailEvent) error {
 	return b.insertBy(ctx, b.cfg.Store.Insert, mails)
 }
