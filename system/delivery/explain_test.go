@@ -175,6 +175,8 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.DeadUnpublished(ctx, time.Second, batch))(t)
 	require.NoError(t, s.MarkDLQPublished(ctx, []Row{{ID: r.sending, Version: 1}}))
 	must(s.DeadWhere(ctx, DeadFilter{}, After{}, batch))(t)
+	must(s.DeadWhere(ctx, DeadFilter{DedupeKey: "ticket:1"}, After{}, batch))(t)
+	must(s.DeadWhere(ctx, DeadFilter{BookingID: "1"}, After{}, batch))(t)
 	must(s.DeadWhere(ctx, DeadFilter{Reason: "is not in any error"}, After{}, batch))(t)
 	must(s.ByIDs(ctx, []uuid.UUID{r.pending, r.sending}))(t)
 	must(s.UnknownRows(ctx, After{}, batch))(t)

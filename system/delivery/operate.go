@@ -28,15 +28,28 @@ type DeadFilter struct {
 	Until time.Time
 }
 
-const sqlListDeadWhere = `-- list_dead_where
-SELECT ` + columns + ` FROM notifications n
+// A generic plan cannot use the index of an optional condition, so a key and a booking have statements of their own.
+const (
+	sqlListDeadWhere = `-- list_dead_where
+` + filteredDead + oldestDeaths
+
+	sqlListDeadOfKey = `-- list_dead_of_key
+` + filteredDead + ` AND n.dedupe_key = $7` + oldestDeaths
+
+	sqlListDeadOfBooking = `-- list_dead_of_booking
+` + filteredDead + ` AND n.booking_id = $6 AND n.booking_id <> ''` + oldestDeaths
+)
+
+const filteredDead = `SELECT ` + columns + ` FROM notifications n
 WHERE n.status = 'DEAD' AND (n.changed_at, n.id) > ($1, $2)
   AND ($4 = '' OR n.type = $4)
   AND ($5 = '' OR position(lower($5) IN lower(coalesce(n.last_error, ''))) > 0)
   AND ($6 = '' OR n.booking_id = $6)
   AND ($7 = '' OR n.dedupe_key = $7)
   AND n.changed_at <= ` + clock + ` - $8::interval
-  AND n.changed_at <= coalesce($9::timestamptz, 'infinity')
+  AND n.changed_at <= coalesce($9::timestamptz, 'infinity')`
+
+const oldestDeaths = `
 ORDER BY n.changed_at, n.id
 LIMIT $3`
 
@@ -57,7 +70,14 @@ func (s *Store) DeadWhere(ctx context.Context, f DeadFilter, after After, limit 
 	if !f.Until.IsZero() {
 		until = &f.Until
 	}
-	rows, err := s.rows(ctx, sqlListDeadWhere, after.ChangedAt, after.ID, limit,
+	sql := sqlListDeadWhere
+	switch {
+	case f.DedupeKey != "":
+		sql = sqlListDeadOfKey
+	case f.BookingID != "":
+		sql = sqlListDeadOfBooking
+	}
+	rows, err := s.rows(ctx, sql, after.ChangedAt, after.ID, limit,
 		f.Type, f.Reason, f.BookingID, f.DedupeKey, f.OlderThan, until)
 	if err != nil {
 		return nil, fmt.Errorf("list dead rows: %w", err)

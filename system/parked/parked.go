@@ -71,10 +71,13 @@ INSERT INTO parked_events (topic, partition, "offset", record_key, body, body_di
 VALUES ($1, $2, $3, $4, $5, $6, $7, nullif($8, ''), nullif($9, 0))
 ON CONFLICT (topic, partition, "offset", body_digest) DO NOTHING`
 
+	// The range lets the generic plan of selectSQL use an index, which the optional condition does not.
 	selectSQL = `
 SELECT id, topic, partition, "offset", record_key, body, reason, parked_at, coalesce(booking_id, ''), coalesce(generation, 0)
 FROM parked_events
 WHERE decided_at IS NULL AND ($1::bigint[] IS NULL OR id = ANY($1)) AND position($2 IN reason) > 0
+  AND id >= (SELECT coalesce(min(wanted), 0) FROM unnest($1) wanted)
+  AND id <= (SELECT coalesce(max(wanted), 9223372036854775807) FROM unnest($1) wanted)
 ORDER BY id
 LIMIT $3`
 
