@@ -35,7 +35,7 @@ func TestAPausedConsumerReturnsItsDeliveriesAndStaysConnected(t *testing.T) {
 		},
 	}, patience)
 	r.Resize(3)
-	for range 3 + 3 + 2 {
+	for range 3 * 3 {
 		started.next(t)
 	}
 
