@@ -47,7 +47,8 @@ func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
 		require.Regexp(t, `(?s)none is allowed.*cancelled but sent.*below 5 s.*201 duplicates arrived under at-least-once.*NOTIFYD_MAX_ATTEMPTS\D+27\D+4`, read(t, dir, file))
 	}
 	firstChart, _, _ := strings.Cut(read(t, dir, "index.html"), "</figure>")
-	for _, part := range []string{`class="campaign"`, `class="kill"`, "limit of the p95: 5 s", "from 0 to 1 of 2", "100 % of the marketing"} {
+	for _, part := range []string{`class="campaign"`, `class="kill"`, "limit of the p95: 5 s", "latency of each ticket", "marketing delivered: 1 of 2"} {
 		require.Contains(t, firstChart, part)
 	}
+	require.Regexp(t, `class="campaign" d="M[\d.]+ 318.0L[\d.]+ 296.0"`, firstChart, "half of the campaign is half of its own panel")
 }

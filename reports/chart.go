@@ -17,7 +17,7 @@ const (
 	plotRight  = 948.0
 	plotTop    = 58.0
 	plotBottom = 236.0
-	firstRow   = 264.0
+	axisHeight = 28.0
 	rowHeight  = 18.0
 	// lossRow is where emails without a copy are drawn: their latency is
 	// infinite.
@@ -31,6 +31,7 @@ const (
 type chart struct {
 	Drawn         bool // false where there is nothing to draw
 	Height        float64
+	Axis          float64 // y of the time axis
 	Delivered     string // path of dots: one copy
 	Duplicated    string // more than one copy
 	Missing       string // crosses in the top lane: no copy
@@ -45,7 +46,7 @@ type chart struct {
 	HasDuplicated bool
 	Limit         *tick  // of the p95 of all tickets; nil if there is none
 	Campaign      string // path of its progress
-	CampaignKey   string
+	CampaignTitle tick
 }
 
 type band struct {
@@ -84,7 +85,7 @@ func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
 		share := (math.Log10(max(ms, lo)) - math.Log10(lo)) / (math.Log10(hi) - math.Log10(lo))
 		return plotBottom - (plotBottom-plotTop)*min(1, share)
 	}
-	c := chart{Drawn: true, X: timeTicks(end-start, x, start), Y: latencyTicks(lo, hi, y)}
+	c := chart{Drawn: true, Axis: plotBottom, X: timeTicks(end-start, x, start), Y: latencyTicks(lo, hi, y)}
 	c.drawMails(all, x, y)
 	if limit > 0 {
 		c.Limit = &tick{milliseconds(limit), round1(y(limit))}
@@ -132,7 +133,7 @@ func (c *chart) drawMails(all []mailLife, x func(int64) float64, y func(float64)
 }
 
 func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
-	row := firstRow
+	row := c.Axis + axisHeight
 	for _, f := range h.Faults {
 		if f.Outcome == evidence.Skipped || f.Start == 0 {
 			continue

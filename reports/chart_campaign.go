@@ -11,8 +11,13 @@ import (
 // campaignPoints is how many points the line of a campaign has at most.
 const campaignPoints = 200
 
-// drawCampaign adds the share of the marketing emails that had been delivered, from none at the bottom of the plot to
-// all at its top.
+// The campaign has a panel below the latencies. In their plot, its line would look like a latency that passes the limit.
+const (
+	campaignTop    = 274.0
+	campaignBottom = 318.0
+)
+
+// drawCampaign adds the share of the marketing emails that had been delivered.
 func (c *chart) drawCampaign(h *evidence.History, x func(int64) float64) {
 	waiting := map[string]bool{}
 	for _, op := range h.Ops {
@@ -36,14 +41,16 @@ func (c *chart) drawCampaign(h *evidence.History, x func(int64) float64) {
 	}
 	slices.Sort(stored)
 	var line strings.Builder
-	fmt.Fprintf(&line, "M%.1f %.1f", x(stored[0]), plotBottom)
+	fmt.Fprintf(&line, "M%.1f %.1f", x(stored[0]), campaignBottom)
 	delivered := 0
 	for part := range slices.Chunk(stored, 1+len(stored)/campaignPoints) {
 		delivered += len(part)
-		fmt.Fprintf(&line, "L%.1f %.1f", x(part[len(part)-1]), plotBottom-(plotBottom-plotTop)*float64(delivered)/float64(total))
+		fmt.Fprintf(&line, "L%.1f %.1f", x(part[len(part)-1]), campaignBottom-(campaignBottom-campaignTop)*float64(delivered)/float64(total))
 	}
 	c.Campaign = line.String()
-	c.CampaignKey = fmt.Sprintf("marketing delivered, from 0 to %s of %s", number(delivered), number(total))
+	c.CampaignTitle = tick{fmt.Sprintf("marketing delivered: %s of %s", number(delivered), number(total)), campaignTop - 7}
+	c.Y = append(c.Y, tick{"100 %", campaignTop}, tick{"0 %", campaignBottom})
+	c.Axis = campaignBottom
 }
 
 // withoutCancelled leaves the tickets that count for a limit on the p95 of all tickets.
