@@ -99,3 +99,25 @@ func Help(t testing.TB, cmd *cobra.Command) string {
 	}
 	return text
 }
+
+// HelpBesideNotifyd is [Help] for another service. The shared commands, such as "dlq list", link to those of notifyd
+// on the page at path, and must have the same help.
+func HelpBesideNotifyd(t testing.TB, path string, root *cobra.Command, shared ...string) string {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	require.NoError(t, err)
+	asNotifyd := strings.NewReplacer(root.Name(), "notifyd", strings.ToUpper(root.Name()), "NOTIFYD")
+	text := Help(t, root)
+	var links []string
+	for _, name := range shared {
+		cmd, _, err := root.Find(strings.Fields(name))
+		require.NoError(t, err)
+		help := Help(t, cmd)
+		if !*update { // notifyd's block may not be written yet
+			require.True(t, strings.Contains(string(page), asNotifyd.Replace(strings.TrimSpace(help))), "%s differs from notifyd's command", cmd.CommandPath())
+		}
+		text = strings.Replace(text, help, "", 1)
+		links = append(links, fmt.Sprintf("[`%s`](#notifyd-%s)", name, strings.ReplaceAll(name, " ", "-")))
+	}
+	return strings.Replace(text, "\n\n", "\n\nThese commands have the same help as in notifyd: "+strings.Join(links, ", ")+".\n\n", 1)
+}

@@ -9,5 +9,7 @@ import (
 
 func TestDocsShowEveryCommand(t *testing.T) {
 	t.Setenv("USER", "$USER") // the default of --actor
-	docgen.Block(t, "../../../docs/reference/commands.md", "bookingd", docgen.Help(t, command(io.Discard)))
+	const page = "../../../docs/reference/commands.md"
+	shared := []string{"outbox", "parked"}
+	docgen.Block(t, page, "bookingd", docgen.HelpBesideNotifyd(t, page, command(io.Discard), shared...))
 }

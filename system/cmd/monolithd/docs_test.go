@@ -9,5 +9,7 @@ import (
 
 func TestDocsShowEveryCommand(t *testing.T) {
 	t.Setenv("USER", "$USER") // the default of --actor
-	docgen.Block(t, "../../../docs/reference/commands.md", "monolithd", docgen.Help(t, command(io.Discard)))
+	const page = "../../../docs/reference/commands.md"
+	shared := []string{"bounce", "config", "dlq discard", "dlq inspect", "dlq list", "dlq replay", "holds", "provider", "purge", "send-again", "trace", "unknown"}
+	docgen.Block(t, page, "monolithd", docgen.HelpBesideNotifyd(t, page, command(io.Discard), shared...))
 }

@@ -28,7 +28,7 @@ func (p Program) providerCommand() *cobra.Command {
 	var c failover.Choice
 	use := &cobra.Command{
 		Use: "use primary|backup|auto", Short: "Force a provider for all processes, or return to automatic failover", Args: cobra.ExactArgs(1),
-		Long:    "Each process follows within a second. An email with an unresolved attempt keeps its provider, unless its policy is at-least-once.",
+		Long:    "Each process follows within a second. An email with an unknown outcome keeps its provider, unless its policy is at-least-once.",
 		Example: `  $program provider use backup --why "the primary delays emails"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return p.Provider(cmd, func(ctx context.Context, store failover.Store) error {
