@@ -32,6 +32,22 @@ CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEE
 HARNESS    := chaos gate bench chaos-all search simulate-crashes crash-table fuzz mutants results
 TESTS      := test test-unit test-long test-properties
 INSTALLING := demo deps build install uninstall dist clean
+
+# A target of the harness refuses a selection that it does not read, because it would run everything instead.
+reads-ONLY     := gate lint
+reads-SCENARIO := chaos chaos-all
+reads-SCHEDULE := simulate simulate-crashes
+selects-chaos   := SCENARIO=NAME or ARGS="--schedule FILE"
+selects-gate    := ONLY=AC5
+selects-bench   := ARGS="--merge --only SECTION"
+selects-search  := ARGS="--schedule FILE"
+selects-mutants := ARGS=NAME
+is-unread = $(and $(filter command line,$(origin $(1))),$($(1)),$(if $(filter $(reads-$(1)),$(MAKECMDGOALS)),,$(1)))
+UNREAD := $(strip $(foreach name,ONLY SCENARIO SCHEDULE,$(call is-unread,$(name))))
+ifneq ($(UNREAD),)
+$(foreach goal,$(filter $(HARNESS),$(MAKECMDGOALS)),$(error make $(goal) does not read $(UNREAD)$(if $(selects-$(goal)),; use $(selects-$(goal)))))
+endif
+
 help-group = printf '\n%s:\n' '$(1)'; for target in $(2); do awk -F':.*\#\# ' -v target=$$target '$$1 == target {printf "  make %-19s %s\n", $$1, $$2}' Makefile; done
 
 help: ## show this text

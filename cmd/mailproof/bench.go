@@ -71,7 +71,7 @@ Sections:
   processes      a campaign through one notifyd and three
   architectures  the pipeline beside the monolith
   scale          a campaign of 500,000
-The last three run only when --only names them.`,
+The last four run only when --only names them; --from also runs recovery.`,
 		Example: `  mailproof bench                                     default sections, into ` + benchDocument + `
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
   mailproof bench --only hops --out runs/bench/a.md   one section, elsewhere

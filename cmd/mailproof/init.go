@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -62,6 +63,11 @@ and begin mailproof.yaml with this line:
 				_, _ = fmt.Fprintln(cmd.OutOrStdout(), "No mail setting, service or process was recognised, so the file is an empty form: fill in env, services and processes.")
 			}
 			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%s is written. Check it, add the command for \"order\", then run: mailproof test\n", path)
+			for line := range strings.Lines(text) {
+				if strings.HasPrefix(line, "# The application may use ") {
+					_, _ = fmt.Fprint(cmd.OutOrStdout(), strings.TrimPrefix(line, "# "))
+				}
+			}
 			return file.Close()
 		},
 	}

@@ -3,7 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -23,14 +25,28 @@ func suggestFlag(c *cobra.Command, err error) error {
 			names = append(names, f.Name)
 		}
 	})
-	if meant := spelling.Nearest(unknown.GetSpecifiedName(), slices.Values(names)); meant != "" {
-		return fmt.Errorf("%w; did you mean --%s?", err, meant)
+	meant := spelling.Nearest(unknown.GetSpecifiedName(), slices.Values(names))
+	if slices.Contains(selectingFlags, unknown.GetSpecifiedName()) {
+		meant = selectingFlag(c)
 	}
-	return err
+	if meant == "" {
+		return err
+	}
+	return fmt.Errorf("%w; did you mean --%s?", err, meant)
 }
 
 // selectingFlags choose what a command runs. An argument that it does not take was probably meant for one of them.
 var selectingFlags = []string{"scenario", "only", "point"}
+
+// selectingFlag returns the one that the command has, or "".
+func selectingFlag(c *cobra.Command) string {
+	for _, name := range selectingFlags {
+		if c.Flags().Lookup(name) != nil {
+			return name
+		}
+	}
+	return ""
+}
 
 // suggestCommand turns the error about a command's arguments into one that names the command that was probably meant.
 func suggestCommand(c *cobra.Command, args []string, err error) error {
@@ -45,10 +61,27 @@ func suggestCommand(c *cobra.Command, args []string, err error) error {
 		return fmt.Errorf("%w%s", err, spelling.Suggest(args[0], slices.Values(names)))
 	}
 	takesArguments := c.Use != c.Name()
-	for _, flag := range selectingFlags {
-		if !takesArguments && c.Flags().Lookup(flag) != nil {
-			return fmt.Errorf("%s takes no argument; did you mean \"%s --%s %s\"?", c.Name(), c.CommandPath(), flag, shellWord(args[0]))
-		}
+	if takesArguments || selectingFlag(c) == "" {
+		return err
 	}
-	return err
+	meant := c.CommandPath()
+	for _, arg := range args {
+		meant += " " + asFlag(c, arg)
+	}
+	return fmt.Errorf("%s takes no argument; did you mean \"%s\"?", c.Name(), meant)
+}
+
+// asFlag returns the flag that a stray argument probably stands for.
+func asFlag(c *cobra.Command, arg string) string {
+	has := func(name string) bool { return c.Flags().Lookup(name) != nil }
+	switch {
+	case has(arg):
+		return "--" + arg
+	case has("schedule") && strings.HasPrefix(filepath.Ext(arg), ".json"):
+		return "--schedule " + shellWord(arg)
+	case has("target") && slices.Contains([]string{"pipeline", "monolith"}, arg):
+		return "--target " + arg
+	default:
+		return "--" + selectingFlag(c) + " " + shellWord(arg)
+	}
 }

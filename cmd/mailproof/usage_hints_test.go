@@ -4,6 +4,9 @@ package main
 
 import (
 	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,6 +23,11 @@ func TestAMistakeGetsTheRightCommand(t *testing.T) {
 		"benchmark":                  "\tbench\n",
 		"chaos lost-reply":           `"mailproof chaos --scenario lost-reply"`,
 		"gate AC6":                   `"mailproof gate --only AC6"`,
+		"gate AC5 AC7":               `"mailproof gate --only AC5 --only AC7"`,
+		"chaos mine.jsonc":           `"mailproof chaos --schedule mine.jsonc"`,
+		"chaos monolith all":         `"mailproof chaos --target monolith --all"`,
+		"chaos --only lost-reply":    "did you mean --scenario?",
+		"gate --scenario AC5":        "did you mean --only?",
 		"bench hops":                 `"mailproof bench --only hops"`,
 		"chaos --scenario lost-reply,kill-mid-sent": `no scenario is called "kill-mid-sent"; did you mean "kill-mid-send"?`,
 		"gate --provider nowhere":                   "--provider: ",
@@ -32,6 +40,41 @@ func TestAMistakeGetsTheRightCommand(t *testing.T) {
 		require.ErrorAs(t, err, new(usageError), line)
 		require.ErrorContains(t, err, want, line)
 	}
+}
+
+func TestMakeRefusesASelectionThatItWouldDrop(t *testing.T) {
+	t.Parallel()
+	dryRun := func(line string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", repository, "-n"}, strings.Fields(line)...)...)
+		cmd.Env = append(os.Environ(), "MAKEFLAGS=", "SCHEDULE=nightly") // a variable of the environment selects nothing
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	for line, want := range map[string]string{
+		"bench ONLY=hops":          `make bench does not read ONLY; use ARGS="--merge --only SECTION"`,
+		"chaos SCHEDULE=mine.json": `ARGS="--schedule FILE"`,
+		"gate SCENARIO=AC5":        "use ONLY=AC5",
+	} {
+		out, err := dryRun(line)
+		require.Error(t, err, line)
+		require.Contains(t, out, want)
+	}
+	for _, line := range []string{"gate ONLY=AC5", "gate chaos SCENARIO=lost-reply", "chaos ONLY=", "simulate-crashes SCHEDULE=x"} {
+		out, err := dryRun(line)
+		require.NoError(t, err, out)
+	}
+}
+
+func TestInitPrintsTheBrokerThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"dependencies": {"kafkajs": "2"}}`), 0o600))
+	var out strings.Builder
+	root := rootCommand("mailproof")
+	root.SetOut(&out)
+	require.NoError(t, execute(t.Context(), root, []string{"init", dir}))
+	require.Contains(t, out.String(), "The application may use Kafka, which this file leaves out.")
+	require.NotContains(t, out.String(), "RabbitMQ")
 }
 
 func TestTheGateIsRepeatedWithItsProviderAndSettings(t *testing.T) {
