@@ -152,7 +152,7 @@ func TestDocsListEveryMutant(t *testing.T) {
 		patch := fmt.Sprintf("[`%s`](../../harness/mutants/%[1]s.patch)", m.Name)
 		table += docgen.Row(patch, m.Title, docgen.Code(m.Scenario), docgen.Code(m.Invariant), docgen.Code(assignments(m.Env)...))
 	}
-	docgen.Block(t, "../docs/reference/mutants.md", "mutants", table)
+	docgen.Block(t, "../docs/harness/mutants.md", "mutants", table)
 }
 
 func TestDocsShowAScheduleThatCanRun(t *testing.T) {
