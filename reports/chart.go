@@ -32,10 +32,10 @@ type chart struct {
 	Drawn         bool // false where there is nothing to draw
 	Height        float64
 	Axis          float64 // y of the time axis
-	Delivered     string // path of dots: one copy
-	Duplicated    string // more than one copy
-	Missing       string // crosses in the top lane: no copy
-	Bands         []band // faults in place
+	Delivered     string  // path of dots: one copy
+	Duplicated    string  // more than one copy
+	Missing       string  // crosses in the top lane: no copy
+	Bands         []band  // faults in place
 	Phases        []tick
 	X, Y          []tick
 	Kills         []float64 // x of each process that was killed
