@@ -7,7 +7,7 @@
 //
 //	start → baseline → faults → heal → quiesce → evaluate
 //
-// The phases are in variant_run.go, and the verdict is found in evaluate.go.
+// The phases are in runner_phases.go, and the verdict is found in runner_evaluate.go.
 //
 // The package guarantees: one seed rebuilds workload and faults; every fault is removed,
 // also after a panic; evidence is on disk before it is evaluated; a run that did
