@@ -14,7 +14,7 @@ import (
 )
 
 // Nests returns, for each fault that is inside no other, its index and those of the faults inside it.
-// Faults that have others inside them take turns: each begins when the nest before it has ended.
+// A nest is a fault together with the faults inside it. Each nest begins when the nest before it has ended.
 func (s Schedule) Nests() (all [][]int) {
 	for i := range s.Faults {
 		outer := s.Outer(i)

@@ -7,6 +7,16 @@
 //
 // docs/system/pauses.md describes these rules for operators. The thresholds below cannot be set.
 //
+// # Terms
+//
+//   - An attempt is aside if it is slow, or expected to be, and frees its capacity for another.
+//   - An entry is in the way if it waits for a reason of its own, such as a failing domain, and so may keep the emails
+//     behind it in the queue.
+//   - A failure is news if it is the first for its recipient, unless the breaker of that domain has tripped already.
+//   - A standing is what one provider has done with an entry, such as how often it has refused the entry.
+//   - A verdict, as a reply, is a permanent rejection. A breaker's verdict is what it concludes from recent failures.
+//   - A witness is a recipient, domain or dial whose failure counts towards tripping a breaker.
+//
 // # Providers
 //
 // An entry uses the first provider (route.go). It may use the next one too for one of these reasons, which the log names:
