@@ -4,17 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"os"
-	"slices"
 	"time"
 
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
-	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
-	"mailproof/system/internal/failover"
-	"mailproof/system/internal/sendtoken"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 )
 
@@ -98,10 +94,7 @@ func Load(vars map[string]string) (Config, error) {
 		problems = append(problems, fmt.Errorf("%s: no such variable", name))
 	}
 	if c.Policy == "" {
-		c.Policy = delivery.AtLeastOnce
-		if c.overResend() {
-			c.Policy = delivery.Idempotent
-		}
+		c.Policy = c.shared().DefaultPolicy()
 	}
 	if len(problems) == 0 {
 		if c.MaxWorkers == 0 {
@@ -109,7 +102,12 @@ func Load(vars map[string]string) (Config, error) {
 		}
 		problems = c.problems()
 	}
-	problems = append(problems, c.transportProblems()...)
+	problems = append(problems, c.shared().Missing()...)
+	if len(problems) == 0 {
+		if err := c.shared().CheckSending(); err != nil {
+			problems = append(problems, err)
+		}
+	}
 	if len(problems) > 0 {
 		return c, fmt.Errorf("configuration (\"monolithd config\" explains every variable): %w", errors.Join(problems...))
 	}
@@ -142,63 +140,13 @@ func (c Config) problems() []error {
 		}
 	}
 	// TRAP-1-3: a lease that a send outlives gives the email to a second worker.
-	bad(c.BackupAfter > 0 && c.BackupAfter < failover.MinBackupAfter, "BACKUP_AFTER: is %s, must be at least %s", c.BackupAfter, failover.MinBackupAfter)
 	bad(c.SendDeadline*4/3 > c.Lease, "LEASE: is %s, must be longer than SEND_DEADLINE (%s) by a third at least", c.Lease, c.SendDeadline)
-	bad(c.ProviderRate > 0 && c.ProviderRate < 0.01, "PROVIDER_RATE: is %g a second, must be 0.01 at least", c.ProviderRate)
 	limit := max(c.Workers, 1000)
 	bad(c.MaxWorkers < c.Workers || c.MaxWorkers > limit, "MAX_WORKERS: is %d, must be from WORKERS = %d to %d", c.MaxWorkers, c.Workers, limit)
 	bad(c.Pool == 1, "POOL: must be at least 2")
-	bad(!slices.Contains([]string{"off", "starttls", "implicit"}, c.SMTPTLS), "SMTP_TLS: is %q, must be off, starttls or implicit", c.SMTPTLS)
-	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), c.logins()[1].Check(c.Transport), c.CheckBounces()) {
-		bad(true, "%v", err)
-	}
-	_, _, err := mail.ParseFrom(c.MailFrom)
-	bad(err != nil, "MAIL_FROM: is %q: %w", c.MailFrom, err)
-	_, err = mail.LoadTemplates(c.Templates)
-	bad(err != nil, "TEMPLATES: %w", err)
-	err = httpserver.CheckToken(c.HTTPToken)
-	bad(err != nil, "HTTP_TOKEN: %w", err)
-	_, err = sendtoken.Parse(c.SendTokens, c.HTTPToken)
-	bad(err != nil, "SEND_TOKENS: %w", err)
-	err = errors.Join(httpserver.CheckToken(c.SupportToken), sendtoken.CheckReadOnly(c.SupportToken, c.SendTokens, c.HTTPToken))
-	bad(err != nil, "SUPPORT_TOKEN: %w", err)
-	err = c.delivery().Validate()
+	err := c.delivery().Validate()
 	bad(err != nil, "RETRY_DELAYS, MAX_ATTEMPTS, POLICY: %w", err)
-	bad(c.ResendList != "on" && c.ResendList != "off", "RESEND_LIST: is %q, must be on or off", c.ResendList)
-	u, err := url.Parse(c.ProviderLogURL)
-	bad(c.ProviderLogURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https"), "PROVIDER_LOG_URL: must be http://… or https://…")
-	if c.overResend() { // OB-09
-		bad(c.KeyLifetime+c.Lease >= 24*time.Hour, "KEY_LIFETIME: is %s, with LEASE it must stay below the 24h that Resend keeps a key", c.KeyLifetime)
-		bad(c.Policy == delivery.AtLeastOnce, "POLICY: is at-least-once: Resend forgets a key after 24h, and would send a duplicate; use idempotent")
-	}
-	switch {
-	case c.overResend() && c.ResendAPIKey != "":
-		err := unused(mail.NewResendSender(mail.ResendConfig{URL: c.ResendURL, APIKey: c.ResendAPIKey, UserAgents: []string{"monolithd"}}))
-		bad(err != nil, "RESEND_URL, RESEND_API_KEY: %w", err)
-	case len(out) == 0 && len(c.transportProblems()) == 0:
-		err := unused(c.sender())
-		bad(err != nil, "SMTP_*: %w", err)
-	}
-	return out
+	return append(out, c.shared().Problems(map[string]delivery.Policy{"POLICY": c.Policy})...)
 }
 
-// unused closes a sender that was made to check its settings. It has no connection yet.
-func unused(sender mail.EmailSender, err error) error {
-	if err != nil {
-		return err
-	}
-	return sender.Close()
-}
-
-// transportProblems are looked for even when other variables are missing: the error names all.
-func (c Config) transportProblems() []error {
-	switch {
-	case c.Transport != "smtp" && !c.overResend():
-		return []error{fmt.Errorf(Prefix+"TRANSPORT: is %q, must be smtp or resend", c.Transport)}
-	case c.overResend() && c.ResendAPIKey == "":
-		return []error{errors.New(Prefix + "RESEND_API_KEY: must be set")}
-	case !c.overResend() && c.SMTPAddr == "":
-		return []error{errors.New(Prefix + "SMTP_ADDR: must be set")}
-	}
-	return nil
-}
+func (c Config) shared() wiring.Settings { return wiring.SettingsOf(wiring.Monolithd, c) }

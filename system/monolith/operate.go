@@ -3,7 +3,6 @@ package monolith
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 
 	"mailproof/system/delivery"
@@ -12,7 +11,6 @@ import (
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/reconciler"
 	"mailproof/system/notify/trace"
-	"mailproof/system/notify/webhook"
 )
 
 // Operator does what the commands for operators ask for. It sends nothing: a running monolithd does.
@@ -64,26 +62,17 @@ func (noDeadLetters) Browse(context.Context, func([]dlq.DeadLetter) error) error
 
 // List returns UNKNOWN emails, the longest unknown first.
 func (o Operator) List(ctx context.Context, limit int) ([]delivery.Row, error) {
-	if limit < 1 {
-		return nil, fmt.Errorf("limit is %d, must be at least 1", limit)
-	}
-	return o.s.emails.UnknownRows(ctx, delivery.After{}, limit)
+	return o.s.shared().ListUnknown(ctx, limit)
 }
 
 // Reconcile asks the provider about the UNKNOWN email of a key, or about all with "".
 func (o Operator) Reconcile(ctx context.Context, key string) (reconciler.Tally, error) {
-	return o.s.reconcile(ctx, key)
+	return o.s.shared().Reconcile(ctx, o.s.reconciler, key)
 }
 
 // Trace shows what happened to the email of a dedupe key, or to those of an order.
 func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error) {
-	t := trace.Tracer{Store: o.s.emails, Audit: dlq.Audit{DB: o.s.pool}, Reports: webhook.Reports{DB: o.s.pool}, Monolith: true}
-	if o.s.cfg.ProviderLogURL != "" { // Resend's list takes too long
-		t.Log = o.s.provider
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*o.s.cfg.StatementTimeout)
-	defer cancel()
-	return t.Of(ctx, asked)
+	return o.s.shared().Trace(ctx, asked)
 }
 
 // Erase removes one person's data from the emails and the orders.

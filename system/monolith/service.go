@@ -25,10 +25,10 @@ import (
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/outage"
-	"mailproof/system/internal/overdue"
 	"mailproof/system/internal/polling"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/internal/support"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/migrate"
 	"mailproof/system/notify/alerts"
@@ -68,7 +68,6 @@ type Service struct {
 	requests *request.Service
 	// For UNKNOWN emails, and for operators.
 	reconciler    *reconciler.Reconciler
-	provider      reconciler.Log // nil: the provider cannot be asked
 	closeProvider func()
 	messages      wakeup.Publisher
 	// These belong to the loop's claims, which come one at a time.
@@ -105,8 +104,8 @@ func (noMessages) Publish(_ context.Context, m []amqp.Message) []error { return 
 
 // New makes a service with the worker, the sweeper and the reconciler of notifyd. [Service.Run] connects it.
 func New(cfg Config, log *slog.Logger) (*Service, error) {
-	sender, senderErr := cfg.sender()
-	templates, templatesErr := mail.LoadTemplates(cfg.Templates)
+	sender, senderErr := cfg.shared().Sender(cfg.connectionNames())
+	templates, templatesErr := cfg.shared().LoadTemplates()
 	renderer, rendererErr := mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, Templates: templates, Log: log})
 	pool, poolErr := pgsession.Pool(context.Background(), cfg.DatabaseURL, "monolithd-"+cfg.Instance, cfg.Pool, cfg.StatementTimeout)
 	if err := errors.Join(senderErr, templatesErr, rendererErr, poolErr); err != nil {
@@ -128,14 +127,8 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.alerts = alerts.New(s.outages.Filter(s.emails), log, s.metrics, cfg.AlertWebhook)
 	messages := wakeup.Publisher{Broker: noMessages{}, Log: log, Count: s.metrics}
 	dead := dlq.Publisher{Store: s.emails, Messages: messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
-	s.budget = budget.New(budget.Config{
-		Limits: budget.Limits{Rate: cfg.ProviderRate}, Account: cfg.account(), Store: budget.Postgres{Pool: pool}, Log: log,
-	})
-	s.accounts = accounts.New(accounts.Process{
-		Name: "monolithd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice, BackupAfter: cfg.BackupAfter,
-		LongestWait: overdue.Postgres{DB: pool}.LongestWait, Alerts: s.alerts, Metrics: s.metrics, Log: log,
-	}, cfg.logins()...)
+	s.budget = s.shared().NewBudget(0, 0)
+	s.accounts = s.shared().NewAccounts()
 	providers, err := s.accounts.Add([]worker.Provider{{Sender: sender, Account: worker.NewAccount(s.budget)}}, failover.Backup, cfg.connectionNames())
 	if err != nil {
 		pool.Close()
@@ -145,9 +138,9 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 	s.worker = worker.New(worker.Config{
 		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.EnvelopeSender(renderer.From()),
 		Providers: providers, Router: s.accounts.Router, FailOver: s.emails.FailOver,
-		Store: claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Render: s.render(renderer), Messages: messages, Dead: dead, Alerts: s.alerts,
+		Store: claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Render: cfg.shared().Render(renderer, s.bounces), Messages: messages, Dead: dead, Alerts: s.alerts,
 		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: accounts.Pause,
-		KeyLifetime: cfg.keyLifetime(), Attachments: s.emails.Attachments,
+		KeyLifetime: s.shared().KeyLifetimeOf(contract.TicketConfirmation), Attachments: s.emails.Attachments,
 	})
 	s.worker.SetLimits(memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}), smscap.Caps{})
 	s.worker.Standby(s.accounts.Standby, s.loop)
@@ -159,13 +152,21 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		s.broker = newBroker(cfg, s.wake, log)
 	}
 	s.messages = wakeup.Publisher{Broker: notifier{s}, Log: log, Count: s.metrics}
-	if s.provider, s.closeProvider, err = s.providerLog(); err != nil {
+	s.reconciler, s.closeProvider, err = s.shared().NewReconciler()
+	if err != nil {
 		pool.Close()
 		return nil, err
 	}
 	s.requests = s.newRequests(templates)
-	s.reconciler = s.newReconciler(s.provider)
 	return s, nil
+}
+
+// shared is the service as the parts that notifyd also has see it.
+func (s *Service) shared() wiring.Process {
+	return wiring.Process{
+		Settings: s.cfg.shared(), Delivery: s.cfg.delivery(), Pool: s.pool, Store: s.emails, Messages: s.messages,
+		Budget: s.budget, Alerts: s.alerts, Metrics: s.metrics, Log: s.log,
+	}
 }
 
 func (s *Service) close() {
@@ -189,13 +190,14 @@ func (s *Service) works(ctx context.Context) error {
 // attempts in progress.
 func (s *Service) Run(ctx context.Context) error {
 	defer s.close()
+	shared := s.shared()
 	pagePool, err := pgsession.Pool(ctx, s.cfg.DatabaseURL, "monolithd-"+s.cfg.Instance+" page", support.Connections, s.cfg.StatementTimeout)
 	if err != nil {
 		return err
 	}
 	defer pagePool.Close()
 	server, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, SendTokens: s.cfg.SendTokens, TokenName: Prefix + "HTTP_TOKEN", Log: s.log,
+		Addr: s.cfg.HTTPAddr, Token: s.cfg.HTTPToken, SendTokens: s.cfg.SendTokens, TokenName: Prefix + "HTTP_TOKEN", OnPanic: shared.Failed, Log: s.log,
 		AtOnce: int(s.cfg.Pool) / 2, // the workers need the others, to record what they sent
 		Refuse: func(w http.ResponseWriter, status int, why string) { refuse(w, &Error{status, "refused", why}) },
 	})
@@ -229,21 +231,12 @@ func (s *Service) Run(ctx context.Context) error {
 			background(func() { s.listen(ctx) })
 		}
 		wake := func(context.Context) error { s.poll(); return nil }
-		background(func() { retry.Rounds(ctx, s.cfg.Poll, wake, nil) })
-		background(func() {
-			retry.Rounds(ctx, s.cfg.Sweep, s.sweeper.Round, func(err error) { s.log.Warn("sweep failed, the next one continues", "error", err) })
-		})
-		background(func() {
-			retry.Rounds(ctx, s.cfg.Sweep, s.purger().Round, func(err error) { s.log.Warn("purge failed, the next one continues", "error", err) })
-		})
-		background(func() {
-			retry.Rounds(ctx, s.cfg.Sweep, s.requests.FinishCancellations, func(err error) { s.log.Warn("cancellation failed again, its email waits", "error", err) })
-		})
+		background(func() { shared.Rounds(ctx, "poll", s.cfg.Poll, wake) })
+		background(func() { shared.Rounds(ctx, "sweeper", s.cfg.Sweep, s.sweeper.Round) })
+		background(func() { shared.Rounds(ctx, "purge", s.cfg.Sweep, s.purger().Round) })
+		background(func() { shared.Rounds(ctx, "failed cancellations", s.cfg.Sweep, s.requests.FinishCancellations) })
 		if s.cfg.ReconcilerInterval > 0 {
-			all := func(ctx context.Context) error { _, err := s.reconcile(ctx, ""); return err }
-			background(func() {
-				retry.Rounds(ctx, s.cfg.ReconcilerInterval, all, func(err error) { s.log.Warn("reconciliation failed, the next one continues", "error", err) })
-			})
+			background(func() { shared.RunReconciler(ctx, s.reconciler) })
 		}
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
 		background(func() { s.accounts.Run(ctx) })

@@ -37,14 +37,13 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/campaignwatch"
 	"mailproof/system/internal/expiry"
-	"mailproof/system/internal/failover"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/lanes"
 	"mailproof/system/internal/memory"
 	"mailproof/system/internal/outage"
-	"mailproof/system/internal/overdue"
 	"mailproof/system/internal/purge"
 	"mailproof/system/internal/unsubscribe"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
 	"mailproof/system/notify/admin"
@@ -205,7 +204,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer closePage()
 	side, err := admin.Listen(ctx, admin.Config{
 		HTTP: httpserver.Config{
-			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.failed, Log: log,
+			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.shared().Failed, Log: log,
 		},
 		Requests: s.requests, Page: page,
 		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
@@ -430,13 +429,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.marketingAlerts = alerts.New(s.outages.Filter(s.marketingStore), log, s.metrics, cfg.AlertWebhook)
 	s.dead = dlq.Publisher{Store: s.store, Messages: s.messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
-	s.budget = s.newBudget()
+	// The budget uses the tickets' pool, so that a campaign cannot make a ticket wait for its place.
+	s.budget = s.shared().NewBudget(cfg.ProviderDailyQuota, cfg.ProviderDailyReserve)
 	s.account = worker.NewAccount(s.budget)
-	s.accounts = accounts.New(accounts.Process{
-		Name: "notifyd-" + cfg.Instance, From: cfg.EnvelopeSender(renderer.From()), SendDeadline: cfg.SendDeadline, DotTimeout: cfg.DotTimeout,
-		Budget: s.budget, Budgets: budget.Postgres{Pool: pool}, Choice: failover.Store{DB: pool}.Choice, BackupAfter: cfg.BackupAfter,
-		LongestWait: overdue.Postgres{DB: pool}.LongestWait, Alerts: s.alerts, Metrics: s.metrics, Log: log,
-	}, logins(cfg)...)
+	s.accounts = s.shared().NewAccounts(marketingLogin(cfg))
 	s.smsOrigins = s.newSMSOrigins()
 	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
@@ -459,6 +455,16 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	return s, nil
 }
 
+func sharedSettings(cfg config.Config) wiring.Settings { return wiring.SettingsOf(wiring.Notifyd, cfg) }
+
+// shared is the service as the parts that monolithd also has see it.
+func (s *service) shared() wiring.Process {
+	return wiring.Process{
+		Settings: sharedSettings(s.cfg), Delivery: s.cfg.Delivery(), Pool: s.pool, Store: s.store, Messages: s.messages,
+		Budget: s.budget, Alerts: s.alerts, Metrics: s.metrics, Log: s.log,
+	}
+}
+
 func (s *service) close() {
 	s.pool.Close()
 	s.marketingPool.Close()
@@ -479,18 +485,6 @@ func (s *service) amqp(duty string, only contract.MailType) amqp.Config {
 		OnConflict: s.queueConflict,
 		ProbeQueue: amqp.ProbeQueue, OnConfirm: s.metrics.Confirms(duty, strings.HasSuffix(duty, "publisher")),
 	}
-}
-
-// newBudget uses the tickets' pool, so that a campaign cannot make a ticket wait for its place.
-func (s *service) newBudget() *budget.Budget {
-	account := s.cfg.SMTPUser + "@" + s.cfg.SMTPAddr
-	if s.cfg.Transport == "resend" {
-		account = "resend" // the limit is that of a team, whatever the key
-	}
-	return budget.New(budget.Config{
-		Limits:  budget.Limits{Rate: s.cfg.ProviderRate, DailyQuota: s.cfg.ProviderDailyQuota, Reserve: s.cfg.ProviderDailyReserve},
-		Account: account, Store: budget.Postgres{Pool: s.pool}, Log: s.log,
-	})
 }
 
 // canWrite asks whether Postgres does what the bridge and the workers need.
@@ -561,9 +555,9 @@ func (s *service) addLane(l laneSpec) error {
 	}
 	w := worker.New(worker.Config{
 		Type: t, RetryDelays: s.cfg.RetryDelays, SlowSends: slow, From: s.cfg.EnvelopeSender(s.renderer.From()),
-		Store: l.store, Works: l.works, Render: s.render(), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
+		Store: l.store, Works: l.works, Render: s.shared().Render(s.renderer, s.bounces), Messages: l.messages, Dead: l.dead, Alerts: l.alerts,
 		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver, EndUnsendable: l.endUnsendable,
-		Retry: s.retry, Limit: l.limit, KeyLifetime: s.keyLifetime(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
+		Retry: s.retry, Limit: l.limit, KeyLifetime: s.shared().KeyLifetimeOf(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: accounts.Pause, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
 	})
 	w.SetLimits(s.memory, s.smsCaps())

@@ -25,6 +25,6 @@ func TestAttemptsEndBeforeTheKeyIsForgotten(t *testing.T) {
 		{"smtp", delivery.AtLeastOnce, false},
 	} {
 		s := &service{cfg: config.Config{Transport: c.transport, TicketPolicy: c.policy, KeyLifetime: time.Hour}}
-		require.Equal(t, c.limited, s.keyLifetime(contract.TicketConfirmation) > 0, "%s, %s", c.transport, c.policy)
+		require.Equal(t, c.limited, s.shared().KeyLifetimeOf(contract.TicketConfirmation) > 0, "%s, %s", c.transport, c.policy)
 	}
 }

@@ -26,7 +26,7 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 		return nil, "", err
 	}
 	l, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.failed, Log: s.log,
+		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.shared().Failed, Log: s.log,
 		AtOnce: 4, // the lanes need the other database connections; the provider repeats a refused webhook
 	})
 	if err != nil {

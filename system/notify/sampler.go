@@ -48,7 +48,7 @@ func newSampler(s *service) *sampler {
 		},
 		unread:   s.unreadWatch(),
 		types:    s.laneTypes(),
-		panicked: s.failed,
+		panicked: s.shared().Failed,
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 
 	"mailproof/system/contract"
-	"mailproof/system/delivery"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/mail"
@@ -29,28 +28,15 @@ func connectionNames(cfg config.Config, lane string, connections int) []string {
 
 // newSender makes the sender of one lane of emails.
 func newSender(cfg config.Config, t contract.MailType, connections int) (mail.EmailSender, error) {
-	names := connectionNames(cfg, t.Lane(), connections)
-	if cfg.Transport == "resend" {
-		return mail.NewResendSender(mail.ResendConfig{
-			URL: cfg.ResendURL, APIKey: cfg.ResendAPIKey, UserAgents: names, SendTimeout: cfg.SendDeadline,
-		})
-	}
-	return logins(cfg)[0].Sender(names, cfg.SendDeadline, cfg.DotTimeout)
+	return sharedSettings(cfg).Sender(connectionNames(cfg, t.Lane(), connections))
 }
 
-// logins are the SMTP accounts, the primary first.
-func logins(c config.Config) []failover.Login {
-	helo := mail.SMTPSettings{SMTPHelo: c.SMTPHelo}
-	return []failover.Login{
-		{Addr: c.SMTPAddr, User: c.SMTPUser, Password: c.SMTPPassword, TLS: c.SMTPTLS, Settings: c.SMTPSettings},
-		{
-			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
-			Settings: helo, Limits: budget.Limits{Rate: c.BackupSMTPRate}, ProbeRecipient: c.BackupProbeRecipient,
-		},
-		{
-			Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
-			Settings: helo, Limits: budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
-		},
+// marketingLogin is the separate account for campaigns.
+func marketingLogin(c config.Config) failover.Login {
+	return failover.Login{
+		Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
+		Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo},
+		Limits:   budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
 	}
 }
 
@@ -70,33 +56,23 @@ func (s *service) providersOf(t contract.MailType, connections int) ([]worker.Pr
 
 // CheckLogins logs in at each SMTP account, if there are several, and prints the results. Only a rejection is an error.
 func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
-	_, from, _ := mail.ParseFrom(cfg.MailFrom) // config.Load has checked it
-	return failover.CheckLogins(ctx, out, cfg.EnvelopeSender(from), logins(cfg)...)
+	return sharedSettings(cfg).CheckLogins(ctx, out, marketingLogin(cfg))
 }
 
 func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
-	templates, err := mail.LoadTemplates(cfg.Templates)
+	templates, err := sharedSettings(cfg).LoadTemplates()
 	if err != nil {
-		return nil, fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
+		return nil, err
 	}
 	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates, Log: log})
-}
-
-// render makes an email's bytes from its row.
-func (s *service) render() func(delivery.Row) ([]byte, error) {
-	if s.cfg.Transport == "resend" {
-		return worker.Renderer(s.renderer.RenderResend)
-	}
-	return s.bounces.Renderer(s.renderer.Render)
 }
 
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the
 // templates, and the settings of the transport. It opens no connection.
 func Check(cfg config.Config) error {
-	_, rendererErr := newRenderer(cfg, nil, nil)
-	sender, err := newSender(cfg, contract.TicketConfirmation, 1)
+	err := sharedSettings(cfg).CheckSending()
 	if err == nil {
-		err = sender.Close()
+		_, err = newRenderer(cfg, nil, nil)
 	}
 	var secretErr error
 	if cfg.ResendWebhookSecret != "" {
@@ -104,5 +80,5 @@ func Check(cfg config.Config) error {
 			secretErr = fmt.Errorf("%sRESEND_WEBHOOK_SECRET: %w", config.Prefix, secretErr)
 		}
 	}
-	return errors.Join(rendererErr, err, secretErr)
+	return errors.Join(err, secretErr)
 }

@@ -99,9 +99,18 @@ func (s *service) smsEnded(ctx context.Context, row delivery.Row, delivered bool
 	})
 }
 
+// smsReturned records that an SMS which the reconciler found in Twilio's list was not delivered.
+func (s *service) smsReturned(ctx context.Context, row delivery.Row, providerID, event string) error {
+	if err := s.shared().RecordReturned(ctx, row, providerID, event); err != nil {
+		return err
+	}
+	return s.smsEnded(ctx, row, false, "")
+}
+
 // newSMSReconciler makes the reconciler of SMS. done closes its connections.
 func (s *service) newSMSReconciler() (r *reconciler.Reconciler, done func()) {
-	cfg := s.reconcilerConfig()
+	cfg := s.shared().ReconcilerConfig()
+	cfg.Returned = s.smsReturned
 	cfg.Channel, cfg.Idempotent = contract.SMS, nil
 	if !s.cfg.SendsSMS() || s.cfg.TwilioList == "off" {
 		return reconciler.New(cfg), func() {}

@@ -7,7 +7,7 @@
 // combinations that would break a promise of the system (a lease that a send
 // outlives, a staleness bound beyond the retention of dedupe rows).
 //
-// It must not import any part that is configured, only their vocabulary.
+// Package wiring checks the variables that monolithd also has.
 package config
 
 import (
@@ -26,11 +26,10 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
-	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/failover"
-	"mailproof/system/internal/sendtoken"
 	"mailproof/system/internal/smscap"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/kafka"
 	smtp "mailproof/system/mail"
 )
@@ -182,7 +181,7 @@ func load(vars map[string]string) (Config, error) {
 		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
 		problems = c.problems()
 	}
-	problems = slices.Concat(problems, conflicts, c.transportProblems())
+	problems = slices.Concat(problems, conflicts, c.shared().Missing())
 	if len(problems) > 0 {
 		return c, fmt.Errorf("configuration (\"notifyd config\" explains every variable): %w", errors.Join(problems...))
 	}
@@ -202,10 +201,7 @@ func (c Config) withDefaults() Config {
 		c.MaxAttempts = len(c.RetryDelays) + 1
 	}
 	if c.TicketPolicy == "" {
-		c.TicketPolicy = delivery.AtLeastOnce
-		if c.Transport == "resend" {
-			c.TicketPolicy = delivery.Idempotent
-		}
+		c.TicketPolicy = c.shared().DefaultPolicy()
 	}
 	if c.MarketingParallel == 0 {
 		const workers = 32
@@ -228,26 +224,13 @@ func (c Config) problems() []error {
 	c.checkLanes(bad)
 	c.checkRetry(bad)
 	c.checkPromises(bad)
-	return out
+	return append(out, c.shared().Problems(c.emailPolicies())...)
 }
 
-// transportProblems are what only one of the transports needs. They are looked
-// for even when other variables are missing: the error names all.
-func (c Config) transportProblems() []error {
-	var out []error
-	switch c.Transport {
-	case "smtp":
-		if c.SMTPAddr == "" {
-			out = append(out, errors.New(Prefix+"SMTP_ADDR: must be set"))
-		}
-	case "resend":
-		if c.ResendAPIKey == "" {
-			out = append(out, errors.New(Prefix+"RESEND_API_KEY: must be set"))
-		}
-	default:
-		out = append(out, fmt.Errorf(Prefix+"TRANSPORT: is %q, must be smtp or resend", c.Transport))
-	}
-	return out
+func (c Config) shared() wiring.Settings { return wiring.SettingsOf(wiring.Notifyd, c) }
+
+func (c Config) emailPolicies() map[string]delivery.Policy {
+	return map[string]delivery.Policy{"TICKET_POLICY": c.TicketPolicy, "MARKETING_POLICY": c.MarketingPolicy}
 }
 
 var instance = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,60}[A-Za-z0-9])?$`)
@@ -255,27 +238,6 @@ var instance = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,60}[A-Za-z0-9])
 type report func(name, format string, args ...any)
 
 func (c Config) checkAddresses(bad report) {
-	if _, err := url.Parse(c.DatabaseURL); err != nil {
-		bad("DATABASE_URL", "is not a URL")
-	}
-	for _, u := range c.AMQPURLs {
-		parsed, err := url.Parse(u)
-		if err != nil || (parsed.Scheme != "amqp" && parsed.Scheme != "amqps") {
-			bad("AMQP_URLS", "each must be amqp://… or amqps://…")
-			break
-		}
-	}
-	if u, err := url.Parse(c.ResendURL); err != nil || u.Host == "" ||
-		(u.Scheme != "https" && !(u.Scheme == "http" && httpserver.Loopback(u.Hostname()))) {
-		bad("RESEND_URL", "must be https://…; http is for loopback addresses only, the key would travel in the clear")
-	}
-	if u, err := url.Parse(c.ProviderLogURL); c.ProviderLogURL != "" &&
-		(err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https")) {
-		bad("PROVIDER_LOG_URL", "must be http://… or https://…")
-	}
-	if _, _, err := smtp.ParseFrom(c.MailFrom); err != nil {
-		bad("MAIL_FROM", "is %q: %w", c.MailFrom, err)
-	}
 	if u, err := url.Parse(c.UnsubscribeURL); c.UnsubscribeURL != "" && (err != nil || u.Host == "" || u.User != nil ||
 		u.Scheme != "https" && !(u.Scheme == "http" && net.ParseIP(u.Hostname()).IsLoopback())) {
 		bad("UNSUBSCRIBE_URL", "must be https://…, without a user or password; http is for 127.0.0.1 only")
@@ -295,31 +257,11 @@ func (c Config) checkAddresses(bad report) {
 	if err := (delivery.Config{RequestEvents: c.RequestEventsTopic}).ValidateEvents(); err != nil {
 		bad("REQUEST_EVENTS_TOPIC", "%q: %v", c.RequestEventsTopic, err)
 	}
-	if err := httpserver.CheckToken(c.HTTPToken); err != nil {
-		bad("HTTP_TOKEN", "%w", err)
-	}
-	if _, err := sendtoken.Parse(c.SendTokens, c.HTTPToken); err != nil {
-		bad("SEND_TOKENS", "%w", err)
-	}
-	if err := errors.Join(httpserver.CheckToken(c.SupportToken), sendtoken.CheckReadOnly(c.SupportToken, c.SendTokens, c.HTTPToken)); err != nil {
-		bad("SUPPORT_TOKEN", "%w", err)
-	}
 	if err := c.CheckLogin(); err != nil {
 		bad("KAFKA_SASL", "%w", err)
 	}
-	switch c.SMTPTLS {
-	case "off", "starttls", "implicit":
-	default:
-		bad("SMTP_TLS", "is %q, must be off, starttls or implicit", c.SMTPTLS)
-	}
-	logins := slices.Concat(
-		failover.Login{
-			Name: failover.Backup, Addr: c.BackupSMTPAddr, User: c.BackupSMTPUser, Password: c.BackupSMTPPassword, TLS: c.BackupSMTPTLS,
-			ProbeRecipient: c.BackupProbeRecipient,
-		}.Check(c.Transport),
-		failover.Login{Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS}.Check(c.Transport),
-	)
-	for _, err := range slices.Concat(c.CheckSMTP(c.SMTPUser, c.SMTPPassword), logins, c.CheckTwilio(), c.CheckBounces()) {
+	marketing := failover.Login{Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS}
+	for _, err := range slices.Concat(marketing.Check(c.Transport), c.CheckTwilio()) {
 		name, mistake, _ := strings.Cut(err.Error(), ": ")
 		bad(name, "%s", mistake)
 	}
@@ -349,17 +291,11 @@ func (c Config) checkLanes(bad report) {
 		bad("MARKETING_RATE", "is %g a second: %sMARKETING_CONSUMERS × %sMARKETING_PREFETCH = %d deliveries would wait for longer than %s, so most would be postponed before their turn; raise the rate, or lower the prefetch",
 			c.MarketingRate, Prefix, Prefix, ahead, maxPrefetchWait)
 	}
-	if c.ProviderRate > 0 && c.ProviderRate < 0.01 {
-		bad("PROVIDER_RATE", "is %g a second, must be 0.01 at least; for a limit per day set %sPROVIDER_DAILY_QUOTA", c.ProviderRate, Prefix)
-	}
 	if c.ProviderDailyReserve > 0 && c.ProviderDailyReserve >= c.ProviderDailyQuota {
 		bad("PROVIDER_DAILY_RESERVE", "is %d, must be below %sPROVIDER_DAILY_QUOTA = %d", c.ProviderDailyReserve, Prefix, c.ProviderDailyQuota)
 	}
 	if err := smscap.CheckCountries(c.SMSCountries); err != nil {
 		bad("SMS_COUNTRIES", "%w", err)
-	}
-	if c.ResendList != "on" && c.ResendList != "off" {
-		bad("RESEND_LIST", "is %q, must be on or off", c.ResendList)
 	}
 	if c.Reconciler != "on" && c.Reconciler != "off" {
 		bad("RECONCILER", "is %q, must be on or off", c.Reconciler)
@@ -381,7 +317,7 @@ func (c Config) checkRetry(bad report) {
 			bad("RETRY_DELAYS", "delay %s is shorter than the one before it", d)
 		}
 	}
-	for name, p := range map[string]delivery.Policy{"TICKET_POLICY": c.TicketPolicy, "MARKETING_POLICY": c.MarketingPolicy} {
+	for name, p := range c.emailPolicies() {
 		switch p {
 		case delivery.AtLeastOnce, delivery.AtMostOnce, delivery.Idempotent:
 		default:
@@ -405,18 +341,6 @@ func (c Config) checkPromises(bad report) {
 	}
 	if c.SendDeadline+c.DotTimeout > ackWithin {
 		bad("DOT_TIMEOUT", "is %s, with %sSEND_DEADLINE it must be at most %s, so that an attempt ends within RabbitMQ's default consumer_timeout", c.DotTimeout, Prefix, ackWithin)
-	}
-	if c.BackupAfter > 0 && c.BackupAfter < failover.MinBackupAfter {
-		bad("BACKUP_AFTER", "is %s, must be at least %s", c.BackupAfter, failover.MinBackupAfter)
-	}
-	if c.Transport == "resend" && c.KeyLifetime+c.Lease >= 24*time.Hour {
-		// OB-09: Resend forgets a key after 24 h, and sends again.
-		bad("KEY_LIFETIME", "is %s, with %sLEASE it must stay below the 24h that Resend keeps a key", c.KeyLifetime, Prefix)
-	}
-	for name, p := range map[string]delivery.Policy{"TICKET_POLICY": c.TicketPolicy, "MARKETING_POLICY": c.MarketingPolicy} {
-		if c.Transport == "resend" && p == delivery.AtLeastOnce {
-			bad(name, "is at-least-once: Resend forgets a key after 24h, and would send a duplicate; use idempotent")
-		}
 	}
 	if c.StaleAfter >= c.Retention {
 		// TRAP-2-4: an event that is not stale could meet a purged dedupe row

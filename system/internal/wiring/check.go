@@ -1,0 +1,161 @@
+package wiring
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"mailproof/system/delivery"
+	"mailproof/system/httpserver"
+	"mailproof/system/internal/failover"
+	"mailproof/system/internal/sendtoken"
+	"mailproof/system/mail"
+)
+
+const (
+	minProviderRate = 0.01
+	// resendKeyLifetime is when Resend forgets a key, and would send its email again (OB-09).
+	resendKeyLifetime = 24 * time.Hour
+)
+
+// report records a mistake. Its text begins with the name of a variable, without the prefix.
+type report func(format string, args ...any)
+
+// Missing returns what the transport needs and lacks. It also works on settings that could not all be read, so
+// that one error names everything that is missing.
+func (s Settings) Missing() []error {
+	switch {
+	case s.Transport != "smtp" && !s.OverResend():
+		return []error{fmt.Errorf("%sTRANSPORT: is %q, must be smtp or resend", s.prefix(), s.Transport)}
+	case s.OverResend() && s.ResendAPIKey == "":
+		return []error{errors.New(s.prefix() + "RESEND_API_KEY: must be set")}
+	case !s.OverResend() && s.SMTPAddr == "":
+		return []error{errors.New(s.prefix() + "SMTP_ADDR: must be set")}
+	}
+	return nil
+}
+
+// Problems returns one error for each wrong value. policies are those of the program's emails, by the names of
+// their variables.
+func (s Settings) Problems(policies map[string]delivery.Policy) []error {
+	var problems []error
+	bad := func(format string, args ...any) {
+		problems = append(problems, fmt.Errorf(s.prefix()+format, args...))
+	}
+	s.checkURLs(bad)
+	s.checkAccounts(bad)
+	s.checkResend(bad, policies)
+	s.checkTokens(bad)
+	return problems
+}
+
+// CheckSending returns what loading the templates and making the sender would refuse. It opens no connection.
+func (s Settings) CheckSending() error {
+	_, templatesErr := s.LoadTemplates()
+	sender, err := s.Sender([]string{s.processName() + ".1"})
+	switch {
+	case err == nil:
+		err = sender.Close()
+	case s.OverResend():
+		err = fmt.Errorf("%sRESEND_URL, RESEND_API_KEY: %w", s.prefix(), err)
+	default:
+		err = fmt.Errorf("%sSMTP_*: %w", s.prefix(), err)
+	}
+	return errors.Join(templatesErr, err)
+}
+
+// checkURLs quotes no value, because a URL may hold a password.
+func (s Settings) checkURLs(bad report) {
+	if !isConnectionString(s.DatabaseURL) {
+		bad("DATABASE_URL: is not a URL")
+	}
+	for _, text := range s.AMQPURLs {
+		if _, ok := parseURL(text, "amqp", "amqps"); !ok {
+			bad("AMQP_URLS: each must be amqp://… or amqps://…")
+			break
+		}
+	}
+	if s.ProviderLogURL != "" {
+		if u, ok := parseURL(s.ProviderLogURL, "http", "https"); !ok || u.Host == "" {
+			bad("PROVIDER_LOG_URL: must be http://… or https://…")
+		}
+	}
+}
+
+// isConnectionString also accepts keywords, as in "host=db password=50%". pgx does not decide alone, because it
+// reads the certificates that a URL names, and the machine that checks a configuration may lack them.
+func isConnectionString(text string) bool {
+	if _, err := url.Parse(text); err == nil {
+		return true
+	}
+	_, err := pgconn.ParseConfig(text)
+	return err == nil
+}
+
+func parseURL(text string, schemes ...string) (*url.URL, bool) {
+	u, err := url.Parse(text)
+	return u, err == nil && slices.Contains(schemes, u.Scheme)
+}
+
+func (s Settings) checkAccounts(bad report) {
+	if _, _, err := mail.ParseFrom(s.MailFrom); err != nil {
+		bad("MAIL_FROM: is %q: %w", s.MailFrom, err)
+	}
+	if !slices.Contains([]string{"off", "starttls", "implicit"}, s.SMTPTLS) {
+		bad("SMTP_TLS: is %q, must be off, starttls or implicit", s.SMTPTLS)
+	}
+	for _, err := range slices.Concat(s.CheckSMTP(s.SMTPUser, s.SMTPPassword), s.backup().Check(s.Transport), s.CheckBounces()) {
+		bad("%w", err)
+	}
+	if s.ProviderRate > 0 && s.ProviderRate < minProviderRate {
+		bad("PROVIDER_RATE: is %g a second, must be %g at least; for a limit per day, notifyd has NOTIFYD_PROVIDER_DAILY_QUOTA", s.ProviderRate, minProviderRate)
+	}
+	if s.BackupAfter > 0 && s.BackupAfter < failover.MinBackupAfter {
+		bad("BACKUP_AFTER: is %s, must be at least %s", s.BackupAfter, failover.MinBackupAfter)
+	}
+}
+
+func (s Settings) checkResend(bad report, policies map[string]delivery.Policy) {
+	if s.ResendList != "on" && s.ResendList != "off" {
+		bad("RESEND_LIST: is %q, must be on or off", s.ResendList)
+	}
+	if !s.OverResend() {
+		return
+	}
+	if !isConfidential(s.ResendURL) {
+		bad("RESEND_URL: must be https://…; http is for loopback addresses only, the key would travel in the clear")
+	}
+	if s.KeyLifetime+s.Lease >= resendKeyLifetime {
+		bad("KEY_LIFETIME: is %s, with %sLEASE it must stay below the 24h that Resend keeps a key", s.KeyLifetime, s.prefix())
+	}
+	for name, policy := range policies {
+		if policy == delivery.AtLeastOnce {
+			bad("%s: is at-least-once: Resend forgets a key after 24h, and would send a duplicate; use idempotent", name)
+		}
+	}
+}
+
+// isConfidential reports whether requests to a URL are encrypted, or stay on this machine.
+func isConfidential(text string) bool {
+	u, ok := parseURL(text, "http", "https")
+	if !ok || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "https" || httpserver.Loopback(u.Hostname())
+}
+
+func (s Settings) checkTokens(bad report) {
+	if err := httpserver.CheckToken(s.HTTPToken); err != nil {
+		bad("HTTP_TOKEN: %w", err)
+	}
+	if _, err := sendtoken.Parse(s.SendTokens, s.HTTPToken); err != nil {
+		bad("SEND_TOKENS: %w", err)
+	}
+	if err := errors.Join(httpserver.CheckToken(s.SupportToken), sendtoken.CheckReadOnly(s.SupportToken, s.SendTokens, s.HTTPToken)); err != nil {
+		bad("SUPPORT_TOKEN: %w", err)
+	}
+}

@@ -1,0 +1,88 @@
+package wiring_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/monolith"
+	"mailproof/system/notify"
+	"mailproof/system/notify/config"
+)
+
+// check returns what the command "config" of each program says to the settings, by the prefix of its variables.
+// Settings are NAME=VALUE, separated by semicolons.
+func check(t *testing.T, settings string) map[string]error {
+	t.Helper()
+	t.Setenv("NOTIFYD_KAFKA_BROKERS", "127.0.0.1:1")
+	const valid = "DATABASE_URL=postgres://127.0.0.1:1/x;AMQP_URLS=amqp://127.0.0.1:1;SMTP_ADDR=127.0.0.1:1;"
+	for setting := range strings.SplitSeq(valid+settings, ";") {
+		name, value, _ := strings.Cut(setting, "=")
+		t.Setenv(config.Prefix+name, value)
+		t.Setenv(monolith.Prefix+strings.TrimPrefix(name, "TICKET_"), value)
+	}
+	cfg, notifydErr := config.Load()
+	if notifydErr == nil {
+		notifydErr = notify.Check(cfg)
+	}
+	_, monolithdErr := monolith.Load(nil)
+	return map[string]error{config.Prefix: notifydErr, monolith.Prefix: monolithdErr}
+}
+
+const resend = "TRANSPORT=resend;RESEND_API_KEY=re_1;"
+
+func TestBothProgramsRefuseTheSameSettings(t *testing.T) {
+	for _, c := range []struct{ variable, settings string }{
+		{"DATABASE_URL", "DATABASE_URL=postgres://u:hunter2%zz@127.0.0.1:1/x"},
+		{"AMQP_URLS", "AMQP_URLS=127.0.0.1:5672"},
+		{"AMQP_URLS", "AMQP_URLS=amqp://127.0.0.1:1,http://u:hunter2@127.0.0.1:1"},
+		{"PROVIDER_LOG_URL", "PROVIDER_LOG_URL=log.example.test"},
+		{"TRANSPORT", "TRANSPORT=pigeon"},
+		{"SMTP_ADDR", "SMTP_ADDR="},
+		{"SMTP_TLS", "SMTP_TLS=yes"},
+		{"SMTP_HELO", "SMTP_HELO=a b"},
+		{"SMTP_PASSWORD", "SMTP_USER=shop"},
+		{`SMTP_\*`, "SMTP_ADDR=mail.example.test:25;SMTP_USER=shop;SMTP_PASSWORD=hunter2"},
+		{"MAIL_FROM", "MAIL_FROM=nobody"},
+		{"TEMPLATES", "TEMPLATES=no-such-folder"},
+		{"PROVIDER_RATE", "PROVIDER_RATE=0.001"},
+		{"LEASE", "LEASE=30s"},
+		{"BACKUP_AFTER", "BACKUP_AFTER=1s"},
+		{"BACKUP_SMTP_ADDR", "BACKUP_SMTP_USER=shop"},
+		{"BACKUP_SMTP_ADDR", resend + "BACKUP_SMTP_ADDR=127.0.0.1:2"},
+		{"BACKUP_PROBE_RECIPIENT", "BACKUP_PROBE_RECIPIENT=nobody"},
+		{"RESEND_API_KEY", "TRANSPORT=resend"},
+		{"RESEND_URL, RESEND_API_KEY", resend + "RESEND_API_KEY=re hunter2"},
+		{"RESEND_URL", resend + "RESEND_URL=http://api.example.test"},
+		{"RESEND_LIST", "RESEND_LIST=yes"},
+		{"KEY_LIFETIME", resend + "KEY_LIFETIME=24h"},
+		{"(TICKET_)?POLICY", resend + "TICKET_POLICY=at-least-once"},
+		{"HTTP_TOKEN", "HTTP_TOKEN=hunter2"},
+		{"SEND_TOKENS", "SEND_TOKENS=shop"},
+		{"SUPPORT_TOKEN", "SUPPORT_TOKEN=hunter2"},
+	} {
+		t.Run(c.settings, func(t *testing.T) {
+			for prefix, err := range check(t, c.settings) {
+				require.Error(t, err, prefix)
+				require.Regexp(t, prefix+c.variable+":", err.Error())
+				require.NotContains(t, err.Error(), "hunter2")
+			}
+		})
+	}
+}
+
+func TestBothProgramsAcceptWhatCanRun(t *testing.T) {
+	for _, settings := range []string{
+		"DATABASE_URL=host=127.0.0.1 password=50%zz",
+		"DATABASE_URL=postgres://127.0.0.1:1,127.0.0.1:2/x?sslmode=verify-full&sslrootcert=on-another-machine.pem",
+		"RESEND_URL=not used over SMTP",
+		resend + "SMTP_ADDR=;RESEND_URL=http://localhost:1",
+	} {
+		t.Run(settings, func(t *testing.T) {
+			for prefix, err := range check(t, settings) {
+				require.NoError(t, err, prefix)
+			}
+		})
+	}
+}
