@@ -67,7 +67,7 @@ func (p Program) reconcileCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&key, "key", "", "only the email with this dedupe key")
-	return cmd
+	return p.withPostfixLog(cmd, &key)
 }
 
 func (p Program) sentCommand() *cobra.Command {

@@ -1,0 +1,172 @@
+package postfixlog
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"mailproof/system/delivery"
+	"mailproof/system/notify/reconciler"
+	"mailproof/system/retry"
+)
+
+const (
+	// windowSize is how many transactions are kept at most.
+	windowSize = 300_000
+	// maxLine is far more than Postfix writes. The rest of a longer line is skipped.
+	maxLine = 64 << 10
+	// interval is the time between two rounds. An email's first retry comes after ten seconds.
+	interval = time.Second
+	// linesBeforeWarning is how many lines may pass before one must be Postfix's.
+	linesBeforeWarning = 1000
+)
+
+// Options are the operator's choices.
+type Options struct {
+	// Complete states that the services talk directly to this one Postfix, and that its log drops no lines.
+	Complete bool
+	DryRun   bool
+	// Key limits the reader to one email.
+	Key string
+}
+
+// Config is what the reader needs of a service.
+type Config struct {
+	Options
+	DB       *pgxpool.Pool
+	Store    *delivery.Store
+	Messages reconciler.Publisher
+	Timeout  time.Duration // of one statement
+	Log      *slog.Logger
+	// Out gets a line for each decision and each new doubt, and the totals.
+	Out io.Writer
+
+	windowSize int // for tests
+}
+
+var errNoPostfix = errors.New(`no line is Postfix's, such as "Jan 02 13:09:07 mx postfix/smtpd[170]: connect from …": ` +
+	`the log must be plain text, so pass a compressed one through zcat`)
+
+// Run reads a log until it ends or ctx does, and decides emails as its lines come.
+func Run(ctx context.Context, cfg Config, log io.Reader) error {
+	r := newResolver(cfg, newWindow(cmp.Or(cfg.windowSize, windowSize)))
+	err := r.follow(ctx, log)
+	if err != nil && ctx.Err() == nil {
+		return err
+	}
+	return r.printTotals()
+}
+
+func (r *resolver) follow(ctx context.Context, log io.Reader) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lines := make(chan string, 1024)
+	ended := make(chan error, 1)
+	go func() {
+		ended <- readLines(ctx, log, lines)
+		close(lines)
+	}()
+	next := time.NewTimer(interval)
+	defer next.Stop()
+	read := 0
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-next.C:
+			if err := r.tryRound(ctx); err != nil {
+				return err
+			}
+			next.Reset(interval)
+		case text, isOpen := <-lines:
+			if !isOpen {
+				return r.finish(ctx, read, <-ended)
+			}
+			r.window.add(text)
+			read++
+			if read == linesBeforeWarning && r.window.recognized == 0 {
+				r.Log.Warn("log not understood so far", "lines", read, "error", errNoPostfix)
+			}
+			if r.window.isFull() {
+				if err := r.awaitRound(ctx, beforeSlide); err != nil {
+					return err
+				}
+				r.window.slide()
+			}
+		}
+	}
+}
+
+func (r *resolver) finish(ctx context.Context, read int, readErr error) error {
+	if readErr != nil {
+		return fmt.Errorf("read the log: %w", readErr)
+	}
+	if read > 0 && r.window.recognized == 0 {
+		return errNoPostfix
+	}
+	return r.awaitRound(ctx, atEnd)
+}
+
+// tryRound returns only errors that waiting does not repair, so that reading goes on while Postgres is down.
+func (r *resolver) tryRound(ctx context.Context) error {
+	err := r.round(ctx, periodic)
+	if err == nil || IsPermanent(err) || ctx.Err() != nil {
+		r.failures = 0
+		return err
+	}
+	r.failures++
+	if retry.LogWorthy(r.failures) {
+		r.Log.Warn("dependency unavailable, retrying", "duty", duty, "failures", r.failures, "error", err)
+	}
+	return nil
+}
+
+const duty = "reconcile from Postfix's log"
+
+// awaitRound repeats a round until it succeeds, because lines are about to be forgotten.
+func (r *resolver) awaitRound(ctx context.Context, when occasion) error {
+	retrier := retry.Retrier{Backoff: retry.Default(), Log: r.Log}
+	return retrier.Do(ctx, duty, IsPermanent, func(ctx context.Context) error { return r.round(ctx, when) })
+}
+
+// IsPermanent reports that Postgres has refused the login, or lacks the database, a table or a privilege.
+func IsPermanent(err error) bool {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return false
+	}
+	return strings.HasPrefix(refusal.Code, "28") || strings.HasPrefix(refusal.Code, "3D") || strings.HasPrefix(refusal.Code, "42")
+}
+
+func readLines(ctx context.Context, log io.Reader, lines chan<- string) error {
+	buffered := bufio.NewReaderSize(log, maxLine)
+	for {
+		start, isLonger, err := buffered.ReadLine()
+		text := strings.TrimSpace(string(start))
+		for isLonger && err == nil {
+			_, isLonger, err = buffered.ReadLine()
+		}
+		if text != "" {
+			select {
+			case lines <- text:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,294 @@
+package postfixlog
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"mailproof/system/amqp"
+	"mailproof/system/delivery"
+	"mailproof/system/internal/bounce"
+	"mailproof/system/notify/alerts"
+	"mailproof/system/notify/wakeup"
+)
+
+// occasion is why a round is made. A periodic one may leave work to the next.
+type occasion int
+
+const (
+	periodic occasion = iota
+	beforeSlide
+	atEnd
+)
+
+const (
+	// runningFor is how long a running attempt is left to its worker.
+	runningFor = 10 * time.Second
+	// maxProofDelay is the longest wait between two tries to prove an email absent.
+	maxProofDelay = 10 * time.Second
+	// maxStall is how long a locked row or the broker may delay a periodic round, which other emails' retries do not wait for.
+	maxStall = 3 * time.Second
+	// noClaim is the token of no worker.
+	noClaim = 0
+)
+
+// resolver changes the rows of the emails that its window decides.
+type resolver struct {
+	Config
+	window   *window
+	signer   *bounce.Service
+	database database
+
+	cases    map[attempt]*unresolved
+	wakeUps  []amqp.Message // of this round
+	failures int            // of periodic rounds, in a row
+
+	accepted, absent int
+}
+
+// attempt is the last claim of an email.
+type attempt struct {
+	id    uuid.UUID
+	token int64
+}
+
+// unresolved is an email that an attempt may have delivered.
+type unresolved struct {
+	email
+	decided   bool   // in a dry run, its row stays as it is
+	doubt     string // the last one that was printed
+	tries     int
+	nextProof time.Time
+}
+
+func (u *unresolved) staysUnknown() bool {
+	return u.status == delivery.Unknown && !u.givenUp && !u.decided
+}
+
+func newResolver(cfg Config, w *window) *resolver {
+	signer := &bounce.Service{DB: cfg.DB}
+	return &resolver{Config: cfg, window: w, signer: signer, database: database{cfg.DB, signer.Reference, cfg.Timeout}}
+}
+
+// round decides what it can. An email that fails does not keep the others from their turn.
+func (r *resolver) round(ctx context.Context, when occasion) error {
+	cases, err := r.load(ctx, when)
+	if err != nil {
+		return err
+	}
+	timeout := r.Timeout
+	if when == periodic {
+		timeout = min(timeout, maxStall)
+	}
+	var unknown []*unresolved
+	var firstErr error
+	for _, u := range cases {
+		if t := r.window.acceptance(u.email); t != nil && !u.decided {
+			err := r.markSent(ctx, u, t, timeout)
+			firstErr = cmp.Or(firstErr, err)
+		} else if u.staysUnknown() {
+			unknown = append(unknown, u)
+		}
+	}
+	err = r.proveAbsent(ctx, unknown, when)
+	r.publish(ctx, timeout)
+	return errors.Join(firstErr, err, r.resolveAlerts(ctx))
+}
+
+// load reads the unresolved emails, and forgets all others.
+func (r *resolver) load(ctx context.Context, when occasion) ([]*unresolved, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if err := r.signer.Load(ctx); err != nil {
+		return nil, err
+	}
+	minAge := runningFor
+	if when == atEnd { // no later round would see the attempt of a worker that was just killed
+		minAge = 0
+	}
+	emails, err := r.database.unresolved(ctx, r.Key, minAge)
+	if err != nil {
+		return nil, fmt.Errorf("read the unresolved emails: %w", err)
+	}
+	known := r.cases
+	r.cases = make(map[attempt]*unresolved, len(emails))
+	cases := make([]*unresolved, len(emails))
+	for i, e := range emails {
+		last := attempt{e.id, e.token}
+		cases[i] = cmp.Or(known[last], &unresolved{})
+		cases[i].email = e
+		if !r.DryRun {
+			cases[i].decided = false // a failover of the database may have undone the decision
+		}
+		r.cases[last] = cases[i]
+	}
+	return cases, nil
+}
+
+func (r *resolver) markSent(ctx context.Context, u *unresolved, t *transaction, timeout time.Duration) error {
+	result := "would become SENT"
+	if !r.DryRun {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		out, err := r.Store.Accepted(ctx, u.id, noClaim, u.reference)
+		switch {
+		case err != nil:
+			return err
+		case out.Applied:
+			result = "is SENT"
+		case out.Flagged:
+			result = "becomes SENT when its attempt or its lease ends"
+		default: // somebody else has moved the row
+			u.decided = true
+			return nil
+		}
+	}
+	u.decided = true
+	r.accepted++
+	r.print(u, result, "Postfix accepted it as "+t.name.id)
+	return nil
+}
+
+// proveAbsent spends about one interval in a periodic round, on the emails that have waited longest for their turn.
+func (r *resolver) proveAbsent(ctx context.Context, unknown []*unresolved, when occasion) error {
+	began := time.Now()
+	if when == periodic {
+		slices.SortStableFunc(unknown, func(a, b *unresolved) int { return a.nextProof.Compare(b.nextProof) })
+	}
+	p := &prover{window: r.window, sent: r.database}
+	for _, u := range unknown {
+		canWait := u.nextProof.After(began) || time.Since(began) > interval
+		if when == periodic && canWait {
+			break
+		}
+		// A doubt that lasts is looked into less and less often.
+		u.nextProof = began.Add(min(time.Duration(u.tries)*interval/4, maxProofDelay))
+		u.tries++
+		doubt, err := r.doubt(ctx, p, u.email)
+		if err == nil && doubt == "" {
+			doubt, err = r.sendAgain(ctx, u)
+		}
+		if err != nil {
+			return fmt.Errorf("email %s: %w", u.key, err)
+		}
+		if doubt != "" && doubt != u.doubt {
+			u.doubt = doubt
+			r.print(u, "stays UNKNOWN", doubt)
+		}
+	}
+	return nil
+}
+
+func (r *resolver) doubt(ctx context.Context, p *prover, e email) (string, error) {
+	if !r.Complete {
+		return "the log does not show that Postfix accepted it, and without --complete that proves nothing", nil
+	}
+	doubt, err := p.doubt(ctx, e)
+	if doubt != "" || err != nil {
+		return doubt, err
+	}
+	// During an upgrade, a process of an earlier release may have given a new row another Message-ID.
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	row, err := r.Store.Get(ctx, e.id)
+	if len(row.Rendered) > 0 && !bytes.Contains(row.Rendered, []byte("\r\nMessage-ID: <"+e.reference+"@")) {
+		return doubtUnsigned, nil
+	}
+	return "", err
+}
+
+// sendAgain returns a reason if the row stays UNKNOWN although its email is absent.
+func (r *resolver) sendAgain(ctx context.Context, u *unresolved) (reason string, err error) {
+	out, err := r.provenAbsent(ctx, u.email)
+	if err != nil {
+		return "", err
+	}
+	if !out.Applied && out.Row.Status == delivery.Unknown && out.Row.Token == u.token {
+		return "Postfix never accepted it, but an operator has sent it again or discarded it", nil
+	}
+	u.decided = true
+	if !out.Applied { // somebody else has moved the row
+		return "", nil
+	}
+	r.absent++
+	result := string(out.Row.Status)
+	if out.Row.Status.Waiting() {
+		result = "sent again"
+	}
+	if r.DryRun {
+		r.print(u, "would be "+result, "Postfix never accepted it")
+		return "", nil
+	}
+	if out.Row.Status.Waiting() {
+		r.wakeUps = append(r.wakeUps, wakeup.Message(out.Row))
+	}
+	r.print(u, "is "+result, "Postfix never accepted it")
+	return "", nil
+}
+
+// provenAbsent rolls the transition back in a dry run, which so meets the same guards as a real one.
+func (r *resolver) provenAbsent(ctx context.Context, e email) (delivery.Outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if !r.DryRun {
+		return r.Store.ProvenAbsent(ctx, e.id, e.token)
+	}
+	tx, err := r.DB.Begin(ctx)
+	if err != nil {
+		return delivery.Outcome{}, err
+	}
+	out, err := r.Store.On(tx).ProvenAbsent(ctx, e.id, e.token)
+	return out, errors.Join(err, tx.Rollback(ctx))
+}
+
+func (r *resolver) publish(ctx context.Context, timeout time.Duration) {
+	if len(r.wakeUps) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := r.Messages.Publish(ctx, r.wakeUps...); err != nil {
+		r.Log.Warn("wake-up messages not published, the sweeper will recover the emails", "count", len(r.wakeUps), "error", err)
+	}
+	r.wakeUps = nil
+}
+
+// resolveAlerts runs in each round, because a worker may raise an email's alert just after the email was decided.
+func (r *resolver) resolveAlerts(ctx context.Context) error {
+	if r.DryRun {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	_, err := r.Store.ResolveUnknown(ctx, string(alerts.MailUnknown))
+	return err
+}
+
+func (r *resolver) print(u *unresolved, result, reason string) {
+	_, _ = fmt.Fprintf(r.Out, "%s %s: %s\n", u.key, result, reason) // a full disk must not stop the decisions
+}
+
+func (r *resolver) printTotals() error {
+	unknown := 0
+	for _, u := range r.cases {
+		if u.staysUnknown() {
+			unknown++
+		}
+	}
+	note := ""
+	if r.DryRun {
+		note = " (dry run: nothing was changed)"
+	}
+	_, err := fmt.Fprintf(r.Out, "%d lines of Postfix read: %d accepted, %d never accepted, %d still UNKNOWN%s\n",
+		r.window.recognized, r.accepted, r.absent, unknown, note)
+	if r.Key != "" && r.accepted+r.absent+len(r.cases) == 0 {
+		return fmt.Errorf("email %s has no attempt with an unknown outcome: the command trace shows its state", r.Key)
+	}
+	return err
+}

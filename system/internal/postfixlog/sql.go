@@ -1,0 +1,96 @@
+package postfixlog
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"mailproof/system/delivery"
+)
+
+const selectEmails = `SELECT id, dedupe_key, recipient, status, token, provider_token > 0, discarded_at IS NOT NULL,
+  first_claimed_at, changed_at, created_at
+FROM notifications WHERE channel = 'EMAIL' AND first_claimed_at IS NOT NULL`
+
+// sqlUnresolved reads the emails that an attempt may have delivered, those with a retry ahead first. An attempt
+// that is still running is left to its worker for $1, or for a third of a short lease.
+const sqlUnresolved = `-- postfix_unresolved
+(` + selectEmails + ` AND status IN ('PENDING', 'FAILED') AND unsettled > 0 ORDER BY changed_at)
+UNION ALL
+(` + selectEmails + ` AND status = 'SENDING' AND NOT late_accepted
+  AND (unsettled > 1 OR changed_at + least($1::interval, (locked_until - changed_at) / 3) <= statement_timestamp()))
+UNION ALL
+(` + selectEmails + ` AND status = 'UNKNOWN' AND (discarded_at IS NULL OR recipient <> '') ORDER BY first_claimed_at)`
+
+// selectSent reads the emails that must be in the log under a signed Message-ID. One that an operator has marked as
+// sent has no provider's id, and an erased one has no recipient.
+const selectSent = selectEmails + ` AND status = 'SENT' AND provider_token = 0 AND provider_msg_id <> '' AND recipient <> ''
+  AND created_at >= (SELECT created_at FROM bounce_key WHERE one)`
+
+const sqlLastBefore = `-- postfix_last_before
+` + selectSent + ` AND changed_at < $1 ORDER BY changed_at DESC LIMIT 1`
+
+const sqlFirstClaimedAfter = `-- postfix_first_claimed_after
+` + selectSent + ` AND changed_at > $1 AND first_claimed_at > $1 ORDER BY changed_at LIMIT 1`
+
+const sqlSentWithin = `-- postfix_sent_within
+` + selectSent + ` AND changed_at BETWEEN $1 AND $2 ORDER BY changed_at`
+
+// database reads emails from table notifications.
+type database struct {
+	db        *pgxpool.Pool
+	reference func(delivery.Row) string
+	timeout   time.Duration
+}
+
+// find returns the first email of a query that matches, or nil.
+func (d database) find(ctx context.Context, matches func(email) bool, sql string, args ...any) (*email, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	rows, err := d.db.Query(ctx, sql, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var e email
+		var created time.Time
+		err := rows.Scan((*[16]byte)(&e.id), &e.key, &e.recipient, &e.status, &e.token, &e.elsewhere, &e.givenUp, &e.firstClaimed, &e.changed, &created)
+		if err != nil {
+			return nil, err
+		}
+		e.reference = d.reference(delivery.Row{DedupeKey: e.key, Recipient: e.recipient, CreatedAt: created})
+		if matches(e) {
+			return &e, nil
+		}
+	}
+	return nil, rows.Err()
+}
+
+func anyEmail(email) bool { return true }
+
+// unresolved returns the email of a key, or all with "".
+func (d database) unresolved(ctx context.Context, key string, runningFor time.Duration) ([]email, error) {
+	var emails []email
+	collect := func(e email) bool {
+		if key == "" || e.key == key {
+			emails = append(emails, e)
+		}
+		return false
+	}
+	_, err := d.find(ctx, collect, sqlUnresolved, runningFor)
+	return emails, err
+}
+
+func (d database) lastBefore(ctx context.Context, at time.Time) (*email, error) {
+	return d.find(ctx, anyEmail, sqlLastBefore, at)
+}
+
+func (d database) firstClaimedAfter(ctx context.Context, at time.Time) (*email, error) {
+	return d.find(ctx, anyEmail, sqlFirstClaimedAfter, at)
+}
+
+func (d database) firstMatch(ctx context.Context, within period, matches func(email) bool) (*email, error) {
+	return d.find(ctx, matches, sqlSentWithin, within.from, within.to)
+}
