@@ -221,9 +221,10 @@ checked. ` + "`make crash-table`" + ` writes this page.
 - **pause:** the process gets SIGSTOP at the crash point. It resumes after its lease or session has expired and another process has
   taken over. It must do no harm.
 
-**How to read a cell:** verdict, number of emails, **+n** duplicates, and emails in a final state other than ` + "`SENT`" + `.
+A *cell* is one kill or one pause at one crash point, under one policy. Each crash point has both cells for each of its policies.
+**The last column names only the cells that had duplicates, did not pass or were not run.** All other cells passed without a duplicate.
 
-- Two bookingd and two notifyd run. For each cell, at least six bookings or requests are sent, until the chosen process reaches
+- Two bookingd and two notifyd processes run. For each cell, at least six bookings or requests are sent, until the chosen process reaches
   the crash point.
 - A cell is ` + "`invalid`" + ` if there is no proof that the process was there.
 - Every duplicate needs a cause that the policy allows, and the general checks of all scenarios apply too.
@@ -249,9 +250,33 @@ func (t *CrashTable) writeSummary(b *strings.Builder, cells []CrashCell) {
 	}
 	fmt.Fprintf(b, "**%d of %d cells passed**, at %d crash points. Processes were killed or paused %d times, while %d emails were on their way. There were %d duplicates; in every passed cell, their cause is known.\n\n",
 		green, planned, len(CrashPoints()), hits, mails, extra)
+	writeFinalStates(b, cells)
 	for _, r := range t.Runs {
 		fmt.Fprintf(b, "- run of %.0f s on %s by %s, seed %d: Postgres %s, RabbitMQ %s ×3, Kafka %s; `%s`\n",
 			r.Seconds, runid.Date(r.RunID), cmp.Or(r.Program, "an earlier release"), r.Seed, r.Versions.Postgres, r.Versions.RabbitMQ, r.Versions.Kafka, plainCommand(r.Command))
+	}
+	b.WriteString("\n")
+}
+
+// writeFinalStates shows what each policy costs, such as the emails that at-most-once leaves UNKNOWN.
+func writeFinalStates(b *strings.Builder, cells []CrashCell) {
+	b.WriteString("Some crash points are on the path of an email that is cancelled, rejected or expired, or whose reply is lost. The emails ended in these states:\n\n")
+	b.WriteString("| policy | final states |\n|---|---|\n")
+	for _, policy := range crashPolicies {
+		totals := map[string]int{}
+		for _, c := range cells {
+			if c.Policy != policy {
+				continue
+			}
+			for state, n := range c.States {
+				totals[state] += n
+			}
+		}
+		var counts []string
+		for _, state := range slices.Sorted(maps.Keys(totals)) {
+			counts = append(counts, fmt.Sprintf("%d %s", totals[state], strings.ToUpper(state)))
+		}
+		fmt.Fprintf(b, "| %s | %s |\n", policy, cmp.Or(strings.Join(counts, ", "), "no emails"))
 	}
 	b.WriteString("\n")
 }
@@ -273,23 +298,10 @@ func (t *CrashTable) writeMatrix(b *strings.Builder) {
 				more = ", continued"
 			}
 			begun[group] = true
-			fmt.Fprintf(b, "## %s%s\n\n| crash point | between | at-least-once kill | at-least-once pause | at-most-once kill | at-most-once pause | idempotent kill | idempotent pause |\n|---|---|---|---|---|---|---|---|\n", groupTitle(group), more)
+			fmt.Fprintf(b, "## %s%s\n\n| crash point | between | policies | duplicates and problems |\n|---|---|---|---|\n", groupTitle(group), more)
 		}
-		fmt.Fprintf(b, "| `%s` | %s |", p.ID(), p.Between)
-		for _, policy := range crashPolicies {
-			for _, act := range []string{actKill, actPause} {
-				c, ran := t.cells[policy+" "+faultOf(p, act)]
-				switch {
-				case !p.under(policy):
-					b.WriteString(" |")
-				case !ran:
-					b.WriteString(" *not run* |")
-				default:
-					b.WriteString(" " + c.short() + " |")
-				}
-			}
-		}
-		b.WriteString("\n")
+		policies := slices.DeleteFunc(slices.Clone(crashPolicies), func(policy string) bool { return !p.under(policy) })
+		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", p.ID(), p.Between, strings.Join(policies, ", "), t.remarks(p, policies))
 		if i+1 == len(points) || points[i+1].Group != group {
 			b.WriteString("\n")
 		}
@@ -305,18 +317,38 @@ func groupTitle(group string) string {
 	return group
 }
 
-func (c CrashCell) short() string {
-	words := []string{string(c.Verdict)}
-	if c.Mails > 0 {
-		words = append(words, fmt.Sprint(c.Mails))
-	}
-	if c.Extra > 0 {
-		words = append(words, fmt.Sprintf("**+%d**", c.Extra))
-	}
-	for _, end := range slices.Sorted(maps.Keys(c.States)) {
-		if end != "sent" {
-			words = append(words, fmt.Sprintf("%d %s", c.States[end], strings.ToUpper(end)))
+// remarks describes the cells of a crash point, except those that passed without a duplicate.
+func (t *CrashTable) remarks(p CrashPoint, policies []string) string {
+	const notRun = "*not run*"
+	var remarks []string
+	anyRan := false
+	for _, policy := range policies {
+		for _, act := range []string{actKill, actPause} {
+			remark := notRun
+			if c, ran := t.cells[policy+" "+faultOf(p, act)]; ran {
+				anyRan = true
+				remark = c.remark()
+			}
+			if remark != "" {
+				remarks = append(remarks, fmt.Sprintf("%s under %s: %s", act, policy, remark))
+			}
 		}
+	}
+	if !anyRan {
+		return notRun
+	}
+	return strings.Join(remarks, "; ")
+}
+
+func (c CrashCell) remark() string {
+	var words []string
+	if c.Verdict != verify.Pass {
+		words = append(words, "**"+string(c.Verdict)+"**")
+	}
+	if c.Extra == 1 {
+		words = append(words, "1 duplicate")
+	} else if c.Extra > 1 {
+		words = append(words, fmt.Sprintf("%d duplicates", c.Extra))
 	}
 	return strings.Join(words, ", ")
 }

@@ -41,7 +41,8 @@ func TestACellTellsWhatBecameOfItsMails(t *testing.T) {
 	c, table := cellOfTable(t, tabled(nil))
 	require.Equal(t, verify.Pass, c.Verdict)
 	require.Equal(t, []int{1, 2, 1}, []int{c.Hits, c.Mails, c.Extra})
-	require.Equal(t, "pass, 2, **+1**, 1 DEAD", c.short())
+	require.Contains(t, table.Markdown(), "| kill under at-least-once: 1 duplicate; pause under at-least-once: *not run*;")
+	require.Contains(t, table.Markdown(), "| at-least-once | 1 DEAD, 1 SENT |\n| at-most-once | no emails |")
 	require.True(t, table.Has("at-least-once", c.Point, actKill))
 	require.False(t, table.Has("at-least-once", c.Point, actPause))
 	require.Equal(t, verify.Invalid, table.Verdict(), "cells that were not run are not green")
@@ -118,6 +119,28 @@ func TestPointsAreChosenByTheBeginningOfTheirNames(t *testing.T) {
 	require.Empty(t, chosen("outbox.before"), "half a word is nobody's")
 	require.Equal(t, []string{"worker.after-settle"}, chosen("worker.after-settle"), "the name of one is not the beginning of others")
 	require.Equal(t, []string{"worker.after-settle+later"}, chosen("worker.after-settle+later"))
+}
+
+func TestCrashTableLeavesOutOnlyCellsThatPassedWithoutADuplicate(t *testing.T) {
+	t.Parallel()
+	point := CrashPoints()[0]
+	table := CrashTable{cells: map[string]CrashCell{}}
+	add := func(c CrashCell) {
+		c.Point = point
+		table.cells[c.key()] = c
+	}
+	row := point.Between + " | at-least-once, at-most-once | "
+	require.Contains(t, table.Markdown(), row+"*not run* |\n")
+
+	for _, policy := range []string{"at-least-once", "at-most-once"} {
+		add(CrashCell{Policy: policy, Act: actKill, Verdict: verify.Pass})
+		add(CrashCell{Policy: policy, Act: actPause, Verdict: verify.Pass})
+	}
+	require.Contains(t, table.Markdown(), row+" |\n")
+
+	add(CrashCell{Policy: "at-least-once", Act: actPause, Verdict: verify.Invalid})
+	add(CrashCell{Policy: "at-most-once", Act: actKill, Verdict: verify.Fail, Extra: 2})
+	require.Contains(t, table.Markdown(), row+"pause under at-least-once: **invalid**; kill under at-most-once: **fail**, 2 duplicates |\n")
 }
 
 func TestCrashTableNamesTheDateOfEachRun(t *testing.T) {
