@@ -34,8 +34,47 @@ var services = []struct{ name, dir, config string }{
 }
 
 func TestDocsListEverySetting(t *testing.T) {
+	variables := map[string][]reflect.StructTag{}
 	for _, s := range services {
-		docgen.Block(t, settingsPage, s.name, settingsTable(t, strings.ToUpper(s.name)+"_", tags(t, s.dir, s.config)))
+		variables[s.name] = tags(t, s.dir, s.config)
+	}
+	docgen.Block(t, settingsPage, "bookingd", settingsTable(t, "BOOKINGD_", variables["bookingd"]))
+	docgen.Block(t, settingsPage, "notifyd", settingsTable(t, "NOTIFYD_", variables["notifyd"]))
+	docgen.Block(t, settingsPage, "monolithd", monolithSettings(t, variables["monolithd"], variables["notifyd"]))
+}
+
+// monolithSettings only names the variables whose row would repeat a row of notifyd.
+func monolithSettings(t *testing.T, monolithd, notifyd []reflect.StructTag) string {
+	t.Helper()
+	var own []reflect.StructTag
+	var shared []string
+	for _, tag := range monolithd {
+		hasSameRow := func(other reflect.StructTag) bool {
+			return tag.Get("env") == other.Get("env") && tag.Get("envDefault") == other.Get("envDefault") && tag.Get("doc") == other.Get("doc")
+		}
+		if slices.ContainsFunc(notifyd, hasSameRow) {
+			name, _, _ := strings.Cut(tag.Get("env"), ",")
+			shared = append(shared, "MONOLITHD_"+name)
+		} else {
+			own = append(own, tag)
+		}
+	}
+	return settingsTable(t, "MONOLITHD_", own) +
+		"\nThese variables have the same default and meaning as [their counterparts in notifyd](#notifyd): " + docgen.Code(shared...) + ".\n"
+}
+
+func TestASettingOfMonolithdKeepsItsRowUnlessNotifydHasTheSame(t *testing.T) {
+	t.Parallel()
+	notifyd := []reflect.StructTag{`env:"LEASE" envDefault:"45s" doc:"a time"`}
+	for tag, hasRow := range map[reflect.StructTag]bool{
+		notifyd[0]: false,
+		`env:"LEASE" envDefault:"1m" doc:"a time"`:           true,
+		`env:"LEASE" envDefault:"45s" doc:"another time"`:    true,
+		`env:"LEASE,required" envDefault:"45s" doc:"a time"`: true,
+	} {
+		text := monolithSettings(t, []reflect.StructTag{tag}, notifyd)
+		require.Equal(t, 1, strings.Count(text, "`MONOLITHD_LEASE`"), tag)
+		require.Equal(t, hasRow, strings.Contains(text, "| `MONOLITHD_LEASE` |"), tag)
 	}
 }
 
