@@ -48,12 +48,6 @@ func TestDocsListEveryScenario(t *testing.T) {
 	crashSettings := assignments(crashSystem().Env)
 	for _, s := range All(Draw{}) {
 		require.NotEmpty(t, s.Title, s.Name)
-		runBy := "make chaos-all"
-		if s.OnDemand {
-			runBy = "make chaos SCENARIO=" + s.Name
-		} else if slices.Contains(Short(), s.Name) {
-			runBy = "make chaos"
-		}
 		var variants []string
 		for _, v := range s.Variants {
 			variants = append(variants, v.Name())
@@ -67,11 +61,37 @@ func TestDocsListEveryScenario(t *testing.T) {
 			continue
 		}
 		text += fmt.Sprintf("\n## %s\n\n> %s\n\n", s.Name, s.Title)
-		text += listItem("Run by", runBy)
+		text += "- **Run by:** " + runBy(s) + "\n"
 		text += describeVariants(s)
 	}
 	docgen.Block(t, "../docs/reference/scenarios.md", "scenarios", text)
 	docgen.Block(t, "../docs/reference/scenarios.md", "crashes", crashes+"\nAll of them set "+docgen.Code(crashSettings...)+".\n")
+}
+
+// runBy names the make target that runs a scenario, and says so if that target runs only one variant.
+func runBy(s Scenario) string {
+	if s.OnDemand {
+		return docgen.Code("make chaos SCENARIO=" + s.Name)
+	}
+	if !slices.Contains(Short(), s.Name) {
+		return "`make chaos-all`"
+	}
+	var chosen []string
+	for seed := range uint64(len(s.Variants)) {
+		for _, name := range ShortOf(seed) {
+			if variant, ok := strings.CutPrefix(name, s.Name+"/"); ok {
+				chosen = append(chosen, variant)
+			}
+		}
+	}
+	switch len(slices.Compact(chosen)) {
+	case 0:
+		return "`make chaos`"
+	case 1:
+		return "`make chaos` (only " + docgen.Code(chosen[0]) + ") and `make chaos-all`"
+	default:
+		return "`make chaos` (one variant, which the seed chooses) and `make chaos-all`"
+	}
 }
 
 func listItem(label string, names ...string) string {

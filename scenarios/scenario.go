@@ -227,8 +227,7 @@ func atLeastOnce() Variant    { return Variant{Policy: "at-least-once"} }
 
 // fast is the default configuration of scenarios, with deadline and lease as short as real
 // sends allow. If a lease ends before the outcome is recorded, another worker sends the email
-// again. At a load average of 60, starting to send and recording the outcome each took up to 6
-// s (16,000 emails).
+// again. On an overloaded machine, starting to send or recording the outcome can take 6 s.
 func fast() System {
 	return System{
 		SendDeadline: 2 * time.Second,

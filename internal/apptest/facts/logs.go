@@ -15,6 +15,7 @@ type Quote struct{ record.LogLine }
 // none. A line that names another customer is never quoted, and one that names this customer at any later time.
 //
 // Without a fault, nothing says which lines are new. There it is an error, or a line about this customer that is no routine.
+// Nothing shows which process writes a log file, so the lines of such a file are selected by their time alone.
 func (r *Run) QuoteIn(w Window) *Quote {
 	var best *Quote
 	byShape := map[string]*Quote{}

@@ -19,7 +19,15 @@ const (
 	unknownDelay = 9 * time.Minute
 )
 
-// Retry is a job that was queued after a failure, and that nobody has finished.
+// Retry is a job that was queued after a failure, and that nobody has finished. It names no other customer, and differs
+// from the jobs of a fault-free run. Some process must read its queue or table, or a TTL must forward it. It still
+// counts as queued if a running worker has fetched it, and holds it until it is due. A job is one of these:
+//   - In Redis, an entry of a list, sorted set or stream, or a script that is called with a due time.
+//   - In RabbitMQ, a message that was published again or requeued, or that waits in a queue with a TTL and a
+//     dead-letter exchange. A queue that was declared before the run may have a TTL.
+//   - In Postgres or MySQL, a written row with a time in the future. A call of an SQL function may read any table. The
+//     row no longer counts once a worker has polled its table a day later on the fake clock, because by then the job
+//     has run or never will.
 type Retry struct {
 	Queue string
 	Delay time.Duration // 0 if the job does not show it

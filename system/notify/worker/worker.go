@@ -13,8 +13,8 @@
 //   - Every attempt sends the bytes of the first one (OB-03). They are stored before it, or
 //     with [Config.StoreLate] when it has failed.
 //   - The final dot is not sent once the lease is over, checked by the monotonic
-//     clock right before it (a process that was stopped and continued sent in
-//     13 of 20 attempts without this).
+//     clock right before it. Otherwise a process that was stopped and continued could send
+//     an email that another worker has taken over.
 //   - An email is claimed only when a connection and a place in the account's budget are ready for it. A throttled
 //     email loses no attempt, and waits for the next place without a lease (OB-10).
 //   - While the mail server is unavailable or rejects the sender, no email loses an attempt.
