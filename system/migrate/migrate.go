@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
@@ -49,12 +50,14 @@ func Up(ctx context.Context, pool *pgxpool.Pool, s Schema) error {
 }
 
 // UpURL is [Up] over a connection of its own: a pool's limits (statement_timeout)
-// do not hold.
+// do not hold. Of several hosts in the URL, it uses one that accepts writes.
 func UpURL(ctx context.Context, url string, s Schema) error {
-	db, err := sql.Open("pgx", url)
+	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return s.wrap(err)
 	}
+	pgsession.AvoidReadOnly(&config.Config)
+	db := stdlib.OpenDB(*config)
 	return s.wrap(errors.Join(s.up(ctx, db), db.Close()))
 }
 

@@ -50,7 +50,7 @@ func (s *Service) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, "LISTEN "+channel); err != nil {
 		return err
 	}
-	return readonly.Check(conn.PgConn())
+	return readonly.Check(ctx, conn.PgConn())
 }
 
 // awaitNotification wakes the workers at the next notification. If none comes in time, it tests the server.

@@ -218,7 +218,7 @@ func (s *session) unpublished(ctx context.Context, without []string) ([]row, err
 		if err != nil {
 			return err
 		}
-		return readonly.Check(s.conn.PgConn()) // the old primary gets no events, so no write would fail
+		return readonly.Check(ctx, s.conn.PgConn()) // the old primary gets no events, so no write would fail
 	})
 	return rows, err
 }

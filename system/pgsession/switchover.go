@@ -2,6 +2,7 @@ package pgsession
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -18,11 +19,17 @@ const (
 )
 
 // isUsable keeps a pool from reading the old primary after a switchover, which no failed write may ever reveal.
-// It costs no statement: Postgres reports a change with its next reply, and the pool pings an idle connection first.
-func isUsable(_ context.Context, conn *pgx.Conn) (bool, error) {
+func isUsable(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	data := conn.PgConn().CustomData()
-	readOnly := readonly.Check(conn.PgConn()) != nil
 	until, usedBefore := data[readOnlyUntil].(time.Time)
+	err := readonly.Check(ctx, conn.PgConn())
+	readOnly := errors.Is(err, readonly.Err)
+	if err != nil && !readOnly {
+		if usedBefore {
+			return false, nil // the pool tries another connection, as after a failed ping
+		}
+		return false, err
+	}
 	if usedBefore {
 		return !readOnly || time.Now().Before(until), nil
 	}
