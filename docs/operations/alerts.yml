@@ -78,7 +78,7 @@ groups:
           ) > 0
         labels: {severity: page}
         annotations:
-          summary: "Kafka deleted events before notifyd read them. Their emails are neither sent nor cancelled until you re-emit them."
+          summary: "Kafka deleted or lost events before notifyd read them. Their emails are neither sent nor cancelled until you re-emit them."
           runbook: docs/runbooks/README.md#eventsdeleted
       - alert: LaneHasNoConsumers
         expr: max by (queue) (notifyd_queue_consumers{queue!="q.notify.dlq"}) == 0

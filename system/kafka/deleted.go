@@ -38,6 +38,17 @@ func (c *Consumer) reportDeleted(ctx context.Context, client *kgo.Client, fetche
 	return nil
 }
 
+// reportLost returns when the loss is reported, or ctx has ended. The client goes on reading by itself.
+func (c *Consumer) reportLost(ctx context.Context, loss *kgo.ErrDataLoss) {
+	c.cfg.Log.Error("Kafka has lost events", "topic", loss.Topic, "partition", loss.Partition, "error", loss)
+	if c.cfg.Lost == nil {
+		return
+	}
+	retrier := c.cfg.Handler.Retry
+	retrier.Works = nil // with it, Do could give up
+	_ = retrier.Do(ctx, "report lost events", nil, func(ctx context.Context) error { return c.cfg.Lost(ctx, loss) })
+}
+
 // findGaps leaves out the offsets that are missing after the start of a partition, such as those of an aborted transaction.
 func findGaps(committed map[int32]kgo.EpochOffset, fetches kgo.Fetches) (gaps []gap) {
 	fetchedUntil := map[int32]int64{} // a batch can have two fetches of a partition
@@ -48,7 +59,7 @@ func findGaps(committed map[int32]kgo.EpochOffset, fetches kgo.Fetches) (gaps []
 		first := p.Records[0].Offset
 		next, continues := fetchedUntil[p.Partition]
 		if !continues {
-			next = committedOffset(committed, p.Partition, first)
+			next = committedOffset(committed, p.Partition)
 		}
 		if start := min(p.LogStartOffset, first); start > max(next, 0) {
 			gaps = append(gaps, gap{partition: p.Partition, next: next, start: start})
@@ -58,13 +69,9 @@ func findGaps(committed map[int32]kgo.EpochOffset, fetches kgo.Fetches) (gaps []
 	return gaps
 }
 
-// committedOffset sees through the client's stand-in for a missing commit: the first offset that it has fetched,
-// without an epoch.
-func committedOffset(committed map[int32]kgo.EpochOffset, partition int32, first int64) int64 {
-	at, ok := committed[partition]
-	isStandIn := at.Epoch < 0 && at.Offset == first
-	if !ok || isStandIn {
-		return noOffset
+func committedOffset(committed map[int32]kgo.EpochOffset, partition int32) int64 {
+	if at, ok := committed[partition]; ok {
+		return at.Offset
 	}
-	return at.Offset
+	return noOffset
 }

@@ -84,3 +84,30 @@ func TestOnlyUnreadOffsetsBelowTheStartAreAGap(t *testing.T) {
 		require.Equal(t, c.want, findGaps(map[int32]kgo.EpochOffset{0: {Offset: 10}}, c.fetches), name)
 	}
 }
+
+func TestRecordsThatKafkaHasLostAreReported(t *testing.T) {
+	t.Parallel()
+	g := newTestGroup(t)
+	beyondTheEnd := kadm.Offsets{"events": {0: {At: 5, LeaderEpoch: 0}}}
+	require.NoError(t, g.admin.CommitAllOffsets(t.Context(), "g", beyondTheEnd))
+	losses := make(chan *kgo.ErrDataLoss, 10)
+	failure := errors.New("Postgres is down")
+	log := slog.New(slog.DiscardHandler)
+	c := NewConsumer(Config{
+		Brokers: g.brokers, Topic: "events", Group: "g", Member: "m", Log: log, Retry: retry.Retrier{Backoff: retry.Default(), Log: log},
+		Handler: Handler{Handle: func(context.Context, []*kgo.Record) error { return nil }},
+		Lost: func(_ context.Context, loss *kgo.ErrDataLoss) error {
+			losses <- loss
+			err := failure
+			failure = nil
+			return err
+		},
+	})
+	done := make(chan error, 1)
+	go func() { done <- c.Run(t.Context()) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	loss := <-losses
+	require.EqualValues(t, 5, loss.ConsumedTo)
+	require.EqualValues(t, 1, loss.ResetTo)
+	require.Same(t, loss, <-losses, "a report that fails is repeated")
+}

@@ -74,6 +74,8 @@ type Config struct {
 	// Kafka has deleted the records between them unread. next is -1 if the group may have no offset.
 	// It is repeated until it succeeds, before any later record is handled.
 	Deleted func(ctx context.Context, partition int32, next, start int64) error
+	// Lost, which may be nil, hears that a broker has lost the end of a partition. It is repeated like Deleted.
+	Lost func(context.Context, *kgo.ErrDataLoss) error
 	// SessionTimeout: a process that is silent for longer loses its partitions.
 	// Default 45 s, Kafka's own.
 	SessionTimeout time.Duration
@@ -86,6 +88,9 @@ type Config struct {
 	// Ping returns nil if this process reaches the handler's servers. It is called every few seconds, also during a
 	// batch, and limits its own time. Without it, only a batch that is held up shows an outage.
 	Ping func(context.Context) error
+	// Blocked, which may be nil, reports whether the handler's Finish waits for something that holds up every member
+	// alike. The member then stays in its group, because no other one could do its work.
+	Blocked func() bool
 }
 
 // Consumer hands the records of a topic to a handler.
@@ -262,6 +267,10 @@ func (c *Consumer) poll(ctx context.Context, client *kgo.Client) bool {
 	fetches.EachError(func(topic string, partition int32, err error) {
 		if big, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
 			c.skip(ctx, client, big)
+			return
+		}
+		if loss, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
+			c.reportLost(ctx, loss)
 			return
 		}
 		failed = true

@@ -93,13 +93,26 @@ func (c *Consumer) consumeUntilOutage(ctx context.Context, servers handover.Watc
 // is only slow would never be committed.
 func (c *Consumer) finish(ctx context.Context) error {
 	if !c.unfinished {
-		giveUp := c.giveUp
-		timer := time.AfterFunc(c.leaveAfter, func() { giveUp(errUnfinished) })
-		defer timer.Stop()
+		finishing, done := context.WithCancel(ctx)
+		defer done()
+		go c.giveUpIfStuck(finishing, c.giveUp)
 	}
 	err := c.cfg.Handler.Finish(ctx)
 	c.unfinished = err != nil
 	return err
+}
+
+// giveUpIfStuck calls giveUp unless ctx ends in time. That time starts anew whenever all members are blocked.
+func (c *Consumer) giveUpIfStuck(ctx context.Context, giveUp func(error)) {
+	stuck := handover.Watch{After: c.leaveAfter, Probe: func(context.Context) error {
+		if c.cfg.Blocked != nil && c.cfg.Blocked() {
+			return nil
+		}
+		return errUnfinished
+	}}
+	if err := stuck.AwaitOutage(ctx); ctx.Err() == nil {
+		giveUp(err)
+	}
 }
 
 // staticMember leaves its group when it is closed. The client does not do that for a member with an instance id, whose

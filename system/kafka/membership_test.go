@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -151,4 +152,19 @@ func TestMemberStaysOutsideUntilItCanFinish(t *testing.T) {
 	require.False(t, g.hasCommitted())
 	close(repaired)
 	testwait.Until(t, g.hasCommitted, "a batch that is only slow is committed")
+}
+
+func TestMemberStaysWhileAllAreBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unblocked := time.Now().Add(time.Hour)
+		c := NewConsumer(Config{
+			Blocked: func() bool { return time.Now().Before(unblocked) },
+			Handler: Handler{Finish: func(ctx context.Context) error { return retry.Sleep(ctx, 2*time.Hour) }},
+		})
+		member, leave := context.WithCancelCause(t.Context())
+		c.giveUp = leave
+		require.Error(t, c.finish(member))
+		require.ErrorIs(t, context.Cause(member), errUnfinished)
+		require.InDelta(t, 31, time.Since(unblocked).Seconds(), 1, "it leaves only when it is stuck for another reason")
+	})
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"mailproof/system/amqp"
+	"mailproof/system/internal/backlog"
 	"mailproof/system/retry"
 )
 
@@ -35,6 +37,23 @@ func (s *service) probeForLanes(ctx context.Context) error {
 		return s.canWrite(s.pool, s.store)(ctx)
 	}
 	return s.pingDatabase(ctx)
+}
+
+func (s *service) awaitBacklog(ctx context.Context) {
+	backlog.Group{
+		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), ClientID: "notifyd-" + s.cfg.Instance + "-backlog",
+		Name: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Log: s.log,
+	}.Await(ctx)
+}
+
+// withAlarm lets a publisher report its states to s.alarm too.
+func (s *service) withAlarm(cfg amqp.Config) amqp.Config {
+	count := cfg.OnState
+	cfg.OnState = func(state amqp.State, cause error) {
+		s.alarm.SetState(state)
+		count(state, cause)
+	}
+	return cfg
 }
 
 func awaitRabbitMQ(ctx context.Context, connected func() bool) error {

@@ -163,6 +163,7 @@ type service struct {
 	schedules          []schedule.Config // of the lanes of requests
 	lanes              []*lane
 	supervisor         *lanes.Supervisor
+	alarm              *lanes.Alarm
 	precedence         worker.Precedence
 	budget             *budget.Budget
 	account            *worker.Account
@@ -274,6 +275,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	}
 	s.supervisor.Suspend(ctx)
 	g.Go(func() error { s.supervisor.Run(ctx); return nil })
+	g.Go(func() error { s.alarm.Run(ctx); return nil })
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
@@ -281,6 +283,9 @@ func (s *service) runPipeline(ctx context.Context) error {
 		{Type: contract.TicketConfirmation, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log},
 		{Type: contract.Marketing, Store: s.marketingStore, Messages: s.marketingMessages, Retry: s.retry, Log: s.log},
 	}, s.schedules...) {
+		if lanes.WaitsForBacklog(lane.Type) {
+			lane.AwaitRelease = s.alarm.AwaitRelease
+		}
 		g.Go(func() error { schedule.Run(ctx, lane); return nil })
 	}
 	if s.cfg.Sweeper == "on" {
@@ -337,7 +342,7 @@ func (l *lane) connected() bool {
 	return !slices.ContainsFunc(l.consumers, func(c *amqp.Consumer) bool { return !c.Connected() })
 }
 
-// announce logs "ready" once all consumers are connected.
+// announce logs "ready" once all consumers are connected, and no lane waits for the backlog of events.
 func (s *service) announce(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -419,7 +424,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
 	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
-	s.publisher = amqp.NewPublisher(s.amqp("publisher", ""))
+	s.alarm = lanes.NewAlarm(s.awaitBacklog)
+	s.publisher = amqp.NewPublisher(s.withAlarm(s.amqp("publisher", "")))
 	s.marketingPublisher = amqp.NewPublisher(s.amqp("marketing publisher", ""))
 	s.messages = wakeup.Publisher{Broker: s.publisher, Backoff: retry.Default(), Log: log, Count: s.metrics}
 	s.marketingMessages = s.messages
@@ -440,7 +446,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.schedules = schedules
 	s.requests = newRequests(requests, pool, s.store)
 	s.bridgeConsumer = s.newBridge(requests)
-	s.supervisor = &lanes.Supervisor{Probe: s.probeForLanes, BridgeHealth: s.bridgeConsumer.Health, Retry: s.retry, Log: log}
+	s.supervisor = &lanes.Supervisor{
+		Lanes: map[contract.MailType]lanes.Lane{}, Probe: s.probeForLanes, BridgeHealth: s.bridgeConsumer.Health,
+		AwaitBacklog: s.awaitBacklog, Retry: s.retry, Log: log,
+	}
 	if cfg.PublishesMailEvents() {
 		if s.relay, err = s.newRelay(); err != nil {
 			s.close()
@@ -567,7 +576,7 @@ func (s *service) addLane(l laneSpec) error {
 	}
 	s.metrics.Start(t.Lane(), retryQueues)
 	consumers := l.Connect(w, func(duty string) amqp.Config { return s.amqp(duty, t) }, s.marketingStore.ByIDs)
-	s.supervisor.Lanes = append(s.supervisor.Lanes, lanes.Standby(s.accounts.Standby, w, consumers))
+	s.supervisor.Lanes[t] = lanes.Standby(s.accounts.Standby, w, consumers)
 	s.lanes = append(s.lanes, &lane{mailType: t, providers: providers, worker: w, consumers: consumers})
 	return nil
 }

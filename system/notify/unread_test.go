@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/observe"
 )
@@ -31,4 +32,15 @@ func TestEventsThatKafkaDeletedUnreadRaiseOneAlert(t *testing.T) {
 			WHERE kind = 'events-deleted' AND dedupe_key = '`+name+`/0' AND details LIKE '%bookingd re-emit%'`)
 		require.ElementsMatch(t, c.want, raised, name)
 	}
+}
+
+func TestEventsThatKafkaLostRaiseOneAlert(t *testing.T) {
+	t.Parallel()
+	s := newBridged(t)
+	s.cfg.KafkaTopic = "events"
+	for range 2 {
+		require.NoError(t, s.unreadWatch().Lost(t.Context(), &kgo.ErrDataLoss{Partition: 3, ConsumedTo: 9, ResetTo: 4}))
+	}
+	raised := s.texts(t, `SELECT dedupe_key FROM alerts WHERE kind = 'events-deleted' AND details LIKE '%9 to 4%bookingd re-emit%'`)
+	require.Equal(t, []string{"events/3"}, raised)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/contract"
 	"mailproof/system/retry"
 )
 
@@ -34,6 +35,12 @@ func (l *fakeLane) SetSuspended(suspended bool) {
 	l.suspended.Store(suspended)
 }
 
+func (l *fakeLane) asLane() Lane { return Lane{worker: l, intakes: []*sharedIntake{{consumer: l}}} }
+
+func backlogOf(lasts time.Duration) func(context.Context) {
+	return func(ctx context.Context) { _ = retry.Sleep(ctx, lasts) }
+}
+
 func errorUnless(works *atomic.Bool) error {
 	if works.Load() {
 		return nil
@@ -41,13 +48,14 @@ func errorUnless(works *atomic.Bool) error {
 	return errors.New("down")
 }
 
-func TestLanesFollowTheirServersAndWaitForTheBridge(t *testing.T) {
+func TestUrgentLanesFollowTheirServersAndWaitForTheBridge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var postgres, bridge atomic.Bool
 		lane := &fakeLane{t: t}
 		log := slog.New(slog.DiscardHandler)
 		s := &Supervisor{
-			Lanes:        []Lane{{worker: lane, intakes: []*sharedIntake{{consumer: lane}}}},
+			Lanes:        map[contract.MailType]Lane{contract.Urgent: lane.asLane()},
+			AwaitBacklog: backlogOf(time.Minute),
 			Probe:        func(context.Context) error { return errorUnless(&postgres) },
 			BridgeHealth: func() error { return errorUnless(&bridge) },
 			Retry:        retry.Retrier{Backoff: retry.Default(), Log: log}, Log: log,
@@ -76,7 +84,54 @@ func TestLanesFollowTheirServersAndWaitForTheBridge(t *testing.T) {
 			synctest.Wait()
 			require.Equal(t, step.active, !lane.paused.Load(), step.name)
 			require.Equal(t, step.active, !lane.suspended.Load(), step.name)
-			require.Equal(t, step.active, s.Active(), step.name)
+		}
+	})
+}
+
+func TestOnlyCampaignsAndUrgentLanesResumeBeforeTheBacklogIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var postgres atomic.Bool
+		log := slog.New(slog.DiscardHandler)
+		s := &Supervisor{
+			Lanes:        map[contract.MailType]Lane{},
+			Probe:        func(context.Context) error { return errorUnless(&postgres) },
+			BridgeHealth: func() error { return errors.New("joining") },
+			AwaitBacklog: backlogOf(50 * time.Second),
+			Retry:        retry.Retrier{Backoff: retry.Default(), Log: log}, Log: log,
+		}
+		all := contract.MailTypes()
+		fakes := map[contract.MailType]*fakeLane{}
+		for _, mailType := range all {
+			fakes[mailType] = &fakeLane{t: t}
+			s.Lanes[mailType] = fakes[mailType].asLane()
+		}
+		early := []contract.MailType{contract.Marketing, contract.Urgent, contract.UrgentTextMessage}
+		s.Suspend(t.Context())
+		go s.Run(t.Context())
+		for _, step := range []struct {
+			name     string
+			postgres bool
+			seconds  time.Duration
+			want     []contract.MailType
+		}{
+			{"campaigns do not wait", true, 1, early[:1]},
+			{"urgent lanes wait 4 s", true, 4, early},
+			{"an outage during the wait suspends", false, 35, nil},
+			{"and ends that wait", false, 60, nil},
+			{"the next one starts anew", true, 49, early},
+			{"the backlog is read", true, 2, all},
+		} {
+			postgres.Store(step.postgres)
+			time.Sleep(step.seconds * time.Second)
+			synctest.Wait()
+			var resumed []contract.MailType
+			for mailType, lane := range fakes {
+				if !lane.paused.Load() {
+					resumed = append(resumed, mailType)
+				}
+			}
+			require.ElementsMatch(t, step.want, resumed, step.name)
+			require.Equal(t, len(resumed) == len(all), s.Active(), step.name)
 		}
 	})
 }

@@ -76,7 +76,7 @@ var (
 		alerts.BackupFailed:          "The backup provider failed",
 		alerts.UrgentWaiting:         "An urgent email waited for a minute",
 		alerts.InstanceCutOff:        "An instance could not reach the provider",
-		alerts.EventsDeleted:         "Kafka deleted events before they were read",
+		alerts.EventsDeleted:         "Kafka deleted or lost events before they were read",
 		alerts.MailOutage:            "Emails failed, and none was accepted",
 	}
 )

@@ -1,6 +1,6 @@
-// Package unread raises an alert for events that Kafka has deleted before the bridge read them.
+// Package unread raises an alert for events that Kafka has deleted or lost before the bridge read them.
 //
-// They are those between the group's committed offset and the start of the partition. But a partition has no committed
+// Deleted ones lie between the group's committed offset and the start of the partition. But a partition has no committed
 // offset before its first event, and Kafka forgets it after seven days without a member, which is also when it deletes
 // the events. So table kafka_positions keeps a copy. A group that is new to the table begins at the start of each
 // partition: what was deleted before that raises nothing.
@@ -13,6 +13,7 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/notify/alerts"
 	"mailproof/system/observe"
@@ -29,6 +30,8 @@ INSERT INTO kafka_positions AS p (consumer_group, topic, partition, next_offset)
 ON CONFLICT (consumer_group, topic, partition) DO UPDATE SET next_offset = least(p.next_offset, $4)
 RETURNING next_offset`
 )
+
+const advice = "Run bookingd re-emit for their bookings: docs/runbooks/README.md#eventsdeleted shows how to find them"
 
 // Watch looks after one consumer group.
 type Watch struct {
@@ -76,7 +79,16 @@ func (w *Watch) Check(ctx context.Context, partition int32, next, start int64) e
 	offsets := fmt.Sprintf("offsets %d to %d", next, start-1)
 	return w.Raise(ctx, alerts.Alert{
 		Kind: alerts.EventsDeleted, Subject: fmt.Sprintf("%s/%d", w.Topic, partition), Occurrence: offsets,
-		Detail: "Kafka deleted the events at " + offsets + " unread, so their emails are neither sent nor cancelled. " +
-			"Run bookingd re-emit for their bookings: docs/runbooks/README.md#eventsdeleted shows how to find them",
+		Detail: "Kafka deleted the events at " + offsets + " unread, so their emails are neither sent nor cancelled. " + advice,
+	})
+}
+
+// Lost raises the alert for a partition whose end a broker has lost. Nobody knows how many unread events that had.
+func (w *Watch) Lost(ctx context.Context, loss *kgo.ErrDataLoss) error {
+	return w.Raise(ctx, alerts.Alert{
+		Kind: alerts.EventsDeleted, Subject: fmt.Sprintf("%s/%d", w.Topic, loss.Partition),
+		Occurrence: fmt.Sprintf("lost at offset %d of epoch %d", loss.ConsumedTo, loss.ConsumedToEpoch),
+		Detail: fmt.Sprintf("Kafka lost the end of the partition, and notifyd went back from offset %d to %d. "+
+			"If unread events were lost, their emails are neither sent nor cancelled. %s", loss.ConsumedTo, loss.ResetTo, advice),
 	})
 }

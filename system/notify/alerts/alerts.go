@@ -64,7 +64,7 @@ const (
 	MailOutage Kind = "mail-outage"
 	// InstanceCutOff: one process has been unable to connect or log in for a minute, while another seems to work.
 	InstanceCutOff Kind = "instance-cut-off"
-	// EventsDeleted: Kafka has deleted events before the bridge read them.
+	// EventsDeleted: Kafka has deleted or lost events before the bridge read them.
 	EventsDeleted Kind = "events-deleted"
 )
 

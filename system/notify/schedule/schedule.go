@@ -36,6 +36,8 @@ type Config struct {
 	Log      *slog.Logger
 	// Wake starts a round at once. It may be nil.
 	Wake <-chan struct{}
+	// AwaitRelease holds each round until it returns, and fails only when its context ends. It may be nil.
+	AwaitRelease func(context.Context) error
 }
 
 // Run publishes the messages of one lane until ctx ends.
@@ -46,6 +48,9 @@ func Run(ctx context.Context, cfg Config) {
 			return
 		case <-cfg.Wake:
 		case <-time.After(interval):
+		}
+		if cfg.AwaitRelease != nil && cfg.AwaitRelease(ctx) != nil {
+			return
 		}
 		if err := retry.Safely(func() error { return cfg.round(ctx) }); err != nil && ctx.Err() == nil {
 			cfg.Log.Error("scheduled emails not published", "type", string(cfg.Type), "error", err)

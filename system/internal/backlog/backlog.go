@@ -1,0 +1,121 @@
+// Package backlog waits until a consumer group has read the events that are in Kafka now, so that no email overtakes a
+// cancellation among them.
+//
+// It follows the commits of the whole group, because any process may send the email of any partition. Each wait is
+// limited, because emails must flow without Kafka too.
+//
+// It must not join the group or commit for it.
+package backlog
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"mailproof/system/observe"
+	"mailproof/system/retry"
+)
+
+const (
+	responseTimeout = 4 * time.Second
+	// progressTimeout outlasts the join of an empty group, which takes 3 s by default, and 3 s more whenever a further
+	// member has come meanwhile. A dead member or an open transaction can hold up a partition for much longer.
+	progressTimeout = 15 * time.Second
+	totalTimeout    = time.Minute
+	pollInterval    = 50 * time.Millisecond
+)
+
+var (
+	errNoResponse = fmt.Errorf("no offsets from Kafka for %s", responseTimeout)
+	errNoProgress = fmt.Errorf("the group has committed nothing of the backlog for %s", progressTimeout)
+	errTooLong    = fmt.Errorf("the group has not read the backlog within %s", totalTimeout)
+)
+
+// offsets are those of one group in one topic.
+type offsets interface {
+	partitions(context.Context) ([]observe.Partition, error)
+	// committed leaves out the partitions without a commit.
+	committed(context.Context) (map[int32]int64, error)
+}
+
+// sample is the result of one request for offsets.
+type sample struct {
+	unread int64
+	err    error
+}
+
+// await returns nil once the backlog is read, or else why it has stopped waiting.
+func await(ctx context.Context, source offsets) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	samples := make(chan sample)
+	go poll(ctx, source, samples) // a request to a silent broker can outlast its context
+
+	noResponse := time.NewTimer(responseTimeout)
+	noProgress := time.NewTimer(progressTimeout)
+	tooLong := time.After(totalTimeout)
+	var last sample
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-noResponse.C:
+			return last.explain(errNoResponse)
+		case <-noProgress.C:
+			return last.explain(errNoProgress)
+		case <-tooLong:
+			return last.explain(errTooLong)
+		case s := <-samples:
+			if s.err != nil {
+				last.err = s.err
+				continue
+			}
+			if s.unread == 0 {
+				return nil
+			}
+			noResponse.Reset(responseTimeout)
+			if s.unread < last.unread {
+				noProgress.Reset(progressTimeout)
+			}
+			last = s
+		}
+	}
+}
+
+func (s sample) explain(reason error) error {
+	switch {
+	case s.err != nil:
+		return fmt.Errorf("%w: %w", reason, s.err)
+	case s.unread > 0:
+		return fmt.Errorf("%w (unread events: %d)", reason, s.unread)
+	}
+	return reason
+}
+
+// poll sends samples until ctx ends. It reads the end offsets once, so later events do not prolong the wait.
+func poll(ctx context.Context, source offsets, samples chan<- sample) {
+	var partitions []observe.Partition
+	for ctx.Err() == nil {
+		var committed map[int32]int64
+		var err error
+		if partitions == nil {
+			partitions, err = source.partitions(ctx)
+		} else {
+			committed, err = source.committed(ctx)
+		}
+		select {
+		case samples <- sample{unread: countUnread(partitions, committed), err: err}:
+		case <-ctx.Done():
+		}
+		_ = retry.Sleep(ctx, pollInterval) // the loop sees the end of ctx
+	}
+}
+
+// countUnread counts a partition without a commit from its start.
+func countUnread(partitions []observe.Partition, committed map[int32]int64) (unread int64) {
+	for _, p := range partitions {
+		next := max(p.Start, p.Committed, committed[p.Partition])
+		unread += max(p.End-next, 0)
+	}
+	return unread
+}
