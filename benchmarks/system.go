@@ -32,7 +32,8 @@ const (
 func (r *runner) startInfra(ctx context.Context) error {
 	var err error
 	r.stack, err = processes.New(setup.Locate()).Start(ctx, infra.Spec{
-		LogDir: filepath.Join(r.cfg.Logs, "nodes"), Progress: func(node, state string) { r.say("%s %s", node, state) },
+		KafkaJoinDelay: true,
+		LogDir:         filepath.Join(r.cfg.Logs, "nodes"), Progress: func(node, state string) { r.say("%s %s", node, state) },
 	})
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		return cause // an interrupt breaks off the start with any error

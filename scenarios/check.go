@@ -53,6 +53,7 @@ func scenarioChecks() []check {
 		{growthBound, "Memory, goroutines and open files of the services do not grow with the random input.", checkGrowth},
 		{"recovery-as-promised", "After the manual's recovery steps, every ticket has arrived. Only the emails that the manual names arrive twice, or although they were cancelled.", checkRecoveryAsPromised},
 		{peerTakesOver, "While one of two instances is stopped or lacks a server, each ticket is delivered and reported: within 10 s after a clean stop, and otherwise within a minute. A cancellation stops a reminder that is due later than that.", checkPeerTakesOver},
+		{cancellationsComeFirst, "A booking that is cancelled while no instance can read events gets none of the emails that fall due meanwhile.", checkCancellationsComeFirst},
 		{"absorbed", "An event that arrives again is found by its key and changes nothing.", checkOffsetReset},
 		{"faults-under-load", "Customers confirm bookings while each fault is in place.", checkUnderLoad},
 		{"recovers-without-restart", "After each fault the system delivers again, and nobody has restarted its processes.", checkRecovery},

@@ -149,6 +149,9 @@ func TestScenariosAreWellFormed(t *testing.T) {
 				if strings.Contains(s.Name, limitsName) {
 					least = floodSamples // the limit allows five tickets a second at most
 				}
+				if s.Name == cancelInOutage().Name {
+					least = outageCustomers // a single email decides, and no p95
+				}
 				require.GreaterOrEqual(t, s.Minimums.Confirmed, least, s.Name)
 				require.GreaterOrEqual(t, s.Minimums.Faults, len(s.FaultNames), "%s: at least one of each", s.Name)
 			} else {
@@ -176,7 +179,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 76+3*len(targets.Releases())+len(handoverCases()), "without those on demand")
+	require.Len(t, cells(), 76+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))

@@ -49,6 +49,8 @@ type InfraConfig struct {
 	Overlay string
 	// Monolith starts Postgres alone, for scenarios of monolithd.
 	Monolith bool
+	// NoJoinDelay lets Kafka admit the first member of a group at once, which shortens each start of the system by 3 s or more.
+	NoJoinDelay bool
 	// Env are variables of the system's processes, "NAME=value".
 	Env []string
 	// SameSystem is the [InfraLauncher.System] of an earlier run that this one must have,
@@ -78,7 +80,7 @@ var _ Launcher = (*InfraLauncher)(nil)
 // StartInfra starts Postgres, three RabbitMQ nodes and Kafka, and builds the
 // system where it has to be built. On an error nothing is left running.
 func StartInfra(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
-	spec := infra.Spec{LogDir: cfg.LogDir, Postgres: cfg.Monolith, Progress: cfg.Progress}
+	spec := infra.Spec{LogDir: cfg.LogDir, Postgres: cfg.Monolith, Progress: cfg.Progress, KafkaJoinDelay: !cfg.NoJoinDelay}
 	servers, err := provider.Select(cfg.Provider, spec)
 	if err != nil {
 		return nil, err

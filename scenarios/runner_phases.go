@@ -185,6 +185,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamDrain:         (s.System.SendDeadline + drainMargin).String(),
 			evidence.ParamStaleAfter:    targets.StaleAfter.String(),
 			evidence.ParamBackup:        strconv.FormatBool(s.System.Backup),
+			evidence.ParamAwaitsBacklog: "true",
 			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),

@@ -113,7 +113,7 @@ type Variant struct {
 	HTTP bool
 	// Release is the commit of an earlier release whose services run at the start; "": today's.
 	Release   string
-	procedure string // of the scenarios recovery and handover
+	procedure string // of the scenarios recovery, handover and cancel-in-outage
 }
 
 func (v Variant) Name() string {
@@ -323,6 +323,7 @@ func All(d Draw) []Scenario {
 		upgrade(),
 		recovery(),
 		handover(),
+		cancelInOutage(),
 		RandomInput(0),
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }

@@ -73,31 +73,32 @@ func handoverOutage(env *Env, c handoverCase) faults.Outage {
 	if c.fromStart {
 		o.Harm = evidence.Breaking(evidence.Down, c.server)
 	}
-	o.Unavailable = h.reroute()
+	h.proxy, o.Unavailable = reroute(env, c.server, victim)
 	o.Cleanup = h.repair
 	o.Restore = func(ctx context.Context) (string, error) { return "", h.repair(ctx) }
 	return o
 }
 
-// reroute gives the victim a proxy of its own, from its next start to the end of the variant.
-func (h *handingOver) reroute() (err error) {
-	route := routes[h.server]
-	setting := h.victim.Setting(route.setting)
-	servers := loopbackAddress.FindAllString(setting, -1)
+// reroute gives processes one proxy to a server, from their next start to the end of the variant.
+func reroute(env *Env, server evidence.Server, processes ...configurable) (*proxy.Proxy, error) {
+	route := routes[server]
+	servers := loopbackAddress.FindAllString(processes[0].Setting(route.setting), -1)
 	if len(servers) == 0 {
-		return fmt.Errorf("%s of %s names no server on loopback", route.setting, h.victim.Name())
+		return nil, fmt.Errorf("%s of %s names no server on loopback", route.setting, processes[0].Name())
 	}
-	h.proxy, err = proxy.Start(route.protocol, servers...)
+	link, err := proxy.Start(route.protocol, servers...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	closeEnv := h.env.Close
-	h.env.Close = func(ctx context.Context) error { return errors.Join(closeEnv(ctx), h.proxy.Close()) }
-	h.victim.Set(route.setting, loopbackAddress.ReplaceAllStringFunc(setting, func(server string) string {
-		addr, _ := h.proxy.Addr(server)
-		return addr
-	}))
-	return nil
+	closeEnv := env.Close
+	env.Close = func(ctx context.Context) error { return errors.Join(closeEnv(ctx), link.Close()) }
+	for _, p := range processes {
+		p.Set(route.setting, loopbackAddress.ReplaceAllStringFunc(p.Setting(route.setting), func(server string) string {
+			addr, _ := link.Addr(server)
+			return addr
+		}))
+	}
+	return link, nil
 }
 
 // prepare leaves the victim stopped if the fault begins with its start, and otherwise with its share of the work.
@@ -113,7 +114,9 @@ func (h *handingOver) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	return h.requestReminders(ctx)
+	var err error
+	h.reminders, err = remindBaseline(ctx, h.env, h.customers, handoverLimit(h.fault())+reminderMargin) // due after the hand-over
+	return err
 }
 
 // offerWork lets the victim take what it will. bookingd's outbox is free only while the peer restarts.
@@ -138,18 +141,20 @@ func stopCleanly(ctx context.Context, p faults.Stoppable) error {
 	return errorOf(p.AwaitEnd(ctx))
 }
 
-// requestReminders gives each booking of the baseline a reminder that falls due after the hand-over.
-func (h *handingOver) requestReminders(ctx context.Context) error {
-	for _, b := range h.env.Plan.Baseline {
-		b.Reminder = Duration(handoverLimit(h.fault()) + reminderMargin)
+// remindBaseline gives each booking of the baseline a reminder.
+func remindBaseline(ctx context.Context, env *Env, customers *clients, after time.Duration) ([]targets.Notification, error) {
+	desk := env.Site().Desk
+	var reminders []targets.Notification
+	for _, b := range env.Plan.Baseline {
+		b.Reminder = Duration(after)
 		n := b.reminder().asked(b.ID)
-		h.reminders = append(h.reminders, n)
+		reminders = append(reminders, n)
 		o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms}
-		if err := h.customers.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { h.desk.Remind(ctx, o, n) }); err != nil {
-			return err
+		if err := customers.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { desk.Remind(ctx, o, n) }); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return reminders, nil
 }
 
 // inject keeps the fault in place until the peer has done all the work, or has missed its limit.
@@ -195,12 +200,18 @@ func (h *handingOver) breakVictim(ctx context.Context) error {
 	return nil
 }
 
-func (h *handingOver) sellTickets(ctx context.Context, group string) []Booking {
-	bookings := make([]Booking, handoverCustomers)
+// groupOfCustomers returns new bookings that arrive at a fixed pace.
+func groupOfCustomers(env *Env, group string, size int, pace time.Duration) []Booking {
+	bookings := make([]Booking, size)
 	for i := range bookings {
-		id := fmt.Sprintf("%s-%d-%d", group, h.env.Seed, i+1)
-		bookings[i] = Booking{ID: id, Recipient: id + "@customers.test", At: Duration(time.Duration(i) * handoverPace)}
+		id := fmt.Sprintf("%s-%d-%d", group, env.Seed, i+1)
+		bookings[i] = Booking{ID: id, Recipient: id + "@customers.test", At: Duration(time.Duration(i) * pace)}
 	}
+	return bookings
+}
+
+func (h *handingOver) sellTickets(ctx context.Context, group string) []Booking {
+	bookings := groupOfCustomers(h.env, group, handoverCustomers, handoverPace)
 	h.customers.drive(ctx, evidence.Now(), bookings, nil)
 	return bookings
 }

@@ -164,6 +164,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	show.warn(envWarnings(f.env, servicesOf(f.target)))
 	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
 	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
+	cfg.NoJoinDelay = true // each schedule starts the system anew
 	var code *countedCode
 	if f.coverage {
 		show.step("adding counters to the source")

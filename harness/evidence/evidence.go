@@ -116,6 +116,8 @@ const (
 	ParamMarketingPolicy = "marketing_policy"
 	// ParamSuppresses is set if the system may send no marketing to an address that has bounced.
 	ParamSuppresses = "suppresses"
+	// ParamAwaitsBacklog is set if a restarted process may read the waiting events before it sends.
+	ParamAwaitsBacklog = "awaits_backlog"
 	// ParamBackup is "true" if the system has a backup provider.
 	ParamBackup = "backup"
 )

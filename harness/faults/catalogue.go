@@ -336,6 +336,10 @@ var catalogue = []Kind{
 		Name: "instance-loses-server", Text: "a server refuses one of two instances from its start, or falls silent for it later",
 		Harm: ev.Breaking(ev.Mixed), Used: InScenarios,
 	},
+	{
+		Name: "all-instances-wait", Text: "every notifyd lacks Postgres or RabbitMQ, is blocked by a memory alarm, or is stopped",
+		Harm: ev.Breaking(ev.Mixed), Used: InScenarios,
+	},
 
 	// An upgrade of the notification system.
 	{

@@ -36,6 +36,8 @@ type Spec struct {
 	RabbitNodes int
 	// PostgresEnv is added to the environment of Postgres, if it runs as a process.
 	PostgresEnv []string
+	// KafkaJoinDelay keeps Kafka's default delay of 3 s for the first join of an empty group. Otherwise there is none.
+	KafkaJoinDelay bool
 }
 
 // Stack is the running infrastructure. A server that Spec left out is nil.

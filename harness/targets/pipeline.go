@@ -112,8 +112,8 @@ const (
 	// partitions. It is the shortest that brokers allow by default.
 	kafkaSessionTimeout = 6 * time.Second
 	partitions          = 6
-	// startTimeout of one process: three quorum queues on busy cores take their time.
-	startTimeout = time.Minute
+	// startTimeout of one process: notifyd may wait a minute for its backlog of events.
+	startTimeout = 75 * time.Second
 	// stopTimeout between SIGTERM and SIGKILL.
 	stopTimeout = 15 * time.Second
 )

@@ -25,7 +25,7 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		var tickets, others, stragglers []wait
@@ -123,6 +123,9 @@ func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Se
 			return true
 		}
 	}
+	if e.restartingBetween(from, to) {
+		return true
+	}
 	for _, server := range servers {
 		// What waited meanwhile needs up to as long again to be sent.
 		if e.faultOf(server, func(f *evidence.Fault) bool {
@@ -155,7 +158,7 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
 	since := tr.At - w.lasted.Nanoseconds()
 	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil &&
-		e.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil {
+		e.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil && !e.restartingBetween(since, tr.At) {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}

@@ -32,6 +32,7 @@ type life struct {
 	pauses []span
 	// cleanExits are the deaths that excuse no duplicate: see [Evidence.markCleanExits].
 	cleanExits []int64
+	restarts   []span
 }
 
 type span struct{ from, to int64 }
@@ -75,6 +76,7 @@ func (e *Evidence) addProcesses() {
 			e.lives[p.Name] = l
 			e.processNames = append(e.processNames, p.Name)
 		}
+		l.followRestart(p)
 		switch p.Event {
 		case "killed", "exited":
 			l.deaths = append(l.deaths, p.At)

@@ -99,7 +99,7 @@ func (s *Stack) start(ctx context.Context, spec infra.Spec) (err error) {
 	if s.network, err = network.New(ctx); err != nil {
 		return fmt.Errorf("make a network for the containers: %w", err)
 	}
-	e := &environment{stack: s, logs: spec.LogDir}
+	e := &environment{spec: spec, stack: s, logs: spec.LogDir}
 	starting, ctx := errgroup.WithContext(ctx)
 	server := func(wanted bool, name string, start func(context.Context) error) {
 		if !wanted {
@@ -132,6 +132,7 @@ func (s *Stack) start(ctx context.Context, spec infra.Spec) (err error) {
 
 // environment is what every server needs to start.
 type environment struct {
+	spec  infra.Spec
 	stack *Stack
 	logs  string
 }

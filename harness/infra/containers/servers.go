@@ -157,7 +157,7 @@ func startKafka(ctx context.Context, e *environment) (*kafka.Broker, error) {
 		name: "kafka", image: kafkaImage(), user: "nobody", port: inside, onHost: port,
 		stopSignal: "SIGTERM",
 		files: map[string]string{
-			properties: lines(kafka.Properties(kafka.Listeners{
+			properties: lines(kafka.PropertiesFor(e.spec, kafka.Listeners{
 				Clients: fmt.Sprintf("0.0.0.0:%d", inside), Controller: "127.0.0.1:9093", Advertised: b.Address,
 			}, "/var/tmp/mailproof-kafka")),
 			logging: string(kafka.Logging),

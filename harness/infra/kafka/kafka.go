@@ -63,8 +63,11 @@ type Listeners struct {
 // Properties is the configuration of a broker that is its own controller and
 // keeps its data in the directory data. Every internal topic has one replica
 // since there is one broker.
-func Properties(l Listeners, data string) []string {
-	return []string{
+func Properties(l Listeners, data string) []string { return PropertiesFor(infra.Spec{}, l, data) }
+
+// PropertiesFor is [Properties] with the join delay of spec.
+func PropertiesFor(spec infra.Spec, l Listeners, data string) []string {
+	properties := []string{
 		"node.id=1",
 		"process.roles=broker,controller",
 		"listeners=PLAINTEXT://" + l.Clients + ",CONTROLLER://" + l.Controller,
@@ -89,8 +92,11 @@ func Properties(l Listeners, data string) []string {
 		// session must still outlast a stall of a busy machine.
 		"broker.session.timeout.ms=4000",
 		"broker.heartbeat.interval.ms=500",
-		"group.initial.rebalance.delay.ms=0",
 	}
+	if !spec.KafkaJoinDelay {
+		properties = append(properties, "group.initial.rebalance.delay.ms=0")
+	}
+	return properties
 }
 
 // Java returns the arguments of java that run a main class of Kafka from the jars in lib. Kafka

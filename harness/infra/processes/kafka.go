@@ -32,7 +32,7 @@ func startKafka(ctx context.Context, e *environment, choose *ports.Chooser) (*br
 	k := &broker.Broker{Address: infra.Loopback(client)}
 	properties := filepath.Join(home, "server.properties")
 	logging := filepath.Join(home, "log4j2.xml")
-	config := broker.Properties(broker.Listeners{
+	config := broker.PropertiesFor(e.spec, broker.Listeners{
 		Clients: k.Address, Controller: infra.Loopback(controller), Advertised: k.Address,
 	}, filepath.Join(home, "data"))
 	if err := os.WriteFile(properties, []byte(strings.Join(config, "\n")+"\n"), 0o600); err != nil {

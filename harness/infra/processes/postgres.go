@@ -41,7 +41,7 @@ func startPostgres(ctx context.Context, e *environment, choose *ports.Chooser) (
 		command: guardian.Command{
 			Path:       filepath.Join(e.paths.PostgresBin, "postgres"),
 			Args:       []string{"-D", data, "-c", "config_file=" + filepath.Join(home, "postgresql.conf")},
-			Env:        runas.Env(home, e.pgEnv...),
+			Env:        runas.Env(home, e.spec.PostgresEnv...),
 			Dir:        data,
 			Stdout:     log,
 			Stderr:     log,

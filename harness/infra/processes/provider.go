@@ -98,7 +98,7 @@ func (p *Provider) start(ctx context.Context, g *guardian.Guardian, spec infra.S
 	if err := runas.CheckEntry(base); err != nil {
 		return nil, err
 	}
-	e := &environment{pgEnv: spec.PostgresEnv, guardian: g, base: base, logs: spec.LogDir, paths: p.paths, progress: spec.Progress}
+	e := &environment{spec: spec, guardian: g, base: base, logs: spec.LogDir, paths: p.paths, progress: spec.Progress}
 	s := &Stack{guardian: g}
 	starting, ctx := errgroup.WithContext(ctx)
 	if spec.Postgres {
@@ -126,12 +126,12 @@ func (p *Provider) start(ctx context.Context, g *guardian.Guardian, spec infra.S
 
 // environment is what every server needs to start.
 type environment struct {
+	spec     infra.Spec
 	guardian *guardian.Guardian
 	base     string // directory of the run, removed at its end
 	logs     string
 	paths    setup.Paths
 	progress func(server, state string)
-	pgEnv    []string
 }
 
 // dir makes the directory name below that of the run, for the caller alone.

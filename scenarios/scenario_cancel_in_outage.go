@@ -1,0 +1,85 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+)
+
+const (
+	cancellationsComeFirst = "cancellations-come-first"
+	faultAllInstancesWait  = "all-instances-wait"
+
+	// backlogProgressLimit is how long notifyd waits for a backlog of events of which nothing is read.
+	backlogProgressLimit = 15 * time.Second
+)
+
+// The variants of cancel-in-outage.
+const (
+	outageOfPostgres = "postgres"
+	outageOfRabbitMQ = "rabbitmq"
+	outageByAlarm    = "memory-alarm"
+	outageByRestart  = "restart"
+)
+
+// cancelInOutage has two instances, because an empty group that several join takes longest to read again.
+func cancelInOutage() Scenario {
+	s := Scenario{
+		Name:       "cancel-in-outage",
+		Title:      "bookings are cancelled while no notifyd can read events for 45 s, and their reminders and retries fall due meanwhile",
+		Proves:     []string{"A2-10", "C-04", "C-08"},
+		Minimums:   evidence.Minimums{Confirmed: outageCustomers, Faults: 1},
+		Checks:     append(everyEmail(), cancellationsComeFirst),
+		System:     handoverCase{program: "notifyd"}.system(),
+		Load:       Load{Baseline: outageCustomers, PerSecond: 10},
+		FaultNames: []string{faultAllInstancesWait},
+		Faults: func(env *Env) []faults.Fault {
+			return faults.Sequence(evidence.Now, nil, outageOfAllInstances(env))
+		},
+		Quiesce:   2 * time.Minute, // notifyd may wait a minute for its backlog
+		Expect:    80 * time.Second,
+		Exclusive: true, // an alarm blocks the whole cluster
+	}
+	for _, kind := range []string{outageOfPostgres, outageOfRabbitMQ, outageByRestart, outageByAlarm} {
+		s.Variants = append(s.Variants, Variant{Policy: atLeastOnce().Policy, procedure: kind})
+	}
+	return s
+}
+
+func checkCancellationsComeFirst(c *checking) {
+	for _, f := range injectedFaults(c.History) {
+		lastTicket := f.End
+		for _, key := range c.Keys {
+			m := c.Mails[key]
+			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return Deed(o.Name) == Cancel && o.Outcome == evidence.OpOK })
+			if i >= 0 {
+				checkIsNotOvertaken(c, f, m, m.Ops[i].Return)
+			} else if request := firstAcknowledged(m); request != nil && request.Name != evidence.OpNotify {
+				lastTicket = max(lastTicket, acceptedAt(m))
+			}
+		}
+		c.measure("longest wait of a ticket", seconds(lastTicket-f.End), "s", "from the end of the outage to the mail server")
+	}
+}
+
+func checkIsNotOvertaken(c *checking, f evidence.Fault, m *verify.Mail, cancelled int64) {
+	arrived := acceptedAt(m)
+	if arrived != 0 && arrived < f.Start {
+		return // the ticket of a booking with a reminder
+	}
+	c.looked(1)
+	text := fmt.Sprintf("the email was sent %.1f s after its booking was cancelled", seconds(arrived-cancelled))
+	switch {
+	case arrived == 0:
+	case arrived < cancelled:
+		c.find(verify.Invalid, m.Key, "the booking was not cancelled before its email was sent")
+	case arrived > f.End+int64(backlogProgressLimit): // on a busy machine, notifyd may have been right to stop waiting
+		c.missedFor(m.Key, f.End, arrived, text)
+	default:
+		c.find(verify.Fail, m.Key, text)
+	}
+}
