@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
@@ -216,4 +217,23 @@ func (c *checking) attemptsUnder(fault string, counts func(evidence.Attempt) boo
 // delayed reports that one of the run's faults that delay only some emails delays this one.
 func (c *checking) delayed(key string) bool {
 	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool { return f.Delays != nil && c.Mails[key].DelayedBy(&f) })
+}
+
+// ac6 is the bound on the tickets' p95.
+const ac6 = 5 * time.Second
+
+func recipientOf(m *verify.Mail) string {
+	for _, o := range m.Ops {
+		if o.Recipient != "" {
+			return o.Recipient
+		}
+	}
+	return ""
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }

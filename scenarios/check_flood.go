@@ -238,3 +238,16 @@ func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
 	}
 	return at
 }
+
+const (
+	// floodAccepted is the expected time of the hand-over on two idle cores. It is only reported. A
+	// hand-over that takes longer than floodTooLate is a finding.
+	floodAccepted = 10 * time.Second
+	floodTooLate  = 4 * time.Minute
+	// floodSamples is the minimum of tickets for a p95. handOverSamples is the minimum during the
+	// hand-over, which is short on a fast machine.
+	floodSamples    = 100
+	handOverSamples = 20
+	// waitedBefore3 is what had to wait in the queue in runs of formats 1 and 2.
+	waitedBefore3 = 34_000
+)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/fakes/resendapi"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
@@ -163,5 +164,49 @@ func checkQuotaReturns(c *checking) {
 		if took := time.Duration(first - limit.End); took > resumesWithin {
 			c.missed(limit.End, first, fmt.Sprintf("the first %s arrived %s after the quota had returned", lane.name, loadgen.Text(took)))
 		}
+	}
+}
+
+const (
+	// underLimit is how long tickets are measured after the campaign was submitted, at least.
+	underLimit       = 25 * time.Second
+	urgentUnderLimit = "urgent-under-limit"
+	// urgentWithin is how long a customer waits for a login code.
+	urgentWithin = 5 * time.Second
+)
+
+// allowedRates are the emails a second that each limit lets through.
+var allowedRates = map[string]float64{
+	faults.ProviderRate:        faults.SESRate,
+	faults.ProviderRequests:    resendapi.DefaultRateLimit,
+	faults.ProviderParallel:    faults.AtOnce / connectionTime.Seconds(),
+	faults.ProviderConnections: faults.AtOnce / connectionTime.Seconds(),
+}
+
+func checkUrgentUnderLimit(c *checking) {
+	if c.metLimit() == nil {
+		return
+	}
+	var longest time.Duration
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if o.Name != evidence.OpNotify || !o.Terms.Urgent {
+			continue
+		}
+		c.looked(1)
+		stored := slices.IndexFunc(c.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
+		if stored < 0 {
+			c.find(verify.Fail, o.Key, "the urgent email never arrived")
+			continue
+		}
+		arrived := c.Attempts[stored].DotAt
+		took := time.Duration(arrived - o.Call)
+		if longest = max(longest, took); took > urgentWithin {
+			c.missedFor(o.Key, o.Call, arrived, fmt.Sprintf("the urgent email waited %s for a connection", loadgen.Text(took)))
+		}
+	}
+	c.measure("longest wait of an urgent email", longest.Seconds(), "s", "")
+	if c.Final != nil && slices.ContainsFunc(c.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
+		c.find(verify.Fail, "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
 	}
 }

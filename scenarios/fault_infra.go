@@ -261,3 +261,11 @@ func longestGap(delivered []int64, from, until int64) time.Duration {
 func sinceStart(h *evidence.History, t int64) string {
 	return fmt.Sprintf("%.1f s", time.Duration(t-h.Start).Seconds())
 }
+
+const (
+	faultMajority  = "rabbitmq-majority-killed"
+	faultCampaigns = "campaigns-wait"
+	// goneBound limits how long the leader stays unavailable. A new AMQP channel was seen to wait
+	// 70 s for a silent leader.
+	goneBound = 90 * time.Second
+)

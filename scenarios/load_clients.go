@@ -251,3 +251,10 @@ func (c *clients) mistake(ctx context.Context, o evidence.Op) {
 
 // pause waits for d and reports whether ctx is still alive.
 func pause(ctx context.Context, d time.Duration) bool { return loadgen.Wait(ctx, d) }
+
+func outcomeOf(err error) evidence.OpOutcome {
+	if err != nil {
+		return evidence.OpUnknown
+	}
+	return evidence.OpOK
+}

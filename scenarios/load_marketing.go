@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,4 +139,29 @@ func (m *marketing) readDepths(ctx context.Context) {
 func (m *marketing) doneReading() {
 	m.stopReading()
 	m.reading.Wait()
+}
+
+func (m *marketing) add(to string) {
+	m.recipients = append(m.recipients, to)
+	m.keys = append(m.keys, m.target.CampaignKey(m.id, to))
+}
+
+// paced yields the readers over m.pace, in a hundred steps.
+func (m *marketing) paced(ctx context.Context) iter.Seq[string] {
+	if m.pace == 0 {
+		return slices.Values(m.recipients)
+	}
+	const steps = 100
+	return func(yield func(string) bool) {
+		for part := range slices.Chunk(m.recipients, max(len(m.recipients)/steps, 1)) {
+			for _, to := range part {
+				if !yield(to) {
+					return
+				}
+			}
+			if !pause(ctx, m.pace/steps) {
+				return
+			}
+		}
+	}
 }

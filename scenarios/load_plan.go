@@ -196,3 +196,30 @@ func recipients(bookings []Booking) []string {
 	}
 	return all
 }
+
+// lateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
+const lateReply = 1500 * time.Millisecond
+
+// drawChanges draws what a customer changes after the confirmation.
+func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
+	cancel, soon := Step{After: early(r, 3*time.Second), Do: Cancel}, early(r, time.Second)
+	switch r.IntN(10) {
+	case 0:
+		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.
+		return true, []Step{{After: Duration(lateReply), Do: Cancel}}
+	case 1, 2:
+		return false, []Step{cancel, {After: soon, Do: Reopen}}
+	case 3:
+		return false, []Step{cancel, {After: soon, Do: Reopen}, {After: soon, Do: CancelAgain}}
+	case 4:
+		return false, []Step{cancel, {After: soon, Do: ConfirmAgain}}
+	case 5:
+		return false, []Step{{After: soon, Do: ConfirmElsewhere}, cancel}
+	default:
+		return false, []Step{cancel, {After: soon, Do: Ask}}
+	}
+}
+
+// oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
+// With a single domain, no sender would do that.
+func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }

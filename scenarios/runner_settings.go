@@ -1,7 +1,9 @@
 package scenarios
 
 import (
+	"maps"
 	"strings"
+	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/internal/settings"
@@ -25,4 +27,36 @@ func (env *Env) addSettings(final *evidence.Final) {
 	}
 	final.Settings = settings.Changed(variables)
 	final.MaxHeld = settings.MaxHeld(variables, env.System.Monolith)
+}
+
+// notifydDefaults is notifyd as it ships. The fields only tell the checks what its defaults are.
+func notifydDefaults() System {
+	s := System{
+		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
+		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, ServiceTime: providerTime,
+		Env: unset("NOTIFYD_", "LEASE_MARGIN", "SWEEPER_GRACE", "TICKET_PREFETCH", "KAFKA_SESSION_TIMEOUT", "STALE_AFTER"),
+	}
+	maps.Copy(s.Env, unset("BOOKINGD_", "MAIL_EVENTS_SESSION_TIMEOUT"))
+	maps.Copy(s.Env, unset("NOTIFYD_", retryVariables...))
+	return s
+}
+
+// monolithdDefaults is the same for monolithd.
+func monolithdDefaults() System {
+	s := notifydDefaults()
+	s.Monolith, s.Lease, s.MaxAttempts, s.RetryDelays = true, time.Minute, 5, append(s.RetryDelays, 15*time.Minute)
+	s.Env = unset("MONOLITHD_", retryVariables...)
+	return s
+}
+
+// retryVariables are what the fields of a [System] would set in both programs.
+var retryVariables = []string{"SEND_DEADLINE", "DOT_TIMEOUT", "LEASE", "MAX_ATTEMPTS", "RETRY_DELAYS"}
+
+// unset returns empty variables, for which a program takes its defaults.
+func unset(prefix string, names ...string) map[string]string {
+	env := map[string]string{}
+	for _, name := range names {
+		env[prefix+name] = ""
+	}
+	return env
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/fakes/resendapi"
+	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 )
@@ -62,4 +63,18 @@ func callAPI(method, url string, body, into any) error {
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	header := http.Header{"Authorization": {"Bearer re_harness"}, "User-Agent": {"mailproof"}}
 	return targets.CallJSON(context.Background(), client, method, url, header, body, into)
+}
+
+// passBounces lets the bounce emails reach the mail service, which has another port after each start.
+func (c *variantInfra) passBounces(opt *smtp.Options) error {
+	relay, err := faults.StartWebhooks(nil, func() []string {
+		if base, running := strings.CutSuffix(c.pipeline.WebhookURL("notifyd-1"), "/resend"); running {
+			return []string{base + "/email"}
+		}
+		return nil
+	})
+	if err == nil {
+		c.webhooks, opt.BounceURL, opt.HTTPAddr = relay, relay.URL, "127.0.0.1:0"
+	}
+	return err
 }

@@ -460,3 +460,26 @@ func rng(seed uint64, scenario, purpose string) *rand.Rand {
 	h.Write([]byte(scenario + "\x00" + purpose))
 	return rand.New(rand.NewPCG(seed, h.Sum64()))
 }
+
+// of returns the scenario that one variant runs: see [Scenario.Drawn].
+func (s Scenario) of(v Variant, seed uint64) Scenario {
+	if s.systemOf != nil {
+		s.System = s.systemOf(v)
+	}
+	if s.Drawn == nil {
+		return s
+	}
+	schedule := s.Drawn(v, seed)
+	if schedule == nil {
+		return s
+	}
+	drawn, err := schedule.Scenario(s.Name)
+	if err != nil {
+		panic(err) // a test draws the schedules of many seeds
+	}
+	drawn.schedule = schedule
+	return drawn
+}
+
+// monolithPrefix begins the names of the scenarios that run on monolithd.
+const monolithPrefix = "mono-"

@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	faultMajority  = "rabbitmq-majority-killed"
-	faultCampaigns = "campaigns-wait"
-
 	// The API accepts throttleLimit requests per throttleWindow, and answers others with a
 	// Retry-After of one window. That is longer than the first retry delay, so a system that
 	// ignores Retry-After fails.

@@ -9,7 +9,6 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 )
 
 // cancelRaces lets customers cancel and reopen at every moment of an email's life, while
@@ -59,47 +58,3 @@ func cancelRaces() Scenario {
 	}
 	return everyWayIn(s, s.Load.Bookings)
 }
-
-// lateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
-const lateReply = 1500 * time.Millisecond
-
-// drawChanges draws what a customer changes after the confirmation.
-func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
-	cancel, soon := Step{After: early(r, 3*time.Second), Do: Cancel}, early(r, time.Second)
-	switch r.IntN(10) {
-	case 0:
-		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.
-		return true, []Step{{After: Duration(lateReply), Do: Cancel}}
-	case 1, 2:
-		return false, []Step{cancel, {After: soon, Do: Reopen}}
-	case 3:
-		return false, []Step{cancel, {After: soon, Do: Reopen}, {After: soon, Do: CancelAgain}}
-	case 4:
-		return false, []Step{cancel, {After: soon, Do: ConfirmAgain}}
-	case 5:
-		return false, []Step{{After: soon, Do: ConfirmElsewhere}, cancel}
-	default:
-		return false, []Step{cancel, {After: soon, Do: Ask}}
-	}
-}
-
-const cancelsMeetSends = "cancels-meet-sends"
-
-// checkCancelsMeetSends counts the cancellations that came while their email was sent. Without one, the
-// run says nothing about them.
-func checkCancelsMeetSends(c *checking) {
-	columns, met := verify.DefaultColumns().Mails, 0
-	for _, ch := range c.Changes {
-		c.looked(1)
-		if ch.Table == columns.Table && ch.New[columns.Status] == "SENDING" && isTrue(ch.New[columns.CancelAsked]) && !isTrue(ch.Old[columns.CancelAsked]) {
-			met++
-		}
-	}
-	c.measure("cancellations that came while their email was sent", float64(met), "", "")
-	if met == 0 {
-		c.find(verify.Invalid, "", "no cancellation came while its email was sent")
-	}
-}
-
-// isTrue reads a boolean as Postgres prints it.
-func isTrue(text string) bool { return text == "true" || text == "t" }

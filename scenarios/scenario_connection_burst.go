@@ -4,20 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
-	"mailproof/loadgen"
 )
 
 const (
-	urgentUnderLimit = "urgent-under-limit"
-	// urgentWithin is how long a customer waits for a login code.
-	urgentWithin = 5 * time.Second
-
 	// The lanes of two mail services begin below burstConnections, and grow beyond it: the limit lets
 	// 40 emails a second through.
 	burstConnections, burstServiceTime = 20, 500 * time.Millisecond
@@ -61,31 +54,3 @@ type permanentLimit struct{ faults.Fault }
 
 func (permanentLimit) Inject(context.Context) error { return nil }
 func (permanentLimit) Remove(context.Context) error { return nil }
-
-func checkUrgentUnderLimit(c *checking) {
-	if c.metLimit() == nil {
-		return
-	}
-	var longest time.Duration
-	for i := range c.Ops {
-		o := &c.Ops[i]
-		if o.Name != evidence.OpNotify || !o.Terms.Urgent {
-			continue
-		}
-		c.looked(1)
-		stored := slices.IndexFunc(c.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
-		if stored < 0 {
-			c.find(verify.Fail, o.Key, "the urgent email never arrived")
-			continue
-		}
-		arrived := c.Attempts[stored].DotAt
-		took := time.Duration(arrived - o.Call)
-		if longest = max(longest, took); took > urgentWithin {
-			c.missedFor(o.Key, o.Call, arrived, fmt.Sprintf("the urgent email waited %s for a connection", loadgen.Text(took)))
-		}
-	}
-	c.measure("longest wait of an urgent email", longest.Seconds(), "s", "")
-	if c.Final != nil && slices.ContainsFunc(c.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
-		c.find(verify.Fail, "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
-	}
-}

@@ -282,13 +282,6 @@ func (p *batch) operator() string {
 	return p.victim.Name()
 }
 
-func outcomeOf(err error) evidence.OpOutcome {
-	if err != nil {
-		return evidence.OpUnknown
-	}
-	return evidence.OpOK
-}
-
 // discard discards an email, and then replays it by its key.
 func (p *batch) discard(ctx context.Context, b Booking) error {
 	for deadline := time.Now().Add(crashFind); ; {

@@ -45,8 +45,6 @@ const faultReplays = "dead-then-replayed"
 const (
 	// deadBound is how long the last email may take to be DEAD.
 	deadBound = 2 * time.Minute
-	// replayAttempts is the number of further attempts of a replayed email.
-	replayAttempts = 2
 	// replayPace of the slow operator, per second. It selects a DEAD email and replays it 5 s later,
 	// when the email has been sent.
 	replayPace = 0.2

@@ -78,17 +78,3 @@ func drawKills(r *rand.Rand) []faults.Kill {
 	kills[0], kills[last] = kills[last], kills[0]
 	return kills
 }
-
-// drawGap draws a pause between lo and hi at each call.
-func drawGap(r *rand.Rand, lo, hi time.Duration) func() time.Duration {
-	return func() time.Duration { return lo + time.Duration(r.Int64N(int64(hi-lo))) }
-}
-
-func drawGaps(r *rand.Rand, n int, lo, hi time.Duration) []time.Duration {
-	gaps := make([]time.Duration, n)
-	draw := drawGap(r, lo, hi)
-	for i := range gaps {
-		gaps[i] = draw()
-	}
-	return gaps
-}

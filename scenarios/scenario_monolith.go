@@ -10,9 +10,6 @@ import (
 	"mailproof/harness/faults"
 )
 
-// monolithPrefix begins the names of the scenarios that run on monolithd.
-const monolithPrefix = "mono-"
-
 // onMonolith returns the scenarios of monolithd, a system of one program and one database: those
 // that break neither RabbitMQ nor Kafka, and some of its own.
 func onMonolith() []Scenario {

@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -34,17 +33,6 @@ func offsetReset() Scenario {
 		Expect:  40 * time.Second,
 		Quiesce: 90 * time.Second,
 	}
-}
-
-// oldEvent confirms a booking two days late: its email may not be sent any more (A2-13).
-func (env *Env) oldEvent(ctx context.Context, n int) (string, error) {
-	id, event, topic := fmt.Sprint("old-", n), bookingEvent(), env.Target.(inner)
-	event["event_id"], event["booking_id"], event["dedupe_key"] = id, id, env.Target.Key(id, 1)
-	event["occurred_at"] = time.Now().Add(-48 * time.Hour)
-	if err := env.Target.(repeater).Book(ctx, id, "old@customers.test"); err != nil {
-		return "", err
-	}
-	return "events", topic.ProduceRecord(ctx, topic.Topic(), id, encode(event))
 }
 
 const duplicatesCounter = `notifyd_bridge_events_total{result="duplicate"}`

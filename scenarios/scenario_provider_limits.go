@@ -3,12 +3,10 @@ package scenarios
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"mailproof/fakes/resendapi"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 )
@@ -18,21 +16,11 @@ const (
 
 	// limitedCampaign is far more than any of the limits lets through in a run.
 	limitedCampaign = 2000
-	// underLimit is how long tickets are measured after the campaign was submitted, at least.
-	underLimit = 25 * time.Second
 	// connectionTime is how long the mail server takes for each email where connections are the limit.
 	connectionTime = 200 * time.Millisecond
 	// quotaGone is how long the daily quota stays used up.
 	quotaGone = 15 * time.Second
 )
-
-// allowedRates are the emails a second that each limit lets through.
-var allowedRates = map[string]float64{
-	faults.ProviderRate:        faults.SESRate,
-	faults.ProviderRequests:    resendapi.DefaultRateLimit,
-	faults.ProviderParallel:    faults.AtOnce / connectionTime.Seconds(),
-	faults.ProviderConnections: faults.AtOnce / connectionTime.Seconds(),
-}
 
 // providerLimits returns the scenarios in which the system, with its default settings, meets a limit
 // of its provider. Tickets need a third of what the limit allows, and marketing wants more than all of it.
@@ -128,36 +116,4 @@ func ordersLimited() Scenario {
 		return []faults.Fault{faults.ProviderLimit(faults.ProviderRate, env.Mail)}
 	}
 	return s
-}
-
-// notifydDefaults is notifyd as it ships. The fields only tell the checks what its defaults are.
-func notifydDefaults() System {
-	s := System{
-		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
-		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, ServiceTime: providerTime,
-		Env: unset("NOTIFYD_", "LEASE_MARGIN", "SWEEPER_GRACE", "TICKET_PREFETCH", "KAFKA_SESSION_TIMEOUT", "STALE_AFTER"),
-	}
-	maps.Copy(s.Env, unset("BOOKINGD_", "MAIL_EVENTS_SESSION_TIMEOUT"))
-	maps.Copy(s.Env, unset("NOTIFYD_", retryVariables...))
-	return s
-}
-
-// monolithdDefaults is the same for monolithd.
-func monolithdDefaults() System {
-	s := notifydDefaults()
-	s.Monolith, s.Lease, s.MaxAttempts, s.RetryDelays = true, time.Minute, 5, append(s.RetryDelays, 15*time.Minute)
-	s.Env = unset("MONOLITHD_", retryVariables...)
-	return s
-}
-
-// retryVariables are what the fields of a [System] would set in both programs.
-var retryVariables = []string{"SEND_DEADLINE", "DOT_TIMEOUT", "LEASE", "MAX_ATTEMPTS", "RETRY_DELAYS"}
-
-// unset returns empty variables, for which a program takes its defaults.
-func unset(prefix string, names ...string) map[string]string {
-	env := map[string]string{}
-	for _, name := range names {
-		env[prefix+name] = ""
-	}
-	return env
 }

@@ -14,9 +14,6 @@ import (
 const (
 	faultLeaderKilled = "rabbitmq-leader-killed"
 	faultLeaderCutOff = "rabbitmq-leader-cut-off"
-	// goneBound limits how long the leader stays unavailable. A new AMQP channel was seen to wait
-	// 70 s for a silent leader.
-	goneBound = 90 * time.Second
 	// carriedMeanwhile emails must be delivered without the old leader. That is more than the
 	// workers can have prefetched.
 	carriedMeanwhile = 100

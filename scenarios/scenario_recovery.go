@@ -293,5 +293,4 @@ func (r *recovering) check(err error) {
 	}
 }
 
-func errorOf[T any](_ T, err error) error { return err }
-func succeeded(err error) (bool, error)   { return err == nil, err }
+func succeeded(err error) (bool, error) { return err == nil, err }

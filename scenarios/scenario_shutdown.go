@@ -1,13 +1,11 @@
 package scenarios
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
 
@@ -28,20 +26,6 @@ func shutdown() Scenario {
 	s.System.SendDeadline, s.System.Lease = drainDeadline, 13*time.Second
 	s.Checks = append(s.Checks, "shutdown-finishes-attempts")
 	return s
-}
-
-func (env *Env) stoppable(name string) faults.Stoppable {
-	p, _ := env.Process(name).(faults.Stoppable)
-	return p
-}
-
-// impossible returns faults that are skipped, with the reason.
-func (env *Env) impossible(names []string, why string) []faults.Fault {
-	outages := make([]faults.Outage, len(names))
-	for i, name := range names {
-		outages[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}
-	}
-	return env.sequence(outages...)
 }
 
 func checkShutdown(c *checking) {

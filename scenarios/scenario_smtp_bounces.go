@@ -107,20 +107,6 @@ func (env *Env) awaitBounces(ctx context.Context) error {
 	})
 }
 
-// passBounces lets the bounce emails reach the mail service, which has another port after each start.
-func (c *variantInfra) passBounces(opt *smtp.Options) error {
-	relay, err := faults.StartWebhooks(nil, func() []string {
-		if base, running := strings.CutSuffix(c.pipeline.WebhookURL("notifyd-1"), "/resend"); running {
-			return []string{base + "/email"}
-		}
-		return nil
-	})
-	if err == nil {
-		c.webhooks, opt.BounceURL, opt.HTTPAddr = relay, relay.URL, "127.0.0.1:0"
-	}
-	return err
-}
-
 func checkOnlyBadAddressesSuppressed(c *checking) {
 	bad := map[string]bool{}
 	for _, a := range c.Attempts {

@@ -13,10 +13,6 @@ import (
 	"mailproof/harness/verify"
 )
 
-// maxCPU is AC8's bound on the mail service while the server takes nothing,
-// percent of one core.
-const maxCPU = 30
-
 // smtpRejectsAll is T6.3: 451 at RCPT for every email. Each is tried exactly N times at the configured
 // delays, then it is DEAD with a dead letter and an alert (AC4). Meanwhile the service is nearly idle
 // (AC8).
@@ -48,10 +44,6 @@ func smtpRejectsAll(d Draw) Scenario {
 	}
 	return s
 }
-
-// oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
-// With a single domain, no sender would do that.
-func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }
 
 func spreadOverDomains(p *Plan, _ *rand.Rand) {
 	for _, bookings := range [][]Booking{p.Baseline, p.DuringFaults} {
@@ -92,58 +84,13 @@ func checkExactAttempts(c *checking) {
 }
 
 const (
-	noHotLoop   = "no-hot-loop"
-	mailService = "notifyd"
-	idleCPU     = mailService + " CPU, idle"
-	downCPU     = mailService + " CPU, server down"
+	noHotLoop = "no-hot-loop"
+	downCPU   = mailService + " CPU, server down"
 )
 
 func checkHotLoop(c *checking) {
 	checkDeliveries(c)
 	checkCPU(c, downCPU)
-}
-
-// checkCPU holds the mail service to AC8's bound over the faults phase. When the
-// machine misses it without any traffic, the figure says nothing.
-func checkCPU(c *checking, figure string) {
-	used := cpuPercent(c.Final.Usage, mailService)
-	c.looked(measuredProcesses(c.Final.Usage, mailService))
-	c.measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
-	idle, ok := c.runner.measured(idleCPU)
-	switch {
-	case !ok || !measuredAll(c.History, mailService):
-		c.find(verify.Invalid, "", "the CPU time of "+mailService+" was not measured over the faults phase")
-	case idle >= maxCPU:
-		c.find(verify.Invalid, "", fmt.Sprintf(
-			"%s used %.1f %% of a core when idle, so this machine cannot decide", mailService, idle))
-	case used >= maxCPU:
-		from, to, _ := c.Phase("faults")
-		c.missed(from, to, fmt.Sprintf("%s used %.1f %% of a core with the server down, %.1f %% when idle", mailService, used, idle))
-	}
-}
-
-func measuredProcesses(usage map[string]evidence.Usage, prefix string) int {
-	n := 0
-	for name := range usage {
-		n += btoi(strings.HasPrefix(name, prefix))
-	}
-	return n
-}
-
-// measuredAll reports that the CPU time of every process of a name was measured over the faults phase.
-// The time of a process that ended is missing, so a service that crashes all the time would look idle.
-func measuredAll(h *evidence.History, prefix string) bool {
-	n := measuredProcesses(h.Final.Usage, prefix)
-	from, _, begun := h.Phase("faults")
-	to, _, removed := h.Phase("heal")
-	if begun && removed {
-		for _, p := range h.Processes {
-			if strings.HasPrefix(p.Name, prefix) && p.At >= from && p.At < to && (p.Event == "exited" || p.Event == "killed" || p.Event == "started") {
-				return false
-			}
-		}
-	}
-	return n > 0
 }
 
 // checkDeliveries compares the broker's deliveries with the attempts: a message that is requeued

@@ -9,12 +9,9 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
-	"mailproof/loadgen"
 )
 
 const (
-	othersStayFast = "others-stay-fast"
 	// stalledShare: one ticket in so many goes to the domain that stalls.
 	stalledShare = 4
 	// slowDot is the delay after the final dot. It is shorter than the sender's limit for that
@@ -63,24 +60,4 @@ func stalledDomain() Scenario {
 		}
 	}
 	return s
-}
-
-// checkOthersStayFast measures the tickets during each fault that delays the emails of some recipients
-// only. The check on-time holds all tickets of a run to the same limit.
-func checkOthersStayFast(c *checking) {
-	for i := range c.Faults {
-		f := &c.Faults[i]
-		if f.Delays == nil || f.Outcome != evidence.Installed {
-			continue
-		}
-		l := c.ticketLatency(f.Start, f.End)
-		c.looked(int(l.accepted.N()))
-		c.measureLatency("tickets that "+f.Name+" does not delay", l.accepted)
-		switch p95 := l.accepted.Quantile(0.95); {
-		case l.accepted.N() < floodSamples:
-			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name))
-		case p95 >= ac6:
-			c.missed(l.lateFrom, l.lateTo, fmt.Sprintf("the p95 of the %d tickets that %s does not delay is %s", l.accepted.N(), f.Name, loadgen.Text(p95))+c.withKills())
-		}
-	}
 }

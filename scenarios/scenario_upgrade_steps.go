@@ -23,8 +23,6 @@ const (
 	faultKilledAndReplaced = "killed-and-replaced"
 	faultOldDeadLetter     = "old-dead-letter-replayed"
 
-	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
-	stepBound = time.Minute
 	// pendingFor is how long the scheduled campaign waits: beyond the time that an email needs to use
 	// up its attempts, and beyond the replacement of the mail services.
 	pendingFor = 30 * time.Second

@@ -198,3 +198,26 @@ func (c *campaignToEnd) ended(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
+
+// behindMarketing changes the scenario of a schedule as [Schedule.BehindMarketing] asks.
+func (s Schedule) behindMarketing(scenario *Scenario) {
+	if !s.BehindMarketing || s.Marketing < floodMails {
+		return
+	}
+	withFlood(scenario)
+	scenario.Checks = append(scenario.Checks, faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
+	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
+	scenario.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
+	var lasts time.Duration
+	for _, c := range s.Customers {
+		lasts = max(lasts, c.At.D())
+	}
+	scheduled := scenario.Faults
+	scenario.Faults = func(env *Env) []faults.Fault {
+		all := scheduled(env)
+		flood := newFullFlood(env, s.Marketing, lasts)
+		flood.first = true
+		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == faultFlood })] = flood
+		return all
+	}
+}

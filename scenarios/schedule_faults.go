@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 	"mailproof/internal/spelling"
 )
 
@@ -79,52 +78,31 @@ const (
 	faultExpires = "campaign-expires"
 )
 
-const eventsAreAlerted = "events-are-alerted"
-
-func checkEventsAreAlerted(c *checking) {
-	alerts := map[string]int{}
-	for _, a := range c.Final.Alerts {
-		alerts[a.Kind] += btoi(!strings.HasPrefix(a.Key, "campaign:") && !strings.HasPrefix(a.Key, "request:"))
-	}
-	for _, f := range c.Faults {
-		if kind := map[string]string{"malformed-events": "event-parked", "old-events": "mail-expired"}[f.Name]; kind != "" {
-			if c.looked(f.Count); alerts[kind] < f.Count {
-				c.find(c.failUnlessBehind(true), "", fmt.Sprintf("%s: %d events, and %d alerts of kind %s", f.Name, f.Count, alerts[kind], kind))
-			}
-		}
-	}
+func (s Schedule) has(fault string) bool {
+	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == fault })
 }
 
-const (
-	rateIsLimited = "rate-is-limited"
-	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
-	// campaign lasts as long as the faults.
-	slowMarketing = 10
-	// slowWorkers send them. The rate limit saves up one email for each.
-	slowWorkers = 8
-)
+func floodKills() []string {
+	return []string{"mail-service-killed", faultKilledAfterStoring, faultKilledBeforeStoring}
+}
 
-// checkRateIsLimited allows one full bucket more whenever a process starts.
-func checkRateIsLimited(c *checking) {
-	began := map[string][]int64{} // by process
-	for _, a := range c.Attempts {
-		if c.looked(1); a.Stored && strings.HasPrefix(a.Key, "campaign:") {
-			process, _, _ := strings.Cut(a.Client, ".")
-			began[process] = append(began[process], a.From)
-		}
+// scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
+func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
+	var campaign *campaignToEnd
+	if s.WholeCampaign {
+		campaign = newCampaignToEnd(env, s)
+		all = append(all, campaign)
+	} else if s.Marketing > 0 {
+		all = append(all, newFlooding(env, s.Marketing, 0))
 	}
-	for process, times := range began {
-		most := 3.0 * slowWorkers // in the bucket, about to be sent, and sent slowly
-		for _, p := range c.Processes {
-			most += slowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
+	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
+		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound}
+		if f.AtTicket {
+			return env.atTicket(f.Name, p.ID)
 		}
-		slices.Sort(times)
-		ahead := 1.0
-		for i := 1; i < len(times) && ahead <= most; i++ {
-			ahead = 1 + max(0, ahead-slowMarketing*seconds(times[i]-times[i-1]))
+		if s.lastsAsTheCampaign(f) {
+			p.Until = campaign.ended
 		}
-		if ahead > most {
-			c.find(verify.Fail, "", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
-		}
-	}
+		return env.outage(f.Name, p)
+	})...)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"unicode/utf8"
@@ -100,4 +101,21 @@ func wrongType(e *json.UnmarshalTypeError) error {
 		want = `a list, or an object such as {"count": 100, "per_second": 10}`
 	}
 	return fmt.Errorf("%s must be %s, found %s", field, want, e.Value)
+}
+
+// ScheduleFile is the name of a schedule beside its evidence.
+const ScheduleFile = "schedule.json"
+
+func (s Scenario) saveSchedule(dir string) error {
+	if s.schedule == nil {
+		return nil
+	}
+	body, err := json.MarshalIndent(s.schedule, "", " ")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, ScheduleFile), append(body, '\n'), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("saving the schedule: %w", err)
+	}
+	return nil
 }

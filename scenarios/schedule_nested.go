@@ -53,27 +53,6 @@ func (s Schedule) nestingProblem(i int) error {
 	return nil
 }
 
-// scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
-func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
-	var campaign *campaignToEnd
-	if s.WholeCampaign {
-		campaign = newCampaignToEnd(env, s)
-		all = append(all, campaign)
-	} else if s.Marketing > 0 {
-		all = append(all, newFlooding(env, s.Marketing, 0))
-	}
-	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
-		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound}
-		if f.AtTicket {
-			return env.atTicket(f.Name, p.ID)
-		}
-		if s.lastsAsTheCampaign(f) {
-			p.Until = campaign.ended
-		}
-		return env.outage(f.Name, p)
-	})...)
-}
-
 // timed is a fault that waits for its moment.
 type timed struct {
 	faults.Background

@@ -1,0 +1,43 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/harness/verify"
+)
+
+const (
+	rateIsLimited = "rate-is-limited"
+	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
+	// campaign lasts as long as the faults.
+	slowMarketing = 10
+	// slowWorkers send them. The rate limit saves up one email for each.
+	slowWorkers = 8
+)
+
+// checkRateIsLimited allows one full bucket more whenever a process starts.
+func checkRateIsLimited(c *checking) {
+	began := map[string][]int64{} // by process
+	for _, a := range c.Attempts {
+		if c.looked(1); a.Stored && strings.HasPrefix(a.Key, "campaign:") {
+			process, _, _ := strings.Cut(a.Client, ".")
+			began[process] = append(began[process], a.From)
+		}
+	}
+	for process, times := range began {
+		most := 3.0 * slowWorkers // in the bucket, about to be sent, and sent slowly
+		for _, p := range c.Processes {
+			most += slowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
+		}
+		slices.Sort(times)
+		ahead := 1.0
+		for i := 1; i < len(times) && ahead <= most; i++ {
+			ahead = 1 + max(0, ahead-slowMarketing*seconds(times[i]-times[i-1]))
+		}
+		if ahead > most {
+			c.find(verify.Fail, "", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
+		}
+	}
+}

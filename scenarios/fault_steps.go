@@ -1,0 +1,46 @@
+package scenarios
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"mailproof/harness/faults"
+)
+
+const (
+	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
+	stepBound = time.Minute
+	// replayAttempts is the number of further attempts of a replayed email.
+	replayAttempts = 2
+)
+
+// drawGap draws a pause between lo and hi at each call.
+func drawGap(r *rand.Rand, lo, hi time.Duration) func() time.Duration {
+	return func() time.Duration { return lo + time.Duration(r.Int64N(int64(hi-lo))) }
+}
+
+func drawGaps(r *rand.Rand, n int, lo, hi time.Duration) []time.Duration {
+	gaps := make([]time.Duration, n)
+	draw := drawGap(r, lo, hi)
+	for i := range gaps {
+		gaps[i] = draw()
+	}
+	return gaps
+}
+
+func (env *Env) stoppable(name string) faults.Stoppable {
+	p, _ := env.Process(name).(faults.Stoppable)
+	return p
+}
+
+// impossible returns faults that are skipped, with the reason.
+func (env *Env) impossible(names []string, why string) []faults.Fault {
+	outages := make([]faults.Outage, len(names))
+	for i, name := range names {
+		outages[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}
+	}
+	return env.sequence(outages...)
+}
+
+func errorOf[T any](_ T, err error) error { return err }

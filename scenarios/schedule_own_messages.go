@@ -1,0 +1,142 @@
+package scenarios
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"mailproof/harness/faults"
+)
+
+// notifications is how many a schedule gets.
+const notifications = 30
+
+// DrawOwnMessages adds what is not the email of a booking: one customer in six gets an SMS, one in twelve a
+// reminder, and other services ask for messages. It changes no customer's steps.
+func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
+	lasts := time.Second
+	for i := range s.Customers {
+		b := &s.Customers[i]
+		lasts = max(lasts, b.At.D())
+		if r.IntN(6) == 0 {
+			b.Phone, b.NoEmail = phoneNumber(1, i), r.IntN(4) == 0
+		}
+	}
+	// Nothing is due long after the last customer, so the schedule takes no longer.
+	delay := func(from Duration) Duration {
+		most := min(4*time.Second, max(time.Second, lasts-from.D()))
+		return Duration(most/2 + time.Duration(r.Int64N(int64(most/2))).Round(time.Millisecond))
+	}
+	for i := range s.Customers {
+		if b := &s.Customers[i]; r.IntN(24) == 0 || len(b.Then) > 0 && r.IntN(10) == 0 {
+			b.Reminder = delay(b.At)
+		}
+	}
+	s.Notifications = make([]Notification, notifications)
+	for i := range s.Notifications {
+		at := Duration((time.Duration(i) * lasts / notifications).Round(time.Millisecond))
+		s.Notifications[i] = drawNotification(r, i, at, delay(at))
+	}
+}
+
+// drawNotification takes the kinds in turn, so that each schedule has all of them.
+func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
+	n := Notification{Key: fmt.Sprintf("order-%d.%08x", i+1, r.Uint32()), At: at, Kafka: r.IntN(2) == 0, SMS: r.IntN(3) == 0, Urgent: i%3 == 0}
+	if n.To = fmt.Sprintf("user%04d@customers.test", i+1); n.SMS {
+		n.To = phoneNumber(2, i)
+	} else if r.IntN(4) == 0 {
+		n.Attachment = 1 + r.IntN(40<<10)
+	}
+	soon := early(r, time.Second)
+	cancel := []Step{{After: early(r, 2*time.Second), Do: Cancel}, {After: soon, Do: Confirm}, {Do: Ask}}
+	switch i % 10 {
+	case 0:
+		n.Kafka, n.Then = false, []Step{{Do: Mistake}, {After: soon, Do: Ask}}
+	case 1:
+		n.SendAfter, n.Then = delay, []Step{{After: soon, Do: Confirm}}
+	case 2:
+		n.Kafka, n.OneBatch, n.Attachment = true, true, 0
+	case 3:
+		n.SendAfter, n.Then = delay, cancel
+	case 4:
+		n.Expires = Duration(time.Second) + early(r, 3*time.Second)
+	case 5:
+		n.Then = append(cancel, Step{Do: SendAgain})
+	case 6:
+		n.Then = []Step{{Do: ConfirmElsewhere}, {After: soon, Do: Confirm}}
+	case 7:
+		n.Overtaken = true
+	case 8:
+		if n.Kafka, n.Late = true, true; i < notifications-10 { // the last one stays as it is
+			n.Then = []Step{{Do: SendAgain}}
+		}
+	default:
+		n.SendAfter, n.Expires = delay, delay+Duration(2*time.Second)
+	}
+	return n
+}
+
+// HasOwnMessages reports an SMS, a reminder or a notification.
+func (s Schedule) HasOwnMessages() bool {
+	return Plan{DuringFaults: s.Customers, Notifications: s.Notifications}.wantsOwnMessages()
+}
+
+// WithoutOwnMessages returns the schedule in which each customer gets only the email of the booking.
+func (s Schedule) WithoutOwnMessages() Schedule {
+	s.Customers, s.Notifications = slices.Clone(s.Customers), nil
+	for i := range s.Customers {
+		b := &s.Customers[i]
+		b.Phone, b.NoEmail, b.Reminder = "", false, 0
+	}
+	return s
+}
+
+// NeedsSMS reports a fault of the SMS provider.
+func (s Schedule) NeedsSMS() bool { return s.Needs(faults.NeedsSMS) }
+
+func (s Schedule) ownMessagesProblem() error {
+	if s.Monolith && s.HasOwnMessages() {
+		return errors.New("a schedule of monolithd has no phone, reminder or notifications")
+	}
+	for _, b := range s.Customers {
+		if b.NoEmail && b.Phone == "" {
+			return fmt.Errorf("customer %s has no_email, and so needs a phone", b.ID)
+		}
+	}
+	keys := map[string]bool{}
+	for i, n := range s.Notifications {
+		if err := n.problem(); err != nil {
+			return fmt.Errorf("notification %d: %w", i+1, err)
+		}
+		if keys[n.Key] {
+			return fmt.Errorf("notification %d: an earlier one has the key %q too; a repeat is a step", i+1, n.Key)
+		}
+		keys[n.Key] = true
+	}
+	return nil
+}
+
+// withOwnMessages gives a scenario the system and the checks for what the schedule has beside tickets.
+func (s Schedule) withOwnMessages(scenario *Scenario) {
+	system := &scenario.System
+	system.SMS = s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
+		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
+	system.OwnTemplates = s.HasOwnMessages() || s.has(faultBacklog) || s.Needs(faults.NeedsDesk)
+	if !system.OwnTemplates {
+		return
+	}
+	scenario.Checks = append(scenario.Checks, "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
+	expires := slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.Kafka && n.Late || n.Expires > 0 })
+	if expires && !slices.Contains(scenario.Checks, "expiry-is-honoured") {
+		scenario.Checks = append(scenario.Checks, "expiry-is-honoured")
+	}
+	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
+		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
+	}
+	// As for tickets, which of them a fault may keep from their recipients is for the other checks.
+	scenario.Undelivered = func(Variant, Plan) int {
+		return 3*len(s.Customers) + len(s.Notifications) + len(s.Faults)*(backlogEmails+urgentEmails)
+	}
+}
