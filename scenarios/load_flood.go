@@ -39,9 +39,9 @@ const (
 	ticketsLeft = 30 * time.Second
 )
 
-// withFlood gives a scenario the system and the checks for [newFullFlood].
+// withFlood gives a scenario the system for [newFullFlood].
 func withFlood(s *Scenario) {
-	s.Checks, s.waiting = append(s.Checks, "flood-is-accepted", "backlog-present"), floodMails
+	s.waiting = floodMails
 	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 80*time.Second, true
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.

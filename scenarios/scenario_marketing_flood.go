@@ -15,8 +15,8 @@ const (
 )
 
 // marketingFlood is T6.6: tickets alone, then while more than 50,000 marketing emails are submitted, and
-// beside them (AC6). Then the campaign is stopped, which must cancel the rest of it (C-14): to send them
-// all would take minutes and show nothing more. Its other variants run [drawFloodSchedule].
+// beside them (AC6). Then the campaign is stopped, which must cancel the rest of it (C-14). [wholeFlood] sends
+// a campaign to its end. The other variants run [drawFloodSchedule].
 func marketingFlood() Scenario {
 	s := Scenario{
 		Name:       floodName,
@@ -33,6 +33,7 @@ func marketingFlood() Scenario {
 	}
 	s.System.SendDeadline, s.System.Lease = 5*time.Second, 15*time.Second
 	s = everyWayIn(s, s.Minimums.Confirmed)
+	s.Checks = append(s.Checks, "flood-is-accepted", "backlog-present")
 	withFlood(&s)
 	return s
 }

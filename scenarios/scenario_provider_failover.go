@@ -32,7 +32,7 @@ func providerFailover(variants ...Variant) Scenario {
 		Title:  "the primary provider loses replies, goes down and returns, while notifyd is killed",
 		Proves: []string{"OB-01", "OB-04", "OB-07"}, Variants: variants,
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: kills + 1},
-		Checks:     append(everyEmail(), failsOverAndReturns),
+		Checks:     append(everyEmail(), failsOverAndReturns, reportsAreRecorded),
 		System:     fast(),
 		Load:       Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     40 * time.Second,

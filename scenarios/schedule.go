@@ -368,11 +368,12 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		Minimums: evidence.Minimums{Confirmed: 1, Faults: len(s.Faults)},
 		// Which emails a fault may keep from their customers is for the other checks.
 		Undelivered: func(Variant, Plan) int { return len(s.Customers) },
-		Checks:      append(everyEmail(), "cancel-is-honoured"),
+		Checks:      s.checks(),
 		Adjust:      func(p *Plan, _ *rand.Rand) { p.DuringFaults, p.Notifications = s.Customers, s.Notifications },
 		Quiesce:     90 * time.Second,
 		Expect:      40 * time.Second,
 		Exclusive:   s.Exclusive(),
+		p95Limit:    s.p95Limit(),
 	}
 	if s.DefaultSettings {
 		// An email counts as stalled after twice the longest retry delay.
@@ -380,29 +381,21 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		scenario.Expect += system.Lease
 	} else if s.WholeCampaign {
 		system.SweepGrace = time.Minute
-		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
-	} else if s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe) {
+	} else if s.slowsMarketing() {
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
-		scenario.Checks = append(withEarlySweeper(), "cancel-is-honoured")
 		if !s.NoSweeper {
 			system.SweepGrace = time.Minute
 		}
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
 		if s.Marketing < floodMails {
-			scenario.Checks = append(scenario.Checks, rateIsLimited)
 			maps.Copy(system.Env, map[string]string{
 				"NOTIFYD_MARKETING_RATE": fmt.Sprint(slowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(slowWorkers),
 			})
 		}
 	}
-	if system.NeedsSweeper = s.Needs(faults.NeedsDesk); system.NeedsSweeper {
-		scenario.Checks = append(scenario.Checks, "commands-are-true")
-	}
+	system.NeedsSweeper = s.Needs(faults.NeedsDesk)
 	if s.Marketing > 0 {
 		scenario.FaultNames = []string{faultFlood}
-	}
-	if s.Marketing > 0 && !s.WholeCampaign {
-		scenario.Checks = append(scenario.Checks, "stop-is-honoured")
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
@@ -410,9 +403,6 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
 		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
-		if check := scheduledKind(f.Name).Check; check != "" && !slices.Contains(scenario.Checks, check) {
-			scenario.Checks = append(scenario.Checks, check)
-		}
 	}
 	scenario.System = system
 	s.reconciled(&scenario)
@@ -420,7 +410,6 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
 	s.behindMarketing(&scenario)
 	s.withWholeCampaign(&scenario)
-	s.withP95Limit(&scenario)
 	return scenario, nil
 }
 

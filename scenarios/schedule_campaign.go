@@ -78,16 +78,19 @@ func (s Schedule) withWholeCampaign(scenario *Scenario) {
 		scenario.Adjust = func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.generated.draw(s.Seed) }
 		scenario.Undelivered = func(_ Variant, p Plan) int { return len(p.DuringFaults) }
 	}
-	if s.openEnded() && s.generated.Overtake > 0 { // the load may end before the first of these customers
-		scenario.Checks = append(scenario.Checks, cancellationsOvertake)
-	}
-	// Other faults can make an email DEAD or EXPIRED, which the other checks judge.
-	mayStopEmails := func(f Scheduled) bool { return f.Name != faultReplyLost && !slices.Contains(floodKills(), f.Name) }
-	if !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages() {
+	if s.deliversEverything() {
 		scenario.Undelivered = nil
-		scenario.Checks = append(scenario.Checks, "campaign-delivered")
 	}
 }
+
+// slowsMarketing reports that the schedule has marketing emails, and that the harness limits their rate.
+func (s Schedule) slowsMarketing() bool {
+	hasMarketing := s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe)
+	return hasMarketing && !s.DefaultSettings && !s.WholeCampaign
+}
+
+// keepsFloodWaiting reports that [Schedule.BehindMarketing] takes effect.
+func (s Schedule) keepsFloodWaiting() bool { return s.BehindMarketing && s.Marketing >= floodMails }
 
 const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
 
@@ -201,11 +204,10 @@ func (c *campaignToEnd) ended(ctx context.Context) error {
 
 // behindMarketing changes the scenario of a schedule as [Schedule.BehindMarketing] asks.
 func (s Schedule) behindMarketing(scenario *Scenario) {
-	if !s.BehindMarketing || s.Marketing < floodMails {
+	if !s.keepsFloodWaiting() {
 		return
 	}
 	withFlood(scenario)
-	scenario.Checks = append(scenario.Checks, faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
 	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
 	scenario.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
 	var lasts time.Duration

@@ -1,19 +1,61 @@
 package scenarios
 
-import "slices"
+import (
+	"slices"
+	"time"
 
-// withP95Limit adds the check of [Schedule.P95Limit].
-func (s Schedule) withP95Limit(scenario *Scenario) {
-	scenario.p95Limit = s.P95Limit.D()
-	if scenario.p95Limit == 0 && s.WholeCampaign {
-		scenario.p95Limit = ac6
+	"mailproof/harness/faults"
+)
+
+// checks names everything that must hold in a run of the schedule.
+func (s Schedule) checks() []string {
+	all := everyEmail()
+	shortTimersBesideCampaign := s.WholeCampaign && !s.DefaultSettings
+	if shortTimersBesideCampaign || s.slowsMarketing() {
+		all = withEarlySweeper()
 	}
-	if scenario.p95Limit == 0 {
-		return
+	all = append(all, "cancel-is-honoured")
+	addIf := func(applies bool, names ...string) {
+		for _, name := range names {
+			if applies && !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
 	}
-	scenario.Checks = append(scenario.Checks, allTicketsFast)
-	if scenario.p95Limit > ac6 { // these checks would overrule it
+	addIf(s.slowsMarketing() && s.Marketing < floodMails, rateIsLimited)
+	addIf(s.Needs(faults.NeedsDesk), "commands-are-true")
+	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
+	for _, f := range s.Faults {
+		check := scheduledKind(f.Name).Check
+		addIf(check != "", check)
+	}
+	addIf(s.Reconcile != "" && s.HTTP(), bouncesAreReported)
+	addIf(s.Reconcile != "", reportsAreRecorded)
+	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
+	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
+	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
+	// An open-ended load may end before the first customer whose cancellation overtakes.
+	addIf(s.openEnded() && s.generated.Overtake > 0, cancellationsOvertake)
+	addIf(s.WholeCampaign && s.deliversEverything(), "campaign-delivered")
+	addIf(s.p95Limit() != 0, allTicketsFast)
+	if s.p95Limit() > ac6 { // these checks would overrule it
 		ofFiveSeconds := []string{"on-time", "untouched-on-time", untouchedStayFast, othersStayFast}
-		scenario.Checks = slices.DeleteFunc(scenario.Checks, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
+		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
 	}
+	return all
+}
+
+// p95Limit is [Schedule.P95Limit] or its default; 0 means none.
+func (s Schedule) p95Limit() time.Duration {
+	if s.P95Limit == 0 && s.WholeCampaign {
+		return ac6
+	}
+	return s.P95Limit.D()
+}
+
+// deliversEverything reports that the schedule has only tickets, marketing, kills and lost replies. Anything else can
+// make an email DEAD or EXPIRED, which the other checks judge.
+func (s Schedule) deliversEverything() bool {
+	mayStopEmails := func(f Scheduled) bool { return f.Name != faultReplyLost && !slices.Contains(floodKills(), f.Name) }
+	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages()
 }

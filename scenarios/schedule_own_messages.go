@@ -118,19 +118,14 @@ func (s Schedule) ownMessagesProblem() error {
 	return nil
 }
 
-// withOwnMessages gives a scenario the system and the checks for what the schedule has beside tickets.
+// withOwnMessages gives a scenario the system for what the schedule has beside tickets.
 func (s Schedule) withOwnMessages(scenario *Scenario) {
 	system := &scenario.System
 	system.SMS = s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
 		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
-	system.OwnTemplates = s.HasOwnMessages() || s.has(faultBacklog) || s.Needs(faults.NeedsDesk)
+	system.OwnTemplates = s.needsOwnTemplates()
 	if !system.OwnTemplates {
 		return
-	}
-	scenario.Checks = append(scenario.Checks, "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
-	expires := slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.Kafka && n.Late || n.Expires > 0 })
-	if expires && !slices.Contains(scenario.Checks, "expiry-is-honoured") {
-		scenario.Checks = append(scenario.Checks, "expiry-is-honoured")
 	}
 	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
@@ -139,4 +134,13 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	scenario.Undelivered = func(Variant, Plan) int {
 		return 3*len(s.Customers) + len(s.Notifications) + len(s.Faults)*(backlogEmails+urgentEmails)
 	}
+}
+
+func (s Schedule) needsOwnTemplates() bool {
+	return s.HasOwnMessages() || s.has(faultBacklog) || s.Needs(faults.NeedsDesk)
+}
+
+// hasExpiringNotification reports one that the system stores, and may find expired.
+func (s Schedule) hasExpiringNotification() bool {
+	return slices.ContainsFunc(s.Notifications, func(n Notification) bool { return (n.Kafka && n.Late) || n.Expires > 0 })
 }

@@ -3,7 +3,6 @@ package scenarios
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"mailproof/harness/faults"
@@ -43,11 +42,5 @@ func (s Schedule) reconciled(scenario *Scenario) {
 	// The fakes end a session with its connection, and their log is 1.5 s late. So absence can be proven within a run.
 	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {
 		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"
-	}
-	if s.HTTP() && !slices.Contains(scenario.Checks, bouncesAreReported) {
-		scenario.Checks = append(scenario.Checks, bouncesAreReported)
-	}
-	if !slices.Contains(scenario.Checks, reportsAreRecorded) {
-		scenario.Checks = append(scenario.Checks, reportsAreRecorded)
 	}
 }
