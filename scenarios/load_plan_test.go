@@ -139,6 +139,8 @@ func TestScenariosAreWellFormed(t *testing.T) {
 			}
 			customers := s.Load.Baseline + s.Load.Bookings
 			if s.Name == wholeFloodName { // its schedule has them
+				s = s.of(s.Variants[0], 1)
+				s.FaultNames = slices.DeleteFunc(s.FaultNames, func(name string) bool { return name == faultFlood })
 				var plan Plan
 				s.Adjust(&plan, nil)
 				customers = len(plan.DuringFaults)

@@ -9,6 +9,17 @@
 //
 // The phases are in runner_phases.go, and the verdict is found in runner_evaluate.go.
 //
+// A [Schedule] describes load and faults as data, and becomes a scenario. The gate decides each of the
+// [Criteria] from the results of scenarios. A file's name begins with the part to which it belongs:
+//
+//	scenario_  one scenario, or a family of them, and what no other needs; start with scenario_whole_flood.go
+//	schedule_  the file format, and the system, faults and checks that a schedule gets
+//	load_      customers, campaigns and requests
+//	fault_     faults that several scenarios use, beyond those of package faults
+//	check_     checks that several scenarios use, beyond those of package verify
+//	runner_    starting the system, the phases, and saving and evaluating the evidence
+//	gate_      the acceptance criteria
+//
 // The package guarantees: one seed rebuilds workload and faults; every fault is removed,
 // also after a panic; evidence is on disk before it is evaluated; a run that did
 // not test anything (no traffic, a fault without a witness) never passes.

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"math"
 	"math/rand/v2"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -12,45 +13,80 @@ const wholeFloodName = "whole-flood"
 // wholeFlood tests the whole promise at full size, on the system as it ships. It is a schedule like any that a
 // user writes: see examples/schedules.
 func wholeFlood() Scenario {
-	s := Scenario{Name: wholeFloodName, Drawn: drawWholeFlood}.of(atMostOnce(), 1) // for its checks and its system
-	s.Title = "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation"
-	s.Proves = []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"}
-	s.Variants = []Variant{atMostOnce(), idempotentHTTP()}
-	s.FaultNames = []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring}
-	s.Drawn = drawWholeFlood
-	s.Seed = 0
-	s.schedule = nil
-	s.first = true
-	return s
+	return Scenario{
+		Name:       wholeFloodName,
+		Title:      "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation",
+		Proves:     []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"},
+		Variants:   []Variant{atMostOnce(), idempotentHTTP()},
+		System:     notifydDefaults(),
+		Drawn:      drawWholeFlood,
+		FaultNames: []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
+		Checks:     wholeFloodChecks(),
+		Expect:     185 * time.Second,
+		Alone:      true,
+		first:      true,
+	}
 }
 
-// drawWholeFlood aims at the sends of about 1 % of the tickets. Each of these may wait for a retry or a lease, and so
-// takes longer than the limit by design.
+// wholeFloodChecks are the assertions. A run takes them from [Schedule.checks], and a test keeps both lists equal.
+func wholeFloodChecks() []string {
+	return append(
+		everyEmail(),          // above all nothing-lost, and duplicates-explained, which allows these policies no duplicate
+		"cancel-is-honoured",  // no attempt begins after its cancellation was stored
+		cancellationsOvertake, // some cancellation did arrive before its confirmation
+		"campaign-delivered",  // the marketing emails arrive too
+		allTicketsFast,        // the p95 of the tickets is below 5 s, whatever fault they met
+	)
+}
+
 func drawWholeFlood(v Variant, seed uint64) *Schedule {
 	s := rapid.Custom(func(t *rapid.T) Schedule {
 		// rapid prefers small numbers, but moments must be uniform.
-		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "moments"), seed))
-		s := Schedule{
-			Seed: seed, Variant: v.Name(), DefaultSettings: true, Marketing: floodMails, WholeCampaign: true, P95Limit: Duration(ac6),
-			generated: &generatedCustomers{
-				PerSecond: ticketRate,
-				Cancel:    float64(rapid.IntRange(3, 10).Draw(t, "percent that cancel")) / 100,
-				Overtake:  float64(rapid.IntRange(3, 10).Draw(t, "percent whose cancellation overtakes")) / 100,
-			},
-			Faults: []Scheduled{{Name: faultReplyLost, Share: float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000}},
+		moments := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "moments"), seed))
+		return Schedule{
+			Seed:            seed,
+			Variant:         v.Name(),
+			DefaultSettings: true,
+			Marketing:       floodMails, // 50,000
+			WholeCampaign:   true,
+			generated:       drawWholeFloodCustomers(t),
+			Faults:          drawWholeFloodFaults(t, moments),
+			P95Limit:        Duration(ac6), // 5 s
 		}
-		kinds := []string{faultKilledAfterStoring, faultKilledBeforeStoring}
-		kills := append(rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 3).Draw(t, "further kills"), kinds...)
-		for i, name := range rapid.Permutation(kills).Draw(t, "order of the kills") {
-			s.Faults = append(s.Faults, Scheduled{Name: name, AtTicket: true, Progress: drawProgress(r, i, len(kills))})
-		}
-		replies := rapid.IntRange(2, 4).Draw(t, "tickets that lose their reply")
-		for i := range replies {
-			s.Faults = append(s.Faults, Scheduled{Name: faultReplyLost, AtTicket: true, Progress: drawProgress(r, i, replies)})
-		}
-		return s
 	}).Example(int(seed))
 	return &s
+}
+
+// drawWholeFloodCustomers is the load beside the campaign: ten customers a second, until the campaign has ended.
+func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
+	return &generatedCustomers{
+		PerSecond: ticketRate,
+		Cancel:    float64(rapid.IntRange(3, 10).Draw(t, "percent that cancel")) / 100,
+		Overtake:  float64(rapid.IntRange(3, 10).Draw(t, "percent whose cancellation overtakes")) / 100,
+	}
+}
+
+// drawWholeFloodFaults aims at the sends of about 1 % of the tickets. Each of these tickets may wait for a retry or a
+// lease, and so takes longer than the limit by design.
+func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
+	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
+	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000
+	all := []Scheduled{{Name: faultReplyLost, Share: share}}
+
+	// Three to five times, a notifyd gets SIGKILL while it sends a ticket, and restarts. At least one kill comes
+	// before the mail server has stored the ticket, and one after.
+	kinds := []string{faultKilledAfterStoring, faultKilledBeforeStoring}
+	kills := append(rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 3).Draw(t, "further kills"), kinds...)
+	for i, name := range rapid.Permutation(kills).Draw(t, "order of the kills") {
+		all = append(all, Scheduled{Name: name, AtTicket: true, Progress: drawProgress(moments, i, len(kills))})
+	}
+
+	// The share above may miss every ticket, so two to four tickets lose their reply for certain.
+	replies := rapid.IntRange(2, 4).Draw(t, "tickets that lose their reply")
+	for i := range replies {
+		all = append(all, Scheduled{Name: faultReplyLost, AtTicket: true, Progress: drawProgress(moments, i, replies)})
+	}
+	return all
 }
 
 // drawProgress returns a moment in the i-th of n equal parts of the campaign. It spares the start, which is sent
