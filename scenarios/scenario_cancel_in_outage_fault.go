@@ -150,7 +150,7 @@ func (j *jointOutage) failFirstAttempts(ctx context.Context) error {
 func (j *jointOutage) retriesWait(ctx context.Context) bool {
 	return !slices.ContainsFunc(j.retried, func(b Booking) bool {
 		state, err := j.env.Site().Desk.State(ctx, j.env.Target.Key(b.ID, 1))
-		return err != nil || state != "FAILED"
+		return err != nil || state != "failed"
 	})
 }
 
