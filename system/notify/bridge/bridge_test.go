@@ -37,8 +37,10 @@ var (
 
 // world keeps what outlives a process: rows, queue, parked events, alerts.
 type world struct {
-	sync.Mutex                          // cancellations run at the same time
-	slow       time.Duration            // what a cancellation takes
+	sync.Mutex         // the fallbacks run at the same time
+	bridge     *Bridge // of the running process
+	requests   map[string]bool
+	slow       time.Duration            // what a statement that cancels takes
 	rows       map[string]*delivery.Row // by dedupe key
 	events     map[string]string        // event id → dedupe key
 	published  map[string]int           // messages per dedupe key
@@ -53,7 +55,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	return &world{rows: map[string]*delivery.Row{}, events: map[string]string{}, published: map[string]int{}, alerts: map[string]int{}, failing: map[string]int{}}
+	return &world{requests: map[string]bool{}, rows: map[string]*delivery.Row{}, events: map[string]string{}, published: map[string]int{}, alerts: map[string]int{}, failing: map[string]int{}}
 }
 
 func (w *world) step(name string) error {
@@ -114,17 +116,81 @@ func (w *world) Cancel(_ context.Context, c delivery.CancelRequest) (delivery.Ca
 	if err := w.step("cancel " + c.DedupeKey); err != nil {
 		return delivery.Cancelling{}, err
 	}
+	return w.cancelRow(c), nil
+}
+
+// CancelEach is one statement, which fails as a whole.
+func (w *world) CancelEach(_ context.Context, all []delivery.CancelRequest) ([]delivery.Cancelling, error) {
+	time.Sleep(w.slow)
+	name := "cancel"
+	for _, c := range all {
+		name += " " + c.DedupeKey
+	}
+	if err := w.step(name); err != nil {
+		return nil, err
+	}
+	out := make([]delivery.Cancelling, len(all))
+	for i, c := range all {
+		out[i] = w.cancelRow(c)
+	}
+	return out, nil
+}
+
+func (w *world) cancelRow(c delivery.CancelRequest) delivery.Cancelling {
 	have, ok := w.rows[c.DedupeKey]
 	if !ok {
 		have = &delivery.Row{ID: uuid.New(), DedupeKey: c.DedupeKey, Status: delivery.Cancelled, Generation: c.Generation}
 		w.rows[c.DedupeKey] = have
-		return delivery.Cancelling{Row: *have, Tombstone: true, Changed: true}, nil
+		return delivery.Cancelling{Row: *have, Tombstone: true, Changed: true}
 	}
 	if have.Status == delivery.Pending {
 		have.Status = delivery.Cancelled
-		return delivery.Cancelling{Row: *have, Changed: true}, nil
+		return delivery.Cancelling{Row: *have, Changed: true}
 	}
-	return delivery.Cancelling{Row: *have}, nil
+	return delivery.Cancelling{Row: *have}
+}
+
+// refusedKey is that of a request which must be parked.
+const refusedKey = "refused"
+
+type refusedRequest struct{ error }
+
+func (refusedRequest) Refused() {}
+
+func (w *world) Apply(_ context.Context, e contract.RequestEvent, _ time.Duration) error {
+	if e.Notification.Key == refusedKey {
+		return refusedRequest{errors.New("no such template")}
+	}
+	w.Lock()
+	defer w.Unlock()
+	w.requests[e.Notification.Key] = true
+	return nil
+}
+
+func (w *world) ApplyEach(ctx context.Context, events []contract.RequestEvent, staleAfter time.Duration) ([]error, error) {
+	if err := w.step("requests"); err != nil {
+		return nil, err
+	}
+	refusals := make([]error, len(events))
+	for i, e := range events {
+		refusals[i] = w.Apply(ctx, e, staleAfter)
+	}
+	return refusals, nil
+}
+
+func (w *world) states() map[string]delivery.Status {
+	states := map[string]delivery.Status{}
+	for key, r := range w.rows {
+		states[key] = r.Status
+	}
+	return states
+}
+
+// ageMarks makes the marks of all published rows due in the next batch.
+func (w *world) ageMarks() {
+	for id := range w.bridge.unmarked.publishedAt {
+		w.bridge.unmarked.publishedAt[id] = time.Now().Add(-markAfter - markEvery)
+	}
 }
 
 func (w *world) MarkPublished(_ context.Context, ids []uuid.UUID) error {
@@ -187,6 +253,7 @@ func (w *world) Raise(_ context.Context, a ...alerts.Alert) error {
 	return nil
 }
 
+// newBridge sets the optional functions that notifyd sets.
 func (w *world) newBridge() *Bridge {
 	m := metrics.New()
 	quick := retry.Backoff{First: time.Microsecond, Max: time.Microsecond}
@@ -195,16 +262,21 @@ func (w *world) newBridge() *Bridge {
 		Store: w, Parker: w, Alerts: w, Metrics: m, Log: log,
 		Messages:   wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m},
 		Retry:      retry.Retrier{Backoff: quick, Log: log, Count: m},
-		StaleAfter: 24 * time.Hour, Timeout: time.Minute,
+		StaleAfter: 24 * time.Hour, Timeout: time.Minute, Requests: w,
+		CancelEach: w.CancelEach, ApplyEach: w.ApplyEach, MarkWaiting: w.MarkPublished,
 	})
 }
 
+// process gives a batch to the running process, or to a new one if that has died.
 func (w *world) process(t *testing.T, records []*kgo.Record) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	if w.bridge == nil || w.dead {
+		w.bridge = w.newBridge()
+	}
 	w.cancel, w.steps, w.dead = cancel, nil, false
-	b := w.newBridge()
+	b := w.bridge
 	return kafka.Handler{
 		Handle: b.Handle, Park: b.Park, Finish: b.Finish, Retry: b.cfg.Retry,
 		Works: func(context.Context) error {
@@ -234,6 +306,11 @@ func event(t *testing.T, offset int64, kind contract.EventType, booking string, 
 	return &kgo.Record{Topic: "booking.events", Partition: 1, Offset: offset, Key: []byte(booking), Value: value}
 }
 
+func requested(offset int64, key string) *kgo.Record {
+	const format = `{"event_id":"event-%d","event_type":"NotificationRequested","version":1,"notification":{"key":%q,"template":"reset","to":"anna@example.test"}}`
+	return &kgo.Record{Topic: "booking.events", Partition: 1, Offset: offset, Value: fmt.Appendf(nil, format, offset, key)}
+}
+
 func aged(d time.Duration) option { return func(e *contract.Event) { e.OccurredAt = today.Add(-d) } }
 func generation(g int) option     { return func(e *contract.Event) { e.Generation = g } }
 func sameEvent(id int) option {
@@ -255,17 +332,12 @@ func TestOneBatch(t *testing.T) {
 		event(t, 8, contract.BookingCancelled, "b5", aged(1000*time.Hour)),
 	}
 	require.NoError(t, w.process(t, records))
-	slices.Sort(w.steps[2:5]) // these run at the same time
-	require.Equal(t, []string{"park", "alert", "cancel ticket:b2", "cancel ticket:b3", "cancel ticket:b5", "insert", "alert", "publish", "mark"}, w.steps)
+	require.Equal(t, []string{"park", "alert", "cancel ticket:b2 ticket:b3 ticket:b5", "insert", "alert", "publish"}, w.steps)
 	require.Equal(t, map[string]int{"ticket:b1": 1, "ticket:b2:v2": 1}, w.published)
-	states := map[string]delivery.Status{}
-	for key, r := range w.rows {
-		states[key] = r.Status
-	}
 	require.Equal(t, map[string]delivery.Status{
 		"ticket:b1": delivery.Pending, "ticket:b2": delivery.Cancelled, "ticket:b2:v2": delivery.Pending,
 		"ticket:b3": delivery.Cancelled, "ticket:b4": delivery.Expired, "ticket:b5": delivery.Cancelled,
-	}, states)
+	}, w.states())
 	require.Len(t, w.parked, 1)
 	require.Contains(t, w.parked[0].Reason, "version 2 is not supported")
 	require.Equal(t, int64(3), w.parked[0].Offset)
@@ -299,7 +371,7 @@ func TestCancellationsDoNotHoldUpTickets(t *testing.T) {
 		began := time.Now()
 		require.NoError(t, w.process(t, records))
 		require.Equal(t, map[string]int{"ticket:b0": 1}, w.published)
-		require.Less(t, time.Since(began), 4*time.Second)
+		require.Equal(t, w.slow, time.Since(began))
 	})
 }
 
@@ -313,7 +385,7 @@ func TestDuplicatesPublishOneWakeUp(t *testing.T) {
 	}
 	records = append(records, event(t, 9, contract.BookingConfirmed, "b1"))
 	require.NoError(t, w.process(t, records))
-	require.NoError(t, w.process(t, records), "the same records once more, after a mark")
+	require.NoError(t, w.process(t, records), "the same records once more, before their mark")
 	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
 	require.Len(t, w.rows, 1)
 }
@@ -348,7 +420,10 @@ func TestRowThatCannotBeMarkedStopsNobody(t *testing.T) {
 	w := newWorld()
 	w.broken = []string{"mark"}
 	require.NoError(t, w.process(t, []*kgo.Record{event(t, 1, contract.BookingConfirmed, "b1")}))
-	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
+	w.ageMarks()
+	require.NoError(t, w.process(t, []*kgo.Record{event(t, 2, contract.BookingConfirmed, "b2")}))
+	require.Equal(t, map[string]int{"ticket:b1": 1, "ticket:b2": 1}, w.published)
+	require.False(t, w.bridge.unmarked.has(w.rows["ticket:b1"].ID), "its mark is given up")
 }
 
 func TestCancellationThatFailsIsParkedAlone(t *testing.T) {
@@ -384,17 +459,29 @@ func TestEventTooLargeForRabbitMQIsParked(t *testing.T) {
 	require.Contains(t, w.parked[0].Reason, "the limit is 1048576")
 }
 
+// worldWithADueMark has published the message of b0, whose mark the next batch writes.
+func worldWithADueMark(t *testing.T) *world {
+	t.Helper()
+	w := newWorld()
+	require.NoError(t, w.process(t, []*kgo.Record{event(t, 0, contract.BookingConfirmed, "b0")}))
+	w.ageMarks()
+	return w
+}
+
 func TestNothingIsSkippedWhileADependencyIsUnavailable(t *testing.T) {
 	t.Parallel()
-	w := newWorld()
-	w.failing = map[string]int{"insert": 3, "publish": 4, "mark": 2, "park": 2, "alert": 2, "cancel ticket:b2": 2}
+	w := worldWithADueMark(t)
+	w.failing = map[string]int{"insert": 3, "publish": 4, "mark": 2, "park": 2, "alert": 2, "cancel ticket:b2": 2, "requests": 2}
 	require.NoError(t, w.process(t, []*kgo.Record{
 		event(t, 1, contract.BookingConfirmed, "b1"),
 		{Topic: "booking.events", Offset: 2, Value: []byte("{")},
 		event(t, 3, contract.BookingCancelled, "b2"),
+		requested(4, "r1"),
 	}))
-	require.Equal(t, map[string]int{"ticket:b1": 1}, w.published)
-	require.NotNil(t, w.rows["ticket:b1"].PublishedAt)
+	require.Equal(t, map[string]int{"ticket:b0": 1, "ticket:b1": 1}, w.published)
+	require.Equal(t, delivery.Cancelled, w.states()["ticket:b2"])
+	require.True(t, w.requests["r1"])
+	require.NotNil(t, w.rows["ticket:b0"].PublishedAt)
 	require.Len(t, w.parked, 1)
 }
 
@@ -407,21 +494,24 @@ func TestDyingAtAnyStepLosesNothing(t *testing.T) {
 		{Topic: "booking.events", Offset: 2, Value: []byte("{")},
 		event(t, 3, contract.BookingConfirmed, "b2", aged(48*time.Hour)),
 		event(t, 4, contract.BookingCancelled, "b3"),
+		requested(5, "r1"),
 	}
-	whole := newWorld()
+	whole := worldWithADueMark(t)
 	require.NoError(t, whole.process(t, records))
+	require.Subset(t, whole.steps, []string{"requests", "mark"})
 	for i, step := range whole.steps {
 		t.Run(fmt.Sprintf("before step %d, %s", i+1, step), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld()
+			w := worldWithADueMark(t)
 			w.dieAt = i + 1
 			require.Error(t, w.process(t, records), "no offset may be committed")
 			w.dieAt = 0
 			require.NoError(t, w.process(t, records))
 			require.Equal(t, whole.alerts, onlyKeys(w.alerts))
 			require.NotEmpty(t, w.parked)
-			require.Len(t, w.rows, 3)
-			require.NotNil(t, w.rows["ticket:b1"].PublishedAt)
+			require.Len(t, w.rows, 4)
+			require.Equal(t, whole.states(), w.states())
+			require.True(t, w.requests["r1"])
 			most := 1
 			if step == "mark" {
 				most = 2 // confirmed, not marked: a second wake-up message, which the row absorbs

@@ -12,10 +12,9 @@ import (
 	"mailproof/system/contract"
 )
 
-// lateMarker returns a bridge as notifyd configures it, and a function that gives it a batch of confirmations.
+// lateMarker returns a new bridge, and a function that gives it a batch of confirmations.
 func lateMarker(t *testing.T, w *world) (b *Bridge, confirm func(bookings ...int)) {
 	b = w.newBridge()
-	b.cfg.MarkWaiting = w.MarkPublished
 	return b, func(bookings ...int) {
 		var records []*kgo.Record
 		for _, n := range bookings {

@@ -92,7 +92,7 @@ func processAfterRepair(t *testing.T, pool *pgxpool.Pool, r *kgo.Record, repair 
 	quick := retry.Retrier{Backoff: retry.Backoff{First: time.Millisecond, Max: time.Millisecond}, Log: log}
 	b := New(Config{
 		Store: store, Parker: Holds{Pool: pool}, Alerts: newWorld(), Metrics: metrics.New(), Log: log, Retry: quick,
-		StaleAfter: 1e6 * time.Hour, Timeout: limit,
+		StaleAfter: 1e6 * time.Hour, Timeout: limit, CancelEach: store.CancelEach, MarkWaiting: store.MarkWaiting,
 	})
 	var tries, parked atomic.Int32
 	h := kafka.Handler{
