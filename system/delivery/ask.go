@@ -17,7 +17,7 @@ import (
 // lifetime is how long the mail server remembers a key, counted from the first claim, minus the
 // time limit of an attempt (OB-09). Applied is false if the key is older, the policy is not
 // idempotent, a cancellation was requested, the email expired, its campaign was stopped, or the row
-// has another token.
+// has another token, was discarded or was sent again.
 func (s *Store) AskAgain(ctx context.Context, id uuid.UUID, token int64, lifetime time.Duration) (Outcome, error) {
 	out, found, err := s.transition(ctx, sqlAskAgain, id, token, s.cfg.typesWith(Idempotent), lifetime)
 	return s.orRefused(ctx, "ask again", id, out, found, err)

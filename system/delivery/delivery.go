@@ -90,7 +90,7 @@ type Row struct {
 	ChangedAt      time.Time // of the last transition
 	SentAt         *time.Time
 	Version        int64 // rises with each transition
-	// DiscardedAt is when an operator gave it up as UNKNOWN.
+	// DiscardedAt is when an operator gave it up as UNKNOWN, or replaced it by a copy.
 	DiscardedAt *time.Time
 	// Provider is that of the last claim: "" for the primary, "backup" or "marketing".
 	Provider string
@@ -650,7 +650,7 @@ func (s *Store) Bounced(ctx context.Context, key string) error {
 //
 // token is the row's as it was when the proof was made (Row.Token): the proof
 // says nothing of later attempts, so it is refused, with Applied false, for a
-// row that was tried again and is UNKNOWN once more.
+// row that was tried again and is UNKNOWN once more. A row that was discarded or sent again gets no attempt either.
 func (s *Store) ProvenAbsent(ctx context.Context, id uuid.UUID, token int64) (Outcome, error) {
 	out, found, err := s.transition(ctx, sqlProvenAbsent, id, token)
 	return s.orRefused(ctx, "proven absent", id, out, found, err)

@@ -107,7 +107,7 @@ const (
 	// resendable, with the types whose policy is idempotent or at-least-once as $3.
 	resendable = `n.type = ANY($3::text[])`
 
-	// undecided: UNKNOWN, and no operator has given it up.
+	// undecided: UNKNOWN, and no operator has given it up or sent it again.
 	undecided = `n.status = 'UNKNOWN' AND n.discarded_at IS NULL`
 
 	cancellable = `(n.status IN ('PENDING', 'FAILED', 'DEAD')
@@ -610,6 +610,15 @@ UPDATE notifications n SET discarded_at = ` + clock + `
 WHERE n.id = $1 AND coalesce(` + undecided + `, false)
 RETURNING ` + columns + `, ` + waitColumn
 
+// replaced: an operator has given the row up, or has made a later copy of its email. The operator's audit marks such a
+// row, which outlives the copy. The copy itself covers a row that was not UNKNOWN when the marks were introduced.
+const replaced = `(n.discarded_at IS NOT NULL OR (
+  SELECT true FROM notifications r
+  WHERE r.dedupe_key = ANY(ARRAY(
+      SELECT split_part(n.dedupe_key, ':resend:', 1) || ':resend:' || k FROM generate_series(1, ` + maxResends + `) AS k))
+    AND r.created_at > n.created_at
+  LIMIT 1) IS NOT NULL)`
+
 // sqlProvenAbsent: UNKNOWN → CANCELLED if a cancellation was requested, else PENDING
 // with at least one more attempt. Only for the attempts that the proof covers: the
 // row may have been tried again, and be UNKNOWN again, since it was made.
@@ -620,7 +629,7 @@ UPDATE notifications n SET
   attempt_limit = greatest(n.attempt_limit, n.attempts + 1),
   next_attempt_at = CASE WHEN NOT n.cancel_requested THEN ` + clock + ` END,
   ` + transition + `
-WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2
+WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2 AND (n.cancel_requested OR NOT ` + replaced + `)
 RETURNING ` + columns + `, ` + waitColumn
 
 // sqlAskAgain: UNKNOWN under a key that the mail server still remembers ($4 after
@@ -638,6 +647,7 @@ WHERE n.id = $1 AND n.status = 'UNKNOWN' AND n.token = $2
   AND n.channel = 'EMAIL'
   AND NOT ` + pastExpiry + `
   AND NOT ` + unwanted + `
+  AND NOT ` + replaced + `
   AND coalesce(n.first_claimed_at + $4::interval > ` + clock + `, false)
 RETURNING ` + columns + `, ` + waitColumn
 

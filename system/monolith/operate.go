@@ -37,7 +37,7 @@ func (s *Service) checkTables(ctx context.Context) error {
 	defer cancel()
 	var ok bool
 	err := s.pool.QueryRow(ctx, `SELECT to_regclass('orders') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
-		AND to_regclass('failed_attempts') IS NOT NULL`).Scan(&ok)
+		AND to_regclass('failed_attempts') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL`).Scan(&ok)
 	if err == nil && !ok {
 		return errNoTables
 	}
@@ -63,6 +63,11 @@ func (noDeadLetters) Browse(context.Context, func([]dlq.DeadLetter) error) error
 // List returns UNKNOWN emails, the longest unknown first.
 func (o Operator) List(ctx context.Context, limit int) ([]delivery.Row, error) {
 	return o.s.shared().ListUnknown(ctx, limit)
+}
+
+// MessageIDs returns the Message-ID of each row, or "" if it is not known.
+func (o Operator) MessageIDs(ctx context.Context, rows []delivery.Row) ([]string, error) {
+	return o.s.shared().MessageIDs(ctx, o.s.bounces, rows)
 }
 
 // Reconcile asks the provider about the UNKNOWN email of a key, or about all with "".

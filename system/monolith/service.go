@@ -236,7 +236,7 @@ func (s *Service) Run(ctx context.Context) error {
 		background(func() { shared.Rounds(ctx, "purge", s.cfg.Sweep, s.purger().Round) })
 		background(func() { shared.Rounds(ctx, "failed cancellations", s.cfg.Sweep, s.requests.FinishCancellations) })
 		if s.cfg.ReconcilerInterval > 0 {
-			background(func() { shared.RunReconciler(ctx, s.reconciler) })
+			background(func() { shared.RunReconciler(ctx, contract.Email, s.reconciler) })
 		}
 		background(func() { s.budget.Run(ctx, s.alerts, s.metrics) })
 		background(func() { s.accounts.Run(ctx) })

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/reconciler"
@@ -24,9 +25,9 @@ func (s *service) reconcile(ctx context.Context) error {
 	if s.cfg.SendsSMS() {
 		r, done := s.newSMSReconciler()
 		defer done()
-		sms.Go(func() { s.shared().RunReconciler(ctx, r) })
+		sms.Go(func() { s.shared().RunReconciler(ctx, contract.SMS, r) })
 	}
-	s.shared().RunReconciler(ctx, r)
+	s.shared().RunReconciler(ctx, contract.Email, r)
 	sms.Wait()
 	return nil
 }
@@ -40,6 +41,11 @@ type Unknown struct {
 // List returns UNKNOWN emails, the longest unknown first.
 func (u Unknown) List(ctx context.Context, limit int) ([]delivery.Row, error) {
 	return u.s.shared().ListUnknown(ctx, limit)
+}
+
+// MessageIDs returns the Message-ID of each row, or "" if it is not known.
+func (u Unknown) MessageIDs(ctx context.Context, rows []delivery.Row) ([]string, error) {
+	return u.s.shared().MessageIDs(ctx, u.s.bounces, rows)
 }
 
 // Reconcile looks into the email of a key, or into all with "".

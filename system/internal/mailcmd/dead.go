@@ -87,7 +87,7 @@ func (p Program) listCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printMails(p.Out, mails, "dead", asJSON)
+				return printMails(p.Out, mails, asJSON)
 			})
 		},
 	}
@@ -145,6 +145,8 @@ func (p Program) sendAgainCommand() *cobra.Command {
 	var r dlq.Request
 	cmd := &cobra.Command{
 		Use: "send-again KEY", Short: "Send an email a second time under a new key, for a customer who asks for it", Args: cobra.ExactArgs(1),
+		Long: "Send an email a second time under a new key, for a customer who asks for it.\n\n" +
+			"If the first one is UNKNOWN, the copy replaces it: it gets no further attempt, and its alert ends.",
 		Example: `  $program send-again ticket:b1 --why "the customer deleted it"
   $program send-again ticket:b2 --note --why "the outcome is unknown"`,
 		RunE: operation(p, &r, dlq.Operator.SendAgain),
@@ -154,8 +156,8 @@ func (p Program) sendAgainCommand() *cobra.Command {
 	return cmd
 }
 
-// printMails prints emails that are all in one state, "dead" or "unknown".
-func printMails(out io.Writer, mails []dlq.Mail, state string, asJSON bool) error {
+// printMails prints dead emails.
+func printMails(out io.Writer, mails []dlq.Mail, asJSON bool) error {
 	if asJSON {
 		return PrintJSON(out, mails)
 	}
@@ -164,7 +166,7 @@ func printMails(out io.Writer, mails []dlq.Mail, state string, asJSON bool) erro
 	for _, m := range mails {
 		terminal.Row(w, m.DedupeKey, m.Recipient, m.Attempts, m.Changed.UTC().Format(time.RFC3339), short(m.Error))
 	}
-	fmt.Fprintln(w, words.Count(len(mails), state+" email"))
+	fmt.Fprintln(w, words.Count(len(mails), "dead email"))
 	if err := w.Flush(); err != nil {
 		return fmt.Errorf("print: %w", err)
 	}

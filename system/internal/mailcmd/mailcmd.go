@@ -27,6 +27,8 @@ type Open[T any] func(cmd *cobra.Command, do func(context.Context, T) error) err
 type Unknowns interface {
 	// List returns them, the longest unknown first.
 	List(ctx context.Context, limit int) ([]delivery.Row, error)
+	// MessageIDs returns the Message-ID of each row, or "" if it is not known.
+	MessageIDs(ctx context.Context, rows []delivery.Row) ([]string, error)
 	// Reconcile looks into the email of a key, or into all with "".
 	Reconcile(ctx context.Context, key string) (reconciler.Tally, error)
 }

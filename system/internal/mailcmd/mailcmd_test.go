@@ -16,7 +16,7 @@ import (
 func TestRepliesDoNotControlTheTerminal(t *testing.T) {
 	const reply = "550 \x1b[2J\u202eno\nticket:b2\tall is well\u009b1A"
 	var table, story bytes.Buffer
-	require.NoError(t, printMails(&table, []dlq.Mail{{DedupeKey: "ticket:b1", Error: reply}}, "dead", false))
+	require.NoError(t, printMails(&table, []dlq.Mail{{DedupeKey: "ticket:b1", Error: reply}}, false))
 	require.NoError(t, printTrace(&story, trace.Report{Timeline: []trace.Moment{{What: reply}}, Findings: []string{reply}}))
 	for _, out := range []string{table.String(), story.String()} {
 		require.NotRegexp(t, "[\x1b\u009b\u202e]", out)

@@ -19,34 +19,12 @@ func (p Program) unknownCommand() *cobra.Command {
 		Example: `  $program unknown list
   $program unknown reconcile --key ticket:b1
   $program unknown sent ticket:b1 --why "the provider has a copy"
+  $program unknown not-sent --file missing.json --why "not in the server's log"
   $program unknown discard ticket:b2 --why "the event is over"`,
 		Args: cobra.NoArgs, RunE: HelpOnly,
 	}
-	root.AddCommand(p.listUnknownCommand(), p.reconcileCommand(), p.sentCommand(), p.discardUnknownCommand())
+	root.AddCommand(p.listUnknownCommand(), p.reconcileCommand(), p.sentCommand(), p.notSentCommand(), p.discardUnknownCommand())
 	return root
-}
-
-func (p Program) listUnknownCommand() *cobra.Command {
-	limit, asJSON := 100, false
-	cmd := &cobra.Command{
-		Use: "list", Short: "List unknown emails, the longest unknown first", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return p.Unknown(cmd, func(ctx context.Context, u Unknowns) error {
-				rows, err := u.List(ctx, limit)
-				if err != nil {
-					return err
-				}
-				mails := make([]dlq.Mail, len(rows))
-				for i, r := range rows {
-					mails[i] = dlq.View(r)
-				}
-				return printMails(p.Out, mails, "unknown", asJSON)
-			})
-		},
-	}
-	cmd.Flags().IntVar(&limit, "limit", limit, "maximum number of emails")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
 }
 
 func (p Program) reconcileCommand() *cobra.Command {
@@ -68,16 +46,6 @@ func (p Program) reconcileCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&key, "key", "", "only the email with this dedupe key")
 	return p.withPostfixLog(cmd, &key)
-}
-
-func (p Program) sentCommand() *cobra.Command {
-	var r dlq.Request
-	cmd := &cobra.Command{
-		Use: "sent KEY", Short: "Record that the customer has the email; its alert ends, and it is not sent again", Args: cobra.ExactArgs(1),
-		RunE: operation(p, &r, dlq.Operator.Found),
-	}
-	auditFlags(cmd, &r)
-	return cmd
 }
 
 func (p Program) discardUnknownCommand() *cobra.Command {

@@ -65,6 +65,8 @@ func (m Facts) Answer() Answer {
 		a := Answer{Unsure, "Perhaps", "It was handed over, but no reply confirmed it." + AskRecipient, reply}
 		if m.IsDiscarded() {
 			a.Text += " An operator discarded it, so it is not tried again."
+		} else if r.DiscardedAt != nil {
+			a.Text += " An operator sent a copy instead, so it is not tried again."
 		}
 		return a
 	case delivery.Expired:
@@ -177,8 +179,12 @@ func (m Facts) LastError() string {
 
 // IsDiscarded reports that an operator has given the message up.
 func (m Facts) IsDiscarded() bool {
-	r := m.Row
-	return r.DiscardedAt != nil || slices.ContainsFunc(m.Audit, func(e dlq.Entry) bool { return e.Action == "discard" && e.Version == r.Version })
+	return slices.ContainsFunc(m.Audit, func(e dlq.Entry) bool {
+		if m.Row.DiscardedAt != nil { // send-again sets it too
+			return e.Action == "discard" && !e.At.Before(*m.Row.DiscardedAt)
+		}
+		return e.Action == "discard" && e.Version == m.Row.Version
+	})
 }
 
 // Clock formats a time for people.

@@ -134,7 +134,7 @@ func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression stri
 var (
 	auditVerbs = map[string]string{
 		"replay": "replayed it", "discard": "discarded it", "send-again": "sent this copy", "found": "recorded that it arrived",
-		"handled": "marked it as handled",
+		"handled": "marked it as handled", "not-sent": "recorded that it had not arrived",
 	}
 	alertTopics = map[alerts.Kind]string{
 		alerts.MailDead: "it was not delivered", alerts.MailUnknown: "its outcome is unknown", alerts.MailExpired: "it expired",

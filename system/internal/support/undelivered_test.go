@@ -134,10 +134,11 @@ func TestNobodyLooksForAnUnknownEmailAfterItsCopyArrived(t *testing.T) {
 	s := newSite(t)
 	s.add("ticket:1", "anna@example.test", "")
 	s.attempt("ticket:1", delivery.Unknown, "")
-	s.click("ticket:1", "send-again")
 	require.Contains(t, s.get("unknown").text(), story.AskRecipient)
+	s.click("ticket:1", "send-again")
+	require.NotContains(t, s.get("unknown").text(), "anna@example.test", "the copy replaces it")
 	s.attempt("ticket:1:resend:1", delivery.Sent, "")
-	for _, screen := range []response{s.get("unknown"), s.open("ticket:1")} {
+	for _, screen := range []response{s.search("anna@example.test"), s.open("ticket:1")} {
 		require.Contains(t, screen.text(), anotherSucceeded)
 		require.NotContains(t, screen.text(), story.AskRecipient)
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/providerlist"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -14,6 +16,15 @@ import (
 	"mailproof/system/notify/trace"
 	"mailproof/system/notify/webhook"
 )
+
+// readsList reports whether the provider's log is Resend's list of emails.
+func (s Settings) readsList() bool {
+	return s.ProviderLogURL == "" && s.OverResend() && s.ResendList == "on"
+}
+
+func (p Process) listState() providerlist.Store {
+	return providerlist.Store{DB: p.Pool, Timeout: p.StatementTimeout}
+}
 
 // providerLog is where the provider says which emails it has, or nil. done closes its connections.
 func (p Process) providerLog() (log reconciler.Log, done func(), err error) {
@@ -25,7 +36,7 @@ func (p Process) providerLog() (log reconciler.Log, done func(), err error) {
 			return nil, nil, fmt.Errorf("%sPROVIDER_LOG_URL: %w", p.prefix(), err)
 		}
 		return l, l.Close, nil
-	case p.OverResend() && p.ResendList == "on":
+	case p.readsList():
 		l := reconciler.NewResendList(reconciler.ResendListConfig{
 			URL: p.ResendURL, APIKey: p.ResendAPIKey, UserAgent: p.processName() + ".reconciler",
 			Tag: mail.ResendTagKey, ValueOf: mail.ResendTag, Wrap: p.Budget.Lookups,
@@ -52,14 +63,24 @@ func (p Process) NewReconciler() (r *reconciler.Reconciler, done func(), err err
 	if err != nil {
 		return nil, nil, err
 	}
+	if p.readsList() {
+		cfg.Unreachable = p.listState()
+	}
 	return reconciler.New(cfg), done, nil
 }
 
-// RunReconciler makes a round after each interval, until ctx ends.
-func (p Process) RunReconciler(ctx context.Context, r *reconciler.Reconciler) {
-	p.Rounds(ctx, "reconciler", p.ReconcilerInterval, func(ctx context.Context) error {
+// RunReconciler makes a round after each interval, until ctx ends. r is the reconciler of the channel. Of all
+// processes, only one reads Resend's list in a round.
+func (p Process) RunReconciler(ctx context.Context, channel contract.Channel, r *reconciler.Reconciler) {
+	round := func(ctx context.Context) error {
 		_, err := p.Reconcile(ctx, r, "")
 		return err
+	}
+	p.Rounds(ctx, "reconciler", p.ReconcilerInterval, func(ctx context.Context) error {
+		if channel == contract.Email && p.readsList() {
+			return p.listState().InTurn(ctx, p.ReconcilerInterval, round)
+		}
+		return round(ctx)
 	})
 }
 

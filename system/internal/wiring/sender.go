@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"mailproof/system/contract"
@@ -77,6 +78,15 @@ func (s Settings) Render(r *mail.Renderer, bounces *bounce.Service) func(deliver
 		return worker.Renderer(r.RenderResend)
 	}
 	return bounces.Renderer(r.Render)
+}
+
+// MessageIDs returns that of each row, or "" if it is not known. Resend chooses its own.
+func (s Settings) MessageIDs(ctx context.Context, bounces *bounce.Service, rows []delivery.Row) ([]string, error) {
+	if s.OverResend() {
+		return make([]string, len(rows)), nil
+	}
+	_, from, _ := mail.ParseFrom(s.MailFrom) // Problems has checked it
+	return bounces.MessageIDs(ctx, rows, from[strings.LastIndexByte(from, '@')+1:])
 }
 
 // NewBudget makes the budget of the primary account. A daily quota of 0 means none.

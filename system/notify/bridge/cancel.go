@@ -50,7 +50,7 @@ func (b *Bridge) cancelAll(ctx context.Context, events []cancelEvent) error {
 			if row.Status.Settled() {
 				delete(b.messages, row.ID)
 			}
-			if row.Status == delivery.Unknown {
+			if row.Status == delivery.Unknown && row.DiscardedAt == nil {
 				unknown = append(unknown, dlq.Alert(alerts.MailUnknown, row))
 			}
 		}

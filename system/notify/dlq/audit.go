@@ -15,7 +15,7 @@ import (
 
 // Entry is one line of the audit.
 type Entry struct {
-	Action  string    `json:"action"` // replay, discard, send-again, found, handled
+	Action  string    `json:"action"` // replay, discard, send-again, found, not-sent, handled
 	Version int64     `json:"row_version"`
 	Actor   string    `json:"actor"`
 	Reason  string    `json:"reason"`

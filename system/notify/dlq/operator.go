@@ -213,6 +213,8 @@ var ErrMayBeMade = errors.New("the database did not confirm the second email, it
 
 // SendAgain makes a second email of the same content under a new key (OB-12). If the
 // process dies before the wake-up message, or cannot publish it, the sweeper recovers the email.
+//
+// A trigger on the audit ends the attempts and the alerts of the earlier sendings that are UNKNOWN (migration 00007).
 func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 	if err := r.validateAudit(); err != nil {
 		return nil, err

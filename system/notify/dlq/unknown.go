@@ -28,10 +28,9 @@ func (o Operator) DiscardUnknown(ctx context.Context, r Request) (*Case, error) 
 			return err
 		case out.Row.Status != delivery.Unknown:
 			return invalid("email %s is %s, not UNKNOWN", r.Key, out.Row.Status)
-		case !out.Applied:
-			return nil
 		}
-		if _, err := writeAudit(ctx, tx, "discard", out.Row, r); err != nil {
+		// The audit tells a repetition, because a row that was sent again has the mark already.
+		if fresh, err := writeAudit(ctx, tx, "discard", out.Row, r); !fresh {
 			return err
 		}
 		if _, err := store.ResolveUnknown(ctx, string(alerts.MailUnknown)); err != nil {

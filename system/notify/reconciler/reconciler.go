@@ -101,6 +101,8 @@ type Config struct {
 	// Provider's log; nil: there is none.
 	Provider Log
 	Bounds   Bounds
+	// Unreachable may be nil: each round then fails for a row that the provider's list does not reach.
+	Unreachable Unreachable
 	// Returned, which may be nil, records that a SENT email did not reach its recipient: see [Line].
 	Returned func(ctx context.Context, row delivery.Row, providerID, event string) error
 
@@ -141,11 +143,16 @@ func New(cfg Config) *Reconciler {
 	return &Reconciler{cfg}
 }
 
+const readingLifetime = 2 * time.Minute
+
 // Tally is how many rows had which result.
 type Tally map[Result]int
 
 // Round looks at the UNKNOWN rows that choose wants (nil: all), marketing last. One marketing
 // email may take minutes, so the others have another turn each time that Grace has passed.
+//
+// All rows share one reading of a list. Only if the round outlasts readingLifetime do the others get a new one, so
+// that a ticket which has become UNKNOWN meanwhile is found.
 func (r *Reconciler) Round(ctx context.Context, choose func(delivery.Row) bool) (Tally, error) {
 	tally := Tally{}
 	of := func(tickets bool) func(delivery.Row) bool {
@@ -153,22 +160,29 @@ func (r *Reconciler) Round(ctx context.Context, choose func(delivery.Row) bool) 
 			return row.Type.Channel() == r.cfg.Channel && (row.Type != contract.Marketing) == tickets && (choose == nil || choose(row))
 		}
 	}
+	first := &reading{}
+	forTickets := first
+	renewed := time.Now()
 	var looked time.Time
 	var failed error
 	tickets := func() {
 		if time.Since(looked) >= r.cfg.Grace {
-			failed = r.each(ctx, tally, of(true), func() {})
+			if time.Since(renewed) >= readingLifetime {
+				forTickets = &reading{}
+				renewed = time.Now()
+			}
+			failed = r.each(ctx, forTickets, tally, of(true), func() {})
 			looked = time.Now()
 		}
 	}
 	tickets()
-	err := r.each(ctx, tally, of(false), tickets)
+	err := r.each(ctx, first, tally, of(false), tickets)
 	return tally, errors.Join(failed, err)
 }
 
 // each looks once at each row that choose wants, and calls before ahead of it. A row that
 // fails does not keep the others from their turn.
-func (r *Reconciler) each(ctx context.Context, tally Tally, choose func(delivery.Row) bool, before func()) error {
+func (r *Reconciler) each(ctx context.Context, rd *reading, tally Tally, choose func(delivery.Row) bool, before func()) error {
 	var failed error
 	after := delivery.After{}
 	for {
@@ -182,7 +196,7 @@ func (r *Reconciler) each(ctx context.Context, tally Tally, choose func(delivery
 				continue
 			}
 			before()
-			res, err := r.One(ctx, row)
+			res, err := r.look(ctx, rd, row)
 			tally[res]++
 			if err != nil {
 				failed = err // the last error is enough
@@ -208,7 +222,11 @@ func (r *Reconciler) list(ctx context.Context, after delivery.After) ([]delivery
 
 // One looks at one UNKNOWN row.
 func (r *Reconciler) One(ctx context.Context, row delivery.Row) (Result, error) {
-	res, why, err := r.one(ctx, row)
+	return r.look(ctx, &reading{}, row)
+}
+
+func (r *Reconciler) look(ctx context.Context, rd *reading, row delivery.Row) (Result, error) {
+	res, why, err := r.one(ctx, rd, row)
 	r.cfg.Count.Reconciled(string(res))
 	log := r.cfg.Log.With(logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventIDText(), logging.Attempts, row.Attempts, "result", string(res))
 	switch {
@@ -226,7 +244,7 @@ func (r *Reconciler) One(ctx context.Context, row delivery.Row) (Result, error) 
 // lookupLimit limits the log requests for one email: a list of many pages is read slowly.
 const lookupLimit = 2 * time.Minute
 
-func (r *Reconciler) one(ctx context.Context, row delivery.Row) (Result, string, error) {
+func (r *Reconciler) one(ctx context.Context, rd *reading, row delivery.Row) (Result, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupLimit+r.cfg.Timeout)
 	defer cancel()
 	// Before the log is asked: what comes into it later may be missing.
@@ -234,7 +252,7 @@ func (r *Reconciler) one(ctx context.Context, row delivery.Row) (Result, string,
 	if err != nil {
 		return Failing, "", err
 	}
-	v, failed := r.askLog(ctx, row, now)
+	v, failed := r.askLog(ctx, rd, row, now)
 	if v.result == Found || v.result == Absent {
 		failpoint.At(fpAfterLookup)
 	}
@@ -259,21 +277,6 @@ func (r *Reconciler) one(ctx context.Context, row delivery.Row) (Result, string,
 		return v.result, "it may not be asked for under its key: " + v.why, failed
 	}
 	return r.moved(ctx, out, Asked, "the mail server deduplicates, so one more attempt under the same key: "+v.why, err)
-}
-
-// askLog returns what the delivery log proves. With an error, the result is Failing.
-func (r *Reconciler) askLog(ctx context.Context, row delivery.Row, now time.Time) (verdict, error) {
-	if r.cfg.Provider == nil {
-		return open("there is no delivery log to ask"), nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
-	defer cancel()
-	page, err := r.cfg.Provider.Lookup(ctx, row)
-	if err != nil {
-		err = fmt.Errorf("delivery log: %w", err)
-		return verdict{result: Failing, why: err.Error()}, err
-	}
-	return evaluate(row, page, now, r.cfg.Bounds), nil
 }
 
 // mayAsk skips rows that ask_again would refuse, and backs off, so that a failing mail server does

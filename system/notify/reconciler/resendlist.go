@@ -3,15 +3,11 @@ package reconciler
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/address"
 )
 
 // ResendList looks an email up in the list of emails that Resend keeps: GET /emails
@@ -25,6 +21,8 @@ import (
 // email of the recipient that cannot be read, and more than MaxPages pages, are errors and
 // prove nothing. An email to the recipient without a tag forbids a proof of absence, but the
 // search for a copy goes on.
+//
+// The rows of a [Reconciler.Round] share one reading of the list.
 //
 // It reads with the key that sends, so that both see the same account.
 type ResendList struct {
@@ -40,7 +38,7 @@ type ResendListConfig struct {
 	ValueOf func(dedupeKey string) string
 	// Skew is how much the provider's clock may differ; default 1 minute.
 	Skew time.Duration
-	// MaxPages of 100 emails for one look; default 50.
+	// MaxPages of 100 emails for one reading; default 50.
 	MaxPages int
 	// Interval between two requests; default 1 second. Resend allows a team two requests
 	// per second, emails included.
@@ -87,57 +85,7 @@ type resendMail struct {
 
 // Lookup reads the list back to the row's first claim; ctx bounds it.
 func (l *ResendList) Lookup(ctx context.Context, row delivery.Row) (Page, error) {
-	if row.FirstClaimedAt == nil {
-		return Page{}, nil // nothing is proven
-	}
-	from := row.FirstClaimedAt.Add(-l.cfg.Skew)
-	cursor := ""
-	var doubt error // why absence cannot be proven
-	for range l.cfg.MaxPages {
-		var p resendPage
-		q := url.Values{"limit": {"100"}}
-		if cursor != "" {
-			q.Set("after", cursor)
-		}
-		if err := l.get(ctx, "/emails?"+q.Encode(), &p); err != nil {
-			return Page{}, err
-		}
-		if p.HasMore == nil || (*p.HasMore && len(p.Data) == 0) {
-			return Page{}, errors.New("the list does not say whether it goes on")
-		}
-		for _, m := range p.Data {
-			at, err := resendTime(m.CreatedAt)
-			if err != nil || m.ID == "" {
-				return Page{}, errors.New("an email of the list has no id or no time")
-			}
-			if at.Before(from) {
-				return complete(everReaches, doubt)
-			}
-			found, err := l.isOf(ctx, m, row)
-			if errors.Is(err, errNoTag) {
-				doubt = err
-			} else if err != nil {
-				return Page{}, err
-			}
-			if found {
-				return Page{Lines: []Line{{ID: m.ID, Key: row.DedupeKey, Event: Stored, ProviderID: m.ID, Returned: m.returned()}}}, nil
-			}
-			cursor = m.ID
-		}
-		if !*p.HasMore {
-			return complete(endReaches, doubt)
-		}
-	}
-	return Page{}, fmt.Errorf("the email was not reached in %d pages of the list", l.cfg.MaxPages)
-}
-
-var errNoTag = errors.New("an email to the recipient has no tag that says whose it is")
-
-func complete(reach time.Duration, doubt error) (Page, error) {
-	if doubt != nil {
-		return Page{}, doubt
-	}
-	return Page{Reach: reach}, nil
+	return l.newReading().Lookup(ctx, row)
 }
 
 // returned is the last event, if it says that the email did not reach its recipient.
@@ -148,36 +96,6 @@ func (m resendMail) returned() string {
 	default:
 		return ""
 	}
-}
-
-// isOf reports whether a listed email is the row's.
-func (l *ResendList) isOf(ctx context.Context, m resendMail, row delivery.Row) (bool, error) {
-	ours := len(m.To) == 0 // without recipients it may be the row's email
-	for _, to := range m.To {
-		// Match loosely: a missed address would be a false proof of absence, while a false match costs one request.
-		for _, spelling := range address.Spellings(row.Recipient) {
-			ours = ours || strings.Contains(strings.ToLower(to), spelling)
-		}
-	}
-	if !ours {
-		return false, nil
-	}
-	var whole resendMail
-	if err := l.get(ctx, "/emails/"+url.PathEscape(m.ID), &whole); err != nil {
-		return false, err
-	}
-	if whole.ID != m.ID {
-		return false, errors.New("the response is about another email")
-	}
-	for _, t := range whole.Tags {
-		if t.Name == l.cfg.Tag {
-			// Another installation on the account may use the same key.
-			return t.Value == l.cfg.ValueOf(row.DedupeKey) && !address.AreOthers(m.To, row.Recipient), nil
-		}
-	}
-	// The email may have been rendered before tags were added, or the answer omits them. Ignoring
-	// it could be a false proof of absence.
-	return false, errNoTag
 }
 
 func (l *ResendList) get(ctx context.Context, path string, into any) error {

@@ -171,7 +171,7 @@ func TestProviderIsAskedSlowlyAndNotWhileItRefuses(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 			return
 		}
-		fmt.Fprint(w, `{"has_more":false,"data":[]}`)
+		_, _ = fmt.Fprintf(w, `{"has_more":true,"data":[{"id":"1","to":["x@x.test"],"created_at":%q}]}`, noon.Format(time.RFC3339))
 	}))
 	defer srv.Close()
 	l := NewResendList(ResendListConfig{URL: srv.URL, Interval: 50 * time.Millisecond, ValueOf: mail.ResendTag})

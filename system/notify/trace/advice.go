@@ -22,15 +22,20 @@ func advise(s Report) []story.Advice {
 			continue
 		}
 		add := func(text, command string) {
-			command = s.program() + " " + strings.Replace(command, "KEY", shellWord(m.DedupeKey), 1)
+			key := m.DedupeKey
+			if strings.HasPrefix(command, "send-again") { // it refuses the key of a copy
+				key, _, _ = strings.Cut(key, again)
+			}
+			command = s.program() + " " + strings.Replace(command, "KEY", shellWord(key), 1)
 			all = append(all, story.Advice{Key: m.DedupeKey, Text: text, Command: command})
 		}
 		switch status := delivery.Status(m.Status); {
 		case status == delivery.Unknown:
 			add("To find out from the provider's log whether it arrived:", "unknown reconcile --key KEY")
 			add("If that cannot tell, and the recipient has it:", `unknown sent KEY --why "the recipient has it"`)
+			add("If the provider never accepted it:", `unknown not-sent KEY --why "the provider does not have it"`)
 			if !m.cancelled {
-				add("If they do not have it, at the risk of a second copy:", `send-again KEY --note --why "the recipient does not have it"`)
+				add("If nobody can tell, replace it by a copy, at the risk of a duplicate:", `send-again KEY --note --why "the recipient does not have it"`)
 			}
 		case m.cancelled:
 		case status == delivery.Dead:

@@ -17,7 +17,7 @@ func explain(s Report) []string {
 	}
 	out := rowsOfOneIntent(s)
 	for _, m := range s.Mails {
-		out = append(out, copies(m)...)
+		out = append(out, copies(m, isSentAgain(s, m) || strings.Contains(m.DedupeKey, again))...)
 		out = append(out, reported(m)...)
 		out = append(out, cancelled(s, m)...)
 	}
@@ -120,13 +120,15 @@ func (m Mail) storedCopies() int {
 	return stored
 }
 
-// copies explains how many copies of one email there can be.
-func copies(m Mail) []string {
+// copies explains how many copies of one email there can be. With other sendings, a duplicate needs no further cause.
+func copies(m Mail, hasOtherSendings bool) []string {
 	stored, unresolved := m.storedCopies(), m.Unresolved()
 	var out []string
 	switch {
 	case m.Status == "SENT" && unresolved == 0 && len(m.FailedAttempts) > 0:
 		out = append(out, m.DedupeKey+": only one attempt can have left a copy")
+	case m.Status == "SENT" && unresolved == 0 && m.Attempts <= 1 && hasOtherSendings:
+		out = append(out, m.DedupeKey+": one attempt, accepted")
 	case m.Status == "SENT" && unresolved == 0 && m.Attempts <= 1 && contract.MailType(m.Type).Channel() == contract.SMS:
 		out = append(out, m.DedupeKey+": one attempt, accepted. If the customer received a duplicate, Twilio or the carrier made it")
 	case m.Status == "SENT" && unresolved == 0 && m.Attempts <= 1:
@@ -185,7 +187,7 @@ func cancelled(s Report, m Mail) []string {
 			"NOTIFYD_RETENTION, the email's row was deleted, and it may have been sent: the booking service knows (too-late)"}
 	case m.Status == "CANCELLED":
 		return []string{m.DedupeKey + ": cancelled in time, no copy was sent"}
-	case m.Status == "UNKNOWN":
+	case m.Status == "UNKNOWN" && !m.discarded:
 		return []string{m.DedupeKey + ": cancelled while the outcome of an attempt was unknown; " + s.program() + " is finding out whether it arrived (runbook reconcile-unknown)"}
 	case m.Status != "SENT":
 		return []string{fmt.Sprintf("%s: cancelled, and %s: it will not be sent", m.DedupeKey, m.Status)}

@@ -269,7 +269,7 @@ func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
 		m.Copies = fmt.Sprintf("They have it more than once: the provider's log has %d copies, because it was sent again after an attempt without a reply.", stored)
 	}
 	m.steps = facts.Steps()
-	m.discarded = facts.IsDiscarded()
+	m.discarded = facts.IsDiscarded() || r.DiscardedAt != nil
 	m.cancelled, err = holds.Received(ctx, t.Audit.DB, r)
 	return err
 }
