@@ -111,3 +111,12 @@ func TestRecordsThatKafkaHasLostAreReported(t *testing.T) {
 	require.EqualValues(t, 1, loss.ResetTo)
 	require.Same(t, loss, <-losses, "a report that fails is repeated")
 }
+
+// A tool that resets a group commits without an epoch.
+func TestACommitWithoutAnEpochAtTheStartLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	partition := kgo.FetchPartition{LogStartOffset: 15, Records: []*kgo.Record{{Offset: 15}}}
+	fetches := kgo.Fetches{{Topics: []kgo.FetchTopic{{Partitions: []kgo.FetchPartition{partition}}}}}
+	require.Empty(t, findGaps(map[int32]kgo.EpochOffset{0: {Epoch: -1, Offset: 15}}, fetches))
+	require.Equal(t, []gap{{next: noOffset, start: 15}}, findGaps(nil, fetches))
+}
