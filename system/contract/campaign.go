@@ -89,5 +89,5 @@ func CampaignKey(id, recipient string) string {
 // "+tags" are kept because their meaning depends on the server, and domains are not mapped to
 // ASCII. Only the key uses the result: the email goes to the address as it was given.
 func NormaliseRecipient(recipient string) string {
-	return strings.ToLower(strings.TrimSpace(recipient))
+	return strings.Map(stableLower, strings.TrimSpace(recipient))
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Request asks for one notification: the body of POST /notifications, and part of a [RequestEvent].
@@ -111,6 +112,8 @@ func checkHeader(field, value string) error {
 	switch {
 	case len(value) > maxBytes:
 		return fmt.Errorf("%s has %d bytes, the limit is %d", field, len(value), maxBytes)
+	case !utf8.ValidString(value):
+		return fmt.Errorf("%s is not UTF-8", field)
 	case strings.Contains(value, "\x00"):
 		return fmt.Errorf("%s holds the character U+0000, which no database text can", field)
 	}
@@ -144,6 +147,9 @@ func (r Request) checkAttachments() error {
 		}
 		if strings.Contains(a.Filename+a.ContentType+a.ContentID, "\x00") {
 			return fmt.Errorf("attachments[%d] has the character U+0000 in its name, type or id", i)
+		}
+		if !utf8.ValidString(a.Filename + " " + a.ContentType + " " + a.ContentID) {
+			return fmt.Errorf("attachments[%d] has a name, type or id that is not UTF-8", i)
 		}
 		size += len(a.Content)
 	}

@@ -137,3 +137,34 @@ func TestBuiltInTemplatesRenderAsIn2d12db98(t *testing.T) {
 	}
 	require.Equal(t, "017063d1b785106fefc2509cd4801ac0dfe5dddf990401456e2d7fc1b3c67c81", fmt.Sprintf("%x", sum.Sum(nil)))
 }
+
+// After a crash, a build of another Go may render an email again, and Resend refuses a repeated key with another body.
+// The expected value is that of 90a51c68, built with Go 1.26.
+func TestEmailsAreTheSameWithEachGo(t *testing.T) {
+	t.Parallel()
+	const text = `é <b>&'\"\\\/ \u2028\u2029\u0085\ufeff \b\f\r\n\t\u0001\u007f \ud83d\ude00\ud800 \ufffd`
+	r := files{
+		"reset.en.txt": textFile("{{.v}}", "{{.v}} {{slice .v 0 1}} {{range .n}}{{.}} {{end}}\u2028\x7f\f"),
+		"reset.en.html": `<a href="/?v={{.v}}" title="{{.v}}">{{.v}}</a>` +
+			`<script type="application/ld+json">[{{.v}}, "{{.v}}"]</script>`,
+	}.renderer(t)
+	request := reset(`{"v":"` + text + `","n":[1e21,1E-7,-0,0.10]}`)
+	request.To = "bob@Bücher.test"
+	request.Name = "Zoë \xff <&>"
+	ticket := rendering()
+	ticket.Data.Name = "a\xff\xe2\x82b"
+	offer := mail.Rendering{
+		Template: "offer", DedupeKey: "k", To: "bob@example.com",
+		Campaign: contract.CampaignData{Headline: "H\xff", Text: "T\xff\u2028"},
+	}
+	sum := sha256.New()
+	for _, in := range []mail.Rendering{request, ticket, offer} {
+		in.Date = time.Unix(1e9, 0).UTC()
+		for _, render := range []func(mail.Rendering) (mail.Message, error){r.Render, r.RenderResend} {
+			m, err := render(in)
+			require.NoError(t, err)
+			sum.Write(m.Bytes)
+		}
+	}
+	require.Equal(t, "47233bf55235f5bb57e14f6c55bced68a01a9fee3a88faf071371faf734f20cc", fmt.Sprintf("%x", sum.Sum(nil)))
+}
