@@ -63,7 +63,8 @@ func (s *Schedule) decode(body []byte) error {
 		return atLine(body, syntax.Offset, fmt.Errorf("this is no JSON: %w", syntax))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return atLine(body, wrong.Offset, wrongType(wrong))
+		mismatch, _ := jsonc.FindMismatch(err, body, form)
+		return atLine(body, wrong.Offset, wrongType(mismatch.Field, wrong))
 	}
 	var mistake error
 	s.ignoredFields, mistake = checkFields(body, form)
@@ -88,16 +89,15 @@ func atLine(body []byte, offset int64, err error) error {
 	return fmt.Errorf("line %d: %w", 1+bytes.Count(body[:max(0, offset-1)], []byte("\n")), err)
 }
 
-func wrongType(e *json.UnmarshalTypeError) error {
+func wrongType(field string, e *json.UnmarshalTypeError) error {
 	want := map[reflect.Kind]string{
 		reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a string", reflect.Bool: "true or false",
 		reflect.Float64: "a number", reflect.Int: "a whole number", reflect.Uint64: "a whole number from 0 on",
 	}[e.Type.Kind()]
-	if e.Field == "" {
+	if field == "" {
 		return fmt.Errorf("a schedule is %s, found %s", want, e.Value)
 	}
-	field := strings.TrimPrefix(e.Field, "scheduleFields.")
-	if field == "customers" && e.Type.Kind() == reflect.Slice {
+	if strings.EqualFold(field, "customers") && e.Type.Kind() == reflect.Slice {
 		want = `a list, or an object such as {"count": 100, "per_second": 10}`
 	}
 	return fmt.Errorf("%s must be %s, found %s", field, want, e.Value)

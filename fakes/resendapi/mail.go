@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"mailproof/fakes/ledger"
+	"mailproof/internal/jsonc"
 )
 
 // Resend's limits.
@@ -176,8 +178,8 @@ func parse(body []byte, batch bool) ([]*mail, *APIError) {
 		return []*mail{m}, err
 	}
 	var raws list[json.RawMessage]
-	if err := json.Unmarshal(body, &raws); err != nil {
-		return nil, badJSON(err)
+	if err := readJSON(body, &raws); err != nil {
+		return nil, err
 	}
 	if len(raws) == 0 || len(raws) > maxBatch {
 		return nil, must(422, "validation_error").saying("A batch must hold between 1 and %d emails, not %d.", maxBatch, len(raws))
@@ -196,7 +198,7 @@ func parse(body []byte, batch bool) ([]*mail, *APIError) {
 // parseOne reads an email. One with too many recipients loses them, because the ledger has a row for each.
 func parseOne(body []byte) (*mail, *APIError) {
 	m := &mail{raw: body}
-	err := badJSON(json.Unmarshal(body, m))
+	err := readJSON(body, m)
 	if n := len(m.To) + len(m.Cc) + len(m.Bcc); n > maxRecipients {
 		m.To, m.Cc, m.Bcc = nil, nil, nil
 		return m, must(422, "validation_error").saying("The email has %d recipients, the limit is %d.", n, maxRecipients)
@@ -204,7 +206,8 @@ func parseOne(body []byte) (*mail, *APIError) {
 	return m, err
 }
 
-func badJSON(err error) *APIError {
+func readJSON(body []byte, into any) *APIError {
+	err := json.Unmarshal(body, into)
 	if err == nil {
 		return nil
 	}
@@ -212,12 +215,11 @@ func badJSON(err error) *APIError {
 		return refused
 	}
 	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) || strings.Contains(err.Error(), "unexpected end") {
+	if errors.As(err, &syntax) {
 		return must(400, "validation_error").saying("The request body is not valid JSON: %s.", err)
 	}
-	var kind *json.UnmarshalTypeError
-	if errors.As(err, &kind) {
-		return must(422, "validation_error").saying("Invalid `%s` field: it must not be a %s.", kind.Field, kind.Value)
+	if wrong, ok := jsonc.FindMismatch(err, body, reflect.TypeOf(into)); ok {
+		return must(422, "validation_error").saying("Invalid `%s` field: it must not be a %s.", wrong.Field, wrong.Found)
 	}
 	return must(422, "validation_error").saying("%s: %s.", must(422, "validation_error").Message, err)
 }

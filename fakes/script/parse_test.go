@@ -50,6 +50,8 @@ func TestAMistakeInRulesIsNamedWithItsLine(t *testing.T) {
 		{`"drop"}}`, `"drop"}`, "line 5", "bracket"},
 		{"\n]", "", "line 4", "ends too early"},
 		{`#//a`, `\d`, "line 2", "backslash"},
+		{`#//a`, "\\u1\n\n", "line 2", "backslash"},
+		{`#//a`, "a\tb", "line 2", "a tab"},
 		{`#//a`, "j\xfcrgen", "line 2", "not UTF-8"},
 		{`"code": 451`, `"code": "busy"`, "line 3", `action.code must be a whole number, not "busy"`},
 		{`"code": 451`, `"for": 5`, "line 3", "with its unit"},

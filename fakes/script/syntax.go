@@ -18,7 +18,13 @@ func syntaxMistake(text []byte) (int, string) {
 	if strings.Contains(syntax.Error(), "unexpected end") {
 		return len(bytes.TrimRight(text, " \t\r\n")), "the text ends too early: a closing } or ] is missing"
 	}
-	at := int(syntax.Offset) - 1
+	// Go 1.26 stops after the first byte of the mistake, and 1.27 after the whole character or escape.
+	read := text[:syntax.Offset]
+	if strings.Contains(syntax.Error(), "escape") {
+		return bytes.LastIndexByte(read, '\\'), `a backslash inside quotes must be written \\`
+	}
+	_, size := utf8.DecodeLastRune(read)
+	at := len(read) - size
 	found, _ := utf8.DecodeRune(text[at:])
 	return at, causeOf(syntax.Error(), found)
 }
@@ -31,12 +37,10 @@ func causeOf(complaint string, found rune) string {
 		return "this is not a text file"
 	case says("exceeded max depth"):
 		return "too many brackets inside each other"
-	case says("in string literal") && found == '\t':
+	case says("in string") && found == '\t':
 		return `a tab inside quotes must be written \t`
-	case says("in string literal"):
+	case says("in string"):
 		return "a closing quote is missing"
-	case says("escape"):
-		return `a backslash inside quotes must be written \\`
 	case strings.ContainsRune("'`“”„‘’«»", found):
 		return fmt.Sprintf(`JSON needs straight double quotes ("), not %c`, found)
 	case says("after top-level value"):

@@ -3,6 +3,7 @@ package contract
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,6 +90,10 @@ func eachMember(raw []byte, what string, places map[string]any) error {
 func memberError(name string, place any, err error) error {
 	if _, isTime := place.(**time.Time); isTime {
 		return fmt.Errorf("%s must be a time with its zone, such as 2030-01-31T09:00:00Z", name)
+	}
+	_, isBytes := place.(*[]byte)
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok && isBytes { // Go 1.27 wraps it in a type error
+		return fmt.Errorf("%s: %w", name, corrupt)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names types of this program
 		return fmt.Errorf("%s must not be a JSON %.100s", name, wrong.Value)

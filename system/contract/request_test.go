@@ -46,7 +46,7 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		with(`"send_after":"2030-01-31T09:00:00"`):         "send_after must be a time with its zone",
 		with(`"send_after":"9999-01-31T09:00:00Z"`):        "send_after is later",
 		with(`"attachments":[{"name":"a"}]`):               `attachments: file 1: unknown field "name"`,
-		with(`"attachments":[{"content":"%"}]`):            "content: illegal base64",
+		with(`"attachments":[{"content":"%"}]`):            "attachments: file 1: content: illegal base64",
 		with(`"attachments":[{"filename":"a"}]`):           "content is empty",
 
 		with(`"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-01-31T10:00:00+01:00"`):  "later than send_after",

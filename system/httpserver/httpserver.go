@@ -30,6 +30,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"mailproof/system/internal/jsonfields"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/terminal"
 )
@@ -246,7 +247,7 @@ func ReadJSON(body io.Reader, into any) error {
 	}
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) { // its text names types of this program
-		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(wrong.Field, "the body"), wrong.Value)
+		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(jsonfields.Refused(wrong), "the body"), wrong.Value)
 	}
 	return err
 }

@@ -249,13 +249,15 @@ const secret = "0123456789abcdefABCDEF"
 func TestReadJSONNamesWhatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	for body, named := range map[string]string{
-		`{"order": {"name": 7}}`: "order.name must not be a JSON number",
-		`[]`:                     "the body must not be a JSON array",
-		"{\"order\": \"\xff\"}":  "not UTF-8",
+		`{"order": {"name": 7}}`:          "order.name must not be a JSON number",
+		`{"order": {"seats": ["A1", 7]}}`: "order.seats must not be a JSON number",
+		`[]`:                              "the body must not be a JSON array",
+		"{\"order\": \"\xff\"}":           "not UTF-8",
 	} {
 		var into struct {
 			Order struct {
-				Name string `json:"name"`
+				Name  string   `json:"name"`
+				Seats []string `json:"seats"`
 			} `json:"order"`
 		}
 		require.EqualError(t, ReadJSON(strings.NewReader(body), &into), named)

@@ -3,17 +3,21 @@ package dialect
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
 	"mime"
 	"mime/multipart"
 	"net/url"
+	"reflect"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
+
+	"mailproof/internal/jsonc"
 )
 
 // unpack undoes the Content-Encoding of a body. What is packed may not be larger than limit either.
@@ -43,8 +47,11 @@ func (r *request) readJSON(body []byte, into any) *failure {
 		return r.tooLarge().saying("The request body has more than %d values", maxValues)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return r.invalid("Invalid type: the field %q must not be a JSON %s", wrong.Field, wrong.Value)
+		if wrong, ok := jsonc.FindMismatch(err, body, reflect.TypeOf(into)); ok {
+			return r.invalid("Invalid type: the field %q must not be a JSON %s", wrong.Field, wrong.Found)
+		}
+		if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
+			err = corrupt // Go 1.27 wraps it in the names of Go types
 		}
 		return r.invalid("The request body is not valid JSON: %v", err)
 	}

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"mailproof/system/internal/jsonfields"
 )
 
 // metadataName holds the reference in SendGrid's unique arguments and in Postmark's metadata.
@@ -26,7 +28,9 @@ var errNotJSON = errors.New("the body is not the provider's JSON")
 // decode skips a field of another type: other applications on the account put their own data into events.
 func decode(body []byte, into any) error {
 	err := json.Unmarshal(body, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); err == nil || ok && wrong.Field != "" {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	isForeignField := ok && jsonfields.Refused(wrong) != ""
+	if err == nil || isForeignField {
 		return nil
 	}
 	return errNotJSON

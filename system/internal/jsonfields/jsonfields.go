@@ -1,4 +1,4 @@
-// Package jsonfields finds the fields of a request that encoding/json passes over.
+// Package jsonfields finds the fields of a request that encoding/json passes over or refuses.
 package jsonfields
 
 import (
@@ -23,4 +23,13 @@ func Ignored[T any](fields map[string]json.RawMessage, unused ...string) (ignore
 	}
 	slices.Sort(ignored)
 	return ignored
+}
+
+// Refused returns the path of the error's field, or "" if the value is in no field. It leaves out the indexes of
+// lists, which Go 1.27 adds.
+func Refused(wrong *json.UnmarshalTypeError) string {
+	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
+		return strings.Trim(name, "0123456789") == ""
+	})
+	return strings.Join(names, ".")
 }

@@ -93,6 +93,16 @@ func (v *values) line() int {
 	return 1 + v.newlines - bytes.Count(rest, []byte{'\n'})
 }
 
+// nextLine is where the entry begins that the decoder could not read. How much of the separator it has consumed by
+// then depends on the version of Go.
+func (v *values) nextLine() int {
+	rest, _ := io.ReadAll(v.dec.Buffered()) // from memory
+	if entry := bytes.TrimLeft(rest, ", \t\r\n"); len(entry) > 0 {
+		rest = entry
+	}
+	return 1 + v.newlines - bytes.Count(rest, []byte{'\n'})
+}
+
 func (v *values) next() (one Line, err error) {
 	v.left = maxLine
 	v.entry++
@@ -134,8 +144,16 @@ func (v *values) failure(err error) error {
 		return brokeOff(v.line()-1, v.text.in.err)
 	case errors.Is(err, errEntryTooLong):
 		return tooLong(v.line())
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case endsEarly(err):
 		err = errors.New("the list ends in the middle of the JSON")
 	}
-	return lastLine{&LineError{Line: v.line(), Reason: fmt.Sprintf("entry %d: %v", v.entry, err)}}
+	return lastLine{&LineError{Line: v.nextLine(), Reason: fmt.Sprintf("entry %d: %v", v.entry, err)}}
+}
+
+// endsEarly also knows the syntax error that Go 1.27 gives for an end between two entries.
+func endsEarly(err error) bool {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return strings.Contains(syntax.Error(), "unexpected end")
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }

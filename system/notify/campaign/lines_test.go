@@ -139,6 +139,20 @@ func TestListsThatAreNotGuessedAt(t *testing.T) {
 	}
 }
 
+func TestBrokenJSONNamesTheLineOfItsEntry(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][2]string{
+		{"[\n\"a@b.test\"\n\n\"c@b.test\"]", "line 4: entry 2: "},
+		{"[\n\"a@b.test\",\n\n{to}]", "line 4: entry 2: "},
+		{"[\n\"a@b.test\"\n", "line 2: entry 2: the list ends in the middle"},
+		{"[\n\"a@b.test\",\n", "line 2: entry 2: the list ends in the middle"},
+	} {
+		got, err := readAll(list(c[0]))
+		require.ErrorContains(t, err, c[1], "%.80q", c[0])
+		require.Len(t, got, 1, c[1])
+	}
+}
+
 func TestUnusualAddressesStayAsTheyAre(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{
