@@ -32,6 +32,9 @@ type countedFile struct {
 type block struct {
 	counter, statements              int
 	line, column, endLine, endColumn int
+	// heading is the line of the counter, such as that of the block's "if" or "case". Since Go 1.27, the block itself
+	// begins only at its first statement.
+	heading int
 }
 
 // CountBlocks writes the overlay of such a build into dir.
@@ -76,7 +79,7 @@ func shareCounters(annotated []byte, first int) (text []byte, blocks []block, er
 	text, table, ok := bytes.Cut(annotated, []byte("\nvar "+Name+" = struct {"))
 	positions, statements := positionPattern.FindAllSubmatch(table, -1), statementsPattern.FindAllSubmatch(table, -1)
 	if !ok || len(statements) != len(positions) || len(counterPattern.FindAll(text, -1)) != len(positions) {
-		return nil, nil, fmt.Errorf("the output of %q is not as in Go 1.26", "go tool cover")
+		return nil, nil, fmt.Errorf("the output of %q is not as in Go 1.26 and 1.27", "go tool cover")
 	}
 	for i, p := range positions {
 		columns := number(p[3])
@@ -85,11 +88,18 @@ func shareCounters(annotated []byte, first int) (text []byte, blocks []block, er
 			line: number(p[1]), column: columns & 0xffff, endLine: number(p[2]), endColumn: columns >> 16,
 		})
 	}
+	for line, code := range bytes.Split(text, []byte("\n")) { // a "//line" directive comes before line 1
+		for _, counter := range counterPattern.FindAll(code, -1) {
+			blocks[counterIndex(counter)].heading = line
+		}
+	}
 	slices.SortFunc(blocks, func(a, b block) int { return cmp.Or(a.line-b.line, a.column-b.column) })
 	return counterPattern.ReplaceAllFunc(text, func(counter []byte) []byte {
-		return fmt.Appendf(nil, "%s.Count[%d]", Name, first+number(counter[len(Name+".Count["):len(counter)-1]))
+		return fmt.Appendf(nil, "%s.Count[%d]", Name, first+counterIndex(counter))
 	}), blocks, nil
 }
+
+func counterIndex(counter []byte) int { return number(counter[len(Name+".Count[") : len(counter)-1]) }
 
 // number reads what a pattern has matched as a number.
 func number(digits []byte) int {
@@ -126,12 +136,12 @@ func (f countedFile) notRun(counters []byte) (branches []reports.Branch) {
 		switch last := len(branches) - 1; {
 		case counters[k.counter] != 0:
 			open = false
-		case open && f.indentation(k.line) > f.indentation(branches[last].Line):
+		case open && f.indentation(k.heading) > f.indentation(branches[last].Line):
 			branches[last].Statements += k.statements
 		case k.statements > 0:
 			open = true
 			branches = append(branches, reports.Branch{
-				File: f.Path, Line: k.line, Func: f.function(k.line), Text: strings.TrimSpace(f.lines[k.line-1]), Statements: k.statements,
+				File: f.Path, Line: k.heading, Func: f.function(k.heading), Text: strings.TrimSpace(f.lines[k.heading-1]), Statements: k.statements,
 			})
 		}
 	}
