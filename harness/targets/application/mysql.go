@@ -58,7 +58,17 @@ func (s *System) startMySQL(ctx context.Context, env map[string]string) error {
 	env["MYSQL_USER"], env["MYSQL_PASSWORD"] = "root", database
 	// MariaDB's clients read these two. With "localhost" they would use the socket of the machine's server.
 	env["MYSQL_TCP_PORT"], env["MYSQL_UNIX_PORT"] = strconv.Itoa(port), socket
-	return nil
+	return configureMariaDBClients(home, socket, env)
+}
+
+// configureMariaDBClients lets them connect without TLS. From 11.4 on they verify the server's certificate by default,
+// and so refuse a server that has none. The library reads a variable for that, and the programs read only files.
+func configureMariaDBClients(home, socket string, env map[string]string) error {
+	env["MARIADB_TLS_DISABLE_PEER_VERIFICATION"] = "1"
+	env["MARIADB_HOME"] = home
+	// The socket in Debian's own file would win over MYSQL_UNIX_PORT.
+	options := fmt.Sprintf("[client-mariadb]\nloose-ssl-verify-server-cert=0\nloose-socket=%q\n", socket)
+	return os.WriteFile(filepath.Join(home, "my.cnf"), []byte(options), 0o644)
 }
 
 func mysqlGreets(_ context.Context, c net.Conn) bool {
