@@ -69,7 +69,8 @@ func (i *installation) install(ctx context.Context, packages []string) error {
 // and the temporary files are removed.
 func (i *installation) tryInstall(ctx context.Context, out io.Writer, packages []string) (err error) {
 	// The plan was made with older package lists, or with none.
-	if why := i.conflict(ctx, packages); why != "" {
+	packages, why := i.installable(ctx, packages)
+	if why != "" {
 		return fmt.Errorf("%w: %s", ErrMissing, why)
 	}
 	signals := make(chan os.Signal, 1)
@@ -98,6 +99,15 @@ func (i *installation) tryInstall(ctx context.Context, out io.Writer, packages [
 	default:
 		return ctx.Err()
 	}
+}
+
+// installable returns the packages to ask apt for, or why nothing must be installed.
+func (m *machine) installable(ctx context.Context, packages []string) (chosen []string, whyNot string) {
+	chosen, whyNot = m.newEnough(ctx, packages)
+	if whyNot != "" {
+		return chosen, whyNot
+	}
+	return chosen, m.conflict(ctx, chosen)
 }
 
 var removal = regexp.MustCompile(`(?m)^(?:Remv|Purg) (\S+)`)

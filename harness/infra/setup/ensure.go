@@ -79,8 +79,8 @@ func debianPackages(items []Item) (packages []string) {
 
 // offer shows the plan, and follows it if that is agreed to.
 func (m *machine) offer(ctx context.Context, o Options, p Plan) error {
-	if p.conflict != "" {
-		return fmt.Errorf("%w: %s", ErrMissing, p.conflict)
+	if p.obstacle != "" {
+		return fmt.Errorf("%w: %s", ErrMissing, p.obstacle)
 	}
 	fmt.Fprintln(o.Out, p)
 	if p.Refused != "" {
@@ -125,7 +125,7 @@ func (m *machine) apply(ctx context.Context, p Plan, out io.Writer) error {
 	return nil
 }
 
-// confirm looks again: a package of an older system may be too old.
+// confirm looks again: a package may lack what a run needs.
 func (m *machine) confirm(ctx context.Context, out io.Writer, items []Item) error {
 	p := m.plan(ctx, items)
 	if p.Empty() {

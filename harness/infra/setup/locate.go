@@ -53,7 +53,7 @@ func Locate() Paths {
 		p.PostgresBin, _ = locatePostgres("/usr/lib/postgresql")
 	}
 	p.RabbitMQBin, p.ErlangBin, p.Epmd = locateRabbitMQ(os.Getenv(RabbitMQVariable))
-	p.Java, p.JavaMajor = locateJava()
+	p.Java, p.JavaMajor = locateJava("/usr/lib/jvm")
 	p.Maven = lookPath("mvn")
 	if dir, err := KafkaDir(); err == nil && kafkaComplete(dir) {
 		p.KafkaLib, p.KafkaVersion = filepath.Join(dir, "lib"), KafkaVersion
@@ -206,13 +206,14 @@ func rabbitMQDirs() []string {
 
 var javaVersion = regexp.MustCompile(`version "(?:1\.)?(\d+)`)
 
-// locateJava prefers JAVA_HOME, as Java's own tools do.
-func locateJava() (path string, major int) {
+// locateJava prefers JAVA_HOME, as Java's own tools do. If the default is too old, it tries the others below root.
+func locateJava(root string) (path string, major int) {
 	candidates := []string{lookPath("java")}
 	if home := os.Getenv("JAVA_HOME"); home != "" {
 		candidates = append([]string{filepath.Join(home, "bin", "java")}, candidates...)
 	}
-	for _, c := range candidates {
+	others, _ := filepath.Glob(filepath.Join(root, "*", "bin", "java")) // only a bad pattern is an error
+	for _, c := range append(candidates, others...) {
 		if c == "" {
 			continue
 		}

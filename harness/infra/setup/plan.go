@@ -33,7 +33,7 @@ type Plan struct {
 	Commands []string
 
 	sudo, password bool
-	conflict       string
+	obstacle       string // why apt cannot help, with whatever rights
 	unpackMariaDB  bool
 	foreign        bool // the machine has no apt
 }
@@ -71,8 +71,8 @@ func (m *machine) plan(ctx context.Context, items []Item) Plan {
 	if len(p.Packages) > 0 {
 		p.sudo, p.password, p.Refused = m.rights(ctx)
 		if m.debian {
+			p.Packages, p.obstacle = m.installable(ctx, p.Packages)
 			p.DownloadMB, p.OnDiskMB = m.measure(ctx, p.Packages)
-			p.conflict = m.conflict(ctx, p.Packages)
 		}
 	}
 	p.Commands = p.byHand(m.debian)

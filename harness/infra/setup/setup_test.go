@@ -31,7 +31,7 @@ func fakeMachine(t *testing.T, apt func(root string) error) (*machine, *[]string
 			return nil
 		case strings.Contains(line, "apt-get install"):
 			return apt(root)
-		case strings.HasPrefix(line, "dpkg-query"), strings.Contains(line, "systemctl"):
+		case strings.HasPrefix(line, "dpkg-query"), strings.HasPrefix(line, "apt-cache"), strings.Contains(line, "systemctl"):
 			return nil
 		}
 		return execute(ctx, out, argv...)
