@@ -52,7 +52,7 @@ services:
     volumes: ["rabbitmq-3:/var/lib/rabbitmq"]
 
   kafka:
-    image: &kafka ${MAILPROOF_KAFKA_IMAGE:-apache/kafka:4.1.0}
+    image: &kafka ${MAILPROOF_KAFKA_IMAGE:-apache/kafka:4.3.1}
     restart: unless-stopped
     environment:
       KAFKA_NODE_ID: 1

@@ -56,3 +56,46 @@ func TestAFailedPullNamesItsImageAndTheRemedy(t *testing.T) {
 	require.Regexp(t, `"docker\s+pull\s+postgres:99"`, string(out))
 	require.Contains(t, string(out), "MAILPROOF_PROVIDER=processes")
 }
+
+func TestAFailureOfTheContainersBlamesOnlyItsStep(t *testing.T) {
+	t.Parallel()
+	host, err := os.Hostname()
+	require.NoError(t, err)
+	for name, c := range map[string]struct {
+		withoutReaper, hasReaperImage bool
+		want, unwanted                string
+	}{
+		"the reaper's start": {hasReaperImage: true, want: `(?s)RYUK_CONTAINER_PRIVILEGED=true.*RYUK_DISABLED=true`, unwanted: `lacks`},
+		"the reaper's image": {want: `docker\s+pull\s+testcontainers/ryuk`, unwanted: `(?s)lacks.*postgres:|PRIVILEGED`},
+		"the network":        {withoutReaper: true, want: `make a network`, unwanted: `lacks|RYUK`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				isPresent := c.hasReaperImage && strings.Contains(r.URL.Path, "ryuk")
+				switch path := r.URL.Path; {
+				case strings.HasSuffix(path, "/create"):
+					http.Error(w, `{"message":"permission denied"}`, http.StatusForbidden)
+				case strings.Contains(path, "/images/") && !isPresent:
+					http.Error(w, `{"message":"No such image"}`, http.StatusNotFound)
+				case strings.HasSuffix(path, "/networks"):
+					_, _ = fmt.Fprint(w, `[{"Name":"bridge"}]`)
+				case strings.HasSuffix(path, "/containers/json"):
+					_, _ = fmt.Fprint(w, `[]`)
+				default:
+					_, _ = fmt.Fprintf(w, `{"Id":"1","Name":%q,"OSType":"linux"}`, host)
+				}
+			}))
+			defer engine.Close()
+
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "chaos", "--target", "monolith", "--provider", "containers", "--out", t.TempDir())
+			cmd.Env = append(os.Environ(), asMailproof+"=1", "DOCKER_HOST=tcp://"+engine.Listener.Addr().String(),
+				fmt.Sprint("TESTCONTAINERS_RYUK_DISABLED=", c.withoutReaper))
+			out, err := cmd.CombinedOutput()
+			require.Error(t, err)
+			require.Regexp(t, c.want, string(out))
+			require.NotRegexp(t, c.unwanted, string(out))
+		})
+	}
+}

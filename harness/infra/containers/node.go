@@ -89,7 +89,7 @@ func (e *environment) add(ctx context.Context, v server, probe func(context.Cont
 	}
 	n.container, err = testcontainers.Run(ctx, v.image, options...)
 	if err != nil {
-		return nil, fmt.Errorf("container of %s: %w", v.name, err)
+		return nil, fmt.Errorf("container of %s: %w", v.name, e.stack.explainMissing(ctx, v.image, err))
 	}
 	return n, nil
 }

@@ -87,17 +87,16 @@ func (Provider) Start(ctx context.Context, spec infra.Spec) (_ infra.Stack, err 
 	if s.engine, err = testcontainers.NewDockerClientWithOpts(ctx); err != nil {
 		return nil, fmt.Errorf("no container engine responds: %w", err)
 	}
-	images := imagesOf(spec)
-	spec.Progress("containers", "use the images "+strings.Join(images, ", "))
+	spec.Progress("containers", "use the images "+strings.Join(imagesOf(spec), ", "))
 	if err := s.start(ctx, spec); err != nil {
-		return nil, s.explainMissing(ctx, images, err)
+		return nil, err
 	}
 	return s, nil
 }
 
 func (s *Stack) start(ctx context.Context, spec infra.Spec) (err error) {
 	if s.network, err = network.New(ctx); err != nil {
-		return fmt.Errorf("make a network for the containers: %w", err)
+		return s.explainNetwork(ctx, err)
 	}
 	e := &environment{spec: spec, stack: s, logs: spec.LogDir}
 	starting, ctx := errgroup.WithContext(ctx)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/infra"
+	"mailproof/harness/infra/internal/erlangvm"
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/ports"
 	"mailproof/harness/infra/postgres"
@@ -119,6 +120,9 @@ func (e *environment) addRabbit(ctx context.Context, c *rabbitmq.Cluster, i, onH
 			"RABBITMQ_GENERATED_CONFIG_DIR": home + "/mailproof-config",
 			"RABBITMQ_PID_FILE":             home + "/mailproof.pid",
 			"RABBITMQ_CONF_ENV_FILE":        "/dev/null",
+
+			"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": erlangvm.Schedulers(),
+			"RABBITMQ_SCHEDULER_BIND_TYPE":        erlangvm.Unbound,
 			// The script then becomes the Erlang VM: the container's first process
 			// is the one that must be signalled.
 			"RUNNING_UNDER_SYSTEMD": "true",

@@ -16,8 +16,8 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/guardian"
+	"mailproof/harness/infra/internal/erlangvm"
 	"mailproof/harness/infra/ports"
-	"mailproof/harness/infra/proctime"
 	cluster "mailproof/harness/infra/rabbitmq"
 	"mailproof/harness/internal/runas"
 )
@@ -133,12 +133,6 @@ func (r *rabbitmq) launchAll(ctx context.Context) error {
 // spaces within a value: the scripts split it into words.
 const distributionOnLoopback = "-kernel inet_dist_use_interface {127,0,0,1}"
 
-// schedulers gives a node a third of the cores. By default each takes all, and their threads spend
-// much of their time waking each other.
-func schedulers() string {
-	return fmt.Sprintf("+S %[1]d:%[1]d +SDcpu %[1]d:%[1]d +SDio %[2]d", max(1, proctime.Cores()/3), max(4, proctime.Cores()))
-}
-
 // home makes a home directory with the cluster's cookie in it. It still belongs to the caller.
 func (r *rabbitmq) home(e *environment, name, cookie string) (string, error) {
 	home, err := e.dir(name)
@@ -215,8 +209,8 @@ func (r *rabbitmq) add(e *environment, choose *ports.Chooser, folder, cookie str
 				"RABBITMQ_GENERATED_CONFIG_DIR="+home+"/config",
 				"RABBITMQ_PID_FILE="+home+"/pid",
 				"RABBITMQ_CONF_ENV_FILE="+os.DevNull,
-				"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+distributionOnLoopback+" "+schedulers(),
-				"RABBITMQ_SCHEDULER_BIND_TYPE=u", // bound, the first schedulers of all nodes share one core
+				"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+distributionOnLoopback+" "+erlangvm.Schedulers(),
+				"RABBITMQ_SCHEDULER_BIND_TYPE="+erlangvm.Unbound,
 				// With this the script replaces itself by the Erlang VM, so signals reach the VM and not a shell.
 				"RUNNING_UNDER_SYSTEMD=true",
 			)...),
