@@ -10,8 +10,9 @@ import (
 
 func TestOnMacOSATargetNamesTheCommandThatDoesItsJob(t *testing.T) {
 	for target, want := range map[string]string{
-		"chaos":   "bin/mailproof chaos", // which prints its own docker command
-		"gate":    "bin/mailproof gate",
+		"chaos":   "Dockerfile .\ndocker run --rm -it -v \"$PWD:/work\" mailproof chaos --search 2m --seed 7\n",
+		"gate":    " mailproof gate --seed 7\n",
+		"demo":    "--cap-add SYS_ADMIN",
 		"test":    "-bookworm make test SEED='7'\n",
 		"bench":   "-bookworm make bench SEED='7'\n",
 		"deps":    "docker build",
@@ -19,8 +20,9 @@ func TestOnMacOSATargetNamesTheCommandThatDoesItsJob(t *testing.T) {
 	} {
 		dryRun := exec.CommandContext(t.Context(), "make", "-C", "..", "-n", target, "SEED=7")
 		dryRun.Env = append(os.Environ(), "GOOS=darwin", "MAKEFLAGS=")
-		out, _ := dryRun.CombinedOutput() // most of them fail on purpose
+		out, _ := dryRun.CombinedOutput() // they fail on purpose
 		require.Contains(t, string(out), want, target)
 		require.NotContains(t, string(out), "mailproof setup", target)
+		require.NotContains(t, string(out), "go build", target)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,11 @@ var linuxOnly = []string{
 
 // dockerRun starts mailproof in its image. sh and PowerShell read it alike.
 const dockerRun = `docker run --rm -it --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined -v "${PWD}:/work" mailproof`
+
+// dockerRunUnprivileged is [dockerRun] for a command that runs no user's application, and so creates no namespace.
+const dockerRunUnprivileged = `docker run --rm -it -v "${PWD}:/work" mailproof`
+
+var unprivilegedCommands = []string{"chaos", "check", "crash-table", "fuzz", "gate", "setup", "up"}
 
 // containerHints returns a command for each of [linuxOnly] that says how to run it in a container.
 func containerHints() (commands []*cobra.Command) {
@@ -32,9 +38,12 @@ func containerHint(name string, args []string) error {
 		return fmt.Errorf(`%s needs Linux and mailproof's source: run "make mutants" in a clone, in a container of the image "golang"`, name)
 	}
 	words := []string{dockerRun, name}
+	if slices.Contains(unprivilegedCommands, name) {
+		words[0] = dockerRunUnprivileged
+	}
 	for _, arg := range args {
 		words = append(words, shellWord(arg))
 	}
-	return fmt.Errorf(`%s needs Linux: build its image once in a clone with "docker build -t mailproof -f packaging/Dockerfile .", then run: %s`,
+	return fmt.Errorf("%s needs Linux. Build its image once in a clone, and then run it:\n  docker build -t mailproof -f packaging/Dockerfile .\n  %s",
 		name, strings.Join(words, " "))
 }

@@ -109,6 +109,7 @@ func TestOtherSystemsNameAContainerForEachMissingCommand(t *testing.T) {
 	err := execute(t.Context(), root, []string{"test", "my shop.yaml", "--seed", "7"})
 	require.ErrorContains(t, err, dockerRun+" test 'my shop.yaml' --seed 7")
 	require.Contains(t, read(t, "docs/install.md"), dockerRun)
+	require.ErrorContains(t, containerHint("chaos", nil), "\n  "+dockerRunUnprivileged+" chaos")
 }
 
 func TestVersionFlagHelpAndCompletion(t *testing.T) {
