@@ -146,3 +146,19 @@ func TestResumeSkipsOnlyWhatTheSameSeedHasEvaluated(t *testing.T) {
 	write(reports.Summary{Verdict: verify.Undecided, Seed: 7})
 	require.False(t, evaluated(true, 7), "that run says nothing")
 }
+
+func TestOnlyASurvivorGetsASecondSeed(t *testing.T) {
+	t.Parallel()
+	found := mutantResult{result: caught, verdict: verify.Pass}
+	missed := mutantResult{result: survived, verdict: verify.Fail}
+	for want, runs := range map[string][]mutantResult{
+		"caught":              {found},
+		"found by another":    {{result: caughtByAnother, verdict: verify.Fail}},
+		"caught (2nd seed)":   {missed, found},
+		"SURVIVED (2nd seed)": {missed, missed},
+	} {
+		got := trySeeds(7, func(seed uint64) mutantResult { return runs[seed-7] })
+		require.Equal(t, want, got.result)
+		require.Equal(t, runs[len(runs)-1].verdict, got.verdict, want)
+	}
+}

@@ -48,9 +48,9 @@ func mutantsCommand(binary string) *cobra.Command {
 		Short: "Inject known defects into the system and check that each fails its scenario",
 		Long: `Builds the system under test with one known defect and runs the scenario that must
 find it. The sweeper is switched off where it would hide the defect. The run must fail,
-by the check that the defect names; otherwise the command fails. A defect that cannot be
-injected or built is a harness error. The results are in summary.md in the folder of the
-runs.
+by the check that the defect names; otherwise the command fails. A defect that survives
+runs once more with the next seed, and its result says so. One that cannot be injected or
+built is a harness error. The results are in summary.md in the folder of the runs.
 
 With --search, the search must find each defect, without its scenario and by any check. With
 --draw, the defects are small changes made at random to the code on an email's path: a dropped
@@ -316,7 +316,7 @@ func (p *planter) finished(m mutants.Mutant) (mutantResult, bool) {
 		return mutantResult{}, false
 	}
 	k := evaluateMutant(m, sum, nil)
-	return k, k.verdict != verify.Invalid
+	return k, k.verdict != verify.Invalid && k.result != survived // a survivor still lacks its second run
 }
 
 // run runs one defect's scenario. An error of the run goes into the result, so the next defect still runs.
@@ -326,20 +326,34 @@ func (p *planter) run(ctx context.Context, m mutants.Mutant, i int, parallel boo
 	}
 	p.say("\nmutant %s: %s\n", m.Name, m.Title)
 	var said bytes.Buffer // printed as a whole: another defect runs beside this one
-	sum, err := p.plant(ctx, m, &said)
+	k := trySeeds(p.flags.seed, func(seed uint64) mutantResult {
+		sum, err := p.plant(ctx, m, seed, &said)
+		return evaluateMutant(m, sum, err)
+	})
 	if ctx.Err() != nil {
 		return nil
 	}
-	k := evaluateMutant(m, sum, err)
 	k.parallel = parallel
-	if err != nil {
-		fmt.Fprintf(&said, "mutant %s: %v\n", m.Name, err)
+	if k.err != nil {
+		fmt.Fprintf(&said, "mutant %s: %v\n", m.Name, k.err)
 	}
 	p.say("\nmutant %s: %s\n%s", m.Name, k.status(), said.String())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.results[i] = &k
 	return p.resultsSoFar().save(p.flags.out, p.flags.seed)
+}
+
+// trySeeds gives a survivor a second run, because some defects show only if a fault hits a narrow window.
+func trySeeds(seed uint64, try func(seed uint64) mutantResult) mutantResult {
+	first := try(seed)
+	if first.result != survived {
+		return first
+	}
+	second := try(seed + 1)
+	second.result += " (2nd seed)"
+	second.seconds += first.seconds
+	return second
 }
 
 func (p *planter) say(format string, args ...any) {
@@ -360,7 +374,7 @@ func (p *planter) resultsSoFar() mutantReport {
 
 // plant builds the system with the defect and runs the scenario that must find
 // it. An error means that there is nothing to evaluate.
-func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_ reports.Summary, err error) {
+func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out io.Writer) (_ reports.Summary, err error) {
 	scenario, err := scenarioOf(m)
 	if err != nil {
 		return reports.Summary{}, err
@@ -370,9 +384,11 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, out io.Writer) (_
 		return reports.Summary{}, err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
+	flags := p.flags
+	flags.seed = seed
 	run := chaosFlags{
-		scenarios: []string{m.Scenario}, seed: p.flags.seed, out: filepath.Join(p.flags.out, m.Name), env: envOf(m), verbose: p.flags.verbose,
-		command: func(...string) string { return p.flags.again(p.binary, m.Name) },
+		scenarios: []string{m.Scenario}, seed: seed, out: filepath.Join(p.flags.out, m.Name), env: envOf(m), verbose: p.flags.verbose,
+		command: func(...string) string { return flags.again(p.binary, m.Name) },
 	}
 	if run.overlay, err = m.Overlay(".", work); err != nil {
 		return reports.Summary{}, err
