@@ -134,7 +134,7 @@ generated: build ## test "mailproof test" with generated applications (FOR=10m, 
 	@$(BIN)/mailproof setup --tests
 	@$(GO) run ./internal/apptest/generated -for $(or $(FOR),10m) -seed $(or $(SEED),0) $(ARGS)
 
-fresh: ## run the README's commands in a minimal Debian 12, as root (WORKFLOW=1: the steps of ci.yml)
+fresh: ## run the README's commands in a minimal Debian 12, as root (SUITE=trixie: Debian 13; WORKFLOW=1: the steps of ci.yml)
 	@GO="$(GO)" bash .ci/fresh.sh
 
 gate: build ## decide on the acceptance criteria AC1 to AC8 and the combined test, one line each (ONLY=AC5,AC7)

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# make fresh: runs the README's commands on the last commit, in a minimal Debian 12 that has only what
+# make fresh: runs the README's commands on the last commit, in a minimal Debian that has only what
 # the README names. It needs root and mmdebstrap, and leaves nothing behind.
 #
 #   WORKFLOW=1   run the steps of the job "test" of .github/workflows/ci.yml instead
 #   STEPS=…      run these commands instead, one on each line
-#   SUITE=sid    use another release of Debian
+#   SUITE=trixie use this release of Debian; the default is bookworm, which is Debian 12
 #   WARM=1       share this machine's Go caches, which saves the first builds
+#
+# It uses the Go that runs here, so GOTOOLCHAIN=go1.27.3 chooses another one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
@@ -39,7 +41,7 @@ enter() { # root
     env -i "${variables[@]}" bash -ec "$step" </dev/null || { echo "fresh: FAILED after $((SECONDS - start)) s: $step"; exit 1; }
     times+=("$(printf '%5d s  %s' $((SECONDS - start)) "$step")")
   done <<<"$STEPS"
-  printf '%s\n' "fresh: passed on $commit" "${times[@]}"
+  printf '%s\n' "fresh: passed on $commit, Debian $(cat /etc/debian_version), $(head -n 1 /usr/local/go/VERSION)" "${times[@]}"
 }
 
 # The commands of the job's steps; each must fit on its "run:" line.

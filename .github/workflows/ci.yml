@@ -29,7 +29,7 @@ jobs:
     name: lint and tests
     runs-on: ubuntu-24.04
     timeout-minutes: 50
-    # The set-up of the infrastructure supports Debian 12.
+    # The oldest Debian that the set-up supports.
     container:
       image: debian:12.11
       # The tests of "mailproof test" create network and mount namespaces.
@@ -133,6 +133,44 @@ jobs:
         uses: actions/upload-artifact@v7.0.1
         with:
           name: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
+          path: |
+            runs/
+            !runs/**/latest
+          if-no-files-found: ignore
+          retention-days: 14
+
+  newest:
+    name: make ${{ matrix.target }} with the newest Debian and Go
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [chaos, test]
+    container:
+      image: debian:13
+      options: --shm-size=1g --privileged --init
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: tools
+        run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
+      - uses: actions/checkout@v6.0.2
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version: stable
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/allow-namespaces.sh
+      - run: make ${{ matrix.target }} SEED="$RUN_SEED"
+      - name: evidence
+        if: failure()
+        uses: actions/upload-artifact@v7.0.1
+        with:
+          name: newest-${{ matrix.target }}-${{ github.run_id }}-${{ github.run_attempt }}
           path: |
             runs/
             !runs/**/latest
