@@ -221,7 +221,7 @@ crash-table: build ## kill and pause a process at each crash point; writes docs/
 clients: ## show what real mail clients report after each SMTP fault; writes docs/fakes-smtp-clients.md
 	@python3 fakes/smtp/clients.py
 
-postfix: ## compare the SMTP fake's replies with those of Postfix (Debian, as root)
+postfix: ## compare the SMTP fake's replies and the harness's log with those of Postfix (Debian, as root)
 	@bash fakes/smtp/postfix.sh $(ARGS)
 
 postfix-bounces: ## let Postfix bounce emails of notifyd through an alias (Debian, as root)

@@ -42,3 +42,16 @@ func (c *conn) tellClosed(byClient bool) {
 	}
 	c.tell(ledger.LineClosed, who)
 }
+
+// tellAttempts passes the rows to [Options.OnAttempt], without holding a lock.
+func (t *tx) tellAttempts() {
+	onAttempt := t.c.srv.opt.OnAttempt
+	if onAttempt == nil {
+		return
+	}
+	var rows []Attempt
+	t.update(func(a *Attempt) { rows = append(rows, *a) })
+	for _, a := range rows {
+		onAttempt(a)
+	}
+}

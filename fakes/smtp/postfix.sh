@@ -1,5 +1,6 @@
 #!/bin/bash
 # Compares the fake's replies with those of Debian's Postfix, and records them in testdata/postfix.txt.
+# It does the same for the log that the harness writes in Postfix's place: see scenarios/internal/maillog.
 # Postfix is unpacked, not installed. It discards all mail, has only a loopback interface, and ends with the test.
 # Arguments go to the test, such as -rapid.checks=100000.
 set -euo pipefail
@@ -9,6 +10,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 chmod 755 "$dir"
 go test -vet=off -c -o "$dir/test" .
+go test -vet=off -tags postfix -c -o "$dir/maillog" ../../scenarios/internal/maillog
 (cd "$dir" && apt-get -qq -o APT::Sandbox::User=root download postfix sasl2-bin libsasl2-modules libsasl2-modules-db)
 for package in "$dir"/*.deb; do dpkg -x "$package" "$dir"; done
 POSTFIX_VERSION=$(dpkg -f "$dir"/postfix_*.deb Version)
@@ -56,6 +58,8 @@ smtpd_recipient_restrictions = check_recipient_access inline:{{notnow@x.test = 4
 smtpd_data_restrictions = check_sender_access inline:{{nodata@x.test = 450 no}}
 # Not smtpd_end_of_data_restrictions: they leave the transaction open, against RFC 5321 4.1.1.4.
 header_checks = regexp:{{/^Subject: no/ REJECT}}
+# Only the comparison of the logs has these senders.
+smtpd_end_of_data_restrictions = check_sender_access inline:{{nodot@x.test = 450 no}, {discard@x.test = DISCARD}}
 END
 cat >"$dir/conf/master.cf" <<END
 127.0.0.1:$POSTFIX_PORT inet n - n - - smtpd
@@ -71,9 +75,11 @@ tlsmgr unix - - n - 1 tlsmgr
 postlog unix-dgram n - n - 1 postlogd
 END
 touch -d '1 minute ago' "$dir"/conf/*.cf # Postfix waits while they are new
+touch "$dir/log"                         # a test opens it before Postfix has logged anything
 
 unshare --net --pid --kill-child bash -ec '
   ip link set lo up
   "$0/usr/lib/postfix/sbin/master" -c "$0/conf" -w
+  (cd ../../scenarios/internal/maillog && POSTFIX_LOG=$0/log "$0/maillog" -test.v -test.run ^TestPostfix -test.timeout 5m)
   "$0/test" -test.v -test.run ^TestPostfix -rapid.checks=5000 -rapid.nofailfile "$@"' "$dir" "$@" ||
   { grep -m 5 -E 'fatal|panic' "$dir/log"; exit 1; }

@@ -176,6 +176,9 @@ type Options struct {
 	// OnLine, if set, gets the dialogue of each connection, with the Session of its rows. Calls may overlap. The
 	// connection waits for each call.
 	OnLine func(session int64, line ledger.Line)
+	// OnAttempt, if set, gets each row of an email when its final dot was read, and again when it reaches
+	// [StageStored]. Both come before the rules of that stage. It is called like OnLine.
+	OnAttempt func(Attempt)
 
 	// BounceURL gets the emails of [Bounce] and [Complain] by POST. A request that fails is repeated like a
 	// webhook of Resend, on the movable clock. Only loopback is reached, unless RemoteWebhooks is set.

@@ -326,6 +326,7 @@ func (s *session) Data(r io.Reader) error {
 		a.Key, a.MessageID, a.Subject = t.key, t.messageID, t.title
 		a.BodyHash, a.Size = hash, size
 	})
+	t.tellAttempts()
 	return s.settle(t)
 }
 
@@ -343,6 +344,7 @@ func (s *session) settle(t *tx) error {
 		return s.final(t, *out.answer)
 	}
 	answer := s.store(t)
+	t.tellAttempts()
 	c.srv.engine.Stored(c.id)
 	out = c.atTx(t, StageStored)
 	if out.gone {
