@@ -23,6 +23,9 @@ func (s Summary) Conclusion() []string {
 			sentences = append(sentences, text)
 		}
 	}
+	if log, ok := s.postfixLog(); ok {
+		sentences = append(sentences, log.sentence())
+	}
 	if sc := s.slowestFlood(); sc.Flood != nil && s.leadingP95() == nil {
 		sentences = append(sentences, floodSentence(sc))
 	}

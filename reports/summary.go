@@ -86,6 +86,8 @@ type Scenario struct {
 	Flood *Flood `json:"flood,omitempty"`
 	// P95 is nil unless a check has compared the tickets' p95 with a limit.
 	P95 *TicketP95 `json:"ticket_p95,omitempty"`
+	// PostfixLog is nil unless the system read the mail server's log in the format of Postfix.
+	PostfixLog *PostfixLog `json:"postfix_log,omitempty"`
 	// Settings are those that differ from the defaults. Runs up to 2d12db98 did not record them.
 	Settings []evidence.Setting `json:"settings,omitempty"`
 	// Invariants that evaluated it, with how many pieces of evidence each looked at.

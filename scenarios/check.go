@@ -32,6 +32,8 @@ func scenarioChecks() []check {
 		{faultsMeetFlood, fmt.Sprintf("While the marketing emails wait, a kill hits the send of a ticket, a cancellation overtakes its confirmation, and no fault touches %d tickets.", floodSamples), checkFaultsMeetFlood},
 		{untouchedStayFast, fmt.Sprintf("While %d marketing emails wait, the p95 of the tickets that no fault touches is below %s.", floodMails, ac6), checkUntouchedStayFast},
 		{allTicketsFast, fmt.Sprintf("The p95 of all tickets that were not cancelled is below the schedule's limit, by default %s. No ticket is excused. Its time ends when the mail server stores the email, and is infinite if that never happens.", ac6), checkAllTicketsFast},
+		{exactlyOnce, "With the reader of Postfix's log, every email that was confirmed and not cancelled arrives exactly once, marketing included. No kill excuses one.", checkExactlyOnce},
+		{nothingStaysUnknown, "With the reader of Postfix's log, no email is UNKNOWN at the end, not even a cancelled one.", checkNothingStaysUnknown},
 		{cancellationsOvertake, "At least one cancellation precedes its confirmation on the topic.", checkCancellationsOvertake},
 		{ticketsGoFirst, "No ticket waits until the marketing emails are gone, even if a fault touches it.", checkTicketsGoFirst},
 		{othersStayFast, fmt.Sprintf("While a fault delays the emails of some recipients only, the p95 of all other tickets is below %s (AC6).", ac6), checkOthersStayFast},

@@ -31,7 +31,7 @@ func checkAllTicketsFast(c *checking) {
 	lateFrom := int64(math.MaxInt64)
 	for _, s := range samplesOf(c.Evidence) {
 		m := c.Mails[s.Key]
-		if s.Kind != "ticket" || m.MayBeCancelled() {
+		if s.Kind != "ticket" || m.MayBeCancelled() || c.bookedForReader(s.Intended) {
 			continue
 		}
 		stored := firstStored(m)

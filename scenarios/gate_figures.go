@@ -65,6 +65,9 @@ func (r results) wholeFlood() string {
 			parts[i] += fmt.Sprintf(", p95 of all %d tickets %s (< 5 s)", p.Tickets, milliseconds(p.P95))
 		}
 		parts[i] += fmt.Sprintf(", %d of %d marketing emails delivered, %d SIGKILLs", result.Marketing.Delivered, result.Marketing.Confirmed, result.Kills)
+		if log := result.PostfixLog; log != nil {
+			parts[i] += fmt.Sprintf(", with the log reader %d of %d emails exactly once and %d still UNKNOWN", log.ExactlyOnce, log.Required, log.Unknown)
+		}
 	}
 	return strings.Join(parts, "; ")
 }

@@ -134,8 +134,8 @@ func TestScenariosAreWellFormed(t *testing.T) {
 		for _, s := range All(Draw{RealDelays: real}) {
 			require.False(t, seen[s.Name], "%s stands twice", s.Name)
 			seen[s.Name] = true
-			if strings.HasPrefix(s.Name, "schedule-") {
-				continue // as the search runs it
+			if strings.HasPrefix(s.Name, "schedule-") || s.Name == reconcilePostfixLog().Name {
+				continue // a schedule with a list of customers, as the search runs it
 			}
 			customers := s.Load.Baseline + s.Load.Bookings
 			if s.Name == wholeFloodName { // its schedule has them
@@ -181,7 +181,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 76+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
+	require.Len(t, cells(), 77+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))

@@ -69,6 +69,7 @@ type Env struct {
 
 	changes  *changeLog // may be nil
 	log      *faults.ProviderLog
+	reader   *logReader // may be nil
 	webhooks *faults.Webhooks
 	tokens   *faults.Tokens
 	sms      faults.WatchedMailServer

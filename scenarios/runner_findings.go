@@ -34,8 +34,9 @@ type runnerFindings struct {
 	// depends on the machine, so it is found once the history is whole.
 	Missed []missedLimit `json:"missed_limits,omitempty"`
 
-	headline string             // see [reports.Scenario.Headline]; a check sets it
-	p95      *reports.TicketP95 // a check sets it too
+	headline   string              // see [reports.Scenario.Headline]; a check sets it
+	p95        *reports.TicketP95  // a check sets it too
+	postfixLog *reports.PostfixLog // and this
 }
 
 // missedLimit is a time limit that ran from From and was still missed at To.

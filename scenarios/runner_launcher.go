@@ -27,6 +27,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/targets"
+	"mailproof/scenarios/internal/maillog"
 )
 
 // Launcher starts the environment of one variant: databases, a virtual host, a topic,
@@ -240,6 +241,8 @@ func (l *InfraLauncher) Stop(ctx context.Context) error {
 type system interface {
 	targets.Target
 	Unready() map[string]string
+	Environment(process string) []string
+	Binaries() targets.Binaries
 }
 
 // variantInfra is what one variant has for itself.
@@ -255,6 +258,8 @@ type variantInfra struct {
 	webhooks  *faults.Webhooks    // nil: the system gets none
 	log       *faults.ProviderLog // nil: the system reads none
 	tokens    *faults.Tokens      // nil: the system needs none
+	maillog   *maillog.Log        // nil: nothing reads the sessions as Postfix's log
+	reader    *logReader          // of maillog
 	target    system
 	pipeline  *targets.Pipeline // nil: the target is another system
 	logs      []*wal.Collector
@@ -303,9 +308,12 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 	if err := c.followLogs(ctx); err != nil {
 		return nil, err
 	}
+	if err := c.startLogReader(ctx); err != nil {
+		return nil, err
+	}
 	running := &Env{
 		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, webhooks: c.webhooks, tokens: c.tokens,
-		Restore: l.stack.Restore, Unready: c.target.Unready, changes: c.changes,
+		Restore: l.stack.Restore, Unready: c.target.Unready, changes: c.changes, reader: c.reader,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
@@ -441,6 +449,9 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 			return err
 		}
 	}
+	if c.spec.System.postfixLog {
+		c.maillog = maillog.Attach(&opt)
+	}
 	server, err := smtp.Start(opt)
 	if err != nil {
 		return err
@@ -574,6 +585,9 @@ func (c *variantInfra) close(ctx context.Context) error {
 	}
 	if c.webhooks != nil {
 		errs = append(errs, c.webhooks.Close())
+	}
+	if c.reader != nil {
+		errs = append(errs, c.reader.stop(ctx))
 	}
 	if c.target != nil {
 		errs = append(errs, c.target.Stop(ctx))

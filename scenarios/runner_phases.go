@@ -198,6 +198,9 @@ func (x *variantRun) meta() *evidence.Meta {
 	if policy := s.System.Env[marketingPolicy]; policy != "" {
 		meta.Params[evidence.ParamMarketingPolicy] = policy
 	}
+	if s.System.postfixLog {
+		meta.Params[evidence.ParamPostfixLog] = "true"
+	}
 	if s.p95Limit > 0 {
 		meta.Params[paramP95Limit] = s.p95Limit.String()
 	}
@@ -228,8 +231,12 @@ func (x *variantRun) phases(ctx context.Context) error {
 		{"baseline", x.baseline},
 		{"faults", x.injectFaults},
 		{"heal", x.removeFaults},
+		{phaseReconcile, x.reconcile},
 		{"quiesce", x.quiesce},
 	} {
+		if p.name == phaseReconcile && x.env.reader == nil {
+			continue
+		}
 		x.enter(p.name)
 		if err := p.do(ctx); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)

@@ -7,6 +7,7 @@
 //
 //	start → baseline → faults → heal → quiesce → evaluate
 //
+// A variant that reads Postfix's log also has the phase reconcile, after heal.
 // The phases are in runner_phases.go, and the verdict is found in runner_evaluate.go.
 //
 // A [Schedule] describes load and faults as data, and becomes a scenario. The gate decides each of the
@@ -204,6 +205,7 @@ type System struct {
 	Connections int
 
 	bounceEmails bool   // the SMTP server posts its bounces to the mail service
+	postfixLog   bool   // a [logReader] runs beside the system
 	readsLogLate bool   // the write-ahead log is read after the load, from which it would take CPU time
 	overLimit    string // what a connection above Connections gets
 }
@@ -300,6 +302,7 @@ func All(d Draw) []Scenario {
 		wholeFlood(),
 		lostReply(),
 		reconcileLog(),
+		reconcilePostfixLog(),
 		reconcileWebhook(),
 		withSMS(killMidSend(), 3, lateBeforeNumber, lateAfterNumber),
 		withSMS(duplicateEvents(), 12, acceptedNumber),

@@ -21,7 +21,7 @@ func wholeFlood() Scenario {
 		System:     notifydDefaults(),
 		Drawn:      drawWholeFlood,
 		FaultNames: []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
-		Checks:     wholeFloodChecks(),
+		Checks:     wholeFloodChecks(atMostOnce()),
 		Expect:     185 * time.Second,
 		Alone:      true,
 		first:      true,
@@ -29,14 +29,18 @@ func wholeFlood() Scenario {
 }
 
 // wholeFloodChecks are the assertions. A run takes them from [Schedule.checks], and a test keeps both lists equal.
-func wholeFloodChecks() []string {
-	return append(
+func wholeFloodChecks(v Variant) []string {
+	all := append(
 		everyEmail(),          // above all nothing-lost, and duplicates-explained, which allows these policies no duplicate
 		"cancel-is-honoured",  // no attempt begins after its cancellation was stored
 		cancellationsOvertake, // some cancellation did arrive before its confirmation
 		"campaign-delivered",  // the marketing emails arrive too
 		allTicketsFast,        // the p95 of the tickets is below 5 s, whatever fault they met
 	)
+	if !v.HTTP { // the log reader resolves what the kills and the lost replies leave UNKNOWN
+		all = append(all, nothingStaysUnknown, exactlyOnce)
+	}
+	return all
 }
 
 func drawWholeFlood(v Variant, seed uint64) *Schedule {
@@ -54,6 +58,9 @@ func drawWholeFlood(v Variant, seed uint64) *Schedule {
 			P95Limit:        Duration(ac6), // 5 s
 		}
 	}).Example(int(seed))
+	if !v.HTTP { // SMTP has no idempotency key, so "notifyd unknown reconcile --postfix-log" reads the server's log
+		s.Reconcile = byPostfixLog
+	}
 	return &s
 }
 

@@ -30,7 +30,7 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 			}
 			require.GreaterOrEqual(t, aimed[faultKilledAfterStoring]+aimed[faultKilledBeforeStoring], 3)
 			require.Subset(t, s.Checks, Criteria()[8].By)
-			require.Equal(t, wholeFloodChecks(), s.Checks)
+			require.Equal(t, wholeFloodChecks(v), s.Checks)
 			require.Nil(t, s.Undelivered)
 			require.Equal(t, 2, s.System.MailServices)
 			require.Empty(t, s.schedule.Warnings())

@@ -34,7 +34,7 @@ type Schedule struct {
 	// BehindMarketing is for 50,000 marketing emails or more, and makes that the default. Customers and faults then begin when that
 	// many wait, and the run has the checks of marketing-flood.
 	BehindMarketing bool `json:"behind_marketing,omitempty"`
-	// Reconcile says where the system looks up emails that are UNKNOWN: [ByLog], [ByList], or "" for
+	// Reconcile says where the system looks up emails that are UNKNOWN: [ByLog], [ByList], "postfix-log", or "" for
 	// nowhere. If it is set, a mail API also sends webhooks, and no email may stay UNKNOWN.
 	Reconcile string `json:"reconcile,omitempty"`
 	// Login lets the system use STARTTLS and a password at an SMTP server.

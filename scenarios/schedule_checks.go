@@ -29,8 +29,8 @@ func (s Schedule) checks() []string {
 		check := scheduledKind(f.Name).Check
 		addIf(check != "", check)
 	}
-	addIf(s.Reconcile != "" && s.HTTP(), bouncesAreReported)
-	addIf(s.Reconcile != "", reportsAreRecorded)
+	addIf(s.asksProvider() && s.HTTP(), bouncesAreReported)
+	addIf(s.asksProvider(), reportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
 	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
@@ -38,6 +38,9 @@ func (s Schedule) checks() []string {
 	addIf(s.openEnded() && s.generated.Overtake > 0, cancellationsOvertake)
 	addIf(s.WholeCampaign && s.deliversEverything(), "campaign-delivered")
 	addIf(s.p95Limit() != 0, allTicketsFast)
+	addIf(s.readsPostfixLog(), nothingStaysUnknown)
+	// Under at-least-once, a retry may come before the reader has seen the first copy.
+	addIf(s.readsPostfixLog() && s.Variant == atMostOnce().Name() && s.deliversEverything(), exactlyOnce)
 	if s.p95Limit() > ac6 { // these checks would overrule it
 		ofFiveSeconds := []string{"on-time", "untouched-on-time", untouchedStayFast, othersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })

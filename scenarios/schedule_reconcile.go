@@ -12,17 +12,30 @@ import (
 const (
 	ByLog  = "log"
 	ByList = "list" // of a mail API, which is read at one request a second
+	// byPostfixLog runs the command that reads Postfix's log: see [logReader].
+	byPostfixLog = "postfix-log"
 )
+
+// asksProvider reports that the services' own reconciler looks emails up.
+func (s Schedule) asksProvider() bool { return s.Reconcile == ByLog || s.Reconcile == ByList }
+
+func (s Schedule) readsPostfixLog() bool { return s.Reconcile == byPostfixLog }
 
 func (s Schedule) reconcileProblem() error {
 	switch {
-	case s.Reconcile != "" && s.Reconcile != ByLog && s.Reconcile != ByList:
-		return fmt.Errorf("reconcile is %q, and must be %s or %s", s.Reconcile, ByLog, ByList)
+	case s.Reconcile != "" && !s.asksProvider() && !s.readsPostfixLog():
+		return fmt.Errorf("reconcile is %q, and must be %s, %s or %s", s.Reconcile, byPostfixLog, ByLog, ByList)
+	case s.readsPostfixLog() && s.Variant != atMostOnce().Name() && s.Variant != atLeastOnce().Name():
+		return errors.New("postfix-log needs an SMTP server that keeps every copy, as Postfix does: use the variant at-most-once or at-least-once")
+	case s.readsPostfixLog() && s.Backup:
+		return errors.New("postfix-log excludes backup: an attempt at the backup provider is in no line of the log")
 	case s.Reconcile == ByList && !s.HTTP():
 		return errors.New("only a mail API has a list to reconcile by: use the variant at-most-once-http")
 	}
 	for _, f := range s.Faults {
-		if s.Reconcile != ByLog && FaultNeeds(f.Name, faults.NeedsUnknown) || s.Reconcile == "" && FaultNeeds(f.Name, faults.NeedsReports) {
+		lacksLog := s.Reconcile != ByLog && FaultNeeds(f.Name, faults.NeedsUnknown)
+		lacksReports := !s.asksProvider() && FaultNeeds(f.Name, faults.NeedsReports)
+		if lacksLog || lacksReports {
 			return fmt.Errorf(`the fault %s needs "reconcile": %q`, f.Name, ByLog)
 		}
 		if s.Reconcile != ByList && FaultNeeds(f.Name, faults.NeedsList) {
@@ -34,7 +47,13 @@ func (s Schedule) reconcileProblem() error {
 
 // reconciled lets the system find out what became of its emails.
 func (s Schedule) reconciled(scenario *Scenario) {
-	if s.Reconcile == "" {
+	if s.readsPostfixLog() {
+		scenario.System.postfixLog = true
+		// The reader proves an email absent only if the log has one that was sent before it.
+		scenario.Load.Baseline = 1
+		scenario.Load.PerSecond = ticketRate
+	}
+	if !s.asksProvider() {
 		return
 	}
 	system := &scenario.System

@@ -20,7 +20,8 @@ const startExpected = 40 * time.Second
 func phaseWords(phase string) string {
 	return cmp.Or(map[string]string{
 		"start": "building or starting its services", "baseline": "sending without faults", "faults": "injecting faults",
-		"heal": "removing the faults", "quiesce": "waiting for the last emails", "evaluate": "evaluating the evidence",
+		"reconcile": "booking until no email is SENDING or UNKNOWN",
+		"heal":      "removing the faults", "quiesce": "waiting for the last emails", "evaluate": "evaluating the evidence",
 	}[phase], phase)
 }
 

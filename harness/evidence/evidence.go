@@ -118,6 +118,8 @@ const (
 	ParamSuppresses = "suppresses"
 	// ParamAwaitsBacklog is set if a restarted process may read the waiting events before it sends.
 	ParamAwaitsBacklog = "awaits_backlog"
+	// ParamPostfixLog is "true" if the system's reader of Postfix's log resolves unknown outcomes during the run.
+	ParamPostfixLog = "postfix_log"
 	// ParamBackup is "true" if the system has a backup provider.
 	ParamBackup = "backup"
 )

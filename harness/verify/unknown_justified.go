@@ -13,24 +13,58 @@ var unknownJustified = rule{
 	countsAttempts: true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
-			if m.State() != unknown {
-				return
-			}
-			r.looked(1)
-			if !e.outcomeUnknown(m) {
-				const text = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
-				if n := len(m.Attempts); n > 0 {
-					r.breachUnlessSlow(e, m, m.Attempts[n-1], text)
-				} else {
-					r.breach(m.Key, text)
+			if e.Meta.Params[evidence.ParamPostfixLog] != "" { // the reader would hide a needless UNKNOWN
+				for _, then := range e.whenUnknown(m) {
+					checkUnknown(e, then, r)
 				}
-				return
-			}
-			if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
-				r.breach(m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
+			} else if m.State() == unknown {
+				checkUnknown(e, m, r)
 			}
 		})
 	},
+}
+
+func checkUnknown(e *Evidence, m *Mail, r *report) {
+	r.looked(1)
+	if !e.outcomeUnknown(m) {
+		const text = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
+		if n := len(m.Attempts); n > 0 {
+			r.breachUnlessSlow(e, m, m.Attempts[n-1], text)
+		} else {
+			r.breach(m.Key, text)
+		}
+		return
+	}
+	if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
+		r.breach(m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
+	}
+}
+
+// whenUnknown returns the email as it was at each of its transitions to UNKNOWN. Its history begins when it was last
+// revived, because what was resolved by then justifies nothing.
+func (e *Evidence) whenUnknown(m *Mail) (all []*Mail) {
+	first := 0
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if revives(tr) {
+			first = i
+		}
+		if tr.To != stUnknown || tr.From == stUnknown {
+			continue
+		}
+		attempts, _ := number(tr.New, e.Columns.Mails.Attempts)
+		then := *m
+		then.Rows = []*evidence.MailState{{Key: m.Key, State: unknown, Attempts: int(attempts)}}
+		then.Transitions = m.Transitions[first : i+1]
+		then.Attempts = nil
+		for _, c := range e.claims(m) {
+			if c.Order >= m.Transitions[first].Order && c.Order <= tr.Order {
+				then.Attempts = append(then.Attempts, c.attempts...)
+			}
+		}
+		all = append(all, &then)
+	}
+	return all
 }
 
 // failedPermanently reports a permanent failure, after which no policy sends again. The email is

@@ -1,0 +1,75 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+const (
+	exactlyOnce         = "exactly-once"
+	nothingStaysUnknown = "nothing-stays-unknown"
+)
+
+func checkExactlyOnce(c *checking) {
+	figures := c.postfixLogFigures()
+	for _, key := range c.Keys {
+		m := c.Mails[key]
+		if !m.Confirmed() || m.MayBeCancelled() {
+			continue
+		}
+		c.looked(1)
+		figures.Required++
+		switch copies := len(m.Copies()); copies {
+		case 1:
+			figures.ExactlyOnce++
+		case 0:
+			c.find(c.failUnlessBehind(unfinished(m.State()) || m.State() == "unknown"), key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+		default:
+			c.find(verify.Fail, key, fmt.Sprintf("it arrived %d times", copies))
+		}
+	}
+}
+
+func checkNothingStaysUnknown(c *checking) {
+	figures := c.postfixLogFigures()
+	for _, key := range c.Keys {
+		m := c.Mails[key]
+		if m.SMS() {
+			continue
+		}
+		c.looked(1)
+		figures.Found += btoi(leftUnknownFor(m, "SENT"))
+		figures.SentAgain += btoi(leftUnknownFor(m, "PENDING"))
+		if m.State() == "unknown" {
+			figures.Unknown++
+			c.find(c.failUnlessBehind(true), key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), readerOutputFile))
+		}
+	}
+	c.measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")
+	c.measure("UNKNOWN emails sent again", float64(figures.SentAgain), "", "")
+	if from, to, ok := c.Phase(phaseReconcile); ok {
+		c.measure("wait for SENDING and UNKNOWN emails", seconds(to-from), "s", "after the load and the faults")
+	}
+}
+
+func leftUnknownFor(m *verify.Mail, status string) bool {
+	return slices.ContainsFunc(m.Transitions, func(tr verify.Transition) bool { return tr.From == "UNKNOWN" && tr.To == status })
+}
+
+func (c *checking) postfixLogFigures() *reports.PostfixLog {
+	if c.runner.postfixLog == nil {
+		c.runner.postfixLog = &reports.PostfixLog{}
+	}
+	return c.runner.postfixLog
+}
+
+// bookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
+// Such tickets meet an idle system, and would improve the p95.
+func (c *checking) bookedForReader(intended int64) bool {
+	loadBegan, _, _ := c.Phase("faults")
+	loadEnded, _, ok := c.Phase(phaseReconcile)
+	return ok && (intended < loadBegan || intended >= loadEnded)
+}

@@ -1,0 +1,124 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
+	"mailproof/loadgen"
+	"mailproof/reports"
+)
+
+func withLogReader() *floodBuilder {
+	var b floodBuilder
+	b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
+		Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{paramP95Limit: "5s"},
+	}})
+	return &b
+}
+
+func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
+	t.Parallel()
+	const key = "ticket:1"
+	for name, c := range map[string]struct {
+		afterUnknown, final string
+		copies              int
+		cancelled           bool
+		want                reports.PostfixLog
+		failed              []string
+	}{
+		"found":              {"SENT", "sent", 1, false, reports.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"sent again":         {"PENDING", "sent", 1, false, reports.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"cancelled":          {"CANCELLED", "cancelled", 0, true, reports.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
+		"wrongly found":      {"SENT", "sent", 0, false, reports.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
+		"wrongly sent again": {"PENDING", "sent", 2, false, reports.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
+		"left undelivered":   {"UNKNOWN", "unknown", 0, false, reports.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce, nothingStaysUnknown}},
+		"cancelled and left": {"UNKNOWN", "unknown", 0, true, reports.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{nothingStaysUnknown}},
+	} {
+		b := withLogReader()
+		b.ticket("0", time.Second, time.Second)
+		b.ticket("1", time.Second, loadgen.Never)
+		b.change(key, "UNKNOWN", 2*time.Second)
+		b.change(key, c.afterUnknown, 3*time.Second)
+		for range c.copies {
+			b.attempt(key, time.Second, time.Second)
+		}
+		if c.cancelled {
+			b.op(2*time.Second, time.Millisecond, &evidence.Op{Name: "cancel", Key: key})
+		}
+		b.add(evidence.Record{T: int64(time.Minute), Kind: evidence.KindFinal, Final: &evidence.Final{Rows: []evidence.MailState{{Key: key, State: c.final}}}})
+		var runner runnerFindings
+		var failed []string
+		for _, f := range runChecks(evidence.FromRecords(b.records), &runner, exactlyOnce, nothingStaysUnknown) {
+			require.Equal(t, verify.Fail, f.Verdict, name)
+			failed = append(failed, f.Invariant)
+		}
+		require.Equal(t, c.failed, failed, name)
+		require.Equal(t, c.want, *runner.postfixLog, name)
+	}
+}
+
+func TestTicketsForTheLogReaderDoNotImproveTheP95(t *testing.T) {
+	t.Parallel()
+	b := withLogReader()
+	b.ticket("before", time.Second, time.Millisecond)
+	b.phase(2*time.Second, "faults")
+	b.ticket("late", 3*time.Second, loadgen.Never)
+	b.phase(4*time.Second, phaseReconcile)
+	b.attempt("ticket:late", time.Minute, time.Millisecond)
+	for i := range 100 {
+		b.ticket(fmt.Sprint(i), 5*time.Second, time.Millisecond)
+	}
+	var runner runnerFindings
+	require.Len(t, runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast), 1)
+	require.Equal(t, 1, runner.p95.Tickets)
+}
+
+func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, reconcilePostfixLog().Checks, reconcilePostfixLog().of(atMostOnce(), 1).Checks)
+	for name, c := range map[string]struct {
+		change  func(s *Schedule)
+		checks  []string
+		problem string
+	}{
+		"monolithd":      {change: func(s *Schedule) { s.Monolith = true }, checks: []string{nothingStaysUnknown, exactlyOnce}},
+		"no reader":      {change: func(s *Schedule) { s.Reconcile = "" }},
+		"at-least-once":  {change: func(s *Schedule) { s.Variant = "at-least-once" }, checks: []string{nothingStaysUnknown}},
+		"other faults":   {change: func(s *Schedule) { s.Faults[0].Name = "mail-server-down" }, checks: []string{nothingStaysUnknown}},
+		"a mail API":     {change: func(s *Schedule) { s.Variant = "at-most-once-http" }, problem: "needs an SMTP server"},
+		"idempotent":     {change: func(s *Schedule) { s.Variant = "idempotent" }, problem: "keeps every copy"},
+		"a backup":       {change: func(s *Schedule) { s.Backup = true }, problem: "excludes backup"},
+		"a typing error": {change: func(s *Schedule) { s.Reconcile = "postfix" }, problem: byPostfixLog},
+	} {
+		schedule := drawReconcilePostfixLog(atMostOnce(), 1)
+		c.change(schedule)
+		s, err := schedule.Scenario(name)
+		if c.problem != "" {
+			require.ErrorContains(t, err, c.problem, name)
+			continue
+		}
+		require.NoError(t, err, name)
+		require.Equal(t, slices.Concat(everyEmail(), []string{"cancel-is-honoured"}, c.checks), s.Checks, name)
+		require.Equal(t, c.checks != nil, s.System.postfixLog, name)
+	}
+}
+
+func TestTheCombinedTestFailsWithTheChecksOfTheLogReader(t *testing.T) {
+	t.Parallel()
+	for _, check := range []string{exactlyOnce, nothingStaysUnknown} {
+		sum := passedGate(t)
+		require.NotContains(t, DecideGate(sum, Criteria(), again).Criteria[8].Figure, "log reader", "as in a saved gate")
+		flood := &sum.Scenarios[slices.IndexFunc(sum.Scenarios, func(s reports.Scenario) bool { return s.Name == wholeFloodName })]
+		flood.Findings = []verify.Finding{{Invariant: check, Verdict: verify.Fail}}
+		flood.PostfixLog = &reports.PostfixLog{Required: 9, ExactlyOnce: 8, Unknown: 1}
+		combined := DecideGate(sum, Criteria(), again).Criteria[8]
+		require.Equal(t, verify.Fail, combined.Verdict)
+		require.Contains(t, combined.Figure, "8 of 9 emails exactly once and 1 still UNKNOWN")
+	}
+}

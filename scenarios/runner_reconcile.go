@@ -1,0 +1,72 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/harness/targets"
+	"mailproof/harness/verify"
+)
+
+const (
+	phaseReconcile   = "reconcile"
+	reconcileTimeout = 3 * time.Minute
+)
+
+// reconcile lets further customers book until no email is SENDING or UNKNOWN. A killed worker's email becomes UNKNOWN
+// only when its lease ends, and the log reader proves it absent only when the log has a later email. The checks
+// judge what is left at the timeout.
+func (x *variantRun) reconcile(ctx context.Context) error {
+	if x.runner.NoTraffic {
+		return nil
+	}
+	customers, err := drawBookings(x.env.Rand(phaseReconcile), ticketRate*int(reconcileTimeout.Seconds()), ticketRate, "after-faults")
+	if err != nil {
+		return err
+	}
+	resolved := make(chan struct{})
+	go func() {
+		defer close(resolved)
+		err = x.awaitResolved(ctx)
+	}()
+	x.clients.drive(ctx, x.clock(), customers, resolved)
+	<-resolved
+	if reader := x.env.reader.process; !reader.Running() {
+		x.findings.find(verify.Fail, "no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, readerOutputFile))
+	}
+	return err
+}
+
+// unresolvedSQL leaves out the attempts of the phase's own tickets, of which a slow system always has one under way.
+const unresolvedSQL = `
+SELECT dedupe_key, status FROM notifications WHERE channel = 'EMAIL'
+  AND (status = 'UNKNOWN' OR (status = 'SENDING' AND recipient NOT LIKE 'after-faults%'))`
+
+func (x *variantRun) awaitResolved(ctx context.Context) error {
+	databases := x.env.Target.Databases()
+	hasEmails := func(db targets.Database) bool { return slices.Contains(db.Tables, verify.DefaultColumns().Mails.Table) }
+	conn, err := pgx.Connect(ctx, databases[slices.IndexFunc(databases, hasEmails)].URL)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	deadline := time.Now().Add(reconcileTimeout)
+	for time.Now().Before(deadline) && x.env.reader.process.Running() && pause(ctx, time.Second) {
+		unresolved := map[string]string{}
+		var key, status string
+		rows, _ := conn.Query(ctx, unresolvedSQL) // ForEachRow returns the error
+		_, err := pgx.ForEachRow(rows, []any{&key, &status}, func() error {
+			unresolved[key] = status
+			return nil
+		})
+		if err != nil || len(unresolved) == 0 {
+			return err
+		}
+		x.showPending(unresolved)
+	}
+	return ctx.Err()
+}
