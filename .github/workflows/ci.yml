@@ -177,6 +177,36 @@ jobs:
           if-no-files-found: ignore
           retention-days: 14
 
+  postfix:
+    name: Postfix of Debian ${{ matrix.debian }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        debian: [12, 13]
+    container:
+      image: debian:${{ matrix.debian }}
+      options: --shm-size=1g --privileged --init
+    defaults:
+      run:
+        shell: bash
+    steps:
+      # The tests unpack a Postfix of their own. The installed one only brings its libraries.
+      - name: tools
+        run: apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends ca-certificates git make iproute2 postfix
+      - uses: actions/checkout@v6.0.2
+      - uses: actions/setup-go@v6.4.0
+        with:
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: the reader of the log
+        run: make postfix-maintenance ARGS="-test.v -test.run PostfixLog"
+      - name: the harness's lines beside those of Postfix
+        run: make postfix ARGS="-test.skip ."
+
   simulate:
     name: simulation with new seeds
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
