@@ -75,6 +75,9 @@ func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
 	start, end := h.Phases[0].At, h.End
 	if from, to, ok := h.Phase("faults"); ok && limit > 0 { // the wait for the last leases would take half of the width
 		start, end = from, to
+		if _, _, ok := h.Phase("reconcile"); ok { // the tickets for the log reader would pile up at the edges
+			all = slices.DeleteFunc(slices.Clone(all), func(m mailLife) bool { return m.intended < from || m.intended > to })
+		}
 	}
 	x := func(t int64) float64 {
 		share := float64(t-start) / float64(max(1, end-start))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 )
 
@@ -27,4 +28,13 @@ func TestOnlyVariantsWithALogReaderCountForItsAssertions(t *testing.T) {
 		{"with the log reader: still UNKNOWN", "3", "0", false},
 	}, sum.Assertions()[3:])
 	require.Contains(t, sum.Conclusion(), PostfixLog{Found: 6, SentAgain: 2}.sentence())
+}
+
+func TestTheChartLeavesOutTheTicketsForTheLogReader(t *testing.T) {
+	h := &evidence.History{Phases: []evidence.Phase{{Name: "faults", At: 10e9}, {Name: "reconcile", At: 20e9}}, End: 30e9}
+	during := mailLife{intended: 15e9}
+	want := drawChart(h, []mailLife{during}, 5000)
+	require.True(t, want.Drawn)
+	require.Equal(t, want, drawChart(h, []mailLife{{intended: 5e9}, during, {intended: 25e9}}, 5000))
+	require.NotPanics(t, func() { drawChart(h, []mailLife{{intended: 5e9}}, 5000) })
 }
