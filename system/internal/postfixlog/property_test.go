@@ -222,6 +222,11 @@ func TestADamagedLogLosesAndDuplicatesNoEmail(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, true, rapid.Bool().Draw(t, "pipelining"))
 		lines := h.lines[rapid.IntRange(0, 10).Draw(t, "start"):]
+		// Dropping only lines of unknown emails leaves the sent ones in place, whose absence would reveal the damage.
+		lines = slices.DeleteFunc(lines, func(l logged) bool {
+			isOfUnknown := slices.ContainsFunc(h.unknown, func(e email) bool { return e.key == l.names })
+			return isOfUnknown && rapid.IntRange(0, 3).Draw(t, "dropped") == 3
+		})
 		for range rapid.IntRange(0, 6).Draw(t, "drops") {
 			from, to := drawSpan(t, lines)
 			lines = slices.Delete(lines, from, to)
