@@ -24,26 +24,34 @@ is sent again. Any doubt leaves an email UNKNOWN, and the output says why. See d
 
 // withPostfixLog adds --postfix-log to the command "unknown reconcile", whose flag --key sets key.
 func (p Program) withPostfixLog(cmd *cobra.Command, key *string) *cobra.Command {
-	var path string
+	var paths []string
 	var options postfixlog.Options
 	cmd.Long = postfixHelp
 	cmd.Example = `  tail -n +1 -F /var/log/postfix.log | $program unknown reconcile --postfix-log - --complete
   $program unknown reconcile --postfix-log /var/log/mail.log --dry-run`
-	cmd.Flags().StringVar(&path, "postfix-log", "", "read Postfix's log from this `file`, or from standard input with -")
+	cmd.Flags().StringArrayVar(&paths, "postfix-log", nil, "read Postfix's log from this `file`, or from standard input with -")
 	cmd.Flags().BoolVar(&options.Complete, "complete", false, "with --postfix-log: the services talk directly to this one Postfix, and its log drops no lines")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "with --postfix-log: print the decisions, and change nothing")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(paths) > 0 && len(paths)+len(args) > 1 {
+			return errors.New(`--postfix-log takes one file: pipe several through "zcat -f", the oldest first, and name - instead`)
+		}
+		return cobra.NoArgs(cmd, args)
+	}
 	askProvider := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		options.Key = *key
 		switch {
-		case path != "":
-			return p.readPostfixLog(cmd, path, options)
-		case cmd.Flags().Changed("postfix-log"):
-			return errors.New("--postfix-log is empty: name a file, or - for standard input")
-		case options.Complete || options.DryRun:
+		case len(paths) == 0 && (options.Complete || options.DryRun):
 			return errors.New("--complete and --dry-run need --postfix-log")
+		case len(paths) == 0:
+			return askProvider(cmd, args)
+		case paths[0] == "":
+			return errors.New("--postfix-log is empty: name a file, or - for standard input")
+		case options.Key == "" && cmd.Flags().Changed("key"):
+			return errors.New("--key is empty: omit it to decide all emails")
 		}
-		return askProvider(cmd, args)
+		return p.readPostfixLog(cmd, paths[0], options)
 	}
 	return cmd
 }

@@ -20,6 +20,7 @@ type email struct {
 	reference    string // its Message-ID before the @; empty if that is not signed
 	status       delivery.Status
 	token        int64
+	attempts     int
 	elsewhere    bool // an attempt may have gone to another provider than the primary
 	givenUp      bool // an operator has discarded it, or sent it again
 	firstClaimed time.Time

@@ -208,6 +208,18 @@ func TestAnOldLogSaysNothingOfANewAttempt(t *testing.T) {
 	require.Contains(t, s.read(log), "missing stays UNKNOWN: the log lacks latest")
 }
 
+func TestAnEmailThatAlwaysBreaksItsSessionWaitsForItsNextAttempt(t *testing.T) {
+	t.Parallel()
+	s := newShop(t).incident()
+	s.exec(`UPDATE notifications SET attempts = 20`)
+	r := newResolver(s.Config, windowOf(usualPrefix, s.lines))
+	// A periodic round gives up on a slow statement.
+	testwait.UntilNoError(t, func() error { return r.round(t.Context(), periodic) }, "a round succeeds")
+	s.requireStates(delivery.Sent, delivery.Unknown)
+	require.NoError(t, r.round(t.Context(), atEnd))
+	s.requireStates(delivery.Sent, delivery.Pending)
+}
+
 func TestOnlyAnUnresolvedAttemptIsSettledBeforeItsRetry(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)

@@ -16,6 +16,7 @@ import (
 	"mailproof/system/internal/bounce"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/wakeup"
+	"mailproof/system/retry"
 )
 
 // occasion is why a round is made. A periodic one may leave work to the next.
@@ -71,6 +72,15 @@ func (u *unresolved) staysUnknown() bool {
 	return u.status == delivery.Unknown && !u.givenUp && !u.decided
 }
 
+// resendDelay slows down an email whose every session breaks, as when a firewall objects to its content.
+func resendDelay(attempts int) time.Duration {
+	const promptAttempts = 2
+	if attempts <= promptAttempts {
+		return 0
+	}
+	return retry.Backoff{First: 10 * time.Second, Max: time.Hour}.Step(attempts - promptAttempts)
+}
+
 func newResolver(cfg Config, w *window) *resolver {
 	signer := &bounce.Service{DB: cfg.DB}
 	return &resolver{Config: cfg, window: w, signer: signer, database: database{cfg.DB, signer.Reference, cfg.Timeout}}
@@ -121,7 +131,7 @@ func (r *resolver) load(ctx context.Context, when occasion) ([]*unresolved, erro
 	cases := make([]*unresolved, len(emails))
 	for i, e := range emails {
 		last := attempt{e.id, e.token}
-		cases[i] = cmp.Or(known[last], &unresolved{})
+		cases[i] = cmp.Or(known[last], &unresolved{nextProof: time.Now().Add(resendDelay(e.attempts))})
 		cases[i].email = e
 		if !r.DryRun {
 			cases[i].decided = false // a failover of the database may have undone the decision
@@ -288,7 +298,7 @@ func (r *resolver) printTotals() error {
 	_, err := fmt.Fprintf(r.Out, "%d lines of Postfix read: %d accepted, %d never accepted, %d still UNKNOWN%s\n",
 		r.window.recognized, r.accepted, r.absent, unknown, note)
 	if r.Key != "" && r.accepted+r.absent+len(r.cases) == 0 {
-		return fmt.Errorf("email %s has no attempt with an unknown outcome: the command trace shows its state", r.Key)
+		return fmt.Errorf("no email with the key %q has an unknown outcome: \"unknown list\" shows the keys", r.Key)
 	}
 	return err
 }
