@@ -39,7 +39,7 @@ the evidence is. A last line, COMBINED, has the whole promise at once: with defa
 arrive before their confirmation, under at-most-once and under idempotent-http.
 
 AC4 and AC8 need the real retry delays of 10 s, 1 min and 5 min. That scenario runs in
-parallel with all others. With the combined test, a gate takes about ten minutes on two cores.
+parallel with all others. With the combined test, a gate takes 8 to 13 minutes on two cores.
 
 The reports are those of "mailproof chaos", with the criteria first; junit.xml has a case
 for each. If $GITHUB_STEP_SUMMARY is set, the criteria are appended to that file too.

@@ -22,10 +22,10 @@ try {
   await page.screenshot({path: 'docs/img/report.png', clip: {x: 0, y: 0, width: 1280, height: afterLegend}});
 
   // The README shows the assertions and the first chart.
-  const assertions = await (await show(chaos, {width: 920, height: 900, deviceScaleFactor: 2}, '.assertions')).boundingBox();
+  const assertions = await (await show(chaos, {width: 1080, height: 900, deviceScaleFactor: 2}, '.assertions')).boundingBox();
   const caption = await (await page.$('figcaption')).boundingBox();
   const top = assertions.y - 12;
-  await page.screenshot({path: 'docs/img/flood.png', clip: {x: 0, y: top, width: 920, height: caption.y - top}});
+  await page.screenshot({path: 'docs/img/flood.png', clip: {x: 0, y: top, width: 1080, height: caption.y - top}});
 
   await show(fake, {width: 1280, height: 560}, '#message-rows tr');
   await page.click('#message-rows tr');
