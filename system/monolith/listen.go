@@ -36,6 +36,7 @@ func (s *Service) listen(ctx context.Context) {
 			return err
 		}
 		s.wake() // for the notifications before LISTEN
+		s.log.Debug("subscribed to notifications")
 		for err == nil {
 			err = s.awaitNotification(ctx, conn, listenCheckEvery)
 		}

@@ -90,7 +90,7 @@ func newShop(t *testing.T, vars map[string]string, rules ...smtp.Builder) *shop 
 	}
 	cfg, err := Load(full)
 	require.NoError(t, err)
-	s.Service, err = New(cfg, slog.New(slog.NewJSONHandler(s.log, nil)))
+	s.Service, err = New(cfg, slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	require.NoError(t, err)
 	t.Cleanup(s.pool.Close)
 	require.NoError(t, s.prepare(t.Context()))
@@ -190,9 +190,7 @@ func (s *shop) exec(sql string, args ...any) {
 // awaitListening returns when the service waits for notifications.
 func (s *shop) awaitListening() {
 	s.t.Helper()
-	s.eventually("it listens", func() bool {
-		return one[bool](s, `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN %' AND state = 'idle')`)
-	})
+	s.eventually("it listens", func() bool { return strings.Contains(s.log.String(), `"msg":"subscribed to notifications"`) })
 }
 
 func TestOrderGetsOneEmail(t *testing.T) {
