@@ -18,6 +18,7 @@ type email struct {
 	key          string
 	recipient    string
 	reference    string // its Message-ID before the @; empty if that is not signed
+	marketing    bool
 	status       delivery.Status
 	token        int64
 	attempts     int

@@ -96,17 +96,21 @@ func (r *resolver) round(ctx context.Context, when occasion) error {
 	if when == periodic {
 		timeout = min(timeout, maxStall)
 	}
-	var unknown []*unresolved
+	var transactional, marketing []*unresolved // those that are UNKNOWN
 	var firstErr error
 	for _, u := range cases {
 		if t := r.window.acceptance(u.email); t != nil && !u.decided {
 			err := r.markSent(ctx, u, t, timeout)
 			firstErr = cmp.Or(firstErr, err)
+		} else if u.staysUnknown() && u.marketing {
+			marketing = append(marketing, u)
 		} else if u.staysUnknown() {
-			unknown = append(unknown, u)
+			transactional = append(transactional, u)
 		}
 	}
-	err = r.proveAbsent(ctx, unknown, when)
+	// A kill leaves many more marketing emails than tickets, which must not wait behind them.
+	p := &prover{window: r.window, sent: r.database}
+	err = errors.Join(r.proveAbsent(ctx, p, transactional, when), r.proveAbsent(ctx, p, marketing, when))
 	r.publish(ctx, timeout)
 	return errors.Join(firstErr, err, r.resolveAlerts(ctx))
 }
@@ -166,14 +170,19 @@ func (r *resolver) markSent(ctx context.Context, u *unresolved, t *transaction, 
 }
 
 // proveAbsent spends about one interval in a periodic round, on the emails that have waited longest for their turn.
-func (r *resolver) proveAbsent(ctx context.Context, unknown []*unresolved, when occasion) error {
+// The first proof does not count: it reads all emails that were sent during a lease, and the next ones reuse its result.
+func (r *resolver) proveAbsent(ctx context.Context, p *prover, unknown []*unresolved, when occasion) error {
 	began := time.Now()
 	if when == periodic {
 		slices.SortStableFunc(unknown, func(a, b *unresolved) int { return a.nextProof.Compare(b.nextProof) })
 	}
-	p := &prover{window: r.window, sent: r.database}
-	for _, u := range unknown {
-		canWait := u.nextProof.After(began) || time.Since(began) > interval
+	var deadline time.Time
+	for i, u := range unknown {
+		if i == 1 {
+			deadline = time.Now().Add(interval)
+		}
+		isOverTime := i > 1 && time.Now().After(deadline)
+		canWait := u.nextProof.After(began) || isOverTime
 		if when == periodic && canWait {
 			break
 		}

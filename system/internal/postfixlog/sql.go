@@ -9,7 +9,7 @@ import (
 	"mailproof/system/delivery"
 )
 
-const selectEmails = `SELECT id, dedupe_key, recipient, status, token, attempts, provider_token > 0, discarded_at IS NOT NULL,
+const selectEmails = `SELECT id, dedupe_key, recipient, type = 'MARKETING', status, token, attempts, provider_token > 0, discarded_at IS NOT NULL,
   first_claimed_at, changed_at, created_at
 FROM notifications WHERE channel = 'EMAIL' AND first_claimed_at IS NOT NULL`
 
@@ -56,7 +56,7 @@ func (d database) find(ctx context.Context, matches func(email) bool, sql string
 	for rows.Next() {
 		var e email
 		var created time.Time
-		err := rows.Scan((*[16]byte)(&e.id), &e.key, &e.recipient, &e.status, &e.token, &e.attempts,
+		err := rows.Scan((*[16]byte)(&e.id), &e.key, &e.recipient, &e.marketing, &e.status, &e.token, &e.attempts,
 			&e.elsewhere, &e.givenUp, &e.firstClaimed, &e.changed, &created)
 		if err != nil {
 			return nil, err
