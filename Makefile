@@ -147,7 +147,7 @@ results: $(if $(RUNS),,build) ## run the gate and the specified failure scenario
 ifndef RUNS
 	@$(SETUP)
 	-@$(BIN)/mailproof gate --out $(OUT)/gate $(if $(SEED),--seed $(SEED))
-	-@$(BIN)/mailproof chaos --out $(OUT)/chaos --scenario queue-leader-lost --scenario lost-reply $(if $(SEED),--seed $(SEED))
+	-@$(BIN)/mailproof chaos --out $(OUT)/chaos --scenario lost-reply $(if $(SEED),--seed $(SEED))
 endif
 	@$(GO) run ./reports/internal/results docs/results.md $(or $(RUNS),$(OUT)/gate/latest $(OUT)/chaos/latest)
 

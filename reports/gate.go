@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"mailproof/fakes/visible"
@@ -36,8 +37,10 @@ type Criterion struct {
 	Figure string `json:"figure"`
 	// Reason says why it is not a pass; empty for one.
 	Reason string `json:"reason,omitempty"`
+	// SecondTries has a sentence for each variant that passed only when it ran again alone, with the first reason.
+	SecondTries []string `json:"second_tries,omitempty"`
 	// Variants that decide it, and the files below the run's folder that hold the
-	// evidence.
+	// evidence. The file of the variant that gave the reason comes first.
 	Variants []string         `json:"variants,omitempty"`
 	Evidence []string         `json:"evidence,omitempty"`
 	Findings []verify.Finding `json:"findings,omitempty"`
@@ -112,10 +115,10 @@ func GateLines(w io.Writer, dir string, g Gate, colours bool) {
 // GateLine is a criterion's line without its evidence.
 func GateLine(c Criterion) string { return fmt.Sprintf("%s %s  %s", c.ID, c.Verdict, c.Said()) }
 
-// Said is reason and figure in one line.
+// Said is reason, second tries and figure in one line.
 func (c Criterion) Said() string {
 	var words []string
-	for _, s := range []string{c.Reason, c.Figure} {
+	for _, s := range slices.Concat([]string{c.Reason}, c.SecondTries, []string{c.Figure}) {
 		if s != "" {
 			words = append(words, visible.Text(oneLine(s)))
 		}

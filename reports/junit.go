@@ -148,6 +148,9 @@ func gateSuite(g Gate) junitSuite {
 func criterionOut(c Criterion) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", c.ID, c.Verdict)
+	for _, text := range c.SecondTries {
+		fmt.Fprintf(&b, "%s\n", text)
+	}
 	if c.Figure != "" {
 		fmt.Fprintf(&b, "%s\n", c.Figure)
 	}

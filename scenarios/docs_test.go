@@ -35,6 +35,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 		rows[mark] += fmt.Sprintf("| %s | %s |\n", name, requirements.ReplaceAllString(c.Statement(), ""))
 	}
 	require.Equal(t, len(general), strings.Count(rows["every"], "\n"), "a name in general is no check")
+	rows["every"] += docgen.Row(docgen.Code(noHang), "No step [times out while it waits for the system](../harness/gate.md#a-system-that-hangs).")
 
 	for mark, table := range rows {
 		docgen.Block(t, page, mark, docgen.Header("check", "what must hold")+table)

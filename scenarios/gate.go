@@ -27,6 +27,8 @@ type Criterion struct {
 	// Also is a second scenario that must pass, and AlsoBy what By is for it. May be empty.
 	Also   string
 	AlsoBy []string
+	// further are more scenarios that must pass, each with its By.
+	further []Criterion
 	// By names the checks that decide it. Each must have looked at something in each
 	// variant. A finding of any other check fails the criterion too, unless that check
 	// decides another criterion of the same variant.
@@ -54,8 +56,10 @@ func realDelays() []time.Duration {
 // combinedID names the criterion that tests the whole promise at once. The gates of ecb38825 and earlier lack it.
 const combinedID = "COMBINED"
 
-// Criteria are AC1 to AC8 (requirements, section 1) and the combined test, in the order in which their
-// scenarios are run.
+// faultsID names the criterion of the failure scenarios. The gates of 90a51c68 and earlier lack it.
+const faultsID = "FAULTS"
+
+// Criteria are AC1 to AC8 (requirements, section 1), the combined test and the failure scenarios.
 func Criteria() []Criterion {
 	return []Criterion{
 		{
@@ -66,7 +70,7 @@ func Criteria() []Criterion {
 			}),
 		},
 		{
-			ID: "AC2", Text: "main queues and dead-letter queue are quorum queues",
+			ID: "AC2", Text: "main queues and dead-letter queue are quorum queues, and main and retry queues have their dead-letter arguments",
 			Scenario: "duplicate-events", By: []string{"quorum-queues"}, Everywhere: true,
 			Missing: results.queuesMissing, Figure: results.queueTypes, Evidence: "queues.txt",
 		},
@@ -121,15 +125,26 @@ func Criteria() []Criterion {
 			},
 			Figure: results.wholeFlood,
 		},
+		{
+			ID: faultsID, Text: "cancellations meet sends and retries, events are malformed, a worker outlives its lease, the queue's leader is lost: nothing lost, nothing cancelled sent, nothing sent after its lease",
+			Scenario: "cancel-races", By: []string{"cancel-is-honoured", cancelsMeetSends, "reported-status-is-true", "nothing-lost"},
+			further: []Criterion{
+				{Scenario: "malformed-events", By: []string{"parked-and-alerted", "nothing-lost"}},
+				{Scenario: "expired-lease", By: []string{"expired-lease-sends-nothing", "dot-within-lease", "nothing-lost"}},
+				{Scenario: "queue-leader-lost", By: []string{"outlives-leader", "recovers-without-restart", "nothing-lost"}},
+			},
+			Figure: results.failureScenarios,
+		},
 	}
 }
 
 // parts returns a criterion for each of its scenarios.
 func (c Criterion) parts() []Criterion {
-	if c.Also == "" {
-		return []Criterion{c}
+	parts := []Criterion{c}
+	if c.Also != "" {
+		parts = append(parts, Criterion{Scenario: c.Also, By: c.AlsoBy})
 	}
-	return []Criterion{c, {Scenario: c.Also, By: c.AlsoBy}}
+	return append(parts, c.further...)
 }
 
 // names returns its scenarios or variants as the command line takes them.
@@ -180,6 +195,8 @@ func GateScenarios(all []Scenario, criteria []Criterion) []Scenario {
 		}
 		s := all[i]
 		s.first = false // in a gate, it uses the time in which AC4 waits for its retries
+		// Company excuses a missed time limit, so the variants of a scenario must not be company for each other.
+		s.serial = true
 		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool {
 			return !slices.ContainsFunc(parts, func(c Criterion) bool { return c.restsOn(s.Name, v.Name()) })
 		})
@@ -222,11 +239,12 @@ func AsksForRealDelays(names []string) bool {
 // DecideGate decides each criterion from the summary of a run alone, so it can be
 // decided again. If the run never reached its scenarios, each criterion has the run's
 // verdict and its reason. again returns the command that decides one criterion again.
-// A gate that was saved without the combined test is decided without it, so it keeps its verdict.
+// A gate that was saved without the combined test or the failure scenarios is decided without them, so it keeps its verdict.
 func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string) string) reports.Gate {
 	g, all := reports.Gate{Verdict: verify.Pass}, All(Draw{})
 	for _, c := range criteria {
-		if c.ID == combinedID && savedWithout(sum.Gate, c.ID) {
+		isLater := c.ID == combinedID || c.ID == faultsID
+		if isLater && savedWithout(sum.Gate, c.ID) {
 			continue
 		}
 		if c.ID == combinedID && savedWithFormerCombined(sum.Gate) {
@@ -267,7 +285,7 @@ func busyCriteria(g reports.Gate, variants []reports.Scenario) (ids []string) {
 	excusedLimit := func(f verify.Finding) bool { return f.Limit && f.Verdict == verify.Invalid }
 	for _, c := range g.Red() {
 		ranBusy := func(s reports.Scenario) bool {
-			return s.Machine != "" && slices.Contains(c.Variants, s.Name+"/"+s.Policy)
+			return s.Machine != "" && s.Verdict != verify.Pass && slices.Contains(c.Variants, s.Name+"/"+s.Policy)
 		}
 		busy := slices.ContainsFunc(c.Findings, excusedLimit) || slices.ContainsFunc(variants, ranBusy)
 		if c.Verdict != verify.Invalid || !busy {
@@ -278,12 +296,16 @@ func busyCriteria(g reports.Gate, variants []reports.Scenario) (ids []string) {
 	return ids
 }
 
-// both adds the decision of a criterion's second scenario to that of its first.
+// both adds the decision of a criterion's next scenario to that of those before.
 func both(first, second reports.Criterion) reports.Criterion {
 	if verify.Worse(first.Verdict, second.Verdict) != first.Verdict {
 		first.Verdict, first.Reason = second.Verdict, second.Reason
+		first.Evidence = slices.Concat(second.Evidence, first.Evidence)
+	} else {
+		first.Evidence = append(first.Evidence, second.Evidence...)
 	}
-	first.Variants, first.Evidence = append(first.Variants, second.Variants...), append(first.Evidence, second.Evidence...)
+	first.Variants = append(first.Variants, second.Variants...)
+	first.SecondTries = append(first.SecondTries, second.SecondTries...)
 	first.Findings, first.Seconds = append(first.Findings, second.Findings...), first.Seconds+second.Seconds
 	return first
 }
@@ -318,48 +340,62 @@ func (c Criterion) results(sum reports.Summary, all []Scenario) results {
 
 func (c Criterion) decide(r results) reports.Criterion {
 	out := reports.Criterion{ID: c.ID, Text: c.Text, Verdict: verify.Pass}
-	worsen := func(v verify.Verdict, reason string) {
+	worst := "" // the evidence for out.Reason
+	worsen := func(v verify.Verdict, reason, file string) {
 		if verify.Worse(out.Verdict, v) != out.Verdict {
 			out.Verdict, out.Reason = v, reason
+			worst = file
 		}
 	}
 	for _, name := range r.missing {
-		worsen(verify.Invalid, "the run holds no variant "+name)
+		worsen(verify.Invalid, "the run holds no variant "+name, "")
 	}
 	for _, s := range r.list {
 		id := s.Name + "/" + s.Policy
 		out.Variants = append(out.Variants, id)
 		out.Seconds += s.Seconds
-		out.Evidence = append(out.Evidence, filepath.Join(s.Dir, cmp.Or(c.Evidence, evidence.FileName)))
+		file := c.evidenceOf(s)
+		out.Evidence = append(out.Evidence, file)
 		v, why, findings := c.decideVariant(s)
-		worsen(v, why)
+		worsen(v, why, file)
+		if v == verify.Pass && s.First != nil {
+			out.SecondTries = append(out.SecondTries, id+" passed at the second try: "+s.FirstRun())
+		}
 		out.Findings = append(out.Findings, findings...)
 		for _, name := range c.By {
 			if why := notEvaluated(s, name); why != "" {
-				worsen(verify.Invalid, id+": "+why)
+				worsen(verify.Invalid, id+": "+why, file)
 			}
 		}
 		if c.RealDelays && !slices.Equal(s.RetryDelays, realDelays()) {
-			worsen(verify.SkippedRun, fmt.Sprintf("the delays were %s, and only %s decide it", durations(s.RetryDelays), durations(realDelays())))
+			worsen(verify.SkippedRun, fmt.Sprintf("the delays were %s, and only %s decide it", durations(s.RetryDelays), durations(realDelays())), file)
 		}
 	}
 	for _, s := range r.others {
 		for _, f := range s.Findings {
 			if c.Everywhere && slices.Contains(c.By, f.Invariant) {
-				worsen(f.Verdict, s.Name+"/"+s.Policy+": "+f.Invariant+": "+f.Text)
+				worsen(f.Verdict, s.Name+"/"+s.Policy+": "+f.Invariant+": "+f.Text, c.evidenceOf(s))
 				out.Findings = append(out.Findings, f)
 			}
 		}
 	}
 	if c.Missing != nil && len(r.list) > 0 {
 		if missing := c.Missing(r); missing != "" {
-			worsen(verify.Invalid, missing)
+			worsen(verify.Invalid, missing, "")
 		}
 	}
 	if c.Figure != nil && len(r.list) > 0 && len(r.missing) == 0 {
 		out.Figure = c.Figure(r)
 	}
+	if worst != "" {
+		others := slices.DeleteFunc(out.Evidence, func(file string) bool { return file == worst })
+		out.Evidence = append([]string{worst}, others...)
+	}
 	return out
+}
+
+func (c Criterion) evidenceOf(s reports.Scenario) string {
+	return filepath.Join(s.Dir, cmp.Or(c.Evidence, evidence.FileName))
 }
 
 // decideVariant is what one variant says about the criterion.
@@ -372,8 +408,8 @@ func (c Criterion) decideVariant(s reports.Scenario) (v verify.Verdict, why stri
 			continue
 		}
 		mine = append(mine, f)
-		// Among the worst findings, prefer one of a check in By.
-		named := slices.Contains(c.By, f.Invariant)
+		// Among the worst findings, prefer a hang or one of a check in By.
+		named := f.Invariant == noHang || slices.Contains(c.By, f.Invariant)
 		if verify.Worse(v, f.Verdict) != v || f.Verdict == v && named && !spoken {
 			v, why, spoken = f.Verdict, strings.TrimSpace(f.Invariant+" "+f.Key)+": "+f.Text, named
 		}

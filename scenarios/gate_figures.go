@@ -72,6 +72,29 @@ func (r results) wholeFlood() string {
 	return strings.Join(parts, "; ")
 }
 
+// failureScenarios says what each of them did to the system, and what became of its emails.
+func (r results) failureScenarios() string {
+	var parts []string
+	for _, s := range slices.Concat(r.list, r.others) {
+		one := results{list: []reports.Scenario{s}}
+		var what string
+		switch s.Name {
+		case "cancel-races":
+			what = fmt.Sprintf("%d cancelled, %d cancelled but sent", s.Outcomes.Cancelled, s.Outcomes.CancelledButSent)
+		case "malformed-events":
+			what = fmt.Sprintf("%d malformed inputs", one.injections("malformed-events"))
+		case "expired-lease":
+			what = fmt.Sprintf("%d pauses past the lease", one.injections(faultPaused))
+		case "queue-leader-lost":
+			what = fmt.Sprintf("%d leaders gone", one.injections(faultLeaderKilled)+one.injections(faultLeaderCutOff))
+		default:
+			continue
+		}
+		parts = append(parts, fmt.Sprintf("%s %s, %d delivered, %d duplicates, %d lost", s.Name, what, s.Counts.Delivered, s.Counts.Duplicates, s.Counts.Lost))
+	}
+	return strings.Join(parts, "; ")
+}
+
 func (r results) combined() string {
 	parts := make([]string, len(r.list))
 	for i, result := range r.list {
@@ -124,7 +147,11 @@ func (r results) queueTypes() string {
 	for _, name := range mainQueues() {
 		for _, q := range r.first().Queues {
 			if q.Name == name {
-				words = append(words, fmt.Sprintf("%s %s, %d members, leader %s", q.Name, q.Type, q.Members, q.Leader))
+				text := fmt.Sprintf("%s %s, %d members, leader %s", q.Name, q.Type, q.Members, q.Leader)
+				if q.DeadLettering != nil && q.DeadLettering.Exchange != "" {
+					text += ", dead letters to " + q.DeadLettering.Exchange
+				}
+				words = append(words, text)
 			}
 		}
 	}

@@ -291,8 +291,9 @@ func TestEachCriterionNamesItsScenarioAndItsChecks(t *testing.T) {
 		chosen, err := Select(All(Draw{}), []string{strings.ToLower(c.ID)})
 		require.NoError(t, err, c.ID)
 		require.Len(t, chosen, len(c.parts()))
-		for i, part := range c.parts() {
-			require.Equal(t, part.Scenario, chosen[i].Name)
+		for _, part := range c.parts() {
+			i := slices.Index(list(chosen), part.Scenario)
+			require.NotEqual(t, -1, i, part.Scenario)
 			for _, v := range chosen[i].Variants {
 				require.Subset(t, chosen[i].of(v, 1).Checks, part.By, c.ID)
 			}
@@ -322,4 +323,60 @@ func TestAC8NeedsBothKindsOfOutage(t *testing.T) {
 	require.Equal(t, verify.Pass, decide(0, rejects), "the gate of an earlier release keeps its verdict")
 	refuses.Verdict, refuses.Findings = verify.Fail, []verify.Finding{{Invariant: idleWhileRefused, Verdict: verify.Fail}}
 	require.Equal(t, verify.Fail, decide(reports.Format, rejects, refuses))
+}
+
+func TestAGateSavedWithoutTheFailureScenariosKeepsItsVerdict(t *testing.T) {
+	t.Parallel()
+	sum := passedGate(t)
+	today := DecideGate(sum, Criteria(), again)
+	variants := criterion(t, today, faultsID).Variants
+	require.Equal(t, []string{
+		"cancel-races/at-least-once", "malformed-events/at-least-once", "expired-lease/at-least-once", "queue-leader-lost/at-least-once",
+	}, variants)
+	sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s reports.Scenario) bool { return slices.Contains(variants, s.Name+"/"+s.Policy) })
+	earlier := DecideGate(sum, Criteria()[:9], again)
+	for saved, want := range map[*reports.Gate]verify.Verdict{&earlier: verify.Pass, &today: verify.Invalid} {
+		sum.Gate = saved
+		second, err := decideGateAgain(sum)
+		require.NoError(t, err)
+		require.Equal(t, want, second.Verdict)
+	}
+}
+
+func TestALineHasTheReasonAndTheEvidenceOfItsWorstVariant(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ id, variant, check, evidence string }{
+		{"AC3", "kill-mid-send/at-most-once", noHang, "kill-mid-send-at-most-once/history.jsonl"},
+		{faultsID, "expired-lease", noHang, "expired-lease-at-least-once/history.jsonl"},
+		{"AC2", "dlq-replay", "quorum-queues", "dlq-replay-at-least-once/queues.txt"},
+	} {
+		sum := passedGate(t)
+		editVariant(&sum, c.variant, finds(verify.Fail, c.check))
+		editVariant(&sum, c.variant, finds(verify.Fail, "nothing-lost"))
+		line := criterion(t, DecideGate(sum, Criteria(), again), c.id)
+		require.Contains(t, line.Reason, c.check)
+		require.Equal(t, c.evidence, line.Evidence[0])
+	}
+}
+
+func TestAPassAtTheSecondTrySaysSoWithTheFirstReason(t *testing.T) {
+	t.Parallel()
+	for id, variant := range map[string]string{"AC3": "kill-mid-send/at-most-once", faultsID: "expired-lease/at-least-once"} {
+		sum := passedGate(t)
+		editVariant(&sum, variant, func(s *reports.Scenario) {
+			s.First = &reports.Scenario{}
+			finds(verify.Invalid, noHang)(s.First)
+		})
+		g := DecideGate(sum, Criteria(), again)
+		require.Regexp(t, "^"+id+" pass  "+variant+" passed at the second try: .*no-hang: planted", reports.GateLine(criterion(t, g, id)))
+		require.Empty(t, criterion(t, g, "AC1").SecondTries)
+	}
+}
+
+func TestABusyVariantThatPassedExcusesNoOther(t *testing.T) {
+	t.Parallel()
+	sum := passedGate(t)
+	editVariant(&sum, "cancel-races", func(s *reports.Scenario) { s.Machine = "the machine was full" })
+	editVariant(&sum, "queue-leader-lost", finds(verify.Invalid, "assurance"))
+	require.Empty(t, DecideGate(sum, Criteria(), again).Busy)
 }

@@ -12,6 +12,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 	"mailproof/loadgen"
 )
 
@@ -46,6 +47,7 @@ func (env *Env) customer() client {
 // operate makes the operation o. do calls the system under test and sets the outcome,
 // and what else the system answered.
 func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.Context, o *evidence.Op)) error {
+	wait := overdue.Begin(overdue.Response)
 	for n := range c.calls {
 		one := o
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
@@ -61,10 +63,10 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 			return nil
 		}
 		if !pause(ctx, pauseAfter(n)) {
-			return fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err())
+			return wait.Ended(ctx, fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err()))
 		}
 	}
-	return fmt.Errorf("%s of %s was not acknowledged in %d calls", o.Name, o.Key, c.calls)
+	return wait.Missed(fmt.Errorf("%s of %s was not acknowledged in %d calls", o.Name, o.Key, c.calls))
 }
 
 // clients makes the operations of a workload.
@@ -74,6 +76,7 @@ type clients struct {
 	driver *loadgen.Driver
 
 	confirmed atomic.Int64
+	gaveUp    atomic.Pointer[overdue.Error] // of the first customer whose confirmation was never acknowledged
 }
 
 func newClients(t targets.Target, clock func() int64, record func(evidence.Record)) *clients {
@@ -117,7 +120,8 @@ func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	for range max(1, b.Sends) {
 		sends.Go(func() error { return c.operate(ctx, o, c.request) })
 	}
-	if sends.Wait() != nil {
+	if err := sends.Wait(); err != nil {
+		c.gaveUp.CompareAndSwap(nil, overdue.In(err))
 		return
 	}
 	c.confirmed.Add(1)

@@ -116,13 +116,19 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 	}
 	save()
 	var all company
-	run := func(p place, loadEnded func()) {
+	run := func(p place, c cues) {
 		if ctx.Err() != nil {
 			return
 		}
 		r.Watch.Begin(p.i+1, len(places), p.scenario, p.variant)
-		leave := all.enter()
-		result := r.runVariant(ctx, p.scenario, p.variant, loadEnded)
+		leave := sync.OnceValue(all.enter())
+		if next := c.stopped; next != nil {
+			c.stopped = func() {
+				leave() // the variant that starts now is no company
+				next()
+			}
+		}
+		result := r.runVariant(ctx, p.scenario, p.variant, c)
 		result.First = p.first
 		if selfTest := r.NoTraffic || len(r.DisabledFaults) > 0; leave() && !selfTest && mayBeCrowded(result) {
 			var err error
@@ -139,7 +145,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 	}
 	r.runAll(ctx, left, run)
 	for _, p := range again {
-		run(p, func() {})
+		run(p, cues{})
 	}
 	return sum(), context.Cause(ctx)
 }
@@ -169,26 +175,28 @@ func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary
 // runAll runs every variant. After those that go first, those that mostly wait run during the whole time, and the others
 // in parallel, as far as the machine has room. Then come those that need the whole machine, and
 // last those with faults in the shared servers.
-func (r *Runner) runAll(ctx context.Context, places []place, run func(p place, loadEnded func())) {
+func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cues)) {
 	turns := map[turn][]place{}
 	for _, p := range places {
 		turns[p.turn()] = append(turns[p.turn()], p)
 	}
 	for _, p := range turns[beforeAll] {
-		run(p, func() {})
+		run(p, cues{})
 	}
 	var waiting sync.WaitGroup
 	for _, p := range turns[throughout] {
-		waiting.Go(func() { run(p, func() {}) })
+		waiting.Go(func() { run(p, cues{}) })
 	}
 	r.runTogether(ctx, r.inOrder(turns[withOthers], turns[throughout]), run)
+	single := inTurn{run: run, overlaps: r.Parallel > 1}
 	for _, p := range turns[alone] {
-		run(p, func() {})
+		single.next(p)
 	}
 	waiting.Wait()
 	for _, p := range turns[exclusive] {
-		run(p, func() {})
+		single.next(p)
 	}
+	single.wait()
 }
 
 // turn says when a variant runs, in the order in which they come.
@@ -279,11 +287,11 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 
 // runVariant runs and evaluates one variant. It never panics: an error of the harness is the
 // verdict harness-error.
-func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, loadEnded func()) reports.Scenario {
+func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) reports.Scenario {
 	began := r.Clock()
 	x := &variantRun{
 		runner: r, scenario: s.of(v, r.Seed), variant: v, clock: r.Clock,
-		dir: filepath.Join(r.Dir, variantFolder(s, v)), loadEnded: loadEnded,
+		dir: filepath.Join(r.Dir, variantFolder(s, v)), cues: c,
 	}
 	if why := x.unavailable(ctx); why != nil {
 		return r.name(x, began, skipped(why))

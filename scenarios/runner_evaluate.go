@@ -36,7 +36,10 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 			return reports.Scenario{}, err
 		}
 	}
-	checked := e.Evaluate(checkers(&found)...)
+	checked := verify.Result{Verdict: verify.Invalid}
+	if !found.NeverReady {
+		checked = e.Evaluate(checkers(&found)...)
+	}
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
@@ -55,6 +58,12 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 			}
 		}
 	}
+	// A hang comes before its consequences.
+	hangs := judgeTimeouts(e, found.Timeouts)
+	for _, f := range hangs {
+		result.Verdict = verify.Worse(result.Verdict, f.Verdict)
+	}
+	result.Findings = append(hangs, result.Findings...)
 	slices.SortStableFunc(result.Findings, func(a, b verify.Finding) int {
 		return cmp.Compare(severity(b.Verdict), severity(a.Verdict))
 	})

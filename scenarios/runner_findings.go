@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -33,6 +34,10 @@ type runnerFindings struct {
 	// Missed are time limits that were missed while the system ran. Their verdict
 	// depends on the machine, so it is found once the history is whole.
 	Missed []missedLimit `json:"missed_limits,omitempty"`
+	// Timeouts get their verdict then too.
+	Timeouts []timeout `json:"timeouts,omitempty"`
+	// NeverReady says that the run ended with a timeout at the system's start, so there is nothing to check.
+	NeverReady bool `json:"never_ready,omitempty"`
 
 	headline   string              // see [reports.Scenario.Headline]; a check sets it
 	p95        *reports.TicketP95  // a check sets it too
@@ -112,12 +117,13 @@ func loadRunnerFindings(dir string) (runnerFindings, error) {
 }
 
 // writeQueues writes what "rabbitmqctl list_queues name type leader members
-// online" prints, with the members counted (AC2).
+// online" prints, with the members counted, and then the dead-letter arguments (AC2).
 func writeQueues(dir string, queues []evidence.QueueState) error {
 	var b strings.Builder
-	b.WriteString("name\ttype\tleader\tmembers\tonline\n")
+	b.WriteString("name\ttype\tleader\tmembers\tonline\tx-dead-letter-exchange\tx-dead-letter-strategy\tx-overflow\n")
 	for _, q := range queues {
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%d\n", q.Name, q.Type, q.Leader, q.Members, q.Online)
+		d := cmp.Or(q.DeadLettering, &evidence.DeadLettering{})
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", q.Name, q.Type, q.Leader, q.Members, q.Online, d.Exchange, d.Strategy, d.Overflow)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "queues.txt"), []byte(b.String()), 0o644); err != nil {
 		return fmt.Errorf("the list of queues: %w", err)

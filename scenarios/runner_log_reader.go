@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"mailproof/harness/infra/guardian"
+	"mailproof/internal/overdue"
 	"mailproof/scenarios/internal/maillog"
 )
 
@@ -106,8 +107,9 @@ func (r *logReader) stop(ctx context.Context) error {
 	err := <-r.fed
 	waiting, cancel := context.WithTimeout(ctx, readerExitTimeout)
 	defer cancel()
+	wait := overdue.Begin(overdue.Response)
 	if r.process.Wait(waiting) != nil {
-		return errors.Join(err, fmt.Errorf("the log reader still ran %s after the end of its input", readerExitTimeout), r.process.Kill(ctx))
+		return errors.Join(err, wait.Ended(waiting, fmt.Errorf("the log reader still ran %s after the end of its input", readerExitTimeout)), r.process.Kill(ctx))
 	}
 	if r.process.Exit().Status != 0 {
 		return errors.Join(err, fmt.Errorf("the log reader ended with %v\n%s", r.process, r.process.LogTail()))

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
 	"mailproof/reports"
 )
 
@@ -47,8 +48,7 @@ type variantRun struct {
 	dir      string
 	plan     Plan
 	arrivals int // operations that the history must hold
-	// loadEnded is called when the customers and the faults are done.
-	loadEnded func()
+	cues     cues
 
 	journal  *evidence.Recorder
 	env      *Env
@@ -69,8 +69,9 @@ type variantRun struct {
 // run takes the variant through its phases, saves the evidence, and evaluates it.
 func (x *variantRun) run(ctx context.Context) reports.Scenario {
 	if err := x.open(ctx); err != nil {
-		return x.broken(ctx, fmt.Errorf("start: %w", err))
+		return x.notStarted(ctx, fmt.Errorf("start: %w", err))
 	}
+	cue(x.cues.started)
 	stopWatch := x.watch()
 	err := guard("phases", func() error { return x.phases(ctx) })
 	err = errors.Join(err, guard("heal", func() error { return x.removeFaults(ctx) }))
@@ -80,9 +81,20 @@ func (x *variantRun) run(ctx context.Context) reports.Scenario {
 	}
 	x.noteError(guard("stop", func() error { return errors.Join(x.close(ctx), x.journal.Close()) }))
 	stopWatch()
+	cue(x.cues.stopped)
 	if ctx.Err() != nil {
 		return x.interrupted()
 	}
+	return x.evaluate(ctx)
+}
+
+// notStarted is the result of a variant whose environment could not be opened.
+func (x *variantRun) notStarted(ctx context.Context, err error) reports.Scenario {
+	if ctx.Err() != nil || overdue.In(err) == nil {
+		return x.broken(ctx, err)
+	}
+	x.findings.NeverReady = true
+	x.noteTimeout(err, nil) // the rest of err comes from stopping what had not started
 	return x.evaluate(ctx)
 }
 
@@ -295,6 +307,10 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 		x.awaitIdle(ctx, x.quiesceBound(), x.mails)
 	}
 	x.usage.end()
+	tooFew := x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed)
+	if gaveUp := x.clients.gaveUp.Load(); gaveUp != nil && tooFew {
+		x.noteTimeout(gaveUp, nil)
+	}
 	return ctx.Err()
 }
 
@@ -378,7 +394,7 @@ func (x *variantRun) removeFaults(ctx context.Context) error {
 // undecided, and one that does nothing has failed. The check "quiesced" reports the emails, and
 // this function what topics and queues still hold.
 func (x *variantRun) quiesce(ctx context.Context) error {
-	x.loadEnded()
+	cue(x.cues.loadEnded)
 	if err := x.readLateLog(ctx); err != nil {
 		return err
 	}
@@ -414,6 +430,7 @@ func (x *variantRun) save(ctx context.Context) error {
 	for _, f := range x.runs {
 		errs = append(errs, f.Witness(ctx))
 		record := f.Record()
+		x.noteTimeout(f.Err(), &record)
 		x.record(evidence.Record{T: x.clock(), Kind: evidence.KindFault, Fault: &record})
 	}
 	final, err := x.snapshot(ctx)
@@ -458,6 +475,8 @@ func (x *variantRun) quiesceBound() time.Duration {
 }
 
 func (x *variantRun) noteError(err error) {
+	x.noteTimeout(err, nil)
+	err = overdue.Rest(err)
 	if err == nil || errors.Is(err, context.Canceled) {
 		return
 	}

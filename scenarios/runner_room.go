@@ -63,21 +63,27 @@ func (r *Runner) inOrder(places, waiting []place) []place {
 
 // runTogether runs the variants in parallel, as far as their costs fit the machine. A variant's
 // cost counts from its start, before its load has built up, until it calls loadEnded.
-func (r *Runner) runTogether(ctx context.Context, places []place, run func(p place, loadEnded func())) {
+func (r *Runner) runTogether(ctx context.Context, places []place, run func(place, cues)) {
 	type share struct {
 		cores    float64
 		variants int
+		ended    string // the scenario of a variant that has its result
 	}
 	var used share
 	freed := make(chan share, 2*len(places))
+	running := map[string]bool{}
 	fits := func(p place) bool {
+		if p.scenario.serial && running[p.scenario.Name] {
+			return false
+		}
 		return used.variants == 0 || used.variants < r.Parallel && (r.Cores == 0 || used.cores+p.scenario.cost() <= r.Cores)
 	}
 	for len(places) > 0 || used.variants > 0 {
 		i := slices.IndexFunc(places, fits)
 		if i < 0 || len(freed) > 0 {
 			f := <-freed
-			used = share{used.cores - f.cores, used.variants - f.variants}
+			used = share{cores: used.cores - f.cores, variants: used.variants - f.variants}
+			delete(running, f.ended)
 			continue
 		}
 		if used.variants > 0 && r.Room != nil && ctx.Err() == nil && !r.Room(ctx) {
@@ -85,12 +91,13 @@ func (r *Runner) runTogether(ctx context.Context, places []place, run func(p pla
 		}
 		p := places[i]
 		places = slices.Delete(places, i, i+1)
-		used = share{used.cores + p.scenario.cost(), used.variants + 1}
+		used = share{cores: used.cores + p.scenario.cost(), variants: used.variants + 1}
+		running[p.scenario.Name] = true
 		go func() {
 			loadEnded := sync.OnceFunc(func() { freed <- share{cores: p.scenario.cost()} })
-			run(p, loadEnded)
+			run(p, cues{loadEnded: loadEnded})
 			loadEnded()
-			freed <- share{variants: 1}
+			freed <- share{variants: 1, ended: p.scenario.Name}
 		}()
 	}
 }

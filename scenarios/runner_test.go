@@ -480,9 +480,8 @@ func TestEvidenceIsOnDiskBeforeItIsEvaluated(t *testing.T) {
 		clock := func() int64 { return int64(time.Since(began)) + 1_000_000 }
 		launcher := &fakeLauncher{settle: 100 * time.Millisecond, clock: clock}
 		x := &variantRun{
-			loadEnded: func() {},
-			runner:    &Runner{Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{}, Again: func(...string) string { return "" }},
-			scenario:  small(), variant: atLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
+			runner:   &Runner{Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{}, Again: func(...string) string { return "" }},
+			scenario: small(), variant: atLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
 		}
 		require.NoError(t, x.open(t.Context()))
 		require.NoError(t, x.phases(t.Context()))
@@ -728,7 +727,7 @@ func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 func TestHistorySaysHowLongTheSenderWaitsForAReply(t *testing.T) {
 	t.Parallel()
 	for want, v := range map[string]Variant{"2s": {}, "0s": {HTTP: true}} {
-		x := &variantRun{loadEnded: func() {}, runner: &Runner{}, scenario: Scenario{System: fast()}, variant: v}
+		x := &variantRun{runner: &Runner{}, scenario: Scenario{System: fast()}, variant: v}
 		require.Equal(t, want, x.meta().Params[evidence.ParamReplyDeadline])
 	}
 }

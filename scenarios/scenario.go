@@ -112,6 +112,7 @@ type Scenario struct {
 	waiting  int           // marketing emails that must wait while tickets are measured
 	p95Limit time.Duration // of all tickets; 0 means none
 	first    bool          // it runs alone, before all others
+	serial   bool          // its variants never run beside each other
 	// systemOf replaces System for one variant. May be nil.
 	systemOf func(v Variant) System
 }

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
 )
 
 // What happens to a process at a crash point.
@@ -428,6 +429,7 @@ func (s *crashCase) pause(ctx context.Context, victim targets.Process, t trap, p
 // awaitIdle waits until no email is pending and the batch has reached its final state.
 func (s *crashCase) awaitIdle(ctx context.Context, p *batch, bound time.Duration) error {
 	why := ""
+	wait := overdue.Begin(overdue.Progress)
 	for quiet, deadline := 0, time.Now().Add(bound); ; {
 		var err error
 		if why, err = p.waitsFor(ctx); err != nil {
@@ -440,7 +442,7 @@ func (s *crashCase) awaitIdle(ctx context.Context, p *batch, bound time.Duration
 		case quiet >= idlePolls:
 			return nil
 		case time.Now().After(deadline):
-			return fmt.Errorf("not idle %s after the fault: %s", bound, why)
+			return wait.Missed(fmt.Errorf("not idle %s after the fault: %s", bound, why))
 		case !pause(ctx, 100*time.Millisecond):
 			return ctx.Err()
 		}

@@ -15,6 +15,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 )
 
 // batch is a few customers who lead a process to a crash point.
@@ -199,6 +200,7 @@ func (p *batch) operate(ctx context.Context, o evidence.Op, do func(context.Cont
 // dead letter.
 func (p *batch) await(ctx context.Context, state string) error {
 	why := ""
+	wait := overdue.Begin(overdue.Progress)
 	for deadline := time.Now().Add(crashFind); time.Now().Before(deadline); {
 		states, err := p.run.target.States(ctx)
 		if err != nil {
@@ -221,7 +223,7 @@ func (p *batch) await(ctx context.Context, state string) error {
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("not within %s: %s", crashFind, why)
+	return wait.Missed(fmt.Errorf("not within %s: %s", crashFind, why))
 }
 
 // orphan kills a worker at DATA: its email's lease runs out, and nobody may claim
@@ -241,9 +243,10 @@ func (p *batch) orphan(ctx context.Context) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, crashFind)
 	defer cancel()
+	wait := overdue.Begin(overdue.Progress)
 	hold, err := mail.AwaitHold(bounded, func(h script.Hold) bool { return h.Rule == rule })
 	if err != nil {
-		return fmt.Errorf("no session reached DATA: %w", err)
+		return wait.Ended(bounded, fmt.Errorf("no session reached DATA: %w", err))
 	}
 	defer mail.Release(hold.ID)
 	name, _, _ := strings.Cut(hold.Client, ".")
@@ -284,6 +287,7 @@ func (p *batch) operator() string {
 
 // discard discards an email, and then replays it by its key.
 func (p *batch) discard(ctx context.Context, b Booking) error {
+	wait := overdue.Begin(overdue.Response)
 	for deadline := time.Now().Add(crashFind); ; {
 		try, cancel := context.WithTimeout(ctx, callTimeout)
 		err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
@@ -291,7 +295,10 @@ func (p *batch) discard(ctx context.Context, b Booking) error {
 		if err == nil {
 			return p.replay(ctx, b)
 		}
-		if time.Now().After(deadline) || !pause(ctx, retryPause) {
+		if time.Now().After(deadline) {
+			return wait.Missed(err)
+		}
+		if !pause(ctx, retryPause) {
 			return err
 		}
 	}

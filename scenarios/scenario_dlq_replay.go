@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 )
 
 // dlqReplay rejects every email until all are DEAD with a dead letter and an alert. Then the
@@ -118,6 +119,7 @@ func (r *replays) run(ctx context.Context) error {
 // awaitDead waits until each email that the workload asked for is DEAD.
 func (r *replays) awaitDead(ctx context.Context) error {
 	want, dead := len(r.env.Plan.DuringFaults), 0
+	wait := overdue.Begin(overdue.Progress)
 	for deadline := time.Now().Add(deadBound); time.Now().Before(deadline); {
 		var err error
 		if dead, err = r.target.DeadCount(ctx); err != nil {
@@ -130,7 +132,7 @@ func (r *replays) awaitDead(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("%d of %d emails were dead after %s", dead, want, deadBound)
+	return wait.Missed(fmt.Errorf("%d of %d emails were dead after %s", dead, want, deadBound))
 }
 
 // replay makes one operator's replay, and records it as an operation on every email.

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
 )
 
 // experiments runs the experiments of the requirements (section 6) that need the whole
@@ -116,6 +117,7 @@ func read[T any](ctx context.Context, s *experimentEnv, database, sql string, ar
 
 // await returns when what a query reads satisfies ok, and what it was.
 func await[T any](ctx context.Context, s *experimentEnv, what, database, sql string, ok func(T) bool, args ...any) (T, error) {
+	wait := overdue.Begin(overdue.Progress)
 	deadline := time.Now().Add(experimentTimeout)
 	for {
 		v, err := read[T](ctx, s, database, sql, args...)
@@ -125,8 +127,11 @@ func await[T any](ctx context.Context, s *experimentEnv, what, database, sql str
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return v, fmt.Errorf("%s: %w", what, err)
 		}
-		if time.Now().After(deadline) || !pause(ctx, 50*time.Millisecond) {
-			return v, fmt.Errorf("%s: not within %s", what, experimentTimeout)
+		if time.Now().After(deadline) {
+			return v, wait.Missed(fmt.Errorf("%s: not within %s", what, experimentTimeout))
+		}
+		if !pause(ctx, 50*time.Millisecond) {
+			return v, wait.Ended(ctx, fmt.Errorf("%s: %w", what, ctx.Err()))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/overdue"
 )
 
 func allExperiments() []experiment {
@@ -138,9 +139,10 @@ func runCancelWhileHeld(at script.Stage, refused bool) func(context.Context, *ex
 		}
 		wait, cancel := context.WithTimeout(ctx, experimentTimeout)
 		defer cancel()
+		sending := overdue.Begin(overdue.Progress)
 		hold, err := s.Mail.AwaitHold(wait, func(h script.Hold) bool { return h.Recipient == s.booking.Recipient })
 		if err != nil {
-			return "", fmt.Errorf("its email was not held: %w", err)
+			return "", sending.Ended(wait, fmt.Errorf("its email was not held: %w", err))
 		}
 		defer s.Mail.Release(hold.ID)
 		if err := s.cancel(ctx); err != nil {

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 )
 
 const recoveryName, faultDataLost, groupSize = "recovery", "data-lost", 3
@@ -185,7 +186,7 @@ func (r *recovering) restoreNotifyd(recoverBookings func()) int {
 func (r *recovering) loseNone() int {
 	return r.restoreNotifyd(func() {
 		move := []string{"offsets", "move", "--since", time.Now().Add(-10 * time.Minute).Format(time.RFC3339), "--execute"}
-		r.await("notifyd's session has ended", func() (bool, error) { return succeeded(errorOf(r.pipeline.Command(r.ctx, "notifyd", move...))) })
+		r.awaitKafka("notifyd's session has ended", func() (bool, error) { return succeeded(errorOf(r.pipeline.Command(r.ctx, "notifyd", move...))) })
 	})
 }
 
@@ -223,7 +224,7 @@ func (r *recovering) recreateTopics() int {
 	lost := r.unreadEvents()
 	for _, topic := range []string{r.Topic, r.pipeline.MailTopic()} {
 		r.check(kafka.DeleteTopics(r.ctx, r.Brokers, topic))
-		r.await("the topic is created", func() (bool, error) { return succeeded(r.Stack.Kafka().CreateTopic(r.ctx, topic, 6)) })
+		r.awaitKafka("the topic is created", func() (bool, error) { return succeeded(r.Stack.Kafka().CreateTopic(r.ctx, topic, 6)) })
 	}
 	r.play(afterLoss)
 	r.check(r.Sender().Restart(r.ctx))
@@ -279,12 +280,21 @@ func (r *recovering) postgres(db, program string, args ...string) int {
 	return strings.Count(string(out), "\n")
 }
 
+// await waits for the system under test.
 func (r *recovering) await(what string, done func() (bool, error)) {
+	wait := overdue.Begin(overdue.Progress)
+	r.check(wait.Ended(r.ctx, r.poll(what, done)))
+}
+
+func (r *recovering) awaitKafka(what string, done func() (bool, error)) { r.check(r.poll(what, done)) }
+
+func (r *recovering) poll(what string, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(r.ctx, stepBound)
 	defer cancel()
 	if err := infra.Until(ctx, pollEvery, done); err != nil {
-		r.cancel(fmt.Errorf("waiting until %s: %w", what, err))
+		return fmt.Errorf("waiting until %s: %w", what, err)
 	}
+	return nil
 }
 
 func (r *recovering) check(err error) {

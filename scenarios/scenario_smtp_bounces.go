@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -100,11 +101,16 @@ func (env *Env) campaignAfterBounces(ctx context.Context, rules *faults.MailRule
 func (env *Env) awaitBounces(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
 	defer cancel()
-	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
+	wait := overdue.Begin(overdue.Response)
+	err := infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		var server struct{ Waiting int }
 		err := callAPI(http.MethodGet, env.Mail.(*smtp.Server).URL()+"/bounces", nil, &server)
 		return server.Waiting == 0 && env.webhooks.Open() == 0, err
 	})
+	if err != nil && ctx.Err() != nil {
+		return wait.Ended(ctx, fmt.Errorf("the system has not accepted every bounce: %w", err))
+	}
+	return err
 }
 
 func checkOnlyBadAddressesSuppressed(c *checking) {

@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -65,6 +66,7 @@ func upgradeSteps(env *Env, target upgradable) []faults.Outage {
 func (u upgrading) bothSend(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
+	wait := overdue.Begin(overdue.NextSend)
 	since := evidence.Now()
 	err := infra.Until(ctx, pollEvery, func() (bool, error) {
 		stored := map[string]int{}
@@ -78,7 +80,7 @@ func (u upgrading) bothSend(ctx context.Context) (string, error) {
 		}
 		return true, nil
 	})
-	return fmt.Sprintf("; then each notifyd delivered %d emails or more", sentAfterStep), err
+	return fmt.Sprintf("; then each notifyd delivered %d emails or more", sentAfterStep), wait.Ended(ctx, err)
 }
 
 // migrated migrates the tables as soon as the old release has emails in every state at one moment.
@@ -200,10 +202,11 @@ func (u upgrading) killWhileHeld(ctx context.Context, p targets.Process) (keys [
 		return nil, err
 	}
 	defer u.Mail.RemoveRule(rule)
+	wait := overdue.Begin(overdue.NextSend)
 	for len(keys) < heldAtKill {
 		hold, err := u.Mail.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule && !slices.Contains(keys, h.Key) })
 		if err != nil {
-			return nil, fmt.Errorf("%d of %d sessions of %s were held: %w", len(keys), heldAtKill, p.Name(), err)
+			return nil, wait.Ended(ctx, fmt.Errorf("%d of %d sessions of %s were held: %w", len(keys), heldAtKill, p.Name(), err))
 		}
 		defer u.Mail.Release(hold.ID)
 		keys = append(keys, hold.Key)

@@ -426,7 +426,11 @@ func listScenarios(out io.Writer, all []scenarios.Scenario) error {
 		}
 	}
 	for _, c := range scenarios.Criteria() {
-		if _, err := fmt.Fprintf(out, "%s: %s\n       scenario: %s\n", strings.ToLower(c.ID), c.Text, c.Scenario); err != nil {
+		var names []string
+		for _, s := range scenarios.GateScenarios(scenarios.All(scenarios.Draw{}), []scenarios.Criterion{c}) {
+			names = append(names, s.Name)
+		}
+		if _, err := fmt.Fprintf(out, "%s: %s\n       scenario: %s\n", strings.ToLower(c.ID), c.Text, strings.Join(names, ", ")); err != nil {
 			return err
 		}
 	}

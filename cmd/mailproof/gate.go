@@ -34,12 +34,14 @@ func gateCommand(binary string) *cobra.Command {
 		Short: "Decide the acceptance criteria and the combined test, one line each",
 		Long: `Runs the scenarios that decide the acceptance criteria AC1 to AC8 on real
 infrastructure, each once, and prints one line per criterion: verdict, figure, and where
-the evidence is. A last line, COMBINED, has the whole promise at once: with default settings,
+the evidence is. The line COMBINED has the whole promise at once: with default settings,
 50,000 marketing emails are sent while workers are killed, replies are lost and cancellations
-arrive before their confirmation, under at-most-once and under idempotent-http.
+arrive before their confirmation, under at-most-once and under idempotent-http. The line
+FAULTS has the failure scenarios cancel-races, malformed-events, expired-lease and
+queue-leader-lost.
 
 AC4 and AC8 need the real retry delays of 10 s, 1 min and 5 min. That scenario runs in
-parallel with all others. With the combined test, a gate takes 8 to 13 minutes on two cores.
+parallel with others. A gate takes about 10 to 15 minutes on two cores.
 
 The reports are those of "mailproof chaos", with the criteria first; junit.xml has a case
 for each. If $GITHUB_STEP_SUMMARY is set, the criteria are appended to that file too.

@@ -462,6 +462,15 @@ type QueueState struct {
 	Messages int    `json:"messages"`
 	Ready    int    `json:"ready"`
 	Unacked  int    `json:"unacked"`
+	// DeadLettering is nil in the histories of releases that did not read it.
+	DeadLettering *DeadLettering `json:"dead_lettering,omitempty"`
+}
+
+// DeadLettering has a queue's arguments x-dead-letter-exchange, x-dead-letter-strategy and x-overflow.
+type DeadLettering struct {
+	Exchange string `json:"exchange,omitempty"`
+	Strategy string `json:"strategy,omitempty"`
+	Overflow string `json:"overflow,omitempty"`
 }
 
 // HeaderProducer is the record header by which the harness marks what it puts on
@@ -494,6 +503,8 @@ type Log struct {
 	// recipient's address.
 	Panics    []string `json:"panics,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
+	// Content has excerpts of the first lines that contain a part of an email or SMS.
+	Content []string `json:"content,omitempty"`
 }
 
 // Depth is how many messages of a queue wait for a consumer, as the broker said

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"mailproof/internal/overdue"
 )
 
 // Task is the work of a [Background] fault, which embeds it: the fault's Inject calls
@@ -22,14 +24,14 @@ func NewTask() *Task { return &Task{done: make(chan struct{})} }
 // errNotRestored marks the error of a fault that left a process killed or paused.
 var errNotRestored = errors.New("not restored")
 
-// Start runs work in the background. A panic becomes its error. After Remove, only a panic or
-// errNotRestored counts as an error.
+// Start runs work in the background. A panic becomes its error. After Remove, only a panic,
+// errNotRestored or a wait for the system that timed out counts as an error.
 func (t *Task) Start(ctx context.Context, work func(context.Context) error) {
 	ctx, t.cancel = context.WithCancel(ctx)
 	go func() {
 		defer close(t.done)
 		err := guard("in the background", func() error { return work(ctx) })
-		if ctx.Err() == nil || errors.Is(err, ErrPanic) || errors.Is(err, errNotRestored) {
+		if ctx.Err() == nil || errors.Is(err, ErrPanic) || errors.Is(err, errNotRestored) || overdue.In(err) != nil {
 			t.err = err
 		}
 	}()

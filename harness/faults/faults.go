@@ -93,6 +93,7 @@ type Run struct {
 	record  evidence.Fault
 	begun   bool
 	removed bool
+	err     error
 }
 
 // NewRun prepares a run of f; clock gives monotonic nanoseconds.
@@ -132,6 +133,7 @@ func (r *Run) Inject(ctx context.Context) error {
 	r.begun = true
 	err := guard(r.fault.Name()+": inject", func() error { return r.fault.Inject(ctx) })
 	if err != nil {
+		r.err = err
 		r.record.Outcome, r.record.Reason = evidence.Indeterminate, "inject: "+err.Error()
 		return onlyPanic(err)
 	}
@@ -188,6 +190,7 @@ func (r *Run) Remove(ctx context.Context) error {
 	err := guard(r.fault.Name()+": remove", func() error { return r.fault.Remove(ctx) })
 	r.record.End = r.clock()
 	if err != nil {
+		r.err = errors.Join(r.err, err)
 		r.record.Outcome = evidence.Indeterminate
 		r.record.Reason = join(r.record.Reason, "remove: "+err.Error())
 	}
@@ -205,6 +208,7 @@ func (r *Run) Witness(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
+		r.err = errors.Join(r.err, err)
 		r.record.Unfinished = true
 		r.record.Reason = join(r.record.Reason, "checking its effect: "+err.Error())
 		return onlyPanic(err)
@@ -213,6 +217,9 @@ func (r *Run) Witness(ctx context.Context) error {
 	r.record.Held, r.record.Refused, r.record.Early = w.Held, w.Refused, w.Early
 	return nil
 }
+
+// Err joins the errors of the fault, of which its record has only the text.
+func (r *Run) Err() error { return r.err }
 
 // Record is the fault as it goes into the history.
 func (r *Run) Record() evidence.Fault {

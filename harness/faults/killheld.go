@@ -12,6 +12,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 	// and is longer than any wait of the harness meanwhile.
 	holdWait  = 30 * time.Second
 	holdBound = 2 * time.Minute
-	// restartWait bounds a kill and the restart after it.
+	// restartWait bounds a kill, and also the restart after it.
 	restartWait = 30 * time.Second
 )
 
@@ -158,9 +159,10 @@ func (k *KillWhileHeld) arm(s Kill) (rule string, err error) {
 func (k *KillWhileHeld) await(ctx context.Context, s Kill, rule string) (script.Hold, error) {
 	ctx, cancel := context.WithTimeout(ctx, holdWait)
 	defer cancel()
+	wait := overdue.Begin(overdue.NextSend)
 	hold, err := k.server.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule })
 	if err != nil {
-		return script.Hold{}, fmt.Errorf("no session reached stage %s within %s: %w", s, holdWait, err)
+		return script.Hold{}, wait.Ended(ctx, fmt.Errorf("no session reached stage %s within %s: %w", s, holdWait, err))
 	}
 	return hold, nil
 }
@@ -199,7 +201,10 @@ func killAndRestart(ctx context.Context, p Process, between func() error) error 
 		return errors.Join(fmt.Errorf("killing %s: %w", p.Name(), err), between())
 	}
 	err := between()
-	if restart := p.Restart(ctx); restart != nil {
+	// The time that between took is not the process's.
+	starting, stop := context.WithTimeout(context.WithoutCancel(ctx), restartWait)
+	defer stop()
+	if restart := p.Restart(starting); restart != nil {
 		err = errors.Join(err, fmt.Errorf("%w: starting %s again: %w", errNotRestored, p.Name(), restart))
 	}
 	return err

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"mailproof/internal/overdue"
 )
 
 // Runbook is what an operator needs to follow the runbooks of the pipeline.
@@ -58,8 +60,18 @@ func (o *operator) until(try func() error) {
 	}
 }
 
+// untilSystem is [operator.until] for something that the system under test must do.
+func (o *operator) untilSystem(try func() error) {
+	if o.err != nil {
+		return
+	}
+	wait := overdue.Begin(overdue.Response)
+	o.until(try)
+	o.err = wait.Ended(o.ctx, o.err)
+}
+
 func (o *operator) run(service string, args ...string) (out []byte) {
-	o.until(func() (err error) {
+	o.untilSystem(func() (err error) {
 		out, err = o.on.Command(o.ctx, service, args...)
 		return err
 	})
@@ -118,11 +130,11 @@ func reviveRefused(o *operator, _ Site, p Params) Witness {
 		return err
 	}
 	o.until(func() error { return o.on.WriteRefusedEvent(o.ctx, name) })
-	o.until(awaitDead)
+	o.untilSystem(awaitDead)
 	for _, id := range o.list("event_id", "bookingd", "outbox", "dead") {
 		// An error can also mean that it worked, and the answer was lost.
 		_, _ = o.on.Command(o.ctx, "bookingd", "outbox", "revive", id)
 	}
-	o.until(awaitDead)
+	o.untilSystem(awaitDead)
 	return counted(1, "event was given up twice")
 }

@@ -12,6 +12,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -110,9 +111,10 @@ func (p *PauseWhileHeld) pauseOnce(ctx context.Context) (ok bool, err error) {
 	if err != nil || !ok {
 		return false, err
 	}
+	wait := overdue.Begin(overdue.Response)
 	end, err := awaitRow(ctx, finished, endWait, func(a ledger.Attempt) bool { return a.ID == hold.Attempt })
 	if err != nil {
-		return false, fmt.Errorf("the session in which %s was resumed has not ended: %w", p.victim.Name(), err)
+		return false, wait.Ended(ctx, fmt.Errorf("the session in which %s was resumed has not ended: %w", p.victim.Name(), err))
 	}
 	w.dotted = end.DotAt > 0
 	p.add(w)
@@ -135,11 +137,12 @@ func (p *PauseWhileHeld) pauseUntilDelivered(ctx context.Context, hold script.Ho
 		return w, false, nil
 	}
 	p.server.Release(hold.ID)
+	wait := overdue.Begin(overdue.Progress)
 	copied, err := awaitRow(ctx, finished, takenWait, func(a ledger.Attempt) bool {
 		return a.Stored && a.Recipient == hold.Recipient && !p.ours(a.Client)
 	})
 	if err != nil {
-		return w, false, fmt.Errorf("no other process delivered the email for %s, which the paused %s had claimed: %w", hold.Recipient, p.victim.Name(), err)
+		return w, false, wait.Ended(ctx, fmt.Errorf("no other process delivered the email for %s, which the paused %s had claimed: %w", hold.Recipient, p.victim.Name(), err))
 	}
 	if !sleep(ctx, p.least-time.Since(began)) {
 		return w, false, ctx.Err()
@@ -178,7 +181,7 @@ func awaitRow(ctx context.Context, finished <-chan ledger.Attempt, bound time.Du
 				return a, nil
 			}
 		case <-timeout.C:
-			return ledger.Attempt{}, fmt.Errorf("not within %s", bound)
+			return ledger.Attempt{}, fmt.Errorf("not within %s: %w", bound, context.DeadlineExceeded)
 		case <-ctx.Done():
 			return ledger.Attempt{}, ctx.Err()
 		}

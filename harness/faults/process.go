@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"mailproof/fakes/script"
+	"mailproof/internal/overdue"
 )
 
 // Killed is a process that gets SIGKILL and is started again.
@@ -98,9 +99,10 @@ func holdSession(ctx context.Context, server MailServer, process string, stage s
 	defer server.RemoveRule(rule)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	sending := overdue.Begin(overdue.NextSend)
 	hold, err := server.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule })
 	if err != nil {
-		return script.Hold{}, fmt.Errorf("no session of %s reached stage %s within %s: %w", process, stage, wait, err)
+		return script.Hold{}, sending.Ended(ctx, fmt.Errorf("no session of %s reached stage %s within %s: %w", process, stage, wait, err))
 	}
 	return hold, nil
 }

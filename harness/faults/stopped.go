@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -204,12 +205,13 @@ func holdAtDot(ctx context.Context, server MailServer, process string, n int) (h
 	}
 	ctx, cancel := context.WithTimeout(ctx, holdWait)
 	defer cancel()
+	wait := overdue.Begin(overdue.NextSend)
 	for len(holds) < n {
 		h, err := server.AwaitHold(ctx, func(h script.Hold) bool {
 			return h.Rule == rule && !slices.ContainsFunc(holds, func(seen script.Hold) bool { return seen.ID == h.ID })
 		})
 		if err != nil {
-			return holds, release, fmt.Errorf("%d of %d sessions of %s were held after the dot: %w", len(holds), n, process, err)
+			return holds, release, wait.Ended(ctx, fmt.Errorf("%d of %d sessions of %s were held after the dot: %w", len(holds), n, process, err))
 		}
 		holds = append(holds, h)
 	}
@@ -262,9 +264,10 @@ func StartedBefore(stack infra.Stack, all []Stoppable, unready func() map[string
 					return Witness{}, err
 				}
 			}
+			wait := overdue.Begin(overdue.Response)
 			waiting, err := awaited(ctx, func(context.Context) (map[string]string, error) { return named(all, unready(), said) })
 			if err != nil {
-				return Witness{}, err
+				return Witness{}, wait.Ended(ctx, err)
 			}
 			if err := stack.Restore(ctx); err != nil {
 				return Witness{}, err

@@ -146,6 +146,10 @@ type Queue struct {
 	Messages int      `json:"messages"`
 	Ready    int      `json:"messages_ready"`
 	Unacked  int      `json:"messages_unacknowledged"`
+	// These are arguments with which the queue was declared; "" means that it has none.
+	DeadLetterExchange string `json:"x-dead-letter-exchange,omitempty"`
+	DeadLetterStrategy string `json:"x-dead-letter-strategy,omitempty"`
+	Overflow           string `json:"x-overflow,omitempty"`
 }
 
 // Kafka is one broker that is its own controller.

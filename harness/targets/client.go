@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/overdue"
 )
 
 // requestTimeout of one request; an answer that takes longer is unknown.
@@ -93,7 +94,11 @@ func (c *client) get(ctx context.Context, path string, into any) error {
 	if addr == "" {
 		return errors.New("no booking process listens")
 	}
-	return CallJSON(ctx, c.http, http.MethodGet, "http://"+addr+path, nil, nil, into)
+	wait := overdue.Begin(overdue.Response)
+	if err := CallJSON(ctx, c.http, http.MethodGet, "http://"+addr+path, nil, nil, into); err != nil {
+		return wait.Ended(ctx, fmt.Errorf("no result from the booking service: %w", err))
+	}
+	return nil
 }
 
 // pick is the process whose turn it is, or the next one that listens.

@@ -31,7 +31,7 @@ type counters struct {
 
 func newCounters() *counters {
 	return &counters{
-		http: &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1, DisableCompression: true}},
+		http: &http.Client{Timeout: requestTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1, DisableCompression: true}},
 		last: map[int]map[string]float64{},
 	}
 }
@@ -47,7 +47,9 @@ func (c *counters) run(ctx context.Context, programs []*program) {
 		case <-tick.C:
 		}
 		for _, p := range programs {
-			_ = c.scrape(ctx, p.PID(), p.addr()) // killed or stopped: the figures before count
+			brief, cancel := context.WithTimeout(ctx, scrapeTimeout)
+			_ = c.scrape(brief, p.PID(), p.addr()) // killed or stopped: the figures before count
+			cancel()
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (d Desk) Command(ctx context.Context, settings map[string]string, args ...s
 		name = strings.ToUpper(d.Service) + "_" + name + "="
 		command.Env = append(slices.DeleteFunc(command.Env, func(kv string) bool { return strings.HasPrefix(kv, name) }), name+value)
 	}
-	out, err := prog.guardian.Run(ctx, d.p.cfg.LogDir, command)
+	out, err := prog.run(ctx, d.p.cfg.LogDir, command)
 	if exit, ok := errors.AsType[*guardian.ExitError](err); ok {
 		err = errors.New(exit.Stderr)
 	}

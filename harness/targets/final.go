@@ -21,6 +21,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/rabbitmq"
+	"mailproof/internal/overdue"
 	"mailproof/system/contract"
 )
 
@@ -174,6 +175,7 @@ func (p *Pipeline) queues(ctx context.Context) ([]evidence.QueueState, error) {
 		out[i] = evidence.QueueState{
 			Name: q.Name, Type: q.Type, Leader: q.Leader, Members: len(q.Members), Online: len(q.Online),
 			Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked,
+			DeadLettering: &evidence.DeadLettering{Exchange: q.DeadLetterExchange, Strategy: q.DeadLetterStrategy, Overflow: q.Overflow},
 		}
 	}
 	return out, nil
@@ -296,8 +298,8 @@ func reported(ctx context.Context, rows []evidence.MailState, ask func(ctx conte
 	return all, group.Wait()
 }
 
-// readLogs looks for panics, and for the addresses of the run's recipients, in
-// the log of each process.
+// readLogs looks for panics, for the addresses of the run's recipients, and for the content of their
+// messages in the log of each process.
 func (p *Pipeline) readLogs(rows []evidence.MailState) ([]evidence.Log, error) {
 	recipients := map[string]bool{}
 	for _, r := range rows {
@@ -315,6 +317,9 @@ func (p *Pipeline) readLogs(rows []evidence.MailState) ([]evidence.Log, error) {
 			if strings.Contains(line, "panic") && len(log.Panics) < maxQuoted {
 				log.Panics = append(log.Panics, line)
 			}
+			if excerpt := contentIn(line); excerpt != "" && len(log.Content) < maxQuoted {
+				log.Content = append(log.Content, excerpt)
+			}
 			named := slices.ContainsFunc(addressPattern.FindAllString(line, -1), func(a string) bool { return recipients[strings.ToLower(a)] })
 			if named && len(log.Addresses) < maxQuoted {
 				log.Addresses = append(log.Addresses, line)
@@ -331,7 +336,10 @@ func (p *Pipeline) readLogs(rows []evidence.MailState) ([]evidence.Log, error) {
 func (p *Pipeline) Counters(ctx context.Context) (map[string]float64, error) {
 	var errs []error
 	for _, prog := range p.programs {
-		errs = append(errs, p.counters.scrape(ctx, prog.PID(), prog.addr()))
+		wait := overdue.Begin(overdue.Response)
+		if err := p.counters.scrape(ctx, prog.PID(), prog.addr()); err != nil {
+			errs = append(errs, wait.Ended(ctx, fmt.Errorf("%s did not serve its metrics: %w", prog.name, err)))
+		}
 	}
 	return p.counters.sum(), errors.Join(errs...)
 }

@@ -196,5 +196,5 @@ func (p *Pipeline) Command(ctx context.Context, service string, args ...string) 
 	}
 	command := p.programs[i].command
 	command.Args = args
-	return p.programs[i].guardian.Run(ctx, p.cfg.LogDir, command)
+	return p.programs[i].run(ctx, p.cfg.LogDir, command)
 }

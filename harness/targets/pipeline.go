@@ -114,6 +114,8 @@ const (
 	partitions          = 6
 	// startTimeout of one process: notifyd may wait a minute for its backlog of events.
 	startTimeout = 75 * time.Second
+	// migrateTimeout is for the migrations of the empty databases.
+	migrateTimeout = 3 * time.Minute
 	// stopTimeout between SIGTERM and SIGKILL.
 	stopTimeout = 15 * time.Second
 )
@@ -511,6 +513,8 @@ func setDuration(env map[string]string, name string, d time.Duration) {
 
 // migrate brings both databases up to date with the services' own commands.
 func (p *Pipeline) migrate(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, migrateTimeout)
+	defer cancel()
 	done := map[string]bool{}
 	for _, prog := range p.programs {
 		if done[prog.command.Path] {
@@ -529,7 +533,7 @@ func (p *Pipeline) migrateWith(ctx context.Context, prog *program, path string) 
 	command := prog.command
 	command.Path, command.Args = path, []string{"migrate"}
 	command.Env = slices.DeleteFunc(slices.Clone(command.Env), func(kv string) bool { return strings.HasPrefix(kv, "FAILPOINTS=") })
-	if _, err := prog.guardian.Run(ctx, p.cfg.LogDir, command); err != nil {
+	if _, err := prog.run(ctx, p.cfg.LogDir, command); err != nil {
 		return fmt.Errorf("pipeline: %w", err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
+	"mailproof/internal/overdue"
 )
 
 const (
@@ -39,10 +41,12 @@ type program struct {
 // life is one run of a program.
 type life struct {
 	*guardian.Process
-	ready    chan struct{}          // closed when it has logged that it is ready
-	addr     atomic.Pointer[string] // where it has logged that it listens
-	webhooks atomic.Pointer[string] // where it has logged that it accepts webhooks
-	recorded chan struct{}          // closed when its end was recorded
+	ready     chan struct{}          // closed when it has logged that it is ready
+	addr      atomic.Pointer[string] // where it has logged that it listens
+	webhooks  atomic.Pointer[string] // where it has logged that it accepts webhooks
+	lastLine  atomic.Pointer[string] // that it has logged while it was starting
+	restarted bool                   // it is not the first life
+	recorded  chan struct{}          // closed when its end was recorded
 }
 
 var _ Process = (*program)(nil)
@@ -107,6 +111,7 @@ func (p *program) Begin(ctx context.Context) error {
 	}
 	l := &life{Process: process, ready: make(chan struct{}), recorded: make(chan struct{})}
 	p.mu.Lock()
+	l.restarted = p.life != nil
 	p.life = l
 	p.mu.Unlock()
 	p.record(l, "started", "")
@@ -146,6 +151,7 @@ func (l *life) readLog(path string, from int64) {
 				continue
 			}
 		}
+		l.lastLine.Store(new(strings.TrimSpace(string(line))))
 		var said struct {
 			Msg, Addr string
 			Webhooks  string `json:"webhook_addr"`
@@ -169,6 +175,8 @@ func (p *program) AwaitReady(ctx context.Context) error {
 	if l == nil {
 		return fmt.Errorf("%s was never started", p.name)
 	}
+	began := time.Now()
+	wait := overdue.Begin(overdue.Response)
 	select {
 	case <-l.ready:
 		p.record(l, "ready", "")
@@ -176,8 +184,21 @@ func (p *program) AwaitReady(ctx context.Context) error {
 	case <-l.Done():
 		return fmt.Errorf("%s has ended before it was ready: %v\n%s", p.name, l, l.LogTail())
 	case <-ctx.Done():
-		return fmt.Errorf("%s is not ready: %w\n%s", p.name, ctx.Err(), l.LogTail())
+		return wait.Ended(ctx, l.notReady(p.name, time.Since(began), ctx.Err()))
 	}
+}
+
+// notReady quotes only this life, because the end of the log may be that of the one before.
+func (l *life) notReady(name string, waited time.Duration, cause error) error {
+	start := "start"
+	if l.restarted {
+		start = "restart"
+	}
+	logged := "it had logged nothing"
+	if line := l.lastLine.Load(); line != nil {
+		logged = fmt.Sprintf("its last log line was %.300s", *line)
+	}
+	return fmt.Errorf("%s was not ready %.0f s after its %s: %w; %s", name, waited.Seconds(), start, cause, logged)
 }
 
 // start starts the program and returns when it says that it is ready.
@@ -269,12 +290,23 @@ func (p *program) AwaitEnd(ctx context.Context) (how string, err error) {
 	if l == nil {
 		return "", fmt.Errorf("%s was never started", p.name)
 	}
+	wait := overdue.Begin(overdue.Response)
 	select {
 	case <-l.recorded:
 		return l.String(), nil
 	case <-ctx.Done():
-		return "", fmt.Errorf("%s has not ended: %w\n%s", p.name, ctx.Err(), l.LogTail())
+		return "", wait.Ended(ctx, fmt.Errorf("%s has not ended: %w\n%s", p.name, ctx.Err(), l.LogTail()))
 	}
+}
+
+// run runs a command of the program to its end.
+func (p *program) run(ctx context.Context, logDir string, command guardian.Command) ([]byte, error) {
+	wait := overdue.Begin(overdue.Response)
+	out, err := p.guardian.Run(ctx, logDir, command)
+	if err != nil && ctx.Err() != nil {
+		return out, wait.Ended(ctx, fmt.Errorf("the command %q of %s did not end: %w", strings.Join(command.Args, " "), p.name, ctx.Err()))
+	}
+	return out, err
 }
 
 // end asks the process to end and kills it after limit. The error says what was
@@ -289,13 +321,14 @@ func (p *program) end(ctx context.Context, limit time.Duration) error {
 			return err
 		}
 	}
+	wait := overdue.Begin(overdue.Response)
 	if err := l.End(ctx, syscall.SIGTERM, limit); err != nil {
 		return fmt.Errorf("end %s: %w", p.name, err)
 	}
 	<-l.recorded
 	switch {
 	case l.Killed():
-		return fmt.Errorf("%s did not end within %v of SIGTERM\n%s", p.name, limit, l.LogTail())
+		return wait.Missed(fmt.Errorf("%s did not end within %v of SIGTERM\n%s", p.name, limit, l.LogTail()))
 	case l.Exit().Status != 0:
 		return fmt.Errorf("%s ended with %v after SIGTERM\n%s", p.name, l, l.LogTail())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
+	"mailproof/internal/overdue"
 )
 
 // A service that fails just before it would be killed has failed, and the evidence
@@ -98,3 +99,34 @@ func TestProcessIsRecordedThroughItsLives(t *testing.T) {
 		"started", "ready", "exited",
 	}, events)
 }
+
+func TestAProcessThatHangsIsOverdueAndOneThatCrashesIsNot(t *testing.T) {
+	ctx := t.Context()
+	g, err := guardian.Start(ctx, os.DevNull)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, g.Stop(context.Background())) })
+	log := filepath.Join(t.TempDir(), "service.log")
+	p := &program{
+		name: "service-1", guardian: g, emit: func(evidence.Process) {},
+		command: guardian.Command{Path: "/bin/sh", Args: []string{"-c", "echo the first life; exit 7"}, Stdout: log, Stderr: log},
+	}
+	err = p.start(ctx)
+	require.Error(t, err)
+	require.Nil(t, overdue.In(err))
+
+	p.command.Args = []string{"-c", "exec /bin/sleep 3600"}
+	require.NoError(t, p.Begin(ctx))
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	err = p.AwaitReady(timedOut{ended})
+	require.NotNil(t, overdue.In(err))
+	require.Regexp(t, `^service-1 was not ready \d+ s after its restart.*it had logged nothing$`, err.Error())
+	_, err = p.AwaitEnd(timedOut{ended})
+	require.NotNil(t, overdue.In(err))
+	require.NoError(t, p.Kill(ctx))
+}
+
+// timedOut makes a cancelled context one whose time has just run out.
+type timedOut struct{ context.Context }
+
+func (timedOut) Err() error { return context.DeadlineExceeded }

@@ -16,6 +16,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
+	"mailproof/internal/overdue"
 	"mailproof/system/contract"
 )
 
@@ -70,9 +71,10 @@ func (p *Pipeline) Counted(ctx context.Context, process, metric string) (float64
 	if err != nil {
 		return 0, fmt.Errorf("metrics of %s: %w", process, err)
 	}
+	wait := overdue.Begin(overdue.Response)
 	resp, err := p.bookings.http.Do(req)
 	if err != nil {
-		return 0, fmt.Errorf("metrics of %s: %w", process, err)
+		return 0, wait.Ended(ctx, fmt.Errorf("metrics of %s: %w", process, err))
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
 	in := bufio.NewScanner(resp.Body)
@@ -177,13 +179,15 @@ func (p *Pipeline) produce(ctx context.Context, booking string, body []byte) err
 
 // awaitPublished returns when no event of the booking waits in the outbox.
 func (p *Pipeline) awaitPublished(ctx context.Context, booking string) error {
-	return infra.Until(ctx, 50*time.Millisecond, func() (bool, error) {
+	wait := overdue.Begin(overdue.Response)
+	err := infra.Until(ctx, 50*time.Millisecond, func() (bool, error) {
 		left, err := query(ctx, p.dbs[bookingDB], "events of "+booking, unpublishedSQL, pgx.RowTo[int64], booking)
 		if err != nil || len(left) == 0 {
 			return true, err
 		}
 		return false, fmt.Errorf("%d events of booking %s are not published", len(left), booking)
 	})
+	return wait.Ended(ctx, err)
 }
 
 // adminTimeout limits a request to the admin API. A replay answers only after it has queued all its emails.
@@ -235,6 +239,10 @@ func (p *Pipeline) admin(ctx context.Context, method, path string, body, into an
 func (p *Pipeline) adminOf(ctx context.Context, process, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
+	wait := overdue.Begin(overdue.Response)
 	// Without the customers' client, whose requests end sooner.
-	return CallJSON(ctx, streaming(), method, "http://"+p.Addr(process)+path, nil, body, into)
+	if err := CallJSON(ctx, streaming(), method, "http://"+p.Addr(process)+path, nil, body, into); err != nil {
+		return wait.Ended(ctx, fmt.Errorf("no result from %s: %w", process, err))
+	}
+	return nil
 }

@@ -72,11 +72,11 @@ func checkFaults(e *Evidence, invalid harnessFinding) {
 		injections[f.Name] += f.Count
 		switch f.Outcome {
 		case evidence.Indeterminate:
-			invalid("", "it is not known whether fault %s on %s took hold", f.Name, f.Target)
+			invalid("", "it is not known whether fault %s on %s took hold%s", f.Name, f.Target, reasonOf(f))
 		case evidence.Installed:
 			installed++
 			if f.Unfinished {
-				invalid("", "fault %s on %s did not finish", f.Name, f.Target)
+				invalid("", "fault %s on %s did not finish%s", f.Name, f.Target, reasonOf(f))
 			} else if f.Witness == "" {
 				invalid("", "fault %s on %s was injected, and nothing shows that it took effect", f.Name, f.Target)
 			} else if f.Count == 0 {
@@ -97,6 +97,15 @@ func checkFaults(e *Evidence, invalid harnessFinding) {
 			invalid("", "fault %s was planned, and the history holds no record of it", name)
 		}
 	}
+}
+
+// reasonOf returns the first line of a fault's error, for the end of a finding.
+func reasonOf(f *evidence.Fault) string {
+	if f.Reason == "" {
+		return ""
+	}
+	line, _, _ := strings.Cut(f.Reason, "\n")
+	return ": " + line
 }
 
 // checkEmptyStart finds leftovers of an earlier run: an email that reached the

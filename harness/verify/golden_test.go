@@ -851,6 +851,10 @@ func goldens() []golden {
 		},
 		// logs-name-nobody
 		{
+			invariant: "logs-name-nobody", name: "an email in a log", mode: hold, text: "holds the content of an email",
+			build: delivered, edit: func(w *world) { w.final.Logs[0].Content = []string{"Your ticket is confirmed"} },
+		},
+		{
 			invariant: "logs-name-nobody", name: "an address in a log", mode: hold, text: "holds a recipient's address",
 			build: delivered, edit: func(w *world) { w.final.Logs[0].Addresses = []string{"sent to b1@customers.test"} },
 		},
@@ -1117,6 +1121,27 @@ func goldens() []golden {
 			build: delivered, edit: func(w *world) { w.final.Queues[2].Messages = 1 },
 		},
 		// quorum-queues
+		{
+			invariant: "quorum-queues", name: "no dead-letter exchange", mode: hold, text: "has no x-dead-letter-exchange",
+			build: delivered, edit: func(w *world) {
+				w.final.Queues[0].Name = "q.notify.ticket"
+				w.final.Queues[0].DeadLettering = &evidence.DeadLettering{}
+			},
+		},
+		{
+			invariant: "quorum-queues", name: "a retry that never returns", mode: hold, text: "not to notify.x",
+			build: delivered, edit: func(w *world) {
+				w.final.Queues[0].Name = "q.notify.retry.5m"
+				w.final.Queues[0].DeadLettering = &evidence.DeadLettering{Exchange: "notify.dlx"}
+			},
+		},
+		{
+			invariant: "quorum-queues", name: "at-least-once without reject-publish", mode: hold, text: "can lose dead letters",
+			build: delivered, edit: func(w *world) {
+				w.final.Queues[0].Name = "q.notify.ticket"
+				w.final.Queues[0].DeadLettering = &evidence.DeadLettering{Exchange: "notify.dlx", Strategy: "at-least-once"}
+			},
+		},
 		{
 			invariant: "quorum-queues", name: "a classic queue", mode: hold, text: "not a quorum queue",
 			build: delivered, edit: func(w *world) { w.final.Queues[0].Type = "classic" },

@@ -1,6 +1,10 @@
 package verify
 
-import "mailproof/harness/evidence"
+import (
+	"strings"
+
+	"mailproof/harness/evidence"
+)
 
 // members is the smallest quorum that outlives one node: of two members one
 // alone is no majority.
@@ -8,14 +12,45 @@ const members = 3
 
 var quorumQueues = rule{
 	name:      "quorum-queues",
-	statement: "Every queue is a quorum queue with a leader and three members, as the broker itself lists it (AC2).",
+	statement: "Every queue is a quorum queue with a leader and three members, as the broker itself lists it (AC2). Main queues dead-letter to the dead-letter exchange, and retry queues to the main exchange, both at least once.",
 	needs:     needsQueues,
 	check: func(e *Evidence, r *report) {
 		for i := range e.Final.Queues {
 			r.looked(1)
 			checkReplicated(&e.Final.Queues[i], r)
+			checkDeadLettering(&e.Final.Queues[i], r)
 		}
 	},
+}
+
+// deadLetterExchange returns where a queue must pass a message that expires, is rejected, or exceeds the delivery
+// limit. It is "" for a queue whose messages never leave that way.
+func deadLetterExchange(queue string) string {
+	lane, isNotifyds := strings.CutPrefix(queue, "q.notify.")
+	switch {
+	case !isNotifyds, lane == "dlq", lane == "campaign", lane == "probe":
+		return ""
+	case strings.HasPrefix(lane, "retry."):
+		return "notify.x"
+	default:
+		return "notify.dlx"
+	}
+}
+
+func checkDeadLettering(q *evidence.QueueState, r *report) {
+	want := deadLetterExchange(q.Name)
+	if q.DeadLettering == nil || want == "" {
+		return
+	}
+	switch got := q.DeadLettering; {
+	case got.Exchange == "":
+		r.breach("", "queue %s has no x-dead-letter-exchange, so the broker drops its dead letters", q.Name)
+	case got.Exchange != want:
+		r.breach("", "queue %s dead-letters to %s, not to %s", q.Name, got.Exchange, want)
+	case got.Strategy != "at-least-once" || got.Overflow != "reject-publish": // RabbitMQ ignores the first without the second
+		r.breach("", "queue %s can lose dead letters: x-dead-letter-strategy is %q and x-overflow %q, and they must be at-least-once and reject-publish",
+			q.Name, got.Strategy, got.Overflow)
+	}
 }
 
 func checkReplicated(q *evidence.QueueState, r *report) {

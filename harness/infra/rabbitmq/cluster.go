@@ -325,8 +325,11 @@ func listQueues(vhost string) string {
 			case rpc:call(amqqueue:qnode(Q), rabbit_amqqueue, info, [Q, Items]) of
 				{badrpc, _} -> rabbit_amqqueue:info(Q, Items);
 				Info -> Info
-			end]) || Q <- rabbit_amqqueue:list(%s)]`, erlangBinary(vhost))
+			end] ++ %s) || Q <- rabbit_amqqueue:list(%s)]`, textArguments, erlangBinary(vhost))
 }
+
+// textArguments is Erlang for those arguments of the queue Q that are strings.
+const textArguments = `[{binary_to_atom(Key, utf8), Text} || {Key, longstr, Text} <- amqqueue:get_arguments(Q), Text =/= <<>>]`
 
 func (c *Cluster) anyPaused() bool {
 	return slices.ContainsFunc(c.Members, func(m *Member) bool { return m.Running() && !m.Serving() })
@@ -361,9 +364,9 @@ func (c *Cluster) queuesNodeByNode(ctx context.Context, vhost string) ([]infra.Q
 // rabbit_amqqueue:list asks all nodes on RabbitMQ 4; 3.10 has no rabbit_db_queue.
 func ledHere(vhost string) string {
 	return fmt.Sprintf(`[maps:from_list([{name, element(4, amqqueue:get_name(Q))}, {leader, node()} |
-			rabbit_amqqueue:info(Q, [type, members, messages, messages_ready, messages_unacknowledged])])
+			rabbit_amqqueue:info(Q, [type, members, messages, messages_ready, messages_unacknowledged])] ++ %[3]s)
 		|| Q <- try rabbit_db_queue:get_all(%[1]s) catch error:undef -> rabbit_amqqueue:list(%[1]s) end,
-			(%[2]s)(Q) =:= node()].`, erlangBinary(vhost), leaderOf)
+			(%[2]s)(Q) =:= node()].`, erlangBinary(vhost), leaderOf, textArguments)
 }
 
 // Leader asks the members of a quorum queue for its leader. For a classic queue it returns the

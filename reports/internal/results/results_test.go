@@ -59,7 +59,7 @@ func TestTheSetsOfServersShareTheTables(t *testing.T) {
 	page, err := pageOf(t, complete("20261230-235959-41", "16.4"), debian, debian)
 	require.NoError(t, err)
 	require.Contains(t, page, "| variant | Postgres 16.4, RabbitMQ 4.0.5, Kafka 4.3.1 | Postgres 15.18, RabbitMQ 4.0.5, Kafka 4.3.1 |")
-	require.Contains(t, page, "| 9 of 9 passed | 8 of 8 passed | – |")
+	require.Contains(t, page, "| 10 of 10 passed | 8 of 8 passed | – |")
 	require.Equal(t, 2, strings.Count(page, "| 0123abcd |"), "a run that is named twice is shown once")
 	require.NotContains(t, page, "figure of AC", "a criterion that has passed needs no diagnostics")
 	require.Contains(t, page, "| **T6.7** lost-reply/at-most-once | **pass** in run 1: 330 delivered; UNKNOWN: 78; none lost | **pass** in run 2: 330 ")
@@ -162,7 +162,7 @@ func TestALaterPassHidesNoFailure(t *testing.T) {
 	failed.Scenarios = append(failed.Scenarios, reports.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Fail})
 	page, err := pageOf(t, failed, complete("b", "16.4"))
 	require.ErrorIs(t, err, errNotAllPassed)
-	require.Contains(t, page, "| 8 of 9 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
+	require.Contains(t, page, "| 9 of 10 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
 	require.Contains(t, page, "makes one email. | **invalid** |")
 	require.Contains(t, page, "run 1, **invalid:** figure of AC1")
 	require.Regexp(t, `\*\*fail\*\* in run 1: [^|]*\[finding\]\(#notes\)<br>\*\*pass\*\* in run 2`, page)
@@ -176,7 +176,7 @@ func TestWhatWasNotRunIsNoPass(t *testing.T) {
 	sum.Scenarios = append(sum.Scenarios[:1], sum.Scenarios[2:]...) // one of the two variants of T6.2
 	page, err := pageOf(t, sum)
 	require.ErrorIs(t, err, errNotAllPassed)
-	require.Contains(t, page, "| 8 of 9 passed; **AC1 not run** | 7 of 8 passed; **T6.2 not run** |")
+	require.Contains(t, page, "| 9 of 10 passed; **AC1 not run** | 7 of 8 passed; **T6.2 not run** |")
 
 	page, err = pageOf(t, complete("b", "18.6"), sum)
 	require.ErrorIs(t, err, errNotAllPassed)

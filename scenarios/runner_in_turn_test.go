@@ -1,0 +1,47 @@
+package scenarios
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+)
+
+func TestOnlyTheStartOfAVariantOverlapsTheEvaluationBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &callLog{}
+		turns := inTurn{overlaps: true, run: func(p place, c cues) {
+			log.add(fmt.Sprint("start ", p.i))
+			c.started()
+			log.add(fmt.Sprint("load ", p.i))
+			c.stopped()
+			time.Sleep(time.Minute)
+			log.add(fmt.Sprint("result ", p.i))
+		}}
+		turns.next(place{i: 1})
+		turns.next(place{i: 2})
+		turns.wait()
+		require.Equal(t, []string{"start 1", "load 1", "start 2", "result 1", "load 2", "result 2"}, log.calls)
+	})
+}
+
+func TestVariantsInTurnAreNoCompanyForEachOther(t *testing.T) {
+	first := finding(verify.Invalid)
+	first.Alone = true
+	second := named("other", 20)
+	second.Exclusive = true
+	sum, seen := runAll(t, t.TempDir(), nil, first, second)
+	require.Equal(t, verify.Invalid, sum.Verdict)
+	require.Equal(t, []string{"finding", "other"}, seen.all)
+}
+
+func TestTheGateRunsTheVariantsOfAScenarioOneAfterAnother(t *testing.T) {
+	s := finding(verify.Pass, verify.Invalid, verify.Pass)
+	s.Variants = []Variant{atLeastOnce(), atMostOnce()}
+	sum, _ := runAll(t, t.TempDir(), nil, GateScenarios([]Scenario{s}, []Criterion{{Scenario: s.Name}})...)
+	require.Equal(t, verify.Invalid, sum.Verdict, "without company, there is no second try")
+}
