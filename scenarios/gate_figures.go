@@ -92,7 +92,7 @@ func (r results) failureScenarios() string {
 		}
 		parts = append(parts, fmt.Sprintf("%s %s, %d delivered, %d duplicates, %d lost", s.Name, what, s.Counts.Delivered, s.Counts.Duplicates, s.Counts.Lost))
 	}
-	return strings.Join(parts, "; ")
+	return "under at-least-once: " + strings.Join(parts, "; ")
 }
 
 func (r results) combined() string {

@@ -26,20 +26,20 @@ func TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion(t *testing.T) {
 	var said strings.Builder
 	err := gate(t.Context(), "bin/mailproof", gateFlags{seed: 7, out: out}, &said)
 	require.Equal(t, 4, exitCode(err, &strings.Builder{}))
-	require.Equal(t, 9, strings.Count(said.String(), "not evaluated: the infrastructure did not start: "), said.String())
+	require.Equal(t, 10, strings.Count(said.String(), "not evaluated: the infrastructure did not start: "), said.String())
 	dir := filepath.Join(out, "latest")
 	sum, err := reports.Read(dir)
 	require.NoError(t, err)
 	g := sum.Gate
 	require.Equal(t, verify.HarnessError, g.Verdict)
-	require.Len(t, g.Criteria, 9)
+	require.Len(t, g.Criteria, 10)
 	for _, c := range g.Criteria {
 		require.Equal(t, verify.HarnessError, c.Verdict, c.ID)
 		require.Contains(t, c.Reason, "nowhere", c.ID)
 		require.Equal(t, "bin/mailproof gate --only "+c.ID+" --seed 7", c.Command)
 	}
 	for name, want := range map[string]string{
-		"junit.xml": `errors="9"`, "summary.json": "not_run", "summary.md": "no infrastructure was started", "index.html": "nowhere",
+		"junit.xml": `errors="10"`, "summary.json": "not_run", "summary.md": "no infrastructure was started", "index.html": "nowhere",
 	} {
 		body, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
