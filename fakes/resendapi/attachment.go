@@ -6,14 +6,55 @@ import (
 	"encoding/json"
 	"fmt"
 	"mime"
+	"net/url"
 	"path"
+	"strings"
 
 	"mailproof/fakes/internal/dialect"
 )
 
+// filename is a string, or false for none, as the types of Resend's Node SDK allow.
+type filename string
+
+func (f *filename) UnmarshalJSON(b []byte) error {
+	if string(b) != "false" && json.Unmarshal(b, (*string)(f)) != nil {
+		return must(422, "validation_error").saying("Invalid `attachments.filename` field: it must be a string or false.")
+	}
+	return nil
+}
+
+// check refuses an attachment unless its content or its path holds a file.
+func (a attachment) check() *APIError {
+	size := a.size()
+	wellFormed := true
+	if size > 0 && a.Content[0] != '"' {
+		var data []byte
+		data, wellFormed = a.bytes()
+		size = len(data)
+	}
+	refusal := must(422, "invalid_attachment")
+	switch {
+	case size > 0, isHTTPURL(a.Path):
+		return nil
+	case !wellFormed:
+		return refusal.saying("The `content` of an attachment must be a Base64 string, a list of bytes or a Buffer.")
+	case a.Path != "":
+		return refusal.saying("The `path` of an attachment must be an HTTP or HTTPS URL. Send a local file as `content`.")
+	}
+	return refusal
+}
+
+func isHTTPURL(text string) bool {
+	// Unlike net/url, the URL standard allows white space around a URL, and a % that begins no escape.
+	u, err := url.Parse(strings.ReplaceAll(strings.TrimSpace(text), "%", "%25"))
+	return err == nil && u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https")
+}
+
 // file is the attachment as an email has it. One without its content becomes a note that says why.
 func (a attachment) file() dialect.Attachment {
-	name, kind, content := a.Filename, a.ContentType, a.base64()
+	name := string(a.Filename)
+	kind := a.ContentType
+	content := a.base64()
 	if _, _, err := mime.ParseMediaType(kind); err != nil {
 		kind = cmp.Or(mime.TypeByExtension(path.Ext(name)), "application/octet-stream")
 	}
@@ -33,9 +74,21 @@ func (a attachment) base64() string {
 	if json.Unmarshal(a.Content, &text) == nil {
 		return text
 	}
-	var buffer struct{ Data []byte }
-	if json.Unmarshal(a.Content, &buffer.Data) != nil {
-		_ = json.Unmarshal(a.Content, &buffer) // any other form has no content
+	data, _ := a.bytes() // any other form has no content
+	return base64.StdEncoding.EncodeToString(data)
+}
+
+// bytes returns a content that is a list of bytes, bare or in a Buffer of Node.
+func (a attachment) bytes() (data []byte, ok bool) {
+	if json.Unmarshal(a.Content, &data) == nil {
+		return data, true
 	}
-	return base64.StdEncoding.EncodeToString(buffer.Data)
+	var buffer struct {
+		Type string
+		Data []byte
+	}
+	if json.Unmarshal(a.Content, &buffer) != nil || buffer.Type != "Buffer" {
+		return nil, false
+	}
+	return buffer.Data, true
 }

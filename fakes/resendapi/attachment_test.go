@@ -26,3 +26,41 @@ func TestAttachmentsAreKeptInEachForm(t *testing.T) {
 	}, m.Attachments[:3])
 	require.Contains(t, m.Attachments[3].Text(), "https://x.test/d")
 }
+
+func TestAnAttachmentMustHoldAFile(t *testing.T) {
+	const noURL, noBytes, nothing = "HTTP or HTTPS URL", "list of bytes", "must have either"
+	for fields, refusal := range map[string]string{
+		`"path":"/srv/shop/ticket.pdf"`:         noURL,
+		`"path":"C:\\shop\\ticket.pdf"`:         noURL,
+		`"path":"file://shop/ticket.pdf"`:       noURL,
+		`"path":"https:///"`:                    noURL,
+		`"path":"ticket.pdf","content":""`:      noURL,
+		`"content":{}`:                          noBytes,
+		`"content":{"0":37,"1":80}`:             noBytes,
+		`"content":true`:                        noBytes,
+		`"content":7`:                           noBytes,
+		`"content":["a"]`:                       noBytes,
+		`"content":[1,256]`:                     noBytes,
+		`"content":[]`:                          nothing,
+		`"content":{"type":"Buffer","data":[]}`: nothing,
+		`"content":"AQL/","filename":true`:      "attachments.filename",
+		`"content":"AQL/","filename":false`:     "",
+		`"content":"AQL/","filename":null`:      "",
+		`"content": "AQL/","path":"ticket.pdf"`: "",
+		`"content":[],"path":"http://x.test/a"`: "",
+		`"path":"HTTPS://x.test/50% off.pdf"`:   "",
+	} {
+		t.Run(fields, func(t *testing.T) {
+			c := start(t, Options{})
+			r := c.do("POST", "/emails", mailWith(`"attachments":[{"content":"AQL/"},{`+fields+`}]`))
+			if refusal != "" {
+				require.Equal(t, 422, r.status)
+				require.Contains(t, r.body, refusal)
+				return
+			}
+			c.ok(r)
+			raw, _ := c.srv.Mail(c.last().ID)
+			require.Len(t, decode.Email(raw).Attachments, 2)
+		})
+	}
+}

@@ -112,7 +112,7 @@ type attachment struct {
 	// Buffer of Node. Its size is kept in its place if the request is above maxWhole.
 	Content     json.RawMessage `json:"content,omitempty"`
 	Path        string          `json:"path,omitempty"`
-	Filename    string          `json:"filename,omitempty"`
+	Filename    filename        `json:"filename,omitempty"`
 	ContentType string          `json:"content_type,omitempty"`
 	ContentID   string          `json:"content_id,omitempty"`
 	Size        int             `json:"size,omitempty"`
@@ -318,14 +318,15 @@ func checkContents(m *mail) *APIError {
 	}
 	total := 0
 	for _, a := range m.Attachments {
-		n := a.size()
-		if n == 0 && a.Path == "" {
-			return must(422, "invalid_attachment")
-		}
-		total += n
+		total += a.size()
 	}
 	if total > maxAttachments {
 		return must(422, "validation_error").saying("The attachments exceed the limit of 40MB after Base64 encoding.")
+	}
+	for _, a := range m.Attachments {
+		if err := a.check(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
