@@ -74,6 +74,7 @@ type conn struct {
 	verb       string // the command that is being answered; "" is the greeting
 	greeted    bool
 	client     string // EHLO name
+	sender     string // of the latest MAIL, if [normalizeMail] has taken it out
 	secured    bool
 	introduced bool // by EHLO or HELO, since the greeting or STARTTLS
 	loggedIn   bool
@@ -181,6 +182,9 @@ func (c *conn) nextCommand() ([]byte, error) {
 		}
 		if bare && line[len(c.verb)] == ' ' {
 			return []byte(c.verb + "\r\n"), nil // go-smtp refuses a space at the end
+		}
+		if pass && c.verb == "MAIL" {
+			c.sender, line = normalizeMail(line)
 		}
 		if pass {
 			return line, nil

@@ -123,6 +123,9 @@ func (c *conn) Write(p []byte) (int, error) {
 		c.introduced = c.introduced || whole[0] == '2'
 		whole = c.capabilities(whole)
 	}
+	if c.verb == "MAIL" && whole[0] == '2' { // go-smtp repeats the sender, which normalizeMail has taken out
+		whole = bytes.Replace(whole, []byte("<>"), []byte("<"+c.sender+">"), 1)
+	}
 	if err := c.send(whole); err != nil {
 		return 0, err
 	}

@@ -218,6 +218,9 @@ func (t *tx) again() (first bool) {
 
 // Mail begins a transaction: from here on the ledger has a row.
 func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
+	if from == "" {
+		from = s.c.sender
+	}
 	if badDomain(from, s.c.lenient()) {
 		return badAddress.smtpError()
 	}
