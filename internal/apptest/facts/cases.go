@@ -101,6 +101,30 @@ func (p Case) Kills() bool {
 // Fails reports whether the process got an error for the step.
 func (p Case) Fails() bool { return p.fault == faults.StepFails || p.fault == faults.StepReplyLost }
 
+// Publishes reports whether the broken step hands a message to RabbitMQ or Kafka.
+func (p Case) Publishes() bool {
+	return p.AtStep() && slices.Contains([]string{"RabbitMQ publish", "Kafka Produce"}, p.FormerName())
+}
+
+// Refused reports whether a broker refused the step's message on an open connection.
+func (p Case) Refused() bool { return p.Rejected && p.Publishes() }
+
+// SplitsOrder reports whether the record proves that a case [Case.InOrder] came between the write of an order and that
+// of its email. The step may instead be that of an outbox's relay: one whose database no proxy sees, or one that runs
+// in the process that takes the orders, and there makes a second write.
+func (p Case) SplitsOrder(o record.Order) bool {
+	switch {
+	case failed(o): // it has waited for the step
+		return true
+	case len(p.Committed) == 0:
+		return false
+	case o.To < p.From, p.Refused():
+		writes := Filter(p.steps, func(s faults.Step) bool { return s.InDatabase() && s.Process == p.Process() })
+		return len(writes) == 1
+	}
+	return true
+}
+
 // skipsStep reports whether the broken step did not take place.
 func (p Case) skipsStep() bool {
 	return p.fault == faults.KilledBeforeStep || p.fault == faults.StepFails
@@ -167,6 +191,8 @@ func (p Case) String() string {
 		return s.Process + " is killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
 		return fmt.Sprintf("%s gets no reply to %s", s.Process, p.unanswered())
+	case p.Refused():
+		return fmt.Sprintf("the broker refuses %s of %s", s.Name, s.Process)
 	case p.Rejected:
 		return fmt.Sprintf("%s of %s fails, and the connection stays open", s.Name, s.Process)
 	case p.fault == faults.StepFails:
@@ -197,6 +223,8 @@ func (p Case) Past() string {
 		return s.Process + " was killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
 		return fmt.Sprintf("%s got no reply to %s", s.Process, p.unanswered())
+	case p.Refused():
+		return fmt.Sprintf("the broker refused %s of %s", s.Name, s.Process)
 	case p.fault == faults.StepFails:
 		return fmt.Sprintf("%s of %s failed", s.Name, s.Process)
 	}

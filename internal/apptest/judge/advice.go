@@ -13,6 +13,15 @@ const (
 	noClaim        = "Two threads or workers take the same job. Claim it before sending, for example with SELECT … FOR UPDATE SKIP LOCKED."
 	errorIgnored   = "An error is caught, and the email is sent anyway. If a part cannot be loaded, fail the attempt."
 	streamUsedUp   = "A retry reads a stream or a file that the first attempt has used up. Build the message anew for each attempt."
+
+	committedFirst  = "The order is committed before its email is stored. " + useOutbox
+	forgottenEarly  = "A relay forgets its row or message before the broker's confirm. Delete or acknowledge it only after a positive confirm."
+	refusalIgnored  = "An error of the queue is ignored, such as a nack or a failed delivery report. Read the result of each publish, and retry it or fail."
+	jobDropped      = "A job that fails is dropped. Let the queue retry it."
+	notedAfterBatch = "Emails are noted as sent only after their batch, or on a timer. Note each one as soon as its reply was read, before the next one is sent."
+	nextOffset      = "With Kafka, the committed offset must be that of the next record."
+	resumesEarly    = "The worker resumes at an email that it has finished. Save the position behind it. " + nextOffset
+	finishFirst     = "After SIGTERM, take no new emails, finish those in progress, and note each as sent. Most job queues have a setting for this (graceful or warm shutdown)."
 )
 
 // AddSender is the advice for emails that stay in their queue.
@@ -33,10 +42,11 @@ var (
 		"An error of the connection is not retried. Open a new connection, and try the email again.", attemptsUsedUp,
 		"The mail client waits for a connection that is gone. Put one time limit around the whole send, connecting included.")
 	missingAfterInterruption = usually(didNotArrive, removedEarly, neverRequeued, onlyInMemory)
-	missingAfterStepError    = usually(didNotArrive,
-		"A job that fails is dropped. Let the queue retry it.",
+	missingAfterStepError    = usually(didNotArrive, jobDropped,
 		"One step hands out the job, and another notes it as running. Do both in one step.", neverRequeued)
-	missingAfterOutage = usually(didNotArrive,
+	missingBeforeQueue  = usually(didNotArrive, refusalIgnored, forgottenEarly, committedFirst)
+	missingAfterPublish = usually(didNotArrive, forgottenEarly, refusalIgnored, jobDropped, neverRequeued)
+	missingAfterOutage  = usually(didNotArrive,
 		"The worker drops its job or its batch after an error of the service. Connect again, and go on with it.", neverRequeued,
 		"The queue loses its jobs in a restart. Make queues and messages durable; Redis needs appendonly yes.")
 	missingAfterChain = usually(didNotArrive,
@@ -68,8 +78,9 @@ var (
 	duplicated = usually(severalCopies,
 		"The email is queued, or its retry scheduled, more than once. Look for a callback, a handler or a loop that runs twice.", noClaim,
 		"A lease, a transaction or another time limit ends while the email is sent. Make it longer than sending can take.",
-		"The email is noted as sent too late, or that note fails. Note each one at once, and retry the note, not the email.")
-	duplicatedByClock = proved("%s arrived again, but only when the clock had been moved",
+		"The email is noted as sent too late, or that note fails. Note each one at once, and retry the note, not the email. "+nextOffset)
+	duplicatedAfterStop = usually(severalCopies, "The worker ends before it has noted its emails. "+finishFirst, notedAfterBatch, resumesEarly)
+	duplicatedByClock   = proved("%s arrived again, but only when the clock had been moved",
 		"Wait longer: the duplicate is a defect only if it also comes while the clock stands. A step may end the lease of a job whose retry waits on a timer in memory.")
 )
 

@@ -113,7 +113,11 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 		return inCase(r, facts.RecipientOf(first), because(repeatedInOutage,
 			"the fault allows one duplicate of an email in progress, or one for each queue in a row, and this is another"))
 	case ended && end.Kind == facts.Terminated:
-		return because(noGracefulStop, "its sender got SIGTERM, and it was sent again")
+		c := because(noGracefulStop, "its sender got SIGTERM, and it was sent again")
+		if abandoned := !r.GotReply(first) && (first.To == 0 || facts.Since(end.At, first.To) < facts.RecordingTime); abandoned {
+			return c
+		}
+		return c.as(duplicatedAfterStop) // it may have finished the email, and noted it
 	case ended:
 		return because(repeated, "its sender ended, and it was sent again").formerly(batchRepeated)
 	case first.PeerGone && stillRan: // the signal may have ended the attempt, or a timeout

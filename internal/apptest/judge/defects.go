@@ -75,7 +75,8 @@ type description struct {
 	symptom *symptom
 }
 
-// defects has the most harmful to customers first. An id that names a cause is given only if the record proves it.
+// defects has the most harmful to customers first. Where the record does not prove the cause that an id names,
+// the finding gets a symptom with usual causes.
 var defects = []description{
 	{sendingStops, sendingStopped},
 	{wrongRecipient, usually("%s went to the wrong customer", ofAnotherCustomer...)},
@@ -107,7 +108,7 @@ var defects = []description{
 	{batchErrorIgnored, usually(didNotArrive,
 		"Most SDKs raise no error for a batch with status 200. Read the result of each email, and send again only those that failed.", attemptsUsedUp)},
 	{jobLost, missingAfterInterruption},
-	{dualWrite, proved(didNotArrive, "The order is committed before its email is stored. "+useOutbox)},
+	{dualWrite, proved(didNotArrive, committedFirst)},
 	{jobTooEarly, usually(didNotArrive,
 		"The job runs before its order is committed, and gives up. Write it in the order's transaction (the outbox pattern), or let a job that finds no order try again.",
 		"A worker polls for rows newer than its last one, and misses a late COMMIT. Select the rows that are not marked as sent.")},
@@ -155,13 +156,12 @@ var defects = []description{
 			"A SELECT before the INSERT lets two requests pass; a set in memory ends with its process, and a unique job id with its job.")},
 	{twoSenders, usually(severalCopies, noClaim,
 		"The claim ends while the email is sent. Make it last longer than sending can take.",
-		"Two runs of a cron job overlap. Give it a lock.")},
-	{batchRepeated, proved(severalCopies, "Note each email as sent as soon as its reply was read, before the next one is sent.")},
+		"Two runs of a cron job overlap. Give it a lock.", resumesEarly)},
+	{batchRepeated, usually(severalCopies, notedAfterBatch, resumesEarly)},
 	{channelRepeated, proved(severalCopies, "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.")},
 	{recipientsRepeated, proved(severalCopies, "Send again only to the recipients that were rejected.")},
 	{noKey, proved(severalCopies, "Send an Idempotency-Key with each email, and the same one in each attempt. Then Resend removes the duplicates.")},
-	{noGracefulStop, proved(severalCopies,
-		"After SIGTERM, take no new emails, finish those in progress, and note each as sent. Most job queues have a setting for this (graceful or warm shutdown).")},
+	{noGracefulStop, proved(severalCopies, finishFirst)},
 	{shortTimeout, proved(severalCopies,
 		"Raise the timeout of the mail client or the SDK. Over SMTP, wait up to ten minutes after the end of an email (RFC 5321, 4.5.3.2.6); short limits are fine before that.")},
 	{repeatedInOutage, duplicated},

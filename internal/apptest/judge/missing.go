@@ -54,8 +54,9 @@ func checkMissing(r *facts.Run) []finding {
 	jobs, stopped := r.PendingJobs(), r.StoppedCustomers()
 	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
-		_, metCase := r.CaseOf(d.Promise.Recipient)
-		neverQueued := metCase && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
+		p, metCase := r.CaseOf(d.Promise.Recipient)
+		mayBeInOutbox := p.Refused() && f.symptom == missingBeforeQueue
+		neverQueued := metCase && !mayBeInOutbox && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
 		retry, queued := r.RetryOf(d)
 		switch {
 		case f.id == retriesStop:

@@ -29,6 +29,8 @@ func whyMissingAt(p facts.Case, orderFailed, jobAlive bool) (cause, bool) {
 		return cause{id: errorSwallowed, place: p.Process()}, true
 	case p.InOrder() && notQueued:
 		return cause{id: dualWrite, place: p.Process()}, p.CutShort()
+	case p.Refused(), p.Publishes() && !p.Sends:
+		return cause{id: jobLost, place: p.Process(), interrupted: true, symptom: missingAfterPublish}, true
 	case p.Fails():
 		return cause{id: jobLost, place: p.Process(), interrupted: true, symptom: missingAfterStepError}, true
 	}
@@ -54,6 +56,9 @@ func whyMissingInCase(r *facts.Run, recipient string) cause {
 	c.detail = p.String() + ": " + describeOrder(r, recipient)
 	if c.id == dualWrite && r.Listed != nil && !r.ExpectLists(recipient) { // nothing shows that it was committed
 		return because(orderForgotten, c.detail).in(c.place).formerly(dualWrite)
+	}
+	if order, _ := r.OrderOf(recipient); c.id == dualWrite && p.AtStep() && !p.SplitsOrder(order) {
+		return c.as(missingBeforeQueue)
 	}
 	return c
 }
