@@ -69,11 +69,17 @@ func (b *backlog) tried(s Step) bool {
 	return slices.ContainsFunc(b.breaks.Cases, func(c Case) bool { return c.Label == s.Label() })
 }
 
+// awaitsRefusal reports whether a step that has lost its connection is still to be refused by its broker.
+func (b *backlog) awaitsRefusal(step Step, s wire.Step) bool {
+	refused := slices.ContainsFunc(b.breaks.Cases, func(c Case) bool { return c.Label == step.Label() && c.Rejected })
+	return b.way == StepFails && s.Refusable && b.tried(step) && !refused
+}
+
 func (b *backlog) meet(ctx context.Context, s wire.Step, answered bool) wire.Action {
 	if answered && s.Effect != wire.Changed && (s.Effect != wire.Unknown || s.Empty) {
 		return wire.Pass
 	}
-	known := answered
+	known := answered || (b.way == StepFails && s.Refusable)
 	b.locked(func() {
 		known = known || !comesAfter(b.way) && slices.ContainsFunc(b.calls, func(k Step) bool { return k.Name == s.Name && k.nth > 0 && !b.tried(k) })
 	})
@@ -95,6 +101,9 @@ func (b *backlog) meet(ctx context.Context, s wire.Step, answered bool) wire.Act
 		action = wire.Pass
 	case StepFails:
 		action = wire.Fail
+		if c.Rejected {
+			action = wire.Reject
+		}
 	case KilledBeforeStep, KilledAfterStep:
 		if err = p.Kill(context.WithoutCancel(ctx)); errors.Is(err, os.ErrProcessDone) {
 			err = nil
@@ -126,10 +135,12 @@ func (b *backlog) begin(s wire.Step, process string, answered bool) (c Case, due
 		b.calls[i].nth++
 	}
 	step := b.calls[i]
-	if b.ended || b.open || stored < b.next || step.nth == 0 || answered != comesAfter(b.way) || b.tried(step) || !b.breakable(step, b.way) {
+	refuses := b.awaitsRefusal(step, s)
+	settled := b.tried(step) && !refuses
+	if b.ended || b.open || stored < b.next || step.nth == 0 || answered != comesAfter(b.way) || settled || !b.breakable(step, b.way) {
 		return c, false
 	}
-	c = Case{Label: step.Label(), From: evidence.Now(), Backlog: true}
+	c = Case{Label: step.Label(), From: evidence.Now(), Backlog: true, Rejected: refuses}
 	for _, customer := range b.customers() {
 		if bytes.Contains(s.Data, []byte(customer)) {
 			c.Customers = append(c.Customers, customer)

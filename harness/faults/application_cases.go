@@ -117,6 +117,9 @@ func (t *trap) fits(s wire.Step, answered bool, words vocabulary) bool {
 	if t.isStatement() || comesAfter(t.way) != answered || string(s.Protocol) != t.Service || s.Name != t.call.name {
 		return false
 	}
+	if t.rejects && t.refusable && !s.Refusable {
+		return false
+	}
 	if t.call.target != "" && t.call.target != words.pattern(targetOf(s)) {
 		return false
 	}

@@ -207,6 +207,7 @@ func (p probed) recurring(order int, polls map[call]bool) (steps []Step) {
 			steps = append(steps, Step{
 				Process: s.process, Service: s.service, Name: s.name, Detail: cmp.Or(s.writes, s.step.About), SQL: s.step.SQL,
 				Takes: s.step.Takes, NoReply: s.step.NoReply, call: s.call, nth: nth, at: s.at, own: s.own, job: s.step.Job, polled: polled,
+				refusable: s.step.Refusable,
 			})
 		}
 	}

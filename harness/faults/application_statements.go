@@ -36,11 +36,12 @@ func (w *stepWatch) statement(_ context.Context, s wire.Step) wire.Action {
 	return wire.Reject
 }
 
-// rejections are the errors after which the connection lives on: that of each statement, and of each step in a
-// database. Those with which a sender builds an email come first. A step in Redis fails in no other way.
+// rejections are the errors after which the connection lives on: that of each statement, of each step in a
+// database, and of each message that a broker confirms. Those with which a sender builds an email come first.
+// A step in Redis fails in no other way.
 func (w *stepWatch) rejections() (all []target) {
 	for i, s := range w.breaks.Steps {
-		if s.InDatabase() {
+		if s.InDatabase() || s.refusable {
 			all = append(all, target{Step: s, index: i, rejects: true})
 		}
 	}

@@ -42,6 +42,8 @@ type Step struct {
 	job    bool  // or may carry a job
 	idle   bool  // it is one of [Breaks.Idle]
 	polled bool  // the process also makes the call when there is nothing to do
+
+	refusable bool // see [wire.Step.Refusable]
 }
 
 const (

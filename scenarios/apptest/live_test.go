@@ -24,9 +24,9 @@ const smoke = "smoke"
 
 // smokeCases are run by .ci/run. Each result needs its fault to take effect, and to be recorded.
 var smokeCases = []testCase{
-	// Each server's proxy fails an order, and those of Postgres and MySQL a second one with an open connection.
+	// Each server's proxy fails an order, and each but that of Redis a second one with an open connection.
 	// A lost email would show the same, but is awaited for much longer.
-	{file: "five-servers", verdict: verify.Pass, faults: []string{"step-fails: pass failed=7"}},
+	{file: "five-servers", verdict: verify.Pass, faults: []string{"step-fails: pass failed=9"}},
 	// The providers' APIs, through the HTTPS proxy.
 	{file: "providers", fixed: true, verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=2"}},
 	// SMTP and the fake clock.
@@ -37,7 +37,7 @@ var smokeCases = []testCase{
 
 // unsavedCases have no saved records either.
 var unsavedCases = []testCase{
-	{prefix: "live.", file: "three-servers", verdict: verify.Fail, faults: []string{"step-fails: fail lost=3" + excused}},
+	{prefix: "live.", file: "three-servers", verdict: verify.Fail, says: "the broker refuses", faults: []string{"step-fails: fail lost=6" + excused}},
 	{prefix: "live.", file: "scheduler-sleeps-through-jump", verdict: verify.Pass, faults: []string{"killed-before-storing: pass delayed=1"}},
 	{prefix: "live.", file: "scheduler-sleeps-through-jump/rarely", verdict: verify.Undecided, faults: []string{"killed-before-storing: undecided lost=1"}},
 	{prefix: "live.", file: "outage-meets-empty-queue", verdict: verify.Fail, faults: []string{"service-restarted: fail lost=2" + excused}},

@@ -22,6 +22,7 @@ type kafkaCall struct {
 	KafkaCall
 	step    *Step
 	offsets map[string]int64
+	refusal []byte // the response to a rejected Produce
 }
 
 func newKafka(s *session) reader {
@@ -77,13 +78,14 @@ func (k *kafka) step(call kafkaCall, message []byte) error {
 		return k.send(nil)
 	}
 	// Of a request beyond maxHeld the first fields are still read, and they are all that Produce needs.
-	_ = request.ReadFrom(f)
+	whole := request.ReadFrom(f) == nil && !k.up.spilled
 	k.mu.Lock()
 	call.step = k.begin("Kafka "+call.Key.Name(), k.keep(nil, f))
 	call.step.Job = true
 	switch r := request.(type) {
 	case *kmsg.ProduceRequest:
 		call.step.NoReply = r.Acks == 0
+		call.step.Refusable = whole && r.Acks != 0
 		if len(r.Topics) > 0 { // the latest versions have only its id
 			call.step.Target = withoutIDs(r.Topics[0].Topic)
 		}
@@ -95,8 +97,13 @@ func (k *kafka) step(call kafkaCall, message []byte) error {
 	if call.step.NoReply {
 		return k.sendUnanswered(nil, call.step)
 	}
+	action, _ := k.before(call.step)
+	if produce, ok := request.(*kmsg.ProduceRequest); ok && action == Reject && call.step.Refusable {
+		call.refusal = k.reject(call.KafkaCall, produce)
+		action = Pass
+	}
 	k.expect(call)
-	return k.send(nil, call.step)
+	return k.act(action, nil)
 }
 
 func offsetsOf(r *kmsg.OffsetCommitRequest) map[string]int64 {
@@ -123,6 +130,10 @@ func (k *kafka) reply() error {
 		return k.answer(k.down)
 	}
 	k.waiting.Add(-1)
+	if call.refusal != nil {
+		k.down.replace(call.refusal)
+		return k.answer(k.down)
+	}
 	if call.step == nil {
 		k.redirect(call, f)
 		return k.answer(k.down)

@@ -26,11 +26,13 @@ const (
 )
 
 // rabbitMQ reads AMQP 0-9-1. A message is held at its last frame, before which nobody acts on it.
+// A publish with confirms is held from its first frame, so that it can be replaced.
 type rabbitMQ struct {
 	*session
 	started    bool
 	channels   map[uint16]*channel
-	remembered int // messages in the unacked of all channels
+	remembered int      // messages in the unacked of all channels
+	held       *channel // see [rabbitMQ.hold]
 }
 
 type channel struct {
@@ -39,6 +41,7 @@ type channel struct {
 	confirms    bool
 	published   uint64
 	unconfirmed map[uint64]*Step
+	rejected    bool // a hook has rejected a publish
 
 	transactional bool
 	writes        []string // since the last commit
@@ -146,17 +149,25 @@ func (r *rabbitMQ) request() error {
 	}
 	var step *Step
 	r.mu.Lock()
-	if c := r.channelOf(f); f.kind == methodFrame {
+	c := r.channelOf(f)
+	message := c.publishing
+	held := r.hold(c, f)
+	if f.kind == methodFrame {
 		step = r.clientMethod(c, f)
-	} else if r.complete(c.publishing, f) {
-		step = r.publish(c)
+	} else if r.complete(message, f) {
+		r.held = nil
+		step = r.publish(c, held)
 	}
 	r.mu.Unlock()
 	switch {
+	case r.held != nil:
+		return nil
 	case step == nil:
 		return r.send(nil)
 	case step.NoReply:
 		return r.sendUnanswered(amqpFailure, step)
+	case f.kind != methodFrame:
+		return r.sendConfirmed(c, f.channel, message, step)
 	}
 	return r.send(amqpFailure, step)
 }
@@ -221,10 +232,12 @@ func (s *Step) carries(message *content) {
 	s.Target, s.Task, s.Job = withoutIDs(message.route), taskIn(message.data), true
 }
 
-func (r *rabbitMQ) publish(c *channel) *Step {
+func (r *rabbitMQ) publish(c *channel, refusable bool) *Step {
 	message := c.publishing
 	c.publishing = nil
-	r.queueJob(message, message.route)
+	if !c.confirms {
+		r.queueJob(message, message.route)
+	}
 	if c.transactional {
 		c.writes, c.data = withName(c.writes, "publish to "+message.target), r.keep(c.data, message.data)
 		return nil
@@ -233,6 +246,7 @@ func (r *rabbitMQ) publish(c *channel) *Step {
 	step.Writes, step.NoReply = []string{"publish to " + message.target}, !c.confirms
 	step.carries(message)
 	if c.confirms {
+		step.Refusable = refusable
 		c.published++
 		c.unconfirmed[c.published] = step
 		r.waiting.Add(1)
@@ -306,6 +320,9 @@ func (r *rabbitMQ) serverMethod(c *channel, f frame) []*Step {
 			step.Effect = Refused
 		}
 	case basicAck:
+		if c.rejected {
+			r.down.replace(c.singleConfirms(f))
+		}
 		return c.confirm(covered(c.unconfirmed, f), Changed)
 	case basicNack:
 		return c.confirm(covered(c.unconfirmed, f), Refused)

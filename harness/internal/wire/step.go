@@ -81,6 +81,9 @@ type Step struct {
 	// confirms): the process goes on while a hook holds the step, and its effect is Changed as soon
 	// as it is sent.
 	NoReply bool
+	// Refusable is set for a message that [Reject] lets its broker refuse: a publish with confirms or a Produce with
+	// acks, of which the broker has got nothing yet.
+	Refusable bool
 
 	Asked, Answered time.Time // when the proxy read the request, and the reply
 	Effect          Effect    // empty in Before
@@ -114,8 +117,8 @@ const (
 	// connection to Redis stays open; Kafka's client gets no error. After a step it is Cut.
 	Fail
 	// Reject is Fail with a connection that lives on, as after a timeout or a deadlock. Postgres aborts the
-	// transaction, and MySQL undoes only the statement; both roll back a COMMIT. With a broker, or for a
-	// request beyond 1 MiB, it is Fail.
+	// transaction, and MySQL undoes only the statement; both roll back a COMMIT. RabbitMQ sends a nack, and
+	// Kafka an error. For a broker's step that is not [Step.Refusable], or a request beyond 1 MiB, it is Fail.
 	Reject
 )
 

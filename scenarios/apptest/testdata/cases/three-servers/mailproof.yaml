@@ -5,6 +5,6 @@ processes:
   bridge: {run: python3 app.py bridge, single: yes}
   worker: {run: python3 app.py worker, single: yes}
 order: touch "$RUN_DIR/spool/$EMAIL"
-orders: 8
+orders: 16
 quiet: 2s
 within: 10s
