@@ -14,7 +14,6 @@ const (
 	errorIgnored   = "An error is caught, and the email is sent anyway. If a part cannot be loaded, fail the attempt."
 	streamUsedUp   = "A retry reads a stream or a file that the first attempt has used up. Build the message anew for each attempt."
 
-	committedFirst  = "The order is committed before its email is stored. " + useOutbox
 	forgottenEarly  = "A relay forgets its row or message before the broker's confirm. Delete or acknowledge it only after a positive confirm."
 	refusalIgnored  = "An error of the queue is ignored, such as a nack or a failed delivery report. Read the result of each publish, and retry it or fail."
 	jobDropped      = "A job that fails is dropped. Let the queue retry it."
@@ -44,7 +43,7 @@ var (
 	missingAfterInterruption = usually(didNotArrive, removedEarly, neverRequeued, onlyInMemory)
 	missingAfterStepError    = usually(didNotArrive, jobDropped,
 		"One step hands out the job, and another notes it as running. Do both in one step.", neverRequeued)
-	missingBeforeQueue  = usually(didNotArrive, refusalIgnored, forgottenEarly, committedFirst)
+	missingBeforeQueue  = usually(didNotArrive, refusalIgnored, forgottenEarly, "Nothing stores the email together with its order. "+useOutbox)
 	missingAfterPublish = usually(didNotArrive, forgottenEarly, refusalIgnored, jobDropped, neverRequeued)
 	missingAfterOutage  = usually(didNotArrive,
 		"The worker drops its job or its batch after an error of the service. Connect again, and go on with it.", neverRequeued,

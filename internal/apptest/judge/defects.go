@@ -108,7 +108,7 @@ var defects = []description{
 	{batchErrorIgnored, usually(didNotArrive,
 		"Most SDKs raise no error for a batch with status 200. Read the result of each email, and send again only those that failed.", attemptsUsedUp)},
 	{jobLost, missingAfterInterruption},
-	{dualWrite, proved(didNotArrive, committedFirst)},
+	{dualWrite, proved(didNotArrive, "The order is committed before its email is stored. "+useOutbox)},
 	{jobTooEarly, usually(didNotArrive,
 		"The job runs before its order is committed, and gives up. Write it in the order's transaction (the outbox pattern), or let a job that finds no order try again.",
 		"A worker polls for rows newer than its last one, and misses a late COMMIT. Select the rows that are not marked as sent.")},

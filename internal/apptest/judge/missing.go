@@ -56,7 +56,8 @@ func checkMissing(r *facts.Run) []finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
 		p, metCase := r.CaseOf(d.Promise.Recipient)
 		mayBeInOutbox := p.Refused() && f.symptom == missingBeforeQueue
-		neverQueued := metCase && !mayBeInOutbox && r.Schedule == nil && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
+		hasNoJob := !mayBeInOutbox && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
+		neverQueued := metCase && r.Schedule == nil && hasNoJob
 		retry, queued := r.RetryOf(d)
 		switch {
 		case f.id == retriesStop:
