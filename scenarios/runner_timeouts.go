@@ -92,7 +92,7 @@ func (t timeout) causeInScenario(e *verify.Evidence, all []timeout) string {
 		}
 	}
 	if t.Awaited == overdue.NextSend && customersIn(e, t.From, t.From+(t.To-t.From)/2) < minCustomers {
-		return "too few customers booked meanwhile"
+		return "too few customers booked meanwhile: the customers must still be booking when the fault is due"
 	}
 	return ""
 }

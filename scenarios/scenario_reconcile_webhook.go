@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
 )
 
 // reconcileWebhook is lost-reply under at-most-once over an HTTP API. Each email whose reply was lost
@@ -159,9 +160,10 @@ func (h *hooking) lie(ctx context.Context) error {
 			return fmt.Errorf("webhook without a signature: %w", err)
 		}
 		req.Close = true
+		wait := overdue.Begin(overdue.Response)
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
-			return fmt.Errorf("webhook without a signature: %w", err)
+			return wait.Ended(ctx, fmt.Errorf("webhook without a signature: %w", err))
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {

@@ -14,6 +14,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
+	"mailproof/internal/overdue"
 )
 
 // The faults that can wait for the send of a ticket: see [Scheduled.AtTicket].
@@ -33,7 +34,7 @@ const (
 	ticketTimeout = time.Minute
 )
 
-var errNoTicket = errors.New("no ticket was sent within a minute: the customers must still be booking when the fault is due")
+var errNoTicket = errors.New("no ticket was sent within a minute")
 
 // atTicket builds one of [ticketFaults] so that it hits the next ticket that reaches the mail server.
 func (env *Env) atTicket(name, id string) faults.Outage {
@@ -70,12 +71,13 @@ func (env *Env) loseReply(ctx context.Context, rule script.Rule) (faults.Witness
 		return faults.Witness{}, err
 	}
 	defer env.Mail.RemoveRule(rule.ID)
+	wait := overdue.Begin(overdue.NextSend)
 	for a := range attempts {
 		if slices.Contains(a.Rules, rule.ID) {
 			return faults.Witness{Text: a.Key + " was stored and got no reply", Count: 1, Keys: []string{a.Key}}, nil
 		}
 	}
-	return faults.Witness{}, context.Cause(ctx)
+	return faults.Witness{}, wait.Ended(ctx, context.Cause(ctx))
 }
 
 // killSender kills the process whose send the rule holds, and restarts it at once.
@@ -86,9 +88,10 @@ func (env *Env) killSender(ctx context.Context, rule script.Rule) (faults.Witnes
 	defer env.Mail.RemoveRule(rule.ID)
 	waiting, cancel := context.WithTimeoutCause(ctx, ticketTimeout, errNoTicket)
 	defer cancel()
+	wait := overdue.Begin(overdue.NextSend)
 	hold, err := env.Mail.AwaitHold(waiting, func(h script.Hold) bool { return h.Rule == rule.ID })
 	if err != nil {
-		return faults.Witness{}, cmp.Or(context.Cause(waiting), err)
+		return faults.Witness{}, wait.Ended(waiting, cmp.Or(context.Cause(waiting), err))
 	}
 	release := func() { env.Mail.Release(hold.ID) }
 	name, _, _ := strings.Cut(hold.Client, ".")

@@ -13,6 +13,7 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/harness/faults"
+	"mailproof/internal/overdue"
 )
 
 // withCampaign gives a flood without a size its 50,000 emails.
@@ -98,6 +99,7 @@ const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
 type campaignToEnd struct {
 	*flooding
 	stored  atomic.Int64 // by the mail server
+	stalled error        // why it ended early; read it only after its end
 	backlog int          // when the customers began
 }
 
@@ -154,11 +156,16 @@ const campaignStall = 2 * time.Minute
 // awaitEnd asks the database only while the mail server gets nothing, because counting the rows takes CPU time.
 func (c *campaignToEnd) awaitEnd(ctx context.Context) error {
 	moved := time.Now()
+	wait := overdue.Begin(overdue.Progress)
 	for before := c.stored.Load(); pause(ctx, 2*pollEvery); {
 		if now := c.stored.Load(); now != before {
 			before = now
 			moved = time.Now()
-		} else if time.Since(moved) > campaignStall || c.allClaimed(ctx) {
+			wait = overdue.Begin(overdue.Progress)
+		} else if time.Since(moved) > campaignStall {
+			c.stalled = wait.Missed(fmt.Errorf("the campaign stalled with %d of %d emails delivered, before the fault was due", now, len(c.keys)))
+			return nil
+		} else if c.allClaimed(ctx) {
 			return nil
 		}
 	}
@@ -184,6 +191,8 @@ func (c *campaignToEnd) awaitProgress(ctx context.Context, share float64) error 
 		switch {
 		case float64(stored) >= share*float64(len(c.keys)):
 			return nil
+		case ended > 0 && c.stalled != nil:
+			return c.stalled
 		case ended > 0:
 			return fmt.Errorf("the campaign ended with %d of %d emails delivered, before the fault was due", stored, len(c.keys))
 		case !pause(ctx, every):

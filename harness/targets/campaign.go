@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/overdue"
 	"mailproof/system/contract"
 )
 
@@ -139,8 +140,9 @@ func (p *Pipeline) CampaignTotal(ctx context.Context, id string) (int, error) {
 		return 0, errors.New("no process of the mail service listens")
 	}
 	var c struct{ Total int }
+	wait := overdue.Begin(overdue.Response)
 	err := CallJSON(ctx, streaming(), http.MethodGet, "http://"+addr+"/campaigns/"+url.PathEscape(id), nil, nil, &c)
-	return c.Total, err
+	return c.Total, wait.Ended(ctx, err)
 }
 
 func (p *Pipeline) campaignCall(ctx context.Context, method, addr, id string) (*http.Response, error) {
