@@ -1,50 +1,43 @@
 package main
 
 import (
-	"cmp"
-	"maps"
 	"slices"
-	"strings"
 
-	"mailproof/harness/evidence"
 	"mailproof/reports"
 )
 
-// Combined has the variants of whole-flood in all runs.
-func (p page) Combined() (sum reports.Summary) {
-	for _, r := range p.Runs() {
-		for _, sc := range r.Scenarios {
-			if sc.Name == "whole-flood" {
-				sum.Scenarios = append(sum.Scenarios, sc)
-			}
-		}
-	}
-	return sum
+// The combined test's line in the gate, and its scenario.
+const (
+	combinedID   = "COMBINED"
+	combinedName = "whole-flood"
+)
+
+func (r row) isCombined() bool { return r.Result.Name == combinedName }
+
+// combined has a row for each time that a variant of the combined test ran, in a gate or not.
+func (s section) combined() []row {
+	return slices.DeleteFunc(s.variants(), func(r row) bool { return !r.isCombined() })
 }
 
-// usedSetting is a value that differs from the default, and the scenarios that ran with it.
-type usedSetting struct {
-	evidence.Setting
-	Scenarios string
-}
-
-// Settings are those that the runs have recorded, sorted by name.
-func (p page) Settings() (all []usedSetting) {
-	users := map[evidence.Setting][]string{}
-	for _, r := range p.Runs() {
-		for _, sc := range r.Scenarios {
-			for _, setting := range sc.Settings {
-				users[setting] = appendNew(users[setting], sc.Name)
-			}
+// combinedOutsideGates has the results of the combined test that no gate has judged, as results of its criterion.
+func (s section) combinedOutsideGates() (rows []row) {
+	for _, r := range s.combined() {
+		judges := func(c reports.Criterion) bool { return c.ID == combinedID && slices.Contains(c.Variants, r.What) }
+		if r.Run.Gate == nil || !slices.ContainsFunc(r.Run.Gate.Criteria, judges) {
+			rows = append(rows, row{ID: combinedID, Verdict: r.Verdict, Figure: r.What + ": " + r.Result.Line(), Run: r.Run})
 		}
 	}
-	byName := func(a, b evidence.Setting) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
+	return rows
+}
+
+// Combined has the rows of the page's first table.
+func (p page) Combined() []row { return p.rows(section.combined) }
+
+// Assertions cover all runs of the combined test.
+func (p page) Assertions() []reports.Assertion {
+	var sum reports.Summary
+	for _, r := range p.Combined() {
+		sum.Scenarios = append(sum.Scenarios, r.Result)
 	}
-	for _, setting := range slices.SortedFunc(maps.Keys(users), byName) {
-		used := usedSetting{setting, strings.Join(users[setting], ", ")}
-		used.Value = strings.ReplaceAll(used.Value, ",", ", ") // so that a long list wraps
-		all = append(all, used)
-	}
-	return all
+	return sum.Assertions()
 }

@@ -36,7 +36,7 @@ var plainCriteria = []plainCriterion{
 	{"AC8", "A failing mail server causes no hot loop.", cpuInOutage},
 }
 
-// headline is a row of the page's first table.
+// headline is a row of the table of the acceptance criteria.
 type headline struct {
 	ID, Text string
 	Verdict  verify.Verdict

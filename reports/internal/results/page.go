@@ -17,32 +17,25 @@ import (
 //go:embed page.md.tmpl
 var pageText string
 
-// page is what the template shows. The sets of servers share its tables, with a column for each.
+// page is what the template shows. The sets of servers share its tables.
 type page struct {
 	Sections []section
 }
 
-// line is one variant. It has a cell for each set of servers, with a row for each run.
-type line struct {
-	ID, What string
-	Cells    [][]row
-}
+func (p page) Specified() []row { return p.rows(section.Specified) }
+func (p page) Others() []row    { return p.rows(section.Others) }
 
-func (p page) Specified() []line { return p.lines(section.Specified) }
-func (p page) Others() []line    { return p.lines(section.Others) }
-
-func (p page) lines(rowsOf func(section) []row) (lines []line) {
-	for column, s := range p.Sections {
+// rows puts the results of each variant together, in the order in which the variants first appear.
+func (p page) rows(rowsOf func(section) []row) (rows []row) {
+	var variants []string
+	for _, s := range p.Sections {
 		for _, r := range rowsOf(s) {
-			i := slices.IndexFunc(lines, func(l line) bool { return l.ID == r.ID && l.What == r.What })
-			if i < 0 {
-				i = len(lines)
-				lines = append(lines, line{ID: r.ID, What: r.What, Cells: make([][]row, len(p.Sections))})
-			}
-			lines[i].Cells[column] = append(lines[i].Cells[column], r)
+			variants = appendNew(variants, r.What)
+			rows = append(rows, r)
 		}
 	}
-	return lines
+	slices.SortStableFunc(rows, func(a, b row) int { return slices.Index(variants, a.What) - slices.Index(variants, b.What) })
+	return rows
 }
 
 // Noted are the results of variants that have a note.
@@ -72,6 +65,7 @@ func (p page) Runs() (runs []*run) {
 func render(sections []section) (string, error) {
 	t, err := template.New("page").Funcs(template.FuncMap{
 		"text": reports.Markdown, "tally": tally, "scenarioID": scenarioID, "specified": specifiedScenarios,
+		"number": number, "p95": p95,
 	}).Parse(pageText)
 	if err != nil {
 		return "", err
@@ -108,31 +102,6 @@ func appendNew(list []string, s string) []string {
 		return list
 	}
 	return append(list, s)
-}
-
-// figure says what became of a variant's emails.
-func figure(sc reports.Scenario) string {
-	parts := []string{sc.Line()}
-	if sc.Outcomes.Confirmed > 0 && sc.Outcomes.Lost == 0 {
-		parts = append(parts, "none lost")
-	}
-	if sc.Kills > 0 {
-		parts = append(parts, fmt.Sprintf("kills: %d", sc.Kills))
-	}
-	if sc.Marketing.Confirmed > 0 {
-		parts = append(parts, fmt.Sprintf("marketing: %d of %d delivered", sc.Marketing.Delivered, sc.Marketing.Confirmed))
-	}
-	if assertions := (reports.Summary{Scenarios: []reports.Scenario{sc}}).Assertions(); sc.P95 != nil && len(assertions) > 0 {
-		p95 := assertions[len(assertions)-1]
-		parts = append(parts, fmt.Sprintf("%s: %s (%s)", p95.Name, p95.Value, p95.Limit))
-	} else if f := sc.Flood; f != nil {
-		latency := fmt.Sprintf("delivered tickets' p95 behind %d marketing emails: %.0f ms", f.Waiting, f.Tickets.P95)
-		if sc.Kills > 0 {
-			latency += " (it has no limit with kills)"
-		}
-		parts = append(parts, latency)
-	}
-	return strings.Join(parts, "; ")
 }
 
 // note says why a variant did not pass, and why it was repeated. mark stands for the note in a table's cell.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -58,13 +57,13 @@ func TestTheSetsOfServersShareTheTables(t *testing.T) {
 	debian.Scenarios = append(debian.Scenarios, reports.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Pass})
 	page, err := pageOf(t, complete("20261230-235959-41", "16.4"), debian, debian)
 	require.NoError(t, err)
-	require.Contains(t, page, "| variant | Postgres 16.4, RabbitMQ 4.0.5, Kafka 4.3.1 | Postgres 15.18, RabbitMQ 4.0.5, Kafka 4.3.1 |")
 	require.Contains(t, page, "| 10 of 10 passed | 8 of 8 passed | – |")
+	require.Contains(t, page, "| 2 |  | Postgres 15.18, RabbitMQ 4.0.5, Kafka 4.3.1 |")
 	require.Equal(t, 2, strings.Count(page, "| 0123abcd |"), "a run that is named twice is shown once")
 	require.NotContains(t, page, "figure of AC", "a criterion that has passed needs no diagnostics")
-	require.Contains(t, page, "| **T6.7** lost-reply/at-most-once | **pass** in run 1: 330 delivered; UNKNOWN: 78; none lost | **pass** in run 2: 330 ")
-	require.Contains(t, page, "| shutdown/at-most-once | – | **pass** in run 2: ")
-	require.Contains(t, page, "on 2026-12-30 and 2026-12-31, at commit 0123abcd.")
+	require.Contains(t, page, "| **T6.7** lost-reply/at-most-once | 1 | **pass** | 330 | 0 | 0 | 0 | 0 | 78 | 0 |  |\n| **T6.7** lost-reply/at-most-once | 2 |")
+	require.Contains(t, page, "| shutdown/at-most-once | 2 | **pass** | – |")
+	require.Contains(t, page, "on 2026-12-30 and 2026-12-31, at commit 0123abcd,")
 	require.Contains(t, page, "| 2026-12-31 | 0123abcd |")
 }
 
@@ -77,22 +76,35 @@ func withMeasurement(sum reports.Summary, criterion int, name string, value floa
 	return sum
 }
 
-func TestThePageOpensWithTheAssertionsOfTheWholeFlood(t *testing.T) {
+func TestThePageOpensWithEachRunOfTheCombinedTestAndTheirWorstVerdict(t *testing.T) {
 	t.Parallel()
-	sum := complete("a", "16.4")
-	sum.Scenarios[1].Settings = []evidence.Setting{{Name: "NOTIFYD_MAX_ATTEMPTS", Value: "27", Default: "4"}}
-	for _, p95 := range []float64{900, 700} {
-		sum.Scenarios = append(sum.Scenarios, reports.Scenario{
-			Name: "whole-flood", Policy: fmt.Sprint(p95), Verdict: verify.Pass,
-			Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &reports.TicketP95{Tickets: 9, P95: p95, Limit: 5000},
-		})
-	}
-	page, err := pageOf(t, sum)
-	require.NoError(t, err)
+	gate := complete("a", "16.4")
+	gate.Scenarios = append(gate.Scenarios, reports.Scenario{
+		Name: "whole-flood", Policy: "idempotent-http", Verdict: verify.Pass,
+		Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &reports.TicketP95{Tickets: 9, P95: 700, Limit: 5000},
+	})
+	chaos := complete("b", "16.4")
+	chaos.Gate = nil
+	chaos.Scenarios = []reports.Scenario{{Name: "smtp-rejects-all", Policy: "at-least-once", Verdict: verify.Fail}, {
+		Name: "whole-flood", Policy: "at-most-once", Verdict: verify.Fail, Kills: 4, P95: &reports.TicketP95{Tickets: 9, P95: 900, Limit: 5000},
+		Outcomes:  verify.Outcomes{Confirmed: 421, Delivered: 400, Cancelled: 20, Lost: 1, Duplicates: 1, Forbidden: 1, LostReplies: 5},
+		Marketing: verify.Outcomes{Confirmed: 50_000, Delivered: 49_990, Alerted: 10, Duplicates: 2, Forbidden: 2, LostReplies: 70},
+	}}
+	page, err := pageOf(t, gate, chaos)
+	require.ErrorIs(t, err, errNotAllPassed)
 	opening, rest, _ := strings.Cut(page, "**AC1**")
-	require.Contains(t, opening, "| duplicates where none is allowed | **0** | 0 |")
+	require.Contains(t, opening, "The combined test: **fail**")
+	require.Contains(t, opening, "| idempotent-http | 1 | **pass** | 9 | 0 | 0 | 0 | 0 | 0 | 700 ms |")
+	require.Contains(t, opening, "| at-most-once | 2 | **fail** | 400 | 49,990 | 4 | 75 | 3 | 11 | 900 ms |")
+	require.Contains(t, opening, "| duplicates where none is allowed | **3** | 0, **missed** |")
 	require.Contains(t, opening, "| **900 ms** | below 5 s |")
-	require.Contains(t, rest, "| NOTIFYD_MAX_ATTEMPTS | 4 | 27 | kill-mid-send |")
+	require.Contains(t, rest, " passed; **COMBINED fail** |", "and AC4, which only a gate decides, has passed")
+	require.NotContains(t, rest, "## Other scenarios")
+
+	chaos.Scenarios[1].Verdict = verify.Pass
+	page, err = pageOf(t, chaos)
+	require.ErrorIs(t, err, errNotAllPassed)
+	require.Contains(t, page, "The combined test: **not run**", "one variant does not stand in for the gate's two")
 }
 
 func TestThePageHasTheWorstFigureOfEachCriterion(t *testing.T) {
@@ -148,7 +160,7 @@ func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
 	sum.Scenarios[0].First = &reports.Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Text: "claimed late"}}}
 	page, err := pageOf(t, sum)
 	require.NoError(t, err)
-	require.Contains(t, page, "none lost; [repeated alone](#notes) |")
+	require.Contains(t, page, "**pass**; [repeated alone](#notes) |")
 	require.Regexp(t, `(?m)^- duplicate-events/at-least-once, run 1: .*invalid \(on-time: claimed late\)$`, page)
 	require.NotRegexp(t, `(?m)^\|.*claimed late`, page)
 }
@@ -165,7 +177,7 @@ func TestALaterPassHidesNoFailure(t *testing.T) {
 	require.Contains(t, page, "| 9 of 10 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
 	require.Contains(t, page, "makes one email. | **invalid** |")
 	require.Contains(t, page, "run 1, **invalid:** figure of AC1")
-	require.Regexp(t, `\*\*fail\*\* in run 1: [^|]*\[finding\]\(#notes\)<br>\*\*pass\*\* in run 2`, page)
+	require.Regexp(t, `\| 1 \| \*\*fail\*\*; \[finding\]\(#notes\).*\n.*\| 2 \| \*\*pass\*\*`, page)
 	require.Contains(t, page, `nothing-lost: a \| \<b\>`)
 }
 

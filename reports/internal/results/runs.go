@@ -37,7 +37,8 @@ type row struct {
 	What    string // the criterion's text, or the variant's name
 	Verdict verify.Verdict
 	Figure  string
-	Run     *run // nil if Verdict is notRun
+	Result  reports.Scenario // zero unless the row is of a variant that ran
+	Run     *run             // nil if Verdict is notRun
 	// Note holds a variant's diagnostics, which would not fit a cell. Mark refers to it there.
 	Mark, Note string
 	variants   []reports.Scenario // that decided a criterion
@@ -101,7 +102,8 @@ func (r *run) Servers() string {
 	return reports.Infrastructure(versions)
 }
 
-// Criteria has at least one row for each criterion.
+// Criteria has at least one row for each criterion. Only gates decide the criteria, because "make chaos" shortens
+// the retry delays. The combined test is the same everywhere, so each of its runs counts.
 func (s section) Criteria() (rows []row) {
 	for _, want := range scenarios.Criteria() {
 		before := len(rows)
@@ -119,7 +121,7 @@ func (s section) Criteria() (rows []row) {
 			rows = append(rows, row{ID: want.ID, What: want.Text, Verdict: notRun})
 		}
 	}
-	return rows
+	return append(rows, s.combinedOutsideGates()...)
 }
 
 // Specified has at least one row for each variant of the specification's scenarios.
@@ -130,7 +132,7 @@ func (s section) Specified() (rows []row) {
 			name := scenario.Name + "/" + v.Name()
 			found := slices.DeleteFunc(slices.Clone(ran), func(r row) bool { return r.What != name })
 			if len(found) == 0 {
-				found = []row{{What: name, Verdict: notRun}}
+				found = []row{{What: name, Verdict: notRun, Figure: "on " + s.Servers}}
 			}
 			for _, r := range found {
 				r.ID = scenarioID(i)
@@ -149,16 +151,19 @@ func specifiedScenarios() (chosen []scenarios.Scenario) {
 		s := all[slices.IndexFunc(all, func(s scenarios.Scenario) bool { return s.Name == name })]
 		// T6.6 has no faults. The variants that draw some are shown among the other scenarios.
 		s.Variants = slices.DeleteFunc(s.Variants, func(v scenarios.Variant) bool { return s.Drawn != nil && s.Drawn(v, 1) != nil })
+		if name == "marketing-flood" { // its own title describes those variants too
+			s.Title = "customers book while 50,000 marketing emails wait; the test then stops the campaign, so most marketing emails are cancelled"
+		}
 		chosen = append(chosen, s)
 	}
 	return chosen
 }
 
-// Others has the variants that [section.Specified] lacks, and the searches.
+// Others has the variants that [section.Specified] lacks, except the combined test, and the searches.
 func (s section) Others() []row {
 	shown := s.Specified()
 	rows := slices.DeleteFunc(s.variants(), func(r row) bool {
-		return slices.ContainsFunc(shown, func(other row) bool { return other.What == r.What })
+		return r.isCombined() || slices.ContainsFunc(shown, func(other row) bool { return other.What == r.What })
 	})
 	for _, r := range s.Runs {
 		if r.Search != nil {
@@ -171,7 +176,7 @@ func (s section) Others() []row {
 func (s section) variants() (rows []row) {
 	for _, r := range s.Runs {
 		for _, sc := range r.Scenarios {
-			result := row{What: sc.Name + "/" + sc.Policy, Verdict: sc.Verdict, Figure: figure(sc), Run: r}
+			result := row{What: sc.Name + "/" + sc.Policy, Verdict: sc.Verdict, Figure: remarks(sc), Result: sc, Run: r}
 			result.Mark, result.Note = note(sc)
 			rows = append(rows, result)
 		}

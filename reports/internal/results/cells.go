@@ -1,0 +1,65 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// Total counts the variant's messages, marketing included.
+func (r row) Total() verify.Outcomes { return r.Result.Outcomes.Plus(r.Result.Marketing) }
+
+// Undelivered counts the messages that were neither delivered nor cancelled, whatever the cause.
+func (r row) Undelivered() int {
+	total := r.Total()
+	return total.Confirmed - total.Delivered - total.Cancelled
+}
+
+// number separates the thousands.
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
+
+func p95(p *reports.TicketP95) string {
+	switch {
+	case p == nil:
+		return "–"
+	case p.P95 < 0:
+		return "∞"
+	}
+	return fmt.Sprintf("%.0f ms", p.P95)
+}
+
+// remarks are the figures of a variant for which the tables have no column.
+func remarks(sc reports.Scenario) string {
+	var parts []string
+	count := func(what string, n int) {
+		if n > 0 {
+			parts = append(parts, what+": "+number(n))
+		}
+	}
+	total := sc.Outcomes.Plus(sc.Marketing)
+	count("duplicates that the policy forbids", total.Forbidden)
+	count("still pending", total.Pending)
+	count("discarded by the provider", total.Discarded)
+	if sc.Marketing.Confirmed > 0 {
+		parts = append(parts, fmt.Sprintf("marketing emails: %s of %s delivered", number(sc.Marketing.Delivered), number(sc.Marketing.Confirmed)))
+	}
+	if assertions := (reports.Summary{Scenarios: []reports.Scenario{sc}}).Assertions(); sc.P95 != nil && len(assertions) > 0 {
+		latency := assertions[len(assertions)-1]
+		parts = append(parts, fmt.Sprintf("%s: %s (limit: %s)", latency.Name, latency.Value, latency.Limit))
+	} else if f := sc.Flood; f != nil {
+		latency := fmt.Sprintf("delivered tickets' p95 behind %s marketing emails: %.0f ms", number(f.Waiting), f.Tickets.P95)
+		if sc.Kills > 0 {
+			latency += " (this p95 has no limit with kills)"
+		}
+		parts = append(parts, latency)
+	}
+	return strings.Join(parts, "; ")
+}
