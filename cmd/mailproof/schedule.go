@@ -37,6 +37,9 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 	if err != nil {
 		return usage(err)
 	}
+	if err := schedule.CheckMemory(); err != nil {
+		return usage(fmt.Errorf("schedule %s: %w", f.schedule, err))
+	}
 	again := typed("--schedule", shellWord(f.schedule), "--overlay", f.overlay, "--env", f.env)
 	if servers != provider.Auto {
 		again = append(again, "--provider", servers)
