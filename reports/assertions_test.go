@@ -52,3 +52,12 @@ func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
 	}
 	require.Regexp(t, `class="campaign" d="M[\d.]+ 318.0L[\d.]+ 296.0"`, firstChart, "half of the campaign is half of its own panel")
 }
+
+func TestTheAssertionsShowTheSlowestP95(t *testing.T) {
+	t.Parallel()
+	var s Summary
+	for _, p95 := range []float64{700, 900, 800} {
+		s.Scenarios = append(s.Scenarios, Scenario{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &TicketP95{Tickets: 9, P95: p95, Limit: 5000}})
+	}
+	require.Equal(t, "900 ms", s.Assertions()[3].Value)
+}

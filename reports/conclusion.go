@@ -37,6 +37,16 @@ func (s Summary) Conclusion() []string {
 	return sentences
 }
 
+// warnings are those of all variants, as sentences.
+func (s Summary) warnings() (sentences []string) {
+	for _, sc := range s.Scenarios {
+		for _, text := range sc.Warnings {
+			sentences = append(sentences, "Warning: "+text+".")
+		}
+	}
+	return sentences
+}
+
 func ended(v verify.Verdict) string {
 	switch v {
 	case verify.Pass:

@@ -100,7 +100,7 @@ func htmlReport(dir string, s Summary) ([]byte, error) {
 	}
 	p := page{Summary: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(shown)}
 	if s.NotRun == "" { // else the headline says it
-		p.Sentences = s.Conclusion()
+		p.Sentences = append(s.Conclusion(), s.warnings()...)
 	}
 	var b bytes.Buffer
 	if err := t.Execute(&b, p); err != nil {

@@ -102,7 +102,7 @@ func markdownReport(s Summary) ([]byte, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# mailproof: %s\n\n", s.Verdict)
 	markdownAssertions(&b, s)
-	for _, sentence := range s.Conclusion() {
+	for _, sentence := range append(s.Conclusion(), s.warnings()...) {
 		b.WriteString(Markdown(oneLine(sentence)) + "\n")
 	}
 	b.WriteString("\n" + s.origin() + "\n")

@@ -35,6 +35,8 @@ func scenarioChecks() []check {
 		{exactlyOnce, "With the reader of Postfix's log, every email that was confirmed and not cancelled arrives exactly once, marketing included. No kill excuses one.", checkExactlyOnce},
 		{nothingStaysUnknown, "With the reader of Postfix's log, no email is UNKNOWN at the end, not even a cancelled one.", checkNothingStaysUnknown},
 		{cancellationsOvertake, "At least one cancellation precedes its confirmation on the topic.", checkCancellationsOvertake},
+		{floodIsWhole, fmt.Sprintf("The combined test is invalid unless %d marketing emails were accepted, and at least a third of them waited when the first customer of the load booked.", floodMails), checkFloodIsWhole},
+		{faultsHitTickets, "The combined test is invalid unless each aimed kill and lost reply hit the send of a ticket, and a ticket was cancelled during a send that the mail server then deferred.", checkFaultsHitTickets},
 		{ticketsGoFirst, "No ticket waits until the marketing emails are gone, even if a fault touches it.", checkTicketsGoFirst},
 		{othersStayFast, fmt.Sprintf("While a fault delays the emails of some recipients only, the p95 of all other tickets is below %s (AC6).", ac6), checkOthersStayFast},
 		{"backlog-present", fmt.Sprintf("While tickets are measured, at least %d marketing emails wait: in the queue at each reading, and in the rows at each moment.", floodMails), checkBacklog},

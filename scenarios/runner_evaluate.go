@@ -80,6 +80,9 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 	}
 	result.Name, result.Policy, result.Seed = h.Meta.Scenario, cmp.Or(h.Meta.Params[paramVariant], h.Meta.Policy), h.Meta.Seed
 	result.Title = h.Meta.Params[paramTitle]
+	if result.Name == ownSchedule {
+		result.Warnings = append(found.Warnings, lateFaultWarnings(e)...)
+	}
 	result.RetryDelays, result.MaxAttempts = h.Meta.RetryDelays, h.Meta.MaxAttempts
 	return result, nil
 }

@@ -38,6 +38,8 @@ type runnerFindings struct {
 	Timeouts []timeout `json:"timeouts,omitempty"`
 	// NeverReady says that the run ended with a timeout at the system's start, so there is nothing to check.
 	NeverReady bool `json:"never_ready,omitempty"`
+	// Warnings name the faults of a schedule whose state never came.
+	Warnings []string `json:"warnings,omitempty"`
 
 	headline   string              // see [reports.Scenario.Headline]; a check sets it
 	p95        *reports.TicketP95  // a check sets it too

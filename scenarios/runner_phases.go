@@ -216,6 +216,9 @@ func (x *variantRun) meta() *evidence.Meta {
 	if s.p95Limit > 0 {
 		meta.Params[paramP95Limit] = s.p95Limit.String()
 	}
+	if s.schedule != nil {
+		meta.Params[paramAimedFaults] = strings.Join(s.schedule.aimedFaults(), ",")
+	}
 	if s.waiting > 0 {
 		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
 	}
@@ -450,6 +453,7 @@ func (x *variantRun) save(ctx context.Context) error {
 	x.record(evidence.Record{T: x.clock(), Kind: evidence.KindFinal, Final: &final})
 	errs = append(errs, writeQueues(x.dir, final.Queues))
 	x.measure()
+	x.findings.Warnings = x.states.warnings()
 	return errors.Join(append(errs, x.journal.Close())...)
 }
 

@@ -46,10 +46,15 @@ const unresolvedSQL = `
 SELECT dedupe_key, status FROM notifications WHERE channel = 'EMAIL'
   AND (status = 'UNKNOWN' OR (status = 'SENDING' AND recipient NOT LIKE 'after-faults%'))`
 
-func (x *variantRun) awaitResolved(ctx context.Context) error {
-	databases := x.env.Target.Databases()
+// connectToEmails connects to the database that has the rows of the emails.
+func (env *Env) connectToEmails(ctx context.Context) (*pgx.Conn, error) {
+	databases := env.Target.Databases()
 	hasEmails := func(db targets.Database) bool { return slices.Contains(db.Tables, verify.DefaultColumns().Mails.Table) }
-	conn, err := pgx.Connect(ctx, databases[slices.IndexFunc(databases, hasEmails)].URL)
+	return pgx.Connect(ctx, databases[slices.IndexFunc(databases, hasEmails)].URL)
+}
+
+func (x *variantRun) awaitResolved(ctx context.Context) error {
+	conn, err := x.env.connectToEmails(ctx)
 	if err != nil {
 		return err
 	}

@@ -113,6 +113,8 @@ type Scenario struct {
 	p95Limit time.Duration // of all tickets; 0 means none
 	first    bool          // it runs alone, before all others
 	serial   bool          // its variants never run beside each other
+	// validity names the checks that a drawn schedule gets in addition to its own.
+	validity []string
 	// systemOf replaces System for one variant. May be nil.
 	systemOf func(v Variant) System
 }
@@ -493,6 +495,7 @@ func (s Scenario) of(v Variant, seed uint64) Scenario {
 		panic(err) // a test draws the schedules of many seeds
 	}
 	drawn.schedule = schedule
+	drawn.Checks = append(drawn.Checks, s.validity...)
 	return drawn
 }
 

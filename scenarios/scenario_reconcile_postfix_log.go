@@ -2,7 +2,7 @@ package scenarios
 
 import "time"
 
-// reconcilePostfixLog has the faults and the log reader of [wholeFlood], with short timers and without the campaign.
+// reconcilePostfixLog has the kills, the lost replies and the log reader of [wholeFlood], with short timers and without the campaign.
 func reconcilePostfixLog() Scenario {
 	return Scenario{
 		Name:       "reconcile-postfix-log",
@@ -11,7 +11,7 @@ func reconcilePostfixLog() Scenario {
 		Variants:   []Variant{atMostOnce()},
 		System:     fast(),
 		Drawn:      drawReconcilePostfixLog,
-		FaultNames: ticketFaults(),
+		FaultNames: []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
 		Checks:     append(everyEmail(), "cancel-is-honoured", nothingStaysUnknown, exactlyOnce),
 		Expect:     50 * time.Second,
 	}

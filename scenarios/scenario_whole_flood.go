@@ -20,8 +20,9 @@ func wholeFlood() Scenario {
 		Variants:   []Variant{atMostOnce(), idempotentHTTP()},
 		System:     notifydDefaults(),
 		Drawn:      drawWholeFlood,
-		FaultNames: []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
-		Checks:     wholeFloodChecks(atMostOnce()),
+		FaultNames: []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring, faultCustomersCancel},
+		Checks:     append(wholeFloodChecks(atMostOnce()), wholeFloodValidity()...),
+		validity:   wholeFloodValidity(),
 		Expect:     185 * time.Second,
 		Alone:      true,
 		first:      true,
@@ -41,6 +42,14 @@ func wholeFloodChecks(v Variant) []string {
 		all = append(all, nothingStaysUnknown, exactlyOnce)
 	}
 	return all
+}
+
+// wholeFloodValidity makes a run INVALID unless it did what this file says.
+func wholeFloodValidity() []string {
+	return []string{
+		floodIsWhole,     // 50,000 emails, of which at least a third waited at the first ticket
+		faultsHitTickets, // each aimed fault hit the send of a ticket
+	}
 }
 
 func drawWholeFlood(v Variant, seed uint64) *Schedule {
@@ -73,8 +82,8 @@ func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
 	}
 }
 
-// drawWholeFloodFaults aims at the sends of about 1 % of the tickets. Each of these tickets may wait for a retry or a
-// lease, and so takes longer than the limit by design.
+// drawWholeFloodFaults aims at the sends of about 2 % of the tickets. A ticket that meets a kill or a lost reply may
+// wait for a retry or a lease, and so takes longer than the limit by design.
 func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
 	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
 	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000
@@ -85,21 +94,24 @@ func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
 	kinds := []string{faultKilledAfterStoring, faultKilledBeforeStoring}
 	kills := append(rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 3).Draw(t, "further kills"), kinds...)
 	for i, name := range rapid.Permutation(kills).Draw(t, "order of the kills") {
-		all = append(all, Scheduled{Name: name, AtTicket: true, Progress: drawProgress(moments, i, len(kills))})
+		all = append(all, drawAimed(name, moments, i, len(kills)))
 	}
 
 	// The share above may miss every ticket, so two to four tickets lose their reply for certain.
 	replies := rapid.IntRange(2, 4).Draw(t, "tickets that lose their reply")
 	for i := range replies {
-		all = append(all, Scheduled{Name: faultReplyLost, AtTicket: true, Progress: drawProgress(moments, i, replies)})
+		all = append(all, drawAimed(faultReplyLost, moments, i, replies))
 	}
-	return all
+
+	// Once, a customer cancels while the mail server holds the ticket. The mail server then defers the ticket, and no
+	// retry may follow.
+	return append(all, drawAimed(faultCustomersCancel, moments, 0, 1))
 }
 
-// drawProgress returns a moment in the i-th of n equal parts of the campaign. It spares the start, which is sent
-// during the upload, and the end, so that the recovery from the fault meets the full load.
-func drawProgress(r *rand.Rand, i, n int) float64 {
-	const from, to = 0.25, 0.85
+// drawAimed aims a fault at a ticket, in the i-th of n equal parts of the backlog that the upload has left. It spares
+// the start, so that tickets are under way, and the end, so that the recovery from the fault meets the full load.
+func drawAimed(name string, r *rand.Rand, i, n int) Scheduled {
+	const from, to = 0.05, 0.8
 	progress := from + (to-from)*(float64(i)+r.Float64())/float64(n)
-	return math.Round(100*progress) / 100
+	return Scheduled{Name: name, AtTicket: true, Progress: math.Round(100*progress) / 100, OfBacklog: true}
 }

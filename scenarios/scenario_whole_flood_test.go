@@ -23,14 +23,15 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 			aimed := map[string]int{}
 			for _, f := range s.schedule.Faults {
 				require.Zero(t, f.After, "the clock places no fault")
-				aimed[f.Name] += btoi(f.AtTicket && f.Progress > 0)
+				aimed[f.Name] += btoi(f.AtTicket && f.Progress > 0 && f.OfBacklog)
 			}
 			for _, name := range ticketFaults() {
 				require.Positive(t, aimed[name], name)
 			}
 			require.GreaterOrEqual(t, aimed[faultKilledAfterStoring]+aimed[faultKilledBeforeStoring], 3)
 			require.Subset(t, s.Checks, Criteria()[8].By)
-			require.Equal(t, wholeFloodChecks(v), s.Checks)
+			require.Equal(t, append(wholeFloodChecks(v), floodIsWhole, faultsHitTickets), s.Checks)
+			require.Equal(t, 50_000, s.schedule.Marketing)
 			require.Nil(t, s.Undelivered)
 			require.Equal(t, 2, s.System.MailServices)
 			require.Empty(t, s.schedule.Warnings())
@@ -52,7 +53,7 @@ func TestTheWholeFloodIsAScheduleThatAUserCanWrite(t *testing.T) {
 	require.Empty(t, example.Warnings())
 	scenario, err := example.Scenario("example")
 	require.NoError(t, err)
-	require.Equal(t, drawn.Checks, scenario.Checks)
+	require.Equal(t, wholeFloodChecks(atMostOnce()), scenario.Checks, "a user's flood may be smaller, and have other faults")
 	require.Equal(t, drawn.System, scenario.System)
 }
 
@@ -96,6 +97,19 @@ func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
 		require.True(t, !c.fails || found[0].Verdict == verify.Fail, name)
 		require.Equal(t, c.wantP95, runner.p95.P95, name)
 		require.Equal(t, 100-c.cancelled, runner.p95.Tickets, name)
+	}
+}
+
+func TestTheTimeForWhichATicketIsHeldBeforeItIsStoredCounts(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]float64{"dot:hold": 6000, "request:delay": 6000, "reserved:hold": 6000, "stored:hold": 1000} {
+		b := historyWith(map[string]string{paramP95Limit: "5s"})
+		b.ticket("b1", time.Second, loadgen.Never)
+		b.attempt("ticket:b1", 2*time.Second, 10*time.Second) // it ends after half of that
+		b.records[len(b.records)-1].Attempt.Fault = fault
+		var runner runnerFindings
+		runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast)
+		require.Equal(t, want, runner.p95.P95, fault)
 	}
 }
 

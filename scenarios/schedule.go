@@ -59,6 +59,7 @@ type Schedule struct {
 
 	generated     *generatedCustomers // in place of Customers
 	ignoredFields []string            // the warnings about its file
+	zeroShares    []int               // the indexes of the faults for which its file says "share": 0
 }
 
 // Scheduled is a fault of [ScheduledFaults], and when it begins.
@@ -77,8 +78,11 @@ type Scheduled struct {
 	// Progress is the share of a whole campaign that must have been delivered before the fault begins. After
 	// then counts from that moment.
 	Progress float64 `json:"progress,omitempty"`
+	// OfBacklog makes Progress a share of the emails that still waited when the customers began.
+	OfBacklog bool `json:"of_backlog,omitempty"`
 	// AtTicket lets the fault wait for the next send of a ticket, and hit that one. A kill takes the process
-	// that sends it. It is for reply-lost, killed-before-storing and killed-after-storing.
+	// that sends it. It is for reply-lost, killed-before-storing and killed-after-storing. With customers-cancel,
+	// one more customer books, and cancels during a send that the mail server then defers.
 	AtTicket bool `json:"at_ticket,omitempty"`
 }
 
@@ -88,7 +92,11 @@ func (f Scheduled) String() string {
 		text = fmt.Sprintf("%s %.1f s into %s", f.Name, f.After.D().Seconds(), f.While)
 	}
 	if f.Progress > 0 {
-		text = fmt.Sprintf("%s at %.3g %% of the campaign", f.Name, 100*f.Progress)
+		whole := "campaign"
+		if f.OfBacklog {
+			whole = "backlog"
+		}
+		text = fmt.Sprintf("%s at %.3g %% of the %s", f.Name, 100*f.Progress, whole)
 		if f.After > 0 {
 			text += fmt.Sprintf(" plus %.1f s", f.After.D().Seconds())
 		}
@@ -148,6 +156,7 @@ type states struct {
 	waiting   map[string][]chan struct{}
 	marketing map[string]bool // rows: their later changes do not name the campaign
 	confirmed []string        // bookings, the latest last
+	missed    []string        // warnings about states that never came
 }
 
 func (s *states) saw(r *evidence.Record) {
@@ -175,8 +184,8 @@ func (s *states) saw(r *evidence.Record) {
 	delete(s.waiting, state)
 }
 
-// await returns when an email enters the state, at the latest after [whenBound].
-func (s *states) await(ctx context.Context, state string) error {
+// await reports whether an email enters the state within [whenBound].
+func (s *states) await(ctx context.Context, state string) bool {
 	entered := make(chan struct{})
 	s.mu.Lock()
 	if s.waiting == nil {
@@ -186,11 +195,11 @@ func (s *states) await(ctx context.Context, state string) error {
 	s.mu.Unlock()
 	select {
 	case <-entered:
-		return nil
+		return true
 	case <-time.After(whenBound):
-		return nil
+		return false
 	case <-ctx.Done():
-		return ctx.Err()
+		return false
 	}
 }
 
@@ -232,7 +241,7 @@ func kept() (all []Scenario) {
 	return all
 }
 
-// mostMarketing limits the campaign of a schedule: its recipients are held in memory.
+// mostMarketing limits the campaign of a schedule: see also [Schedule.CheckMemory].
 const mostMarketing = 1_000_000
 
 // problem returns why the schedule cannot be run, or nil.

@@ -22,10 +22,11 @@ const (
 	faultReplyLost           = "reply-lost"
 	faultKilledAfterStoring  = "killed-after-storing"
 	faultKilledBeforeStoring = "killed-before-storing"
+	faultCustomersCancel     = "customers-cancel"
 )
 
 func ticketFaults() []string {
-	return []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring}
+	return []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring, faultCustomersCancel}
 }
 
 const (
@@ -36,8 +37,11 @@ const (
 
 var errNoTicket = errors.New("no ticket was sent within a minute")
 
-// atTicket builds one of [ticketFaults] so that it hits the next ticket that reaches the mail server.
+// atTicket builds one of [ticketFaults] so that it hits the send of a ticket.
 func (env *Env) atTicket(name, id string) faults.Outage {
+	if name == faultCustomersCancel {
+		return cancelInSend{env: env, id: id, awaitStored: env.awaitCancelRequested}.outage()
+	}
 	o := faults.Outage{Title: name, Harm: scheduledKind(name).Harm}
 	rule := script.Rule{ID: id, Count: 1, Match: script.Match{Key: ticketKeys}, Action: script.Action{Kind: script.Drop, Stage: smtp.StageStored}}
 	if name == faultReplyLost {
@@ -48,10 +52,7 @@ func (env *Env) atTicket(name, id string) faults.Outage {
 	rule.Action.Kind = script.HoldUntilReleased
 	if name == faultKilledBeforeStoring {
 		rule.Action.OnRelease = script.DiscardOnRelease
-		rule.Action.Stage = smtp.StageDot
-		if env.Variant.HTTP {
-			rule.Action.Stage = resendapi.StageReserved
-		}
+		rule.Action.Stage = env.stageBeforeStoring()
 	}
 	o.Target, _, _ = strings.Cut(env.Sender().Name(), "-")
 	for _, p := range env.Target.Processes() {
@@ -61,6 +62,14 @@ func (env *Env) atTicket(name, id string) faults.Outage {
 	}
 	o.Inject = func(ctx context.Context) (faults.Witness, error) { return env.killSender(ctx, rule) }
 	return o
+}
+
+// stageBeforeStoring is where the mail server has read a whole email, and has not stored it yet.
+func (env *Env) stageBeforeStoring() script.Stage {
+	if env.Variant.HTTP {
+		return resendapi.StageReserved
+	}
+	return smtp.StageDot
 }
 
 func (env *Env) loseReply(ctx context.Context, rule script.Rule) (faults.Witness, error) {

@@ -11,7 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"mailproof/fakes/ledger"
+	"mailproof/fakes/script"
 	"mailproof/harness/faults"
 	"mailproof/internal/overdue"
 )
@@ -101,6 +104,7 @@ type campaignToEnd struct {
 	stored  atomic.Int64 // by the mail server
 	stalled error        // why it ended early; read it only after its end
 	backlog int          // when the customers began
+	slowed  bool         // by keepBacklog
 }
 
 // newCampaignToEnd lets customers and faults begin once the campaign is accepted. Beside tickets, the upload would slow
@@ -115,12 +119,45 @@ func newCampaignToEnd(env *Env, s Schedule) *campaignToEnd {
 func (c *campaignToEnd) Inject(ctx context.Context) error {
 	counting, stopCounting := context.WithCancel(ctx)
 	go c.countStored(c.env.Mail.Subscribe(counting))
+	uploading, uploaded := context.WithCancel(ctx)
+	var keeping errgroup.Group
+	keeping.Go(func() error { return c.keepBacklog(uploading) })
 	c.begin(ctx, c.awaitEnd)
+	uploaded()
+	err := keeping.Wait()
 	c.backlog = len(c.keys) - int(c.stored.Load())
 	go func() {
 		<-c.Done()
 		stopCounting()
 	}()
+	return err
+}
+
+const (
+	// maxSentInUpload is the share of a campaign that the mail server takes at full speed during the upload.
+	maxSentInUpload = 0.4
+	// uploadReplyDelay lets the 64 marketing connections of two notifyd send 80 emails a second. It is below the
+	// second after which notifyd takes a send for slow, and opens further connections.
+	uploadReplyDelay = 800 * time.Millisecond
+	// progressEvery is how often the count of the stored emails is read.
+	progressEvery = 20 * time.Millisecond
+)
+
+// keepBacklog slows the mail server down if sending keeps up with the upload, until ctx ends. Otherwise the
+// machine would decide whether the tickets meet a backlog.
+func (c *campaignToEnd) keepBacklog(ctx context.Context) error {
+	for float64(c.stored.Load()) < maxSentInUpload*float64(len(c.keys)) {
+		if !pause(ctx, progressEvery) {
+			return nil
+		}
+	}
+	id, err := c.env.Mail.AddRule(script.On(c.env.stageBeforeStoring(), script.Delay).For(uploadReplyDelay).ID("keep-backlog").Rule())
+	if err != nil {
+		return err
+	}
+	c.slowed = true
+	<-ctx.Done()
+	c.env.Mail.RemoveRule(id)
 	return nil
 }
 
@@ -137,6 +174,9 @@ func (c *campaignToEnd) Witness(ctx context.Context) (faults.Witness, error) {
 	w, err := c.flooding.Witness(ctx)
 	if w.Text != "" {
 		w.Text += fmt.Sprintf("; %d were waiting when the customers began", c.backlog)
+		if c.slowed {
+			w.Text += "; the mail server was slowed down for the end of the upload"
+		}
 	}
 	return w, err
 }
@@ -182,20 +222,23 @@ func (c *campaignToEnd) allClaimed(ctx context.Context) bool {
 	return err == nil
 }
 
-// awaitProgress returns when the mail server has stored this share of the campaign.
-func (c *campaignToEnd) awaitProgress(ctx context.Context, share float64) error {
-	const every = 20 * time.Millisecond
+// awaitProgress returns when the mail server has stored the share of the emails at which the fault is due.
+func (c *campaignToEnd) awaitProgress(ctx context.Context, f Scheduled) error {
+	due := f.Progress * float64(len(c.keys))
+	if f.OfBacklog {
+		due = float64(len(c.keys)-c.backlog) + f.Progress*float64(c.backlog)
+	}
 	for {
 		ended, _ := c.Task.Progress()
 		stored := c.stored.Load()
 		switch {
-		case float64(stored) >= share*float64(len(c.keys)):
+		case float64(stored) >= due:
 			return nil
 		case ended > 0 && c.stalled != nil:
 			return c.stalled
 		case ended > 0:
 			return fmt.Errorf("the campaign ended with %d of %d emails delivered, before the fault was due", stored, len(c.keys))
-		case !pause(ctx, every):
+		case !pause(ctx, progressEvery):
 			return ctx.Err()
 		}
 	}

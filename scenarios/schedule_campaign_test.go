@@ -2,12 +2,15 @@ package scenarios
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/ledger"
+	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
@@ -57,4 +60,66 @@ func TestCustomersBeginOnceTheWholeCampaignIsAccepted(t *testing.T) {
 		require.False(t, beganEarly)
 		require.Equal(t, 9, campaign.backlog)
 	})
+}
+
+// ruleCount is a mail server that only counts its rules.
+type ruleCount struct {
+	attemptFeed
+	rules atomic.Int32
+}
+
+func (r *ruleCount) AddRule(rule script.Rule) (string, error) {
+	r.rules.Add(1)
+	return rule.ID, nil
+}
+
+func (r *ruleCount) RemoveRule(string) bool { return r.rules.Add(-1) >= 0 }
+
+func TestTheMailServerSlowsDownOnlyWhileSendingKeepsUpWithTheUpload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		system := heldUpload{accept: make(chan struct{})}
+		mail := &ruleCount{attemptFeed: attemptFeed{attempts: make(chan ledger.Attempt)}}
+		defer close(mail.attempts)
+		env := &Env{Target: system, Mail: mail, Stored: func() int { return 0 }}
+		env.Record = func(evidence.Record) {}
+		campaign := newCampaignToEnd(env, Schedule{Marketing: 10})
+		injected := make(chan error, 1)
+		go func() { injected <- campaign.Inject(t.Context()) }()
+
+		var rules []int32
+		for _, key := range campaign.keys[:5] {
+			mail.attempts <- ledger.Attempt{Stored: true, Key: key}
+			time.Sleep(time.Second)
+			rules = append(rules, mail.rules.Load())
+		}
+		close(system.accept)
+		require.NoError(t, <-injected)
+		require.Equal(t, []int32{0, 0, 0, 1, 1}, rules)
+		require.Zero(t, mail.rules.Load(), "no ticket meets the delay")
+	})
+}
+
+func TestAFaultWaitsForItsShareOfTheCampaignOrOfTheBacklog(t *testing.T) {
+	t.Parallel()
+	for due, f := range map[int64]Scheduled{50: {Progress: 0.5}, 70: {Progress: 0.5, OfBacklog: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			campaign := newCampaignToEnd(&Env{Target: heldUpload{}}, Schedule{Marketing: 100})
+			campaign.backlog = 60
+			campaign.stored.Store(due - 1)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			require.ErrorIs(t, campaign.awaitProgress(ctx, f), context.DeadlineExceeded)
+			campaign.stored.Store(due)
+			require.NoError(t, campaign.awaitProgress(ctx, f))
+		})
+	}
+}
+
+func TestAWholeCampaignLimitsTheP95ByDefault(t *testing.T) {
+	t.Parallel()
+	s, err := Schedule{Variant: "at-most-once", WholeCampaign: true}.Scenario(ownSchedule)
+	require.NoError(t, err)
+	require.Equal(t, 5*time.Second, s.p95Limit)
+	require.Contains(t, s.Checks, allTicketsFast)
 }

@@ -49,17 +49,20 @@ func TestBehindMarketingGetsItsFlood(t *testing.T) {
 func TestWhatAScheduleIgnoresGetsAWarning(t *testing.T) {
 	t.Parallel()
 	for want, fields := range map[string]string{
-		"its checks need 50000 marketing emails": `"behind_marketing": true, "marketing": 100`,
-		"monolithd takes no marketing":           `"behind_marketing": true, "monolith": true`,
-		`line 2: the field "every" is unknown`:   "\n" + `"faults": [{"name": "mail-service-killed", "every": 5}, {"name": "mail-service-killed", "every": 5}]`,
-		`the field "share" is unknown`:           `"share": 0.5`,
-		`"default_settings"?`:                    `"defaults": true`,
-		`the field "faults" is repeated`:         `"faults": [], "faults": []`,
-		"lasts is ignored":                       `"faults": [{"name": "mail-service-killed", "lasts": "5s"}]`,
-		"lasts is missing":                       `"faults": [{"name": "reply-lost"}]`,
-		"share is ignored":                       `"faults": [{"name": "reply-lost", "at_ticket": true, "share": 0.5}]`,
-		"login is ignored":                       `"login": true, "variant": "idempotent-http"`,
-		"despite default_settings":               `"default_settings": true, "reconcile": "log"`,
+		"its checks need 50000 marketing emails":                      `"behind_marketing": true, "marketing": 100`,
+		"monolithd takes no marketing":                                `"behind_marketing": true, "monolith": true`,
+		`line 2: the field "every" is unknown`:                        "\n" + `"faults": [{"name": "mail-service-killed", "every": 5}, {"name": "mail-service-killed", "every": 5}]`,
+		`the field "share" is unknown`:                                `"share": 0.5`,
+		`"default_settings"?`:                                         `"defaults": true`,
+		`the field "faults" is repeated`:                              `"faults": [], "faults": []`,
+		"lasts is ignored":                                            `"faults": [{"name": "mail-service-killed", "lasts": "5s"}]`,
+		"lasts is missing":                                            `"faults": [{"name": "reply-lost"}]`,
+		"share is ignored":                                            `"faults": [{"name": "reply-lost", "at_ticket": true, "share": 0.5}]`,
+		"fault 2 (rejected-550): share is 0, which means every email": `"faults": [{"name": "reply-lost", "lasts": "1s"}, {"name": "rejected-550", "lasts": "1s", "share": 0.0}]`,
+		"takes none":                                                  `"faults": [{"name": "mail-service-killed", "share": 0}]`,
+		"of_backlog is ignored":                                       `"faults": [{"name": "mail-service-killed", "of_backlog": true}]`,
+		"login is ignored":                                            `"login": true, "variant": "idempotent-http"`,
+		"despite default_settings":                                    `"default_settings": true, "reconcile": "log"`,
 	} {
 		s, err := scheduleWith(fields)
 		require.NoError(t, err, want)
@@ -88,7 +91,7 @@ func TestAScheduleThatCannotDoWhatItSaysIsRefused(t *testing.T) {
 		`needs "at_ticket": true`:                `"variant": "idempotent-http", "faults": [{"name": "killed-after-storing"}]`,
 		"choose one":                             `"whole_campaign": true, "behind_marketing": true`,
 		`did you mean "reply-lost"`:              `"faults": [{"name": "lost-reply"}]`,
-		`a schedule calls it "reply-lost"`:       `"faults": [{"name": "lose-250"}]`,
+		`use "reply-lost" instead`:               `"faults": [{"name": "lose-250"}]`,
 	} {
 		_, err := scheduleWith(fields)
 		require.ErrorContains(t, err, want)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"mailproof/harness/faults"
 	"mailproof/internal/spelling"
@@ -46,10 +47,8 @@ func (s Schedule) faultProblem(f Scheduled) error {
 	canAim := slices.Contains(ticketFaults(), name)
 	all := ScheduledFaults(s.Monolith)
 	switch k := scheduledKind(name); {
-	case name == "lose-250":
-		return fmt.Errorf("the fault %s belongs to the scenarios; a schedule calls it %q", name, faultReplyLost)
 	case k.Name == "":
-		return fmt.Errorf("no fault is called %q in a schedule%s (docs/reference/faults.md has all)", name, spelling.Suggest(name, slices.Values(all)))
+		return unknownFault(name, all)
 	case f.AtTicket && !canAim:
 		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(ticketFaults(), ", "))
 	case f.AtTicket:
@@ -64,6 +63,34 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
 	}
 	return nil
+}
+
+// scheduleCounterparts do in a schedule what a fault does that only the built-in scenarios or "mailproof test" have.
+var scheduleCounterparts = map[string]string{
+	"lose-250":                   faultReplyLost,
+	"replies-lost":               faultReplyLost,
+	"kill-at-random":             "mail-service-killed",
+	"killed-at-random":           "mail-service-killed",
+	"kill-while-held":            faultKilledAfterStoring,
+	"rabbitmq-connections-reset": "rabbitmq-connections-cut",
+}
+
+// unknownFault is the error for a name that no schedule can have.
+func unknownFault(name string, usable []string) error {
+	const reference = `see "Faults for your schedules" in docs/reference/faults.md`
+	var owner string
+	if _, ok := faults.Find(faults.InScenarios, name); ok {
+		owner = "the built-in scenarios"
+	} else if _, ok := faults.Find(faults.InApplications, name); ok {
+		owner = `"mailproof test"`
+	} else {
+		return fmt.Errorf("no fault is called %q in a schedule%s (%s)", name, spelling.Suggest(name, slices.Values(usable)), reference)
+	}
+	var advice string
+	if counterpart := scheduleCounterparts[name]; counterpart != "" {
+		advice = fmt.Sprintf("; use %q instead", counterpart)
+	}
+	return fmt.Errorf("a schedule cannot use the fault %s, which exists only in %s%s (%s)", name, owner, advice, reference)
 }
 
 // scheduledKind is zero for a name that no schedule can have.
@@ -95,10 +122,14 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	} else if s.Marketing > 0 {
 		all = append(all, newFlooding(env, s.Marketing, 0))
 	}
+	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
 		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound}
-		if f.AtTicket {
+		if f.AtTicket && f.Name == faultReplyLost {
 			return env.atTicket(f.Name, p.ID)
+		}
+		if f.AtTicket {
+			return holdingLock(env.atTicket(f.Name, p.ID), &aiming)
 		}
 		if s.lastsAsTheCampaign(f) {
 			p.Until = campaign.ended

@@ -68,7 +68,20 @@ func (s *Schedule) decode(body []byte) error {
 	}
 	var mistake error
 	s.ignoredFields, mistake = checkFields(body, form)
+	s.zeroShares = zeroShares(body)
 	return cmp.Or(mistake, err)
+}
+
+// zeroShares finds the faults with an explicit share of 0, which [Scheduled] cannot tell from a missing share.
+func zeroShares(body []byte) (indexes []int) {
+	var file struct{ Faults []struct{ Share *float64 } }
+	_ = json.Unmarshal(body, &file) // the caller reports what is wrong with the file
+	for i, f := range file.Faults {
+		if f.Share != nil && *f.Share == 0 {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 // unmarshal reads customers as a list or in their short form, and returns the type of the file.

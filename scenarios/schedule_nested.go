@@ -69,7 +69,7 @@ func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int
 			f := s.Faults[i]
 			begin := func(ctx context.Context, start time.Time) error {
 				if f.Progress > 0 {
-					if err := campaign.awaitProgress(ctx, f.Progress); err != nil {
+					if err := campaign.awaitProgress(ctx, f); err != nil {
 						return err
 					}
 					start = time.Now()
@@ -83,7 +83,8 @@ func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int
 			}
 			begun := make(chan struct{})
 			o := locking(announced(build(i, f), begun), locks)
-			o.Prepare = prepared(o.Prepare, begin, emails, f.When)
+			o.Prepare = prepared(o.Prepare, begin)
+			o = emails.atState(o, i+1, f)
 			all[i] = faults.Sequence(evidence.Now, nil, o)[0]
 			made = append(made, timed{all[i].(faults.Background), begun})
 		}
@@ -123,7 +124,7 @@ func behind(before []timed, then moment) moment {
 	}
 }
 
-func prepared(prepare func(context.Context) error, due moment, emails *states, when string) func(context.Context) error {
+func prepared(prepare func(context.Context) error, due moment) func(context.Context) error {
 	return func(ctx context.Context) error {
 		start := time.Now()
 		if prepare != nil {
@@ -131,10 +132,7 @@ func prepared(prepare func(context.Context) error, due moment, emails *states, w
 				return err
 			}
 		}
-		if err := due(ctx, start); err != nil || when == "" {
-			return err
-		}
-		return emails.await(ctx, when)
+		return due(ctx, start)
 	}
 }
 
@@ -153,7 +151,11 @@ func locking(o faults.Outage, locks map[string]*sync.Mutex) faults.Outage {
 		return o
 	}
 	locks[part] = cmp.Or(locks[part], new(sync.Mutex))
-	lock, inject := locks[part], o.Inject
+	return holdingLock(o, locks[part])
+}
+
+func holdingLock(o faults.Outage, lock *sync.Mutex) faults.Outage {
+	inject := o.Inject
 	o.Inject = func(ctx context.Context) (faults.Witness, error) {
 		lock.Lock()
 		defer lock.Unlock()
@@ -207,7 +209,8 @@ func (s *states) latest(n int, customers []Booking) (found []Booking) {
 // cancelLatest is [faults.Site.CancelLatest].
 func (env *Env) cancelLatest(ctx context.Context, n int) int {
 	latest := env.States.latest(n, env.Plan.DuringFaults)
-	if len(latest) == 0 && env.States.await(ctx, "SENDING") == nil {
+	if len(latest) == 0 {
+		env.States.await(ctx, "SENDING")
 		latest = env.States.latest(n, env.Plan.DuringFaults)
 	}
 	var cancelled atomic.Int64

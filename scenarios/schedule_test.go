@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 )
 
 func TestAFaultWaitsForAState(t *testing.T) {
@@ -28,9 +29,9 @@ func TestAFaultWaitsForAState(t *testing.T) {
 			time.Sleep(time.Second)
 			enter("FAILED")
 		}()
-		require.NoError(t, s.await(t.Context(), "FAILED"))
+		require.True(t, s.await(t.Context(), "FAILED"))
 		require.Equal(t, 2*time.Second, time.Since(began))
-		require.NoError(t, s.await(t.Context(), "DEAD"))
+		require.False(t, s.await(t.Context(), "DEAD"))
 		require.Equal(t, 2*time.Second+whenBound, time.Since(began), "no email is DEAD")
 	})
 }
@@ -51,6 +52,21 @@ func TestAScheduleThatCannotBeRun(t *testing.T) {
 	} {
 		_, err := s.Scenario("schedule")
 		require.ErrorContains(t, err, text)
+	}
+}
+
+func TestAFaultThatNoScheduleHasIsRefusedWithItsOwner(t *testing.T) {
+	t.Parallel()
+	for _, k := range faults.Catalogue() {
+		if scheduledKind(k.Name).Name == "" {
+			require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: k.Name}), "a schedule cannot use the fault "+k.Name)
+		}
+	}
+	require.ErrorContains(t, unknownFault("kill-at-random", nil), `only in the built-in scenarios; use "mail-service-killed"`)
+	require.ErrorContains(t, unknownFault("worker-lost", nil), `only in "mailproof test"`)
+	for name, counterpart := range scheduleCounterparts {
+		require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: name}), "instead")
+		require.NoError(t, Schedule{}.faultProblem(Scheduled{Name: counterpart}))
 	}
 }
 

@@ -30,14 +30,14 @@ func (s Schedule) Warnings() []string {
 		warn("despite default_settings, reconcile shortens the timers of the reconciler")
 	}
 	for i, f := range s.Faults {
-		for _, text := range s.faultWarnings(f) {
+		for _, text := range s.faultWarnings(f, slices.Contains(s.zeroShares, i)) {
 			warn("fault %d (%s): %s", i+1, f.Name, text)
 		}
 	}
 	return all
 }
 
-func (s Schedule) faultWarnings(f Scheduled) (all []string) {
+func (s Schedule) faultWarnings(f Scheduled, zeroShare bool) (all []string) {
 	takesDuration := FaultNeeds(f.Name, faults.NeedsDuration) && !f.AtTicket
 	takesShare := FaultNeeds(f.Name, faults.NeedsShare) && !f.AtTicket
 	if f.Lasts > 0 && !takesDuration {
@@ -46,7 +46,14 @@ func (s Schedule) faultWarnings(f Scheduled) (all []string) {
 	if f.Lasts == 0 && takesDuration && !s.lastsAsTheCampaign(f) {
 		all = append(all, "lasts is missing, so it ends at once")
 	}
-	if f.Share > 0 && !takesShare {
+	if f.OfBacklog && f.Progress == 0 {
+		all = append(all, "of_backlog is ignored, because progress is missing")
+	}
+	if zeroShare && takesShare {
+		all = append(all, "share is 0, which means every email, as a missing share does; to affect no email, remove the fault")
+	}
+	hasShare := f.Share > 0 || zeroShare
+	if hasShare && !takesShare {
 		all = append(all, "share is ignored, because this fault takes none")
 	}
 	if needed := scheduledKind(f.Name).Settings; s.DefaultSettings && len(needed) > 0 {

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,6 +24,21 @@ func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, report(&out, chaosFlags{warnings: warnings}, "mailproof", t.TempDir(), passedRun(t, []string{"lost-reply"})))
 	require.Contains(t, out.String(), "warning: --env NOTIFYD_TICKET_PREFECH", "the last screen repeats it")
+}
+
+func TestAFaultThatMetNothingIsOnTheLastScreenAndInTheReports(t *testing.T) {
+	t.Parallel()
+	sum := passedRun(t, []string{"lost-reply"})
+	sum.Scenarios[0].Warnings = []string{"no email became FAILED"}
+	dir := t.TempDir()
+	var out strings.Builder
+	require.NoError(t, report(&out, chaosFlags{}, "mailproof", dir, sum))
+	require.Contains(t, out.String(), "warning: no email became FAILED")
+	for _, file := range []string{"summary.json", "summary.md", "index.html"} {
+		body, err := os.ReadFile(filepath.Join(dir, file))
+		require.NoError(t, err)
+		require.Contains(t, string(body), "no email became FAILED", file)
+	}
 }
 
 func TestChaosRefusesFlagsThatAScheduleWouldIgnore(t *testing.T) {

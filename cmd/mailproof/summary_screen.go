@@ -198,7 +198,11 @@ func (l lastScreen) closing(t screen) []string {
 			lines = append(lines, t.excerpt(sentence, findingLines))
 		}
 	}
-	for _, warning := range l.warnings {
+	warnings := slices.Clone(l.warnings)
+	for _, sc := range l.Scenarios {
+		warnings = append(warnings, sc.Warnings...)
+	}
+	for _, warning := range warnings {
 		lines = append(lines, t.fit("warning: "+visible.Text(warning)))
 	}
 	for _, step := range l.next {

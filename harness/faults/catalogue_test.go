@@ -56,7 +56,8 @@ func TestDocsListEveryFault(t *testing.T) {
 	t.Parallel()
 	const page = "../../docs/reference/faults.md"
 	docgen.Block(t, page, "applications", applicationTable())
-	docgen.Block(t, page, "system", systemTable())
+	docgen.Block(t, page, "schedules", scheduleTable())
+	docgen.Block(t, page, "scenarios", scenarioTable())
 }
 
 func applicationTable() string {
@@ -67,11 +68,20 @@ func applicationTable() string {
 	return table
 }
 
-func systemTable() string {
-	where := map[Use]string{InScenarios: "chaos", InSchedules: "search", BuiltIn: "chaos, search"}
-	table := docgen.Header("fault", "what happens", "command")
-	for _, k := range Kinds(BuiltIn) {
-		table += docgen.Row(docgen.Code(k.Name), k.Text, where[k.Used]+inASchedule(k))
+func scheduleTable() string {
+	table := docgen.Header("fault", "what happens", "needs and fields")
+	for _, k := range Kinds(InSchedules) {
+		table += docgen.Row(docgen.Code(k.Name), k.Text, inASchedule(k))
+	}
+	return table
+}
+
+func scenarioTable() string {
+	table := docgen.Header("fault", "what happens")
+	for _, k := range Kinds(InScenarios) {
+		if k.Used&InSchedules == 0 {
+			table += docgen.Row(docgen.Code(k.Name), k.Text)
+		}
 	}
 	return table
 }
@@ -80,12 +90,9 @@ func inASchedule(k Kind) string {
 	words := map[Needs]string{NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`"}
 	var has []string
 	for _, need := range slices.Sorted(maps.Keys(words)) {
-		if k.Needs&need != 0 && k.Used&InSchedules != 0 {
+		if k.Needs&need != 0 {
 			has = append(has, words[need])
 		}
 	}
-	if len(has) == 0 {
-		return ""
-	}
-	return " (" + strings.Join(has, ", ") + ")"
+	return strings.Join(has, ", ")
 }

@@ -2,6 +2,7 @@ package verify_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -82,4 +83,17 @@ func TestCancelledButSentCountsOnlyCancellationsThatCameInTime(t *testing.T) {
 	ignored.change(map[string]string{"cancel_requested": "true"})
 	ignored.claimed(worker).try().sent()
 	require.Equal(t, 1, w.rest().evaluate().Outcomes.CancelledButSent)
+}
+
+func TestCancelledButSentCountsMarketingAfterTheStopOfItsCampaign(t *testing.T) {
+	t.Parallel()
+	w := newWorld("at-most-once", "plain")
+	w.mail("b0").delivered()
+	m := w.campaign("spring", evidence.OpOK, "c1")[0].arrives()
+	w.stop("spring", evidence.OpOK)
+	w.pass(2 * time.Second)
+	m.claimed("notifyd-1.marketing-1").try().sent()
+	res := w.rest().evaluate()
+	require.Equal(t, 1, res.Marketing.CancelledButSent)
+	require.Zero(t, res.Outcomes.CancelledButSent)
 }
