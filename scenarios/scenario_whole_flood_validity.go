@@ -56,7 +56,8 @@ func checkFloodIsWhole(c *checking) {
 }
 
 func checkFaultsHitTickets(c *checking) {
-	aimed, hit := map[string]int{}, map[string]int{}
+	aimed := map[string]int{}
+	hit := map[string]int{}
 	for name := range strings.SplitSeq(c.Meta.Params[paramAimedFaults], ",") {
 		aimed[name]++
 	}
