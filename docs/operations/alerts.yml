@@ -176,6 +176,18 @@ groups:
         annotations:
           summary: "Over 10 % of a campaign's emails have failed permanently. The table alerts names the campaign."
           runbook: docs/runbooks/README.md#campaignfailing
+      - alert: RelayRejectsAll
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="relay-rejects-all"} > 0 unless notifyd_alerts_total{kind="relay-rejects-all"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="relay-rejects-all"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="relay-rejects-all"}[15m])
+          ) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A relay calls every address bad, so its emails fail. The table alerts names the relay."
+          runbook: docs/runbooks/README.md#relayrejectsall
       - alert: MailDead
         expr: |-
           sum(
@@ -296,6 +308,30 @@ groups:
         annotations:
           summary: "{{ $value }} webhooks or bounce emails were {{ $labels.result }} within an hour. Bounces and complaints may be missing. The log has the reason."
           runbook: docs/runbooks/README.md#reportsnotrecorded
+      - alert: UnsubscribesRefused
+        expr: |-
+          sum(
+            (notifyd_unsubscribes_total{result="refused"} > 0 unless notifyd_unsubscribes_total{result="refused"} offset 1h
+              unless on (job, instance) time() - process_start_time_seconds > 3600)
+            or (notifyd_unsubscribes_total{result="refused"} > 0 and on (job, instance) changes(process_start_time_seconds[1h]) > 0)
+            or increase(notifyd_unsubscribes_total{result="refused"}[1h])
+          ) >= 5 > (sum(increase(notifyd_unsubscribes_total{result="stored"}[1h])) / 4 or vector(0))
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} unsubscribes were refused within an hour, more than a fifth of all. Check NOTIFYD_UNSUBSCRIBE_KEY and the proxy."
+          runbook: docs/runbooks/README.md#unsubscribesrefused
+      - alert: UnsubscribesFailed
+        expr: |-
+          sum(
+            (notifyd_unsubscribes_total{result="failed"} > 0 unless notifyd_unsubscribes_total{result="failed"} offset 1h
+              unless on (job, instance) time() - process_start_time_seconds > 3600)
+            or (notifyd_unsubscribes_total{result="failed"} > 0 and on (job, instance) changes(process_start_time_seconds[1h]) > 0)
+            or increase(notifyd_unsubscribes_total{result="failed"}[1h])
+          ) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} unsubscribes were not stored within an hour, and may not be repeated. The log has their keys."
+          runbook: docs/runbooks/README.md#unsubscribesfailed
       - alert: SMSCapReached
         expr: |-
           sum(

@@ -39,6 +39,8 @@ type Suppression struct {
 	Hash   string            `json:"hash"`
 	Reason SuppressionReason `json:"reason"`
 	Since  time.Time         `json:"since"`
+	// OtherSpelling marks, in an export, the hash of a further spelling of an address that has its own entry.
+	OtherSpelling bool `json:"other_spelling,omitempty" db:"-"`
 }
 
 // SuppressedError is the last error of an email that was cancelled because of its address.

@@ -152,14 +152,31 @@ func arrived(h http.Handler) http.Handler {
 // Public returns a handler that anybody may call.
 func (s *Server) Public(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
-		if err == nil {
-			err = io.EOF
-			connOf(r).complete()
-		}
-		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), failing{err})) // the handler answers to a bad body
+		awaitBody(w, r)
 		s.process(w, r, h)
 	})
+}
+
+// PublicApart is Public for a handler that must not wait for the others. It has 300 places of its own, whatever
+// [Config.AtOnce] is, and busy answers a request that gets none.
+func (s *Server) PublicApart(h, busy http.Handler) http.Handler {
+	places := make(chan struct{}, maxRequests)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		awaitBody(w, r)
+		if !serveIn(places, w, r, h) {
+			busy.ServeHTTP(w, r)
+		}
+	})
+}
+
+// awaitBody reads the request's body into memory.
+func awaitBody(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
+	if err == nil {
+		err = io.EOF
+		connOf(r).complete()
+	}
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), failing{err})) // the handler answers to a bad body
 }
 
 // Private returns a handler that only authorised callers reach.
@@ -177,17 +194,17 @@ func (s *Server) Stream(h http.Handler) http.Handler {
 }
 
 // takePlace waits for one of the places of the handlers.
-func (s *Server) takePlace(ctx context.Context) bool {
+func takePlace(ctx context.Context, places chan struct{}) bool {
 	// A free place first: if the process stands still past waitTimeout, the select below chooses at random.
 	select {
-	case s.requests <- struct{}{}:
+	case places <- struct{}{}:
 		return true
 	default:
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	select {
-	case s.requests <- struct{}{}:
+	case places <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
@@ -195,14 +212,21 @@ func (s *Server) takePlace(ctx context.Context) bool {
 }
 
 func (s *Server) process(w http.ResponseWriter, r *http.Request, h http.Handler) {
-	if !s.takePlace(r.Context()) {
+	if !serveIn(s.requests, w, r, h) {
 		s.cfg.Refuse(w, http.StatusServiceUnavailable, "too many requests at once; nothing was done; repeat the request")
-		return
 	}
-	defer func() { <-s.requests }()
+}
+
+// serveIn calls h in one of the places, and reports whether it got one.
+func serveIn(places chan struct{}, w http.ResponseWriter, r *http.Request, h http.Handler) bool {
+	if !takePlace(r.Context(), places) {
+		return false
+	}
+	defer func() { <-places }()
 	connOf(r).works()
 	defer connOf(r).waits()
 	h.ServeHTTP(w, r)
+	return true
 }
 
 type failing struct{ error }

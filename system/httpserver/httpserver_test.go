@@ -192,9 +192,9 @@ func TestFreePlaceIsTakenAlsoWhenTheWaitIsOver(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range cap(s.requests) {
-		require.True(t, s.takePlace(over))
+		require.True(t, takePlace(over, s.requests))
 	}
-	require.False(t, s.takePlace(over))
+	require.False(t, takePlace(over, s.requests))
 }
 
 // The time limit of a request is for its arrival.

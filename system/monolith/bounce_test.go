@@ -89,3 +89,35 @@ func TestBounceOfAnotherCopyChangesNoOrderOrRequest(t *testing.T) {
 		})
 	}
 }
+
+// Made-up sign-ups give the same replies, and must not stop real tickets.
+func TestARelayThatRejectsEverybodyCausesNoPauseOrFailover(t *testing.T) {
+	t.Parallel()
+	const orders = 120
+	s, backup := withBackup(t, "at-most-once", smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).Text("Unrouteable address").To("c*"))
+	for i := range orders {
+		status, answer := s.call("POST", "/orders", fmt.Sprintf(`{"id":"o%d","recipient":"c%[1]d@mail%d.test","event":"Final"}`, i, i%5))
+		require.Equal(t, http.StatusOK, status, answer)
+	}
+	s.eventually("all are DEAD", func() bool {
+		return one[int](s, `SELECT count(*) FROM notifications WHERE status = 'DEAD' AND attempts = 1`) == orders
+	})
+	require.Zero(t, one[int](s, `SELECT count(*) FROM suppressions`))
+	require.Contains(t, one[string](s, `SELECT details FROM alerts WHERE kind = 'relay-rejects-all'`), s.mail.Addr())
+	s.order("real", "anna")
+	s.awaitEmail("real", "sent")
+	require.Zero(t, backup.Totals().Stored)
+}
+
+func TestABounceInTheProvidersListSuppressesNobody(t *testing.T) {
+	t.Parallel()
+	s := startShop(t, nil)
+	s.order("o1", "anna")
+	s.awaitEmail("o1", "sent")
+	row, err := s.emails.ByKey(t.Context(), key("o1"))
+	require.NoError(t, err)
+	for suppressed, event := range []string{"bounced", "suppressed"} {
+		require.NoError(t, s.shared().RecordReturned(t.Context(), row, "1", event))
+		require.Equal(t, suppressed, one[int](s, `SELECT count(*) FROM suppressions`), event)
+	}
+}

@@ -135,11 +135,12 @@ func New(cfg Config, log *slog.Logger) (*Service, error) {
 		return nil, err
 	}
 	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: pool, Store: s.emails, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
+	s.bounces.Relays = s.shared().Relays()
 	s.worker = worker.New(worker.Config{
 		Type: contract.TicketConfirmation, RetryDelays: cfg.RetryDelays, SlowSends: cfg.SlowSends, From: cfg.EnvelopeSender(renderer.From()),
 		Providers: providers, Router: s.accounts.Router, FailOver: s.emails.FailOver,
 		Store: claimingStore{delivery.NewLowLatencyStore(s.emails, cfg.StatementTimeout), s}, Works: s.works, Render: cfg.shared().Render(renderer, s.bounces), Messages: messages, Dead: dead, Alerts: s.alerts,
-		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: accounts.Pause,
+		Retry: s.retry, Metrics: s.metrics, Log: log, Pause: accounts.Pause, AddressRejected: s.bounces.Relays.Rejected,
 		KeyLifetime: s.shared().KeyLifetimeOf(contract.TicketConfirmation), Attachments: s.emails.Attachments,
 	})
 	s.worker.SetLimits(memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool}), smscap.Caps{})

@@ -126,6 +126,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('notification_requests') IS NOT NULL AND to_regproc('resent_row_deleted') IS NOT NULL
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('kafka_positions') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
+			AND to_regclass('suppressions_rejected') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'backup_rejected')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
@@ -421,6 +422,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())
+	s.metrics.StartUnsubscribes(unsubscribe.Results()...)
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
 	s.metrics.Registry.MustRegister(observe.Pool("notifyd_", "main", pool.Stat), observe.Pool("notifyd_", "marketing", marketing.Stat))
@@ -433,6 +435,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.outages = &outage.Watch{DB: pool, SharedWithMarketing: cfg.MarketingSMTPAddr == "", Log: log}
 	s.alerts = alerts.New(s.outages.Filter(s.store), log, s.metrics, cfg.AlertWebhook)
 	s.marketingAlerts = alerts.New(s.outages.Filter(s.marketingStore), log, s.metrics, cfg.AlertWebhook)
+	s.bounces.Relays = s.relays(contract.Marketing)
 	s.dead = dlq.Publisher{Store: s.store, Messages: s.messages, Alerts: s.alerts, Retry: s.retry, Count: s.metrics}
 	s.depth = &sweeper.BrokerDepth{URLs: cfg.AMQPURLs, Name: "notifyd-" + cfg.Instance + " queue lengths"}
 	// The budget uses the tickets' pool, so that a campaign cannot make a ticket wait for its place.
@@ -568,6 +571,7 @@ func (s *service) addLane(l laneSpec) error {
 		Providers: providers, Router: s.accounts.Router, FailOver: s.store.FailOver, EndUnsendable: l.endUnsendable,
 		Retry: s.retry, Limit: l.limit, KeyLifetime: s.shared().KeyLifetimeOf(t), Metrics: s.metrics, Log: s.log.With("lane", t.Lane()),
 		Pause: accounts.Pause, Attachments: l.attachments, StoreLate: l.storeLate, Precedence: &s.precedence,
+		AddressRejected: s.relays(t).Rejected,
 	})
 	w.SetLimits(s.memory, s.smsCaps())
 	retryQueues := make([]string, len(s.cfg.RetryDelays))

@@ -65,7 +65,9 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) http.Handler {
 	name, from, _ := mail.ParseFrom(s.cfg.MailFrom) // config.Load has checked it
 	_, domain, _ := strings.Cut(from, "@")
-	links := l.Public(unsubscribe.Handler{Links: s.links, Store: s.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log})
+	links := unsubscribe.Handler{
+		Links: s.links, Store: s.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log, Count: s.metrics.Unsubscribe,
+	}.On(l)
 	own := "/unsubscribe"
 	if u, err := url.Parse(s.cfg.UnsubscribeURL); err == nil && u.Host != "" {
 		own = cmp.Or(u.Path, "/")

@@ -10,6 +10,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/webhook"
@@ -38,6 +39,16 @@ func marketingLogin(c config.Config) failover.Login {
 		Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo},
 		Limits:   budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
 	}
+}
+
+// relays uses the connections of a lane, so that a campaign's bad addresses take none of the tickets'.
+func (s *service) relays(t contract.MailType) suppressions.Relays {
+	process := s.shared()
+	if t == contract.Marketing {
+		process.Pool = s.marketingPool
+		process.Alerts = s.marketingAlerts
+	}
+	return process.Relays(marketingLogin(s.cfg))
 }
 
 // providersOf returns those of a lane, the preferred one first.

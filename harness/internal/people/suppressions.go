@@ -84,8 +84,8 @@ func ImportSuppressions(ctx context.Context, p *Person) {
 	p.expect(ctx, p.command("suppressions", "import", "--dry-run", unsure.address), done(`"read": 1,`))
 	p.expect(ctx, p.command("suppressions", "import", "--reason", "bounced", repaired.address), done(`"read": 1,`))
 	p.expect(ctx, p.command("suppressions", "list", "--reason", "bounced"), done(repaired.address))
-	// The first has left for another reason, and stays suppressed.
-	p.expect(ctx, p.withFile([]byte(left[0].address+"\n"+repaired.address), "suppressions", "lift", "--reason", "bounced", "--file"), done(`"read": 2,`))
+	unsubscribed := left[len(left)-1] // its list names no bounce, so it stays suppressed
+	p.expect(ctx, p.withFile([]byte(unsubscribed.address+"\n"+repaired.address), "suppressions", "lift", "--reason", "bounced", "--file"), done(`"read": 2,`))
 	p.expect(ctx, p.command("suppressions", "list", repaired.address, stay[0].address, left[0].address), wish{"one line, about the last", func(a answer) bool {
 		return a.done && strings.Count(a.text, "\n") == 1 && strings.Contains(strings.ToLower(a.text), strings.ToLower(left[0].address))
 	}})

@@ -17,14 +17,15 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
-	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/address"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/notify"
 	"mailproof/system/notify/campaign"
 	"mailproof/system/notify/config"
 )
 
-// suppressionBatch is how many addresses one statement reads or writes.
+// suppressionBatch is how many addresses one statement writes.
 const suppressionBatch = 1000
 
 func suppressionsCommand(out io.Writer) *cobra.Command {
@@ -72,6 +73,15 @@ func (in *addressInput) flags(cmd *cobra.Command) {
 
 // read calls each for every valid address, and names the invalid lines on stderr. They make the error at the end.
 func (in addressInput) read(cmd *cobra.Command, args []string, report *campaign.Report, each func(string) error) error {
+	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.Read(report, each) })
+}
+
+// readSuppressions is read for an import.
+func (in addressInput) readSuppressions(cmd *cobra.Command, args []string, report *campaign.Report, each func(delivery.Suppression) error) error {
+	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.ReadSuppressions(report, each) })
+}
+
+func (in addressInput) open(cmd *cobra.Command, args []string, report *campaign.Report, read func(campaign.AddressList) error) error {
 	source := cmd.InOrStdin()
 	switch {
 	case len(args) > 0 && in.file != "":
@@ -92,10 +102,13 @@ func (in addressInput) read(cmd *cobra.Command, args []string, report *campaign.
 	lines := untilDone(cmd.Context(), source)
 	defer func() { _ = lines.Close() }() // never fails
 	in.list.Lines, report.OnBadLine = lines, func(e campaign.LineError) { cmd.PrintErrln(e.Error()) }
-	err := in.list.Read(report, each)
+	err := read(in.list)
 	switch {
 	case errors.Is(err, campaign.ErrInvalid):
 		return errors.New(strings.TrimPrefix(err.Error(), campaign.ErrInvalid.Error()+": "))
+	case err == nil && report.Conflicts > 0:
+		return fmt.Errorf("invalid lines: %d. In %d of them the columns disagree, so those recipients may have unsubscribed, and are not suppressed: "+
+			"decide which column holds, and repeat the command", report.Bad, report.Conflicts)
 	case err == nil && report.Bad > 0:
 		return fmt.Errorf("invalid lines: %d. Only they were left out: correct them, and repeat the command", report.Bad)
 	}
@@ -127,7 +140,7 @@ func suppressionsListCommand(out io.Writer) *cobra.Command {
 			}
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error {
 				if len(args) == 0 {
-					return eachSuppression(ctx, store, show)
+					return suppressions.Export(ctx, store.pool, func(s delivery.Suppression) error { return show(&s) })
 				}
 				return addressInput{}.read(cmd, args, &campaign.Report{}, func(address string) error {
 					s, err := store.SuppressionOf(ctx, address)
@@ -138,21 +151,6 @@ func suppressionsListCommand(out io.Writer) *cobra.Command {
 	}
 	cmd.Flags().StringVar((*string)(&reason), "reason", "", fmt.Sprint("only those with one of the reasons ", delivery.SuppressionReasons()))
 	return cmd
-}
-
-func eachSuppression(ctx context.Context, store rowStore, each func(*delivery.Suppression) error) error {
-	for after := ""; ; {
-		page, err := store.Suppressions(ctx, after, suppressionBatch)
-		if err != nil || len(page) == 0 {
-			return err
-		}
-		for _, s := range page {
-			if err := each(&s); err != nil {
-				return err
-			}
-			after = s.Hash
-		}
-	}
 }
 
 func suppressionsImportCommand(out io.Writer) *cobra.Command {
@@ -167,7 +165,8 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, even if other lines are invalid. Those are named, and the command exits with 1.\n" +
 			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the recipient has unsubscribed.\n" +
-			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.",
+			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.\n" +
+			"A row keeps a known reason that it names, such as BOUNCE or COMPLAINT. The output of list is imported whole, with its hashes and times.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := checkReason(cmp.Or(reason, "empty"), delivery.ReasonImported, delivery.ReasonBounced, delivery.ReasonUnsubscribed, delivery.ReasonComplained)
@@ -176,9 +175,11 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 			}
 			if result.DryRun {
 				keys := map[string]bool{}
-				err := in.read(cmd, args, &result.Report, func(address string) error {
+				err := in.readSuppressions(cmd, args, &result.Report, func(entry delivery.Suppression) error {
 					result.Read++
-					keys[contract.CampaignKey("any", address)] = true
+					if !entry.OtherSpelling {
+						keys["campaign:any:"+cmp.Or(entry.Hash, address.Hash(address.Canonical(entry.Address)))] = true
+					}
 					return nil
 				})
 				known, countErr := countSuppressed(cmd.Context(), slices.Collect(maps.Keys(keys)))
@@ -189,18 +190,20 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 				return errors.Join(err, printJSON(out, result))
 			}
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error {
-				var batch []string
+				var batch []delivery.Suppression
 				flush := func() error {
 					if len(batch) == 0 {
 						return nil
 					}
-					made, err := store.Suppress(ctx, reason, batch...)
+					made, err := suppressions.Import(ctx, store.pool, batch)
 					batch, result.New = batch[:0], result.New+made
 					return err
 				}
-				err := in.read(cmd, args, &result.Report, func(address string) error {
+				err := in.readSuppressions(cmd, args, &result.Report, func(entry delivery.Suppression) error {
 					result.Read++
-					if batch = append(batch, address); len(batch) < suppressionBatch {
+					entry.Reason = cmp.Or(entry.Reason, reason)
+					batch = append(batch, entry)
+					if len(batch) < suppressionBatch {
 						return nil
 					}
 					return flush()
@@ -211,7 +214,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 		},
 	}
 	in.flags(cmd)
-	cmd.Flags().StringVar((*string)(&reason), "reason", string(reason), "imported, bounced, unsubscribed or complained")
+	cmd.Flags().StringVar((*string)(&reason), "reason", string(reason), "for the rows that name none: imported, bounced, unsubscribed or complained")
 	cmd.Flags().Func("ignore-column", "`name` of a column that does not say who is subscribed, although it looks so; may be repeated", func(name string) error {
 		in.list.IgnoreColumns += name + "\n"
 		return nil
@@ -240,14 +243,23 @@ func countSuppressed(ctx context.Context, keys []string) (int, error) {
 func suppressionsLiftCommand(out io.Writer) *cobra.Command {
 	in := addressInput{list: campaign.AddressList{AnyStatus: true}}
 	var reason delivery.SuppressionReason
+	var since, until time.Time
 	cmd := &cobra.Command{
 		Use: "lift [ADDRESS...]", Short: "Let the addresses of the arguments or of --file get marketing again",
 		Long: "Lift an unsubscribe or a complaint only if the recipient asks for it. Emails that were cancelled stay cancelled.\n" +
-			"--file needs --reason, so that a wrong list cannot subscribe everybody who has unsubscribed.",
-		Example: "  notifyd suppressions lift anna@example.test\n  notifyd suppressions lift --reason bounced --file repaired.csv",
+			"--file needs --reason, so that a wrong list cannot subscribe everybody who has unsubscribed.\n" +
+			"--since lifts all bounces of a period instead, and no other suppression.",
+		Example: "  notifyd suppressions lift anna@example.test\n  notifyd suppressions lift --reason bounced --file repaired.csv\n" +
+			"  notifyd suppressions lift --since 2026-11-30T12:00:00Z --until 2026-11-30T14:00:00Z",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("since") || cmd.Flags().Changed("until") {
+				if len(args) > 0 || in.file != "" {
+					return errors.New("give addresses or a period, not both")
+				}
+				return liftBounces(cmd, out, reason, since, until)
+			}
 			if len(args) == 0 && (in.file == "" || reason == "") {
-				return errors.New("name the addresses, or give --file and --reason")
+				return errors.New("name the addresses, or give --file and --reason, or --since")
 			}
 			if err := checkReason(reason, delivery.SuppressionReasons()...); err != nil {
 				return err
@@ -270,6 +282,23 @@ func suppressionsLiftCommand(out io.Writer) *cobra.Command {
 		},
 	}
 	in.flags(cmd)
+	cmd.Flags().TimeVar(&since, "since", time.Time{}, []string{time.RFC3339}, "lift the bounces that were suppressed at or after this time, such as 2026-11-30T12:00:00Z")
+	cmd.Flags().TimeVar(&until, "until", time.Time{}, []string{time.RFC3339}, "with --since: only those before this time")
 	cmd.Flags().StringVar((*string)(&reason), "reason", "", fmt.Sprint("only if it has this one of the reasons ", delivery.SuppressionReasons()))
 	return cmd
+}
+
+func liftBounces(cmd *cobra.Command, out io.Writer, reason delivery.SuppressionReason, since, until time.Time) error {
+	switch {
+	case !cmd.Flags().Changed("since"):
+		return errors.New("--until needs --since")
+	case cmd.Flags().Changed("until") && !until.After(since):
+		return errors.New("--until must be after --since")
+	case reason != "" && reason != delivery.ReasonBounced:
+		return fmt.Errorf("--reason is %q, but --since lifts only bounces: name the addresses instead", reason)
+	}
+	return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error {
+		lifted, err := suppressions.LiftBounces(ctx, store.pool, since, until)
+		return errors.Join(err, printJSON(out, map[string]int{"lifted": lifted}))
+	})
 }

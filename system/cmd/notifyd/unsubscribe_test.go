@@ -79,6 +79,8 @@ func TestNobodyGetsMarketingWhoMustNot(t *testing.T) {
 	p.awaitIdle("spring", "sent", "dead")
 
 	require.Equal(t, http.StatusOK, n.click(p.linkIn(contract.CampaignKey("spring", reader(0)))))
+	_, metrics := n.get("/metrics")
+	require.Contains(t, metrics, `notifyd_unsubscribes_total{result="stored"} 1`)
 	var out string
 	p.dlq(&out, "suppressions", "import", strings.ToUpper(reader(3)), reader(4))
 	p.dlq(&out, "suppressions", "lift", reader(4))

@@ -10,8 +10,8 @@
 //     email's recipient. A reference holds a keyed hash, so only those who saw the email know it.
 //   - A report without a reference changes no email. It suppresses its address only if nobody but
 //     the provider can have written it, and a stored email went to that address.
-//   - Only a bad address and a complaint suppress: no full mailbox, and no bad member of an alias.
-//     A delay and an automatic reply change nothing.
+//   - Only a bad address, a complaint and an unsubscribe from all emails suppress: no full mailbox, no bad
+//     member of an alias, and no relay that bounces everything. A delay and an automatic reply change nothing.
 //   - A bounce overrules the delivery of the same copy, and not that of another.
 //   - A request gets 2xx only when its reports are stored or will never count.
 //   - Repeats and any order are harmless, so the age of a signature is not checked.

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+
+	"mailproof/system/internal/feedback"
 )
 
 const (
@@ -28,7 +30,7 @@ func readEmail(_ http.Header, raw []byte) ([]report, error) {
 	var r report
 	switch {
 	case e.feedback != nil:
-		r = report{kind: feedbackKind(e.feedback["feedback-type"]), detail: e.feedback["feedback-type"], recipient: mailbox(e.feedback["original-rcpt-to"])}
+		r = report{kind: feedback.OfFeedbackType(e.feedback["feedback-type"]), detail: e.feedback["feedback-type"], recipient: mailbox(e.feedback["original-rcpt-to"])}
 	case len(e.recipients) > 0:
 		r = e.bounce()
 	case header["auto-submitted"] != "" && !strings.Contains(header["content-type"], "report") && !fromDaemon.MatchString(header["from"]):
@@ -90,7 +92,7 @@ func (e *email) walk(contentType, transferEncoding string, body io.Reader, depth
 
 // bounce makes one report of all recipients. An email has several only if an alias expanded its address.
 func (e *email) bounce() report {
-	var r report
+	r := report{mayBeOfRelay: true}
 	allHard := true
 	for _, to := range e.recipients {
 		if !strings.HasPrefix(strings.ToLower(to["action"]), "fail") {
@@ -98,12 +100,13 @@ func (e *email) bounce() report {
 			continue
 		}
 		failed := cmp.Or(mailbox(to["x-actual-recipient"]), mailbox(to["final-recipient"])) // Sendmail names an alias's member in the first
-		r.kind, r.failed = bounceKind(to["status"], to["diagnostic-code"], failed, noVerdict), append(r.failed, failed)
+		r.kind = feedback.OfBounce(to["status"], to["diagnostic-code"], failed, feedback.NoVerdict)
+		r.failed = append(r.failed, failed)
 		r.recipient, r.detail = mailbox(cmp.Or(to["original-recipient"], to["final-recipient"])), join(to["status"], to["diagnostic-code"])
-		allHard = allHard && r.kind == hardBounce
+		allHard = allHard && r.kind == feedback.HardBounce
 	}
-	if r.kind == hardBounce && !allHard {
-		r.kind = softBounce
+	if r.kind == feedback.HardBounce && !allHard {
+		r.kind = feedback.SoftBounce
 	}
 	return r
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/feedback"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/webhook"
 )
@@ -165,7 +166,7 @@ func (h handler) process(w http.ResponseWriter, r *http.Request, body []byte) {
 	if err != nil { // a repeat would not change it
 		h.count(slog.LevelWarn, Unreadable, "bounce report not readable", "error", err, "bytes", len(body))
 	}
-	isDelivery := func(r report) bool { return r.kind == delivered }
+	isDelivery := func(r report) bool { return r.kind == feedback.Delivered }
 	if deliveries := slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return !isDelivery(r) }); len(deliveries) > 0 {
 		if err := h.recordDeliveries(r.Context(), deliveries); err != nil {
 			// The 503 asks for a repeat, but Mailgun repeats no delivery event: its UNKNOWN email then stays UNKNOWN.
@@ -176,12 +177,12 @@ func (h handler) process(w http.ResponseWriter, r *http.Request, body []byte) {
 	}
 	status, waitUntil := http.StatusOK, time.Now().Add(outcomeTimeout)
 	for _, report := range slices.DeleteFunc(reports, isDelivery) {
-		if report.kind == (kind{}) {
+		if report.kind == (feedback.Kind{}) {
 			h.count(slog.LevelDebug, webhook.Ignored, "event ignored: not a delivery, a bounce or a complaint")
 			continue
 		}
 		key, res, err := h.service.record(r.Context(), h.source, report, waitUntil)
-		attrs := []any{logging.DedupeKey, key, "type", report.kind.label}
+		attrs := []any{logging.DedupeKey, key, "type", report.kind.Label}
 		switch res {
 		case webhook.Failing:
 			h.count(slog.LevelWarn, res, "bounce report not recorded, its sender must repeat it", append(attrs, "error", err)...)

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"mailproof/system/internal/feedback"
 	"mailproof/system/internal/jsonfields"
 )
 
@@ -68,6 +69,7 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 		SMTPID    string `json:"smtp-id"`
 		MessageID string `json:"sg_message_id"`
 		EventID   string `json:"sg_event_id"`
+		Group     int    `json:"asm_group_id"` // a reader can leave one group alone
 	}
 	if err := decode(body, &events); err != nil {
 		return nil, err
@@ -78,19 +80,24 @@ func (s sendGrid) read(header http.Header, body []byte) ([]report, error) {
 		r := report{refs: []string{e.Ref, e.SMTPID}, recipient: e.Email, providerID: id, eventID: e.EventID, detail: join(e.Type, e.Reason)}
 		switch {
 		case e.Event == "delivered":
-			r.kind, r.deliveredTo = delivered, []string{e.Email}
+			r.kind = feedback.Delivered
+			r.deliveredTo = []string{e.Email}
 		case e.Event == "bounce" && (e.Type == "bounce" || e.Type == ""):
-			r.kind = bounceKind(e.Status, e.Reason, e.Email, saysHard)
+			r.kind = feedback.OfBounce(e.Status, e.Reason, e.Email, feedback.SaysHard)
 		case e.Event == "bounce":
-			r.kind = bounceKind(e.Status, e.Reason, e.Email, saysSoft)
+			r.kind = feedback.OfBounce(e.Status, e.Reason, e.Email, feedback.SaysSoft)
 		case e.Event == "spamreport":
-			r.kind = complaint
+			r.kind = feedback.Complaint
 		case e.Event == "dropped" && e.Reason == "Spam Reporting Address":
-			r.kind = blocklistedComplainer
+			r.kind = feedback.BlocklistedComplainer
 		case e.Event == "dropped" && (e.Reason == "Bounced Address" || e.Reason == "Invalid"):
-			r.kind = blocklisted
+			r.kind = feedback.Blocklisted
+		case e.Event == "unsubscribe": // that from one group is group_unsubscribe
+			r.kind = feedback.Unsubscribe
+		case e.Event == "dropped" && e.Reason == "Unsubscribed Address" && e.Group == 0:
+			r.kind = feedback.DroppedUnsubscribed
 		case e.Event == "dropped":
-			r.kind = dropped
+			r.kind = feedback.Dropped
 		}
 		reports[i] = r
 	}
@@ -112,6 +119,9 @@ func readPostmark(_ http.Header, body []byte) ([]report, error) {
 	var e struct {
 		RecordType, Type, Email, Recipient, Details, MessageID string
 		Metadata                                               map[string]string
+
+		Origin, SuppressionReason, ChangedAt string
+		SuppressSending                      bool
 	}
 	if err := decode(body, &e); err != nil {
 		return nil, err
@@ -127,23 +137,31 @@ func readPostmark(_ http.Header, body []byte) ([]report, error) {
 	r := report{refs: []string{ref.String()}, recipient: e.Email, providerID: e.MessageID, detail: join(e.Type, e.Details)}
 	switch cmp.Or(e.Type, e.RecordType) {
 	case "Delivery":
-		r.kind, r.deliveredTo = delivered, []string{e.Recipient}
+		r.kind = feedback.Delivered
+		r.deliveredTo = []string{e.Recipient}
 	case "HardBounce", "BadEmailAddress":
-		r.kind = bounceKind("", e.Details, e.Email, saysHard)
+		r.kind = feedback.OfBounce("", e.Details, e.Email, feedback.SaysHard)
 	case "SoftBounce", "DnsError", "Blocked", "DMARCPolicy", "SpamNotification", "VirusNotification":
-		r.kind = bounceKind("", e.Details, e.Email, saysSoft)
+		r.kind = feedback.OfBounce("", e.Details, e.Email, feedback.SaysSoft)
 	case "Transient":
 		if deliveryExpired.MatchString(e.Details) { // otherwise a delay
-			r.kind = softBounce
+			r.kind = feedback.SoftBounce
 		}
 	case "SpamComplaint":
-		r.kind = complaint
+		r.kind = feedback.Complaint
+	case "SubscriptionChange": // https://postmarkapp.com/developer/webhooks/subscription-change-webhook
+		r.recipient = e.Recipient
+		r.eventID = e.ChangedAt
+		isUnsubscribe := e.SuppressSending && e.Origin == "Recipient" && e.SuppressionReason == "ManualSuppression"
+		if isUnsubscribe && ref.Len() > 0 { // it covers one message stream, which must be that of our emails
+			r.kind = feedback.Unsubscribe
+		}
 	case "ManuallyDeactivated":
-		r.kind = blocklisted
+		r.kind = feedback.Blocklisted
 	case "SMTPApiError": // https://postmarkapp.com/developer/webhooks/smtp-api-error
-		r.kind = dropped
+		r.kind = feedback.Dropped
 		if e.Details == "" || inactiveRecipient.MatchString(e.Details) { // an error of the sender must suppress nobody
-			r.kind = blocklisted
+			r.kind = feedback.Blocklisted
 		}
 	}
 	return []report{r}, nil
@@ -161,7 +179,8 @@ func (m mailgun) read(_ http.Header, body []byte) ([]report, error) {
 			Parent           string `json:"parent-signature"` // of an event of a subaccount
 		}
 		Data struct {
-			Event, Severity, Reason, Recipient string
+			ID, Event, Severity, Reason, Recipient string
+			Tags                                   []string
 
 			Message struct {
 				Headers struct {
@@ -190,22 +209,28 @@ func (m mailgun) read(_ http.Header, body []byte) ([]report, error) {
 		code = fmt.Sprint(e.Status.Code)
 	}
 	reply := strings.TrimSpace(code + " " + cmp.Or(e.Status.Message, e.Status.Description))
-	r := report{refs: []string{e.Message.Headers.MessageID}, recipient: e.Recipient, detail: join(e.Reason, reply)}
+	r := report{refs: []string{e.Message.Headers.MessageID}, recipient: e.Recipient, eventID: e.ID, detail: join(e.Reason, reply)}
+	hasTopic := slices.ContainsFunc(e.Tags, func(tag string) bool { return tag != "*" }) // a reader can leave one tag alone
 	switch {
 	case e.Event == "delivered":
-		r.kind, r.deliveredTo = delivered, []string{e.Recipient}
+		r.kind = feedback.Delivered
+		r.deliveredTo = []string{e.Recipient}
 	case e.Event == "complained":
-		r.kind = complaint
+		r.kind = feedback.Complaint
+	case e.Event == "unsubscribed" && !hasTopic:
+		r.kind = feedback.Unsubscribe
 	case e.Event != "failed" || e.Severity != "permanent":
 	case e.Reason == "suppress-complaint":
-		r.kind = blocklistedComplainer
+		r.kind = feedback.BlocklistedComplainer
 	case e.Reason == "suppress-bounce":
-		r.kind = blocklisted
+		r.kind = feedback.Blocklisted
+	case e.Reason == "suppress-unsubscribe" && !hasTopic:
+		r.kind = feedback.DroppedUnsubscribed
 	case e.Reason == "suppress-unsubscribe":
-		r.kind = dropped
+		r.kind = feedback.Dropped
 	default:
-		provider := map[string]verdict{"bounce": saysHard, "hardfail": saysHard, "old": saysSoft, "espblock": saysSoft}[e.Reason]
-		r.kind = bounceKind(cmp.Or(e.Status.Enhanced, code), reply, e.Recipient, provider)
+		provider := map[string]feedback.Verdict{"bounce": feedback.SaysHard, "hardfail": feedback.SaysHard, "old": feedback.SaysSoft, "espblock": feedback.SaysSoft}[e.Reason]
+		r.kind = feedback.OfBounce(cmp.Or(e.Status.Enhanced, code), reply, e.Recipient, provider)
 	}
 	return []report{r}, nil
 }

@@ -14,6 +14,8 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/arrival"
+	"mailproof/system/internal/feedback"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/notify/logging"
 	"mailproof/system/notify/webhook"
 	"mailproof/system/retry"
@@ -27,6 +29,7 @@ type Service struct {
 	Count    webhook.Counter
 	Log      *slog.Logger
 	Timeout  time.Duration // of the statements of one report
+	Relays   suppressions.Relays
 
 	secret atomic.Pointer[secret]
 }
@@ -39,6 +42,9 @@ VALUES ($1, $2, $3, $4, coalesce((SELECT type = 'MARKETING' FROM notifications W
 ON CONFLICT (notification_id, event) DO UPDATE SET provider_id = EXCLUDED.provider_id, reason = EXCLUDED.reason
 WHERE starts_with(r.reason, 'soft bounce') AND starts_with(EXCLUDED.reason, 'hard bounce')
 RETURNING r.told_at = statement_timestamp()`
+
+const sqlHasHardBounce = `-- has_hard_bounce
+SELECT EXISTS (SELECT FROM provider_reports WHERE notification_id = $1 AND event = 'bounced' AND NOT starts_with(reason, 'soft bounce'))`
 
 const (
 	maxProviderID = 500  // bytes
@@ -71,6 +77,9 @@ func (s *Service) record(ctx context.Context, from source, r report, waitUntil t
 	switch {
 	case errors.Is(err, delivery.ErrNoRow), err == nil && (keyWasReused || row.Token == 0):
 		res, err = s.recordWithoutRow(ctx, r, ref, keyWasReused)
+	case err == nil && r.kind == feedback.Unsubscribe:
+		res = webhook.Known
+		err = s.recordUnsubscribe(ctx, r, row)
 	case err == nil:
 		res, err = s.recordForRow(ctx, r, row, reportedCopy, waitUntil)
 	}
@@ -89,13 +98,21 @@ func (r report) copyOf(row delivery.Row) arrival.Copy {
 func (s *Service) recordWithoutRow(ctx context.Context, r report, ref reference, keyWasReused bool) (webhook.Result, error) {
 	var err error
 	switch {
-	case r.kind.suppress == "":
+	case r.kind.Suppress == "":
 	case s.secret.Load().tag(r.recipient) == ref.tag:
-		_, err = s.Store.Suppress(ctx, r.kind.suppress, r.recipient)
+		_, err = s.Store.Suppress(ctx, r.kind.Suppress, r.recipient)
 	case !keyWasReused: // a campaign's key names its recipient
-		err = s.Store.SuppressRecipient(ctx, r.kind.suppress, ref.key, "")
+		err = s.Store.SuppressRecipient(ctx, r.kind.Suppress, ref.key, "")
 	}
 	return webhook.Known, err
+}
+
+// recordUnsubscribe writes nothing to provider_reports, whose readers take each entry for a bounce or a complaint.
+func (s *Service) recordUnsubscribe(ctx context.Context, r report, row delivery.Row) error {
+	digest := suppressions.Digest(row.ID.String()+r.eventID, r.kind.Suppress)
+	return suppressions.Once(ctx, s.DB, s.Store, digest, func(store *delivery.Store) error {
+		return store.SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
+	})
 }
 
 func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, c arrival.Copy, waitUntil time.Time) (webhook.Result, error) {
@@ -103,7 +120,7 @@ func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, 
 		return "", err
 	}
 	row, res, err := s.settle(ctx, row, r.providerID)
-	if err != nil || res == webhook.Against || r.kind == complaint { // an email with a complaint has arrived
+	if err != nil || res == webhook.Against || r.kind == feedback.Complaint { // an email with a complaint has arrived
 		return res, err
 	}
 	for row.Status == delivery.Sending {
@@ -140,28 +157,47 @@ func (s *Service) settle(ctx context.Context, row delivery.Row, providerID strin
 // write stores the report and its suppression together, so that a repeat does not bring back
 // a suppression that an operator has lifted.
 func (s *Service) write(ctx context.Context, r report, row delivery.Row, c arrival.Copy) error {
-	reason := r.kind.label
+	reason := r.kind.Label
 	if erased := row.Recipient == ""; r.detail != "" && !erased {
 		reason += ": " + logging.Mask(strings.Join(strings.Fields(logging.Plain(r.detail, maxReason)), " "))
 	}
+	isRelaysWord := r.mayBeOfRelay && r.kind == feedback.HardBounce && row.Recipient != ""
+	if isRelaysWord {
+		if err := s.countAgainstRelay(ctx, row, c); err != nil {
+			return err
+		}
+	}
 	var first bool
 	err := pgx.BeginFunc(ctx, s.DB, func(tx pgx.Tx) error {
-		if r.kind != complaint {
+		if r.kind != feedback.Complaint {
 			if err := arrival.WriteBounce(ctx, tx, c); err != nil {
 				return err
 			}
 		}
-		err := tx.QueryRow(ctx, sqlWriteReport, row.ID, r.kind.event, r.providerID, reason).Scan(&first)
+		err := tx.QueryRow(ctx, sqlWriteReport, row.ID, r.kind.Event, r.providerID, reason).Scan(&first)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
 		}
-		if err != nil || r.kind.suppress == "" {
+		if err != nil || r.kind.Suppress == "" || isRelaysWord {
 			return err
 		}
-		return s.Store.On(tx).SuppressRecipient(ctx, r.kind.suppress, row.DedupeKey, "")
+		return s.Store.On(tx).SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
 	})
 	if err == nil && first {
-		s.Count.ProviderReport(row.Type.Lane(), r.kind.event)
+		s.Count.ProviderReport(row.Type.Lane(), r.kind.Event)
 	}
 	return err
+}
+
+// countAgainstRelay leaves the suppression to [suppressions.Relays]. It comes before the report is stored, because
+// after that a crash would lose the suppression.
+func (s *Service) countAgainstRelay(ctx context.Context, row delivery.Row, c arrival.Copy) error {
+	var isRepeat bool
+	if err := s.DB.QueryRow(ctx, sqlHasHardBounce, row.ID).Scan(&isRepeat); err != nil || isRepeat {
+		return err
+	}
+	if err := arrival.WriteBounce(ctx, s.DB, c); err != nil {
+		return err
+	}
+	return s.Relays.Rejected(ctx, row)
 }

@@ -17,9 +17,9 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/explaintest"
-	"mailproof/system/internal/address"
 	"mailproof/system/internal/arrival"
 	"mailproof/system/internal/purge"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/notify/worker"
 )
 
@@ -145,10 +145,12 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e := explaintest.New(t, tx, "internal/bounce", rows)
 	e.Explain("bounce_key", sqlSecret)
 	e.Explain("write_bounce", sqlWriteReport, m.row.ID, "bounced", "1", "hard bounce")
-	e.Explain("wrote_to", sqlWroteTo, address.Spellings(m.to), address.Hashes(m.to))
-	e.Explain("wrote_to", sqlWroteTo, address.Spellings("stranger@example.test"), address.Hashes("stranger@example.test"))
+	e.Explain("has_hard_bounce", sqlHasHardBounce, m.row.ID)
+	for _, to := range []string{m.to, "stranger@example.test"} {
+		_, err = suppressions.WroteTo(t.Context(), e, to)
+		require.NoError(t, err)
+	}
 	e.Explain("attempted", sqlAttempted, []string{m.row.DedupeKey})
-	e.Explain("write_address_report", sqlWriteAddressReport, []byte("digest"))
 	const purgeBatch = 50
 	e.Explain("purge_address_reports", purge.SQLAddressReports, time.Minute, purgeBatch)
 

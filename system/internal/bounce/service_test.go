@@ -27,8 +27,11 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/mail"
+	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/logging"
+	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/migrations"
 	"mailproof/system/outbox"
 )
@@ -115,6 +118,7 @@ func newFixture(t *testing.T, changes ...func(*Settings)) *fixture {
 		DB: pool, Count: f.seen, Log: logging.New(f.seen, slog.LevelDebug), Timeout: time.Minute,
 		Store: delivery.New(pool, delivery.Config{Lease: time.Hour, MaxAttempts: 3, RetryDelays: []time.Duration{time.Hour}, Events: "mail.events"}),
 	}
+	f.Relays = suppressions.Relays{DB: pool, Raise: alerts.New(f.Store, f.Log, metrics.New(), "").Raise}
 	for _, change := range changes {
 		change(&f.Settings)
 	}

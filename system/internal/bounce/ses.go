@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"mailproof/system/internal/feedback"
 	"mailproof/system/notify/logging"
 )
 
@@ -32,6 +33,11 @@ type sesEvent struct {
 	Complaint struct{ ComplaintFeedbackType, ComplaintSubType string }
 	Delivery  struct{ Recipients []string }
 	Reject    struct{ Reason string }
+
+	Subscription struct {
+		Timestamp           string
+		NewTopicPreferences struct{ UnsubscribeAll bool }
+	}
 }
 
 // topicValidated begins the plain text that SES publishes when a topic becomes an event destination.
@@ -61,7 +67,7 @@ func (s ses) read(_ http.Header, body []byte) ([]report, error) {
 		return nil, err
 	}
 	r := e.report()
-	if r.kind != (kind{}) && len(e.Mail.Headers) == 0 {
+	if r.kind != (feedback.Kind{}) && len(e.Mail.Headers) == 0 {
 		return []report{r}, errNoHeaders // it can still suppress its address
 	}
 	return []report{r}, nil
@@ -79,38 +85,51 @@ func (e sesEvent) report() report {
 	}
 	switch cmp.Or(e.NotificationType, e.EventType) {
 	case "Delivery":
-		r.kind, r.deliveredTo = delivered, e.Delivery.Recipients
+		r.kind = feedback.Delivered
+		r.deliveredTo = e.Delivery.Recipients
 	case "Bounce":
 		to := first(e.Bounce.BouncedRecipients)
 		r.kind, r.detail = e.bounceKind(to), join(e.Bounce.BounceType, e.Bounce.BounceSubType, to.DiagnosticCode)
 		r.failed = []string{mailbox(to.EmailAddress)} // the Final-Recipient, if SES got a bounce email
 	case "Complaint":
-		r.kind, r.detail = feedbackKind(e.Complaint.ComplaintFeedbackType), join(e.Complaint.ComplaintFeedbackType, e.Complaint.ComplaintSubType)
+		r.kind = feedback.OfFeedbackType(e.Complaint.ComplaintFeedbackType)
+		r.detail = join(e.Complaint.ComplaintFeedbackType, e.Complaint.ComplaintSubType)
 		if strings.Contains(e.Complaint.ComplaintSubType, "Suppress") {
-			r.kind = blocklistedComplainer
+			r.kind = feedback.BlocklistedComplainer
+		}
+	case "Subscription":
+		r.eventID = e.Subscription.Timestamp
+		if e.Subscription.NewTopicPreferences.UnsubscribeAll {
+			r.kind = feedback.Unsubscribe
 		}
 	case "Reject":
-		r.kind, r.detail = dropped, e.Reject.Reason
+		r.kind = feedback.Dropped
+		r.detail = e.Reject.Reason
 	}
 	return r
 }
 
-func (e sesEvent) bounceKind(to sesRecipient) kind {
-	provider := map[string]verdict{"Permanent": saysHard, "Transient": saysSoft}[e.Bounce.BounceType]
-	quotesServer := to.Status != "" || to.DiagnosticCode != ""
-	switch subType := e.Bounce.BounceSubType; {
-	case strings.Contains(subType, "Suppress"):
-		return blocklisted
-	case subType == "UnsubscribedRecipient":
-		return dropped
-	case to.Action == "delayed":
-		return kind{}
-	case subType == "MailboxFull":
-		return softBounce
-	case provider != saysHard && subType == "General" && !quotesServer: // how SES reports an out-of-office reply
-		return kind{}
+func (e sesEvent) bounceKind(to sesRecipient) feedback.Kind {
+	if to.Action == "delayed" {
+		return feedback.Kind{}
 	}
-	return bounceKind(to.Status, to.DiagnosticCode, to.EmailAddress, provider)
+	k := feedback.TypedBounce{
+		Type: e.Bounce.BounceType, SubType: e.Bounce.BounceSubType, Status: to.Status, Diagnostic: to.DiagnosticCode, Recipient: to.EmailAddress,
+	}.Kind()
+	if k == feedback.DroppedUnsubscribed && e.hasTopic() {
+		return feedback.Dropped
+	}
+	return k
+}
+
+// hasTopic reports that the email belongs to one topic of a contact list, which may be all that its reader has left.
+func (e sesEvent) hasTopic() bool {
+	for _, h := range e.Mail.Headers {
+		if strings.EqualFold(h.Name, "X-SES-LIST-MANAGEMENT-OPTIONS") {
+			return strings.Contains(strings.ToLower(h.Value), "topic=")
+		}
+	}
+	return false
 }
 
 func first[T any](list []T) (value T) {

@@ -1,6 +1,6 @@
 // Package purge deletes the content of discarded emails and of decided parked events, a retention
 // after the decision. Keys, states and the audit stay, so nothing is sent or parked again.
-// It also deletes the rows of address_reports, a retention after the report.
+// It also deletes the rows of address_reports and rejection_runs, a retention after the report.
 //
 // It never touches what nobody has decided on. What an earlier release decided waits for [Purger.All].
 package purge
@@ -59,7 +59,10 @@ func (p Purger) Round(ctx context.Context) error {
 		err = p.batches(ctx, p.events)
 	}
 	if err == nil {
-		err = p.batches(ctx, p.addressReports)
+		err = p.batches(ctx, p.deleting(SQLAddressReports))
+	}
+	if err == nil {
+		err = p.batches(ctx, p.deleting(SQLRejectionRuns))
 	}
 	return err
 }
@@ -112,7 +115,9 @@ func (p Purger) events(ctx context.Context, tx pgx.Tx) (taken int, err error) {
 	return taken, err
 }
 
-func (p Purger) addressReports(ctx context.Context, tx pgx.Tx) (int, error) {
-	deleted, err := tx.Exec(ctx, SQLAddressReports, p.Retention, batch)
-	return int(deleted.RowsAffected()), err
+func (p Purger) deleting(sql string) func(context.Context, pgx.Tx) (int, error) {
+	return func(ctx context.Context, tx pgx.Tx) (int, error) {
+		deleted, err := tx.Exec(ctx, sql, p.Retention, batch)
+		return int(deleted.RowsAffected()), err
+	}
 }

@@ -52,6 +52,11 @@ SELECT count(*) FROM purged`
 DELETE FROM address_reports WHERE ctid = ANY(ARRAY(
   SELECT ctid FROM address_reports WHERE reported_at` + isDue + ` ORDER BY reported_at LIMIT $2 FOR UPDATE SKIP LOCKED))`
 
+	// SQLRejectionRuns is exported for the same reason.
+	SQLRejectionRuns = `-- purge_rejection_runs
+DELETE FROM rejection_runs WHERE id = ANY(ARRAY(
+  SELECT id FROM rejection_runs WHERE last_at` + isDue + ` ORDER BY last_at LIMIT $2 FOR UPDATE SKIP LOCKED))`
+
 	countKept = `
 SELECT count(*) FILTER (WHERE at` + isDue + `), count(*) FILTER (WHERE NOT at` + isDue + `) FROM kept`
 

@@ -14,7 +14,7 @@ const (
 	Unclear          Cause = iota
 	BadAddress             // the text says that the mailbox or its domain does not exist, has moved or is closed
 	LikelyBadAddress       // only a code or a stock phrase says so, which servers also use for other causes
-	Other                  // a full mailbox, a policy, a limit, the sender, the content, or anything temporary
+	Other                  // a full mailbox, a policy, a limit, the sender, the content, another host, or anything temporary
 )
 
 func anyOf(patterns ...string) *regexp.Regexp { return regexp.MustCompile(strings.Join(patterns, "|")) }
@@ -50,6 +50,9 @@ var causes = []struct {
 	{BadAddress, anyOf(`^5\d\d 5\.4\.4 .*\b(domain|host|dns|mx)\b`, `^55\d .*(`+noSuchMailbox+`|`+noSuchDomain+`)`)},
 	// 552 means a full mailbox (RFC 5321), but Yahoo also uses it for an unknown one.
 	{Unclear, anyOf(`^552 `)},
+	// A block of the sender or the content under the code of an address. AOL uses 521 5.2.1, with codes such as CON:B1.
+	{Other, anyOf(`^521 5\.2\.1 `, `\b(con|rly|dyn|hvu|rtr):[a-z]\w\b`, `\bnot accept (delivery of )?(this|your) (message|e?mail)`,
+		`\b(block(s|ing)?|deny ?list\w*|unsolicited|(your|sending|client) (ip|host|network))\b`)},
 	// RFC 3463, RFC 7505. GMX and WEB.DE reply with the stock phrase, and add words for any other cause.
 	{LikelyBadAddress, anyOf(`^5\d\d 5\.(1\.(1|2|3|6|10)|2\.1) `, `^550 .*`+mailboxUnavailable)},
 }
@@ -96,6 +99,9 @@ var ofSender = anyOf(`\b(sender|from|ip|client|your)\b.{0,12}\baddress\b`)
 
 // Cause says why the server rejected an email to recipient.
 func (r Reply) Cause(recipient string) Cause {
+	if r.missesOtherHost(recipient) {
+		return Other
+	}
 	wording := r.Wording("", recipient)
 	for _, row := range causes {
 		if row.match.MatchString(wording) {

@@ -76,6 +76,7 @@ var (
 		alerts.BackupFailed:          "The backup provider failed",
 		alerts.UrgentWaiting:         "An urgent email waited for a minute",
 		alerts.InstanceCutOff:        "An instance could not reach the provider",
+		alerts.RelayRejectsAll:       "The mail server calls every address bad",
 		alerts.EventsDeleted:         "Kafka deleted or lost events before they were read",
 		alerts.MailOutage:            "Emails failed, and none was accepted",
 	}

@@ -45,6 +45,7 @@ func newBench(t *testing.T) bench {
 	t.Cleanup(pool.Close)
 	b := bench{t: t, Handler: Handler{
 		Links: &Links{DB: pool}, Store: delivery.New(pool, delivery.Config{}), Sender: "<Shop>", Timeout: time.Minute, Log: slog.New(slog.DiscardHandler),
+		Count: func(string) {},
 	}}
 	require.NoError(t, b.Links.Load(t.Context()))
 	return b

@@ -8,7 +8,9 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/feedback"
 	"mailproof/system/internal/providerlist"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/mail"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
@@ -98,10 +100,12 @@ func (p Process) Reconcile(ctx context.Context, r *reconciler.Reconciler, key st
 }
 
 // RecordReturned does for an email that the reconciler found in the provider's list what the webhook of the same
-// event does. It may be repeated.
+// event does. A bounce in the list has no type and no reply, so it suppresses nobody. It may be repeated.
 func (p Process) RecordReturned(ctx context.Context, row delivery.Row, providerID, event string) error {
-	if reason, ok := webhook.Suppresses(event, ""); ok {
-		if err := p.Store.SuppressRecipient(ctx, reason, row.DedupeKey, ""); err != nil {
+	if event == feedback.Blocklisted.Event {
+		reason := feedback.Blocklisted.Suppress
+		suppress := func(store *delivery.Store) error { return store.SuppressRecipient(ctx, reason, row.DedupeKey, "") }
+		if err := suppressions.Once(ctx, p.Pool, p.Store, suppressions.Digest(row.DedupeKey+providerID, reason), suppress); err != nil {
 			return err
 		}
 	}

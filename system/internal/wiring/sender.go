@@ -15,6 +15,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/overdue"
+	"mailproof/system/internal/suppressions"
 	"mailproof/system/mail"
 	"mailproof/system/notify/worker"
 )
@@ -108,6 +109,15 @@ func (p Process) NewAccounts(further ...failover.Login) *accounts.Accounts {
 		Budget: p.Budget, Budgets: budget.Postgres{Pool: p.Pool}, Choice: failover.Store{DB: p.Pool}.Choice, BackupAfter: p.BackupAfter,
 		LongestWait: overdue.Postgres{DB: p.Pool}.LongestWait, Alerts: p.Alerts, Metrics: p.Metrics, Log: p.Log,
 	}, p.logins(further)...)
+}
+
+// Relays judges the bad addresses of the primary, the backup and the program's further accounts.
+func (p Process) Relays(further ...failover.Login) suppressions.Relays {
+	addrs := map[string]string{}
+	for _, login := range p.logins(further) {
+		addrs[login.Name] = login.Addr
+	}
+	return suppressions.Relays{DB: p.Pool, Program: p.program, Addrs: addrs, Raise: p.Alerts.Raise}
 }
 
 // KeyLifetimeOf bounds repetitions where the mail server deduplicates (OB-09), and is 0 elsewhere. Resend

@@ -66,6 +66,8 @@ const (
 	InstanceCutOff Kind = "instance-cut-off"
 	// EventsDeleted: Kafka has deleted or lost events before the bridge read them.
 	EventsDeleted Kind = "events-deleted"
+	// RelayRejectsAll: a relay calls every address bad, so its replies suppress nobody.
+	RelayRejectsAll Kind = "relay-rejects-all"
 )
 
 func Kinds() []string {
@@ -74,7 +76,7 @@ func Kinds() []string {
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
 		CampaignFailing,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
-		MailOutage, InstanceCutOff, EventsDeleted,
+		MailOutage, InstanceCutOff, EventsDeleted, RelayRejectsAll,
 	} {
 		out = append(out, string(k))
 	}

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"mailproof/system/delivery"
 )
 
 // AddressList is a list of which only the addresses count, in any format of [Request.Lines].
@@ -24,6 +26,25 @@ type AddressList struct {
 // If the list has a column such as Status, a row is invalid unless that says that the reader has left.
 // A column that only looks like that makes the list invalid.
 func (a AddressList) Read(report *Report, each func(address string) error) error {
+	return a.read(report, func(one Line) error {
+		if one.To == "" {
+			report.bad(LineError{Line: one.number, Reason: "the entry has only a hash, and this command needs an address"})
+			return nil
+		}
+		return each(one.To)
+	})
+}
+
+// ReadSuppressions is [AddressList.Read] with the reason of each row, or "" if it names no known one. Only the
+// entries that notifyd has exported have a hash and a time, and they may lack the address.
+func (a AddressList) ReadSuppressions(report *Report, each func(delivery.Suppression) error) error {
+	return a.read(report, func(one Line) error {
+		one.suppression.Address = one.To
+		return each(one.suppression)
+	})
+}
+
+func (a AddressList) read(report *Report, each func(Line) error) error {
 	n := &notes{}
 	defer n.writeTo(report)
 	l, err := openLines(Request{
@@ -32,7 +53,7 @@ func (a AddressList) Read(report *Report, each func(address string) error) error
 	for err == nil {
 		var one Line
 		if one, err = l.next(); err == nil {
-			err = each(one.To)
+			err = each(one)
 		} else {
 			err = report.passOver(err, n)
 		}
@@ -45,6 +66,12 @@ func (a AddressList) Read(report *Report, each func(address string) error) error
 
 // parseAddress takes the address of a JSON object, whatever else it holds.
 func (r Request) parseAddress(raw string) (l Line, err error) {
+	if entry, ok := parseExported(raw); ok {
+		if r.ignores("reason") {
+			entry.Reason = ""
+		}
+		return Line{To: entry.Address, suppression: entry}, nil
+	}
 	var object map[string]any
 	if err := decodeOne(raw, &object); err != nil {
 		return l, err
@@ -58,11 +85,28 @@ func (r Request) parseAddress(raw string) (l Line, err error) {
 		}
 	}
 	if found != 1 {
-		return l, errors.New(`the object needs one address, in "to", "email" or "address"`)
+		return l, whyNoAddress(object, found)
 	}
 	columns := membersOf(object)
 	l.members = &columns
 	return l, nil
+}
+
+// whyNoAddress explains an object in which so many addresses were found, and not one.
+func whyNoAddress(object map[string]any, found int) error {
+	const need = `the object needs one address, in "to", "email" or "address"`
+	if found > 0 {
+		return errors.New(need)
+	}
+	if object["hash"] != nil {
+		return errForeignHash
+	}
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		if _, isList := object[name].([]any); isList {
+			return fmt.Errorf("%s: if %.60q holds the list, pass only that, for example through jq '.%.60[2]q'", need, name)
+		}
+	}
+	return errors.New(need)
 }
 
 // membersOf returns each member as a column. A nested one is named by its path: it may be the status of something else.

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/system/delivery"
 )
 
 // An import must not suppress a subscriber, so it also looks at the columns that [readerOf] does not know.
@@ -45,6 +47,8 @@ func looksLikeStatus(name string, cells, beside []string) bool {
 		return true
 	case endColumn.MatchString(k) && len(cells) > 0:
 		return true
+	case originColumn.MatchString(k) && every(cells, isReason):
+		return false
 	case reasonColumn.MatchString(k):
 		return slices.ContainsFunc(cells, matches(stayValue))
 	case !matches(traitColumn, postalColumn)(k) && divides(cells, rows):
@@ -106,7 +110,9 @@ func (r Request) importReaders(columns []column) ([]statusReader, error) {
 	}
 	for i, c := range columns {
 		switch {
-		case known, r.ignores(c.name):
+		case readers[i] != nil, r.ignores(c.name):
+		case known:
+			readers[i] = secondOpinion(c.name)
 		case endColumn.MatchString(key(c.name)) && every(c.cells, func(cell string) bool { return byTime(cell) == left }):
 			readers[i] = byTime
 		case !looksLikeStatus(c.name, c.cells, names):
@@ -124,6 +130,35 @@ func (r Request) importReaders(columns []column) ([]statusReader, error) {
 		}
 	}
 	return readers, nil
+}
+
+// secondOpinion reads a column beside a known status. It suppresses nobody, but can dispute that a reader is
+// subscribed. It returns nil for a column that is about something else.
+func secondOpinion(column string) statusReader {
+	read := campaignReaderOf(column)
+	switch {
+	case read != nil:
+	case matches(endColumn)(column):
+		read = byTime
+	case matches(reasonColumn, originColumn)(column):
+		read = byReason
+	default:
+		return nil
+	}
+	return func(cell string) consent {
+		if read(cell) == left {
+			return mayHaveLeft
+		}
+		return silent
+	}
+}
+
+// byReason says nothing of "manual" and "imported", which may also be how a subscriber was added.
+func byReason(cell string) consent {
+	if reason := reasonIn(cell); reason != "" && reason != delivery.ReasonImported {
+		return left
+	}
+	return silent
 }
 
 func (r Request) ignores(name string) bool {

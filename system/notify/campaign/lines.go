@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 )
 
 // Line is one recipient: {"to":"a@x","data":{…}}. A field that is not known is an
@@ -24,13 +25,19 @@ type Line struct {
 	entry  int // of a JSON array, which may be one line; from 1
 	// members of a JSON object that is imported. A pointer keeps Line comparable.
 	members *[]column
+	// suppression is what an imported line says beside its address. It has a hash only if notifyd has exported it.
+	suppression delivery.Suppression
 }
 
 func (l Line) invalid(err error) error {
 	if l.entry > 0 {
 		err = fmt.Errorf("entry %d: %w", l.entry, err)
 	}
-	return &LineError{Line: l.number, Reason: err.Error()}
+	invalid := &LineError{Line: l.number, Reason: err.Error()}
+	if errors.Is(err, errConflict) {
+		return conflictingLine{invalid}
+	}
+	return invalid
 }
 
 const (
@@ -49,6 +56,11 @@ type format func() (Line, error)
 type lastLine struct{ *LineError }
 
 func (e lastLine) Unwrap() error { return e.LineError }
+
+// conflictingLine is an invalid line whose columns disagree on whether its reader is subscribed.
+type conflictingLine struct{ *LineError }
+
+func (e conflictingLine) Unwrap() error { return e.LineError }
 
 // lines reads the recipients of a list in any of its formats, and checks them.
 type lines struct {
@@ -136,6 +148,9 @@ func (l *lines) batch(most int) ([]Line, error) {
 
 // complete fills in what the line leaves to the common fields, and checks the result.
 func (l *lines) complete(one *Line) error {
+	if one.suppression.Hash != "" { // it was suppressed as it stands
+		return nil
+	}
 	to, name, err := recipient(one.To)
 	if err != nil {
 		return fmt.Errorf("to: %w", err)

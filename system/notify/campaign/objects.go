@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,10 +47,14 @@ func (r Request) judgeObjects(read format) (format, error) {
 			return one, err
 		}
 		members := *one.members
-		err = checkMembers(members, columns, readers)
-		if err == nil && slices.ContainsFunc(members, func(m column) bool { return cells[m.name] == nil }) {
-			err = r.checkAlone(members)
+		statuses := statusesOf(members, columns, readers)
+		err = checkLeft(statuses)
+		if slices.ContainsFunc(members, func(m column) bool { return cells[m.name] == nil }) {
+			own, ownErr := r.checkAlone(members)
+			statuses = append(statuses, own...)
+			err = cmp.Or(checkAgreement(withoutFlagsBesideBounce(statuses)), err, ownErr)
 		}
+		one.suppression.Reason = reasonOf(statuses)
 		if err != nil {
 			return one, one.invalid(err)
 		}
@@ -58,16 +63,17 @@ func (r Request) judgeObjects(read format) (format, error) {
 }
 
 // checkAlone judges an object with members that the first ones did not have.
-func (r Request) checkAlone(members []column) error {
+func (r Request) checkAlone(members []column) ([]status, error) {
 	readers, err := r.importReaders(members)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return checkMembers(members, members, readers)
+	statuses := statusesOf(members, members, readers)
+	return statuses, checkLeft(statuses)
 }
 
-// checkMembers is [checkLeft] for an object, with a reader or nil for each column.
-func checkMembers(members, columns []column, readers []statusReader) error {
+// statusesOf reads an object, with a reader or nil for each column.
+func statusesOf(members, columns []column, readers []statusReader) []status {
 	cells := make(map[string]string, len(members))
 	for _, m := range members {
 		cells[m.name] = m.cells[0]
@@ -78,5 +84,5 @@ func checkMembers(members, columns []column, readers []statusReader) error {
 			statuses = append(statuses, status{c.name, cells[c.name], read(cells[c.name])})
 		}
 	}
-	return checkLeft(statuses)
+	return statuses
 }

@@ -25,6 +25,8 @@ type Report struct {
 	// Bad counts the invalid lines of a dry run. BadLines are the first 1,000.
 	Bad      int         `json:"bad,omitempty"`
 	BadLines []LineError `json:"bad_lines,omitempty"`
+	// Conflicts counts those invalid lines of an import whose columns disagree on whether the reader is subscribed.
+	Conflicts int `json:"conflicts,omitempty"`
 	// OnBadLine, if set, gets every invalid line of a dry run, and BadLines stays empty.
 	OnBadLine func(LineError) `json:"-"`
 }
@@ -45,6 +47,9 @@ func (r *Report) passOver(err error, n *notes) error {
 		return err
 	}
 	r.bad(*bad)
+	if errors.As(err, &conflictingLine{}) {
+		r.Conflicts++
+	}
 	if errors.As(err, &lastLine{}) {
 		n.line(bad.Line, "the list could not be checked beyond this line")
 		return io.EOF

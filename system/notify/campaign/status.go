@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"mailproof/system/delivery"
 )
 
 // consent is what a cell says about its reader.
@@ -17,7 +20,8 @@ const (
 	unmarked                // a column that marks those who have left is empty
 	silent                  // the cell is about something else
 	subscribed
-	left // or never agreed
+	left        // or never agreed
+	mayHaveLeft // says a column that is not enough for an import
 )
 
 // Columns and values of Mailchimp, Shopify and others, as [key] writes them.
@@ -189,19 +193,45 @@ func (s status) String() string {
 	return fmt.Sprintf("%.60q is %.30q", s.column, trim(s.cell))
 }
 
+func (s status) suggestsLeft() bool { return s.says == left || s.says == mayHaveLeft }
+
+var errConflict = errors.New("the columns disagree")
+
+// checkAgreement lets neither column win: an account may be active without marketing, and a reader who has come back
+// may keep an old date.
+func checkAgreement(statuses []status) error {
+	stays := slices.IndexFunc(statuses, func(s status) bool { return s.says == subscribed })
+	leaves := slices.IndexFunc(statuses, status.suggestsLeft)
+	if stays < 0 || leaves < 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s, but %s. If this recipient must get no marketing, correct the row or add --ignore-column %.60q",
+		errConflict, statuses[stays], statuses[leaves], statuses[stays].column)
+}
+
+// withoutFlagsBesideBounce drops a database's flag, such as unsubscribed = f, from the row of a dead address. Both are
+// true, and a list that a release has imported must stay valid.
+func withoutFlagsBesideBounce(statuses []status) []status {
+	isBounce := func(s status) bool { return s.says == left && reasonIn(s.cell) == delivery.ReasonBounced }
+	if !slices.ContainsFunc(statuses, isBounce) {
+		return statuses
+	}
+	return slices.DeleteFunc(slices.Clone(statuses), func(s status) bool { return s.says == subscribed && isCRMValue(s.cell) })
+}
+
 // checkLeft refuses a row that has a status, unless that is known to mean "has left".
 func checkLeft(statuses []status) error {
+	statuses = withoutFlagsBesideBounce(statuses)
+	if err := checkAgreement(statuses); err != nil {
+		return err
+	}
 	var doubt error
 	hasLeft := false
 	for _, s := range statuses {
 		switch s.says {
 		case subscribed:
-			err := fmt.Errorf("%s, so this recipient is subscribed: remove the row", s)
-			if !isCRMValue(s.cell) {
-				return err
-			}
-			doubt = cmp.Or(doubt, err)
-		case silent:
+			return fmt.Errorf("%s, so this recipient is subscribed: remove the row", s)
+		case silent, mayHaveLeft:
 		case left:
 			hasLeft = true
 		default:
@@ -244,7 +274,7 @@ func checkSubscribed(statuses []status, n *notes, line int) error {
 	return nil
 }
 
-func (t *table) checkStatus(cells []string, line int) error {
+func (t *table) checkStatus(one *Line, cells []string) error {
 	var statuses []status
 	for i, read := range t.columns.status {
 		if read == nil {
@@ -254,9 +284,10 @@ func (t *table) checkStatus(cells []string, line int) error {
 		statuses = append(statuses, status{t.columns.names[i], cell, read(cell)})
 	}
 	if t.onlyAddresses {
+		one.suppression.Reason = reasonOf(statuses)
 		return checkLeft(statuses)
 	}
-	return checkSubscribed(statuses, t.notes, line)
+	return checkSubscribed(statuses, t.notes, one.number)
 }
 
 // statusCell returns cell i in UTF-8, or "" of a short row.

@@ -212,7 +212,7 @@ func (t *table) fill(one *Line, r row) error {
 		return fmt.Errorf("%d cells, but the header has %d: put a cell that holds %q in quotes", len(cells), len(c.names), t.seps)
 	}
 	t.watchFlags(cells)
-	if err := t.checkStatus(cells, r.number); err != nil && strings.Contains(r.text, "@") { // else the missing address is the cause
+	if err := t.checkStatus(one, cells); err != nil && strings.Contains(r.text, "@") { // else the missing address is the cause
 		return err
 	}
 	var v [fields]string

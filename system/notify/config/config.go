@@ -100,7 +100,7 @@ type Config struct {
 	MarketingSMTPDailyQuota int     `env:"MARKETING_SMTP_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"as PROVIDER_DAILY_QUOTA, without a reserve"`
 
 	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
-	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; NEW,OLD changes it; empty: it is made once and kept in the database"`
+	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; to change it, set OLD,NEW on every instance, and then NEW,OLD; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
 	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue"`

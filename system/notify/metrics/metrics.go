@@ -35,6 +35,7 @@ type Set struct {
 	panics      *prometheus.CounterVec
 	reconciled  *prometheus.CounterVec
 	webhooks    *prometheus.CounterVec
+	optOuts     *prometheus.CounterVec
 	reports     *prometheus.CounterVec
 	throttles   *prometheus.CounterVec
 	held        *prometheus.CounterVec
@@ -79,6 +80,7 @@ func New() *Set {
 	s.alerts = s.counter("alerts_total", "alerts raised for the first time", "kind")
 	s.webhooks = s.counter("webhooks_total", "events of providers, and bounce emails: found (an UNKNOWN email was sent), known (no news), bounced, not-yet (attempt in progress), ignored (not our email), unreadable, refused (bad signature, too old or too large), failed (database unavailable), conflict (the provider has an email recorded as unsent)", "result")
 	s.reports = s.counter("provider_reports_total", "later reports of the provider about accepted emails, each once by event: bounced, complained, failed, suppressed", "lane", "event")
+	s.optOuts = s.counter("unsubscribes_total", "uses of an unsubscribe link. A POST is stored, refused (damaged link or wrong signature) or failed (database unavailable, or too many at once); a GET is shown or not-shown", "result")
 	s.reconciled = s.counter("reconciled_total", "lookups of an UNKNOWN email: found (sent), absent (not sent), asked (resent with the same key), open (no proof yet), moved-on (already resolved), failed (log unreadable)", "result")
 	s.waits = s.counter("dependency_waits_total", "failed calls to a dependency that are repeated", "duty")
 	s.panics = s.counter("panics_total", "recovered panics, each of which ended one message, request or round; the log has the stack", "task")
@@ -175,6 +177,16 @@ func (s *Set) StartRequests(results ...string) {
 
 // Request counts a request for a notification, or its cancellation.
 func (s *Set) Request(result string) { s.requests.WithLabelValues(result).Inc() }
+
+// StartUnsubscribes exports the counter of unsubscribes at zero.
+func (s *Set) StartUnsubscribes(results ...string) {
+	for _, r := range results {
+		s.optOuts.WithLabelValues(r)
+	}
+}
+
+// Unsubscribe counts a request for an unsubscribe link.
+func (s *Set) Unsubscribe(result string) { s.optOuts.WithLabelValues(result).Inc() }
 
 // StartWebhooks exports the webhook counters at zero.
 func (s *Set) StartWebhooks(lanes, results, events []string) {

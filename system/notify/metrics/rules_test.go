@@ -62,6 +62,11 @@ func shareCases(event string, few, many int) []ruleCase {
 	return []ruleCase{{"few", reported(few), nil, []int{10}}, {"many", reported(many), []int{10}, nil}}
 }
 
+// refusedBeside refuses ten unsubscribes a minute.
+func refusedBeside(stored string) series {
+	return series{`notifyd_unsubscribes_total{result="refused"}`: "0+10x10", `notifyd_unsubscribes_total{result="stored"}`: stored}
+}
+
 func partition(lag, committed string) series {
 	return series{
 		`notifyd_kafka_lag_events{partition="0"}`: lag, `notifyd_kafka_committed_offset{partition="0"}`: committed,
@@ -96,6 +101,7 @@ var ruleCases = map[string][]ruleCase{
 	"MailOutage":       alertCases("mail-outage"),
 	"UrgentEmailWaits": alertCases("urgent-waiting"),
 	"InstanceCutOff":   alertCases("instance-cut-off"),
+	"RelayRejectsAll":  alertCases("relay-rejects-all"),
 	"CampaignFailing":  alertCases("campaign-failing"),
 	"MailDead":         alertCases("mail-dead"),
 	"MailExpired":      alertCases("mail-expired"),
@@ -108,12 +114,17 @@ var ruleCases = map[string][]ruleCase{
 	"TicketMailReturned":       counterCases(`notifyd_provider_reports_total{lane="ticket",event="bounced"}`, 1, 15),
 	"MessagesReturned":         counterCases(`notifyd_provider_reports_total{lane="sms",event="failed"}`, 1, 15),
 	"ReportsNotRecorded":       counterCases(`notifyd_webhooks_total{result="refused"}`, 1, 60),
+	"UnsubscribesFailed":       counterCases(`notifyd_unsubscribes_total{result="failed"}`, 1, 60),
 	"StaleEvents":              counterCases(`notifyd_bridge_events_total{result="stale"}`, 11, 5),
 	"ManyDuplicateEvents":      counterCases(`notifyd_bridge_events_total{result="duplicate"}`, 1001, 5),
 	"SweeperRescues":           counterCases("notifyd_sweeper_rescues_total", 11, 15),
 	"MarketingMailsReturned":   shareCases("bounced", 399, 401),
 	"MarketingComplaints":      shareCases("complained", 7, 9),
 
+	"UnsubscribesRefused": append(counterCases(`notifyd_unsubscribes_total{result="refused"}`, 5, 60),
+		ruleCase{"a small share", refusedBeside("0+50x10"), nil, []int{10}},
+		ruleCase{"a large share", refusedBeside("0+30x10"), []int{10}, nil},
+	),
 	"Panicked": append(counterCases("notifyd_panics_total", 1, 15), ruleCase{
 		"a task's first panic", series{"notifyd_panics_total": "_x30 1x20", "process_start_time_seconds": "0x50"}, []int{30}, []int{46},
 	}),

@@ -1,13 +1,17 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"net/http"
 	netmail "net/mail"
 	"strings"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/smtpreply"
+	"mailproof/system/internal/address"
+	"mailproof/system/internal/feedback"
+	"mailproof/system/internal/suppressions"
 )
 
 // Suppressor stops marketing to the recipient of an email: see [delivery.Store.SuppressRecipient].
@@ -15,30 +19,73 @@ type Suppressor interface {
 	SuppressRecipient(ctx context.Context, reason delivery.SuppressionReason, key, sentTo string) error
 }
 
-// Suppresses reports whether one of [Events] suppresses the address. A bounce without a type does,
-// because the provider's list of emails gives none.
-func Suppresses(event, bounceType string) (delivery.SuppressionReason, bool) {
-	switch event {
-	case "complained":
-		return delivery.ReasonComplained, true
-	case "suppressed":
-		return delivery.ReasonBounced, true
-	case "bounced":
-		return delivery.ReasonBounced, bounceType == "" || strings.EqualFold(bounceType, "Permanent")
+// Suppresses reports whether one of [Events] suppresses the address, if its webhook quotes no reply of a server.
+func Suppresses(eventName, bounceType string) (delivery.SuppressionReason, bool) {
+	e := event{Type: "email." + eventName}
+	e.Data.Bounce.Type = bounceType
+	kind := e.kind("")
+	if kind == feedback.SoftBounce {
+		return delivery.ReasonBounced, false
 	}
-	return "", false
+	return kind.Suppress, kind.Suppress != ""
 }
 
-func (h *Handler) suppress(ctx context.Context, key string, means meaning, e event) error {
-	reason, ok := Suppresses(means.reported, e.Data.Bounce.Type)
-	reply := smtpreply.Quoted("", strings.Join(e.Data.Bounce.Diagnostic, " "))
-	if reply.Cause(e.recipient()) == smtpreply.Other { // such as a full mailbox that the provider calls permanent
+// kind translates the event for the rules of all providers. recipient is empty if the email's row does not name it.
+func (e event) kind(recipient string) feedback.Kind {
+	switch e.Type {
+	case "email.complained":
+		return feedback.Complaint
+	case "email.suppressed":
+		return feedback.Blocklisted
+	case "email.failed":
+		return feedback.Dropped
+	case "email.bounced":
+		bounce := feedback.TypedBounce{
+			Type: cmp.Or(e.Data.Bounce.Type, "Permanent"), SubType: e.Data.Bounce.SubType,
+			Diagnostic: strings.Join(e.Data.Bounce.Diagnostic, " "), Recipient: cmp.Or(recipient, e.recipient()),
+		}
+		mayBeRecipient := func(to string) bool {
+			return bounce.Recipient == "" || address.Canonical(to) == address.Canonical(bounce.Recipient)
+		}
+		return bounce.Kind().For(mayBeRecipient, bounce.Diagnostic)
+	}
+	return feedback.Kind{}
+}
+
+// suppress does nothing for a repeat of the report with this id.
+func (h *Handler) suppress(ctx context.Context, id string, reason delivery.SuppressionReason, key, sentTo string) error {
+	if reason == "" || h.cfg.Suppressions == nil {
 		return nil
 	}
-	if !ok || h.cfg.Suppressions == nil {
-		return nil
+	// Suppressor and ReportStore are released, and cannot get a method.
+	reports, hasDB := h.cfg.Reports.(Reports)
+	store, isStore := h.cfg.Suppressions.(*delivery.Store)
+	if !hasDB || !isStore {
+		return h.cfg.Suppressions.SuppressRecipient(ctx, reason, key, sentTo)
 	}
-	return h.cfg.Suppressions.SuppressRecipient(ctx, reason, key, e.recipient())
+	return suppressions.Once(ctx, reports.DB, store, suppressions.Digest(key+id, reason), func(store *delivery.Store) error {
+		return store.SuppressRecipient(ctx, reason, key, sentTo)
+	})
+}
+
+// handleUnsubscribe suppresses a contact who has left all broadcasts at Resend, if a stored email went to the address.
+func (h *Handler) handleUnsubscribe(ctx context.Context, w http.ResponseWriter, e event) {
+	var wroteTo bool
+	var err error
+	if reports, ok := h.cfg.Reports.(Reports); ok {
+		wroteTo, err = suppressions.WroteTo(ctx, reports.DB, e.Data.Email)
+	}
+	if wroteTo {
+		err = h.suppress(ctx, e.Data.ContactID+e.Data.UpdatedAt, feedback.Unsubscribe.Suppress, "", e.Data.Email)
+	}
+	switch {
+	case err != nil:
+		h.done(w, Failing, http.StatusServiceUnavailable, "unsubscribe not recorded, the provider will repeat it", "error", err)
+	case wroteTo:
+		h.done(w, Known, http.StatusOK, "webhook accepted", "type", e.Type)
+	default:
+		h.done(w, Ignored, http.StatusOK, "webhook ignored: no stored email went to this contact", "type", e.Type)
+	}
 }
 
 // recipient is empty unless the event names exactly one, as each email of ours has.

@@ -6,9 +6,10 @@
 //	email.bounced, failed, suppressed           the same, EmailBounced is published, and the
 //	                                            reason is kept in table provider_reports
 //	email.complained                            the same without EmailBounced: it arrived
+//	contact.updated, if unsubscribed            the address is suppressed
 //	any other event                             nothing
 //
-// A permanent bounce, email.suppressed and a complaint also suppress the address.
+// Package feedback decides, as for every provider, which reports also suppress the address.
 //
 // What it guarantees:
 //
@@ -19,7 +20,7 @@
 //     provider repeats every other one; that is also how an event is postponed
 //     that comes before the outcome of the attempt is known.
 //   - Duplicates and any order are harmless: SENT is final, and a bounce is one
-//     event and one report however often it arrives.
+//     event and one report however often it arrives. A repeat does not bring back a lifted suppression.
 //   - An event about another recipient changes nothing. Resend posts the events of a whole
 //     account, where another installation may use the same keys.
 //   - Absence is never concluded: an event that did not come proves nothing.
@@ -193,6 +194,11 @@ type event struct {
 		Bounce     reason `json:"bounce"`
 		Failed     reason `json:"failed"`
 		Suppressed reason `json:"suppressed"`
+		// Of a contact.
+		ContactID    string `json:"id"`
+		Email        string `json:"email"`
+		UpdatedAt    string `json:"updated_at"`
+		Unsubscribed bool   `json:"unsubscribed"`
 	} `json:"data"`
 }
 
@@ -263,6 +269,10 @@ func Events() []string {
 }
 
 func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e event) {
+	if e.Type == "contact.updated" && e.Data.Unsubscribed {
+		h.handleUnsubscribe(ctx, w, e)
+		return
+	}
 	key, tagged := h.cfg.KeyOf(e.Data.Tags[h.cfg.Tag])
 	means, relevant := meanings[e.Type]
 	at := []any{logging.DedupeKey, key, logging.ProviderID, e.Data.EmailID, "type", e.Type}
@@ -270,8 +280,12 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 		h.done(w, Ignored, http.StatusOK, "webhook ignored: unknown email or event type", at...)
 		return
 	}
-	row, res, err := h.apply(ctx, key, means, e)
-	if err == nil && means.reported != "" && (res == Found || res == Known) {
+	row, res, err := h.apply(ctx, key, e)
+	isReply := false
+	if err == nil {
+		isReply, err = h.isAutomaticReply(ctx, row, e)
+	}
+	if err == nil && !isReply && means.reported != "" && (res == Found || res == Known) {
 		if err = h.report(ctx, row, means, e); err == nil && means.returned {
 			res = Bounced
 		}
@@ -316,7 +330,7 @@ func (h *Handler) recordCopy(ctx context.Context, row delivery.Row, means meanin
 	if !ok {
 		return nil
 	}
-	reported := arrival.Copy{Email: row.ID, ProviderID: e.Data.EmailID}
+	reported := e.copyOf(row)
 	if means.returned {
 		if err := arrival.WriteBounce(ctx, reports.DB, reported); err != nil {
 			return err
@@ -331,7 +345,7 @@ func (h *Handler) recordCopy(ctx context.Context, row delivery.Row, means meanin
 }
 
 // apply suppresses the address and settles the row, unless the event is about somebody else.
-func (h *Handler) apply(ctx context.Context, key string, means meaning, e event) (delivery.Row, Result, error) {
+func (h *Handler) apply(ctx context.Context, key string, e event) (delivery.Row, Result, error) {
 	row, err := h.cfg.Store.ByKey(ctx, key)
 	hasNoRow := errors.Is(err, delivery.ErrNoRow)
 	if err != nil && !hasNoRow {
@@ -341,7 +355,7 @@ func (h *Handler) apply(ctx context.Context, key string, means meaning, e event)
 		return row, Ignored, nil
 	}
 	// First, and whatever the state of the row: a complaint may come after it was deleted.
-	if err := h.suppress(ctx, key, means, e); err != nil {
+	if err := h.suppress(ctx, e.Data.EmailID, e.kind(row.Recipient).Suppress, key, e.recipient()); err != nil {
 		return row, Failing, err
 	}
 	if hasNoRow {

@@ -120,6 +120,22 @@ func rejectsForGood(res result, recipient string) bool {
 	return f.Inferred
 }
 
+// reportBadAddress leaves the suppression to [Config.AddressRejected]. It comes before the outcome is recorded, because
+// after that a crash would lose it. The email becomes DEAD even if it fails.
+func (w *Worker) reportBadAddress(ctx context.Context, c *claimed, res *result) {
+	isBadAddress := res.outcome == permanent && res.refusal.HardBounce
+	if !isBadAddress || w.cfg.AddressRejected == nil {
+		return
+	}
+	res.refusal.HardBounce = false
+	row := c.row
+	row.Provider = c.provider.Name
+	err := w.cfg.Retry.Do(ctx, "record rejected address", nil, func(ctx context.Context) error { return w.cfg.AddressRejected(ctx, row) })
+	if err != nil {
+		w.cfg.Log.Warn("rejected address not suppressed", attrsOf(row, "error", err)...)
+	}
+}
+
 // alertOfProvider raises the result's alert, if it has one. All lanes, providers and processes share its incident.
 func (w *Worker) alertOfProvider(ctx context.Context, c *claimed, res result) error {
 	if res.alert == "" {

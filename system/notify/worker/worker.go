@@ -158,6 +158,8 @@ type Config struct {
 	EndUnsendable func(ctx context.Context, ids []uuid.UUID) (settled []delivery.Row, err error)
 	// CancelUnwanted is [delivery.Store.CancelUnwanted]. EndUnsendable replaces it if that is set.
 	CancelUnwanted func(ctx context.Context, ids []uuid.UUID) (others []uuid.UUID, err error)
+	// AddressRejected decides whether a reply that calls the row's address bad suppresses it; nil means that each does.
+	AddressRejected func(ctx context.Context, row delivery.Row) error
 	// KeyLifetime is set where the mail server deduplicates by key: how long after
 	// the first claim an email with an unknown outcome may be sent again (OB-09).
 	// 0: there are no keys, and no such limit.
