@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/freememory"
 )
 
 // load is the use of the CPU between two readings, in cores.
@@ -213,19 +214,5 @@ func (c cost) jobs(faults, cores, memory int) (n int, why string) {
 	return max(1, n), why
 }
 
-// freeMemory is what the machine has, or the container if that is less, in bytes.
-func freeMemory() int {
-	free := 0
-	if fs, err := procfs.NewDefaultFS(); err == nil {
-		if info, err := fs.Meminfo(); err == nil && info.MemAvailableBytes != nil {
-			free = int(*info.MemAvailableBytes)
-		}
-	}
-	for _, path := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		text, _ := os.ReadFile(path)
-		if limit, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
-			free = min(free, limit)
-		}
-	}
-	return free
-}
+// freeMemory is what the machine has left, or the container if that is less, in bytes.
+func freeMemory() int { return int(min(freememory.Read().Bytes, math.MaxInt)) }
