@@ -10,8 +10,8 @@ import (
 
 const wholeFloodName = "whole-flood"
 
-// wholeFlood tests the whole promise at full size, on the system as it ships. It is a schedule like any that a
-// user writes: see examples/schedules.
+// wholeFlood is the combined test: the whole promise at full size, on the system as it ships, with a mail server that
+// replies at once. It is a schedule like any that a user writes: see examples/schedules.
 func wholeFlood() Scenario {
 	return Scenario{
 		Name:       wholeFloodName,

@@ -94,7 +94,12 @@ func TestBounceOfAnotherCopyChangesNoOrderOrRequest(t *testing.T) {
 func TestARelayThatRejectsEverybodyCausesNoPauseOrFailover(t *testing.T) {
 	t.Parallel()
 	const orders = 120
-	s, backup := withBackup(t, "at-most-once", smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).Text("Unrouteable address").To("c*"))
+	backup := smtp.New(t)
+	vars := map[string]string{
+		"BACKUP_SMTP_ADDR": backup.Addr(), "POLICY": "at-most-once", "RETRY_DELAYS": "1h", "SEND_DEADLINE": "5m", "LEASE": "10m",
+		"WORKERS": "8", // each email in flight makes the required run longer
+	}
+	s := startShop(t, vars, smtp.On(smtp.StageRcpt, smtp.Reply).Code(550).Text("Unrouteable address").To("c*"))
 	for i := range orders {
 		status, answer := s.call("POST", "/orders", fmt.Sprintf(`{"id":"o%d","recipient":"c%[1]d@mail%d.test","event":"Final"}`, i, i%5))
 		require.Equal(t, http.StatusOK, status, answer)

@@ -65,7 +65,7 @@ func rejectedArgs(row delivery.Row) []any {
 func (r Relays) alert(provider string, since, incident time.Time) alerts.Alert {
 	name := cmp.Or(provider, "primary")
 	detail := fmt.Sprintf("the %s relay %s has called at least %d addresses in a row bad since %s, so they are not suppressed. Sending goes on. "+
-		"Unless the addresses are made up, repair the relay. Then %[5]s dlq replay sends the DEAD emails, and %[5]s send-again a bounced one",
+		"Unless the addresses are made up, repair the relay. Then %[5]s dlq replay --all sends all DEAD emails, and %[5]s send-again a bounced one",
 		name, r.Addrs[provider], runLength, since.UTC().Format(time.RFC3339), r.Program)
 	if r.Program == "notifyd" { // monolithd sends no marketing
 		detail += ". If the fault began earlier, first run notifyd suppressions lift --since TIME"

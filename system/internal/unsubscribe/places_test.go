@@ -2,6 +2,7 @@ package unsubscribe
 
 import (
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +19,12 @@ func TestAClickWaitsForNoReportAndNoScanner(t *testing.T) {
 	require.NoError(t, err)
 	reporting := make(chan struct{})
 	mux := http.NewServeMux()
-	mux.Handle("/unsubscribe", b.On(server))
+	var arrived atomic.Int32
+	links := b.On(server)
+	mux.HandleFunc("/unsubscribe", func(w http.ResponseWriter, r *http.Request) {
+		arrived.Add(1)
+		links.ServeHTTP(w, r)
+	})
 	mux.Handle("/report", server.Public(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		close(reporting)
 		<-t.Context().Done()
@@ -39,9 +45,11 @@ func TestAClickWaitsForNoReportAndNoScanner(t *testing.T) {
 	defer func() { _ = tx.Rollback(t.Context()) }()
 	_, err = tx.Exec(t.Context(), `LOCK unsigned_campaigns`)
 	require.NoError(t, err)
-	for range 2 * postPlaces {
+	scanners := 2 * b.Links.DB.Stat().MaxConns()
+	for range scanners {
 		go get("/unsubscribe?" + unsigned("spring", "binh@example.test"))
 	}
+	testwait.Until(t, func() bool { return arrived.Load() == scanners }, "all scanners have arrived")
 	testwait.Until(t, func() bool { return b.Links.DB.Stat().AcquiredConns() > viewPlaces }, "a scanner waits for the lock")
 
 	response, err := http.Post("http://"+server.Addr()+"/unsubscribe?"+b.signed("anna@example.test"), "", nil)

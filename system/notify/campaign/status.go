@@ -205,7 +205,7 @@ func checkAgreement(statuses []status) error {
 	if stays < 0 || leaves < 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %s, but %s. If this recipient must get no marketing, correct the row or add --ignore-column %.60q",
+	return fmt.Errorf("%w: %s, but %s. If this recipient must get no marketing, correct the row or, to ignore that column in every row, add --ignore-column %.60q",
 		errConflict, statuses[stays], statuses[leaves], statuses[stays].column)
 }
 
