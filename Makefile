@@ -21,10 +21,6 @@ run-tests = RAPID_SEED="$(or $(SEED),$(RAPID_SEED),1)" GO="$(GO)" RACE="$(RACE)"
 # Servers in containers need no packages on this machine. Some tests always need them.
 SETUP := $(if $(filter containers,$(MAILPROOF_PROVIDER)),true,$(BIN)/mailproof setup)
 
-ifneq ($(filter-out linux,$(shell $(GO) env GOOS 2>/dev/null)),)
-include packaging/other-systems.mk
-endif
-
 CHAOS_ARGS := $(foreach s,$(SCENARIO),--scenario $(s)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 .PHONY: docs help demo deps build install uninstall dist test test-unit test-long test-properties cases fresh lint names public-names fmt chaos chaos-all gate results bench bench-quick bench-inbox mutants crash-table fuzz search simulate simulate-census engines plans growth clients postfix postfix-bounces postfix-maintenance mailpit sdks pictures clean
@@ -46,6 +42,10 @@ is-unread = $(and $(filter command line,$(origin $(1))),$($(1)),$(if $(filter $(
 UNREAD := $(strip $(foreach name,ONLY SCENARIO SCHEDULE,$(call is-unread,$(name))))
 ifneq ($(UNREAD),)
 $(foreach goal,$(filter $(HARNESS),$(MAKECMDGOALS)),$(error make $(goal) does not read $(UNREAD)$(if $(selects-$(goal)),; use $(selects-$(goal)))))
+endif
+
+ifneq ($(filter-out linux,$(shell $(GO) env GOOS 2>/dev/null)),)
+include packaging/other-systems.mk
 endif
 
 help-group = printf '\n%s:\n' '$(1)'; for target in $(2); do awk -F':.*\#\# ' -v target=$$target '$$1 == target {printf "  make %-19s %s\n", $$1, $$2}' Makefile; done

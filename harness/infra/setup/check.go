@@ -36,7 +36,14 @@ const askTimeout = 10 * time.Second
 
 // Check says of each of them whether it is there. Maven is looked for only where
 // Kafka's jars are still to be fetched.
-func Check(ctx context.Context) []Item { return append(check(ctx, Locate()), faketimeItem()) }
+func Check(ctx context.Context) []Item {
+	items := check(ctx, Locate())
+	m := thisMachine()
+	for at, item := range items {
+		items[at].Fix = m.newEnoughFix(ctx, item)
+	}
+	return append(items, faketimeItem())
+}
 
 func check(ctx context.Context, p Paths) []Item {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

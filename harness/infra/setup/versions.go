@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // versionedServers have a package that stands for the distribution's default version, which may be too old.
@@ -39,11 +40,24 @@ func (m *machine) newEnough(ctx context.Context, packages []string) (chosen []st
 		}
 		chosen[at] = fmt.Sprintf(server.ofVersion, max(candidate, server.minMajor))
 		if _, newer := m.majorVersions(ctx, chosen[at]); newer == 0 {
-			return packages, fmt.Sprintf("apt offers version %d of the %s, and %d or newer is needed, so nothing was installed.\n%s",
+			return packages, fmt.Sprintf("apt offers version %d of the %s, and %d or newer is needed, so setup installs nothing.\n%s",
 				major, server.name, server.minMajor, server.remedy)
 		}
 	}
 	return chosen, ""
+}
+
+// newEnoughFix returns the item's advice, corrected if it would install a server that is too old.
+func (m *machine) newEnoughFix(ctx context.Context, item Item) []string {
+	if !m.debian || !slices.Equal(item.Fix, installAdvice(item.Name)) {
+		return item.Fix
+	}
+	defaultPackage := packageOf[item.Name]
+	chosen, whyNot := m.newEnough(ctx, []string{defaultPackage})
+	if whyNot != "" {
+		return strings.Split("# "+strings.ReplaceAll(whyNot, "\n", "\n# "), "\n")
+	}
+	return []string{strings.Replace(item.Fix[0], defaultPackage, chosen[0], 1)}
 }
 
 // These read 14 in "14+238", and 11 in "2:1.11-72build2".

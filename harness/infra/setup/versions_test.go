@@ -68,6 +68,23 @@ func TestSetupInstallsNoServerThatIsTooOld(t *testing.T) {
 	}
 }
 
+func TestDoctorAdvisesNoServerThatIsTooOld(t *testing.T) {
+	writeProgram(t, filepath.Join(onlyPrograms(t), "apt-get"), "exit 1")
+	candidates := map[string]string{"postgresql": "14+238", "default-jre-headless": "2:1.11-72", "openjdk-17-jre-headless": "17.0.9+9-1"}
+	m := &machine{debian: true, exec: func(_ context.Context, out io.Writer, argv ...string) error {
+		_, err := fmt.Fprintf(out, "  Candidate: %s\n   500 file:/repo stable/main amd64 Packages\n", candidates[argv[len(argv)-1]])
+		return err
+	}}
+	advice := func(name string, fix []string) string {
+		return strings.Join(m.newEnoughFix(t.Context(), Item{Name: name, Fix: fix}), "\n")
+	}
+	require.Regexp(t, `^# apt offers version 14 .*\n# .*`+postgresVariable, advice(Postgres, installAdvice(Postgres)))
+	require.Regexp(t, `apt-get install .*openjdk-17-jre-headless$`, advice(Java, installAdvice(Java)))
+	require.Regexp(t, `apt-get install .*rabbitmq-server$`, advice(RabbitMQ, installAdvice(RabbitMQ)))
+	require.Equal(t, "unset "+postgresVariable, advice(Postgres, []string{"unset " + postgresVariable}))
+	require.Empty(t, advice(Postgres, nil), "a server that was found")
+}
+
 func TestJavaIsFoundBesideAnOlderDefault(t *testing.T) {
 	root := t.TempDir()
 	writeProgram(t, filepath.Join(onlyPrograms(t), "java"), `echo 'openjdk version "11.0.2"'`)
