@@ -155,17 +155,33 @@ func (c *Clock) Followers(s *System) map[string]bool {
 		if err != nil || exe == "" || found[name] || slices.Contains(helpers, name) {
 			continue
 		}
-		if args, _ := p.CmdLine(); len(args) > 0 && (filepath.Base(args[0]) == "sendmail" || args[0] == "/proc/self/exe") { // usually mailproof's own
-			continue
+		if follows, known := c.followedBy(p); known {
+			found[name] = follows
 		}
-		loaded, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
-		if err != nil || len(loaded) == 0 { // it has ended
-			continue
-		}
-		_, notGo := buildinfo.ReadFile(fmt.Sprintf("/proc/%d/exe", p.PID))
-		found[name] = notGo != nil && bytes.Contains(loaded, []byte(c.library()))
 	}
 	return found
+}
+
+// followedBy reports whether a program has the clock. That is not known while the program starts or ends.
+func (c *Clock) followedBy(p procfs.Proc) (follows, known bool) {
+	args, _ := p.CmdLine() // empty during execve
+	if len(args) == 0 {
+		return false, false
+	}
+	if filepath.Base(args[0]) == "sendmail" || args[0] == "/proc/self/exe" { // usually mailproof's own
+		return false, false
+	}
+	mappings, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
+	has := func(name string) bool { return bytes.Contains(mappings, []byte(name)) }
+	if err != nil || !has("[stack]") { // it has ended, perhaps in the middle of the read
+		return false, false
+	}
+	if _, notGo := buildinfo.ReadFile(fmt.Sprintf("/proc/%d/exe", p.PID)); notGo == nil {
+		return false, true
+	}
+	// The dynamic loader maps the libraries of LD_PRELOAD before libc.
+	loading := has("/ld-linux") && !has("/libc.so")
+	return has(c.library()), !loading
 }
 
 // Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
