@@ -18,7 +18,7 @@ const (
 	othersStayFast = "others-stay-fast"
 )
 
-// checkAllTicketsFast excuses no ticket, whatever fault it met.
+// checkAllTicketsFast times each ticket of the load that was not cancelled, whatever fault the ticket met.
 func checkAllTicketsFast(c *checking) {
 	limit, err := time.ParseDuration(c.Meta.Params[paramP95Limit])
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 const (
 	faultFlood = "flood"
-	// floodMails must wait at every moment at which tickets are measured (AC6).
+	// floodMails is the size of the combined test's campaign. In AC6, this many emails must wait whenever tickets are measured.
 	floodMails = 50_000
 	// providerTime is how long the mail server takes for each email. A connection then sends 10
 	// emails a second, so the pools matter.

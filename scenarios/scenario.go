@@ -345,8 +345,8 @@ func All(d Draw) []Scenario {
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }
 
-// Short names the scenarios of "make chaos": T6.1 to T6.8 with whole-flood as T6.6, and those that find defects which no
-// other scenario finds. The search that follows them has the faults of lost-commit-reply.
+// Short names the scenarios of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and those that
+// find defects which no other scenario finds. The search that follows them has the faults of lost-commit-reply.
 func Short() []string {
 	return []string{
 		wholeFloodName, "duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "lost-reply", "dlq-replay",

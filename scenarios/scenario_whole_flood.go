@@ -10,8 +10,11 @@ import (
 
 const wholeFloodName = "whole-flood"
 
-// wholeFlood is the combined test: the whole promise at full size, on the system as it ships, with a mail server that
-// replies at once. It is a schedule like any that a user writes: see examples/schedules.
+// wholeFlood is the combined test: the whole promise at full size, with default settings apart from the variant's
+// policy and transport. The mail server replies at once, unless it must slow down to keep a backlog during the upload.
+//
+// Each run draws a schedule, like any that a user writes (see examples/schedules), and takes its settings, faults and
+// checks from that schedule. System, FaultNames and Checks below only describe such a run, for the reference.
 func wholeFlood() Scenario {
 	return Scenario{
 		Name:       wholeFloodName,
@@ -32,11 +35,11 @@ func wholeFlood() Scenario {
 // wholeFloodChecks are the assertions. A run takes them from [Schedule.checks], and a test keeps both lists equal.
 func wholeFloodChecks(v Variant) []string {
 	all := append(
-		everyEmail(),          // above all nothing-lost, and duplicates-explained, which allows these policies no duplicate
+		everyEmail(),          // above all: no email is missing without an alert, and none arrives twice under these policies
 		"cancel-is-honoured",  // no attempt begins after its cancellation was stored
-		cancellationsOvertake, // some cancellation did arrive before its confirmation
+		cancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
 		"campaign-delivered",  // the marketing emails arrive too
-		allTicketsFast,        // the p95 of the tickets is below 5 s, whatever fault they met
+		allTicketsFast,        // the p95 of the tickets that were not cancelled is below 5 s, whatever fault they met
 	)
 	if !v.HTTP { // the log reader resolves what the kills and the lost replies leave UNKNOWN
 		all = append(all, nothingStaysUnknown, exactlyOnce)
@@ -82,8 +85,8 @@ func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
 	}
 }
 
-// drawWholeFloodFaults aims at the sends of about 2 % of the tickets. A ticket that meets a kill or a lost reply may
-// wait for a retry or a lease, and so takes longer than the limit by design.
+// drawWholeFloodFaults aims at the sends of 6 to 10 tickets, out of at least 300. A ticket that meets a kill or a lost
+// reply may wait for a retry or a lease, and so takes longer than the limit by design.
 func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
 	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
 	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000
