@@ -29,7 +29,7 @@ func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (
 		Quiet: time.Second, Grace: time.Second, Within: within, WithinWritten: true, Allow: application.Allow{Unavoidable: application.Any},
 	}, fault)
 	c.longFault = length
-	if fault == faults.StepReplyLost {
+	if fault == faults.StepReplyLost || fault == faults.StepFails {
 		c.Step = "order: Redis EXEC jobs"
 	}
 	result, err := Run(t.Context(), c)
@@ -71,6 +71,13 @@ func TestLongNightlyAPipelineLosesAllRepliesAndThenOnlyTheLast(t *testing.T) {
 	long(t)
 	f, saved := tryQueue(t, "", faults.StepReplyLost, 0, longWithin)
 	require.Equal(t, "pass unavoidable=1 failed=1", fixture.Counts(f), "%+v", saved.Breaks)
+}
+
+// A Redis that is still loading its data after an outage also answers EXEC with an error.
+func TestLongNightlyAnOrderFailsWhenItsTransactionDoes(t *testing.T) {
+	long(t)
+	f, _ := tryQueue(t, "", faults.StepFails, 0, longWithin)
+	require.Equal(t, "pass failed=1", fixture.Counts(f), "%+v", f)
 }
 
 func TestLongAHeldReplyIsDeliveredWhenItsSenderWritesAgain(t *testing.T) {

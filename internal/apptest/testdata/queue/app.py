@@ -43,7 +43,8 @@ def order():
                 replies.readline()
             except OSError:
                 continue
-            if all(replies.readline() for _ in range(3)):
+            replies.readline()  # QUEUED, or an error
+            if replies.readline().startswith("*") and replies.readline():  # an error of EXEC has no second line
                 return
             break
     sys.exit(1)
