@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -52,17 +53,26 @@ func expiredLease() Scenario {
 
 const faultPaused = "pause-while-held"
 
-// checkExpiredLease allows no duplicate. duplicates-explained would excuse one here, because
-// the worker was paused past its lease.
+// checkExpiredLease allows one copy from the moment at which the held session began. duplicates-explained
+// would excuse a second copy here, because the worker was paused past its lease.
+//
+// An earlier copy is left to duplicates-explained: a pause stops all workers of the process, so one of them
+// may miss its 250, and the next pause may hit the retry of that email.
 func checkExpiredLease(c *checking) {
-	stored := c.attemptsUnder(faultPaused, func(a evidence.Attempt) bool { return a.Stored })
+	heldFrom := map[string]int64{} // by recipient, because a session without a body has no key
+	for _, a := range c.Attempts {
+		if strings.Contains(a.Fault, "data:hold") {
+			heldFrom[a.Recipient] = max(heldFrom[a.Recipient], a.From)
+		}
+	}
+	stored := c.attemptsUnder(faultPaused, func(a evidence.Attempt) bool { return a.Stored && a.DotAt >= heldFrom[a.Recipient] })
 	c.looked(len(stored))
 	if len(stored) < resumes {
 		c.find(verify.Invalid, "", fmt.Sprintf("%d emails of %d planned had a worker that was resumed", len(stored), resumes))
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		if copies := stored[key]; copies != 1 {
-			c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored; its first worker was resumed after the email had been delivered", copies))
+			c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored since the paused worker began its session; that worker was resumed after the email had been delivered", copies))
 		}
 	}
 }

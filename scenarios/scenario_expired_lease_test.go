@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +38,46 @@ func TestResumedWorkersLeaveOneCopyEach(t *testing.T) {
 
 	require.Equal(t, verify.Fail, evaluate(fault)[0].Verdict, "lost altogether")
 	require.Equal(t, verify.Invalid, evaluate(evidence.Fault{Name: faultPaused})[0].Verdict)
+}
+
+// One pause keeps a worker from reading its 250, and the next pause hits the retry of that email.
+func TestResumedWorkerIsNotBlamedForACopyBeforeItsSession(t *testing.T) {
+	t.Parallel()
+	fault := evidence.Fault{Name: faultPaused}
+	var takeovers []evidence.Attempt
+	for i := range resumes {
+		key := fmt.Sprintf("k%d", i)
+		fault.Keys = append(fault.Keys, key)
+		takeovers = append(takeovers, evidence.Attempt{Key: key, Recipient: key + "@shop.test", From: 200, DotAt: 210, To: 220, Stored: true})
+	}
+	copyAt := func(dot int64) evidence.Attempt {
+		return evidence.Attempt{Key: "k3", Recipient: "k3@shop.test", From: dot - 10, DotAt: dot, To: dot + 10, Stored: true}
+	}
+	// Without a body, the mail server does not learn the key.
+	held := evidence.Attempt{Recipient: "k3@shop.test", From: 100, To: 300, Fault: "data:hold"}
+	heldOfOther, dotted := held, held
+	heldOfOther.Recipient = "k4@shop.test"
+	dotted.Key, dotted.DotAt, dotted.Stored = "k3", 290, true
+
+	for name, c := range map[string]struct {
+		attempts []evidence.Attempt
+		fails    bool
+	}{
+		"a copy before the held session":             {[]evidence.Attempt{copyAt(50), held}, false},
+		"a copy before another email's held session": {[]evidence.Attempt{copyAt(50), heldOfOther}, true},
+		"the resumed worker sends the dot":           {[]evidence.Attempt{dotted}, true},
+		"it sends the dot after an earlier copy":     {[]evidence.Attempt{copyAt(50), dotted}, true},
+		"it sends the email in a new session":        {[]evidence.Attempt{held, copyAt(400)}, true},
+		"a second copy during the pause":             {[]evidence.Attempt{held, copyAt(150)}, true},
+	} {
+		history := &evidence.History{Faults: []evidence.Fault{fault}, Attempts: slices.Concat(c.attempts, takeovers)}
+		found := runChecks(history, nil, "expired-lease-sends-nothing")
+		if !c.fails {
+			require.Empty(t, found, name)
+			continue
+		}
+		require.Len(t, found, 1, name)
+		require.Equal(t, verify.Fail, found[0].Verdict, name)
+		require.Equal(t, "k3", found[0].Key, name)
+	}
 }
