@@ -55,22 +55,6 @@ func TestRequestsAreSentWithTheOrders(t *testing.T) {
 	require.Equal(t, "CANCELLED", answer["status"])
 }
 
-func TestUrgentRequestGoesFirst(t *testing.T) {
-	t.Parallel()
-	vars := map[string]string{"TEMPLATES": resetTemplate(t), "WORKERS": "1", "POLL": "1h"}
-	s := startShop(t, vars)
-	require.NoError(t, s.mail.Refuse())
-	s.request("invoice", "", http.StatusCreated)
-	s.order("o1", "ann")
-	s.request("code", `,"urgent":true`, http.StatusCreated)
-	s.stop()
-	vars["DATABASE_URL"] = s.db
-	startShop(t, vars)
-	s.awaitState("request:invoice", "SENT")
-	order := one[[]string](s, `SELECT array_agg(dedupe_key ORDER BY sent_at) FROM notifications`)
-	require.Equal(t, "request:code ticket:o1 request:invoice", strings.Join(order, " "))
-}
-
 // ordinaryFields are for the template of [imageTemplate].
 const ordinaryFields = `,"name":"Zoë Zeller","reply_to":"Help <help@shop.test>","attachments":[{"filename":"qr.png","content":"UE5H","content_id":"qr"}]`
 

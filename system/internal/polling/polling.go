@@ -40,7 +40,7 @@ const (
 // Config of a loop.
 type Config struct {
 	Workers, MaxWorkers, SlowSends int
-	Types                          []contract.MailType
+	Types                          []contract.MailType // by priority, the highest first
 	// Claimable is [delivery.Store.Claimable].
 	Claimable func(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]delivery.Row, error)
 	// ClaimEach returns the claims that it has won. Calls come one at a time.
@@ -128,6 +128,7 @@ func (l *Loop) Run(ctx, attempts context.Context, w *worker.Worker) {
 	}
 }
 
+// read returns the due rows by priority, because the lane may start a row before the next one is offered.
 func (l *Loop) read(ctx context.Context) (rows []delivery.Row) {
 	limits, except := l.wanted()
 	if len(limits) == 0 {
@@ -140,6 +141,9 @@ func (l *Loop) read(ctx context.Context) (rows []delivery.Row) {
 	if err != nil { // ctx has ended
 		return nil
 	}
+	slices.SortStableFunc(rows, func(a, b delivery.Row) int {
+		return slices.Index(l.cfg.Types, a.Type) - slices.Index(l.cfg.Types, b.Type)
+	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, row := range rows {
