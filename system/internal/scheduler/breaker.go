@@ -58,6 +58,8 @@ type failure struct {
 	// breaker has not tripped, and no working primary has refused the same email.
 	isIndependent bool
 	ofDial        bool
+	// countsLate is true for a deferral that counts only now, because another provider has accepted the email.
+	countsLate bool
 }
 
 // run is the consecutive failures at a breaker since its last success. The zero value means no failure.
@@ -93,8 +95,10 @@ func (b *breaker) fail(now time.Duration, f failure, source string) {
 	}
 	b.failure = f
 	b.failedAt = now
-	b.probedAt = max(b.probedAt, f.began) // old dials that time out must not delay the next probe
-	if !f.ofDial || f.result == LoginRejected {
+	// Old dials that time out must not delay the next probe, and nor must old deferrals that a slow backup confirms.
+	b.probedAt = max(b.probedAt, f.began)
+	mayBeOld := f.ofDial || f.countsLate
+	if !mayBeOld || f.result == LoginRejected {
 		b.probedAt = now
 	}
 	isNew := source != "" && !slices.Contains(b.sources, source)

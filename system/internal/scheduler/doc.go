@@ -46,7 +46,8 @@
 // 30 s after a rejected login, a rejected campaign or lost replies, and otherwise to 4 s. The probe is a login if the
 // failure came before a recipient was named. Otherwise the probe is the entry that is least likely to fail for a reason
 // of its own, even if a backup has capacity. An email that may already have arrived is not used as a probe while another
-// provider may take it.
+// provider may take it. If a probe fails and nothing was accepted since the first failure, the connections from before
+// that failure are closed.
 //
 // # Refusals
 //

@@ -140,6 +140,27 @@ func (a *attempt) releaseNextProbe() {
 	}
 }
 
+// closeOlderConnections lets the next probe use a new connection, if this probe has failed and the provider has accepted
+// nothing since the failures began. A server may refuse only the sessions that were open at that time, and the probes
+// would otherwise try them one by one.
+func (a *attempt) closeOlderConnections() {
+	u := a.upstream
+	tripped := u.health.trippedBreakers(a.entry)
+	hasSessions := u.Lane.LoginProbes
+	if !a.isProbe || !hasSessions || len(tripped) == 0 || u.health.breaker.succeededAt > tripped[0].since {
+		return
+	}
+	isOlder := func(c *Connection) bool { return c.dialledAt < tripped[0].since }
+	for _, c := range slices.Clone(u.idle) {
+		if isOlder(c) {
+			c.close()
+		}
+	}
+	if isOlder(a.connection) {
+		a.connection.ended = true
+	}
+}
+
 // isSparedProbes reports that a probe could give the customer yet another copy, and that another provider may take the email.
 func (e *Entry) isSparedProbes(u *Upstream) bool {
 	if !e.MayHaveArrived {

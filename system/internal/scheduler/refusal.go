@@ -71,6 +71,7 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 		u.weighSuccess(a)
 	default:
 		record.Blamed = u.weighFailure(a)
+		a.closeOlderConnections()
 		past = u.health.recipients[e.Recipient]
 	}
 	if reply.Refused {
@@ -133,6 +134,7 @@ func (u *Upstream) weighDeferral(e *Entry, f failure) {
 	if first := e.firstUpstream(); first != nil && first != u && first.health.hasFailed() {
 		u.health.fail(e, f)
 	} else if st := &e.refusalStates[u.index]; st.deferral == nil {
+		f.countsLate = true
 		st.deferral = &f
 	}
 }

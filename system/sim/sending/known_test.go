@@ -328,6 +328,19 @@ func TestKnownDefects(t *testing.T) {
 			},
 			Behaviours: []behaviour{always(primary, atData, "a14@d14.test", "421 4.7.0 mail.test Error: too many errors")},
 		},
+		"a slow backup confirms old deferrals while the primary works again": {
+			Processes: 2, Backup: true, StatedRate: [2]float64{backup: 1},
+			Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, At: 89 * sec, Every: 10 * ms, Emails: 400, Domains: 5}},
+			Behaviours: []behaviour{{From: 89500 * ms, Until: 109500 * ms, Action: replies, Stage: atRcpt, Reply: "451 Temporary service failure"}},
+		},
+		"many open sessions are throttled for good, and new ones work": {
+			StatedRate: [2]float64{primary: 5},
+			Customers:  []group{burst("a", 0, 1, 1), {Name: "code", Type: contract.Urgent, At: 30 * sec, Emails: 400, Domains: 1}},
+			Behaviours: []behaviour{
+				{From: 500 * ms, Until: forever, Action: delays, Stage: atAuth, Delay: 3 * sec},
+				{From: 75 * sec, Until: 75 * sec, Action: spoils, Stage: atMail, Reply: "454 Temporary service failure"},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
