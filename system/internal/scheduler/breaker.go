@@ -17,7 +17,7 @@ const (
 	// throttlesFailAfter is how long throttles must last before operators are told that the provider has failed.
 	throttlesFailAfter = 15 * time.Second
 	// oneDomainFailsAfter is the same delay for other failures, if they hit too few domains to trip the provider's
-	// breaker.
+	// breaker. It counts from the third recipient's failure, because the first one may be from before a lull.
 	oneDomainFailsAfter = 5 * time.Second
 )
 
@@ -70,6 +70,7 @@ type run struct {
 	tripped             bool
 
 	since, failedAt, trippedAt time.Duration
+	suspectedAt                time.Duration // when independentFailures reached failuresToTrip
 	probedAt                   time.Duration // the last failure, or the start of the last probe
 }
 
@@ -92,6 +93,9 @@ func (b *breaker) fail(now time.Duration, f failure, source string) {
 	}
 	if f.isIndependent {
 		b.independentFailures++
+		if b.independentFailures == failuresToTrip {
+			b.suspectedAt = now
+		}
 	}
 	b.failure = f
 	b.failedAt = now
@@ -159,7 +163,7 @@ func (h *health) hasFailed() bool {
 	if b.result.isLimit() { // another process may be using the limit
 		return (b.tripped || b.independentFailures >= failuresToTrip) && b.failedAt >= b.since+throttlesFailAfter
 	}
-	return b.tripped || (b.independentFailures >= failuresToTrip && h.s.reachedOrSetTimer(b.since+oneDomainFailsAfter))
+	return b.tripped || (b.independentFailures >= failuresToTrip && h.s.reachedOrSetTimer(b.suspectedAt+oneDomainFailsAfter))
 }
 
 // fail counts the failure of an email against its domain, and against the provider if the failure is independent or

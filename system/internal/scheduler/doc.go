@@ -40,7 +40,7 @@
 //     cannot trip the backup's breaker.
 //   - A success or a permanent rejection closes a breaker. So do two minutes without a failure or an overdue reply.
 //   - Operators are told that a provider has failed when its breaker trips, or when three recipients of one domain have
-//     failed and nothing was accepted for 5 s. Throttles must last for 15 s.
+//     failed and nothing is accepted in the next 5 s. Throttles must last for 15 s.
 //
 // A tripped breaker lets one probe through after each [pause] (probes.go). The pause grows to 2 s after throttles, to
 // 30 s after a rejected login, a rejected campaign or lost replies, and otherwise to 4 s. The probe is a login if the

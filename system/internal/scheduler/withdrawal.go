@@ -95,8 +95,16 @@ func (u *Upstream) hasConnection() bool {
 }
 
 // noteFailedDial counts even a dial that the breaker takes for a limit of connections: a process without a connection
-// cannot send, whatever the cause.
+// cannot send, whatever the cause. While the breaker is tripped, one lane probes for all, so its dial counts for all.
 func (u *Upstream) noteFailedDial(f failure) {
+	for _, other := range u.health.upstreams {
+		if other == u || u.health.breaker.tripped {
+			other.countFailedDial(f)
+		}
+	}
+}
+
+func (u *Upstream) countFailedDial(f failure) {
 	if u.hasConnection() || f.result == Throttled || f.began < u.connectedAt {
 		return
 	}

@@ -35,11 +35,22 @@ func gapCases() map[string]gapCase {
 	atLimit := newGapCase(falseAlarm, behaviour{Until: forever, Action: resets, Stage: atGreeting, MaxConnections: 1})
 	atLimit.servers[primary].limitedAt = []time.Duration{gapAt - sec}
 
-	lostReplies := newGapCase(falseAlarm)
+	threeFailed := newGapCase(falseAlarm)
 	for range 3 {
-		lost := &attempt{span: instant(gapAt), dotAt: gapAt, cause: behaviour{Action: resets}}
-		lostReplies.servers[primary].attempts = append(lostReplies.servers[primary].attempts, lost)
+		failed := &attempt{span: instant(gapAt - 5*sec), process: 2, email: &email{}}
+		threeFailed.servers[primary].attempts = append(threeFailed.servers[primary].attempts, failed)
 	}
+
+	behindDomain := newGapCase(lateEmail,
+		behaviour{Until: forever, Action: resets, Stage: atData, Only: "@d1.test"},
+		behaviour{Server: backup, Until: forever, Action: replies, Stage: atDot, MaxEmails: 5, Window: sec})
+	for range 40 {
+		behindDomain.emails = append(behindDomain.emails, &email{recipient: "a1@d1.test", changed: gapAt + sec})
+	}
+
+	hangsForOne := behaviour{Until: forever, Action: hangs, Stage: atGreeting, Process: 2}
+	heldByBroken := newGapCase(lateEmail, behaviour{Until: forever, Action: resets, Stage: atGreeting, MaxConnections: 1}, hangsForOne)
+	heldByBroken.servers[primary].silences = []*silence{{span{0, gapAt + sec}, "", hangsForOne}}
 
 	dialsHang := newGapCase(lateEmail)
 	dialsHang.violation.server = backup
@@ -52,7 +63,7 @@ func gapCases() map[string]gapCase {
 	olderSession.servers[primary].attempts = []*attempt{{span: span{0, gapAt - sec}, accepted: true}}
 
 	return map[string]gapCase{
-		"a late email while new connections hang":     dialsHang,
+		"a late email while new connections fail":     dialsHang,
 		"many logins after an older session succeeds": olderSession,
 		"a process that reaches only the backup": newGapCase(lateEmail,
 			refusedDials.of(2, 0, forever),
@@ -67,7 +78,9 @@ func gapCases() map[string]gapCase {
 		"a false alarm after refused sessions": newGapCase(falseAlarm,
 			behaviour{From: gapAt - sec, Until: gapAt - sec, Action: spoils, Stage: atMail},
 			behaviour{Until: forever, Action: delays, Stage: atAuth, Delay: 3 * sec}),
-		"a false alarm when a burst begins with lost replies": lostReplies,
+		"a false alarm after three failed recipients":          threeFailed,
+		"a late email behind a domain that one provider fails": behindDomain,
+		"a broken process holds the permitted connections":     heldByBroken,
 		"many attempts over one shared connection": newGapCase(manyAttempts,
 			behaviour{Until: forever, Action: resets, Stage: atGreeting, MaxConnections: 1},
 			behaviour{Until: forever, Action: replies, Stage: atRcpt, Only: gapRecipient, Reply: "421 4.7.0 Try again later"}),
@@ -106,15 +119,21 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"a late email after silence", "a client that waited", func(w *world) { w.servers[primary].silences = nil }},
 		{"a late email at a slow provider", "10 s", func(w *world) { w.Behaviours[0].Delay = 3 * sec }},
 		{"a late email at a slow provider", "its domain", func(w *world) { w.Behaviours[0].Only = "@d1.test" }},
-		{"a late email while new connections hang", "an acceptance", func(w *world) { w.servers[primary].attempts[0].accepted = false }},
-		{"a late email while new connections hang", "a dial", func(w *world) { w.servers[primary].silences[0].cause.Stage = atRcpt }},
-		{"a late email while new connections hang", "time left", func(w *world) { w.backupAfter = sec }},
+		{"a late email while new connections fail", "an acceptance", func(w *world) { w.servers[primary].attempts[0].accepted = false }},
+		{"a late email while new connections fail", "a dial", func(w *world) { w.servers[primary].silences[0].cause.Stage = atRcpt }},
+		{"a late email while new connections fail", "time left", func(w *world) { w.backupAfter = sec }},
 		{"many logins after an older session succeeds", "an older one", func(w *world) { w.servers[primary].attempts[0].from = 2 * sec }},
 		{"a false alarm at a limit", "a refusal", func(w *world) { w.servers[primary].limitedAt = nil }},
 		{"a false alarm after refused sessions", "a slow login", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
-		{"a false alarm when a burst begins with lost replies", "a lull", func(w *world) {
-			w.servers[primary].attempts = append(w.servers[primary].attempts, &attempt{span: instant(gapAt - 2*sec), accepted: true})
+		{"a false alarm after three failed recipients", "a lull", func(w *world) {
+			accepted := &attempt{span: instant(gapAt - 2*sec), process: 2, accepted: true}
+			w.servers[primary].attempts = append(w.servers[primary].attempts, accepted)
 		}},
+		{"a false alarm after three failed recipients", "one process", func(w *world) { w.servers[primary].attempts[0].process = 1 }},
+		{"a false alarm after three failed recipients", "5 s", func(w *world) { w.servers[primary].attempts[0].from += sec }},
+		{"a late email behind a domain that one provider fails", "a backlog", func(w *world) { w.emails = w.emails[1:] }},
+		{"a late email behind a domain that one provider fails", "a limited backup", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
+		{"a broken process holds the permitted connections", "all of them", func(w *world) { w.Behaviours[0].MaxConnections = 2 }},
 		{"many attempts over one shared connection", "a second process", func(w *world) { w.Processes = 1 }},
 		{"many attempts over one shared connection", "a 421", func(w *world) { w.Behaviours[1].Reply = milterIsGone }},
 	} {

@@ -20,10 +20,12 @@ var gaps = []gap{
 	{"low throughput at a process that reaches only the backup", lowThroughput, (*world).reachesOnlyBackup},
 	{"a late email after silence", lateEmail, (*world).followsSilence},
 	{"a late email at a slow provider", lateEmail, (*world).meetsSlowCommand},
-	{"a late email while new connections hang", lateEmail, (*world).staysOnOpenConnections},
+	{"a late email while new connections fail", lateEmail, (*world).staysOnOpenConnections},
+	{"a late email behind a domain that one provider fails", lateEmail, (*world).waitsBehindFailingDomain},
+	{"a broken process holds the permitted connections", lateEmail, (*world).losesConnectionsToBrokenProcess},
 	{"a false alarm at a limit", falseAlarm, (*world).meetsLimit},
 	{"a false alarm after refused sessions", falseAlarm, (*world).followsRefusedSessions},
-	{"a false alarm when a burst begins with lost replies", falseAlarm, (*world).beginsWithLostReplies},
+	{"a false alarm after three failed recipients", falseAlarm, (*world).followsThreeFailedRecipients},
 	{"many attempts over one shared connection", manyAttempts, (*world).sharesOneConnection},
 	{"many logins after an older session succeeds", manyLogins, (*world).followsOlderSession},
 }
@@ -64,12 +66,15 @@ func (w *world) anyCause(v violation, matches func(behaviour) bool) bool {
 	return slices.ContainsFunc(w.Behaviours, func(b behaviour) bool { return b.during(v.lately()) && matches(b) })
 }
 
-// isImpaired reports that a server has lately refused the violation's email, was limited or was slow. Nothing excuses an email that
-// is late for a server without any of this.
+// isImpaired reports that a server has lately refused the violation's email or its open sessions, was limited or slow,
+// or still owed the reply to a final dot. Nothing excuses an email that is late for a server without any of this.
 func (w *world) isImpaired(v violation, server int) bool {
-	return w.StatedRate[server] > 0 || w.anyCause(v, func(b behaviour) bool {
+	owesReply := slices.ContainsFunc(w.servers[server].attempts, func(a *attempt) bool {
+		return a.unanswered() && a.dotAt+maxSilence < v.from && v.from < a.to
+	})
+	return w.StatedRate[server] > 0 || owesReply || w.anyCause(v, func(b behaviour) bool {
 		isSlow := b.Action == delays && b.Delay > sec
-		hinders := b.isTrouble() || b.isLimit() || isSlow
+		hinders := b.isTrouble() || b.isLimit() || b.Action == spoils || isSlow
 		isConcerned := v.email == nil || b.concerns(v.email.recipient)
 		return b.Server == server && isConcerned && hinders
 	})
@@ -105,14 +110,54 @@ func (w *world) meetsSlowCommand(v violation) bool {
 }
 
 // staysOnOpenConnections: the backup would have taken the email, but the primary went on accepting over its open
-// connections. It left new ones waiting, as a server at its limit of connections does.
+// connections. It left new ones waiting or ended them without a reply, as a server at its limit of connections does.
 func (w *world) staysOnOpenConnections(v violation) bool {
+	ofDial := []stage{atGreeting, atEHLO, atAuth}
 	dialHung := slices.ContainsFunc(w.servers[primary].silences, func(s *silence) bool {
-		return s.overlaps(v.span) && slices.Contains([]stage{atGreeting, atEHLO, atAuth}, s.cause.Stage)
+		return s.overlaps(v.span) && slices.Contains(ofDial, s.cause.Stage)
+	})
+	dialEnded := slices.ContainsFunc(w.Behaviours, func(b behaviour) bool {
+		endsDials := b.Action == blocks || (b.Action == resets && slices.Contains(ofDial, b.Stage))
+		return b.Server == primary && b.during(v.span) && endsDials && !b.isLimit()
 	})
 	accepted := slices.ContainsFunc(w.servers[primary].attempts, func(a *attempt) bool { return a.accepted && a.overlaps(v.span) })
 	isBeforeBackupAfter := v.from < v.email.requested+w.backupAfter
-	return v.server == backup && dialHung && accepted && isBeforeBackupAfter
+	return v.server == backup && (dialHung || dialEnded) && accepted && isBeforeBackupAfter
+}
+
+// waitsBehindFailingDomain: the provider that would have taken the email fails another domain, whose backlog is ahead of
+// the email, and the other provider is in no state to drain that backlog.
+func (w *world) waitsBehindFailingDomain(v violation) bool {
+	const backlog = 40 // what one notifyd prefetches
+	hasBacklog := w.anyCause(v, func(b behaviour) bool {
+		if b.Server != v.server || !b.isTrouble() || b.concerns(v.email.recipient) {
+			return false
+		}
+		ahead := 0
+		for _, e := range w.emails {
+			goesFirst := e.rank() < v.email.rank() || (e.rank() == v.email.rank() && e.requested <= v.email.requested)
+			waits := e.requested <= v.from && (!e.status().Settled() || e.changed > v.from)
+			if b.concerns(e.recipient) && goesFirst && waits {
+				ahead++
+			}
+		}
+		return ahead >= backlog
+	})
+	return hasBacklog && w.Backup && w.isImpaired(v, primary+backup-v.server)
+}
+
+// losesConnectionsToBrokenProcess: the provider limits its connections, and counts those that it leaves hanging for one
+// process.
+func (w *world) losesConnectionsToBrokenProcess(v violation) bool {
+	hanging := 0
+	for _, s := range w.servers[v.server].silences {
+		if s.cause.isOfOneProcess() && s.overlaps(v.span) {
+			hanging++
+		}
+	}
+	return w.anyCause(v, func(b behaviour) bool {
+		return b.Server == v.server && b.MaxConnections > 0 && hanging >= b.MaxConnections
+	})
 }
 
 // meetsLimit: the accused provider has refused requests above its limit of the rate or of connections.
@@ -129,19 +174,33 @@ func (w *world) followsRefusedSessions(v violation) bool {
 	return refused && slowLogin
 }
 
-// beginsWithLostReplies: the accused provider has just lost several replies, and had accepted nothing for a while.
-func (w *world) beginsWithLostReplies(v violation) bool {
-	const several = 3
-	lost := 0
-	for _, a := range w.servers[v.server].attempts {
-		if a.accepted && a.to >= v.from-aftermath && a.to < v.from-sec {
-			return false
+// followsThreeFailedRecipients: one process has had failures for three recipients at the accused provider, and has then
+// had no email accepted there for 5 s.
+func (w *world) followsThreeFailedRecipients(v violation) bool {
+	const (
+		recipients = 3
+		patience   = 5 * sec
+		memory     = 2 * time.Minute
+	)
+	for process := 1; process <= w.Processes; process++ {
+		own := slices.DeleteFunc(slices.Clone(w.servers[v.server].attempts), func(a *attempt) bool { return a.process != process })
+		since := v.from - memory
+		for _, a := range own {
+			if a.accepted && a.to < v.from-sec { // a gauge or an alert shows a failure up to a second later
+				since = max(since, a.from)
+			}
 		}
-		if a.unanswered() && a.to >= v.from-sec && a.to <= v.to {
-			lost++
+		failed := map[*email]bool{}
+		for _, a := range own {
+			if !a.accepted && a.from >= since && a.from <= v.from-patience {
+				failed[a.email] = true
+			}
+		}
+		if len(failed) >= recipients {
+			return true
 		}
 	}
-	return lost >= several
+	return false
 }
 
 // sharesOneConnection: several processes have one connection, which a 421 for this recipient alone keeps closing.

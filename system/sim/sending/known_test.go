@@ -341,6 +341,26 @@ func TestKnownDefects(t *testing.T) {
 				{From: 75 * sec, Until: 75 * sec, Action: spoils, Stage: atMail, Reply: "454 Temporary service failure"},
 			},
 		},
+		"one domain has failed before a lull, and fails again as a burst begins": {
+			StatedRate: [2]float64{primary: 1}, Backup: true, Customers: []group{burst("a", 0, 1, 1), {Name: "z", Type: contract.Urgent, At: 35 * sec, Emails: 100, Domains: 5}},
+			Behaviours: []behaviour{
+				always(primary, atDot, "@d0.test", "550 The from address does not match a verified Sender Identity."),
+				{Server: backup, Until: forever, Action: hangs, Stage: atMail},
+			},
+		},
+		"the primary rejects all new logins, and one process then reaches no provider": {
+			Processes: 3, Backup: true, StatedRate: [2]float64{backup: 14},
+			Customers: []group{
+				{Name: "a", Type: contract.TicketConfirmation, Every: 5 * sec, Emails: 30, Domains: 1000},
+				{Name: "b", Type: contract.Urgent, Emails: 60, Domains: 1},
+			},
+			Behaviours: []behaviour{
+				{From: 500 * ms, Until: forever, Action: replies, Stage: atAuth, Reply: "451 Authentication failed: Maximum credits exceeded"},
+				{Until: 5 * sec, Action: replies, Stage: atMail, MaxEmails: 14, Window: sec, Reply: "450 4.7.1 Error: too much mail from 192.0.2.1"},
+				{From: 2 * sec, Until: forever, Action: hangs, Stage: atGreeting, Process: 3},
+				{Server: backup, From: 2 * sec, Until: forever, Action: hangs, Stage: atGreeting, Process: 3},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
