@@ -88,6 +88,7 @@ func (u *Upstream) Granted(urgent bool) *Entry {
 	u.attempts = append(u.attempts, a)
 	a.permitWait = u.s.now - u.pendingSince
 	a.isProbe = u.health.isTrippedFor(e)
+	u.health.probedLast = a.isProbe
 	a.hasNoAlternative = e.findUpstream(func(other *Upstream) bool { return other != u && !e.wasJustRefused(other) }) == nil
 	return e
 }

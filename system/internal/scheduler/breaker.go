@@ -125,6 +125,8 @@ type health struct {
 	domains   map[string]*breaker // the domains with a failure or a slow attempt
 	quickAt   time.Duration       // when an attempt that was not slow last succeeded
 	latencies latencies
+	// probedLast is true if the latest attempt began as a probe.
+	probedLast bool
 
 	recipients       map[string]history
 	accepted, passed int // accepted emails, and how many of these had been refused before

@@ -47,7 +47,7 @@
 // failure came before a recipient was named. Otherwise the probe is the entry that is least likely to fail for a reason
 // of its own, even if a backup has capacity. An email that may already have arrived is not used as a probe while another
 // provider may take it. If a probe fails and nothing was accepted since the first failure, the connections from before
-// that failure are closed.
+// that failure are closed. Two probes do not follow each other while another entry waits only for a permit.
 //
 // # Refusals
 //

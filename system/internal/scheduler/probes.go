@@ -49,9 +49,18 @@ func (h *health) planProbes() {
 	if (!h.breaker.tripped && len(h.domains) == 0) || probeIsStarting || (h.needsLoginProbe() && h.breaker.tripped) {
 		return
 	}
+	if h.probedLast && slices.ContainsFunc(h.upstreams, (*Upstream).lacksOnlyPermit) {
+		return // under a low rate limit, the probes of a failing domain could otherwise take every permit
+	}
 	for _, t := range h.chooseProbes() {
 		t.upstream.probeEntries = append(t.upstream.probeEntries, t.entry)
 	}
+}
+
+// lacksOnlyPermit reports that an entry is ready, and that the upstream has a connection and capacity for it.
+func (u *Upstream) lacksOnlyPermit() bool {
+	first, _ := u.ready(1)
+	return first != nil && len(u.idle) > 0 && u.freeCapacity() > 0
 }
 
 // planLoginProbe logs in, even before the breaker has tripped, so that a shop with little traffic finds an outage with

@@ -127,7 +127,8 @@ func (u *Upstream) weighFailure(a *attempt) (blamed bool) {
 
 func (u *Upstream) weighDeferral(e *Entry, f failure) {
 	for _, b := range u.health.breakersOf(e) {
-		if b.result != Deferred { // the provider does handle emails
+		// The provider does handle emails. But a session that is logged in already proves nothing about logins.
+		if b.result != Deferred && (b.result != LoginRejected || e.attempt.isProbe) {
 			b.run = run{}
 		}
 	}

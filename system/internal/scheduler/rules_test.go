@@ -480,3 +480,24 @@ func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
 	w.sleep(sec)
 	require.NotEmpty(t, u.dials)
 }
+
+func TestTheProbesOfAThrottledDomainLeavePermitsToOtherEmails(t *testing.T) {
+	w := newWorld(t)
+	l := w.addLane(laneConfig(primary))
+	throttlesOneDomain := failing(Throttled, primary)
+	w.offerMany(l, "bad#@one.test", 100)
+	w.run(6*sec, throttlesOneDomain)
+	w.offerMany(l, "guest@#.test", 5)
+	// A permit comes as rarely as a probe. One comes while the first failed probe has closed the old connections.
+	for range 2*5 + 1 {
+		w.sleep(3 * sec)
+		for _, c := range slices.Clone(w.dials) {
+			w.endDial(c, Accepted)
+		}
+		w.grant(0)
+		for len(w.assignments) > 0 {
+			w.advance(w.assignments[0], throttlesOneDomain)
+		}
+	}
+	require.Equal(t, 5, w.acceptedBy(primary))
+}

@@ -65,6 +65,8 @@ func gapCases() map[string]gapCase {
 	return map[string]gapCase{
 		"a late email while new connections fail":     dialsHang,
 		"many logins after an older session succeeds": olderSession,
+		"many logins at a provider that rejects them slowly": newGapCase(manyLogins,
+			behaviour{Until: forever, Action: delays, Stage: atAuth, Delay: maxSilence}),
 		"a process that reaches only the backup": newGapCase(lateEmail,
 			refusedDials.of(2, 0, forever),
 			behaviour{Server: backup, Until: forever, Action: resets, Stage: atRcpt}),
@@ -74,6 +76,9 @@ func gapCases() map[string]gapCase {
 		"a late email after silence": afterSilence,
 		"a late email at a slow provider": newGapCase(lateEmail,
 			behaviour{Until: forever, Action: delays, Stage: atMail, Delay: maxSilence}),
+		"a throttled domain lowers the learned rate": newGapCase(lateEmail,
+			behaviour{Until: forever, Action: replies, Stage: atMail, MaxEmails: 1, Window: sec},
+			behaviour{Until: forever, Action: replies, Stage: atData, Only: "@d1.test", Reply: "421 4.3.0 Temporary System Problem. Try again later."}),
 		"a false alarm at a limit": atLimit,
 		"a false alarm after refused sessions": newGapCase(falseAlarm,
 			behaviour{From: gapAt - sec, Until: gapAt - sec, Action: spoils, Stage: atMail},
@@ -123,6 +128,9 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"a late email while new connections fail", "a dial", func(w *world) { w.servers[primary].silences[0].cause.Stage = atRcpt }},
 		{"a late email while new connections fail", "time left", func(w *world) { w.backupAfter = sec }},
 		{"many logins after an older session succeeds", "an older one", func(w *world) { w.servers[primary].attempts[0].from = 2 * sec }},
+		{"many logins at a provider that rejects them slowly", "10 s", func(w *world) { w.Behaviours[0].Delay = 3 * sec }},
+		{"a throttled domain lowers the learned rate", "a limit", func(w *world) { w.Behaviours = w.Behaviours[1:] }},
+		{"a throttled domain lowers the learned rate", "learning", func(w *world) { w.StatedRate[primary] = 1 }},
 		{"a false alarm at a limit", "a refusal", func(w *world) { w.servers[primary].limitedAt = nil }},
 		{"a false alarm after refused sessions", "a slow login", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
 		{"a false alarm after three failed recipients", "a lull", func(w *world) {

@@ -22,12 +22,14 @@ var gaps = []gap{
 	{"a late email at a slow provider", lateEmail, (*world).meetsSlowCommand},
 	{"a late email while new connections fail", lateEmail, (*world).staysOnOpenConnections},
 	{"a late email behind a domain that one provider fails", lateEmail, (*world).waitsBehindFailingDomain},
+	{"a throttled domain lowers the learned rate", lateEmail, (*world).sharesRateWithThrottledDomain},
 	{"a broken process holds the permitted connections", lateEmail, (*world).losesConnectionsToBrokenProcess},
 	{"a false alarm at a limit", falseAlarm, (*world).meetsLimit},
 	{"a false alarm after refused sessions", falseAlarm, (*world).followsRefusedSessions},
 	{"a false alarm after three failed recipients", falseAlarm, (*world).followsThreeFailedRecipients},
 	{"many attempts over one shared connection", manyAttempts, (*world).sharesOneConnection},
 	{"many logins after an older session succeeds", manyLogins, (*world).followsOlderSession},
+	{"many logins at a provider that rejects them slowly", manyLogins, (*world).meetsSlowLogin},
 }
 
 // symptom is what a violation shows, if a known gap can show the same.
@@ -146,6 +148,18 @@ func (w *world) waitsBehindFailingDomain(v violation) bool {
 	return hasBacklog && w.Backup && w.isImpaired(v, primary+backup-v.server)
 }
 
+// sharesRateWithThrottledDomain: the provider has a rate limit that nobody has set, and also throttles other recipients
+// at any rate.
+func (w *world) sharesRateWithThrottledDomain(v violation) bool {
+	hasLimit := w.anyCause(v, func(b behaviour) bool { return b.Server == v.server && b.MaxEmails > 0 })
+	throttlesOthers := w.anyCause(v, func(b behaviour) bool {
+		soundsLikeThrottle := strings.HasPrefix(b.Reply, "421") || strings.HasPrefix(b.Reply, "454")
+		isThrottle := soundsLikeThrottle || (b.Reply != "" && meaningOf(b.Reply) == tooFast)
+		return b.Server == v.server && !b.concerns(v.email.recipient) && isThrottle
+	})
+	return hasLimit && throttlesOthers && w.StatedRate[v.server] == 0
+}
+
 // losesConnectionsToBrokenProcess: the provider limits its connections, and counts those that it leaves hanging for one
 // process.
 func (w *world) losesConnectionsToBrokenProcess(v violation) bool {
@@ -217,5 +231,12 @@ func (w *world) followsOlderSession(v violation) bool {
 	s := w.servers[v.server]
 	return len(s.rejectedLogins) > 0 && slices.ContainsFunc(s.attempts, func(a *attempt) bool {
 		return a.accepted && a.from < s.rejectedLogins[0].at && v.lately().overlaps(instant(a.to))
+	})
+}
+
+// meetsSlowLogin: the provider needs so long to reject a login that the dial has counted as timed out before.
+func (w *world) meetsSlowLogin(v violation) bool {
+	return w.anyCause(v, func(b behaviour) bool {
+		return b.Server == v.server && b.Action == delays && b.Delay >= maxSilence && slices.Contains(beforeRecipient, b.Stage)
 	})
 }
