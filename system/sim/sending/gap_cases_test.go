@@ -52,6 +52,18 @@ func gapCases() map[string]gapCase {
 	heldByBroken := newGapCase(lateEmail, behaviour{Until: forever, Action: resets, Stage: atGreeting, MaxConnections: 1}, hangsForOne)
 	heldByBroken.servers[primary].silences = []*silence{{span{0, gapAt + sec}, "", hangsForOne}}
 
+	onOldConnection := func(s symptom) gapCase {
+		c := newGapCase(s, refusedDials.of(2, 0, forever))
+		c.servers[primary].attempts = []*attempt{{span: instant(gapAt), process: 2, accepted: true}}
+		return c
+	}
+
+	blamed := newGapCase(lateEmail)
+	for range 6 {
+		throttled := &attempt{span: instant(gapAt - sec), cause: behaviour{MaxEmails: 1}}
+		blamed.violation.email.attempts = append(blamed.violation.email.attempts, throttled)
+	}
+
 	dialsHang := newGapCase(lateEmail)
 	dialsHang.violation.server = backup
 	dialsHang.backupAfter = time.Hour
@@ -73,7 +85,10 @@ func gapCases() map[string]gapCase {
 		"low throughput at a process that reaches only the backup": newGapCase(lowThroughput,
 			refusedDials.of(2, 0, forever),
 			behaviour{Server: backup, Until: forever, Action: delays, Stage: atDot, Delay: 3 * sec}),
-		"a late email after silence": afterSilence,
+		"a process that has only its old connections":                   onOldConnection(lateEmail),
+		"low throughput at a process that has only its old connections": onOldConnection(lowThroughput),
+		"an email is blamed for a rate limit":                           blamed,
+		"a late email after silence":                                    afterSilence,
 		"a late email at a slow provider": newGapCase(lateEmail,
 			behaviour{Until: forever, Action: delays, Stage: atMail, Delay: maxSilence}),
 		"a throttled domain lowers the learned rate": newGapCase(lateEmail,
@@ -131,6 +146,7 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"many logins at a provider that rejects them slowly", "10 s", func(w *world) { w.Behaviours[0].Delay = 3 * sec }},
 		{"a throttled domain lowers the learned rate", "a limit", func(w *world) { w.Behaviours = w.Behaviours[1:] }},
 		{"a throttled domain lowers the learned rate", "learning", func(w *world) { w.StatedRate[primary] = 1 }},
+		{"a process that has only its old connections", "its email", func(w *world) { w.servers[primary].attempts[0].process = 1 }},
 		{"a false alarm at a limit", "a refusal", func(w *world) { w.servers[primary].limitedAt = nil }},
 		{"a false alarm after refused sessions", "a slow login", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
 		{"a false alarm after three failed recipients", "a lull", func(w *world) {

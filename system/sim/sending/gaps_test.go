@@ -18,11 +18,14 @@ type gap struct {
 var gaps = []gap{
 	{"a process that reaches only the backup", lateEmail, (*world).reachesOnlyBackup},
 	{"low throughput at a process that reaches only the backup", lowThroughput, (*world).reachesOnlyBackup},
+	{"a process that has only its old connections", lateEmail, (*world).hasOnlyOldConnections},
+	{"low throughput at a process that has only its old connections", lowThroughput, (*world).hasOnlyOldConnections},
 	{"a late email after silence", lateEmail, (*world).followsSilence},
 	{"a late email at a slow provider", lateEmail, (*world).meetsSlowCommand},
 	{"a late email while new connections fail", lateEmail, (*world).staysOnOpenConnections},
 	{"a late email behind a domain that one provider fails", lateEmail, (*world).waitsBehindFailingDomain},
 	{"a throttled domain lowers the learned rate", lateEmail, (*world).sharesRateWithThrottledDomain},
+	{"an email is blamed for a rate limit", lateEmail, (*world).isBlamedForLimit},
 	{"a broken process holds the permitted connections", lateEmail, (*world).losesConnectionsToBrokenProcess},
 	{"a false alarm at a limit", falseAlarm, (*world).meetsLimit},
 	{"a false alarm after refused sessions", falseAlarm, (*world).followsRefusedSessions},
@@ -56,6 +59,9 @@ func (w *world) gapOf(v violation) string {
 	}
 	return ""
 }
+
+// ofDial are the stages that only a new connection passes.
+var ofDial = []stage{atGreeting, atEHLO, atAuth}
 
 // aftermath is how long after its end a behaviour may be the cause of a violation.
 const aftermath = maxWait
@@ -91,6 +97,32 @@ func (w *world) reachesOnlyBackup(v violation) bool {
 	return v.server == primary && cutOffFrom(primary) && reachesBackup && w.isImpaired(v, backup)
 }
 
+// hasOnlyOldConnections: one process gets no new connection, and goes on sending over those that it had.
+func (w *world) hasOnlyOldConnections(v violation) bool {
+	return w.anyCause(v, func(b behaviour) bool {
+		hindersDials := b.Action == blocks || slices.Contains(ofDial, b.Stage)
+		stillSends := slices.ContainsFunc(w.servers[v.server].attempts, func(a *attempt) bool {
+			return a.accepted && a.process == b.Process && a.from > b.From && b.during(a.span) && a.overlaps(v.span)
+		})
+		return b.Server == v.server && b.isOfOneProcess() && hindersDials && stillSends
+	})
+}
+
+// isBlamedForLimit: a rate limit has happened to hit the same email so often that the email looked like its cause.
+func (w *world) isBlamedForLimit(v violation) bool {
+	const (
+		refusals   = 6
+		retryDelay = 5 * time.Minute
+	)
+	n := 0
+	for _, a := range v.email.attempts {
+		if a.server == v.server && a.cause.MaxEmails > 0 && a.to <= v.from && a.to > v.from-retryDelay {
+			n++
+		}
+	}
+	return n >= refusals
+}
+
 // followsSilence: a provider has left a client waiting, and would have done so in any process with this email.
 func (w *world) followsSilence(v violation) bool {
 	concernsEmail := func(b behaviour) bool { return !b.isOfOneProcess() && b.concerns(v.email.recipient) }
@@ -114,7 +146,6 @@ func (w *world) meetsSlowCommand(v violation) bool {
 // staysOnOpenConnections: the backup would have taken the email, but the primary went on accepting over its open
 // connections. It left new ones waiting or ended them without a reply, as a server at its limit of connections does.
 func (w *world) staysOnOpenConnections(v violation) bool {
-	ofDial := []stage{atGreeting, atEHLO, atAuth}
 	dialHung := slices.ContainsFunc(w.servers[primary].silences, func(s *silence) bool {
 		return s.overlaps(v.span) && slices.Contains(ofDial, s.cause.Stage)
 	})
@@ -206,7 +237,8 @@ func (w *world) followsThreeFailedRecipients(v violation) bool {
 		}
 		failed := map[*email]bool{}
 		for _, a := range own {
-			if !a.accepted && a.from >= since && a.from <= v.from-patience {
+			hasFailed := !a.accepted || a.to > v.from
+			if hasFailed && a.from >= since && a.from <= v.from-patience {
 				failed[a.email] = true
 			}
 		}
