@@ -135,8 +135,11 @@ func (w *world) followsSilence(v violation) bool {
 	return wasSilent && w.isImpaired(v, v.server)
 }
 
-// meetsSlowCommand: a provider needed so long for one command that it looked silent.
+// meetsSlowCommand: a provider needed so long for one command that it looked silent. That timeout may have cost the
+// email a retry delay, although no server has seen its recipient.
 func (w *world) meetsSlowCommand(v violation) bool {
+	const retryDelay = time.Minute
+	v.from = max(v.email.requested, v.from-retryDelay)
 	wasSlow := w.anyCause(v, func(b behaviour) bool {
 		return b.Action == delays && b.Delay >= maxSilence && b.concerns(v.email.recipient)
 	})
