@@ -96,11 +96,15 @@ const handOverTime = 20 * sec
 // checkThroughput compares a run with that of the healthy processes alone.
 func (j *judgement) checkThroughput(alone *world) {
 	j.applied[noDrag]++
+	behindSince := sec // the counts are totals, so a shortfall can outlast its cause
 	for t := sec; t <= alone.end && t+handOverTime <= j.end; t += sec {
 		want := alone.arrivedBy(t)
 		got := j.arrivedBy(t + handOverTime)
+		if got >= want {
+			behindSince = t + sec
+		}
 		if got < want*95/100 {
-			v := violation{property: noDrag, symptom: lowThroughput, span: span{t, t + handOverTime}, server: primary}
+			v := violation{property: noDrag, symptom: lowThroughput, span: span{behindSince, t + handOverTime}, server: primary}
 			j.add(v, "%d emails have arrived at %s, and without the broken process %d at %s", got, t+handOverTime, want, t)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
 )
 
 // gapCase is the evidence of a run with one violation at the primary.
@@ -64,6 +66,10 @@ func gapCases() map[string]gapCase {
 		blamed.violation.email.attempts = append(blamed.violation.email.attempts, throttled)
 	}
 
+	outlasts := newGapCase(endlessRetries, behaviour{Until: forever, Action: replies, Stage: atRcpt, Reply: milterIsGone})
+	outlasts.violation.email.mailType = contract.Marketing
+	outlasts.violation.email.attempts = []*attempt{{span: instant(sec)}}
+
 	dialsHang := newGapCase(lateEmail)
 	dialsHang.violation.server = backup
 	dialsHang.backupAfter = time.Hour
@@ -87,6 +93,7 @@ func gapCases() map[string]gapCase {
 			behaviour{Server: backup, Until: forever, Action: delays, Stage: atDot, Delay: 3 * sec}),
 		"a process that has only its old connections":                   onOldConnection(lateEmail),
 		"low throughput at a process that has only its old connections": onOldConnection(lowThroughput),
+		"a refused email outlasts its campaign":                         outlasts,
 		"an email is blamed for a rate limit":                           blamed,
 		"a late email after silence":                                    afterSilence,
 		"a late email at a slow provider": newGapCase(lateEmail,
@@ -147,6 +154,9 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"a throttled domain lowers the learned rate", "a limit", func(w *world) { w.Behaviours = w.Behaviours[1:] }},
 		{"a throttled domain lowers the learned rate", "learning", func(w *world) { w.StatedRate[primary] = 1 }},
 		{"a process that has only its old connections", "its email", func(w *world) { w.servers[primary].attempts[0].process = 1 }},
+		{"a refused email outlasts its campaign", "the campaign's end", func(w *world) {
+			w.servers[primary].attempts = []*attempt{{span: instant(gapAt), accepted: true, email: &email{mailType: contract.Marketing}}}
+		}},
 		{"a false alarm at a limit", "a refusal", func(w *world) { w.servers[primary].limitedAt = nil }},
 		{"a false alarm after refused sessions", "a slow login", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
 		{"a false alarm after three failed recipients", "a lull", func(w *world) {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"mailproof/system/contract"
 )
 
 // gap is a kind of violation that the product is known to have. Its predicate names the cause, so that another defect
@@ -33,6 +35,7 @@ var gaps = []gap{
 	{"many attempts over one shared connection", manyAttempts, (*world).sharesOneConnection},
 	{"many logins after an older session succeeds", manyLogins, (*world).followsOlderSession},
 	{"many logins at a provider that rejects them slowly", manyLogins, (*world).meetsSlowLogin},
+	{"a refused email outlasts its campaign", endlessRetries, (*world).outlastsCampaign},
 }
 
 // symptom is what a violation shows, if a known gap can show the same.
@@ -45,6 +48,7 @@ const (
 	falseAlarm
 	manyAttempts
 	manyLogins
+	endlessRetries
 )
 
 // gapOf returns the name of the first gap that explains a violation, or "".
@@ -102,7 +106,7 @@ func (w *world) hasOnlyOldConnections(v violation) bool {
 	return w.anyCause(v, func(b behaviour) bool {
 		hindersDials := b.Action == blocks || slices.Contains(ofDial, b.Stage)
 		stillSends := slices.ContainsFunc(w.servers[v.server].attempts, func(a *attempt) bool {
-			return a.accepted && a.process == b.Process && a.from > b.From && b.during(a.span) && a.overlaps(v.span)
+			return a.accepted && a.process == b.Process && a.from > b.From && b.during(a.span) && a.overlaps(v.lately())
 		})
 		return b.Server == v.server && b.isOfOneProcess() && hindersDials && stillSends
 	})
@@ -274,4 +278,18 @@ func (w *world) meetsSlowLogin(v violation) bool {
 	return w.anyCause(v, func(b behaviour) bool {
 		return b.Server == v.server && b.Action == delays && b.Delay >= maxSilence && slices.Contains(beforeRecipient, b.Stage)
 	})
+}
+
+// outlastsCampaign: a marketing email is still refused, and no other one has passed since its first refusals. The emails
+// of other lanes do not count against it.
+func (w *world) outlastsCampaign(v violation) bool {
+	if v.email.mailType != contract.Marketing || len(v.email.attempts) <= w.enoughRefusals() {
+		return false
+	}
+	since := v.email.attempts[w.enoughRefusals()].from
+	campaignGoesOn := slices.ContainsFunc(w.servers[v.server].attempts, func(a *attempt) bool {
+		return a.accepted && a.email.mailType == contract.Marketing && a.from > since
+	})
+	isRefused := w.anyCause(v, func(b behaviour) bool { return b.Server == v.server && b.Reply != "" && b.concerns(v.email.recipient) })
+	return isRefused && !campaignGoesOn
 }

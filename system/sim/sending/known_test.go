@@ -361,6 +361,18 @@ func TestKnownDefects(t *testing.T) {
 				{Server: backup, From: 2 * sec, Until: forever, Action: hangs, Stage: atGreeting, Process: 3},
 			},
 		},
+		"the logins of one process are rejected, and its older sessions get deferrals": {
+			Processes: 2, Customers: []group{{Name: "a", Type: contract.TicketConfirmation, Every: 10 * ms, Emails: 400, Domains: 1}},
+			NoSuchUser: []string{"a148@d0.test"},
+			Behaviours: []behaviour{
+				{Until: 20 * sec, Action: replies, Stage: atMail, MaxEmails: 5, Window: sec, Reply: rateLimit(primary, 5).Reply},
+				{From: 5 * sec, Until: forever, Action: replies, Stage: atDot, Reply: "451 4.3.0 Error: queue file write error"},
+				{From: 35 * sec, Until: forever, Action: replies, Stage: atRcpt, MaxEmails: 5, Window: sec, Reply: tooManyRcpts},
+				{Until: forever, Action: delays, Stage: atDot, Delay: 200 * ms},
+				{Until: time.Minute, Action: delays, Stage: atData, Delay: 15 * sec},
+				{From: 500 * ms, Until: forever, Action: replies, Stage: atAuth, Process: 2, Reply: "535 Authentication Credentials Invalid"},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},

@@ -255,12 +255,14 @@ func (j *judgement) checkEffort(e *email) {
 			j.violated(effort, e, "it is given up at %s, before its %d attempts and their delays", e.changed, j.maxAttempts)
 		}
 	}
-	// Each process needs evidence of its own, and sees only the emails that it has sent.
-	enough := 4 * j.maxAttempts * j.Processes
-	if j.end >= longestRun && !e.status().Settled() && j.refusedWhileOthersPass(e) > enough {
-		j.violated(effort, e, "it is always refused while others pass, and does not end")
+	if j.end >= longestRun && !e.status().Settled() && j.refusedWhileOthersPass(e) > j.enoughRefusals() {
+		v := violation{property: effort, email: e, symptom: endlessRetries, span: instant(j.end), server: primary}
+		j.add(v, "it is always refused while others pass, and does not end")
 	}
 }
+
+// enoughRefusals should end an email. Each process needs evidence of its own, and sees only the emails that it has sent.
+func (w *world) enoughRefusals() int { return 4 * w.maxAttempts * w.Processes }
 
 // refusedWhileOthersPass counts the primary's refusals since whose predecessor it has accepted another email.
 func (j *judgement) refusedWhileOthersPass(e *email) (n int) {
