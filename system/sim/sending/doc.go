@@ -34,6 +34,8 @@
 //	make simulate SCHEDULE='{…}'    one schedule, as a failure has printed it
 //	make simulate-census            violations, exemptions and waits of 5,000 fixed schedules, three runs of each
 //
+// The JSON has the fields of the type schedule (schedule_test.go), with times in nanoseconds.
+//
 // A violation that a row of the table gaps explains is counted and printed, and fails a search only above the recorded
 // rate (rate_test.go). ARGS=-show-gaps also describes it. Any other violation is a failure, and so is each one of safety.
 //

@@ -66,7 +66,8 @@ func gapCases() map[string]gapCase {
 		blamed.violation.email.attempts = append(blamed.violation.email.attempts, throttled)
 	}
 
-	outlasts := newGapCase(endlessRetries, behaviour{Until: forever, Action: replies, Stage: atRcpt, Reply: milterIsGone})
+	outlasts := newGapCase(endlessRetries,
+		behaviour{Until: forever, Action: replies, Stage: atRcpt, Reply: "554 5.7.1 <{to}>: Relay access denied"})
 	outlasts.violation.email.mailType = contract.Marketing
 	outlasts.violation.email.attempts = []*attempt{{span: instant(sec)}}
 
@@ -157,6 +158,7 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"a refused email outlasts its campaign", "the campaign's end", func(w *world) {
 			w.servers[primary].attempts = []*attempt{{span: instant(gapAt), accepted: true, email: &email{mailType: contract.Marketing}}}
 		}},
+		{"a refused email outlasts its campaign", "a free refusal", func(w *world) { w.Behaviours[0].Reply = milterIsGone }},
 		{"a false alarm at a limit", "a refusal", func(w *world) { w.servers[primary].limitedAt = nil }},
 		{"a false alarm after refused sessions", "a slow login", func(w *world) { w.Behaviours = w.Behaviours[:1] }},
 		{"a false alarm after three failed recipients", "a lull", func(w *world) {

@@ -191,11 +191,13 @@ func (w *world) waitsBehindFailingDomain(v violation) bool {
 func (w *world) sharesRateWithThrottledDomain(v violation) bool {
 	hasLimit := w.anyCause(v, func(b behaviour) bool { return b.Server == v.server && b.MaxEmails > 0 })
 	throttlesOthers := w.anyCause(v, func(b behaviour) bool {
-		soundsLikeThrottle := strings.HasPrefix(b.Reply, "421") || strings.HasPrefix(b.Reply, "454")
-		isThrottle := soundsLikeThrottle || (b.Reply != "" && meaningOf(b.Reply) == tooFast)
-		return b.Server == v.server && !b.concerns(v.email.recipient) && isThrottle
+		return b.Server == v.server && !b.concerns(v.email.recipient) && b.soundsLikeThrottle()
 	})
 	return hasLimit && throttlesOthers && w.StatedRate[v.server] == 0
+}
+
+func (b behaviour) soundsLikeThrottle() bool {
+	return strings.HasPrefix(b.Reply, "421") || strings.HasPrefix(b.Reply, "454") || (b.Reply != "" && meaningOf(b.Reply) == tooFast)
 }
 
 // losesConnectionsToBrokenProcess: the provider limits its connections, and counts those that it leaves hanging for one
@@ -290,6 +292,9 @@ func (w *world) outlastsCampaign(v violation) bool {
 	campaignGoesOn := slices.ContainsFunc(w.servers[v.server].attempts, func(a *attempt) bool {
 		return a.accepted && a.email.mailType == contract.Marketing && a.from > since
 	})
-	isRefused := w.anyCause(v, func(b behaviour) bool { return b.Server == v.server && b.Reply != "" && b.concerns(v.email.recipient) })
+	isRefused := w.anyCause(v, func(b behaviour) bool {
+		costsNoAttempt := b.soundsLikeThrottle() || (b.Reply != "" && meaningOf(b.Reply) == sender)
+		return b.Server == v.server && costsNoAttempt && b.concerns(v.email.recipient)
+	})
 	return isRefused && !campaignGoesOn
 }

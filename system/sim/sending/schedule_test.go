@@ -2,6 +2,7 @@ package sending
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -36,6 +37,35 @@ type schedule struct {
 	Choices                         []choice      `json:",omitempty"`
 	DatabaseDownAt, DatabaseDownFor time.Duration `json:",omitempty"` // statements wait meanwhile
 	NoSuchUser                      []string      `json:",omitempty"` // both servers reject these addresses
+}
+
+// validate finds the mistakes of a written schedule that would otherwise look like a defect of the system.
+func (s schedule) validate() error {
+	errs := []error{
+		checkField("Processes", s.Processes, 1, 2, 3),
+		checkField("Policy", s.Policy, delivery.AtMostOnce, delivery.AtLeastOnce, delivery.Idempotent),
+	}
+	for _, g := range s.Customers {
+		errs = append(errs, checkField("Type", g.Type, laneTypes...))
+		if g.Domains < 1 {
+			errs = append(errs, errors.New("the field Domains must be positive"))
+		}
+	}
+	for _, b := range s.Behaviours {
+		errs = append(errs, checkField("Server", b.Server, primary, backup))
+		errs = append(errs, checkField("Action", b.Action, replies, resets, hangs, delays, blocks, closesIdle, spoils))
+		if b.Action != blocks && b.Action != closesIdle {
+			errs = append(errs, checkField("Stage", b.Stage, allStages...))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func checkField[T comparable](field string, value T, allowed ...T) error {
+	if slices.Contains(allowed, value) {
+		return nil
+	}
+	return fmt.Errorf("the field %s is %#v, but must be one of %#v", field, value, allowed)
 }
 
 // group is a trickle or a burst of emails of one type, each to another customer.

@@ -121,6 +121,27 @@ func TestAPrintedScheduleSurvivesTheShell(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
+func TestAMistakeInAScheduleIsNotTakenForADefect(t *testing.T) {
+	for seed := range 20 {
+		for _, s := range schedulesOf(seed) {
+			require.NoError(t, s.validate())
+		}
+	}
+	for field, change := range map[string]func(*schedule){
+		"Processes": func(s *schedule) { s.Processes = 0 },
+		"Policy":    func(s *schedule) { s.Policy = "" },
+		"Type":      func(s *schedule) { s.Customers[0].Type = "ticket" },
+		"Domains":   func(s *schedule) { s.Customers[0].Domains = 0 },
+		"Server":    func(s *schedule) { s.Behaviours = []behaviour{{Server: 2, Action: blocks}} },
+		"Action":    func(s *schedule) { s.Behaviours = []behaviour{{Action: "hangs", Stage: atDot}} },
+		"Stage":     func(s *schedule) { s.Behaviours = []behaviour{{Action: hangs, Stage: "DOT"}} },
+	} {
+		s := schedulesOf(1)[0]
+		change(&s)
+		require.ErrorContains(t, s.validate(), field)
+	}
+}
+
 func (j *judgement) describe(v violation) string {
 	if v.email != nil {
 		v.text = v.email.recipient + ": " + v.text
@@ -215,6 +236,7 @@ func (sim *simulation) runOne(text string) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
 	require.NoError(sim.t, decoder.Decode(&s), "the schedule must be the JSON that a failure has printed")
+	require.NoError(sim.t, s.validate())
 	j := sim.judge(s)
 	if len(j.violations) == 0 {
 		fmt.Print(j.timeline(nil))
