@@ -169,6 +169,7 @@ func (c *Connection) DialFailed(result Result, cause error) {
 	}
 	othersMayConnect := slices.ContainsFunc(u.Provider.upstreams, func(other *Upstream) bool { return other.timelyDials(c.dialledAt, true) > 0 })
 	if mayBeLimit && (u.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
+		c.endPauseAtLimit()
 		return
 	}
 	u.health.breaker.fail(u.s.now, f, "")

@@ -48,6 +48,8 @@
 // of its own, even if a backup has capacity. An email that may already have arrived is not used as a probe while another
 // provider may take it. If a probe fails and nothing was accepted since the first failure, the connections from before
 // that failure are closed. Two probes do not follow each other while another entry waits only for a permit.
+// A login probe that is refused while other lanes or processes hold connections closes the breaker, so that its lane can
+// compete for a connection.
 //
 // # Refusals
 //

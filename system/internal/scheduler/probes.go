@@ -87,6 +87,19 @@ func (u *Upstream) postponeLoginProbe() {
 	}
 }
 
+// endPauseAtLimit closes a breaker whose login probe is refused while others hold connections. A paused lane has no ready
+// entry, so nobody would close a connection for it, and a campaign could keep the tickets paused. A rejected login stays
+// paused unless another lane has logged in since.
+func (c *Connection) endPauseAtLimit() {
+	u := c.Upstream
+	b := &u.health.breaker
+	othersAreConnected := u.Provider.open()+u.Provider.peers.Open > 0
+	hasLoggedIn := slices.ContainsFunc(u.Provider.upstreams, func(other *Upstream) bool { return other.connectedAt > b.failedAt })
+	if c.probe && b.tripped && u.health.needsLoginProbe() && othersAreConnected && (b.result != LoginRejected || hasLoggedIn) {
+		b.run = run{}
+	}
+}
+
 // emailProbe is an entry that may probe a breaker.
 type emailProbe struct {
 	breaker  *breaker

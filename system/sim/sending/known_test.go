@@ -373,6 +373,17 @@ func TestKnownDefects(t *testing.T) {
 				{From: 500 * ms, Until: forever, Action: replies, Stage: atAuth, Process: 2, Reply: "535 Authentication Credentials Invalid"},
 			},
 		},
+		"a campaign recovers from an outage first, and takes the only connection": {
+			StatedRate: [2]float64{primary: 5},
+			Customers: []group{
+				{Name: "c", Type: contract.Marketing, At: 18 * sec, Every: sec, Emails: 7, Domains: 1},
+				{Name: "d", Type: contract.TicketConfirmation, At: 23 * sec, Every: 100 * ms, Emails: 2, Domains: 1},
+			},
+			Behaviours: []behaviour{
+				{From: 34 * sec, Until: forever, Action: resets, Stage: atGreeting, MaxConnections: 1},
+				{From: 23 * sec, Until: 83 * sec, Action: resets, Stage: atMail},
+			},
+		},
 		"a run of suppressed addresses": {Backup: true, Customers: []group{codes(0, 30, 1000)}, Behaviours: []behaviour{
 			always(primary, atDot, "", "554 Message rejected: Address blacklisted."),
 		}},
