@@ -214,9 +214,13 @@ func (w *world) losesConnectionsToBrokenProcess(v violation) bool {
 	})
 }
 
-// meetsLimit: the accused provider has refused requests above its limit of the rate or of connections.
+// meetsLimit: the accused provider has refused requests above its limit of the rate or of connections, or has left them
+// waiting.
 func (w *world) meetsLimit(v violation) bool {
-	return slices.ContainsFunc(w.servers[v.server].limitedAt, func(at time.Duration) bool { return v.lately().overlaps(instant(at)) })
+	s := w.servers[v.server]
+	refused := slices.ContainsFunc(s.limitedAt, func(at time.Duration) bool { return v.lately().overlaps(instant(at)) })
+	leftWaiting := slices.ContainsFunc(s.silences, func(wait *silence) bool { return wait.cause.isLimit() && wait.overlaps(v.lately()) })
+	return refused || leftWaiting
 }
 
 // followsRefusedSessions: the accused provider refused the rest of its open sessions, and new ones took seconds.
