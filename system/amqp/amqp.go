@@ -98,7 +98,7 @@ func (c Config) withDefaults() Config {
 type State string
 
 const (
-	StateWaiting   State = "waiting" // no broker can be reached, or none has a majority
+	StateWaiting   State = "waiting" // no broker can be reached, none has a majority, or the queue does not serve
 	StateConnected State = "connected"
 	StateLost      State = "lost"
 	StateBlocked   State = "blocked" // the broker's alarm holds publishers back

@@ -138,6 +138,8 @@ type Consumer struct {
 	mu        sync.Mutex
 	consuming int // channels that consume now, without the added ones
 
+	wasConnected atomic.Bool // all of them have consumed over the present connection
+
 	size    atomic.Int64    // see Resize
 	resized []chan struct{} // wakes each of the consumers that can be added
 
@@ -217,6 +219,7 @@ func (c *Consumer) runSession(ctx context.Context, d *dialer, channels []*channe
 	sess, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	c.quota = c.newQuota(conn)
+	c.wasConnected.Store(false)
 	var running sync.WaitGroup
 	for _, ch := range channels {
 		running.Go(func() { ch.serve(sess, conn) })
@@ -233,7 +236,10 @@ func (c *Consumer) runSession(ctx context.Context, d *dialer, channels []*channe
 	if cause == nil {
 		return conn
 	}
-	_ = conn.Close() // the connection is lost already
+	_ = conn.Close()            // the connection is lost already
+	if !c.wasConnected.Load() { // otherwise channelDown has reported the loss
+		c.states.set(StateWaiting, fmt.Errorf("subscribe to %s: %w", c.cfg.Queue, cause))
+	}
 	return nil
 }
 
@@ -285,6 +291,7 @@ func (c *Consumer) channelUp() {
 	all := c.consuming == c.cfg.Consumers
 	c.mu.Unlock()
 	if all {
+		c.wasConnected.Store(true)
 		c.states.set(StateConnected, nil)
 	}
 }

@@ -49,7 +49,7 @@ func repeat(ctx context.Context, session func()) {
 // Connection is an open connection and the socket beneath it.
 type Connection struct {
 	*amqp091.Connection
-	sock   net.Conn
+	sock   *socket
 	closed chan *amqp091.Error // one value at most, then closed
 	node   int                 // index of its URL
 
@@ -85,16 +85,6 @@ func (c *Connection) drop() {
 	if c.Connection != nil {
 		go func() { _ = c.Close() }()
 	}
-}
-
-// socket is a net.Conn with a write timeout.
-type socket struct{ net.Conn }
-
-func (s socket) Write(b []byte) (int, error) {
-	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return 0, err
-	}
-	return s.Conn.Write(b)
 }
 
 // dialer connects to one of several nodes.
@@ -154,7 +144,7 @@ func (d *dialer) dialAny(ctx context.Context) (*Connection, error) {
 
 func (d *dialer) dialOne(ctx context.Context, node int) (*Connection, error) {
 	c := &Connection{node: node, answers: make(chan struct{}, 1)}
-	stop := func() bool { return true }
+	stop := func() {}
 	defer func() { stop() }()
 	props := amqp091.NewConnectionProperties()
 	props.SetClientConnectionName(d.cfg.Name)
@@ -166,15 +156,16 @@ func (d *dialer) dialOne(ctx context.Context, node int) (*Connection, error) {
 			if err != nil {
 				return nil, err
 			}
-			c.sock = sock
-			stop = context.AfterFunc(ctx, func() { _ = sock.Close() }) // the handshake takes no context
-			// Cleared by amqp091-go once the connection is open.
-			return socket{sock}, sock.SetDeadline(time.Now().Add(handshakeTimeout))
+			c.sock = &socket{Conn: sock}
+			// A deadline on the socket would not do: amqp091-go renews it at each heartbeat.
+			_, stop = c.sock.closeAfter(ctx, handshakeTimeout)
+			return c.sock, nil
 		},
 	})
 	if err != nil {
 		if c.sock != nil {
 			_ = c.sock.Close()
+			err = c.sock.causeOr(err) // amqp091-go calls a timeout a wrong password or a missing permission
 		}
 		return nil, err
 	}
@@ -186,9 +177,7 @@ func (d *dialer) dialOne(ctx context.Context, node int) (*Connection, error) {
 // Within runs f, which calls the connection. amqp091-go's calls take no context:
 // they end because the socket is closed when ctx ends or d has passed.
 func (c *Connection) Within(ctx context.Context, d time.Duration, f func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = c.sock.Close() })
+	ctx, stop := c.sock.closeAfter(ctx, d)
 	defer stop()
 	err := f(ctx)
 	if err != nil && ctx.Err() != nil {

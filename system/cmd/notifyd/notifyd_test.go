@@ -13,6 +13,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/harness/infra"
+	"mailproof/harness/infra/rabbitmq"
 	"mailproof/system/contract"
 )
 
@@ -128,6 +129,11 @@ func TestDependenciesBecomeUnavailable(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	n := p.start(nil)
 	stack := servers.Stack(t)
+	// RabbitMQ writes a new queue's name to disk about a second late. A kill before that leaves the queue without
+	// a leader until an operator deletes it: see "One queue does not work" in the runbooks.
+	cluster := stack.RabbitMQ().(*rabbitmq.Cluster)
+	_, err := cluster.Ctl(t.Context(), cluster.Members[0], "eval", "lists:foreach(fun dets:sync/1, dets:all()).")
+	require.NoError(t, err)
 	const each = 40
 	for round, node := range []infra.Node{stack.Postgres(), stack.RabbitMQ().Nodes()[0]} {
 		for i := range each / 2 {
