@@ -98,7 +98,7 @@ func (c Config) withDefaults() Config {
 type State string
 
 const (
-	StateWaiting   State = "waiting" // no broker can be reached, none has a majority, or the queue does not serve
+	StateWaiting   State = "waiting" // no broker can be reached, none has a majority, or the subscription to the queue fails
 	StateConnected State = "connected"
 	StateLost      State = "lost"
 	StateBlocked   State = "blocked" // the broker's alarm holds publishers back

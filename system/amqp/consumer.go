@@ -138,7 +138,7 @@ type Consumer struct {
 	mu        sync.Mutex
 	consuming int // channels that consume now, without the added ones
 
-	wasConnected atomic.Bool // all of them have consumed over the present connection
+	wasConnected atomic.Bool // the present connection has reached StateConnected
 
 	size    atomic.Int64    // see Resize
 	resized []chan struct{} // wakes each of the consumers that can be added

@@ -165,7 +165,7 @@ func (d *dialer) dialOne(ctx context.Context, node int) (*Connection, error) {
 	if err != nil {
 		if c.sock != nil {
 			_ = c.sock.Close()
-			err = c.sock.causeOr(err) // amqp091-go calls a timeout a wrong password or a missing permission
+			err = c.sock.causeOr(err) // amqp091-go reports a timeout as a wrong password or a missing permission
 		}
 		return nil, err
 	}

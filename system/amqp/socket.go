@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// socket is a net.Conn with a write timeout. If [socket.closeAfter] has closed it, its reads fail with the cause,
-// which amqp091-go passes on as the reason for the end of the connection.
+// socket is a net.Conn with a write timeout. If [socket.closeAfter] has closed it, its reads and writes fail with
+// the cause, which amqp091-go passes on as the reason for the end of the connection.
 type socket struct {
 	net.Conn
 	cause atomic.Pointer[error]
@@ -25,9 +25,13 @@ func (s *socket) Read(b []byte) (int, error) {
 
 func (s *socket) Write(b []byte) (int, error) {
 	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return 0, err
+		return 0, s.causeOr(err)
 	}
-	return s.Conn.Write(b)
+	n, err := s.Conn.Write(b)
+	if err != nil {
+		return n, s.causeOr(err)
+	}
+	return n, nil
 }
 
 // closeAfter closes the socket when the timeout has passed or ctx has ended, unless stop is called before.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,16 +72,34 @@ func (l *stateLog) firstCause() error {
 	return l.errs[0]
 }
 
+// A heartbeat can be written just after the timeout, and amqp091-go reports whichever error comes first.
+func TestReadsAndWritesFailWithTheCauseOfTheClose(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		client, _ := net.Pipe()
+		s := &socket{Conn: client}
+		_, stop := s.closeAfter(t.Context(), time.Second)
+		defer stop()
+		for _, when := range []string{"during the close", "after the close"} {
+			_, err := s.Write([]byte{0})
+			require.EqualError(t, err, "no response within 1s", when)
+		}
+		_, err := s.Read([]byte{0})
+		require.EqualError(t, err, "no response within 1s")
+	})
+}
+
 // Each heartbeat renews the socket's read deadline, and amqp091-go reports a failure of this step as a missing permission.
 func TestHeartbeatsDoNotProlongAHandshake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		defer time.Sleep(time.Second) // neverOpen returns at its next heartbeat
+		var broker sync.WaitGroup
+		defer broker.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		ctx = tcp.WithNetwork(ctx, func(context.Context, string) (net.Conn, error) {
 			client, server := net.Pipe()
-			go neverOpen(server)
+			broker.Go(func() { neverOpen(server) })
 			return client, nil
 		})
 		began := time.Now()
