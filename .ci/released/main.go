@@ -20,7 +20,7 @@ import (
 
 // lastRelease is the newest commit that users may depend on. It passed these checks against the release before it, so
 // it has all that the earlier ones had.
-const lastRelease = "c3b956ae"
+const lastRelease = "97e9e85a"
 
 func main() {
 	breaches, err := run(os.Args[1:])
