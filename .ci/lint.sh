@@ -42,7 +42,7 @@ imports() {
     $2 == "mailproof/system/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail|overdue)$)/ && !($1 == "mailproof/harness/targets" && $2 == "mailproof/system/contract") { print $1 " must not import " $2 }
+    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail|overdue)$)/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/internal\/(snapshot|sendmail|overdue)$/ { print $1 " must not import " $2 ": the harness imports it" }
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content|traits)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }

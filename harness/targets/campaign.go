@@ -15,7 +15,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/internal/overdue"
-	"mailproof/system/contract"
 )
 
 // CampaignResult is what the mail service says of a call: Read emails were read,
@@ -89,7 +88,7 @@ func streaming() *http.Client {
 }
 
 func (c CampaignRequest) query() string {
-	q := url.Values{"template": {contract.TemplateOffer}}
+	q := url.Values{"template": {offerTemplate}}
 	if !c.ExpiresAt.IsZero() {
 		q.Set("expires_at", c.ExpiresAt.Format(time.RFC3339Nano))
 	}
@@ -102,7 +101,7 @@ func (c CampaignRequest) query() string {
 // WriteCampaign writes the lines that [Pipeline.CampaignWhy] sends.
 func WriteCampaign(w io.Writer, c CampaignRequest) error { return writeLines(w, c, offers(c.ID)) }
 
-func writeLines(w io.Writer, c CampaignRequest, versions []contract.CampaignData) error {
+func writeLines(w io.Writer, c CampaignRequest, versions []offerData) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	enc := json.NewEncoder(out)
 	for to := range c.Recipients {
@@ -169,4 +168,4 @@ func (p *Pipeline) mailService(process string) string {
 }
 
 // CampaignKey is the dedupe key of one recipient's email in a campaign.
-func (*Pipeline) CampaignKey(id, recipient string) string { return contract.CampaignKey(id, recipient) }
+func (*Pipeline) CampaignKey(id, recipient string) string { return campaignKey(id, recipient) }

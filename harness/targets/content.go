@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/contract"
 )
 
 // entered is what a customer enters. An empty field is left out of the request.
@@ -88,7 +87,7 @@ func requestOf(booking, recipient string) map[string]any {
 }
 
 // offers are the versions of a campaign's email: see [evidence.Version].
-func offers(campaign string) (all []contract.CampaignData) {
+func offers(campaign string) (all []offerData) {
 	names := []string{"", "Zoë Nguyễn", `Ann "&" <b>Söhne</b>`, "Bob", ""}
 	texts := []string{
 		"Two seats for the price of one.\n\nUntil midnight.",
@@ -97,7 +96,7 @@ func offers(campaign string) (all []contract.CampaignData) {
 	}
 	links := []string{"https://shop.example.test/" + campaign, "", "http://shop.example.test/a%20b?c=" + campaign + "&d=1+2#top"}
 	for i, locale := range locales() {
-		all = append(all, contract.CampaignData{
+		all = append(all, offerData{
 			Headline: []string{"Half price tonight for ", "Giảm giá <50 %> & more for "}[i/3%2] + evidence.TheRecipient,
 			Text:     texts[i%len(texts)], Name: names[i%len(names)], Locale: locale, Link: links[i/2%len(links)],
 		})
@@ -106,7 +105,7 @@ func offers(campaign string) (all []contract.CampaignData) {
 }
 
 // offers have no line break inside a paragraph if an earlier release may render them: it joins the lines.
-func (p *Pipeline) offers(campaign string) []contract.CampaignData {
+func (p *Pipeline) offers(campaign string) []offerData {
 	all := offers(campaign)
 	if p.cfg.Release != "" {
 		for i := range all {
@@ -117,7 +116,7 @@ func (p *Pipeline) offers(campaign string) []contract.CampaignData {
 }
 
 // offerTo returns what one reader is offered.
-func offerTo(all []contract.CampaignData, recipient string) contract.CampaignData {
+func offerTo(all []offerData, recipient string) offerData {
 	d := all[evidence.Version(recipient, len(all))]
 	d.Headline = strings.ReplaceAll(d.Headline, evidence.TheRecipient, recipient)
 	d.Text = strings.ReplaceAll(d.Text, evidence.TheRecipient, recipient)

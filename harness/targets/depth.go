@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
-
-	"mailproof/system/contract"
 )
 
 // Depths reads the length of the main queues over a kept channel, cheaply enough for twice a
@@ -32,7 +30,7 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 		}
 	}
 	depths := map[string]int{}
-	for _, queue := range []string{contract.QueueTicket, contract.QueueMarketing, contract.QueueChunks} {
+	for _, queue := range []string{queueTicket, queueMarketing, queueChunks} {
 		// A passive declaration changes nothing and is answered by the leader.
 		q, err := d.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 		if err != nil {
@@ -46,12 +44,12 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 }
 
 func withChunks(depths map[string]int) map[string]int {
-	chunks, known := depths[contract.QueueChunks]
-	delete(depths, contract.QueueChunks)
-	if _, alsoKnown := depths[contract.QueueMarketing]; known && alsoKnown {
-		depths[contract.QueueMarketing] += chunks * contract.MaxChunk
+	chunks, known := depths[queueChunks]
+	delete(depths, queueChunks)
+	if _, alsoKnown := depths[queueMarketing]; known && alsoKnown {
+		depths[queueMarketing] += chunks * maxChunk
 	} else {
-		delete(depths, contract.QueueMarketing)
+		delete(depths, queueMarketing)
 	}
 	return depths
 }

@@ -13,7 +13,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
-	"mailproof/system/contract"
 )
 
 // Desk is how a person reaches a system that runs: by its commands, and over HTTP.
@@ -93,7 +92,7 @@ func (d Desk) Envelope(subject string) evidence.Email { return envelope(d.from, 
 
 // Offer is the email of the template offer.
 func (d Desk) Offer(name, locale, headline, text, link string) evidence.Email {
-	return offer(d.smtp(), evidence.TheSignature, contract.CampaignData{Name: name, Locale: locale, Headline: headline, Text: text, Link: link})
+	return offer(d.smtp(), evidence.TheSignature, offerData{Name: name, Locale: locale, Headline: headline, Text: text, Link: link})
 }
 
 // Ticket returns the email of a booking, and the fields that its customer has entered for it.

@@ -7,7 +7,6 @@ import (
 	"unicode"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/contract"
 )
 
 // This file says which email a request asks for. It must not use package mail or its templates: a
@@ -113,7 +112,7 @@ func (p *Pipeline) Offers(campaign string) (all []evidence.Email) {
 	return all
 }
 
-func offer(smtp bool, signature string, d contract.CampaignData) evidence.Email {
+func offer(smtp bool, signature string, d offerData) evidence.Email {
 	unsubscribe := "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL + signature
 	w, m := wordingOf(d.Locale), envelope("tickets@example.test", smtp, d.Name, d.Headline)
 	m.Headers["List-Unsubscribe"], m.Headers["List-Unsubscribe-Post"] = "<"+unsubscribe+">", "List-Unsubscribe=One-Click"

@@ -57,17 +57,18 @@ func TestModelOfOffersAgreesWithTheRenderer(t *testing.T) {
 	all := offers("spring")
 	for _, text := range slices.Concat(UnusualTexts(), reshapedTexts(), []string{"Weihnachts\u00adangebot SAVE\u200b20"}) {
 		body := "Prices:\n- " + strings.ReplaceAll(text, "\u2028", "\n") + "\n \nShop"
-		all = append(all, contract.CampaignData{Headline: "Half price", Name: text, Text: body, Locale: "vi "})
+		all = append(all, offerData{Headline: "Half price", Name: text, Text: body, Locale: "vi "})
 	}
 	for _, d := range all {
 		d.Headline, d.Text = strings.ReplaceAll(d.Headline, evidence.TheRecipient, "ann"), strings.ReplaceAll(d.Text, evidence.TheRecipient, "ann")
-		requireModel(t, offer(true, evidence.TheSignature, d), mail.Rendering{Template: contract.TemplateOffer, Campaign: d})
+		data := contract.CampaignData{Headline: d.Headline, Text: d.Text, Name: d.Name, Locale: d.Locale, Link: d.Link}
+		requireModel(t, offer(true, evidence.TheSignature, d), mail.Rendering{Template: contract.TemplateOffer, Campaign: data})
 	}
 }
 
 func TestEarlierReleasesGetNoLineBreakInsideAParagraph(t *testing.T) {
 	t.Parallel()
-	broken := func(d contract.CampaignData) bool { return regexp.MustCompile(`\S\r?\n\S`).MatchString(d.Text) }
+	broken := func(d offerData) bool { return regexp.MustCompile(`\S\r?\n\S`).MatchString(d.Text) }
 	require.True(t, slices.ContainsFunc((&Pipeline{}).offers("spring"), broken))
 	require.False(t, slices.ContainsFunc((&Pipeline{cfg: PipelineConfig{Release: firstRelease}}).offers("spring"), broken))
 }

@@ -22,7 +22,6 @@ import (
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/rabbitmq"
 	"mailproof/internal/overdue"
-	"mailproof/system/contract"
 )
 
 const (
@@ -144,7 +143,7 @@ func (p *Pipeline) showIdle(qs []evidence.QueueState) bool {
 	dead, err := p.countDLQ()
 	for _, q := range qs {
 		want := 0
-		if q.Name == contract.QueueDLQ {
+		if q.Name == queueDLQ {
 			want = dead
 		}
 		if err != nil || q.Messages != want || q.Ready != want || q.Unacked != 0 {
@@ -161,7 +160,7 @@ func (p *Pipeline) countDLQ() (int, error) {
 		return 0, err
 	}
 	defer func() { _ = conn.Close() }() // only asked
-	q, err := ch.QueueDeclarePassive(contract.QueueDLQ, true, false, false, false, nil)
+	q, err := ch.QueueDeclarePassive(queueDLQ, true, false, false, false, nil)
 	return q.Messages, err
 }
 
@@ -197,7 +196,7 @@ func (p *Pipeline) channel() (*amqp091.Connection, *amqp091.Channel, error) {
 // countDeadLetters returns the length of the dead-letter queue.
 func countDeadLetters(qs []evidence.QueueState) int {
 	for _, q := range qs {
-		if q.Name == contract.QueueDLQ {
+		if q.Name == queueDLQ {
 			return q.Messages
 		}
 	}
@@ -214,7 +213,7 @@ func (p *Pipeline) readDLQ(ctx context.Context, want int) ([]evidence.DeadLetter
 	defer func() { _ = conn.Close() }() // which gives the messages back
 	out := []evidence.DeadLetter{}
 	for deadline := time.Now().Add(quorumTick + time.Duration(want)*deadLetterTime); ctx.Err() == nil; {
-		d, ok, err := ch.Get(contract.QueueDLQ, false)
+		d, ok, err := ch.Get(queueDLQ, false)
 		if err != nil {
 			return out, fmt.Errorf("dead-letter queue: %w", err)
 		}
@@ -232,13 +231,16 @@ func (p *Pipeline) readDLQ(ctx context.Context, want int) ([]evidence.DeadLetter
 
 // decodeDeadLetter returns a dead letter without a key for a malformed message.
 func decodeDeadLetter(d amqp091.Delivery) evidence.DeadLetter {
-	reason, _ := d.Headers[contract.HeaderReason].(string)
+	reason, _ := d.Headers[headerReason].(string)
 	if reason == "" { // dead-lettered by the broker itself
 		reason, _ = d.Headers["x-first-death-reason"].(string)
 	}
-	m, err := contract.DecodeMessage(d.Body)
-	if err != nil {
-		return evidence.DeadLetter{Reason: strings.TrimSpace(reason + " (" + err.Error() + ")")}
+	var m wakeUpMessage
+	if err := json.Unmarshal(d.Body, &m); err != nil {
+		return evidence.DeadLetter{Reason: strings.TrimSpace(reason + " (message body: " + err.Error() + ")")}
+	}
+	if m.NotificationID == "" {
+		return evidence.DeadLetter{Reason: strings.TrimSpace(reason + " (message body: notificationId is empty)")}
 	}
 	return evidence.DeadLetter{Key: m.DedupeKey, Reason: reason}
 }
@@ -261,11 +263,11 @@ func (p *Pipeline) readTopic(ctx context.Context) ([]evidence.TopicRecord, error
 			}
 		}
 		var e struct {
-			contract.Event
+			bookingEvent
 			Notification *struct{ Key string }
 		}
 		if out[i].Producer != malformed && json.Unmarshal(r.Value, &e) == nil { // what cannot be read has no key
-			out[i].EventID, out[i].Key, out[i].Type = e.EventID, e.DedupeKey, string(e.EventType)
+			out[i].EventID, out[i].Key, out[i].Type = e.EventID, e.DedupeKey, e.EventType
 			if e.Notification != nil {
 				out[i].Key = requestKey(e.Notification.Key)
 			}
@@ -462,7 +464,7 @@ func (p *Pipeline) notArrived(ctx context.Context, events []event) (map[string]s
 		p.seen[k], p.seen[strings.TrimSuffix(k, smsSuffix)] = true, true
 	}
 	for _, body := range parked {
-		var e contract.Event
+		var e bookingEvent
 		if json.Unmarshal(body, &e) == nil { // what cannot be read is no event of the outbox
 			p.seen[e.DedupeKey] = true
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/contract"
 )
 
 // What follows puts the system into states that it rarely reaches by itself:
@@ -45,7 +44,7 @@ func (p *Pipeline) PurgeRetryQueues(context.Context) (int, error) {
 	defer func() { _ = conn.Close() }() // each purge was answered
 	lost := 0
 	for _, d := range p.cfg.RetryDelays {
-		n, err := ch.QueuePurge(contract.RetryQueue(contract.TicketConfirmation, d), false)
+		n, err := ch.QueuePurge(ticketRetryQueue(d), false)
 		if err != nil {
 			return lost, fmt.Errorf("purge retry queues: %w", err)
 		}
@@ -101,11 +100,11 @@ func (p *Pipeline) ProduceRecord(ctx context.Context, topic, key, value string) 
 func (p *Pipeline) PublishMalformed(ctx context.Context, m amqp091.Publishing) error {
 	type address struct{ exchange, key string }
 	var all []address
-	for _, lane := range []contract.MailType{contract.TicketConfirmation, contract.Marketing} {
-		key := contract.RoutingKey(lane)
-		all = append(all, address{contract.Exchange, key}, address{contract.ExchangeDLQ, key})
+	for _, lane := range []string{"ticket", "marketing"} {
+		key := emailRoutingKey(lane)
+		all = append(all, address{exchangeMain, key}, address{exchangeDLQ, key})
 		for _, d := range p.cfg.RetryDelays {
-			all = append(all, address{contract.RetryExchange(lane, d), key})
+			all = append(all, address{retryExchange(lane, d), key})
 		}
 	}
 	conn, ch, err := p.channel()

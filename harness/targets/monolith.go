@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/contract"
 )
 
 // Monolith is monolithd as a [Target]: one program and one Postgres, without brokers.
@@ -105,7 +104,7 @@ func (m *Monolith) Databases() []Database {
 
 // Key is the dedupe key of an order's email.
 func (*Monolith) Key(order string, generation int) string {
-	return contract.TicketKey(order, generation)
+	return ticketKey(order, generation)
 }
 
 // Contains returns the words that the email of an order must contain.

@@ -33,8 +33,6 @@ type Notification struct {
 // DedupeKey is the key of its row.
 func (n Notification) DedupeKey() string { return requestKey(n.Key) }
 
-func requestKey(key string) string { return "request:" + key }
-
 //go:embed templates
 var ownTemplates embed.FS
 

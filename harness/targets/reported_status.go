@@ -17,7 +17,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
 	"mailproof/internal/overdue"
-	"mailproof/system/contract"
 )
 
 // ReportedStatus is what the booking service says about the email of a booking:
@@ -41,7 +40,7 @@ func (p *Pipeline) reportedStatus(ctx context.Context, booking string) (map[stri
 	if err := p.bookings.get(ctx, "/bookings/"+booking, &body); err != nil {
 		return nil, err
 	}
-	all, key, c := map[string]string{}, contract.TicketKey(booking, body.Generation), p.channelsOf(booking)
+	all, key, c := map[string]string{}, ticketKey(booking, body.Generation), p.channelsOf(booking)
 	if !c.noEmail {
 		all[key] = body.Mail.Status
 	}
@@ -98,7 +97,7 @@ func (p *Pipeline) RepeatCancel(ctx context.Context, booking string, generation 
 	if err := p.awaitPublished(ctx, booking); err != nil {
 		return err
 	}
-	body, err := p.event(ctx, booking, contract.BookingCancelled, generation)
+	body, err := p.event(ctx, booking, eventCancelled, generation)
 	if err != nil {
 		return err
 	}
@@ -111,31 +110,36 @@ func (p *Pipeline) RepeatConfirm(ctx context.Context, booking string, foreign bo
 	if err := p.awaitPublished(ctx, booking); err != nil {
 		return err
 	}
-	body, err := p.event(ctx, booking, contract.BookingConfirmed, 1)
+	body, err := p.event(ctx, booking, eventConfirmed, 1)
 	if err != nil {
 		return err
 	}
 	if foreign {
-		e, err := contract.DecodeEvent(body)
-		if err != nil {
-			return err
-		}
-		e.EventID = uuid.NewString()
-		if body, err = json.Marshal(e); err != nil {
+		if body, err = withNewEventID(body); err != nil {
 			return fmt.Errorf("event of %s: %w", booking, err)
 		}
 	}
 	return p.produce(ctx, booking, body)
 }
 
+// withNewEventID returns the same event, as another producer would write it.
+func withNewEventID(body []byte) ([]byte, error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(body, &fields); err != nil {
+		return nil, err
+	}
+	fields["event_id"] = json.RawMessage(strconv.Quote(uuid.NewString()))
+	return json.Marshal(fields)
+}
+
 // event is the one of that type and generation that the booking's outbox holds.
-func (p *Pipeline) event(ctx context.Context, booking string, t contract.EventType, generation int) ([]byte, error) {
-	bodies, err := query(ctx, p.dbs[bookingDB], string(t)+" of "+booking, eventSQL, pgx.RowTo[string], booking, string(t), generation)
+func (p *Pipeline) event(ctx context.Context, booking, eventType string, generation int) ([]byte, error) {
+	bodies, err := query(ctx, p.dbs[bookingDB], eventType+" of "+booking, eventSQL, pgx.RowTo[string], booking, eventType, generation)
 	if err != nil {
 		return nil, err
 	}
 	if len(bodies) != 1 {
-		return nil, fmt.Errorf("booking %s has %d events %s of generation %d", booking, len(bodies), t, generation)
+		return nil, fmt.Errorf("booking %s has %d events %s of generation %d", booking, len(bodies), eventType, generation)
 	}
 	return []byte(bodies[0]), nil
 }
@@ -155,10 +159,12 @@ func earlyCancellation(booking, recipient string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(contract.Event{
-		EventID: id.String(), EventType: contract.BookingCancelled, Version: contract.EventVersion, OccurredAt: time.Now(),
-		BookingID: booking, Generation: 1, DedupeKey: contract.TicketKey(booking, 1), Data: contract.EventData{Recipient: recipient},
-	})
+	e := bookingEvent{
+		EventID: id.String(), EventType: eventCancelled, Version: 1, OccurredAt: time.Now(),
+		BookingID: booking, Generation: 1, DedupeKey: ticketKey(booking, 1),
+	}
+	e.Data.Recipient = recipient
+	return json.Marshal(e)
 }
 
 // produce as the relay does: records of a booking come to one partition.

@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/contract"
 )
 
 // Answering is a [Target] whose answers show the state of the booking. Only its customers can
@@ -38,7 +37,7 @@ func (p *Pipeline) Request(ctx context.Context, o *evidence.Op, way Way) {
 	if o.Name == "ask" {
 		p.bookings.send(ctx, way.Process, http.MethodGet, path, nil).into(o)
 		if o.Saw != nil && o.Saw.Generation > 0 { // the answer is about the latest email
-			o.Key = contract.TicketKey(o.Booking, o.Saw.Generation)
+			o.Key = ticketKey(o.Booking, o.Saw.Generation)
 		}
 		return
 	}

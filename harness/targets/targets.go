@@ -5,7 +5,8 @@
 //
 // Every process can be killed, paused and restarted, and ends with the harness.
 //
-// Only this package may import system/contract.
+// It must not import system/: which emails are owed, to whom and under which key is never the decision of the
+// system under test.
 package targets
 
 import (

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/harness/infra/kafka"
-	"mailproof/system/contract"
 )
 
 const sentSQL = `SELECT dedupe_key, sent_at FROM notifications WHERE dedupe_key = ANY($1) AND sent_at IS NOT NULL`
@@ -43,7 +42,7 @@ func (p *Pipeline) Produced(ctx context.Context) (map[string]time.Time, error) {
 	}
 	out := make(map[string]time.Time, len(recs))
 	for _, r := range recs {
-		var e contract.Event
+		var e bookingEvent
 		if json.Unmarshal(r.Value, &e) == nil {
 			out[e.DedupeKey] = r.Timestamp
 		}

@@ -6,8 +6,8 @@
 // reader ignores fields it does not know (requirement A2-09). An event whose
 // version is not known is parked, not guessed at.
 //
-// Package contract imports nothing of this module. Outside system/ only
-// harness/targets/ may import it, so that another system can take the target's place.
+// Package contract imports nothing of this module. The harness must not import it: it has its own copy of the
+// formats and keys, so that a defect here cannot change what its checks expect.
 package contract
 
 import (
