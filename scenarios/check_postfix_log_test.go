@@ -104,7 +104,7 @@ func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err, name)
-		require.Equal(t, slices.Concat(everyEmail(), []string{"cancel-is-honoured"}, c.checks), s.Checks, name)
+		require.Equal(t, slices.Concat(everyEmail(), []string{"cancel-is-honoured", "cancel-is-prompt"}, c.checks), s.Checks, name)
 		require.Equal(t, c.checks != nil, s.System.postfixLog, name)
 	}
 }

@@ -196,6 +196,8 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamStaleAfter:    targets.StaleAfter.String(),
 			evidence.ParamBackup:        strconv.FormatBool(s.System.Backup),
 			evidence.ParamAwaitsBacklog: "true",
+			evidence.ParamAwaitsEvents:  "true",
+			evidence.ParamSweepGrace:    cmp.Or(s.System.SweepGrace, notifydDefaults().SweepGrace).String(),
 			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),

@@ -35,7 +35,7 @@ func TestAScheduleWithoutOwnMessagesRunsAsInTheReleases(t *testing.T) {
 	scenario, err := s.Scenario("schedule")
 	require.NoError(t, err)
 	require.False(t, scenario.System.SMS || scenario.System.OwnTemplates)
-	require.Equal(t, append(everyEmail(), "cancel-is-honoured"), scenario.Checks)
+	require.Equal(t, append(everyEmail(), "cancel-is-honoured", "cancel-is-prompt"), scenario.Checks)
 }
 
 func TestWrongNotificationsAreRefused(t *testing.T) {

@@ -39,6 +39,7 @@ func wholeFloodChecks(v Variant) []string {
 	all := append(
 		everyEmail(),          // above all: no email is missing without an alert, and none arrives twice against its policy
 		"cancel-is-honoured",  // no attempt begins after its cancellation was stored
+		"cancel-is-prompt",    // nor more than 15 s after it was acknowledged
 		cancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
 		"campaign-delivered",  // the marketing emails arrive too
 		allTicketsFast,        // the p95 of the tickets that were not cancelled is below 5 s, whatever fault they met

@@ -84,6 +84,8 @@ type Scheduled struct {
 	// that sends it. It is for reply-lost, killed-before-storing and killed-after-storing. With customers-cancel,
 	// one more customer books, and cancels during a send that the mail server then defers.
 	AtTicket bool `json:"at_ticket,omitempty"`
+	// Queue is the one that rabbitmq-queue-stopped stops; "" means the ticket queue.
+	Queue string `json:"queue,omitempty"`
 }
 
 func (f Scheduled) String() string {
@@ -100,6 +102,9 @@ func (f Scheduled) String() string {
 		if f.After > 0 {
 			text += fmt.Sprintf(" plus %.1f s", f.After.D().Seconds())
 		}
+	}
+	if f.Queue != "" {
+		text += ", queue " + f.Queue
 	}
 	if f.AtTicket {
 		text += ", at a ticket"
@@ -221,7 +226,7 @@ func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Boo
 	return customers, err
 }
 
-// keptSchedules have each found a defect.
+// keptSchedules have each found a defect, or catch a mutant.
 //
 //go:embed testdata/schedules
 var keptSchedules embed.FS
@@ -271,7 +276,7 @@ func (s Schedule) problem() error {
 		if err := s.faultProblem(f); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f)); err != nil {
+		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f), s.queueProblem(f)); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {

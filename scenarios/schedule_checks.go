@@ -14,7 +14,7 @@ func (s Schedule) checks() []string {
 	if shortTimersBesideCampaign || s.slowsMarketing() {
 		all = withEarlySweeper()
 	}
-	all = append(all, "cancel-is-honoured")
+	all = append(all, "cancel-is-honoured", "cancel-is-prompt")
 	addIf := func(applies bool, names ...string) {
 		for _, name := range names {
 			if applies && !slices.Contains(all, name) {
@@ -32,6 +32,7 @@ func (s Schedule) checks() []string {
 	addIf(s.asksProvider() && s.HTTP(), bouncesAreReported)
 	addIf(s.asksProvider(), reportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
+	addIf(s.needsOwnTemplates(), "cancel-beats-schedule")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
 	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
 	// An open-ended load may end before the first customer whose cancellation overtakes.

@@ -121,8 +121,7 @@ func (s Schedule) ownMessagesProblem() error {
 // withOwnMessages gives a scenario the system for what the schedule has beside tickets.
 func (s Schedule) withOwnMessages(scenario *Scenario) {
 	system := &scenario.System
-	system.SMS = s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
-		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
+	system.SMS = s.sendsSMS()
 	system.OwnTemplates = s.needsOwnTemplates()
 	if !system.OwnTemplates {
 		return
@@ -134,6 +133,11 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	scenario.Undelivered = func(Variant, Plan) int {
 		return 3*len(s.Customers) + len(s.Notifications) + len(s.Faults)*(backlogEmails+urgentEmails)
 	}
+}
+
+func (s Schedule) sendsSMS() bool {
+	return s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
+		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
 }
 
 func (s Schedule) needsOwnTemplates() bool {

@@ -39,16 +39,19 @@ func TestAFaultWaitsForAState(t *testing.T) {
 func TestAScheduleThatCannotBeRun(t *testing.T) {
 	t.Parallel()
 	for text, s := range map[string]Schedule{
-		`no variant is called "exactly-once"`:   {Variant: "exactly-once"},
-		`no fault is called "earthquake"`:       {Variant: "at-least-once", Faults: []Scheduled{{Name: "earthquake"}}},
-		`did you mean "row-rejected"`:           {Variant: "at-least-once", Faults: []Scheduled{{Name: "row-rejcted"}}},
-		`kafka-killed needs the pipeline`:       {Variant: "at-least-once", Monolith: true, Faults: []Scheduled{{Name: "kafka-killed"}}},
-		`sent-again cannot run with no_sweeper`: {Variant: "at-least-once", NoSweeper: true, Faults: []Scheduled{{Name: "sent-again"}}},
-		`customer "b1": monolithd has no`:       {Variant: "at-least-once", Monolith: true, Customers: []Booking{{ID: "b1", Then: []Step{{Do: Reopen}}}}},
-		`backup needs an SMTP variant`:          {Variant: "idempotent-http", Backup: true},
-		`wake_ups needs "monolith"`:             {Variant: "at-least-once", WakeUps: true},
-		`needs "reconcile": "list"`:             {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
-		`no email is ever "LOST"`:               {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},
+		`no variant is called "exactly-once"`:       {Variant: "exactly-once"},
+		`no fault is called "earthquake"`:           {Variant: "at-least-once", Faults: []Scheduled{{Name: "earthquake"}}},
+		`did you mean "row-rejected"`:               {Variant: "at-least-once", Faults: []Scheduled{{Name: "row-rejcted"}}},
+		`kafka-killed needs the pipeline`:           {Variant: "at-least-once", Monolith: true, Faults: []Scheduled{{Name: "kafka-killed"}}},
+		`sent-again cannot run with no_sweeper`:     {Variant: "at-least-once", NoSweeper: true, Faults: []Scheduled{{Name: "sent-again"}}},
+		`customer "b1": monolithd has no`:           {Variant: "at-least-once", Monolith: true, Customers: []Booking{{ID: "b1", Then: []Step{{Do: Reopen}}}}},
+		`backup needs an SMTP variant`:              {Variant: "idempotent-http", Backup: true},
+		`wake_ups needs "monolith"`:                 {Variant: "at-least-once", WakeUps: true},
+		`needs "reconcile": "list"`:                 {Variant: "at-most-once-http", Reconcile: ByLog, Faults: []Scheduled{{Name: "api-list-fails"}}},
+		`did you mean "q.notify.retry.1s"`:          {Variant: "at-least-once", Faults: []Scheduled{{Name: faultQueueStopped, Queue: "q.notify.retry.10s"}}},
+		`has no queue "q.notify.urgent"`:            {Variant: "at-least-once", Faults: []Scheduled{{Name: faultQueueStopped, Queue: "q.notify.urgent"}}},
+		`only rabbitmq-queue-stopped takes a queue`: {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", Queue: "q.notify.dlq"}}},
+		`no email is ever "LOST"`:                   {Variant: "at-least-once", Faults: []Scheduled{{Name: "reply-lost", When: "LOST"}}},
 	} {
 		_, err := s.Scenario("schedule")
 		require.ErrorContains(t, err, text)

@@ -118,6 +118,11 @@ const (
 	ParamSuppresses = "suppresses"
 	// ParamAwaitsBacklog is set if a restarted process may read the waiting events before it sends.
 	ParamAwaitsBacklog = "awaits_backlog"
+	// ParamAwaitsEvents is set if a scheduled message may wait for the events that were in Kafka when it fell due.
+	ParamAwaitsEvents = "awaits_events"
+	// ParamSweepGrace is how long a row must have been due before the sweeper recovers it, as time.ParseDuration
+	// reads it. Runs of earlier releases lack it: any fault of a sender, the database or the broker excuses their recoveries.
+	ParamSweepGrace = "sweep_grace"
 	// ParamPostfixLog is "true" if the system's reader of Postfix's log resolves unknown outcomes during the run.
 	ParamPostfixLog = "postfix_log"
 	// ParamAwaitsEvidence is "true" if the system has a log reader or an email provider's webhook, for which a retry

@@ -800,6 +800,11 @@ var catalogue = []Kind{
 		Make: stalls(ev.RabbitMQ, false),
 	},
 	{
+		Name: "rabbitmq-queue-stopped", Text: "one queue, by default that of the tickets, confirms and delivers nothing; the broker and the other queues work",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsRabbitMQ | NeedsDuration, Group: GroupInTurn,
+		Make: queueStopped,
+	},
+	{
 		Name: "rabbitmq-connections-silent", Text: "the open connections to RabbitMQ never pass anything again, and stay open; new ones work",
 		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupInTurn, Make: spoils(proxy.Silent),
 	},

@@ -126,6 +126,8 @@ type Params struct {
 	Wait time.Duration
 	// Patience shortens the wait behind a silent connection; 0 does not.
 	Patience time.Duration
+	// Queue is the one that a fault of a single queue stops; "" means the ticket queue.
+	Queue string
 }
 
 func (p Params) meanwhile() func(context.Context) error {

@@ -44,7 +44,7 @@ func (p *Pipeline) PurgeRetryQueues(context.Context) (int, error) {
 	defer func() { _ = conn.Close() }() // each purge was answered
 	lost := 0
 	for _, d := range p.cfg.RetryDelays {
-		n, err := ch.QueuePurge(ticketRetryQueue(d), false)
+		n, err := ch.QueuePurge(retryQueue("ticket", d), false)
 		if err != nil {
 			return lost, fmt.Errorf("purge retry queues: %w", err)
 		}

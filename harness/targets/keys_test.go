@@ -25,6 +25,6 @@ func TestARetryQueueIsNamedAfterItsDelay(t *testing.T) {
 		"200ms": 200 * time.Millisecond, "10s": 10 * time.Second, "1m": time.Minute, "1m30s": 90 * time.Second,
 		"10m": 10 * time.Minute, "1h": time.Hour, "1h10m": 70 * time.Minute,
 	} {
-		require.Equal(t, "q.notify.retry."+name, ticketRetryQueue(delay))
+		require.Equal(t, "q.notify.retry."+name, retryQueue("ticket", delay))
 	}
 }

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -19,6 +20,7 @@ const (
 	queueMarketing = "q.notify.marketing"
 	queueChunks    = "q.notify.campaign"
 	queueDLQ       = "q.notify.dlq"
+	queueProbe     = "q.notify.probe"
 
 	// maxChunk is the most emails that one message of queueChunks names.
 	maxChunk = 250
@@ -36,7 +38,25 @@ func retryExchange(lane string, delay time.Duration) string {
 	return "notify.retry." + lane + "." + delayName(delay)
 }
 
-func ticketRetryQueue(delay time.Duration) string { return "q.notify.retry." + delayName(delay) }
+func retryQueue(lane string, delay time.Duration) string {
+	if lane == "ticket" {
+		return "q.notify.retry." + delayName(delay)
+	}
+	return "q.notify.retry." + lane + "." + delayName(delay)
+}
+
+// QueueNames returns the queues of a notifyd with these lanes, such as "ticket", and these retry delays.
+func QueueNames(lanes []string, retryDelays []time.Duration) []string {
+	names := []string{queueChunks, queueDLQ, queueProbe}
+	for _, lane := range lanes {
+		names = append(names, "q.notify."+lane)
+		for _, delay := range retryDelays {
+			names = append(names, retryQueue(lane, delay))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // delayName writes a delay without the zero units at its end: "200ms", "1m", "1m30s", "2h".
 func delayName(delay time.Duration) string {

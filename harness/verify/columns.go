@@ -33,6 +33,7 @@ type MailColumns struct {
 	CancelAsked   string
 	Recoveries    string // how often the sweeper has taken care of the row
 	SentAt        string // when the email was accepted
+	PublishedAt   string // when the broker had confirmed its message, at the latest
 }
 
 // OrderColumns are those of the orders that emails are about.
@@ -65,6 +66,7 @@ func DefaultColumns() Columns {
 			Table: "public.notifications", ID: "id", Key: "dedupe_key", Status: "status", Attempts: "attempts",
 			Limit: "attempt_limit", Token: "token", LockedUntil: "locked_until", NextAttemptAt: "next_attempt_at",
 			ExpiresAt: "expires_at", CancelAsked: "cancel_requested", Recoveries: "rescues", SentAt: "sent_at",
+			PublishedAt: "published_at",
 		},
 		Outbox: "public.outbox", OutboxEvent: "event_id", OutboxPublished: "published_at",
 		Orders: OrderColumns{Table: "public.bookings", ID: "id", Status: "status", Confirmed: "CONFIRMED", Generation: "generation"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -31,8 +32,12 @@ type Evidence struct {
 	sendDeadline  time.Duration     // 0: not known
 	replyDeadline time.Duration     // 0: part of sendDeadline
 	staleAfter    time.Duration     // 0: not known
+	sweepGrace    time.Duration     // 0: not known
 	recordTime    int64             // see timeToRecord
 	lastFinish    int64             // when the last email finished
+
+	pathOnce  sync.Once
+	eventPath *eventPath // see path
 }
 
 // Mail is what is known of one dedupe key.
@@ -85,6 +90,7 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 		e.sendDeadline, _ = time.ParseDuration(h.Meta.Params[evidence.ParamSendDeadline])
 		e.replyDeadline, _ = time.ParseDuration(h.Meta.Params[evidence.ParamReplyDeadline])
 		e.staleAfter, _ = time.ParseDuration(h.Meta.Params[evidence.ParamStaleAfter])
+		e.sweepGrace, _ = time.ParseDuration(h.Meta.Params[evidence.ParamSweepGrace])
 		e.recordTime = e.timeToRecord()
 		drain, _ := time.ParseDuration(h.Meta.Params[evidence.ParamDrain])
 		e.markCleanExits(drain)

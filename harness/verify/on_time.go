@@ -25,7 +25,7 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on, and after the backlog of events that a scheduled one waits for. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		var tickets, others, stragglers []wait
@@ -111,7 +111,11 @@ func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
 	if copies := m.Copies(); selective && len(copies) > 0 {
 		at = copies[0].DotAt
 	}
-	return wait{m.Key, time.Duration(at - e.dueFrom(m, o.Return)), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
+	due := o.Return
+	if !m.SendAfter.IsZero() {
+		due = max(due, e.Monotonic(m.SendAfter)+int64(e.releaseDelay(m)))
+	}
+	return wait{m.Key, time.Duration(at - due), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
 }
 
 // brokenBetween reports a fault of a process or of these servers in [from, to] that can delay

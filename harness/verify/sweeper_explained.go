@@ -12,7 +12,7 @@ import (
 
 var sweeperExplained = rule{
 	name:      "sweeper-explained",
-	statement: "The sweeper recovers an email only after a fault. Since its last step, the email lost its message or its worker, or waited for an unavailable mail server.",
+	statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace in which no process sent.",
 	rare:      true,
 	check: func(e *Evidence, r *report) {
 		if e.Final.Counters == nil {
@@ -44,9 +44,27 @@ func (e *Evidence) recovers(tr *Transition) bool {
 // to 5 s before they try it again, and once more if that attempt fails.
 const pausedAfterOutage = int64(20 * time.Second)
 
-// checkRecovery looks for a fault between the email's last step and its recovery.
+// checkRecovery looks for the cause of the recovery at index i.
 func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
-	since := int64(0)
+	tr := &m.Transitions[i]
+	since, explained := e.explainRecovery(m, i)
+	if !explained {
+		r.missed(e, since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
+			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
+	}
+}
+
+// explainRecovery returns the time of the email's last step, and whether a fault since then explains the recovery.
+func (e *Evidence) explainRecovery(m *Mail, i int) (since int64, explained bool) {
+	if e.sweepGrace == 0 {
+		return e.anyFaultExplains(m, i)
+	}
+	n, isFirst := e.neglectBefore(m, i)
+	return n.from, !isFirst || e.explains(n)
+}
+
+// anyFaultExplains is the rule for the runs of earlier releases: see [evidence.ParamSweepGrace].
+func (e *Evidence) anyFaultExplains(m *Mail, i int) (since int64, explained bool) {
 	for _, tr := range m.Transitions[:i] {
 		// An earlier recovery may have lost its message too. And the sweeper counts from the time at which the
 		// email became due, also if a fault has delayed its wake-up message until just now.
@@ -54,11 +72,8 @@ func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
 			since = tr.At
 		}
 	}
-	tr := &m.Transitions[i]
-	if e.messageLost(m, since-sameInstant, tr.At) == "" && !e.afterOutage(m, max(since, tr.At-pausedAfterOutage), tr.At) {
-		r.missed(e, since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
-			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
-	}
+	at := m.Transitions[i].At
+	return since, e.messageLost(m, since-sameInstant, at) != "" || e.afterOutage(m, max(since, at-pausedAfterOutage), at)
 }
 
 // messageLost names a fault in [from, to] that can lose an email's message or worker. It may
@@ -94,8 +109,19 @@ func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
 			}
 		}
 	}
-	if int(total) > recovered && e.messageLost(&Mail{}, e.Start, e.End) == "" {
+	if int(total) > recovered && !e.mayLoseAlert() {
 		// A lease also runs out on a machine that is too busy.
 		r.missed(e, e.Start, e.End, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
 	}
+}
+
+// mayLoseAlert reports a fault that can come between a row's last change and its dead letter or alert. The sweeper
+// counts those recoveries without a change of the row. A clean stop is no such fault.
+func (e *Evidence) mayLoseAlert() bool {
+	if e.sweepGrace == 0 {
+		return e.messageLost(&Mail{}, e.Start, e.End) != ""
+	}
+	crashed := func(name string) bool { return e.lives[name].withoutCleanExits().interrupted(e.Start, e.End) }
+	return slices.ContainsFunc(e.senders, crashed) || e.cutShortDuring(e.Start, e.End) != nil ||
+		e.excusing(evidence.LostMessage, overlaps(e.Start, e.End)) != nil
 }

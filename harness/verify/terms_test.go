@@ -116,6 +116,20 @@ func goldensOfTerms() []golden {
 		})},
 		{invariant: "urgent-goes-first", name: "one queue", mode: hold, text: "38 of the 40", build: func(w *world) { behindBacklog(w, 38) }},
 		{invariant: "channels-are-independent", name: "emails wait for the SMS provider", mode: hold, text: "5 of 5", build: func(w *world) { duringSMSOutage(w, 2*time.Second) }},
+		{invariant: "cancel-is-prompt", name: "a restart explains only its own time", mode: hold, text: "faults and backlogs explain 7", build: func(w *world) {
+			w.meta.Invariants = []string{"cancel-is-prompt"}
+			m := w.mail("b1").confirmed()
+			m.op("cancel", evidence.OpOK)
+			w.restarts("killed", time.Second, "notifyd-1")
+			m.after(time.Minute).claimed(worker).try().sent()
+		}},
+		{invariant: "cancel-beats-schedule", name: "a reminder of a cancelled booking", mode: hold, text: "its cancellation was in Kafka 59", build: func(w *world) {
+			w.meta.Invariants = []string{"cancel-beats-schedule"}
+			ticket := w.mail("b1").delivered()
+			reminder := ticket.reminder(false)
+			ticket.cancelPublished()
+			reminder.after(time.Minute).claimed(worker).try().sent()
+		}},
 		{invariant: "untouched-on-time", name: "codes wait for refused numbers", mode: hold, text: "3 of the 3 urgent SMS", build: func(w *world) {
 			besideRefusedNumbers(w, 6*time.Second, "+1*")
 		}},

@@ -107,6 +107,7 @@ func (p *Plan) Next() scenarios.Schedule {
 		if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
 			t.Fatal(err)
 		}
+		bookUntil(s.Customers, turnsLast(s))
 		if !p.Monolith && (s.NeedsSMS() || p.wantsOwnMessages()) {
 			s.DrawOwnMessages(r)
 		}
@@ -118,6 +119,17 @@ func (p *Plan) Next() scenarios.Schedule {
 	}
 	p.Seed, p.drawn = p.Seed+1, p.drawn+1
 	return s
+}
+
+// bookUntil stretches the random arrivals of the customers if they would end before end.
+func bookUntil(customers []scenarios.Booking, end time.Duration) {
+	stretch := float64(end) / float64(customers[len(customers)-1].At)
+	if stretch <= 1 {
+		return
+	}
+	for i := range customers {
+		customers[i].At = scenarios.Duration(float64(customers[i].At) * stretch)
+	}
 }
 
 // wantsOwnMessages is true for all later schedules. Of the first ones, it is true for the

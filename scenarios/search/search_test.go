@@ -122,14 +122,16 @@ func TestLongDrawnTimesAreSpread(t *testing.T) {
 
 func TestFaultsThatHideEachOtherComeInTurnWhileCustomersBook(t *testing.T) {
 	t.Parallel()
-	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupInTurn })}
-	s := plan.Next()
-	s.Faults = slices.DeleteFunc(s.Faults, func(f scenarios.Scheduled) bool { return f.While != "" })
-	require.Greater(t, len(s.Faults), 1)
-	for i, f := range s.Faults[1:] {
-		require.Greater(t, f.After, s.Faults[i].After+s.Faults[i].Lasts)
+	for seed := range uint64(20) {
+		plan := Plan{Seed: seed, Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupInTurn })}
+		s := plan.Next()
+		s.Faults = slices.DeleteFunc(s.Faults, func(f scenarios.Scheduled) bool { return f.While != "" })
+		require.Greater(t, len(s.Faults), 1)
+		for i, f := range s.Faults[1:] {
+			require.Greater(t, f.After, s.Faults[i].After+s.Faults[i].Lasts)
+		}
+		require.Greater(t, s.Customers[len(s.Customers)-1].At, s.Faults[len(s.Faults)-1].After)
 	}
-	require.Greater(t, s.Customers[len(s.Customers)-1].At, s.Faults[len(s.Faults)-1].After)
 }
 
 func TestTheSearchGivesAFailingProviderABackup(t *testing.T) {

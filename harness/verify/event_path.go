@@ -1,0 +1,135 @@
+package verify
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// An event goes from bookingd's outbox through the relay to Kafka, and from there through the bridge into
+// notifyd's database. This file finds what the evidence shows on that path, and for how long the manual lets it
+// hold an event up. A mail server is not on the path.
+
+const (
+	// relayTakeover and partitionTakeover are how long a dead or silent process keeps the outbox or its partitions.
+	relayTakeover     = 10 * time.Second
+	partitionTakeover = 45 * time.Second
+	// rejoinTime is Kafka's delay of a rebalance, which can apply twice.
+	rejoinTime = 2 * 3 * time.Second
+)
+
+// serverRecovery is how long after a fault a client may still wait for a response that never comes: the timeouts
+// of a statement, of a request to Kafka, and of a publisher confirm.
+var serverRecovery = map[evidence.Server]time.Duration{
+	serverDatabase: 10 * time.Second,
+	serverTopic:    20 * time.Second,
+	serverBroker:   30 * time.Second,
+}
+
+// serversDown returns when a fault of one of these servers can have held an event up. That includes a stopped
+// queue, a rebalance, and a row that cannot be changed.
+func (e *Evidence) serversDown(servers ...evidence.Server) []span {
+	var all []span
+	for i := range e.Faults {
+		f := &e.Faults[i]
+		for _, server := range servers {
+			if mayHaveActed(f) && f.Breaks(server) {
+				all = append(all, span{from: f.Start, to: f.End + int64(serverRecovery[server])})
+			}
+		}
+	}
+	return all
+}
+
+// eventPath has the obstacles on the path of events.
+type eventPath struct {
+	e *Evidence
+	// relayDown holds up only the events that are not in Kafka yet. blocked holds up all events.
+	relayDown, blocked spans
+	// published is when the relay marked an event as published, by the event's id.
+	published map[string]int64
+	backlog   backlog
+}
+
+// path returns the path of events. It is built on first use.
+func (e *Evidence) path() *eventPath {
+	e.pathOnce.Do(func() {
+		relays := slices.DeleteFunc(slices.Clone(e.processNames), func(name string) bool { return slices.Contains(e.senders, name) })
+		bridgeDown := e.ownerDown(e.senders, partitionTakeover, rejoinTime)
+		p := &eventPath{
+			e:         e,
+			relayDown: union(e.ownerDown(relays, relayTakeover, 0)),
+			blocked:   union(append(bridgeDown, e.serversDown(serverDatabase, serverTopic, serverBroker)...)),
+			published: e.publishedEvents(),
+		}
+		if e.Final != nil {
+			p.backlog = newBacklog(e.Final.Topic, p.blocked)
+		}
+		e.eventPath = p
+	})
+	return e.eventPath
+}
+
+func (e *Evidence) publishedEvents() map[string]int64 {
+	published := map[string]int64{}
+	for i := range e.Changes {
+		ch := &e.Changes[i]
+		id := ch.New[e.Columns.OutboxEvent]
+		if ch.Table == e.Columns.Outbox && ch.New[e.Columns.OutboxPublished] != "" && published[id] == 0 {
+			published[id] = ch.At
+		}
+	}
+	return published
+}
+
+// cancelRecords returns the records of the topic that cancel the email: its own, and those of its booking.
+func (m *Mail) cancelRecords() []*evidence.TopicRecord {
+	records := slices.Clone(m.Topic)
+	if m.reminds != nil {
+		records = append(records, m.reminds.Topic...)
+	}
+	return slices.DeleteFunc(records, func(rec *evidence.TopicRecord) bool { return !cancelRecord(rec) })
+}
+
+// cancelInKafka returns by when Kafka had acknowledged a cancellation of the email, or math.MaxInt64. A record's
+// own timestamp does not show that, because its producer sets it before it sends the record.
+func (p *eventPath) cancelInKafka(m *Mail) int64 {
+	by := int64(math.MaxInt64)
+	for _, o := range m.Ops {
+		if o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way == evidence.ByKafka {
+			by = min(by, o.Return)
+		}
+	}
+	for _, rec := range m.cancelRecords() {
+		if at, marked := p.published[rec.EventID]; marked {
+			by = min(by, at)
+		}
+	}
+	return by
+}
+
+// cancelHeldUp returns for how long in [from, to] the evidence lets the email's cancellation be held up.
+func (p *eventPath) cancelHeldUp(m *Mail, from, to int64) time.Duration {
+	inOutbox := spans{{from: from, to: p.cancelInKafka(m)}}
+	obstacles := union(slices.Concat(p.relayDown.intersect(inOutbox), p.blocked))
+	return obstacles.within(from, to) + p.behindBacklog(m, from)
+}
+
+// behindBacklog returns how long the email's cancellation may wait for the events ahead of it. If the email's own
+// event has passed them, then the cancellation must follow it.
+func (p *eventPath) behindBacklog(m *Mail, acknowledged int64) time.Duration {
+	produced := int64(math.MaxInt64)
+	for _, rec := range m.cancelRecords() {
+		produced = min(produced, max(rec.At, acknowledged))
+	}
+	if produced == math.MaxInt64 {
+		return 0
+	}
+	ahead := p.backlog.at(produced)
+	if p.e.passedBacklog(m) && fitsReadAhead(ahead) {
+		return 0
+	}
+	return timeToStore(len(ahead))
+}
