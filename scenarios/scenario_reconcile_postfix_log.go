@@ -12,7 +12,7 @@ func reconcilePostfixLog() Scenario {
 		System:     fast(),
 		Drawn:      drawReconcilePostfixLog,
 		FaultNames: []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
-		Checks:     append(everyEmail(), "cancel-is-honoured", nothingStaysUnknown, exactlyOnce),
+		Checks:     append(everyEmail(), "cancel-is-honoured", "cancel-is-prompt", nothingStaysUnknown, exactlyOnce),
 		Expect:     50 * time.Second,
 	}
 }

@@ -88,7 +88,7 @@ func (e *Evidence) processExplains(n neglect) bool {
 			return true
 		}
 	}
-	return e.allDown(e.senders).within(n.from, n.to) >= e.sweepGrace
+	return e.allDown(e.senders, maxRestart).within(n.from, n.to) >= e.sweepGrace
 }
 
 // stops returns each death of a process, from the signal that caused it.
