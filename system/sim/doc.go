@@ -14,12 +14,13 @@
 // # What it checks
 //
 // The checks compare what the mail server received with what the customers asked for. They do
-// not read the counters of the row.
+// not read the counters of the row, and take no key, recipient or time limit from the system.
 //
 //   - lost: an email was neither delivered nor reported to an operator, or it was given up
 //     without a reason
 //   - duplicate: more emails than 1 + the attempts whose outcome a fault kept from being known;
 //     under at-most-once, more than one
+//   - wrong: an email that nobody asked for, or one with another recipient, key or text
 //   - needless: an attempt after a 250 was recorded
 //   - cancelled: an attempt after the bridge had received its cancellation
 //   - untrue: the row says that no email arrived, but one did

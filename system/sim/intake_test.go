@@ -27,9 +27,10 @@ func (w *world) record(booking string, of intent) *record {
 	if w.rows[id] != nil {
 		return w.rows[id]
 	}
-	r := &record{id: id, who: booking, key: contract.TicketKey(booking, int(of)), generation: int(of), mailType: contract.TicketConfirmation}
+	r := &record{id: id, who: booking, key: keyOf(booking, of), generation: int(of), mailType: contract.TicketConfirmation}
 	if of == reminder {
-		r.key, r.generation, r.mailType = contract.RequestKey(booking), 1, contract.Transactional
+		r.generation = 1
+		r.mailType = contract.Transactional
 	}
 	w.rows[id] = r
 	return r
@@ -64,8 +65,9 @@ func (s store) hold(ctx context.Context, records []*kgo.Record) error {
 	})
 }
 
-func (w *world) insert(r *record) (isNew bool) {
+func (w *world) insert(r *record, recipient string) (isNew bool) {
 	if !r.confirmed {
+		r.recipient = recipient
 		r.confirmed, r.created = true, time.Now()
 		w.reached.overtaking = w.reached.overtaking || r.Stored
 	}
@@ -85,8 +87,8 @@ func (w *world) cancel(r *record, isNamed bool) (changed bool) {
 func (s store) Insert(ctx context.Context, rows []delivery.NewRow) (out []delivery.Inserted, err error) {
 	err = s.step(ctx, "insert", func() {
 		for _, n := range rows {
-			r := s.w.record(n.BookingID, intent(n.Generation))
-			isNew := s.w.insert(r)
+			r := s.w.recordWithKey(n.BookingID, n.DedupeKey)
+			isNew := s.w.insert(r, n.Recipient)
 			out = append(out, delivery.Inserted{ID: r.id, New: isNew, Status: r.row().Status, Published: r.published})
 		}
 	})
@@ -125,7 +127,7 @@ func (s store) CancelEach(ctx context.Context, all []delivery.CancelRequest) ([]
 func (s store) RequestEach(ctx context.Context, all []delivery.NewRequest, _ time.Time) ([]delivery.RequestResult, error) {
 	return each(ctx, s, "store requests", all, func(n delivery.NewRequest) delivery.RequestResult {
 		r := s.w.record(n.Request.Key, reminder)
-		isNew := s.w.insert(r)
+		isNew := s.w.insert(r, n.Request.To)
 		if isNew && r.Stored {
 			s.w.cancel(r, true)
 		}

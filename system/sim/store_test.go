@@ -21,6 +21,7 @@ type record struct {
 	email
 	id, claim   uuid.UUID
 	who, key    string
+	recipient   string // as the bridge has stored it
 	generation  int
 	mailType    contract.MailType
 	until, next time.Time
@@ -43,7 +44,7 @@ type email struct {
 }
 
 type attempt struct {
-	email  *email
+	email  *record
 	stored bool // the mail server has the email
 	unsure bool // a fault keeps its outcome from being known
 }
@@ -85,7 +86,7 @@ func (r *record) apply(m rowmodel.Row, ok bool) bool {
 func (r *record) row() delivery.Row {
 	out := delivery.Row{
 		ID: r.id, DedupeKey: r.key, BookingID: r.who, Type: r.mailType, Channel: contract.Email,
-		Recipient: recipientOf(r.who), Payload: []byte(`{}`), Status: delivery.Status(rowmodel.Names[r.Status]), Generation: r.generation,
+		Recipient: r.recipient, Payload: []byte(`{}`), Status: delivery.Status(rowmodel.Names[r.Status]), Generation: r.generation,
 		Attempts: int(r.Attempts), AttemptLimit: int(r.Limit), Token: int64(r.Token), Unresolved: int(r.Unresolved),
 		CancelAsked: r.Cancel, LateAccepted: r.Late, Rendered: r.rendered, CreatedAt: r.created, ChangedAt: r.changed, Version: r.version,
 	}
@@ -166,7 +167,7 @@ func (s store) won(ctx context.Context, r *record, claimID uuid.UUID) {
 	case r.cancelled:
 		s.w.violation("cancelled: claimed although the bridge had received the cancellation")
 	}
-	r.attempts = append(r.attempts, &attempt{email: &r.email})
+	r.attempts = append(r.attempts, &attempt{email: r})
 }
 
 func (s store) StoreRendered(ctx context.Context, id uuid.UUID, token int64, b []byte) (out []byte, err error) {
@@ -326,7 +327,11 @@ func (store) DeleteFinished(context.Context, time.Duration, int) (int64, error) 
 func (w *world) judge() string {
 	for i, events := range w.Customers {
 		for _, letter := range events {
-			if asked := letters[letter].asks; asked != 0 && !w.record(strconv.Itoa(i), asked).confirmed {
+			asked := letters[letter].asks
+			if asked == 0 {
+				continue
+			}
+			if r := w.record(strconv.Itoa(i), asked); !r.confirmed || r.Status == rowmodel.Absent {
 				return fmt.Sprintf("lost: no row for the %s of booking %d", letters[letter].name, i)
 			}
 		}

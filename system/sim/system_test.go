@@ -359,7 +359,10 @@ func (p *process) Send(ctx context.Context, m mail.Message, beforeCommit func() 
 	if err := beforeCommit(); err != nil {
 		return "", failure(mail.StageDot, 0, err)
 	}
-	err := p.step(ctx, "dot", func() { a.store(p.w) })
+	err := p.step(ctx, "dot", func() {
+		p.w.checkMessage(a.email, m)
+		a.store(p.w)
+	})
 	switch {
 	case err == nil:
 		return "250", nil

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -58,21 +57,6 @@ func newTopic(s schedule) topic {
 		}
 	}
 	return t
-}
-
-// recipientOf gives each booking its own domain, so that the scheduler can take their failures for the provider's.
-func recipientOf(booking string) string { return "guest@customer" + booking + ".test" }
-
-func eventOf(booking string, letter rune) any {
-	e := letters[letter]
-	if e.generation == 0 {
-		request := contract.Request{Key: booking, BookingID: booking, To: recipientOf(booking), Template: "reminder"}
-		return contract.RequestEvent{EventType: e.kind, Version: 1, Notification: request}
-	}
-	return contract.Event{
-		EventID: booking + string(letter), EventType: e.kind, Version: 1, OccurredAt: time.Now(), BookingID: booking,
-		Generation: e.generation, DedupeKey: contract.TicketKey(booking, e.generation), Data: contract.EventData{Recipient: recipientOf(booking)},
-	}
 }
 
 // release lets the next records of a customer arrive, or of any customer (-1).

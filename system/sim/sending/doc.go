@@ -11,7 +11,8 @@
 //
 // # Properties
 //
-// They are judged by what the servers saw and would have done, not by what the system concluded.
+// They are judged by what the servers saw and would have done, not by what the system concluded. Their
+// limits come from the manual (documented_test.go), not from the system's defaults.
 //
 //   - progress: if a provider that an email may use would have accepted it from any process throughout the last 30 s, it has it
 //   - a backup never harms: no email is given up with a backup, or is 30 s later, that arrives without one

@@ -135,7 +135,7 @@ func (w wait) inRetryDelay() bool {
 		if a.server != w.server && !a.unanswered() && then.wouldAccept() && !then.isRestricted() {
 			return false
 		}
-		usedUp := failures >= w.maxAttempts && w.email.status().Settled()
+		usedUp := failures >= w.maxAttempts && w.email.isSettled()
 		return usedUp || w.overlaps(span{a.to, a.to + w.retryDelay(failures) + reaction})
 	})
 }

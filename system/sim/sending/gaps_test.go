@@ -176,7 +176,7 @@ func (w *world) waitsBehindFailingDomain(v violation) bool {
 		ahead := 0
 		for _, e := range w.emails {
 			goesFirst := e.rank() < v.email.rank() || (e.rank() == v.email.rank() && e.requested <= v.email.requested)
-			waits := e.requested <= v.from && (!e.status().Settled() || e.changed > v.from)
+			waits := e.requested <= v.from && (!e.isSettled() || e.changed > v.from)
 			if b.concerns(e.recipient) && goesFirst && waits {
 				ahead++
 			}

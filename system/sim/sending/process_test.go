@@ -65,7 +65,7 @@ func loadDefaults(t *testing.T) (d defaults) {
 	return d
 }
 
-// timing is what both programs have in common.
+// timing is the timers that both programs have in common.
 type timing struct {
 	lease, sendDeadline, dotTimeout time.Duration
 	retryDelays                     []time.Duration
@@ -73,6 +73,7 @@ type timing struct {
 	backupAfter                     time.Duration
 }
 
+// timing is what the system runs with. The checks use [documentedTiming].
 func (d defaults) timing(s schedule) timing {
 	if c := d.monolithd; s.Monolith {
 		return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts, cmp.Or(s.BackupAfter, c.BackupAfter)}
@@ -111,7 +112,8 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.budget = budget.New(budget.Config{Limits: budget.Limits{Rate: w.StatedRate[primary]}, Account: "primary", Store: p.store})
 	p.account = worker.NewAccount(p.budget)
 	p.accounts = accounts.New(accounts.Process{
-		Name: fmt.Sprint("process", n+1), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
+		Name: fmt.Sprint("process", n+1), From: from,
+		SendDeadline: w.configured.sendDeadline, DotTimeout: w.configured.dotTimeout, BackupAfter: w.configured.backupAfter,
 		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
@@ -200,7 +202,7 @@ func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 
 func (p *process) workerConfig(t contract.MailType, workers, slowSends int, broker wakeup.Broker) worker.Config {
 	names := slices.Repeat([]string{"shop.test"}, workers+slowSends)
-	sender, err := p.login.Sender(names, p.w.sendDeadline, p.w.dotTimeout)
+	sender, err := p.login.Sender(names, p.w.configured.sendDeadline, p.w.configured.dotTimeout)
 	require.NoError(p.w.t, err)
 	providers := []worker.Provider{{Sender: sender, Account: p.account}}
 	if t != contract.Marketing {
@@ -214,7 +216,7 @@ func (p *process) workerConfig(t contract.MailType, workers, slowSends int, brok
 		keyLifetime = 24 * time.Hour
 	}
 	return worker.Config{
-		KeyLifetime: keyLifetime, Type: t, RetryDelays: p.w.retryDelays, SlowSends: slowSends, From: from,
+		KeyLifetime: keyLifetime, Type: t, RetryDelays: p.w.configured.retryDelays, SlowSends: slowSends, From: from,
 		Providers: providers, Router: p.accounts.Router, FailOver: p.store.failOver, Pause: accounts.Pause,
 		Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Metrics: count, Log: quiet,
 		Dead:   dlq.Publisher{Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Count: count},

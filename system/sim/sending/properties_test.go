@@ -212,7 +212,7 @@ const alertAfter = time.Minute + 15*sec
 // checkSeen leaves out an email that waits for its own retry delay.
 func (j *judgement) checkSeen(e *email) {
 	at := e.requested + alertAfter
-	open := at < j.end && (!e.status().Settled() || e.changed > at)
+	open := at < j.end && (!e.isSettled() || e.changed > at)
 	unanswered := slices.ContainsFunc(e.attempts, func(a *attempt) bool { return a.from <= at-maxWait && a.to > at })
 	failed := slices.ContainsFunc(e.attempts, func(a *attempt) bool { return a.to <= at && j.counts(a) })
 	if e.mailType != contract.Urgent || !open || failed && !unanswered {
@@ -255,7 +255,7 @@ func (j *judgement) checkEffort(e *email) {
 			j.violated(effort, e, "it is given up at %s, before its %d attempts and their delays", e.changed, j.maxAttempts)
 		}
 	}
-	if j.end >= longestRun && !e.status().Settled() && j.refusedWhileOthersPass(e) > j.enoughRefusals() {
+	if j.end >= longestRun && !e.isSettled() && j.refusedWhileOthersPass(e) > j.enoughRefusals() {
 		v := violation{property: effort, email: e, symptom: endlessRetries, span: instant(j.end), server: primary}
 		j.add(v, "it is always refused while others pass, and does not end")
 	}
@@ -335,17 +335,20 @@ func (j *judgement) checkState(e *email) {
 		return e.changed > j.end-sec
 	}
 	arrived := e.arrived() < forever
+	wasCancelled := e.cancelled > 0 && e.cancelled <= e.changed
 	var wrong string
 	switch status := e.status(); {
 	case status == delivery.Sent && !arrived:
 		wrong = "no server has it"
 	case (status == delivery.Dead || status == delivery.Cancelled) && arrived:
 		wrong = "a server has it"
+	case status == delivery.Cancelled && !wasCancelled:
+		wrong = "nobody has cancelled it"
 	case status == delivery.Unknown && !slices.ContainsFunc(e.attempts, (*attempt).unanswered):
 		wrong = "each dot was answered"
 	case status == delivery.Dead && !alerted(alerts.MailDead):
 		wrong = "there is no alert"
-	case status == delivery.Unknown && !e.row.Cancel && !alerted(alerts.MailUnknown):
+	case status == delivery.Unknown && !wasCancelled && !alerted(alerts.MailUnknown):
 		wrong = "there is no alert"
 	default:
 		return

@@ -35,6 +35,11 @@ type email struct {
 
 func (e *email) status() delivery.Status { return delivery.Status(rowmodel.Names[e.row.Status]) }
 
+// isSettled reports that no worker will take the row again.
+func (e *email) isSettled() bool {
+	return slices.Contains([]delivery.Status{delivery.Sent, delivery.Unknown, delivery.Dead, delivery.Cancelled}, e.status())
+}
+
 // store is one process's connection to Postgres.
 type store struct {
 	w       *world
@@ -82,8 +87,8 @@ func (w *world) claim(e *email) delivery.Claim {
 		e.row = claimed
 		e.token++
 		e.changed = w.now()
-		e.leaseUntil = w.now() + w.lease
-		return delivery.Claim{Row: new(w.rowOf(e)), LeaseLeft: w.lease, Status: delivery.Sending, Token: e.token}
+		e.leaseUntil = w.now() + w.configured.lease
+		return delivery.Claim{Row: new(w.rowOf(e)), LeaseLeft: w.configured.lease, Status: delivery.Sending, Token: e.token}
 	}
 	ended, ok := w.model.LeaseOver(e.row.Row)
 	w.apply(e, ended, ok)
@@ -162,7 +167,7 @@ func (s store) StoreRendered(_ context.Context, id uuid.UUID, token int64, mail 
 }
 
 func (s store) Extend(_ context.Context, id uuid.UUID, token int64) (time.Duration, error) {
-	return s.w.lease, s.held(id, token, func(e *email) { e.leaseUntil = s.w.now() + s.w.lease })
+	return s.w.configured.lease, s.held(id, token, func(e *email) { e.leaseUntil = s.w.now() + s.w.configured.lease })
 }
 
 func (s store) failOver(_ context.Context, id uuid.UUID, token int64, provider, _ string) (got string, err error) {
@@ -180,7 +185,7 @@ func (s store) outcome(id uuid.UUID, r delivery.Refusal, transition func(rowmode
 		row, ok := transition(e.row.Row)
 		out.Applied = s.w.apply(e, row, ok)
 		if ok && e.row.Status == rowmodel.Failed {
-			out.Wait = cmp.Or(r.RetryAfter, s.w.retryDelay(int(e.row.Attempts)))
+			out.Wait = cmp.Or(r.RetryAfter, s.w.configured.retryDelay(int(e.row.Attempts)))
 			e.due = s.w.now() + out.Wait
 		}
 		e.lastError = cmp.Or(r.Err, e.lastError)

@@ -34,14 +34,15 @@ const (
 // world is one run of a schedule, and afterwards its evidence.
 type world struct {
 	schedule
-	timing
-	t        *testing.T
-	defaults defaults
-	model    rowmodel.Model
-	began    time.Time
-	broker   *broker
-	loops    []*polling.Loop
-	running  sync.WaitGroup
+	timing            // as documented, for the checks
+	configured timing // from the defaults, for the system and its store and broker
+	t          *testing.T
+	defaults   defaults
+	model      rowmodel.Model
+	began      time.Time
+	broker     *broker
+	loops      []*polling.Loop
+	running    sync.WaitGroup
 
 	mu             sync.Mutex // nobody sleeps while holding it
 	emails         []*email
@@ -94,12 +95,12 @@ func run(t *testing.T, d defaults, s schedule) (evidence *world) {
 
 func newWorld(t *testing.T, d defaults, s schedule) *world {
 	w := &world{
-		schedule: s, timing: d.timing(s), t: t, defaults: d, began: time.Now(),
+		schedule: s, timing: documentedTiming(s), configured: d.timing(s), t: t, defaults: d, began: time.Now(),
 		byID: map[uuid.UUID]*email{}, byRecipient: map[string]*email{},
 		alerts: map[alert]time.Duration{}, budgets: map[string]budget.Row{},
 	}
-	w.model = rowmodel.Model{Policy: string(s.Policy), Attempts: uint8(w.maxAttempts)}
-	w.broker = &broker{delays: w.retryDelays, queues: map[string][]message{}}
+	w.model = rowmodel.Model{Policy: string(s.Policy), Attempts: uint8(w.configured.maxAttempts)}
+	w.broker = &broker{delays: w.configured.retryDelays, queues: map[string][]message{}}
 	for i := range w.servers {
 		w.servers[i] = &server{w: w, index: i, counted: map[rateWindow]int{}}
 	}
@@ -181,7 +182,7 @@ func (w *world) isOver() bool {
 	open, lastChange := 0, time.Duration(0)
 	for _, e := range w.emails {
 		lastChange = max(lastChange, e.requested)
-		if !e.status().Settled() || w.now() < e.changed+sec { // its alert follows the change
+		if !e.isSettled() || w.now() < e.changed+sec { // its alert follows the change
 			open++
 		}
 	}
