@@ -48,8 +48,8 @@
 // of its own, even if a backup has capacity. An email that may already have arrived is not used as a probe while another
 // provider may take it. If a probe fails and nothing was accepted since the first failure, the connections from before
 // that failure are closed. Two probes do not follow each other while another entry waits only for a permit.
-// A login probe that is refused while other lanes or processes hold connections closes the breaker, so that its lane can
-// compete for a connection.
+// A login probe that is refused or 1 s late while other lanes or processes hold connections closes the breaker, so that
+// its lane can compete for a connection.
 //
 // # Refusals
 //
@@ -79,7 +79,8 @@
 // meanwhile.
 //
 // Less urgent lanes and processes close connections for a lane that has no connection, or whose entries have waited for
-// 1 s (sharing.go). If another process still gets no connection within 3 s, its need is ignored for 30 s, and after
+// 1 s (sharing.go). A new connection stays open for as long as it took to open, unless its dial may only have waited for a
+// freed connection. If another process still gets no connection within 3 s, its need is ignored for 30 s, and after
 // further such trials for up to 5 min (yield_trial.go).
 //
 // # Withdrawal

@@ -87,9 +87,9 @@ func (u *Upstream) postponeLoginProbe() {
 	}
 }
 
-// endPauseAtLimit closes a breaker whose login probe is refused while others hold connections. A paused lane has no ready
-// entry, so nobody would close a connection for it, and a campaign could keep the tickets paused. A rejected login stays
-// paused unless another lane has logged in since.
+// endPauseAtLimit closes a breaker whose login probe is refused or late while others hold connections. A paused lane has
+// no ready entry, so nobody would close a connection for it, and a campaign could keep the tickets paused. A rejected
+// login stays paused unless another lane has logged in since.
 func (c *Connection) endPauseAtLimit() {
 	u := c.Upstream
 	b := &u.health.breaker

@@ -461,6 +461,51 @@ func TestAnOutageThatBeginsWithLostRepliesEndsWithTheNextProbe(t *testing.T) {
 	}
 }
 
+func TestAProbeThatIsNotGreetedBesideAConnectedPeerEndsThePause(t *testing.T) {
+	for peersOpen, staysPaused := range map[int]bool{0: true, 3: false} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		w.offerMany(l, "c#@#.test", 3)
+		w.run(20*sec, func(string, string) Result { return Unavailable })
+		require.True(t, w.paused[l])
+		w.step(func() { w.s.Provider(primary).PeersChanged(Peers{Open: peersOpen}) })
+		w.run(maxShortPause+2*lateAfter, func(string, string) Result { return Nothing })
+		require.Equal(t, staysPaused, w.paused[l], "the peers have %d connections", peersOpen)
+		require.Equal(t, staysPaused, w.s.Provider(primary).need(nil) == 0, "the peers have %d connections", peersOpen)
+	}
+}
+
+func TestAConnectionIsKeptForASlowGreetingButNotForItsTimeInAQueue(t *testing.T) {
+	for wasFreed, wantOpen := range map[bool]int{false: 1, true: 0} {
+		w := newWorld(t)
+		l := w.addLane(laneConfig(primary))
+		w.offerMany(l, "a#@#.test", 1)
+		w.run(sec, allWork) // shows how fast a dial can be
+		provider := w.s.Provider(primary)
+		w.step(func() { provider.PeersChanged(Peers{Open: 2, Need: 1}) })
+		require.Empty(t, w.open)
+		w.step(func() { provider.PeersChanged(Peers{Open: 3}) })
+
+		w.offerMany(l, "b#@#.test", 1)
+		w.sleep(8 * sec)
+		w.endDial(w.dials[0], Accepted)
+		w.run(100*ms, func(_, recipient string) Result {
+			if recipient == "" {
+				return Nothing
+			}
+			return Accepted
+		})
+		require.Len(t, w.open, 1)
+		peers := Peers{Open: 3, Need: 1}
+		if wasFreed {
+			peers.Open--
+		}
+		w.step(func() { provider.PeersChanged(peers) })
+		w.sleep(100 * ms)
+		require.Len(t, w.open, wantOpen, "a peer has freed a connection: %v", wasFreed)
+	}
+}
+
 func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
 	w := newWorld(t)
 	u := w.addLane(laneConfig(primary)).upstreams[0]

@@ -69,6 +69,7 @@ type Provider struct {
 	peers       Peers
 	trial       yieldTrial
 	lastOpenAt  time.Duration // when any process last had a connection
+	freedAt     time.Duration // when a process last gave up a connection
 	fastestDial time.Duration
 
 	peersConnectedUntil time.Duration // see peerRedialsWithin

@@ -76,6 +76,7 @@ func (p *Provider) PeersChanged(peers Peers) {
 // noteFreedConnection lets the upstreams that need a connection try again soon. The server needs a moment to notice a
 // close.
 func (p *Provider) noteFreedConnection() {
+	p.freedAt = p.s.now
 	for _, u := range p.upstreams {
 		if !u.yields && u.isCrowdedOut() {
 			u.redial = 0
@@ -87,6 +88,7 @@ func (p *Provider) noteFreedConnection() {
 
 // shareConnections closes connections for the lanes and processes that need them more.
 func (p *Provider) shareConnections() {
+	freedAt := p.freedAt
 	for _, u := range p.upstreams {
 		need := moreUrgent(p.heededPeersNeed(), p.need(u))
 		yielded := u.yields
@@ -100,6 +102,9 @@ func (p *Provider) shareConnections() {
 		if u.yields {
 			u.yieldOne(need)
 		}
+	}
+	if p.freedAt > freedAt { // that may have ended a [Connection.keptUntil] of an earlier upstream
+		p.shareConnections()
 	}
 }
 
@@ -136,10 +141,26 @@ func (u *Upstream) yieldOne(need Need) {
 	u.s.setTimer(u.yieldAt)
 }
 
+// keptUntil keeps a connection open for as long as it took to open. Otherwise two lanes could keep each other from
+// sending to a server that is slow to greet.
+//
+// A server at its limit may instead queue the dials, and greet any of them when a connection is freed. The time in that
+// queue does not count, because the lane may have got a connection that was freed for a more urgent one. The news that
+// another process has freed it can come after the greeting.
+func (c *Connection) keptUntil() time.Duration {
+	p := c.Upstream.Provider
+	took := c.openedAt - c.dialledAt
+	mayHaveBeenQueued := c.late && p.freedAt >= c.openedAt-p.fastestDial-lateAfter
+	if mayHaveBeenQueued {
+		took = p.fastestDial
+	}
+	return c.openedAt + min(took, maxSilence)
+}
+
 // closeForOther closes an idle connection, unless that is too new. The upstream's dials end too, because the server
 // would accept them before the other lane's dial.
 func (u *Upstream) closeForOther(need Need) bool {
-	if len(u.idle) == 0 || !u.s.reachedOrSetTimer(u.idle[0].keptUntil) {
+	if len(u.idle) == 0 || !u.s.reachedOrSetTimer(u.idle[0].keptUntil()) {
 		return false
 	}
 	if u.isFull() {

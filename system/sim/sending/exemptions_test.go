@@ -85,13 +85,14 @@ func (w wait) isUnresolved() bool {
 const maxSilence = 10 * sec
 
 // atSilentProvider: a provider that does not reply may only be slow, so an email waits for it up to SEND_DEADLINE if no
-// other one would have taken it when it began to wait.
+// other one would have taken it when it began to wait. Silence above a limit of connections is no such reason:
+// the sender holds the permitted connections itself, and must release one.
 func (w wait) atSilentProvider() bool {
 	for server, s := range w.servers {
 		for _, silent := range s.silences {
 			mayBeOwn := silent.recipient == w.email.recipient || (silent.recipient == "" && silent.from >= w.email.requested)
 			beyond := span{silent.from + maxSilence, min(silent.to, silent.from+w.sendDeadline)}
-			if !mayBeOwn || beyond.to <= beyond.from || !w.overlaps(beyond) {
+			if !mayBeOwn || silent.cause.isLimit() || beyond.to <= beyond.from || !w.overlaps(beyond) {
 				continue
 			}
 			other := wait{w.world, span{silent.from - maxSilence, silent.from}, w.email, 1 - server}

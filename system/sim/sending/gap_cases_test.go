@@ -145,6 +145,7 @@ func TestAGapNeedsEachPartOfItsCause(t *testing.T) {
 		{"a process that reaches only the backup", "a way to the backup", func(w *world) { w.Behaviours[1].Process = 2 }},
 		{"low throughput at a process that reaches only the backup", "a slow backup", func(w *world) { w.Behaviours[1].Delay = ms }},
 		{"a late email after silence", "a client that waited", func(w *world) { w.servers[primary].silences = nil }},
+		{"a late email after silence", "a fault", func(w *world) { w.servers[primary].silences[0].cause.MaxConnections = 3 }},
 		{"a late email at a slow provider", "10 s", func(w *world) { w.Behaviours[0].Delay = 3 * sec }},
 		{"a late email at a slow provider", "its domain", func(w *world) { w.Behaviours[0].Only = "@d1.test" }},
 		{"a late email while new connections fail", "an acceptance", func(w *world) { w.servers[primary].attempts[0].accepted = false }},

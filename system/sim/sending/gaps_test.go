@@ -127,9 +127,10 @@ func (w *world) isBlamedForLimit(v violation) bool {
 	return n >= refusals
 }
 
-// followsSilence: a provider has left a client waiting, and would have done so in any process with this email.
+// followsSilence: a provider has left a client waiting, and would have done so in any process with this email. Silence
+// above a limit of connections does not count.
 func (w *world) followsSilence(v violation) bool {
-	concernsEmail := func(b behaviour) bool { return !b.isOfOneProcess() && b.concerns(v.email.recipient) }
+	concernsEmail := func(b behaviour) bool { return !b.isOfOneProcess() && !b.isLimit() && b.concerns(v.email.recipient) }
 	wasSilent := w.anyCause(v, func(b behaviour) bool { return b.Action == hangs && b.Stage == atDot && concernsEmail(b) })
 	for _, s := range slices.Concat(w.servers[primary].silences, w.servers[backup].silences) {
 		if s.overlaps(v.lately()) && concernsEmail(s.cause) {
