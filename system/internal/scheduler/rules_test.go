@@ -480,7 +480,8 @@ func TestAConnectionIsKeptForASlowGreetingButNotForItsTimeInAQueue(t *testing.T)
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary))
 		w.offerMany(l, "a#@#.test", 1)
-		w.run(sec, allWork) // shows how fast a dial can be
+		w.sleep(10 * ms) // the fastest dial
+		w.run(sec, allWork)
 		provider := w.s.Provider(primary)
 		w.step(func() { provider.PeersChanged(Peers{Open: 2, Need: 1}) })
 		require.Empty(t, w.open)
