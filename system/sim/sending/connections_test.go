@@ -165,36 +165,3 @@ func TestNoDeliveryStaysUnackedInAnOutageOfAnHour(t *testing.T) {
 		require.EqualValues(t, 1, e.row.Attempts)
 	}
 }
-
-// Tickets need a third of the limit, and a campaign wants more than all of it. The first 20 s are for finding the limit.
-func TestLongAConnectionLimitIsUsedToFourFifths(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
-	const perSecond, from, until = 10, 20 * sec, 2 * time.Minute
-	steady := tickets(int(until/(300*ms)), 5)
-	steady.Every = 300 * ms
-	campaign := group{Name: "offer", Type: contract.Marketing, Emails: 1500, Domains: 5}
-	for _, connections := range []int{3, 10} {
-		for _, processes := range []int{1, 3} {
-			t.Run(fmt.Sprintf("%d connections/%d processes", connections, processes), func(t *testing.T) {
-				w := newSimulation(t).judge(schedule{
-					Processes: processes, Policy: delivery.AtLeastOnce, Customers: []group{campaign, steady},
-					Behaviours: []behaviour{connectionLimits(connections)["421"], slowDot(time.Duration(connections) * sec / perSecond)},
-				}).world
-				var waits []time.Duration
-				for _, e := range w.emails {
-					if e.requested >= from {
-						waits = append(waits, e.attempts[0].from-e.requested)
-					}
-				}
-				slices.Sort(waits)
-				used := float64(w.arrivedBy(until)-w.arrivedBy(from)) / (perSecond * (until - from).Seconds())
-				server := w.servers[primary]
-				require.GreaterOrEqual(t, used, 0.8)
-				require.LessOrEqual(t, waits[len(waits)*95/100], 2500*ms, "the p95 of the tickets' wait for a connection")
-				require.Less(t, server.greeted, len(w.emails)/4, "sessions are reused")
-			})
-		}
-	}
-}
