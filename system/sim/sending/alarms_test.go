@@ -12,34 +12,53 @@ import (
 // checkAlarms finds a gauge or an alert that calls a provider failed, although that would have accepted new emails all
 // the time until then.
 func (j *judgement) checkAlarms() {
-	for server, at := range j.failedGauge {
-		if at > 0 {
-			j.checkAlarm("a gauge", at, server)
+	for g, spans := range j.failedGauges {
+		for _, failed := range spans {
+			j.checkAlarm("a gauge", failed.from, g.server, extent{time: j.wrongFor(g.server, failed)})
 		}
 	}
 	for a, at := range j.alerts {
 		what := "the alert " + a.kind
+		repeats := extent{count: j.alertsLike(a, span{at - incidentGap, at})}
 		switch alerts.Kind(a.kind) {
 		case alerts.ProviderFailover:
 			if !j.wasForced(backup, span{0, at}) {
-				j.checkAlarm(what, at, primary)
+				j.checkAlarm(what, at, primary, repeats)
 			}
 		case alerts.BackupFailed:
 			if !j.backupHasRejected(at) {
-				j.checkAlarm(what, at, backup)
+				j.checkAlarm(what, at, backup, repeats)
 			}
 		case alerts.MailServerUnavailable: // it names no provider
 			if j.acceptsNewEmails(backup, at) {
-				j.checkAlarm(what, at, primary)
+				j.checkAlarm(what, at, primary, repeats)
 			}
 		}
 	}
 }
 
-func (j *judgement) checkAlarm(what string, at time.Duration, server int) {
+// wrongFor is how long a server went on accepting new emails while a gauge called it failed.
+func (j *judgement) wrongFor(server int, failed span) (wrong time.Duration) {
+	for failed.from+wrong+checkEvery <= failed.to && j.acceptsNewEmails(server, failed.from+wrong+checkEvery) {
+		wrong += checkEvery
+	}
+	return wrong
+}
+
+// alertsLike counts the alerts with the same kind and subject.
+func (j *judgement) alertsLike(a alert, during span) (n int) {
+	for other, at := range j.alerts {
+		if other.kind == a.kind && other.subject == a.subject && during.overlaps(instant(at)) {
+			n++
+		}
+	}
+	return n
+}
+
+func (j *judgement) checkAlarm(what string, at time.Duration, server int, reaches extent) {
 	j.applied[truthful]++
 	if j.acceptsNewEmails(server, at) {
-		v := violation{property: truthful, symptom: falseAlarm, span: instant(at), server: server}
+		v := violation{property: truthful, symptom: falseAlarm, span: instant(at), server: server, extent: reaches}
 		j.add(v, "%s calls the %s failed at %s, although it accepts new emails", what, providerNames[server], at)
 	}
 }

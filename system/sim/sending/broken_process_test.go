@@ -71,6 +71,11 @@ func (s schedule) withoutBrokenProcess() schedule {
 	return s
 }
 
+// hasThroughputCheck reports that a broken process is the only trouble.
+func (s schedule) hasThroughputCheck() bool {
+	return s.hasBrokenProcess() && s.withoutBrokenProcess().isUntroubled()
+}
+
 // isUntroubled reports that two runs can be compared, because it does not matter when an email meets a server.
 func (s schedule) isUntroubled() bool {
 	return len(s.Choices) == 0 && !slices.ContainsFunc(s.Behaviours, func(b behaviour) bool { return b.isTrouble() || b.isLimit() })
@@ -105,9 +110,25 @@ func (j *judgement) checkThroughput(alone *world) {
 		}
 		if got < want*95/100 {
 			v := violation{property: noDrag, symptom: lowThroughput, span: span{behindSince, t + handOverTime}, server: primary}
+			v.extent.time = j.timeToReach(want*95/100, v.to)
 			j.add(v, "%d emails have arrived at %s, and without the broken process %d at %s", got, t+handOverTime, want, t)
 		}
 	}
+}
+
+// timeToReach is how long after a time so many emails have arrived, or forever.
+func (w *world) timeToReach(emails int, after time.Duration) time.Duration {
+	var arrivals []time.Duration
+	for _, e := range w.emails {
+		if e.cancelled == 0 {
+			arrivals = append(arrivals, e.arrived())
+		}
+	}
+	slices.Sort(arrivals)
+	if arrivals[emails-1] == forever {
+		return forever
+	}
+	return arrivals[emails-1] - after
 }
 
 // arrivedBy leaves out the emails that are cancelled, because a short wait may rightly keep them from arriving.

@@ -37,8 +37,9 @@
 //
 // The JSON has the fields of the type schedule (schedule_test.go), with times in nanoseconds.
 //
-// A violation that a row of the table gaps explains is counted and printed, and fails a search only above the recorded
-// rate (rate_test.go). ARGS=-show-gaps also describes it. Any other violation is a failure, and so is each one of safety.
+// A violation that a row of the table gaps explains, and that stays within the row's bound, is counted and printed. It
+// fails a search only above the recorded rate (rate_test.go). ARGS=-show-gaps also describes it. Any other violation is
+// a failure, and so is each one of safety. docs/contributing/known-gaps.md lists the gaps and their bounds.
 //
 // A failure is shrunk, and printed as a timeline in which the lines with ">" follow one email. The Go scheduler orders
 // the goroutines of one instant, so the report says how often the failure repeats.

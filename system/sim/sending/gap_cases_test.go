@@ -2,6 +2,8 @@ package sending
 
 import (
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 )
 
 // gapCase is the evidence of a run with one violation at the primary.
@@ -24,6 +27,7 @@ const (
 
 func newGapCase(s symptom, behaviours ...behaviour) gapCase {
 	w := &world{schedule: schedule{Processes: 2, Backup: true, Behaviours: behaviours}, servers: [2]*server{{}, {}}}
+	w.timing = documentedTiming(w.schedule)
 	v := violation{property: progress, email: &email{recipient: gapRecipient}, symptom: s, span: instant(gapAt), server: primary}
 	return gapCase{w, v}
 }
@@ -56,6 +60,7 @@ func gapCases() map[string]gapCase {
 
 	onOldConnection := func(s symptom) gapCase {
 		c := newGapCase(s, refusedDials.of(2, 0, forever))
+		c.backupAfter = sec
 		c.servers[primary].attempts = []*attempt{{span: instant(gapAt), process: 2, accepted: true}}
 		return c
 	}
@@ -69,7 +74,7 @@ func gapCases() map[string]gapCase {
 	outlasts := newGapCase(endlessRetries,
 		behaviour{Until: forever, Action: replies, Stage: atRcpt, Reply: "554 5.7.1 <{to}>: Relay access denied"})
 	outlasts.violation.email.mailType = contract.Marketing
-	outlasts.violation.email.attempts = []*attempt{{span: instant(sec)}}
+	outlasts.violation.email.attempts = slices.Repeat([]*attempt{{span: instant(sec)}}, outlasts.enoughRefusals()+1)
 
 	dialsHang := newGapCase(lateEmail)
 	dialsHang.violation.server = backup
@@ -192,10 +197,61 @@ func TestAKnownGapHidesNoOtherViolationOfItsProperty(t *testing.T) {
 	require.Equal(t, []string{"a late email after silence"}, j.gapsMet())
 }
 
-func TestTheManualNamesEachGap(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/system/delays.md")
+func TestEachGapEndsAtItsBound(t *testing.T) {
+	cases := gapCases()
+	for _, g := range gaps {
+		c := cases[g.name]
+		c.emails = append(c.emails, c.violation.email)
+		bound := g.bound(c.world, c.violation)
+		require.NotZero(t, bound, g.name)
+		explains := func(e extent) bool {
+			c.violation.extent = e
+			return c.gapOf(c.violation) == g.name
+		}
+		assert.True(t, explains(extent{min(bound.time, longestRun), bound.count}), "%s: at its bound", g.name)
+		assert.False(t, explains(extent{time: bound.time + 1}), "%s: later", g.name)
+		assert.False(t, explains(extent{count: bound.count + 1}), "%s: more", g.name)
+		assert.False(t, explains(extent{time: forever}), "%s: never", g.name)
+	}
+}
+
+// The planted defect is a client that waits only 10 s for a greeting, which takes 12 s.
+func TestAGapDoesNotExcuseAFullStop(t *testing.T) {
+	for name, c := range map[string]struct {
+		emails  int
+		slowFor time.Duration
+		excess  string
+	}{
+		"for ever":                    {3, forever, "an email never arrives"},
+		"for ten minutes":             {3, 10 * time.Minute, "is more than 2m30"},
+		"for ever, with a long queue": {20, forever, "an email never arrives"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := schedule{
+				Processes: 2, Policy: delivery.AtLeastOnce,
+				Customers:  []group{{Name: "a", Type: contract.TicketConfirmation, Every: sec, Emails: c.emails, Domains: 3}},
+				Behaviours: []behaviour{{Until: c.slowFor, Action: delays, Stage: atGreeting, Delay: 12 * sec}},
+			}
+			sim := newSimulation(t)
+			require.Empty(t, sim.judge(s).violations)
+
+			sim.defaults.notifyd.SendDeadline = 10 * sec
+			j := sim.judge(s)
+			require.NotNil(t, j.defect())
+			require.Contains(t, j.defect().text, `beyond the bound of the known gap "a late email at a slow provider"`)
+			require.Contains(t, j.defect().text, c.excess)
+			require.GreaterOrEqual(t, j.end, min(c.slowFor, longestRun), "the run waits for the late emails")
+		})
+	}
+}
+
+func TestTheManualNamesEachGapWithItsBound(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/contributing/known-gaps.md")
 	require.NoError(t, err)
 	for _, g := range gaps {
-		assert.Contains(t, string(page), "\n| "+g.name+" |")
+		_, rest, found := strings.Cut(string(page), "\n| "+g.name+" |")
+		row, _, _ := strings.Cut(rest, "\n")
+		assert.True(t, found, g.name)
+		assert.Regexp(t, `^ [^|]+ \| [^|]+ \|$`, row, "%s: what can happen, and the bound", g.name)
 	}
 }

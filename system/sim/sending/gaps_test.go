@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -9,33 +10,34 @@ import (
 )
 
 // gap is a kind of violation that the product is known to have. Its predicate names the cause, so that another defect
-// with the same symptom is not taken for it.
+// with the same symptom is not taken for it. Its bound (bounds_test.go) says how far that cause can take a violation.
 type gap struct {
 	name    string
 	symptom symptom
 	holds   func(*world, violation) bool
+	bound   func(*world, violation) extent
 }
 
-// gaps has the rows of "Known gaps" in docs/system/delays.md, with the same names.
+// gaps has the rows of docs/contributing/known-gaps.md, with the same names.
 var gaps = []gap{
-	{"a process that reaches only the backup", lateEmail, (*world).reachesOnlyBackup},
-	{"low throughput at a process that reaches only the backup", lowThroughput, (*world).reachesOnlyBackup},
-	{"a process that has only its old connections", lateEmail, (*world).hasOnlyOldConnections},
-	{"low throughput at a process that has only its old connections", lowThroughput, (*world).hasOnlyOldConnections},
-	{"a late email after silence", lateEmail, (*world).followsSilence},
-	{"a late email at a slow provider", lateEmail, (*world).meetsSlowCommand},
-	{"a late email while new connections fail", lateEmail, (*world).staysOnOpenConnections},
-	{"a late email behind a domain that one provider fails", lateEmail, (*world).waitsBehindFailingDomain},
-	{"a throttled domain lowers the learned rate", lateEmail, (*world).sharesRateWithThrottledDomain},
-	{"an email is blamed for a rate limit", lateEmail, (*world).isBlamedForLimit},
-	{"a broken process holds the permitted connections", lateEmail, (*world).losesConnectionsToBrokenProcess},
-	{"a false alarm at a limit", falseAlarm, (*world).meetsLimit},
-	{"a false alarm after refused sessions", falseAlarm, (*world).followsRefusedSessions},
-	{"a false alarm after three failed recipients", falseAlarm, (*world).followsThreeFailedRecipients},
-	{"many attempts over one shared connection", manyAttempts, (*world).sharesOneConnection},
-	{"many logins after an older session succeeds", manyLogins, (*world).followsOlderSession},
-	{"many logins at a provider that rejects them slowly", manyLogins, (*world).meetsSlowLogin},
-	{"a refused email outlasts its campaign", endlessRetries, (*world).outlastsCampaign},
+	{"a process that reaches only the backup", lateEmail, (*world).reachesOnlyBackup, (*world).untilItLeavesItsProcess},
+	{"low throughput at a process that reaches only the backup", lowThroughput, (*world).reachesOnlyBackup, (*world).untilBackupDrains},
+	{"a process that has only its old connections", lateEmail, (*world).hasOnlyOldConnections, (*world).untilOneConnectionDrains},
+	{"low throughput at a process that has only its old connections", lowThroughput, (*world).hasOnlyOldConnections, (*world).untilOneConnectionDrains},
+	{"a late email after silence", lateEmail, (*world).followsSilence, (*world).afterTimeouts},
+	{"a late email at a slow provider", lateEmail, (*world).meetsSlowCommand, (*world).afterTimeouts},
+	{"a late email while new connections fail", lateEmail, (*world).staysOnOpenConnections, (*world).untilBackupAfter},
+	{"a late email behind a domain that one provider fails", lateEmail, (*world).waitsBehindFailingDomain, (*world).untilFailingDomainPasses},
+	{"a throttled domain lowers the learned rate", lateEmail, (*world).sharesRateWithThrottledDomain, (*world).atTheLowestRate},
+	{"an email is blamed for a rate limit", lateEmail, (*world).isBlamedForLimit, (*world).afterItsRetryDelays},
+	{"a broken process holds the permitted connections", lateEmail, (*world).losesConnectionsToBrokenProcess, (*world).untilProcessIsRepaired},
+	{"a false alarm at a limit", falseAlarm, (*world).meetsLimit, (*world).alarmWhileBacklogDrains},
+	{"a false alarm after refused sessions", falseAlarm, (*world).followsRefusedSessions, (*world).alarmUntilNewSession},
+	{"a false alarm after three failed recipients", falseAlarm, (*world).followsThreeFailedRecipients, (*world).alarmUntilRecipientsLeave},
+	{"many attempts over one shared connection", manyAttempts, (*world).sharesOneConnection, (*world).attemptsOfEachProcess},
+	{"many logins after an older session succeeds", manyLogins, (*world).followsOlderSession, (*world).loginsOfNewBackoffs},
+	{"many logins at a provider that rejects them slowly", manyLogins, (*world).meetsSlowLogin, (*world).loginsAtShortBackoff},
+	{"a refused email outlasts its campaign", endlessRetries, (*world).outlastsCampaign, (*world).attemptsAtShortestDelay},
 }
 
 // symptom is what a violation shows, if a known gap can show the same.
@@ -51,17 +53,32 @@ const (
 	endlessRetries
 )
 
-// gapOf returns the name of the first gap that explains a violation, or "".
-func (w *world) gapOf(v violation) string {
-	if v.property == safety {
-		return ""
-	}
+// causesOf returns the gaps whose symptom and cause a violation has, however far it goes.
+func (w *world) causesOf(v violation) (causes []gap) {
 	for _, g := range gaps {
-		if g.symptom == v.symptom && g.holds(w, v) {
+		if v.property != safety && g.symptom == v.symptom && g.holds(w, v) {
+			causes = append(causes, g)
+		}
+	}
+	return causes
+}
+
+// gapOf returns the name of the first gap that explains a violation within its bound, or "".
+func (w *world) gapOf(v violation) string {
+	for _, g := range w.causesOf(v) {
+		if v.extent.isWithin(g.bound(w, v)) {
 			return g.name
 		}
 	}
 	return ""
+}
+
+// exceededBounds describes the gaps that would explain a violation, if it did not go so far.
+func (w *world) exceededBounds(v violation) (text string) {
+	for _, g := range w.causesOf(v) {
+		text += fmt.Sprintf("; that is beyond the bound of the known gap %q: %s", g.name, v.extent.excess(g.bound(w, v)))
+	}
+	return text
 }
 
 // ofDial are the stages that only a new connection passes.
@@ -169,20 +186,18 @@ func (w *world) staysOnOpenConnections(v violation) bool {
 // waitsBehindFailingDomain: the provider that would have taken the email fails another domain, whose backlog is ahead of
 // the email, and the other provider is in no state to drain that backlog.
 func (w *world) waitsBehindFailingDomain(v violation) bool {
-	const backlog = 40 // what one notifyd prefetches
 	hasBacklog := w.anyCause(v, func(b behaviour) bool {
 		if b.Server != v.server || !b.isTrouble() || b.concerns(v.email.recipient) {
 			return false
 		}
 		ahead := 0
 		for _, e := range w.emails {
-			goesFirst := e.rank() < v.email.rank() || (e.rank() == v.email.rank() && e.requested <= v.email.requested)
 			waits := e.requested <= v.from && (!e.isSettled() || e.changed > v.from)
-			if b.concerns(e.recipient) && goesFirst && waits {
+			if b.concerns(e.recipient) && e.goesBefore(v.email) && waits {
 				ahead++
 			}
 		}
-		return ahead >= backlog
+		return ahead >= prefetched
 	})
 	return hasBacklog && w.Backup && w.isImpaired(v, primary+backup-v.server)
 }
@@ -273,11 +288,17 @@ func (w *world) sharesOneConnection(v violation) bool {
 }
 
 // followsOlderSession: the provider has lately accepted an email that it had got before it began to reject logins.
-func (w *world) followsOlderSession(v violation) bool {
+func (w *world) followsOlderSession(v violation) bool { return w.olderSessions(v) > 0 }
+
+func (w *world) olderSessions(v violation) (n int) {
 	s := w.servers[v.server]
-	return len(s.rejectedLogins) > 0 && slices.ContainsFunc(s.attempts, func(a *attempt) bool {
-		return a.accepted && a.from < s.rejectedLogins[0].at && v.lately().overlaps(instant(a.to))
-	})
+	for _, a := range s.attempts {
+		isOlder := len(s.rejectedLogins) > 0 && a.from < s.rejectedLogins[0].at
+		if a.accepted && isOlder && v.lately().overlaps(instant(a.to)) {
+			n++
+		}
+	}
+	return n
 }
 
 // meetsSlowLogin: the provider needs so long to reject a login that the dial has counted as timed out before.

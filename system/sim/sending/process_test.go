@@ -87,6 +87,14 @@ func (t timing) retryDelay(failures int) time.Duration {
 	return t.retryDelays[min(max(failures, 1), len(t.retryDelays))-1]
 }
 
+// allRetryDelays is the wait of an email that uses up its attempts.
+func (t timing) allRetryDelays() (total time.Duration) {
+	for failures := 1; failures < t.maxAttempts; failures++ {
+		total += t.retryDelay(failures)
+	}
+	return total
+}
+
 // process is the sending side of one notifyd or monolithd.
 type process struct {
 	w        *world
@@ -119,7 +127,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	}, logins...)
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
 	if w.Backup {
-		w.running.Go(func() { p.readGauges(ctx) })
+		w.running.Go(func() { p.readGauges(ctx, n+1) })
 	}
 	if w.Monolith {
 		p.startMonolithd(ctx, w.defaults.monolithd)
@@ -130,15 +138,15 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	w.running.Go(func() { p.accounts.Run(ctx) })
 }
 
-// readGauges notes when notifyd_provider_in_use or notifyd_backup_healthy first calls a provider failed.
-func (p *process) readGauges(ctx context.Context) {
+// readGauges notes while notifyd_provider_in_use or notifyd_backup_healthy calls a provider failed.
+func (p *process) readGauges(ctx context.Context, process int) {
 	router := p.accounts.Router
-	for retry.Sleep(ctx, sec) == nil {
+	for retry.Sleep(ctx, gaugesEvery) == nil {
 		if slices.Equal(router.Order(), []string{failover.Backup, failover.Primary}) {
-			p.w.noteFailedGauge(primary)
+			p.w.noteFailedGauge(gauge{process, primary})
 		}
 		if !router.Reachable(failover.Backup) {
-			p.w.noteFailedGauge(backup)
+			p.w.noteFailedGauge(gauge{process, backup})
 		}
 	}
 }

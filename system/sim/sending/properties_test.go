@@ -26,6 +26,9 @@ var properties = []string{progress, noHarm, seen, effort, safety, truthful, noDr
 // maxWait is how long an email may wait for a server that would accept it.
 const maxWait = 30 * sec
 
+// checkEvery is the distance between two times at which a wait or a gauge is judged.
+const checkEvery = 5 * sec
+
 // violation is the first breach of a property in a run, either for one known gap or for none.
 type violation struct {
 	property string
@@ -33,10 +36,11 @@ type violation struct {
 	text     string
 	gap      string // the known gap that explains it; "": none does
 
-	// The gaps' predicates read these.
+	// The gaps' predicates and bounds read these.
 	symptom symptom
 	span
 	server int // that would have accepted the email, is called failed, or gets the attempts
+	extent extent
 }
 
 // judgement is what the properties say about one run.
@@ -58,6 +62,9 @@ func (j *judgement) add(v violation, format string, args ...any) {
 	v.gap = j.gapOf(v)
 	if j.violationLike(v) == nil {
 		v.text = fmt.Sprintf(format, args...)
+		if v.gap == "" {
+			v.text += j.exceededBounds(v)
+		}
 		j.violations = append(j.violations, v)
 	}
 }
@@ -84,8 +91,12 @@ func (j *judgement) defect() *violation {
 }
 
 // late describes an email that a server would have accepted during a wait.
-func (w wait) late(property string) violation {
-	return violation{property: property, email: w.email, symptom: lateEmail, span: w.span, server: w.server}
+func (w wait) late(property string, by time.Duration) violation {
+	wasCancelled := w.email.cancelled > 0 && w.email.cancelled <= w.end
+	if w.email.arrived() == forever && !wasCancelled {
+		by = forever
+	}
+	return violation{property: property, email: w.email, symptom: lateEmail, span: w.span, server: w.server, extent: extent{time: by}}
 }
 
 func (j *judgement) violationOf(property string) *violation {
@@ -95,12 +106,17 @@ func (j *judgement) violationOf(property string) *violation {
 	return nil
 }
 
-// judge checks a run. alone is the run of the same schedule without its backup, or nil.
-func judge(w, alone *world) *judgement {
+func newJudgement(w *world) *judgement {
 	j := &judgement{world: w, applied: map[string]int{}}
 	for n := range w.Processes {
 		j.views = append(j.views, w.seenBy(n+1))
 	}
+	return j
+}
+
+// judge checks a run. alone is the run of the same schedule without its backup, or nil.
+func judge(w, alone *world) *judgement {
+	j := newJudgement(w)
 	for _, e := range w.emails {
 		j.checkCopies(e)
 		j.checkState(e)
@@ -109,10 +125,10 @@ func judge(w, alone *world) *judgement {
 		if e.mailType == contract.Marketing { // it has no deadline, and no backup
 			continue
 		}
-		j.checkProgress(e)
+		lateness := j.checkProgress(e)
 		j.checkSeen(e)
 		if alone != nil {
-			j.checkNoHarm(e, alone.byRecipient[e.recipient])
+			j.checkNoHarm(e, alone.byRecipient[e.recipient], lateness)
 		}
 	}
 	j.checkLogins()
@@ -153,19 +169,34 @@ func (j *judgement) waits(e *email, during span) (all []wait) {
 	return all
 }
 
-func (j *judgement) checkProgress(e *email) {
+// awaitsLateEmail reports that the run is too short to tell how late its emails are.
+func (w *world) awaitsLateEmail() bool {
+	j := newJudgement(w)
+	return slices.ContainsFunc(w.emails, func(e *email) bool {
+		if e.isSettled() || e.arrived() < forever {
+			return false
+		}
+		return w.hasThroughputCheck() || (e.mailType != contract.Marketing && j.checkProgress(e) > 0)
+	})
+}
+
+// checkProgress returns the email's lateness: for how long it has missed the target without an exemption. A further
+// outage or a rightful wait therefore adds nothing to it.
+func (j *judgement) checkProgress(e *email) (lateness time.Duration) {
 	if len(e.attempts) > 1 || j.wantedUntil(e) > e.requested+sec {
 		j.applied[progress]++
 	}
 	used := map[string]bool{}
-	for t := e.requested + maxWait; t < j.wantedUntil(e) && j.violationLike(violation{property: progress}) == nil; t += 5 * sec {
+	for t := e.requested + maxWait; t < j.wantedUntil(e) && j.violationLike(violation{property: progress}) == nil; t += checkEvery {
+		latenessBefore := lateness
 		for _, w := range j.waits(e, span{t - maxWait, t}) {
 			if !w.wouldAccept() {
 				continue
 			}
 			exemption := w.exemption()
 			if exemption == "" {
-				j.add(w.late(progress), "the %s would have accepted it from %s to %s", providerNames[w.server], w.from, w.to)
+				lateness = latenessBefore + checkEvery
+				j.add(w.late(progress, lateness), "the %s would have accepted it from %s to %s", providerNames[w.server], w.from, w.to)
 			}
 			used[exemption] = true
 		}
@@ -173,11 +204,12 @@ func (j *judgement) checkProgress(e *email) {
 	for exemption := range used {
 		j.applied[exemption]++
 	}
+	return lateness
 }
 
 // checkNoHarm allows for chance: with a backup, an email may meet the primary at another, worse moment. And a
 // backup that does not answer the dot binds its email like any provider.
-func (j *judgement) checkNoHarm(e, alone *email) {
+func (j *judgement) checkNoHarm(e, alone *email, lateness time.Duration) {
 	if alone.arrived() == forever {
 		return
 	}
@@ -193,7 +225,7 @@ func (j *judgement) checkNoHarm(e, alone *email) {
 	case givenUp && !w.hasVerdict() && j.failures(e) < j.maxAttempts:
 		j.violated(noHarm, e, "it is given up, and arrives at %s without the backup", alone.arrived())
 	case !givenUp && late && w.wouldAccept() && w.exemption() == "":
-		j.add(w.late(noHarm), "it has not arrived at %s, and arrives at %s without the backup", w.to, alone.arrived())
+		j.add(w.late(noHarm, lateness), "it has not arrived at %s, and arrives at %s without the backup", w.to, alone.arrived())
 	}
 }
 
@@ -243,22 +275,29 @@ func (j *judgement) checkEffort(e *email) {
 		if e.attempts[i].from-e.attempts[i-maxAttemptsPerMinute].from < time.Minute {
 			minute := span{e.attempts[i-maxAttemptsPerMinute].from, e.attempts[i].from}
 			v := violation{property: effort, email: e, symptom: manyAttempts, span: minute, server: e.attempts[i].server}
+			v.extent.count = e.attemptsInMinuteTo(minute.to)
 			j.add(v, "more than %d attempts in the minute up to %s", maxAttemptsPerMinute, e.attempts[i].from)
 		}
 	}
 	if e.status() == delivery.Dead && !slices.ContainsFunc(e.attempts, j.isFinal) {
-		var allDelays time.Duration
-		for failures := 1; failures < j.maxAttempts; failures++ {
-			allDelays += j.retryDelay(failures)
-		}
-		if e.changed-e.requested < allDelays || j.failures(e) < j.maxAttempts {
+		if e.changed-e.requested < j.allRetryDelays() || j.failures(e) < j.maxAttempts {
 			j.violated(effort, e, "it is given up at %s, before its %d attempts and their delays", e.changed, j.maxAttempts)
 		}
 	}
 	if j.end >= longestRun && !e.isSettled() && j.refusedWhileOthersPass(e) > j.enoughRefusals() {
 		v := violation{property: effort, email: e, symptom: endlessRetries, span: instant(j.end), server: primary}
+		v.extent.count = e.attemptsInMinuteTo(j.end)
 		j.add(v, "it is always refused while others pass, and does not end")
 	}
+}
+
+func (e *email) attemptsInMinuteTo(end time.Duration) (n int) {
+	for _, a := range e.attempts {
+		if a.from > end-time.Minute && a.from <= end {
+			n++
+		}
+	}
+	return n
 }
 
 // enoughRefusals should end an email. Each process needs evidence of its own, and sees only the emails that it has sent.
@@ -305,6 +344,8 @@ func (j *judgement) checkLogins() {
 		for i := limit; i < len(logins); i++ {
 			if logins[i-limit] > settled && logins[i]-logins[i-limit] < time.Minute {
 				v := violation{property: effort, symptom: manyLogins, span: span{logins[i-limit], logins[i]}, server: b.Server}
+				first, _ := slices.BinarySearch(logins, logins[i]-time.Minute+1)
+				v.extent.count = i + 1 - first
 				j.add(v, "the %s rejects more than %d logins in the minute up to %s", providerNames[b.Server], limit, logins[i])
 			}
 		}

@@ -47,7 +47,7 @@ func (sim *simulation) judge(s schedule) *judgement {
 		withoutBackup = run(sim.t, sim.defaults, s.withoutBackup())
 	}
 	j := judge(w, withoutBackup)
-	if s.hasBrokenProcess() && s.withoutBrokenProcess().isUntroubled() {
+	if s.hasThroughputCheck() {
 		j.checkThroughput(run(sim.t, sim.defaults, s.withoutBrokenProcess()))
 	}
 	return j

@@ -1,7 +1,6 @@
 package sending
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net"
@@ -26,7 +25,8 @@ import (
 const (
 	// A run ends when no email is open, and else this long after the last request or change of a server.
 	afterLastChange = 150 * sec
-	// With up to fewOpen emails it goes on until all their retry delays are over.
+	// With up to fewOpen emails it goes on until all their retry delays are over. It also goes on while an email is late, so
+	// that one which has not arrived at the end counts as never arriving.
 	fewOpen    = 5
 	longestRun = 30 * time.Minute
 )
@@ -50,7 +50,7 @@ type world struct {
 	byRecipient    map[string]*email
 	servers        [2]*server
 	alerts         map[alert]time.Duration
-	failedGauge    [2]time.Duration // when a gauge first called each provider failed; 0: never
+	failedGauges   map[gauge][]span // while each has called its provider failed
 	budgets        map[string]budget.Row
 	reservations   []*reservation
 	longestUnacked time.Duration // only in a snapshot
@@ -66,8 +66,20 @@ func (w *world) locked(f func()) {
 	f()
 }
 
-func (w *world) noteFailedGauge(server int) {
-	w.locked(func() { w.failedGauge[server] = cmp.Or(w.failedGauge[server], w.now()) })
+// gauge is what one process reports about one provider.
+type gauge struct{ process, server int }
+
+const gaugesEvery = sec
+
+func (w *world) noteFailedGauge(g gauge) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	spans := w.failedGauges[g]
+	if last := len(spans) - 1; last >= 0 && w.now() <= spans[last].to+gaugesEvery {
+		spans[last].to = w.now()
+		return
+	}
+	w.failedGauges[g] = append(spans, instant(w.now()))
 }
 
 // run runs a schedule in virtual time.
@@ -86,6 +98,10 @@ func run(t *testing.T, d defaults, s schedule) (evidence *world) {
 			time.Sleep(sec)
 		}
 		evidence = w.snapshot()
+		for evidence.end < longestRun && evidence.awaitsLateEmail() {
+			time.Sleep(min(time.Minute, longestRun-evidence.end))
+			evidence = w.snapshot()
+		}
 		stop()
 		w.running.Wait()
 		time.Sleep(time.Minute) // idle sessions end
@@ -97,7 +113,7 @@ func newWorld(t *testing.T, d defaults, s schedule) *world {
 	w := &world{
 		schedule: s, timing: documentedTiming(s), configured: d.timing(s), t: t, defaults: d, began: time.Now(),
 		byID: map[uuid.UUID]*email{}, byRecipient: map[string]*email{},
-		alerts: map[alert]time.Duration{}, budgets: map[string]budget.Row{},
+		alerts: map[alert]time.Duration{}, failedGauges: map[gauge][]span{}, budgets: map[string]budget.Row{},
 	}
 	w.model = rowmodel.Model{Policy: string(s.Policy), Attempts: uint8(w.configured.maxAttempts)}
 	w.broker = &broker{delays: w.configured.retryDelays, queues: map[string][]message{}}
@@ -203,7 +219,10 @@ func (w *world) snapshot() *world {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	out := &world{schedule: w.schedule, timing: w.timing, end: w.now(), alerts: map[alert]time.Duration{}, byRecipient: map[string]*email{}}
-	out.failedGauge = w.failedGauge
+	out.failedGauges = map[gauge][]span{}
+	for g, spans := range w.failedGauges {
+		out.failedGauges[g] = slices.Clone(spans)
+	}
 	w.broker.mu.Lock()
 	out.maxRequeues = w.broker.maxRequeues
 	out.longestUnacked = w.broker.longestUnacked
