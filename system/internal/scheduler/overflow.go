@@ -40,6 +40,9 @@ func (l *Lane) postponeOverflow() {
 	l.postpone(l.upstreams[0], l.waiting, func(e *Entry) bool {
 		return l.s.now >= e.offeredAt+l.MaxWait || (l.s.reachedOrSetTimer(e.dueAt+keptFor*l.RetryDelay) && e.blocksQueue(l.upstreams[0]))
 	})
+	if l.upstreams[0].reach.unreachable && !l.isCutOff() {
+		l.postpone(l.upstreams[0], l.waiting, (*Entry).isStranded)
+	}
 	for _, u := range l.upstreams {
 		b := &u.health.breaker
 		isDown := b.tripped && b.result.concernsEverybody()
@@ -55,6 +58,13 @@ func (l *Lane) postponeOverflow() {
 			return
 		}
 	}
+}
+
+// isStranded reports that an entry has been in its lane for a retry delay, and that each provider which the lane reaches
+// has refused it. Such a lane does not withdraw, but another process may reach the first provider.
+func (e *Entry) isStranded() bool {
+	mayTakeIt := func(u *Upstream) bool { return !u.reach.unreachable && !e.refusalStates[u.index].refused }
+	return e.findUpstream(mayTakeIt) == nil && e.lane.s.reachedOrSetTimer(e.offeredAt+e.lane.RetryDelay)
 }
 
 func (e *Entry) blocksQueue(u *Upstream) bool {

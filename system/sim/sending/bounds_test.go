@@ -98,7 +98,7 @@ func (w *world) untilBackupDrains(v violation) extent {
 	return extent{time: w.drainTime(v, w.pace(v, backup, fewestWorkers))}
 }
 
-// untilItLeavesItsProcess: an email that the backup refuses stays in its process until it is postponed.
+// untilItLeavesItsProcess: an email that waits for a paused backup stays in its process until it is postponed.
 func (w *world) untilItLeavesItsProcess(v violation) extent {
 	return extent{time: w.untilBackupDrains(v).time + longestStay}
 }
