@@ -90,7 +90,7 @@
 // is cut off, and package standby withdraws it if another process works. A withdrawn lane returns its entries without a
 // claim. It probes with a login or, where a login proves nothing, with one email at growing intervals of up to 30 s.
 // A lane that reaches only the backup does not withdraw. It postpones an entry that the backup has refused after
-// RetryDelay, so that another process can get the email.
+// RetryDelay, if the email is six retry delays old, so that another process can get the email.
 //
 // # Head-of-line blocking
 //

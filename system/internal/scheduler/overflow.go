@@ -61,10 +61,12 @@ func (l *Lane) postponeOverflow() {
 }
 
 // isStranded reports that an entry has been in its lane for a retry delay, and that each provider which the lane reaches
-// has refused it. Such a lane does not withdraw, but another process may reach the first provider.
+// has refused it. Such a lane does not withdraw, but another process may reach the first provider. A young email
+// stays, because the first provider may only be slow.
 func (e *Entry) isStranded() bool {
 	mayTakeIt := func(u *Upstream) bool { return !u.reach.unreachable && !e.refusalStates[u.index].refused }
-	return e.findUpstream(mayTakeIt) == nil && e.lane.s.reachedOrSetTimer(e.offeredAt+e.lane.RetryDelay)
+	leavesAt := max(e.offeredAt+e.lane.RetryDelay, e.requestedAt+keptFor*e.lane.RetryDelay)
+	return e.findUpstream(mayTakeIt) == nil && e.lane.s.reachedOrSetTimer(leavesAt)
 }
 
 func (e *Entry) blocksQueue(u *Upstream) bool {
