@@ -65,7 +65,7 @@ func loadDefaults(t *testing.T) (d defaults) {
 	return d
 }
 
-// timing is what both programs have in common.
+// timing is the timers that both programs have in common.
 type timing struct {
 	lease, sendDeadline, dotTimeout time.Duration
 	retryDelays                     []time.Duration
@@ -73,6 +73,7 @@ type timing struct {
 	backupAfter                     time.Duration
 }
 
+// timing is what the system runs with. The checks use [documentedTiming].
 func (d defaults) timing(s schedule) timing {
 	if c := d.monolithd; s.Monolith {
 		return timing{c.Lease, c.SendDeadline, c.DotTimeout, c.RetryDelays, c.MaxAttempts, cmp.Or(s.BackupAfter, c.BackupAfter)}
@@ -84,6 +85,14 @@ func (d defaults) timing(s schedule) timing {
 // retryDelay is the wait after so many failed attempts.
 func (t timing) retryDelay(failures int) time.Duration {
 	return t.retryDelays[min(max(failures, 1), len(t.retryDelays))-1]
+}
+
+// allRetryDelays is the wait of an email that uses up its attempts.
+func (t timing) allRetryDelays() (total time.Duration) {
+	for failures := 1; failures < t.maxAttempts; failures++ {
+		total += t.retryDelay(failures)
+	}
+	return total
 }
 
 // process is the sending side of one notifyd or monolithd.
@@ -111,13 +120,14 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.budget = budget.New(budget.Config{Limits: budget.Limits{Rate: w.StatedRate[primary]}, Account: "primary", Store: p.store})
 	p.account = worker.NewAccount(p.budget)
 	p.accounts = accounts.New(accounts.Process{
-		Name: fmt.Sprint("process", n+1), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
+		Name: fmt.Sprint("process", n+1), From: from,
+		SendDeadline: w.configured.sendDeadline, DotTimeout: w.configured.dotTimeout, BackupAfter: w.configured.backupAfter,
 		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
 	if w.Backup {
-		w.running.Go(func() { p.readGauges(ctx) })
+		w.running.Go(func() { p.readGauges(ctx, n+1) })
 	}
 	if w.Monolith {
 		p.startMonolithd(ctx, w.defaults.monolithd)
@@ -128,15 +138,15 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	w.running.Go(func() { p.accounts.Run(ctx) })
 }
 
-// readGauges notes when notifyd_provider_in_use or notifyd_backup_healthy first calls a provider failed.
-func (p *process) readGauges(ctx context.Context) {
+// readGauges notes while notifyd_provider_in_use or notifyd_backup_healthy calls a provider failed.
+func (p *process) readGauges(ctx context.Context, process int) {
 	router := p.accounts.Router
-	for retry.Sleep(ctx, sec) == nil {
+	for retry.Sleep(ctx, gaugesEvery) == nil {
 		if slices.Equal(router.Order(), []string{failover.Backup, failover.Primary}) {
-			p.w.noteFailedGauge(primary)
+			p.w.noteFailedGauge(gauge{process, primary})
 		}
 		if !router.Reachable(failover.Backup) {
-			p.w.noteFailedGauge(backup)
+			p.w.noteFailedGauge(gauge{process, backup})
 		}
 	}
 }
@@ -200,7 +210,7 @@ func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 
 func (p *process) workerConfig(t contract.MailType, workers, slowSends int, broker wakeup.Broker) worker.Config {
 	names := slices.Repeat([]string{"shop.test"}, workers+slowSends)
-	sender, err := p.login.Sender(names, p.w.sendDeadline, p.w.dotTimeout)
+	sender, err := p.login.Sender(names, p.w.configured.sendDeadline, p.w.configured.dotTimeout)
 	require.NoError(p.w.t, err)
 	providers := []worker.Provider{{Sender: sender, Account: p.account}}
 	if t != contract.Marketing {
@@ -214,7 +224,7 @@ func (p *process) workerConfig(t contract.MailType, workers, slowSends int, brok
 		keyLifetime = 24 * time.Hour
 	}
 	return worker.Config{
-		KeyLifetime: keyLifetime, Type: t, RetryDelays: p.w.retryDelays, SlowSends: slowSends, From: from,
+		KeyLifetime: keyLifetime, Type: t, RetryDelays: p.w.configured.retryDelays, SlowSends: slowSends, From: from,
 		Providers: providers, Router: p.accounts.Router, FailOver: p.store.failOver, Pause: accounts.Pause,
 		Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Metrics: count, Log: quiet,
 		Dead:   dlq.Publisher{Store: p.store, Messages: messages, Alerts: p.alerts, Retry: again, Count: count},
