@@ -4,7 +4,7 @@
 //
 // It guarantees that what cannot be read is absent, never zero: an alert on the
 // absence is possible, an alert on a wrong zero is not. Of the system it imports
-// only kafkaclient.
+// only groupoffsets and kafkaclient.
 package observe
 
 import (
@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/internal/kafkaclient"
 )
 
@@ -89,23 +90,30 @@ type Lag struct {
 	client *kgo.Client
 }
 
-// Ask returns the partitions in order. It is not for use by several goroutines at once.
+// Ask returns the partitions in order. A leader that was replaced and has not heard of it does not mislead it. It is not
+// for use by several goroutines at once.
 func (l *Lag) Ask(ctx context.Context) ([]Partition, error) {
-	admin, err := l.admin()
+	if err := l.connect(); err != nil {
+		return nil, err
+	}
+	read, err := groupoffsets.Reader{Client: l.client, Group: l.Group, Topic: l.Topic}.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return Partitions(ctx, admin, l.Group, l.Topic)
+	partitions := make([]Partition, len(read))
+	for i, p := range read {
+		partitions[i] = Partition(p)
+	}
+	return partitions, nil
 }
 
 // TopicID returns the id that tells the topic from an earlier one of its name, or "" if the brokers report none. It must
 // not run beside Ask.
 func (l *Lag) TopicID(ctx context.Context) (string, error) {
-	admin, err := l.admin()
-	if err != nil {
+	if err := l.connect(); err != nil {
 		return "", err
 	}
-	topics, err := admin.ListTopics(ctx, l.Topic)
+	topics, err := kadm.NewClient(l.client).ListTopics(ctx, l.Topic)
 	if err == nil {
 		err = topics.Error()
 	}
@@ -119,15 +127,15 @@ func (l *Lag) TopicID(ctx context.Context) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(id[:]), nil // as Kafka's tools print it
 }
 
-func (l *Lag) admin() (*kadm.Client, error) {
+func (l *Lag) connect() error {
 	if l.client == nil {
 		client, err := kafkaclient.New(l.Brokers, l.KafkaOpts, kgo.ClientID(l.ClientID), kgo.MetadataMinAge(time.Second))
 		if err != nil {
-			return nil, fmt.Errorf("offsets of group %s: %w", l.Group, err)
+			return fmt.Errorf("offsets of group %s: %w", l.Group, err)
 		}
 		l.client = client
 	}
-	return kadm.NewClient(l.client), nil
+	return nil
 }
 
 // Partition is what a consumer group has read of one partition.
@@ -139,7 +147,7 @@ type Partition struct {
 	Lag       int64 `json:"lag"` // without a commit, all records
 }
 
-// Partitions returns the partitions of a topic in order.
+// Partitions returns the partitions of a topic in order. It believes any broker that answers as a leader: see [Lag.Ask].
 func Partitions(ctx context.Context, admin *kadm.Client, group, topic string) ([]Partition, error) {
 	commits, err := admin.FetchOffsetsForTopics(ctx, group, topic)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
