@@ -11,7 +11,9 @@
 //     Nor does an event that waits for its turn have the same key or event id, because the first of them gets the row.
 //
 // For example, behind 20,000 cancellations the confirmation of another booking is stored at once. If that booking is
-// cancelled a second later, the cancellation overtakes too, because the email may still be waiting.
+// cancelled a second later, the cancellation overtakes too, because the email may still be waiting. A member cannot
+// know what an earlier owner of its partitions has handed on. So a cancellation overtakes whenever the scan has read an
+// urgent event that it names.
 //
 // The group reads every event in order as before, and leaves out those that were handled. After a crash or a rebalance
 // they are handled again, as duplicates.

@@ -2,6 +2,7 @@ package overtake
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -12,8 +13,10 @@ import (
 )
 
 const (
-	// retryAfter is the pause after a scan has failed, because the next one reads the whole backlog again.
-	retryAfter = time.Minute
+	// The pause after a failed scan is short at first, because a broker may only have been replaced. It doubles with each
+	// further failure, because each scan reads the whole backlog again. A lack of memory gets the longest at once.
+	firstPause = time.Second
+	maxPause   = time.Minute
 	// samples is how many records of a batch show what the backlog consists of.
 	samples = 20
 )
@@ -41,6 +44,10 @@ type Reader struct {
 	scan   *scan // nil while none runs
 	// notBefore is the earliest start of the next scan.
 	notBefore time.Time
+	pause     time.Duration // after the last failure
+	// inherited is set while the group works through a backlog that may be older than the member's partitions. An earlier
+	// owner may have let events overtake it.
+	inherited bool
 }
 
 // NewReader returns a reader that has no partitions, and no connection before its first scan.
@@ -53,6 +60,7 @@ func (r *Reader) Assign(partitions []int32) {
 	r.stop()
 	for _, partition := range partitions {
 		r.member.owned[partition] = true
+		r.inherited = true
 	}
 }
 
@@ -81,22 +89,39 @@ func (r *Reader) stop() {
 func (r *Reader) fail(err error) {
 	r.cfg.Log.Warn("no event overtakes the backlog for now", "topic", r.cfg.Topic, "error", err)
 	r.stop()
-	r.notBefore = time.Now().Add(retryAfter)
+	switch {
+	case errors.Is(err, errMemory):
+		r.pause = maxPause
+	case time.Since(r.notBefore) > maxPause:
+		r.pause = firstPause
+	default:
+		r.pause = min(2*r.pause, maxPause)
+	}
+	r.notBefore = time.Now().Add(r.pause)
 }
 
-// Start begins a scan if the group's batch is full, and either holds mostly events that are not urgent, or events have
-// overtaken whose cancellations may follow. The scan ends with ctx.
+// Start begins a scan if the group's batch is full, and either holds mostly events that are not urgent, or events may have
+// overtaken whose cancellations must follow. The scan ends with ctx.
 func (r *Reader) Start(ctx context.Context, batch []*kgo.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.scan != nil || len(batch) < r.cfg.Batch || time.Now().Before(r.notBefore) {
+	if len(batch) < r.cfg.Batch {
+		r.inherited = false
 		return
 	}
-	if len(r.member.handled) == 0 && isMostlyUrgent(batch) {
+	if r.scan != nil && r.scan.queue.onlyCancellations && !isMostlyUrgent(batch) {
+		r.stop()
+	}
+	if r.scan != nil || time.Now().Before(r.notBefore) {
+		return
+	}
+	q := newQueue(r.member)
+	q.onlyCancellations = len(r.member.handled) == 0 && isMostlyUrgent(batch)
+	if q.onlyCancellations && !r.inherited {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &scan{cfg: &r.cfg, cancel: cancel, mu: &r.mu, queue: newQueue(r.member)}
+	s := &scan{cfg: &r.cfg, cancel: cancel, mu: &r.mu, queue: q}
 	r.scan = s
 	go func() {
 		err := retry.Safely(func() error { return s.run(ctx) })

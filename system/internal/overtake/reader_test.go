@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -71,10 +73,15 @@ func (k *topic) awaitCleared(events int) {
 	k.await("the events are cleared", func(q *queue) bool { return q.cleared == events })
 }
 
-func (k *topic) handOn() (keys []string) {
+// handOn returns the keys of the urgent events that overtake.
+func (k *topic) handOn() []string { return k.handOnKind(urgent) }
+
+func (k *topic) handOnKind(wanted kind) (keys []string) {
 	k.HandOn(func(records []*kgo.Record) error {
 		for _, r := range records {
-			keys = append(keys, string(r.Key))
+			if classify(r).kind == wanted {
+				keys = append(keys, string(r.Key))
+			}
 		}
 		return nil
 	})
@@ -156,7 +163,7 @@ func TestARebalanceOrAFailedHandlerEndsTheScan(t *testing.T) {
 	}
 }
 
-func TestAfterAnErrorNothingOvertakesAndNoScanStartsAtOnce(t *testing.T) {
+func TestAfterAnErrorNothingOvertakesAndTheNextScanWaits(t *testing.T) {
 	t.Parallel()
 	for name, cause := range map[string]func(*topic){
 		"too much memory": func(k *topic) {
@@ -186,8 +193,9 @@ func TestAfterAnErrorNothingOvertakesAndNoScanStartsAtOnce(t *testing.T) {
 			cause(k)
 			testwait.Until(t, func() bool { return !k.isScanning() }, "the scan stops")
 			require.Empty(t, k.handOn())
-			k.start()
-			require.False(t, k.isScanning())
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			require.NotZero(t, k.notBefore)
 		})
 	}
 }
@@ -200,4 +208,38 @@ func TestOnlyAFullBatchOfOtherEventsStartsAScan(t *testing.T) {
 	require.False(t, k.isScanning())
 	k.Start(t.Context(), slices.Repeat([]*kgo.Record{request("k", nil)}, samples))
 	require.True(t, k.isScanning())
+}
+
+func TestANewOwnerLetsCancellationsFollowBehindABacklogOfConfirmations(t *testing.T) {
+	t.Parallel()
+	k := newTopic(t)
+	k.produce(confirm("overtaken"), confirm("free"), cancel("other"), cancel("overtaken"))
+	k.Start(t.Context(), slices.Repeat([]*kgo.Record{confirm("b")}, samples))
+	k.await("the cancellation is read", func(q *queue) bool { return len(q.following) == 1 })
+	require.Equal(t, []string{"overtaken"}, k.handOnKind(cancellation))
+
+	k.start()
+	k.awaitCleared(2)
+	require.Equal(t, []string{"free"}, k.handOn(), "confirmations overtake once the backlog has other events")
+}
+
+func TestThePauseIsAMinuteOnlyForMemoryOrRepeatedFailures(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := NewReader(Config{Batch: samples, Log: slog.New(slog.DiscardHandler)})
+		pauseAfter := func(err error) time.Duration {
+			r.fail(err)
+			r.Start(t.Context(), slices.Repeat([]*kgo.Record{cancel("x")}, samples))
+			require.Nil(t, r.scan)
+			pause := time.Until(r.notBefore)
+			time.Sleep(pause)
+			return pause
+		}
+		for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
+			require.Equal(t, seconds*time.Second, pauseAfter(kerr.NotLeaderForPartition))
+		}
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, time.Second, pauseAfter(kerr.NotLeaderForPartition))
+		require.Equal(t, time.Minute, pauseAfter(errMemory))
+	})
 }

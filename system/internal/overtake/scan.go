@@ -7,16 +7,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/internal/kafkaclient"
-	"mailproof/system/observe"
 )
 
 const (
-	// requestTimeout limits one request for offsets.
-	requestTimeout = 5 * time.Second
+	// requestTimeout limits one request for offsets. It outlasts the replacement of a dead leader, which takes 9 s by default.
+	requestTimeout = 15 * time.Second
 	// maxFetchBytes limits the response of one broker, which the client keeps until its records are polled.
 	maxFetchBytes = 512 << 10
 	// fetchWait is short because a fetch that began before a partition was ready keeps the partition unread meanwhile.
@@ -71,10 +70,14 @@ func (s *scan) run(ctx context.Context) (err error) {
 	}
 }
 
+func (s *scan) offsets() groupoffsets.Reader {
+	return groupoffsets.Reader{Client: s.client, Group: s.cfg.Group, Topic: s.cfg.Topic}
+}
+
 func (s *scan) begin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	partitions, err := observe.Partitions(ctx, kadm.NewClient(s.client), s.cfg.Group, s.cfg.Topic)
+	partitions, err := s.offsets().Partitions(ctx)
 	if err != nil {
 		return err
 	}
@@ -94,7 +97,7 @@ func (s *scan) begin(ctx context.Context) error {
 }
 
 // startOffsets returns where the group goes on reading. A partition without a commit is read from its start.
-func startOffsets(partitions []observe.Partition) (map[int32]int64, error) {
+func startOffsets(partitions []groupoffsets.Partition) (map[int32]int64, error) {
 	start := map[int32]int64{}
 	for _, p := range partitions {
 		switch {
@@ -166,16 +169,9 @@ func (s *scan) clear(ctx context.Context) error {
 func (s *scan) listEnds(ctx context.Context) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, err := kadm.NewClient(s.client).ListEndOffsets(ctx, s.cfg.Topic)
-	if err == nil {
-		err = listed.Error()
-	}
+	ends, err := s.offsets().Ends(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("end offsets: %w", err)
-	}
-	ends := map[int32]int64{}
-	for partition, end := range listed[s.cfg.Topic] {
-		ends[partition] = end.Offset
 	}
 	if len(ends) != len(s.next) {
 		return nil, fmt.Errorf("the topic has %d partitions now, and had %d", len(ends), len(s.next))

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/internal/holds"
-	"mailproof/system/observe"
 )
 
 type fields = map[string]any
@@ -125,13 +125,15 @@ func TestWhatACancellationNamesDoesNotOvertake(t *testing.T) {
 		"a ticket with a request's key": {withdraw("k"), confirm("b", fields{"dedupe_key": "request:k"})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, order := range [][]*kgo.Record{{c.cancellation, c.urgent}, {c.urgent, c.cancellation}} {
-				f, other := newFixture(t), confirm("other")
-				f.read(append(order, other)...)
-				require.Equal(t, []*kgo.Record{other}, f.handOn(10))
-			}
+			f, other := newFixture(t), confirm("other")
+			f.read(c.cancellation, c.urgent, other)
+			require.Equal(t, []*kgo.Record{other}, f.handOn(10))
 
-			f := newFixture(t)
+			f = newFixture(t)
+			f.read(c.urgent, c.cancellation, other)
+			require.Equal(t, []*kgo.Record{c.cancellation, other}, f.handOn(10), "an earlier owner may have handed it on")
+
+			f = newFixture(t)
 			f.read(c.urgent)
 			require.Equal(t, []*kgo.Record{c.urgent}, f.handOn(10), "it overtakes while no cancellation is there")
 			f.read(cancel("other"), c.cancellation)
@@ -179,7 +181,7 @@ func TestTheGroupLeavesOutOnlyWhatWasHandled(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	passed, blocked, handled, lost, revoked := confirm("passed"), confirm("b"), confirm("handled"), confirm("lost"), confirm("revoked")
-	f.read(passed, blocked, handled, lost, revoked, cancel("b"))
+	f.read(inPartition(1, cancel("b")), passed, blocked, handled, lost, revoked)
 	require.Equal(t, []*kgo.Record{passed}, f.member.noteRead([]*kgo.Record{passed}))
 	require.Equal(t, []*kgo.Record{handled, lost, revoked}, f.handOn(10))
 
@@ -193,7 +195,6 @@ func TestTheGroupLeavesOutOnlyWhatWasHandled(t *testing.T) {
 	f.member.revoke([]int32{0})
 	require.Equal(t, []*kgo.Record{revoked}, f.member.noteRead([]*kgo.Record{revoked}))
 	require.Empty(t, f.member.handled)
-	require.Empty(t, f.member.overtaken.hashes)
 }
 
 func TestMemoryIsLimitedInBytes(t *testing.T) {
@@ -224,12 +225,12 @@ func TestMemoryIsLimitedInBytes(t *testing.T) {
 func TestOffsetsInDoubtAreAnError(t *testing.T) {
 	t.Parallel()
 	for committed, want := range map[int64]int64{-1: 10, 10: 10, 15: 15, 20: 20} {
-		start, err := startOffsets([]observe.Partition{{Start: 10, Committed: committed, End: 20}})
+		start, err := startOffsets([]groupoffsets.Partition{{Start: 10, Committed: committed, End: 20}})
 		require.NoError(t, err)
 		require.Equal(t, want, start[0])
 	}
 	for _, committed := range []int64{9, 21} {
-		_, err := startOffsets([]observe.Partition{{Start: 10, Committed: committed, End: 20}})
+		_, err := startOffsets([]groupoffsets.Partition{{Start: 10, Committed: committed, End: 20}})
 		require.ErrorContains(t, err, fmt.Sprint(committed))
 	}
 
