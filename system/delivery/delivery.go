@@ -259,6 +259,8 @@ type NewRow struct {
 	// Stale is set for an event that came too late to be sent: its row is
 	// EXPIRED from the start and keeps the key taken (A2-13).
 	Stale bool
+	// Scheduled is set if the email was requested for a later time, which may have passed since: see [Store.ScheduledBy].
+	Scheduled bool
 }
 
 // Inserted returns the row that [Store.Insert] made under this id, without its state.
@@ -303,7 +305,7 @@ func (s *Store) Insert(ctx context.Context, rows []NewRow) ([]Inserted, error) {
 		return nil, fmt.Errorf("insert: %w", err)
 	}
 	res, err := s.db.Query(ctx, s.statement(sqlInsert), s.cfg.MaxAttempts, binary(in.ids), in.keys, in.bookings, in.campaigns, in.events,
-		in.types, in.channels, in.recipients, in.payloads, in.stale, in.generations, in.sendAfter, in.expiresAt)
+		in.types, in.channels, in.recipients, in.payloads, in.stale, in.generations, in.sendAfter, in.expiresAt, in.scheduled)
 	if err != nil {
 		return nil, fmt.Errorf("insert %d notifications: %w", len(rows), err)
 	}
@@ -379,7 +381,7 @@ type insertColumns struct {
 	ids                                                           []uuid.UUID
 	keys, bookings, events, types, channels, recipients, payloads []string
 	campaigns                                                     []*string
-	stale                                                         []bool
+	stale, scheduled                                              []bool
 	generations                                                   []int
 	sendAfter, expiresAt                                          []*time.Time
 }
@@ -409,6 +411,7 @@ func newColumns(rows []NewRow) (insertColumns, error) {
 		c.recipients = append(c.recipients, r.Recipient)
 		c.payloads = append(c.payloads, payload)
 		c.stale = append(c.stale, r.Stale)
+		c.scheduled = append(c.scheduled, r.Scheduled)
 		c.generations = append(c.generations, r.Generation)
 		c.sendAfter = append(c.sendAfter, r.SendAfter)
 		c.expiresAt = append(c.expiresAt, r.ExpiresAt)

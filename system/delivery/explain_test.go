@@ -168,6 +168,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.OverdueIn(ctx, contract.TicketConfirmation, time.Minute, 1_000_000))(t) // more than there are, so that leases are asked for too
 	must(s.OverdueIn(ctx, contract.Marketing, time.Minute, batch))(t)
 	must(s.Scheduled(ctx, contract.Marketing, batch))(t)
+	must(s.NewestDue(ctx, []contract.MailType{contract.TicketConfirmation, contract.Transactional}))(t)
 	must(s.CountDue(ctx, contract.TicketConfirmation))(t)
 	must(s.CountDue(ctx, contract.Marketing))(t)
 	must(s.Count(ctx, contract.Marketing))(t)

@@ -68,6 +68,8 @@ func (s *Store) Request(ctx context.Context, r contract.Request, now time.Time, 
 type NewRequest struct {
 	Request contract.Request
 	Expired bool
+	// Scheduled is set if its send_after was ahead when it was made. Only a time that has passed since needs it.
+	Scheduled bool
 }
 
 // RequestResult is what became of a [NewRequest].
@@ -163,10 +165,12 @@ func (s *Store) insertRequests(ctx context.Context, all []NewRequest, now time.T
 			return nil, err
 		}
 		key := contract.RequestKey(r.Key)
+		isAhead := r.SendAfter != nil && r.SendAfter.After(now)
 		rows[i] = NewRow{
 			DedupeKey: key, EventID: key, BookingID: r.BookingID, Generation: max(r.Generation, 1),
 			Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Payload: payload,
 			SendAfter: later(&now, r.SendAfter), ExpiresAt: r.ExpiresAt, Stale: one.Expired,
+			Scheduled: one.Scheduled || isAhead,
 		}
 	}
 	made, err := s.insertUnlessCancelled(ctx, rows)

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"mailproof/system/contract"
 )
 
@@ -19,9 +22,33 @@ const publishWithin = 5 * time.Second
 // Scheduled returns rows of one type whose send_after has passed and that need a message,
 // the longest due first, at most limit.
 func (s *Store) Scheduled(ctx context.Context, t contract.MailType, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlScheduled, string(t), limit, publishWithin)
+	return s.scheduled(ctx, t, limit, nil)
+}
+
+// ScheduledBy is [Store.Scheduled] without the emails that were requested for a time after dueBy. A request that named
+// no later time is returned whatever dueBy is.
+func (s *Store) ScheduledBy(ctx context.Context, t contract.MailType, limit int, dueBy time.Time) ([]Row, error) {
+	return s.scheduled(ctx, t, limit, &dueBy)
+}
+
+func (s *Store) scheduled(ctx context.Context, t contract.MailType, limit int, dueBy *time.Time) ([]Row, error) {
+	rows, err := s.rows(ctx, sqlScheduled, string(t), limit, publishWithin, dueBy)
 	if err != nil {
 		return nil, fmt.Errorf("scheduled emails of %s: %w", t, err)
 	}
 	return rows, nil
+}
+
+// NewestDue returns the earliest dueBy with which [Store.ScheduledBy] leaves out no email of the types that is due now.
+// It is zero if any will do.
+func (s *Store) NewestDue(ctx context.Context, types []contract.MailType) (time.Time, error) {
+	names := make([]string, len(types))
+	for i, t := range types {
+		names[i] = string(t)
+	}
+	newest, err := collect(ctx, s.db, pgx.RowTo[pgtype.Timestamptz], sqlNewestDue, names)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("newest scheduled email that is due: %w", err)
+	}
+	return newest[0].Time, nil
 }

@@ -108,7 +108,7 @@ type Consumer struct {
 	advised    chan struct{} // closed when the topic's settings have been checked
 	// began is when the present batch was received, in Unix nanoseconds; 0: there is none.
 	began atomic.Int64
-	// uncommitted is set while the last commit has failed. Only Run uses it.
+	// uncommitted is set while the last commit has failed, or a skipped batch has had none. Only Run uses it.
 	uncommitted bool
 	// lastBatchTook includes the commit. Only Run uses it.
 	lastBatchTook time.Duration
@@ -384,6 +384,7 @@ func (c *Consumer) skip(ctx context.Context, client *kgo.Client, big *kgo.ErrDec
 	err := c.cfg.Retry.Do(ctx, "park a batch", nil, func(ctx context.Context) error { return c.cfg.Handler.Park(ctx, r, reason) })
 	if err == nil { // else ctx ended
 		client.SetOffsets(map[string]map[int32]kgo.EpochOffset{big.Topic: {big.Partition: {Epoch: big.Epoch, Offset: big.NextOffset}}})
+		c.uncommitted = true // no later event may come, and scheduled emails wait for the commit
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"mailproof/internal/testwait"
 	"mailproof/system/retry"
 )
 
@@ -29,7 +30,7 @@ func TestBatchThatNeedsTooMuchMemoryIsSkipped(t *testing.T) {
 		kgo.ProducerBatchMaxBytes(maxBatchBytes+2<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	require.NoError(t, err)
 	defer producer.Close()
-	for _, value := range [][]byte{[]byte("first"), bytes.Repeat([]byte("x"), maxBatchBytes+1<<20), []byte("last")} {
+	for _, value := range [][]byte{[]byte("first"), bytes.Repeat([]byte("x"), maxBatchBytes+1<<20)} {
 		require.NoError(t, producer.ProduceSync(t.Context(), kgo.SliceRecord(value)).FirstErr())
 	}
 	handled, parked := make(chan string, 10), make(chan int64, 10)
@@ -52,6 +53,11 @@ func TestBatchThatNeedsTooMuchMemoryIsSkipped(t *testing.T) {
 	go func() { done <- c.Run(ctx) }()
 	require.Equal(t, "first", <-handled)
 	require.EqualValues(t, 1, <-parked)
+	testwait.Until(t, func() bool {
+		commits, err := kadm.NewClient(producer).FetchOffsets(ctx, "g")
+		return err == nil && commits["events"][0].At == 2
+	}, "the batch is committed although no event follows it")
+	require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("last")).FirstErr())
 	require.Equal(t, "last", <-handled)
 	stop()
 	require.NoError(t, <-done)

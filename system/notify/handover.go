@@ -39,11 +39,14 @@ func (s *service) probeForLanes(ctx context.Context) error {
 	return s.pingDatabase(ctx)
 }
 
-func (s *service) awaitBacklog(ctx context.Context) {
-	backlog.Group{
-		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), ClientID: "notifyd-" + s.cfg.Instance + "-backlog",
+func (s *service) awaitBacklog(ctx context.Context) { s.group("backlog").Await(ctx) }
+
+// group is the bridge's consumer group, as a client for one duty sees it.
+func (s *service) group(duty string) backlog.Group {
+	return backlog.Group{
+		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), ClientID: "notifyd-" + s.cfg.Instance + "-" + duty,
 		Name: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Log: s.log,
-	}.Await(ctx)
+	}
 }
 
 // withAlarm lets a publisher report its states to s.alarm too.

@@ -56,7 +56,6 @@ import (
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/migrations"
 	"mailproof/system/notify/request"
-	"mailproof/system/notify/schedule"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/notify/webhook"
@@ -129,7 +128,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL
-			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'backup_rejected')`).Scan(&ok)
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'scheduled')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}
@@ -163,7 +162,7 @@ type service struct {
 	marketingPublisher *amqp.Publisher
 	bridgeConsumer     *kafka.Consumer
 	requests           *request.Service
-	schedules          []schedule.Config // of the lanes of requests
+	wakes              wakes
 	lanes              []*lane
 	supervisor         *lanes.Supervisor
 	alarm              *lanes.Alarm
@@ -287,15 +286,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
-	for _, lane := range append([]schedule.Config{
-		{Type: contract.TicketConfirmation, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log},
-		{Type: contract.Marketing, Store: s.marketingStore, Messages: s.marketingMessages, Retry: s.retry, Log: s.log},
-	}, s.schedules...) {
-		if lanes.WaitsForBacklog(lane.Type) {
-			lane.AwaitRelease = s.alarm.AwaitRelease
-		}
-		g.Go(func() error { schedule.Run(ctx, lane); return nil })
-	}
+	g.Go(func() error { s.runSchedules(ctx); return nil })
 	if s.cfg.Sweeper == "on" {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.markInterval(), s.markUnacked); return nil })
@@ -452,8 +443,8 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.smsOrigins = s.newSMSOrigins()
 	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
-	requests, schedules := s.configureRequests()
-	s.schedules = schedules
+	s.wakes = newWakes(s.laneTypes())
+	requests := s.configureRequests()
 	s.requests = newRequests(requests, pool, s.store)
 	s.bridgeConsumer = s.newBridge(requests)
 	s.supervisor = &lanes.Supervisor{

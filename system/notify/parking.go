@@ -113,11 +113,20 @@ func (s *service) wake(ctx context.Context, ids []uuid.UUID) error {
 	}
 	var msgs []amqp.Message
 	for _, r := range rows {
-		if r.Status.Waiting() {
+		if r.Status.Waiting() && !leftToSchedule(r) {
 			msgs = append(msgs, wakeup.Message(r))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*s.cfg.ConfirmTimeout)
 	defer cancel()
 	return s.messages.Publish(ctx, msgs...)
+}
+
+// leftToSchedule reports whether package schedule has yet to publish the row's first message. Any other message would
+// let a scheduled email pass the events that it waits for.
+func leftToSchedule(r delivery.Row) bool {
+	if r.SendAfter == nil {
+		return false
+	}
+	return r.PublishedAt == nil || r.PublishedAt.Before(*r.SendAfter)
 }

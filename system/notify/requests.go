@@ -9,7 +9,6 @@ import (
 	"mailproof/system/mail"
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/request"
-	"mailproof/system/notify/schedule"
 	"mailproof/system/notify/webhook"
 	"mailproof/system/notify/worker"
 )
@@ -61,27 +60,16 @@ func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSend
 	return sender, s.account, err
 }
 
-// configureRequests returns the settings of the intake, without its database, and the schedules that publish its wake-up messages.
-func (s *service) configureRequests() (request.Config, []schedule.Config) {
-	var schedules []schedule.Config
-	wake := map[contract.MailType]chan struct{}{}
-	for _, t := range s.requestLanes() {
-		wake[t] = make(chan struct{}, 1)
-		schedules = append(schedules, schedule.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: wake[t]})
-	}
+// configureRequests returns the settings of the intake, without its database.
+func (s *service) configureRequests() request.Config {
 	cfg := request.Config{
 		Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
-		Wake: func(t contract.MailType) {
-			select {
-			case wake[t] <- struct{}{}:
-			default: // a round is asked for already
-			}
-		},
+		Wake: s.wakes.wake,
 	}
 	if !s.cfg.SendsSMS() {
 		cfg.NoSMS = bridge.NoSMS
 	}
-	return cfg, schedules
+	return cfg
 }
 
 func newRequests(cfg request.Config, pool *pgxpool.Pool, store *delivery.Store) *request.Service {

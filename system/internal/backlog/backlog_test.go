@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/observe"
+	"mailproof/system/internal/groupoffsets"
 )
 
 // errNoLeader fails the requests for offsets, but no ping.
@@ -31,13 +31,13 @@ func (g growingTopic) ping(context.Context) error {
 	return err
 }
 
-func (g growingTopic) partitions(context.Context) ([]observe.Partition, error) {
+func (g growingTopic) partitions(context.Context) ([]groupoffsets.Partition, error) {
 	next, err := g.commitAt(g.second())
 	if err != nil {
 		return nil, err
 	}
-	emptied := observe.Partition{Partition: 1, Start: 7, Committed: -1, End: 7}
-	return []observe.Partition{{Start: 100, Committed: next, End: 200 + 10*g.second()}, emptied}, nil
+	emptied := groupoffsets.Partition{Partition: 1, Start: 7, Committed: -1, End: 7}
+	return []groupoffsets.Partition{{Start: 100, Committed: next, End: 200 + 10*g.second()}, emptied}, nil
 }
 
 func (g growingTopic) committed(context.Context) (map[int32]int64, error) {

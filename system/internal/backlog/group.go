@@ -2,17 +2,15 @@ package backlog
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/internal/kafkaclient"
-	"mailproof/system/observe"
 )
 
 // askAgainAfter is the pause before the client repeats a request.
@@ -45,41 +43,41 @@ func (g Group) Await(ctx context.Context) {
 
 // connectAndAwait uses a new client, because the connections of an older one may have died in the outage.
 func (g Group) connectAndAwait(ctx context.Context) error {
+	source, err := g.connect()
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	return await(ctx, source)
+}
+
+func (g Group) connect() (brokerOffsets, error) {
 	// The client's own pauses grow to 5 s, which would delay the news of another leader.
 	client, err := kafkaclient.New(g.Brokers, g.KafkaOpts, kgo.ClientID(g.ClientID), kgo.MetadataMinAge(askAgainAfter),
 		kgo.RetryBackoffFn(func(int) time.Duration { return askAgainAfter }))
 	if err != nil {
-		return fmt.Errorf("kafka client: %w", err)
+		return brokerOffsets{}, fmt.Errorf("kafka client: %w", err)
 	}
-	defer func() { go client.Close() }() // no email waits for that
-	return await(ctx, brokerOffsets{admin: kadm.NewClient(client), group: g.Name, topic: g.Topic})
+	return brokerOffsets{groupoffsets.Reader{Client: client, Group: g.Name, Topic: g.Topic}}, nil
 }
 
-type brokerOffsets struct {
-	admin        *kadm.Client
-	group, topic string
-}
+type brokerOffsets struct{ groupoffsets.Reader }
+
+// close returns at once, because no email must wait for it.
+func (o brokerOffsets) close() { go o.Client.Close() }
 
 func (o brokerOffsets) ping(ctx context.Context) error {
-	topics, err := o.admin.ListTopics(ctx, o.topic)
+	topics, err := kadm.NewClient(o.Client).ListTopics(ctx, o.Topic)
 	if err != nil {
 		return err
 	}
 	return topics.Error()
 }
 
-func (o brokerOffsets) partitions(ctx context.Context) ([]observe.Partition, error) {
-	return observe.Partitions(ctx, o.admin, o.group, o.topic)
+func (o brokerOffsets) partitions(ctx context.Context) ([]groupoffsets.Partition, error) {
+	return o.Partitions(ctx)
 }
 
 func (o brokerOffsets) committed(ctx context.Context) (map[int32]int64, error) {
-	commits, err := o.admin.FetchOffsets(ctx, o.group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, fmt.Errorf("committed offsets of group %s: %w", o.group, err)
-	}
-	next := map[int32]int64{}
-	for partition, commit := range commits[o.topic] {
-		next[partition] = commit.At
-	}
-	return next, nil
+	return o.Committed(ctx)
 }

@@ -67,6 +67,8 @@ type Event struct {
 	Cancel  bool
 	// Late makes a new row EXPIRED, with an alert.
 	Late bool
+	// Scheduled is [delivery.NewRequest.Scheduled].
+	Scheduled bool
 	// Unfit is why the request could not be sent. That refuses only a new key: the caller of a known one must
 	// learn what became of it, also if its template was removed since.
 	Unfit error
@@ -204,7 +206,7 @@ func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.T
 	}
 	requests := make([]delivery.NewRequest, len(entries))
 	for i, e := range entries {
-		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late}
+		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late, Scheduled: e.Scheduled}
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.Timeout)
 	defer cancel()

@@ -11,7 +11,9 @@ import (
 // Alarm follows RabbitMQ's memory and disk alarms, as one publisher sees them.
 //
 // An alarm stops the bridge, so cancellations wait in Kafka. The lanes cannot be suspended for it, because emptying the
-// queues may be the repair. Instead, scheduled emails are held from the blocking until the backlog is read.
+// queues may be the repair. Instead, requests are held from the blocking until the backlog is read. That adds two cases
+// to the gate of package backlog: a request without a later send_after, and a cancellation that comes after its email
+// fell due. Their messages would wait in the blocked connection, and pass the cancellation when the alarm ends.
 //
 // A new connection learns of an alarm only by publishing. So they are also held until it has published a probe.
 type Alarm struct {
@@ -55,7 +57,7 @@ func (a *Alarm) Blocked() bool {
 	return a.state == amqp.StateBlocked
 }
 
-// AwaitRelease returns nil once scheduled emails may be published, or the error of ctx.
+// AwaitRelease returns nil once requests and scheduled emails may be published, or the error of ctx.
 func (a *Alarm) AwaitRelease(ctx context.Context) error {
 	a.mu.Lock()
 	released := a.released

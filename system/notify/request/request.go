@@ -110,6 +110,7 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 			continue
 		}
 		batch[i].Late = expired(e.Notification, now) || stale(e, now, staleAfter)
+		batch[i].Scheduled = scheduled(e)
 		batch[i].Unfit = s.check(e.Notification)
 	}
 	results, err := s.intake.Apply(ctx, batch, now)
@@ -121,6 +122,12 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 		refusals[i] = refusalOf(batch[i], result)
 	}
 	return refusals, nil
+}
+
+// scheduled reports whether the request was made before its send_after. If its time is not known, it may have been.
+func scheduled(e contract.RequestEvent) bool {
+	due := e.Notification.SendAfter
+	return due != nil && due.After(e.OccurredAt)
 }
 
 func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) bool {

@@ -1,5 +1,5 @@
 // Package schedule publishes the wake-up messages of emails that may be sent only from
-// a time on (send_after), within about a second of that time.
+// a time on (send_after), within about a second of that time unless [Config.DueBy] holds them.
 //
 // Before that time an email has no message, so 50,000 emails for tomorrow cost RabbitMQ
 // nothing. The order is: find due rows → publish their messages (confirmed) → mark the
@@ -38,6 +38,8 @@ type Config struct {
 	Wake <-chan struct{}
 	// AwaitRelease holds each round until it returns, and fails only when its context ends. It may be nil.
 	AwaitRelease func(context.Context) error
+	// DueBy holds the emails that were requested for a time after its result. Other requests pass them. It may be nil.
+	DueBy func() time.Time
 }
 
 // Run publishes the messages of one lane until ctx ends.
@@ -62,7 +64,7 @@ func Run(ctx context.Context, cfg Config) {
 func (cfg Config) round(ctx context.Context) error {
 	var rows []delivery.Row
 	err := cfg.Retry.Do(ctx, "find scheduled emails", nil, func(ctx context.Context) (err error) {
-		rows, err = cfg.Store.Scheduled(ctx, cfg.Type, batch)
+		rows, err = cfg.find(ctx)
 		return err
 	})
 	if err != nil || len(rows) == 0 {
@@ -80,4 +82,11 @@ func (cfg Config) round(ctx context.Context) error {
 		cfg.Log.Info("scheduled emails are due", "type", string(cfg.Type), "count", len(rows))
 	}
 	return err
+}
+
+func (cfg Config) find(ctx context.Context) ([]delivery.Row, error) {
+	if cfg.DueBy == nil {
+		return cfg.Store.Scheduled(ctx, cfg.Type, batch)
+	}
+	return cfg.Store.ScheduledBy(ctx, cfg.Type, batch, cfg.DueBy())
 }

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/fakes/smtp"
+	"mailproof/harness/infra/rabbitmq"
+	"mailproof/internal/testwait"
+	"mailproof/system/contract"
+)
+
+// logOfTheWait is logged when scheduled emails have waited for 15 s without a commit.
+const logOfTheWait = "scheduled emails wait for events that the group does not commit"
+
+// onTicketQueue calls a function of RabbitMQ's Raft library for the server of the ticket queue.
+func (p *place) onTicketQueue(function string) {
+	p.t.Helper()
+	cluster := servers.Stack(p.t).RabbitMQ().(*rabbitmq.Cluster)
+	call := fmt.Sprintf("ok = ra:%s(quorum_queues, {'%s_%s', node()}).", function, p.vhost, contract.TicketConfirmation.Queue())
+	_, err := cluster.Ctl(p.t.Context(), cluster.Members[0], "eval", call)
+	require.NoError(p.t, err)
+}
+
+func (n *process) remindTomorrow(booking string) {
+	n.t.Helper()
+	request := resetRequest(booking, "booking_id", booking, "send_after", time.Now().Add(24*time.Hour))
+	n.answers("POST", "", request, http.StatusCreated, booking)
+}
+
+func (p *place) makeRemindersDue() {
+	p.t.Helper()
+	p.exec(`UPDATE notifications SET send_after = now(), next_attempt_at = now() WHERE send_after > now()`)
+}
+
+func (p *place) cancelled(booking string) contract.Event {
+	e := p.confirmed(booking)
+	e.EventType = contract.BookingCancelled
+	return e
+}
+
+func (p *place) copiesByRecipient() map[string]int {
+	copies := map[string]int{}
+	for _, entry := range p.mail.LedgerSince(0) {
+		if entry.Stored {
+			copies[strings.TrimSuffix(entry.Recipient, "@example.test")]++
+		}
+	}
+	return copies
+}
+
+func TestNoCancelledReminderLeavesBehindAStoppedTicketQueue(t *testing.T) {
+	t.Parallel()
+	const bookings = 10
+	p := newPlace(t, smtp.Options{})
+	p.withTemplate("reset")
+	secondInstance := map[string]string{"NOTIFYD_INSTANCE": "2"}
+	first := p.start(map[string]string{"NOTIFYD_INSTANCE": "1"})
+	second := p.start(secondInstance)
+	want := map[string]int{"wanted": 1, "at-once": 1, "urgent": 1}
+	first.remindTomorrow("wanted")
+	first.answers("POST", "", resetRequest("urgent", "urgent", true, "send_after", time.Now().Add(time.Hour)), http.StatusCreated, "urgent")
+	for i := range bookings {
+		first.remindTomorrow(fmt.Sprint("cancelled", i))
+	}
+
+	p.onTicketQueue("stop_server")
+	for i := range bookings { // some for each partition
+		booking := fmt.Sprint("ticket", i)
+		p.produce(p.confirmed(booking))
+		want[booking] = 1
+	}
+	testwait.Until(t, func() bool { return p.count(`SELECT count(*) FROM notifications WHERE booking_id LIKE 'ticket%'`) > 0 }, "a bridge has tickets")
+	for i := range bookings {
+		p.produce(p.cancelled(fmt.Sprint("cancelled", i)))
+	}
+	p.makeRemindersDue()
+	first.await(logOfTheWait)
+	second.kill()
+	second = p.launch("", secondInstance)
+	second.await(logOfTheWait)
+
+	second.answers("POST", "", resetRequest("at-once"), http.StatusCreated, "at-once")
+	p.eventually("the other requests are queued", func() (bool, string) {
+		queued := p.count(`SELECT count(*) FROM notifications WHERE dedupe_key IN ('request:at-once', 'request:urgent') AND published_at IS NOT NULL`)
+		return queued == 2, fmt.Sprint(queued)
+	})
+	require.Zero(t, p.count(`SELECT count(*) FROM notifications WHERE booking_id ~ '^(cancelled|wanted)' AND published_at IS NOT NULL`))
+
+	p.onTicketQueue("restart_server")
+	testwait.Until(t, func() bool {
+		return p.count(`SELECT count(*) FROM notifications WHERE status = 'SENT'`) >= len(want)
+	}, "the wanted emails are sent")
+	p.awaitEmpty(0)
+	require.Equal(t, want, p.copiesByRecipient())
+	require.Equal(t, bookings, p.count(`SELECT count(*) FROM notifications WHERE type = 'TRANSACTIONAL' AND booking_id LIKE 'cancelled%' AND status = 'CANCELLED'`))
+}

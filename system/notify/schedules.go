@@ -1,0 +1,62 @@
+package notify
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"mailproof/system/contract"
+	"mailproof/system/internal/backlog"
+	"mailproof/system/internal/lanes"
+	"mailproof/system/notify/schedule"
+)
+
+// wakes start a round of each lane's schedule ahead of its time.
+type wakes map[contract.MailType]chan struct{}
+
+func newWakes(types []contract.MailType) wakes {
+	w := wakes{}
+	for _, t := range types {
+		w[t] = make(chan struct{}, 1)
+	}
+	return w
+}
+
+func (w wakes) wake(t contract.MailType) {
+	select {
+	case w[t] <- struct{}{}:
+	default: // a round is asked for already, or this process lacks the lane
+	}
+}
+
+// runSchedules publishes the wake-up messages of requests and scheduled emails until ctx ends.
+func (s *service) runSchedules(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	gate := s.newGate()
+	running.Go(func() { gate.Run(ctx) })
+	for _, t := range s.laneTypes() {
+		lane := schedule.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: s.wakes[t]}
+		if t == contract.Marketing {
+			lane.Store = s.marketingStore
+			lane.Messages = s.marketingMessages
+		}
+		if lanes.WaitsForBacklog(t) {
+			lane.DueBy = gate.DueBy
+			lane.AwaitRelease = s.alarm.AwaitRelease
+		}
+		running.Go(func() { schedule.Run(ctx, lane) })
+	}
+}
+
+func (s *service) newGate() *backlog.Gate {
+	types := slices.DeleteFunc(s.laneTypes(), func(t contract.MailType) bool { return !lanes.WaitsForBacklog(t) })
+	newestDue := func(ctx context.Context) (time.Time, error) { return s.store.NewestDue(ctx, types) }
+	wakeAll := func() {
+		for _, t := range types {
+			s.wakes.wake(t)
+		}
+	}
+	return backlog.NewGate(s.group("schedule"), newestDue, wakeAll, s.retry)
+}
