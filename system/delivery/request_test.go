@@ -148,11 +148,14 @@ func TestMigrationToRequests(t *testing.T) {
 	require.NoError(t, migrate.Up(t.Context(), pool, old))
 	b, taken, sms := bench{t, pool, New(pool, testConfig(AtLeastOnce))}, ticket("b2"), ticket("b3")
 	taken.DedupeKey, sms.Channel = contract.RequestKey("i-1"), contract.SMS
-	rows := b.insert(ticket("b1"), taken, sms)
+	for _, r := range []NewRow{ticket("b1"), taken, sms} {
+		b.exec(`INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit)
+VALUES (gen_random_uuid(), $1, $2, $3, $4, $5, $6, '{}', 'PENDING', 1, 4)`, r.DedupeKey, r.BookingID, r.EventID, r.Type, r.Channel, r.Recipient)
+	}
 	require.NoError(t, Migrate(t.Context(), pool))
 
-	b.send(b.get(rows[0].ID))
-	require.Equal(t, Dead, b.refusedClaim(rows[2].ID).Status, "the tickets' lane sends no SMS")
+	b.send(must(b.ByKey(t.Context(), ticket("b1").DedupeKey))(t))
+	require.Equal(t, Dead, b.refusedClaim(must(b.ByKey(t.Context(), sms.DedupeKey))(t).ID).Status, "the tickets' lane sends no SMS")
 	b.requireTaken(invoice("i-1"))
 	require.True(t, b.request(invoice("i-2")).New)
 }

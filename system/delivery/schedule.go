@@ -13,7 +13,8 @@ import (
 
 // An email with a send_after has no message until it is due: nobody publishes one, and a
 // worker acks one that it receives earlier. From then on [Store.Scheduled] returns the
-// row until a message for it was published ([Store.MarkPublished]).
+// row until a message for it was published ([Store.MarkPublished]). Nobody else may
+// publish its first message, because that would pass the hold of [Store.ScheduledBy].
 
 // publishWithin is how long Scheduled leaves a row to the caller that got it. If that one
 // dies before it has published, or the response is lost, the email is late by this time.

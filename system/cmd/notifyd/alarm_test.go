@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
-	"mailproof/system/contract"
 )
 
-// It runs alone, because the alarm is for every publisher.
-func TestAStartDuringAnAlarmReleasesNoScheduledEmail(t *testing.T) {
+// It runs alone, because the alarm is for every publisher. The cancellation comes after the emails fell due, so only the
+// hold of the alarm keeps them back.
+func TestAStartDuringAnAlarmReleasesNoRequestBeforeItsCancellation(t *testing.T) {
 	p := newPlace(t, smtp.Options{})
 	p.withTemplate("reset")
 	n := p.start(nil)
@@ -32,10 +32,10 @@ func TestAStartDuringAnAlarmReleasesNoScheduledEmail(t *testing.T) {
 	alarm(true)
 	n = p.start(nil)
 	p.eventually("the publisher is blocked", func() (bool, string) { return strings.Contains(n.text(), `"state":"blocked"`), n.text() })
-	cancellation := p.confirmed("cancelled")
-	cancellation.EventType = contract.BookingCancelled
-	p.produce(cancellation)
+	n.answers("POST", "", resetRequest("at-once", "booking_id", "cancelled"), http.StatusCreated, "at-once")
+	p.produce(p.cancelled("cancelled"))
 	p.awaitState("request:cancelled", "CANCELLED")
+	p.awaitState("request:at-once", "CANCELLED")
 
 	alarm(false)
 	p.awaitState("request:wanted", "SENT")
