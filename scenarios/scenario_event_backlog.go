@@ -32,7 +32,7 @@ const (
 CREATE OR REPLACE FUNCTION slow_holds() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(%g); RETURN NULL; END'`
 	slowHoldsTriggerSQL = `
 CREATE OR REPLACE TRIGGER slow_holds BEFORE INSERT ON cancellation_holds FOR EACH STATEMENT EXECUTE FUNCTION slow_holds()`
-	slowHoldsSeconds = 0.7
+	slowHoldsSeconds = 1.2
 )
 
 // The faults of event-backlog.
@@ -42,18 +42,20 @@ const (
 	faultSecondKilled = "second-killed-in-backlog"
 )
 
-// eventBacklog shows that tickets overtake a backlog of events, and that those of cancelled bookings do not.
+// eventBacklog shows that tickets overtake a backlog of events, and that those of cancelled bookings do not. A ticket
+// that has overtaken stays cancellable when its partition moves.
 func eventBacklog() Scenario {
 	system := fast()
 	system.MailServices = 2
+	system.MaxAttempts = deferredAttempts
 	return Scenario{
 		Name:        "event-backlog",
 		Title:       "tickets overtake thousands of cancellations in Kafka, but not their own, while notifyd is killed and the group rebalances",
 		Proves:      []string{"A2-10", "C-08", "TRAP-C2-1"},
 		Variants:    []Variant{atLeastOnce()},
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 3},
-		Undelivered: func(Variant, Plan) int { return backlogBookings + backlogSales*backlogCustomers/2 }, // those cancelled first
-		Checks:      append(everyEmail(), "cancel-is-honoured", cancellationsOvertake),
+		Undelivered: func(Variant, Plan) int { return backlogBookings + backlogSales*backlogCustomers/2 + deferredTickets }, // those cancelled in time
+		Checks:      append(everyEmail(), "cancel-is-honoured", cancellationsOvertake, cancellationsFollow),
 		System:      system,
 		Load:        Load{Baseline: 300, PerSecond: 30},
 		FaultNames:  []string{faultFirstKilled, faultRebalance, faultSecondKilled},
@@ -61,11 +63,11 @@ func eventBacklog() Scenario {
 			b := &backlogOfEvents{env: env, customers: newClients(env.Target, evidence.Now, env.Record)}
 			return faults.Sequence(evidence.Now, nil,
 				b.outage(faultFirstKilled, "notifyd-1", evidence.Killed, killProcess),
-				b.outage(faultRebalance, "notifyd-2", evidence.Stopped, b.leaveGroup),
+				b.outage(faultRebalance, "notifyd-2", evidence.Stopped, b.cancelAcrossHandover),
 				b.outage(faultSecondKilled, "notifyd-2", evidence.Killed, killProcess))
 		},
 		FaultTimeout: 3 * backlogTimeout,
-		Expect:       70 * time.Second,
+		Expect:       80 * time.Second,
 	}
 }
 
@@ -76,17 +78,10 @@ type backlogOfEvents struct {
 	cancelled []Booking // their cancellations are repeated
 }
 
-type disturbance func(context.Context, faults.Stoppable) error
+// disturbance ends a process. It reports whether the backlog has lasted for as long as its story needs.
+type disturbance func(context.Context, faults.Stoppable) (lasted bool, err error)
 
-func killProcess(ctx context.Context, p faults.Stoppable) error { return p.Kill(ctx) }
-
-// leaveGroup returns when the other instance, which takes over all partitions, has stored further tickets.
-func (b *backlogOfEvents) leaveGroup(ctx context.Context, p faults.Stoppable) error {
-	if err := stopCleanly(ctx, p); err != nil {
-		return err
-	}
-	return b.awaitStored(ctx, b.sell(ctx, "taken-over"))
-}
+func killProcess(ctx context.Context, p faults.Stoppable) (bool, error) { return true, p.Kill(ctx) }
 
 func (b *backlogOfEvents) outage(name, process string, effect evidence.Effect, disturb disturbance) faults.Outage {
 	o := faults.Outage{Title: name, Target: process, Processes: []string{"notifyd-1", "notifyd-2"}, Harm: evidence.Breaking(effect)}
@@ -119,7 +114,7 @@ func (b *backlogOfEvents) prepare(ctx context.Context) error {
 	return b.exec(ctx, fmt.Sprintf(slowHoldsSQL, 0.0)+";"+slowHoldsTriggerSQL)
 }
 
-// inject has no witness unless the tickets were stored before half of the backlog was.
+// inject has no witness unless the tickets were stored before half of the backlog was, and the rest has lasted.
 func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults.Stoppable, disturb disturbance) (faults.Witness, error) {
 	if err := b.slowDown(ctx, slowHoldsSeconds); err != nil {
 		return faults.Witness{}, err
@@ -134,7 +129,8 @@ func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults
 	if err != nil {
 		return faults.Witness{}, err
 	}
-	if err := disturb(ctx, victim); err != nil {
+	lasted, err := disturb(ctx, victim)
+	if err != nil {
 		return faults.Witness{}, err
 	}
 	if err := victim.Begin(ctx); err != nil {
@@ -143,7 +139,7 @@ func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults
 	if err := b.awaitStored(ctx, b.sell(ctx, "after-"+name)); err != nil {
 		return faults.Witness{}, err
 	}
-	if err := b.drain(ctx, victim); err != nil || unread < backlogEvents/2 {
+	if err := b.drain(ctx, victim); err != nil || unread < backlogEvents/2 || !lasted {
 		return faults.Witness{}, err
 	}
 	text := fmt.Sprintf("%d tickets were stored while %d events were unread, and then %s ended", backlogCustomers/2, unread, victim.Name())
