@@ -35,7 +35,6 @@ func scenarioChecks() []check {
 		{exactlyOnce, "With the reader of Postfix's log, every email that was confirmed and not cancelled arrives exactly once, marketing included. No kill excuses one.", checkExactlyOnce},
 		{nothingStaysUnknown, "With the reader of Postfix's log, no email is UNKNOWN at the end, not even a cancelled one.", checkNothingStaysUnknown},
 		{cancellationsOvertake, "At least one cancellation precedes its confirmation on the topic.", checkCancellationsOvertake},
-		{cancellationsFollow, "A ticket that has overtaken a backlog and waits for a retry is not sent if its booking is cancelled while its partition moves to another instance.", checkCancellationsFollow},
 		{floodIsWhole, fmt.Sprintf("The combined test is invalid unless %d marketing emails were accepted, and at least a third of them waited when the first customer of the load booked.", floodMails), checkFloodIsWhole},
 		{faultsHitTickets, "The combined test is invalid unless each aimed kill and lost reply hit the send of a ticket, and a ticket was cancelled during a send that the mail server then deferred.", checkFaultsHitTickets},
 		{ticketsGoFirst, "No ticket waits until the marketing emails are gone, even if a fault touches it.", checkTicketsGoFirst},

@@ -55,7 +55,7 @@ func eventBacklog() Scenario {
 		Variants:    []Variant{atLeastOnce()},
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 3},
 		Undelivered: func(Variant, Plan) int { return backlogBookings + backlogSales*backlogCustomers/2 + deferredTickets }, // those cancelled in time
-		Checks:      append(everyEmail(), "cancel-is-honoured", cancellationsOvertake, cancellationsFollow),
+		Checks:      append(everyEmail(), "cancel-is-honoured", cancellationsOvertake),
 		System:      system,
 		Load:        Load{Baseline: 300, PerSecond: 30},
 		FaultNames:  []string{faultFirstKilled, faultRebalance, faultSecondKilled},

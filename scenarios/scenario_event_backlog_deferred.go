@@ -2,20 +2,15 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 )
 
 const (
-	cancellationsFollow = "cancellations-follow"
-
 	// deferredTickets overtake the backlog, and wait for a retry when their bookings are cancelled. They are enough to
 	// reach the partitions of both instances.
 	deferredTickets = 16
@@ -26,7 +21,9 @@ const (
 
 // cancelAcrossHandover stops an instance while tickets that have overtaken wait for a retry, and cancels their bookings.
 // The mail server defers them until later tickets have overtaken at the other instance, which has then read the
-// cancellations too. It reports whether the backlog has lasted that long.
+// cancellations too. So the check cancel-is-honoured forbids any further attempt.
+//
+// It reports whether the backlog has lasted that long.
 func (b *backlogOfEvents) cancelAcrossHandover(ctx context.Context, p faults.Stoppable) (lasted bool, err error) {
 	rule, err := b.env.Mail.AddRule(script.Rule{
 		ID: "greylisted", Match: script.Match{Recipient: deferredGroup + "-*"},
@@ -79,21 +76,4 @@ func (b *backlogOfEvents) awaitStates(ctx context.Context, what string, bookings
 		})
 		return len(left) == 0
 	})
-}
-
-func checkCancellationsFollow(c *checking) {
-	for _, key := range c.Keys {
-		m := c.Mails[key]
-		i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool {
-			return Deed(o.Name) == Cancel && o.Outcome == evidence.OpOK && strings.HasPrefix(o.Booking, deferredGroup+"-")
-		})
-		if i < 0 {
-			continue
-		}
-		c.looked(1)
-		if arrived := acceptedAt(m); arrived != 0 {
-			c.find(verify.Fail, m.Key, fmt.Sprintf("the ticket was sent %.1f s after its booking was cancelled, although later tickets had overtaken the backlog",
-				seconds(arrived-m.Ops[i].Return)))
-		}
-	}
 }
