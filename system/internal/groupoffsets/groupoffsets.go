@@ -70,7 +70,8 @@ func (r Reader) Partitions(ctx context.Context) ([]Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	starts, ends := offsets[0], offsets[1]
+	starts := offsets[0]
+	ends := offsets[1]
 	var partitions []Partition
 	for partition, end := range ends {
 		p := Partition{Partition: partition, Start: starts[partition], Committed: noCommit, End: end}
